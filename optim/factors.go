@@ -25,15 +25,20 @@ type product struct {
 // too often.
 const factorSpan = 16
 
-// take sets the factors of g.
-func (f *factors) take(g gradient.Vector) {
-	if f.form != g.Form {
-		f.form, f.products = g.Form, nil
-		for _, p := range g.Products {
+// shape makes the products of a form.
+func (f *factors) shape(form *gradient.Form) {
+	if f.form != form {
+		f.form, f.products = form, nil
+		for _, p := range form.Products {
 			layer := kernels.NewLinearFactors(kernels.Linear{I: p.In, O: p.Out})
 			f.products = append(f.products, product{layer, p.First, p.First + p.Len()})
 		}
 	}
+}
+
+// take sets the factors of g.
+func (f *factors) take(g gradient.Vector) {
+	f.shape(g.Form)
 	for i, p := range g.Products {
 		f.products[i].Set(g.Rows(g.Data)[p.At:], g.Row, g.Cuts)
 	}

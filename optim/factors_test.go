@@ -95,7 +95,7 @@ func TestMeanOfFactors(t *testing.T) {
 	sent := slices.Clone(g.Data)
 	u, sums := New(SGD{}, nil), digest.Sums{Examples: 4}
 	total := func(dst []float32, first int) { copy(dst, sent[first:]) }
-	if _, _, finite := u.Mean(true, g, total, sums); !finite {
+	if _, _, finite := u.Mean(true, g, total, sums); !finite || !Finite(g.Form, g.Data) {
 		t.Error("the mean is not finite")
 	}
 	want := slices.Clone(sent)
@@ -112,7 +112,7 @@ func TestMeanOfFactors(t *testing.T) {
 	}
 	for _, bad := range []float32{0x1p50, -0x1p60, float32(math.Inf(1)), float32(math.NaN())} {
 		sent[len(sent)-1] = bad
-		if _, _, finite := u.Mean(false, g, total, sums); finite {
+		if _, _, finite := u.Mean(false, g, total, sums); finite || Finite(g.Form, g.Data) {
 			t.Errorf("a factor of %g passes for one with finite products", bad)
 		}
 		if u.MeanPart(false, g.Form, parts[half:], half, total, 4) || !u.MeanPart(false, g.Form, parts[:half], 0, total, 4) {
@@ -120,8 +120,11 @@ func TestMeanOfFactors(t *testing.T) {
 		}
 	}
 	sent[len(sent)-1], sent[0] = 1, 0x1p60
-	if _, _, finite := u.Mean(false, g, total, sums); !finite {
+	if _, _, finite := u.Mean(false, g, total, sums); !finite || !Finite(g.Form, g.Data) {
 		t.Error("a large sum does not pass for finite")
+	}
+	if g.Data[g.Sums-1] = float32(math.Inf(-1)); Finite(g.Form, g.Data) {
+		t.Error("an infinite sum passes for finite")
 	}
 }
 

@@ -25,6 +25,8 @@ type Optimizer struct {
 	slots                              int
 	runner                             Runner
 	gradientTask, squaresTask, updates func(task int)
+	aheadTask                          func(i int)
+	ahead                              ahead
 
 	// of the current call
 	state          *State
@@ -64,26 +66,40 @@ const maxFactor = 50
 func New(r Rule, runner Runner) *Optimizer {
 	o := &Optimizer{rule: r, slots: len(r.Slots()), runner: runner, leaves: make([][]digest.Leaf, 1)}
 	o.gradientTask, o.squaresTask, o.updates = o.gradientLeaf, o.squareLeaves, o.stateLeaves
+	o.aheadTask = o.saveAndUpdate
 	return o
 }
 
 // Apply takes s one step further by a gradient, which it does not change. With wantDigest
-// it returns the digest of the new state.
+// it returns the digest of the new state. After Ahead it does only the rest.
 func (o *Optimizer) Apply(s *State, g gradient.Vector, at Step, wantDigest bool) (sum digest.Sum) {
-	if g.Params != len(s.Params) || len(g.Data) != g.Len(g.Examples()) || len(s.Slots) != o.slots {
-		panic(fmt.Sprintf("optim: a gradient of %d with %d floats for %d parameters, %d slots for %d", g.Params, len(g.Data), len(s.Params), len(s.Slots), o.slots))
+	o.begin(s, g, at)
+	defer o.end()
+	if !o.ahead.hasRows(g) {
+		o.factors.take(g)
 	}
-	o.state, o.grad, o.update, o.digest = s, g, true, wantDigest
-	o.plan(at)
-	o.factors.take(g)
-	s.forget()
+	o.digest = wantDigest
 	o.overState()
+	o.ahead.forget()
 	if wantDigest {
 		sum = o.sum()
 	}
-	o.state, o.grad = nil, gradient.Vector{}
 	return sum
 }
+
+// begin prepares a call that updates s.
+func (o *Optimizer) begin(s *State, g gradient.Vector, at Step) {
+	if g.Params != len(s.Params) || len(g.Data) != g.Len(g.Examples()) || len(s.Slots) != o.slots {
+		panic(fmt.Sprintf("optim: a gradient of %d with %d floats for %d parameters, %d slots for %d", g.Params, len(g.Data), len(s.Params), len(s.Slots), o.slots))
+	}
+	o.ahead.check(s, at)
+	o.state, o.grad, o.update = s, g, true
+	o.plan(at)
+	o.factors.shape(g.Form)
+	s.forget()
+}
+
+func (o *Optimizer) end() { o.state, o.grad = nil, gradient.Vector{} }
 
 // plan computes the scalars of a step, and joins neighbours that have the same.
 func (o *Optimizer) plan(at Step) {
@@ -200,10 +216,18 @@ func (o *Optimizer) mean(v []float32, first int) {
 	if o.round {
 		o.grad.RoundBF16(v, first)
 	}
-	if !floats.Finite(v[:n]) || !floats.Below(v[n:], maxFactor) {
+	if !finite(v[:n], v[n:]) {
 		o.infinite.Store(true)
 	}
 }
+
+// Finite reports, as Optimizer.Mean does, whether all elements of a whole mean and all
+// products of its factors are finite. The empty gradient of an evaluation is.
+func Finite(f *gradient.Form, mean []float32) bool {
+	return len(mean) == 0 || finite(mean[:f.Sums], f.Rows(mean))
+}
+
+func finite(sums, rows []float32) bool { return floats.Finite(sums) && floats.Below(rows, maxFactor) }
 
 // overState updates and digests all leaves of the state, as the call asks.
 func (o *Optimizer) overState() {
@@ -223,7 +247,7 @@ func (o *Optimizer) overState() {
 func (o *Optimizer) stateLeaves(task int) {
 	first, end := o.factors.part(task, len(o.state.Params))
 	leaf, last := first/digest.LeafFloats, digest.Leaves(end)
-	if o.update {
+	if o.update && !o.ahead.did(task) {
 		for i := leaf; i < last; i++ {
 			o.state.keep(i)
 		}

@@ -67,6 +67,14 @@ func (s *State) Form(batch int) *gradient.Form {
 	return gradient.New(layout, batch)
 }
 
+// vector returns the parameters for 0, and slot i−1 otherwise.
+func (s *State) vector(i int) []float32 {
+	if i == 0 {
+		return s.Params
+	}
+	return s.Slots[i-1]
+}
+
 // slot is the name of slot i in the state's digest.
 func (s *State) slot(i int) string {
 	if s.Names == nil {

@@ -1,0 +1,154 @@
+package optim
+
+import (
+	"fmt"
+
+	"convoy/digest"
+	"convoy/gradient"
+	"convoy/internal/floats"
+)
+
+// ahead is an update that began before its gradient was whole. It has the tasks of Apply.
+type ahead struct {
+	state *State // nil: nothing is ahead
+	at    Step
+	rows  *float32    // the first factor, once the products are set to these rows
+	done  []bool      // by task
+	slice []int       // tasks of the current call
+	saved [][]float32 // parameters and slots of the tasks that are done, as they were
+}
+
+// Work is counted in multiply-adds, not by a clock, so that simulated clusters repeat.
+const (
+	updateWork = 100         // takes about as long as saving and updating one parameter
+	sliceWork  = 200_000_000 // of a thread in one call of Ahead: about 5 ms
+)
+
+// Ahead begins Apply while g still arrives. It updates some of the parameters whose gradient
+// is there, which takes about 5 ms, and reports whether it could update more right away.
+// have reports whether elements [first, end) of g.Data have arrived. Ahead reads no others,
+// and calls have only on the caller's goroutine.
+//
+// s is then between two states. Do not read it or take a Snapshot until Apply, with the same
+// arguments, has done the rest, or Undo has restored it. The old values take the memory of
+// one more state. Ahead does nothing if the rule clips, because that needs all of g.
+func (o *Optimizer) Ahead(s *State, g gradient.Vector, at Step, have func(first, end int) bool) (more bool) {
+	if o.rule.MaxNorm() != 0 {
+		return false
+	}
+	o.begin(s, g, at)
+	defer o.end()
+	a := &o.ahead
+	if a.state == nil {
+		span := o.factors.span()
+		a.done = floats.Grown(a.done, (digest.Leaves(g.Params)+span-1)/span)
+		clear(a.done)
+	}
+	rows := len(g.Data) > g.Sums && have(g.Sums, len(g.Data))
+	more = o.chooseSlice(have, rows)
+	if len(a.slice) == 0 {
+		return false
+	}
+	a.state, a.at = s, at
+	if rows && !a.hasRows(g) {
+		o.factors.take(g)
+		a.rows = &g.Data[g.Sums]
+	}
+	a.saved = floats.Grown(a.saved, 1+o.slots)
+	for i, v := range a.saved {
+		if len(v) < g.Params {
+			a.saved[i] = floats.Make(g.Params)
+		}
+	}
+	o.digest = false
+	o.run(len(a.slice)*o.factors.span(), o.factors.span(), o.aheadTask)
+	return more
+}
+
+// Undo restores the state that Ahead has changed. It does nothing if nothing is ahead.
+func (o *Optimizer) Undo() {
+	a := &o.ahead
+	if a.state == nil {
+		return
+	}
+	o.run(digest.Leaves(len(a.state.Params)), o.factors.span(), func(task int) {
+		if a.done[task] {
+			low, high := o.factors.part(task, len(a.state.Params))
+			for i, saved := range a.saved {
+				copy(a.state.vector(i)[low:high], saved[low:])
+			}
+		}
+	})
+	a.forget()
+}
+
+// chooseSlice lists the next tasks whose gradient has arrived, and reports whether it left
+// any out. Every thread gets as many.
+func (o *Optimizer) chooseSlice(have func(first, end int) bool, rows bool) (more bool) {
+	threads := 1
+	if r, ok := o.runner.(interface{ Threads() int }); ok {
+		threads = r.Threads()
+	}
+	a, total := &o.ahead, 0
+	a.slice = a.slice[:0]
+	for task, done := range a.done {
+		if done {
+			continue
+		}
+		work, arrived := o.workOf(task, have, rows)
+		if !arrived {
+			continue
+		}
+		if n := len(a.slice); n > 0 && n%threads == 0 && total/threads+work > sliceWork {
+			return true
+		}
+		a.slice, total = append(a.slice, task), total+work
+	}
+	return false
+}
+
+// workOf returns the work of a task if its gradient has arrived.
+func (o *Optimizer) workOf(task int, have func(first, end int) bool, rows bool) (work int, arrived bool) {
+	low, high := o.factors.part(task, o.grad.Params)
+	work = (high - low) * updateWork
+	for low < high {
+		end, product := o.factors.next(low, high)
+		if product != nil {
+			work, arrived = work+(end-low)*o.grad.Examples(), rows
+		} else {
+			arrived = have(o.grad.Window(low, end))
+		}
+		if !arrived {
+			return 0, false
+		}
+		low = end
+	}
+	return work, true
+}
+
+// saveAndUpdate does task i of the slice.
+func (o *Optimizer) saveAndUpdate(i int) {
+	a := &o.ahead
+	task := a.slice[i]
+	low, high := o.factors.part(task, o.grad.Params)
+	for i, saved := range a.saved {
+		copy(saved[low:high], a.state.vector(i)[low:])
+	}
+	o.stateLeaves(task)
+	a.done[task] = true
+}
+
+// did reports whether Ahead has done a task.
+func (a *ahead) did(task int) bool { return a.state != nil && a.done[task] }
+
+// hasRows reports whether Ahead has set the products to the rows of g.
+func (a *ahead) hasRows(g gradient.Vector) bool { return a.rows != nil && a.rows == &g.Data[g.Sums] }
+
+// check panics if another update is ahead.
+func (a *ahead) check(s *State, at Step) {
+	if a.state != nil && (a.state != s || a.at != at) {
+		panic(fmt.Sprintf("optim: step %+v of state %p while step %+v of state %p is ahead: call Undo first", at, s, a.at, a.state))
+	}
+}
+
+func (a *ahead) forget() { a.state, a.rows = nil, nil }
