@@ -1,6 +1,7 @@
 package floats
 
 import (
+	"math/bits"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,26 +19,61 @@ type Buffer struct {
 // free has the buffers that can be reused, the oldest first.
 var free struct {
 	sync.Mutex
-	buffers []*Buffer
-	jobs    int // that called Keep
+	buffers    []*Buffer         // longer than maxChunk
+	chunks     map[int][]*Buffer // the others, by capacity
+	chunkBytes int
+	jobs       int // that called Keep
 }
 
-// A process that leads and computes releases several vectors together, and reuses them in
-// the next step. So maxFree buffers are kept, but only maxLong if they take more than
-// freeBytes.
+// A step uses hundreds of chunks but only a few whole vectors. The two are kept apart, so
+// that chunks never displace a vector.
 const (
-	maxFree   = 16
+	chunkSlack     = 256                // floats; with it, a chunk and the frame around one have the same capacity
+	maxChunk       = 1<<18 + chunkSlack // floats
+	freeChunkBytes = 128 << 20
+)
+
+// A process that leads and computes releases several vectors together, and reuses them in
+// the next step. So freeBytes of them are kept, but at least maxLong vectors.
+const (
 	maxLong   = 4
 	freeBytes = 16 << 20
 )
 
 // GetBuffer returns a buffer of n floats with any content. The caller is its only user.
 func GetBuffer(n int) *Buffer {
-	b := reuse(n)
-	if b == nil {
-		b = &Buffer{Floats: Make(n)}
+	size, take := n, reuse
+	if n <= maxChunk {
+		size, take = chunkCapacity(n), reuseChunk
 	}
+	b := take(size)
+	if b == nil {
+		b = &Buffer{Floats: Make(size)}
+	}
+	b.Floats = b.Floats[:n]
 	b.users.Store(1)
+	return b
+}
+
+// chunkCapacity rounds n up to one of four capacities for each power of two.
+func chunkCapacity(n int) int {
+	n = max(n-chunkSlack, chunkSlack)
+	unit := 1 << (bits.Len(uint(n)) - 3)
+	return (n+unit-1)/unit*unit + chunkSlack
+}
+
+// reuseChunk takes the newest free buffer of a capacity, which may still be in the cache.
+func reuseChunk(size int) *Buffer {
+	free.Lock()
+	defer free.Unlock()
+	stack := free.chunks[size]
+	n := len(stack)
+	if n == 0 {
+		return nil
+	}
+	b := stack[n-1]
+	free.chunks[size] = slices.Delete(stack, n-1, n)
+	free.chunkBytes -= 4 * size
 	return b
 }
 
@@ -56,7 +92,6 @@ func reuse(n int) *Buffer {
 		return nil
 	}
 	b := free.buffers[best]
-	b.Floats = b.Floats[:n]
 	free.buffers = slices.Delete(free.buffers, best, best+1)
 	return b
 }
@@ -81,10 +116,27 @@ func (b *Buffer) Release() {
 	}
 	free.Lock()
 	defer free.Unlock()
+	if cap(b.Floats) <= maxChunk {
+		keepChunk(b)
+		return
+	}
 	free.buffers = append(free.buffers, b)
-	if n := len(free.buffers); n > maxFree || n > maxLong && bytesOf(free.buffers) > freeBytes { // the oldest has a length that no job uses
+	if n := len(free.buffers); n > maxLong && bytesOf(free.buffers) > freeBytes { // the oldest has a length that no job uses
 		free.buffers = slices.Delete(free.buffers, 0, 1)
 	}
+}
+
+// keepChunk adds b to the free chunks if there is room. The caller holds the lock.
+func keepChunk(b *Buffer) {
+	size := cap(b.Floats)
+	if free.chunkBytes+4*size > freeChunkBytes {
+		return
+	}
+	if free.chunks == nil {
+		free.chunks = map[int][]*Buffer{}
+	}
+	free.chunks[size] = append(free.chunks[size], b)
+	free.chunkBytes += 4 * size
 }
 
 func bytesOf(buffers []*Buffer) (n int) {
@@ -104,7 +156,7 @@ func Keep() (drop func()) {
 		free.Lock()
 		defer free.Unlock()
 		if free.jobs--; free.jobs == 0 {
-			free.buffers = nil
+			free.buffers, free.chunks, free.chunkBytes = nil, nil, 0
 		}
 	}
 }

@@ -7,31 +7,65 @@ import (
 
 func TestBuffer(t *testing.T) {
 	defer Keep()()
-	first := GetBuffer(1000)
-	if len(first.Floats) != 1000 {
-		t.Fatalf("%d floats, want 1000", len(first.Floats))
+	first := GetBuffer(1000000)
+	if len(first.Floats) != 1000000 {
+		t.Fatalf("%d floats, want 1000000", len(first.Floats))
 	}
 	first.Retain()
 	first.Release()
-	if other := GetBuffer(1000); other == first {
+	if other := GetBuffer(1000000); other == first {
 		t.Fatal("a buffer with a user was reused")
 	}
 	first.Release()
-	for _, n := range []int{1001, 499} {
+	for _, n := range []int{1000001, 499999} {
 		if other := GetBuffer(n); other == first || len(other.Floats) != n {
-			t.Fatalf("a buffer of 1000 floats was reused for %d", n)
+			t.Fatalf("a buffer of 1000000 floats was reused for %d", n)
 		}
 	}
-	for _, n := range []int{500, 1000} {
+	for _, n := range []int{500000, 1000000} {
 		again := GetBuffer(n)
 		if again != first || len(again.Floats) != n {
-			t.Errorf("a free buffer of 1000 floats was not reused for %d", n)
+			t.Errorf("a free buffer of 1000000 floats was not reused for %d", n)
 		}
 		again.Release()
 	}
 	var none *Buffer
 	none.Retain()
 	none.Release()
+}
+
+func TestChunksAreReused(t *testing.T) {
+	defer Keep()()
+	const n = 1 << 17
+	vector := GetBuffer(1 << 20)
+	vector.Release()
+	room := freeChunkBytes / (4 * (n + chunkSlack))
+	var chunks []*Buffer
+	for range room + 1 {
+		chunks = append(chunks, GetBuffer(n))
+	}
+	for _, b := range chunks {
+		b.Release()
+	}
+	for i, want := range slices.Backward(chunks[:room]) {
+		if b := GetBuffer(n - 100 + i); b != want || len(b.Floats) != n-100+i {
+			t.Fatalf("chunk %d was not reused for %d floats", i, n-100+i)
+		}
+	}
+	if slices.Contains(chunks, GetBuffer(n)) {
+		t.Error("more than freeChunkBytes were kept")
+	}
+	if GetBuffer(1<<20) != vector {
+		t.Error("chunks displaced a vector")
+	}
+}
+
+func TestChunkCapacity(t *testing.T) {
+	for n := range maxChunk + 1 {
+		if size := chunkCapacity(n); size < n || size > min(maxChunk, n+n/4+2*chunkSlack) {
+			t.Fatalf("capacity %d for %d floats", size, n)
+		}
+	}
 }
 
 // A job that ends leaves the others their free buffers.
@@ -63,8 +97,8 @@ func TestReleasedTwice(t *testing.T) {
 }
 
 func TestFreeIsBounded(t *testing.T) {
-	const count = 2 * maxFree
-	for bytes, want := range map[int]int{4: maxFree, freeBytes / 8: 8, freeBytes: maxLong} {
+	const count = 16
+	for bytes, want := range map[int]int{freeBytes / 8: 8, freeBytes: maxLong} {
 		drop := Keep()
 		var buffers []*Buffer
 		for range count {
