@@ -2,17 +2,28 @@ package bus
 
 import "convoy/internal/metrics"
 
-// Show adds a carrier's counters to a process's metrics.
-func Show(c Carrier, m *metrics.Process) {
-	counting, ok := c.(interface{ Stats() Stats })
-	if !ok {
+// Counter is a source of Stats, such as a carrier or a mesh.
+type Counter interface{ Stats() Stats }
+
+// Show adds the sum of a carrier's and other sources' counters to a process's metrics.
+func Show(c Carrier, m *metrics.Process, sources ...Counter) {
+	if counter, ok := c.(Counter); ok {
+		sources = append([]Counter{counter}, sources...)
+	}
+	if len(sources) == 0 {
 		return
 	}
-	m.Carrier(func() metrics.Carried {
-		s := counting.Stats()
-		return metrics.Carried{
-			SentMessages: s.Published, SentBytes: s.SentBytes, ReceivedMessages: s.Received, ReceivedBytes: s.ReceivedBytes,
-			Lost: s.Lost, Dropped: s.Dropped, Malformed: s.Malformed,
+	m.Carrier(func() (sum metrics.Carried) {
+		for _, source := range sources {
+			s := source.Stats()
+			sum.SentMessages += s.Published
+			sum.SentBytes += s.SentBytes
+			sum.ReceivedMessages += s.Received
+			sum.ReceivedBytes += s.ReceivedBytes
+			sum.Lost += s.Lost
+			sum.Dropped += s.Dropped
+			sum.Malformed += s.Malformed
 		}
+		return sum
 	})
 }

@@ -1,14 +1,12 @@
 package bus
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/digest"
 	"convoy/internal/floats"
 )
 
@@ -71,62 +69,4 @@ func (m Message) Check() error {
 		return errors.New("floats that are no bfloat16 follow a head that says they are: round them first")
 	}
 	return nil
-}
-
-// Encode appends m's frame to b. m must have passed Check. A frame has this
-// form, with all numbers in little-endian order:
-//
-//	8 bytes  xxh3 of the rest, so that no bit can change unnoticed
-//	4 bytes  length of the head
-//	         the floats; of bfloat16 only the upper halves
-//	         the head, an Envelope
-func Encode(b []byte, m Message) ([]byte, error) {
-	start := len(b)
-	b = append(b, make([]byte, prefixBytes)...)
-	if m.GetBf16() {
-		b = floats.AppendBF16(b, m.Data)
-	} else {
-		b = append(b, floats.Bytes(m.Data)...)
-	}
-	first := len(b)
-	b, err := proto.MarshalOptions{}.MarshalAppend(b, m.Envelope)
-	if err != nil {
-		return nil, fmt.Errorf("encode message: %w", err)
-	}
-	sum := b[start : start+sumBytes]
-	binary.LittleEndian.PutUint32(b[start+sumBytes:], uint32(len(b)-first))
-	binary.LittleEndian.PutUint64(sum, digest.Bytes(b[start+sumBytes:]))
-	return b, nil
-}
-
-// Decode reads a frame. The message may share the frame's memory, so do not use the frame
-// afterwards. The result passes Check.
-func Decode(frame []byte) (Message, error) {
-	if len(frame) < prefixBytes || len(frame) > MaxPayload {
-		return Message{}, fmt.Errorf("a frame of %d bytes: want %d to %d", len(frame), prefixBytes, MaxPayload)
-	}
-	if got, want := digest.Bytes(frame[sumBytes:]), binary.LittleEndian.Uint64(frame); got != want {
-		return Message{}, fmt.Errorf("checksum of a frame of %d bytes is %016x, it says %016x: it was changed on its way", len(frame), got, want)
-	}
-	length, rest := binary.LittleEndian.Uint32(frame[sumBytes:]), frame[prefixBytes:]
-	if uint64(length) > uint64(len(rest)) {
-		return Message{}, fmt.Errorf("a head of %d bytes in a frame of %d", length, len(frame))
-	}
-	data, head := rest[:len(rest)-int(length)], rest[len(rest)-int(length):]
-	m := Message{Envelope: new(api.Envelope)}
-	if err := proto.Unmarshal(head, m.Envelope); err != nil {
-		return Message{}, fmt.Errorf("decode head: %w", err)
-	}
-	decode := floats.View
-	if m.GetBf16() {
-		decode = floats.DecodeBF16
-	}
-	var err error
-	if m.Data, err = decode(data); err != nil {
-		return Message{}, fmt.Errorf("before the head: %w", err)
-	}
-	if err := m.Check(); err != nil {
-		return Message{}, err
-	}
-	return m, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -202,6 +203,13 @@ func (n *NATS) Publish(subject string, m Message) error {
 // Connected reports whether both connections are established.
 func (n *NATS) Connected() bool {
 	return n.control.up.Load() && n.bulk.up.Load()
+}
+
+// LocalHost returns the local IP address of the control connection, or "" without one.
+// Other clients of the server can usually reach this process there.
+func (n *NATS) LocalHost() string {
+	host, _, _ := net.SplitHostPort(n.control.conn.LocalAddr()) // "" after an error
+	return host
 }
 
 // Stats returns the counters. Dropped may be slightly out of date.

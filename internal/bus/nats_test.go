@@ -75,6 +75,9 @@ func TestServerRestarts(t *testing.T) {
 	if e := wait(t, events, "first connection"); e.Kind != Up {
 		t.Fatalf("first event %v", e.Kind)
 	}
+	if host := n.LocalHost(); host != "127.0.0.1" {
+		t.Errorf("local host %q", host)
+	}
 	got := collect(t, n, Gradients("x", "j"))
 	publish(t, n, Gradients("x", "j"), plan(1))
 	wait(t, got, "message before")

@@ -2,7 +2,6 @@ package floats
 
 import (
 	"encoding/binary"
-	"fmt"
 	"math"
 )
 
@@ -40,32 +39,43 @@ func roundBF16(b uint32) uint32 {
 
 // IsBF16 reports whether all elements of v are bfloat16.
 func IsBF16(v []float32) bool {
-	var lower uint32
-	for _, x := range v {
-		lower |= math.Float32bits(x)
+	all, done := orBlocks(v)
+	b := Bytes(v[done:])
+	for ; len(b) >= 16; b = b[16:] {
+		all |= binary.LittleEndian.Uint64(b) | binary.LittleEndian.Uint64(b[8:])
 	}
-	return lower<<16 == 0
+	for ; len(b) > 0; b = b[4:] {
+		all |= uint64(binary.LittleEndian.Uint32(b))
+	}
+	return all&0x0000ffff_0000ffff == 0
 }
 
-// AppendBF16 appends the little-endian upper halves of v to b: all of it, where
-// v is bfloat16.
-func AppendBF16(b []byte, v []float32) []byte {
-	n := len(b)
-	b = append(b, make([]byte, 2*len(v))...)
-	for i, x := range v {
-		binary.LittleEndian.PutUint16(b[n+2*i:], uint16(math.Float32bits(x)>>16))
+// PackBF16 writes the little-endian upper halves of v to the first 2·len(v) bytes of b.
+// If v is bfloat16, no bit is lost.
+func PackBF16(b []byte, v []float32) {
+	b = b[: 2*len(v) : len(b)]
+	done := packBlocks(b, v)
+	b, wide := b[2*done:], Bytes(v[done:])
+	for ; len(b) >= 8 && len(wide) >= 16; b, wide = b[8:], wide[16:] {
+		x, y := binary.LittleEndian.Uint64(wide), binary.LittleEndian.Uint64(wide[8:])
+		binary.LittleEndian.PutUint64(b, x>>16&0xffff|x>>48<<16|y&0xffff0000<<16|y>>48<<48)
 	}
-	return b
+	for ; len(b) > 0; b, wide = b[2:], wide[4:] {
+		b[0], b[1] = wide[2], wide[3]
+	}
 }
 
-// DecodeBF16 returns the floats that AppendBF16 wrote.
-func DecodeBF16(b []byte) ([]float32, error) {
-	if len(b)%2 != 0 {
-		return nil, fmt.Errorf("%d bytes are no whole number of bfloat16", len(b))
+// UnpackBF16 fills v with the floats that PackBF16 wrote to b.
+func UnpackBF16(v []float32, b []byte) {
+	b = b[: 2*len(v) : len(b)]
+	done := unpackBlocks(v, b)
+	b, wide := b[2*done:], Bytes(v[done:])
+	for ; len(b) >= 8 && len(wide) >= 16; b, wide = b[8:], wide[16:] {
+		x := binary.LittleEndian.Uint64(b)
+		binary.LittleEndian.PutUint64(wide, x&0xffff<<16|x>>16<<48)
+		binary.LittleEndian.PutUint64(wide[8:], x>>16&0xffff0000|x>>48<<48)
 	}
-	v := make([]float32, len(b)/2)
-	for i := range v {
-		v[i] = math.Float32frombits(uint32(binary.LittleEndian.Uint16(b[2*i:])) << 16)
+	for ; len(b) > 0; b, wide = b[2:], wide[4:] {
+		wide[0], wide[1], wide[2], wide[3] = 0, 0, b[0], b[1]
 	}
-	return v, nil
 }

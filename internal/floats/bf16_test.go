@@ -2,7 +2,7 @@ package floats
 
 import (
 	"math"
-	"slices"
+	"math/rand/v2"
 	"testing"
 )
 
@@ -47,10 +47,6 @@ func FuzzBF16(f *testing.F) {
 		if !IsBF16(v) {
 			t.Fatalf("%#08x is no bfloat16", math.Float32bits(v[0]))
 		}
-		back, err := DecodeBF16(AppendBF16([]byte{9}, v)[1:])
-		if err != nil || !slices.EqualFunc(back, v, func(a, b float32) bool { return math.Float32bits(a) == math.Float32bits(b) }) {
-			t.Fatalf("%v comes back as %v, %v", v, back, err)
-		}
 		switch y := float64(v[0]); {
 		case x != x:
 			if y == y {
@@ -69,13 +65,54 @@ func FuzzBF16(f *testing.F) {
 	})
 }
 
+// The lengths cover whole blocks, words and single floats; the bytes are not aligned.
+func TestPackBF16(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for n := range 70 {
+		v, back, b := make([]float32, n), make([]float32, n+1), make([]byte, 2*n+2)[1:]
+		for i := range v {
+			v[i], back[i] = math.Float32frombits(random.Uint32()), 1.0001
+		}
+		b[2*n], back[n] = 7, 7
+		PackBF16(b, v)
+		UnpackBF16(back[:n], b)
+		for i, x := range v {
+			want := math.Float32bits(x) >> 16
+			if packed, got := uint32(b[2*i])|uint32(b[2*i+1])<<8, math.Float32bits(back[i]); packed != want || got != want<<16 {
+				t.Fatalf("element %d of %d: packed %#x, unpacked %#x, want %#x", i, n, packed, got, want)
+			}
+		}
+		if b[2*n] != 7 || back[n] != 7 {
+			t.Fatalf("memory behind %d elements was overwritten", n)
+		}
+	}
+}
+
 func TestIsBF16(t *testing.T) {
-	if !IsBF16([]float32{1, -2, 0}) || IsBF16([]float32{1, 1.0001, 0}) {
-		t.Error("1, −2 and 0 are bfloat16, 1.0001 is not")
+	v := make([]float32, 39)
+	for i := range v {
+		for bit := range 32 {
+			v[i] = math.Float32frombits(1 << bit)
+			if got := IsBF16(v); got != (bit >= 16) {
+				t.Fatalf("IsBF16 = %v with bit %d of element %d", got, bit, i)
+			}
+		}
 	}
-	if _, err := DecodeBF16(make([]byte, 3)); err == nil {
-		t.Error("3 bytes were decoded")
+}
+
+func BenchmarkBF16(b *testing.B) {
+	v, packed := make([]float32, 1<<16), make([]byte, 2<<16)
+	run := func(name string, f func()) {
+		b.Run(name, func(b *testing.B) {
+			b.SetBytes(4 << 16)
+			for b.Loop() {
+				f()
+			}
+		})
 	}
+	run("unpack", func() { UnpackBF16(v, packed) })
+	run("pack", func() { PackBF16(packed, v) })
+	run("is", func() { IsBF16(v) })
 }
 
 func BenchmarkRoundBF16(b *testing.B) {
