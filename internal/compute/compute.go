@@ -84,8 +84,7 @@ func (c *Computer) GradientLen(t int, n tree.Node) int {
 // gradients to grad, in the job's form and without dividing it. grad must have
 // length GradientLen; an evaluation does not use it. If final is not nil, Node
 // calls it during the computation with the index from which on grad is final.
-// It does not do so if the recipe rounds sums, because rounding needs complete
-// sums.
+// If the recipe rounds sums, that happens during the node's last unit.
 func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
 	switch {
 	case c.job.Recipe.Simulated() > 0:
@@ -93,7 +92,7 @@ func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, fi
 	case c.job.Sequence.At(t).Evaluation:
 		return digest.Sums(c.evaluate(params, t, n))
 	case c.job.Recipe.Rounds():
-		return c.rounded(params, t, n, grad)
+		return c.rounded(params, t, n, grad, final)
 	}
 	b := c.batch(t, n)
 	b.Final = final

@@ -33,7 +33,7 @@ func (s noisy) Example(i int, pixels []byte) int {
 func roundedJob(unit int) *state.Job {
 	return state.NewJob("toy", job.Recipe{
 		Data:   job.Data{Train: 23, Test: 3, Classes: 3, Channels: 1, Height: 2, Width: 3},
-		Layers: job.List(nn.Chain{nn.Flatten{}, nn.Linear{Out: 260}, nn.Tanh{}, nn.Linear{Out: 260}, nn.Linear{Out: 3}}), Input: job.Input{Normalize: job.NormalizeUnit},
+		Layers: job.List(nn.Chain{nn.Flatten{}, nn.Linear{Out: 70}, nn.Linear{Out: 260}, nn.Tanh{}, nn.Linear{Out: 260}, nn.Linear{Out: 3}}), Input: job.Input{Normalize: job.NormalizeUnit},
 		Model: job.Listed, Loss: job.LossAuto, Algorithm: job.AlgorithmAuto,
 		Epochs: 1, Batch: 10, MicroBatches: 4, Seed: 1, Wire: job.WireBFloat16, WireUnit: unit,
 	})
@@ -41,7 +41,7 @@ func roundedJob(unit int) *state.Job {
 
 // TestRounded: a node is the rounded sum of its halves, as a leader adds them up,
 // whoever computes which; and those of a unit are sums as they always were,
-// rounded once, as factors are.
+// rounded once, as factors are. What Node reports as final keeps its bits.
 func TestRounded(t *testing.T) {
 	pool := kernels.NewPool(2)
 	defer pool.Close()
@@ -57,15 +57,24 @@ func TestRounded(t *testing.T) {
 			t.Fatalf("%d layers have factors, want 1", len(form.Products))
 		}
 		net.Init(1, params)
-		compute := func(j *state.Job, step int, n tree.Node) ([]float32, digest.Sums) {
+		compute := func(j *state.Job, step int, n tree.Node, early bool) ([]float32, digest.Sums) {
 			c, err := New(j, net, set, nil, pool)
 			if err != nil {
 				t.Fatal(err)
 			}
 			grad := make([]float32, c.GradientLen(step, n))
 			c.Plan(step, []tree.Node{n})
-			sums := c.Node(params, step, n, grad, nil)
+			var final func(int)
+			var tails [][]float32
+			if early {
+				final = func(from int) { tails = append(tails, slices.Clone(grad[from:])) }
+			}
+			sums := c.Node(params, step, n, grad, final)
 			c.Stop()
+			changed := slices.ContainsFunc(tails, func(v []float32) bool { return !slices.Equal(v, grad[len(grad)-len(v):]) })
+			if early && (changed || len(tails) != 2 || len(grad)-len(tails[1]) != 70*7) {
+				t.Errorf("unit %d, step %d, node %v: %d reports, want 2 that leave only the first layer; changed since: %t", unit, step, n, len(tails), changed)
+			}
 			return grad, sums
 		}
 		plain := roundedJob(0)
@@ -76,7 +85,7 @@ func TestRounded(t *testing.T) {
 				return nil, digest.Sums{}
 			}
 			if n.High-n.Low == unit {
-				grad, sums := compute(plain, step, n)
+				grad, sums := compute(plain, step, n, false)
 				floats.RoundBF16(grad)
 				return grad, sums
 			}
@@ -100,7 +109,10 @@ func TestRounded(t *testing.T) {
 				if n.High-n.Low < unit || state.Examples(j.Sequence, step, n.Low, n.High) == 0 {
 					continue
 				}
-				got, sums := compute(j, step, n)
+				got, sums := compute(j, step, n, true)
+				if late, _ := compute(j, step, n, false); !slices.Equal(late, got) {
+					t.Errorf("unit %d, step %d, node %v: reports change the gradient", unit, step, n)
+				}
 				want, wantSums := sum(step, n)
 				if !floats.IsBF16(got) || !slices.EqualFunc(got, want, func(a, b float32) bool { return math.Float32bits(a) == math.Float32bits(b) }) || sums != wantSums {
 					t.Errorf("unit %d, step %d, node %v: %v with %+v, want %v with %+v", unit, step, n, got, sums, want, wantSums)
