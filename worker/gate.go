@@ -103,14 +103,17 @@ func (g *Gate) Out(now time.Duration, m bus.Message) bool {
 	return g.open(now)
 }
 
-// In says why a message is not for this worker, or returns nil. A hello is from a worker
-// with the same name, which may be this one. The process that started first keeps the
+// In says why a message is not for this worker, or returns nil. It accepts only hellos
+// with this worker's name, which may be its own. The process that started first keeps the
 // name.
 func (g *Gate) In(now time.Duration, m bus.Message) error {
 	if err := m.CheckCluster(g.uid); err != nil && !g.Rules.AnyCluster {
 		return err
 	}
 	if h := m.GetHello(); h != nil {
+		if m.From != g.Self {
+			return bus.OtherSender
+		}
 		if h.GetIncarnation() < g.Incarnation && !h.GetLeaving() {
 			g.twinAt = max(now, 1)
 		}

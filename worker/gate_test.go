@@ -91,3 +91,19 @@ func TestTheFirstKeepsTheName(t *testing.T) {
 		t.Error("the name is not free after the first one has gone")
 	}
 }
+
+// TestOtherNamesAreNoTwins: the hello of an older worker with another name arrives on one
+// of this worker's subjects. This worker keeps its name.
+func TestOtherNamesAreNoTwins(t *testing.T) {
+	g, older := gateOf("2"), gateOf("1")
+	older.Self = "w0"
+	for _, g := range []*Gate{g, older} {
+		g.Located(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
+	}
+	if err := g.In(time.Second, helloOf(older, 0)); err != bus.OtherSender {
+		t.Errorf("the hello of another worker: %v, want %v", err, bus.OtherSender)
+	}
+	if got := g.Problem(time.Second); got != "" || !g.Out(time.Second, helloOf(g, 0)) {
+		t.Errorf("the gate is closed, with problem %q", got)
+	}
+}

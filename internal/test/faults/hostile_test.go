@@ -188,7 +188,7 @@ func TestGarbageChangesNothing(t *testing.T) {
 	}
 	t.Logf("thrown: %v", r.thrown)
 	counted(c, t, "r", "partial", "gradient", "row", "hello")
-	counted(c, t, "w", "gradient", "row", "plan")
+	counted(c, t, "w", "gradient", "row", "plan", "hello")
 }
 
 // counted requires that the processes of one sort have counted malformed frames,
