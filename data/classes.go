@@ -63,7 +63,11 @@ func (l *layout) classesIn(f *folder, least int) ([]class, error) {
 
 func (l *layout) wrongNumber(f *folder, classes []class) error {
 	if len(classes) == 1 {
-		return fmt.Errorf("%s holds only one class, %s: a network needs at least two to tell apart, each in a folder of its own", l.full(f), classes[0].name)
+		found := classes[0].name
+		if empty := f.withoutImages(); len(empty) > 0 {
+			found += ", and no images in " + firstOf(empty)
+		}
+		return fmt.Errorf("%s holds only one class, %s: a network needs at least two to tell apart, each in a folder of its own", l.full(f), found)
 	}
 	return fmt.Errorf("%s holds %d folders of classes: at most %d are read", l.full(f), len(classes), maxClasses)
 }

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/csv"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -109,8 +110,10 @@ func isBlank(cell string) bool { return strings.TrimSpace(cell) == "" }
 func (t *table) begin() error {
 	for {
 		row, err := t.read()
-		if err != nil {
-			return fmt.Errorf("holds no rows of numbers: %w", err)
+		if err == io.EOF {
+			return errors.New("holds no rows of numbers: want a row for each picture, with its label and its pixels")
+		} else if err != nil {
+			return err
 		}
 		for len(row) > 0 && isBlank(row[len(row)-1]) {
 			row = row[:len(row)-1]
@@ -215,7 +218,11 @@ func (t *table) wrong(line, column int, cell string) error {
 	if column < len(t.header) {
 		name = fmt.Sprintf(" (%.40q)", t.header[column])
 	}
-	return fmt.Errorf("row %d, column %d%s is %.40q: want whole numbers, and pixels from 0 to 255", line, column+1, name, cell)
+	remedy := ""
+	if _, whole := number(cell, t.comma); !whole && line == t.lines[0] { // the whole column may be like this
+		remedy = "; remove columns that hold neither labels nor pixels"
+	}
+	return fmt.Errorf("row %d, column %d%s is %.40q: want whole numbers, and pixels from 0 to 255%s", line, column+1, name, cell, remedy)
 }
 
 // number reads a cell. Some programs write whole numbers as 12.0, or as 12,0.

@@ -204,6 +204,8 @@ func TestTableErrors(t *testing.T) {
 		"empty cell":  {strings.Replace(good, "\n1,1,3,", "\n1,1,,", 1), []string{"row 3, column 3", `is ""`}},
 		"cut off":     {good[:len(good)-9], []string{"row 5 has", "cut off"}},
 		"no square":   {strings.ReplaceAll(good, "\n", ",7,7\n"), []string{"66 values", "want a square"}},
+		"remarks":     {strings.ReplaceAll(good, "\n", ",seen\n"), []string{"row 2, column 66", "remove columns"}},
+		"only names":  {tableHeader, []string{"no rows of numbers", "a row for each picture"}},
 		"only labels": {"label\n1\n", []string{"train.csv"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -262,16 +262,20 @@ func (l *layout) readTest(f *folder) error {
 
 // noteEmpty adds a note about the folders in f that hold no images.
 func (l *layout) noteEmpty(f *folder) {
-	var empty []string
-	for _, inner := range f.folders {
-		if inner.total == 0 && inner.err == nil {
-			empty = append(empty, inner.path)
-		}
-	}
-	switch {
+	switch empty := f.withoutImages(); {
 	case len(empty) == 1:
 		l.note("the folder %s is not used: it holds no images", empty[0])
 	case len(empty) > 1:
 		l.note("%d folders are not used, since they hold no images: %s", len(empty), firstOf(empty))
 	}
+}
+
+// withoutImages returns the paths of the folders in f that hold no images.
+func (f *folder) withoutImages() (paths []string) {
+	for _, inner := range f.folders {
+		if inner.total == 0 && inner.err == nil {
+			paths = append(paths, inner.path)
+		}
+	}
+	return paths
 }

@@ -109,6 +109,7 @@ func TestLayoutErrors(t *testing.T) {
 		"images and a table":  {files: "images/1.png images/labels.csv", want: []string{"images in images, which is no name", "labels.csv are not read"}},
 		"flat splits":         {files: "Train/1.png Test/1.png", want: []string{"images in Test, Train, which is no name", "a folder of its own"}},
 		"one class":           {files: "train/cat/1.png test/cat/1.png", want: []string{"only one class, cat"}},
+		"one with images":     {files: "cat/1.png dog/notes.txt", want: []string{"only one class, cat, and no images in dog"}},
 		"one folder":          {files: "cat/1.png", want: []string{"only one class, cat"}},
 		"sets by colour":      {files: "color/a/1.png color/b/1.png gray/a/1.png gray/b/1.png", want: []string{"folders called a, b", "/color; if color, gray are the classes", "--nested"}},
 		"examples beside":     {files: "Dataset/0/1.png Dataset/1/1.png Examples/1.png", want: []string{"only Dataset holds folders of its own, 0, 1", "/Dataset"}},

@@ -30,7 +30,9 @@ type format struct {
 	files string
 	// detect reports whether the files at a place have this format.
 	detect func(at place) bool
-	// read reads the set called name.
+	// read reads the set called name. If it returns no test examples, some of each
+	// class are set aside: then the training examples must implement labelled, as
+	// held does.
 	read func(ctx context.Context, name string, at place, o Options) (source, error)
 	// loose means that folders of images may also contain such files, with
 	// features or measurements of the images.
