@@ -23,7 +23,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	job, err := c.Submit(ctx, client.Submission{
 		RequestID: "example-00000001", // the same ID always gives the same job
 		File:      []byte("{model: lenet-relu, data: digits, epochs: 1, batch: 1000}"),
