@@ -36,6 +36,7 @@ type Envelope struct {
 	//	*Envelope_Ack
 	//	*Envelope_Head
 	//	*Envelope_Credit
+	//	*Envelope_Probe
 	Body isEnvelope_Body `protobuf_oneof:"body"`
 	Term uint64          `protobuf:"varint,9,opt,name=term,proto3" json:"term,omitempty"` // Raft term of the leader that sends or receives the message
 	Job  string          `protobuf:"bytes,10,opt,name=job,proto3" json:"job,omitempty"`
@@ -165,6 +166,15 @@ func (x *Envelope) GetCredit() *Credit {
 	return nil
 }
 
+func (x *Envelope) GetProbe() *Probe {
+	if x != nil {
+		if x, ok := x.Body.(*Envelope_Probe); ok {
+			return x.Probe
+		}
+	}
+	return nil
+}
+
 func (x *Envelope) GetTerm() uint64 {
 	if x != nil {
 		return x.Term
@@ -240,6 +250,10 @@ type Envelope_Credit struct {
 	Credit *Credit `protobuf:"bytes,12,opt,name=credit,proto3,oneof"`
 }
 
+type Envelope_Probe struct {
+	Probe *Probe `protobuf:"bytes,15,opt,name=probe,proto3,oneof"`
+}
+
 func (*Envelope_Hello) isEnvelope_Body() {}
 
 func (*Envelope_Plan) isEnvelope_Body() {}
@@ -258,6 +272,8 @@ func (*Envelope_Head) isEnvelope_Body() {}
 
 func (*Envelope_Credit) isEnvelope_Body() {}
 
+func (*Envelope_Probe) isEnvelope_Body() {}
+
 // Hello is a worker's heartbeat. All replicas receive it.
 type Hello struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -274,6 +290,8 @@ type Hello struct {
 	Idle              bool                   `protobuf:"varint,11,opt,name=idle,proto3" json:"idle,omitempty"`                                     // the worker has nothing to compute: it has sent all results
 	Warning           string                 `protobuf:"bytes,12,opt,name=warning,proto3" json:"warning,omitempty"`                                // a problem that does not prevent work
 	Memory            uint64                 `protobuf:"varint,13,opt,name=memory,proto3" json:"memory,omitempty"`                                 // bytes of memory that its process may use (host.Memory); 0 if unknown
+	Received          uint64                 `protobuf:"varint,14,opt,name=received,proto3" json:"received,omitempty"`                             // bytes of vectors that have arrived; while it grows, the worker's link is busy
+	Widest            uint32                 `protobuf:"varint,15,opt,name=widest,proto3" json:"widest,omitempty"`                                 // most micro-batches in one of its nodes; 0 if there is no limit
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -395,6 +413,20 @@ func (x *Hello) GetWarning() string {
 func (x *Hello) GetMemory() uint64 {
 	if x != nil {
 		return x.Memory
+	}
+	return 0
+}
+
+func (x *Hello) GetReceived() uint64 {
+	if x != nil {
+		return x.Received
+	}
+	return 0
+}
+
+func (x *Hello) GetWidest() uint32 {
+	if x != nil {
+		return x.Widest
 	}
 	return 0
 }
@@ -578,7 +610,8 @@ type Partial struct {
 	LossSum       float64                `protobuf:"fixed64,8,opt,name=loss_sum,json=lossSum,proto3" json:"loss_sum,omitempty"`
 	Correct       uint32                 `protobuf:"varint,9,opt,name=correct,proto3" json:"correct,omitempty"`
 	Examples      uint32                 `protobuf:"varint,10,opt,name=examples,proto3" json:"examples,omitempty"`
-	Top5          uint32                 `protobuf:"varint,11,opt,name=top5,proto3" json:"top5,omitempty"` // examples for which fewer than 5 logits exceed the label's
+	Top5          uint32                 `protobuf:"varint,11,opt,name=top5,proto3" json:"top5,omitempty"`                                     // examples for which fewer than 5 logits exceed the label's
+	ComputeNanos  uint64                 `protobuf:"varint,12,opt,name=compute_nanos,json=computeNanos,proto3" json:"compute_nanos,omitempty"` // time that the worker has computed in this step; 0 if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -690,6 +723,91 @@ func (x *Partial) GetTop5() uint32 {
 	return 0
 }
 
+func (x *Partial) GetComputeNanos() uint64 {
+	if x != nil {
+		return x.ComputeNanos
+	}
+	return 0
+}
+
+// Probe asks the leader whether chunks of a node were lost. It travels behind
+// them, so none of them is in a queue when it arrives. A Credit answers it.
+type Probe struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          uint64                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`
+	Low           uint32                 `protobuf:"varint,2,opt,name=low,proto3" json:"low,omitempty"`
+	High          uint32                 `protobuf:"varint,3,opt,name=high,proto3" json:"high,omitempty"`
+	Sent          uint32                 `protobuf:"varint,4,opt,name=sent,proto3" json:"sent,omitempty"`       // chunks
+	Attempt       uint32                 `protobuf:"varint,5,opt,name=attempt,proto3" json:"attempt,omitempty"` // how often the worker has begun to send the node
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Probe) Reset() {
+	*x = Probe{}
+	mi := &file_wire_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Probe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Probe) ProtoMessage() {}
+
+func (x *Probe) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Probe.ProtoReflect.Descriptor instead.
+func (*Probe) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Probe) GetStep() uint64 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *Probe) GetLow() uint32 {
+	if x != nil {
+		return x.Low
+	}
+	return 0
+}
+
+func (x *Probe) GetHigh() uint32 {
+	if x != nil {
+		return x.High
+	}
+	return 0
+}
+
+func (x *Probe) GetSent() uint32 {
+	if x != nil {
+		return x.Sent
+	}
+	return 0
+}
+
+func (x *Probe) GetAttempt() uint32 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
 // Gradient is one chunk of a step's gradient. The last chunk is sent first,
 // because it is ready first.
 type Gradient struct {
@@ -705,7 +823,7 @@ type Gradient struct {
 
 func (x *Gradient) Reset() {
 	*x = Gradient{}
-	mi := &file_wire_proto_msgTypes[5]
+	mi := &file_wire_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -717,7 +835,7 @@ func (x *Gradient) String() string {
 func (*Gradient) ProtoMessage() {}
 
 func (x *Gradient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[5]
+	mi := &file_wire_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -730,7 +848,7 @@ func (x *Gradient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gradient.ProtoReflect.Descriptor instead.
 func (*Gradient) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{5}
+	return file_wire_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Gradient) GetRecipeHash() []byte {
@@ -768,7 +886,8 @@ func (x *Gradient) GetRow() *StepRow {
 	return nil
 }
 
-// Head tells all processes the progress of the job, every 100 ms.
+// Head tells all processes the progress of the job, every 100 ms. It travels
+// behind the gradients that were sent before it.
 type Head struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RecipeHash    []byte                 `protobuf:"bytes,1,opt,name=recipe_hash,json=recipeHash,proto3" json:"recipe_hash,omitempty"`
@@ -778,13 +897,15 @@ type Head struct {
 	Plan          uint64                 `protobuf:"varint,5,opt,name=plan,proto3" json:"plan,omitempty"`  // version of the current plan
 	Committed     uint64                 `protobuf:"varint,6,opt,name=committed,proto3" json:"committed,omitempty"`
 	Quarantined   []*Quarantined         `protobuf:"bytes,7,rep,name=quarantined,proto3" json:"quarantined,omitempty"`
+	Unsent        uint32                 `protobuf:"varint,8,opt,name=unsent,proto3" json:"unsent,omitempty"`                  // published gradients that the leader is still sending
+	UpNanos       uint64                 `protobuf:"varint,9,opt,name=up_nanos,json=upNanos,proto3" json:"up_nanos,omitempty"` // the leader's clock, by which receivers measure delays
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Head) Reset() {
 	*x = Head{}
-	mi := &file_wire_proto_msgTypes[6]
+	mi := &file_wire_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +917,7 @@ func (x *Head) String() string {
 func (*Head) ProtoMessage() {}
 
 func (x *Head) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[6]
+	mi := &file_wire_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +930,7 @@ func (x *Head) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Head.ProtoReflect.Descriptor instead.
 func (*Head) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{6}
+	return file_wire_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Head) GetRecipeHash() []byte {
@@ -861,6 +982,20 @@ func (x *Head) GetQuarantined() []*Quarantined {
 	return nil
 }
 
+func (x *Head) GetUnsent() uint32 {
+	if x != nil {
+		return x.Unsent
+	}
+	return 0
+}
+
+func (x *Head) GetUpNanos() uint64 {
+	if x != nil {
+		return x.UpNanos
+	}
+	return 0
+}
+
 // Quarantined is a worker that gets no blocks because it computed wrong
 // results. After a restart of its process, the machine is assumed to be
 // repaired.
@@ -875,7 +1010,7 @@ type Quarantined struct {
 
 func (x *Quarantined) Reset() {
 	*x = Quarantined{}
-	mi := &file_wire_proto_msgTypes[7]
+	mi := &file_wire_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +1022,7 @@ func (x *Quarantined) String() string {
 func (*Quarantined) ProtoMessage() {}
 
 func (x *Quarantined) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[7]
+	mi := &file_wire_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +1035,7 @@ func (x *Quarantined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quarantined.ProtoReflect.Descriptor instead.
 func (*Quarantined) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{7}
+	return file_wire_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Quarantined) GetWorker() string {
@@ -933,13 +1068,14 @@ type Credit struct {
 	Low           uint32                 `protobuf:"varint,2,opt,name=low,proto3" json:"low,omitempty"`
 	High          uint32                 `protobuf:"varint,3,opt,name=high,proto3" json:"high,omitempty"`
 	Chunks        uint32                 `protobuf:"varint,4,opt,name=chunks,proto3" json:"chunks,omitempty"`
+	Lost          uint32                 `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"` // the attempt of a Probe that found chunks missing, else 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_wire_proto_msgTypes[8]
+	mi := &file_wire_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -951,7 +1087,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[8]
+	mi := &file_wire_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -964,7 +1100,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{8}
+	return file_wire_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Credit) GetStep() uint64 {
@@ -995,12 +1131,19 @@ func (x *Credit) GetChunks() uint32 {
 	return 0
 }
 
+func (x *Credit) GetLost() uint32 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
+}
+
 var File_wire_proto protoreflect.FileDescriptor
 
 const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"wire.proto\x12\tconvoy.v1\x1a\tlog.proto\"\xf5\x03\n" +
+	"wire.proto\x12\tconvoy.v1\x1a\tlog.proto\"\x9f\x04\n" +
 	"\bEnvelope\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x10.convoy.v1.HelloH\x00R\x05hello\x12%\n" +
 	"\x04plan\x18\x02 \x01(\v2\x0f.convoy.v1.PlanH\x00R\x04plan\x12%\n" +
@@ -1010,14 +1153,15 @@ const file_wire_proto_rawDesc = "" +
 	"\x03row\x18\x06 \x01(\v2\x12.convoy.v1.StepRowH\x00R\x03row\x12\"\n" +
 	"\x03ack\x18\a \x01(\v2\x0e.convoy.v1.AckH\x00R\x03ack\x12%\n" +
 	"\x04head\x18\b \x01(\v2\x0f.convoy.v1.HeadH\x00R\x04head\x12+\n" +
-	"\x06credit\x18\f \x01(\v2\x11.convoy.v1.CreditH\x00R\x06credit\x12\x12\n" +
+	"\x06credit\x18\f \x01(\v2\x11.convoy.v1.CreditH\x00R\x06credit\x12(\n" +
+	"\x05probe\x18\x0f \x01(\v2\x10.convoy.v1.ProbeH\x00R\x05probe\x12\x12\n" +
 	"\x04term\x18\t \x01(\x04R\x04term\x12\x10\n" +
 	"\x03job\x18\n" +
 	" \x01(\tR\x03job\x12\x12\n" +
 	"\x04from\x18\v \x01(\tR\x04from\x12\x12\n" +
 	"\x04bf16\x18\r \x01(\bR\x04bf16\x12\x18\n" +
 	"\acluster\x18\x0e \x01(\tR\aclusterB\x06\n" +
-	"\x04body\"\xea\x02\n" +
+	"\x04body\"\x9e\x03\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12-\n" +
 	"\x12arithmetic_version\x18\x02 \x01(\rR\x11arithmeticVersion\x12\x18\n" +
@@ -1032,7 +1176,9 @@ const file_wire_proto_rawDesc = "" +
 	" \x01(\x04R\fcomputeNanos\x12\x12\n" +
 	"\x04idle\x18\v \x01(\bR\x04idle\x12\x18\n" +
 	"\awarning\x18\f \x01(\tR\awarning\x12\x16\n" +
-	"\x06memory\x18\r \x01(\x04R\x06memory\"\xb5\x01\n" +
+	"\x06memory\x18\r \x01(\x04R\x06memory\x12\x1a\n" +
+	"\breceived\x18\x0e \x01(\x04R\breceived\x12\x16\n" +
+	"\x06widest\x18\x0f \x01(\rR\x06widest\"\xb5\x01\n" +
 	"\x04Plan\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x10\n" +
@@ -1046,7 +1192,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
 	"\x04high\x18\x03 \x01(\rR\x04high\x12\x12\n" +
-	"\x04copy\x18\x04 \x01(\bR\x04copy\"\x8d\x02\n" +
+	"\x04copy\x18\x04 \x01(\bR\x04copy\"\xb2\x02\n" +
 	"\aPartial\x12\x1f\n" +
 	"\vrecipe_hash\x18\x01 \x01(\fR\n" +
 	"recipeHash\x12\x12\n" +
@@ -1060,14 +1206,21 @@ const file_wire_proto_rawDesc = "" +
 	"\acorrect\x18\t \x01(\rR\acorrect\x12\x1a\n" +
 	"\bexamples\x18\n" +
 	" \x01(\rR\bexamples\x12\x12\n" +
-	"\x04top5\x18\v \x01(\rR\x04top5\"\x93\x01\n" +
+	"\x04top5\x18\v \x01(\rR\x04top5\x12#\n" +
+	"\rcompute_nanos\x18\f \x01(\x04R\fcomputeNanos\"o\n" +
+	"\x05Probe\x12\x12\n" +
+	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x10\n" +
+	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
+	"\x04high\x18\x03 \x01(\rR\x04high\x12\x12\n" +
+	"\x04sent\x18\x04 \x01(\rR\x04sent\x12\x18\n" +
+	"\aattempt\x18\x05 \x01(\rR\aattempt\"\x93\x01\n" +
 	"\bGradient\x12\x1f\n" +
 	"\vrecipe_hash\x18\x01 \x01(\fR\n" +
 	"recipeHash\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\x04R\x04step\x12\x14\n" +
 	"\x05chunk\x18\x03 \x01(\rR\x05chunk\x12\x16\n" +
 	"\x06chunks\x18\x04 \x01(\rR\x06chunks\x12$\n" +
-	"\x03row\x18\x05 \x01(\v2\x12.convoy.v1.StepRowR\x03row\"\xd5\x01\n" +
+	"\x03row\x18\x05 \x01(\v2\x12.convoy.v1.StepRowR\x03row\"\x88\x02\n" +
 	"\x04Head\x12\x1f\n" +
 	"\vrecipe_hash\x18\x01 \x01(\fR\n" +
 	"recipeHash\x12\x16\n" +
@@ -1076,16 +1229,19 @@ const file_wire_proto_rawDesc = "" +
 	"\x05chain\x18\x04 \x01(\fR\x05chain\x12\x12\n" +
 	"\x04plan\x18\x05 \x01(\x04R\x04plan\x12\x1c\n" +
 	"\tcommitted\x18\x06 \x01(\x04R\tcommitted\x128\n" +
-	"\vquarantined\x18\a \x03(\v2\x16.convoy.v1.QuarantinedR\vquarantined\"_\n" +
+	"\vquarantined\x18\a \x03(\v2\x16.convoy.v1.QuarantinedR\vquarantined\x12\x16\n" +
+	"\x06unsent\x18\b \x01(\rR\x06unsent\x12\x19\n" +
+	"\bup_nanos\x18\t \x01(\x04R\aupNanos\"_\n" +
 	"\vQuarantined\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"Z\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"n\n" +
 	"\x06Credit\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
 	"\x04high\x18\x03 \x01(\rR\x04high\x12\x16\n" +
-	"\x06chunks\x18\x04 \x01(\rR\x06chunksB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\x06chunks\x18\x04 \x01(\rR\x06chunks\x12\x12\n" +
+	"\x04lost\x18\x05 \x01(\rR\x04lostB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_wire_proto_rawDescOnce sync.Once
@@ -1099,37 +1255,39 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_wire_proto_goTypes = []any{
 	(*Envelope)(nil),    // 0: convoy.v1.Envelope
 	(*Hello)(nil),       // 1: convoy.v1.Hello
 	(*Plan)(nil),        // 2: convoy.v1.Plan
 	(*Want)(nil),        // 3: convoy.v1.Want
 	(*Partial)(nil),     // 4: convoy.v1.Partial
-	(*Gradient)(nil),    // 5: convoy.v1.Gradient
-	(*Head)(nil),        // 6: convoy.v1.Head
-	(*Quarantined)(nil), // 7: convoy.v1.Quarantined
-	(*Credit)(nil),      // 8: convoy.v1.Credit
-	(*StepRow)(nil),     // 9: convoy.v1.StepRow
-	(*Ack)(nil),         // 10: convoy.v1.Ack
+	(*Probe)(nil),       // 5: convoy.v1.Probe
+	(*Gradient)(nil),    // 6: convoy.v1.Gradient
+	(*Head)(nil),        // 7: convoy.v1.Head
+	(*Quarantined)(nil), // 8: convoy.v1.Quarantined
+	(*Credit)(nil),      // 9: convoy.v1.Credit
+	(*StepRow)(nil),     // 10: convoy.v1.StepRow
+	(*Ack)(nil),         // 11: convoy.v1.Ack
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: convoy.v1.Envelope.hello:type_name -> convoy.v1.Hello
 	2,  // 1: convoy.v1.Envelope.plan:type_name -> convoy.v1.Plan
 	3,  // 2: convoy.v1.Envelope.want:type_name -> convoy.v1.Want
 	4,  // 3: convoy.v1.Envelope.partial:type_name -> convoy.v1.Partial
-	5,  // 4: convoy.v1.Envelope.gradient:type_name -> convoy.v1.Gradient
-	9,  // 5: convoy.v1.Envelope.row:type_name -> convoy.v1.StepRow
-	10, // 6: convoy.v1.Envelope.ack:type_name -> convoy.v1.Ack
-	6,  // 7: convoy.v1.Envelope.head:type_name -> convoy.v1.Head
-	8,  // 8: convoy.v1.Envelope.credit:type_name -> convoy.v1.Credit
-	9,  // 9: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
-	7,  // 10: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	6,  // 4: convoy.v1.Envelope.gradient:type_name -> convoy.v1.Gradient
+	10, // 5: convoy.v1.Envelope.row:type_name -> convoy.v1.StepRow
+	11, // 6: convoy.v1.Envelope.ack:type_name -> convoy.v1.Ack
+	7,  // 7: convoy.v1.Envelope.head:type_name -> convoy.v1.Head
+	9,  // 8: convoy.v1.Envelope.credit:type_name -> convoy.v1.Credit
+	5,  // 9: convoy.v1.Envelope.probe:type_name -> convoy.v1.Probe
+	10, // 10: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
+	8,  // 11: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -1148,6 +1306,7 @@ func file_wire_proto_init() {
 		(*Envelope_Ack)(nil),
 		(*Envelope_Head)(nil),
 		(*Envelope_Credit)(nil),
+		(*Envelope_Probe)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1155,7 +1314,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -90,6 +90,8 @@ func (r *Replica) receive(m bus.Message) {
 		err := error(bus.OtherJob)
 		if h := m.GetHello(); h != nil {
 			err = r.takeHello(m, h)
+		} else if m.GetPartial() != nil {
+			r.fleet.heard(m.From)
 		}
 		if !r.jobs.receive(m) && err != nil {
 			r.messenger.refused(m.Refuse(err))

@@ -83,6 +83,13 @@ func (f *fleet) hello(m bus.Message, h *api.Hello) error {
 	return nil
 }
 
+// heard notes a chunk from a worker, whose hellos may wait behind its chunks.
+func (f *fleet) heard(worker string) {
+	if w := f.workers[worker]; w != nil {
+		w.At = f.clock()
+	}
+}
+
 // release tells a worker that its job has ended.
 func (f *fleet) release(worker string, h *api.Hello, term uint64) {
 	f.plans++

@@ -7,6 +7,7 @@ import (
 	"convoy/api"
 	"convoy/internal/bus"
 	"convoy/internal/state"
+	"convoy/ps/wire"
 )
 
 func (m *Machine) fetchedGradient(ev FetchedGradient) {
@@ -67,6 +68,9 @@ func (m *Machine) gradientChunk(msg bus.Message, c *api.Gradient) error {
 		m.confirmed = 0
 	}
 	_, err := m.out.Receive(m.keeper, &m.missing, msg, true)
+	if err == nil {
+		m.bytesIn += uint64(4 * len(msg.Data))
+	}
 	return err
 }
 
@@ -90,7 +94,7 @@ func (m *Machine) headed(term uint64, h *api.Head) error {
 	case h.Step > uint64(m.job.Sequence.Len()):
 		return bus.OtherStep
 	}
-	m.heardAt, m.headStep = m.out.Now, int(h.Step)
+	m.heardAt, m.headStep, m.headSent = m.out.Now, int(h.Step), wire.Sent(h)
 	if chain := m.keeper.Chain(); m.headStep == m.keeper.Step() && !bytes.Equal(h.Chain, chain[:]) && len(m.computing) == 0 {
 		m.out.Note("job %s step %d: the leader has another state; fetching it", m.out.Job, m.headStep)
 		m.refetch = true
@@ -131,7 +135,7 @@ func (m *Machine) offer(leader string) {
 func (m *Machine) repairIfBehind() {
 	t := m.keeper.Step()
 	switch {
-	case m.fetching || m.headStep <= t:
+	case m.fetching || m.headSent <= t:
 		m.missing.Found()
 	case !m.missing.Late(m.out.Now, t):
 	case m.headStep == t+1:

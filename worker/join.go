@@ -78,7 +78,7 @@ func (m *Machine) drop() {
 	}
 	m.out.Job, m.job, m.keeper, m.early, m.fetched = "", nil, nil, nil, nil
 	m.joining, m.fetching, m.refetch, m.problem, m.differs = false, false, false, "", 0
-	m.headStep = 0
+	m.headStep, m.headSent = 0, 0
 	m.missing.Found()
 	m.results, m.requests = results{}, nil
 }

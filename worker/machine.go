@@ -43,6 +43,7 @@ type Rules struct {
 	DropResults  bool // results are dropped once they are sent
 	DropGradient bool // the gradient applied last is not kept for a new leader
 	SendEarly    bool // chunks are sent before they are computed
+	NoProbe      bool // a result is sent again whenever the leader asks for it
 	AnyCluster   bool // messages of another cluster are accepted, see Gate
 }
 
@@ -72,6 +73,8 @@ type Machine struct {
 	refetch      bool // the state here is of no use: any fetched one replaces it
 	missing      wire.Missing
 	headStep     int
+	headSent     int    // gradients that the leader has sent
+	bytesIn      uint64 // of gradients over the bus
 	offeredAt    time.Duration
 	helloAt      time.Duration
 	heardAt      time.Duration // when a message of a leader last arrived
@@ -154,6 +157,7 @@ func (m *Machine) hello(leaving bool) {
 		Incarnation: m.cfg.Incarnation, ArithmeticVersion: job.ArithmeticVersion, Threads: uint32(m.cfg.Threads),
 		Plan: m.plan.version, Leaving: leaving, Problem: m.problem, Warning: m.warning,
 		UpNanos: uint64(m.out.Now), ComputeNanos: uint64(spent), Memory: m.cfg.Memory,
+		Received: m.bytesIn, Widest: uint32(m.widest),
 	}
 	if m.keeper != nil {
 		h.Ready, h.Step, h.Idle = true, uint64(m.keeper.Step()), len(m.computing) == 0
@@ -237,7 +241,7 @@ func (m *Machine) computed(ev Computed) {
 	if m.keeper == nil || ev.Step != m.keeper.Step() {
 		return
 	}
-	m.results.add(ev)
+	m.results.add(ev, m.out.Now-m.computeBegun)
 	m.sendResults()
 }
 

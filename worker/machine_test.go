@@ -223,8 +223,19 @@ func TestWant(t *testing.T) {
 	want := func(step uint64, low, high uint32) Received {
 		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Step: step, Low: low, High: high}}}, nil)
 	}
-	if p := partials(d.step(want(0, 0, 1))); len(p) != 1 || p[0].High != 2 {
-		t.Errorf("wanted [0,1): %v", p)
+	sent := asked[Send](d.step(want(0, 0, 1)))
+	if len(sent) != 1 || sent[0].Message.GetProbe().GetHigh() != 2 {
+		t.Fatalf("wanted [0,1): %v, want a probe behind [0,2)", sent)
+	}
+	answer := func(lost uint32) Received {
+		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Credit{Credit: &api.Credit{High: 2, Lost: lost}}}, nil)
+	}
+	if p := partials(d.step(answer(0))); len(p) != 0 {
+		t.Errorf("nothing was lost: %v", p)
+	}
+	lost := answer(sent[0].Message.GetProbe().Attempt)
+	if p := partials(d.step(lost, lost)); len(p) != 1 || p[0].High != 2 {
+		t.Errorf("two probes have found [0,2) lost: %v, want it once", p)
 	}
 	if c := asked[Compute](d.step(want(0, 2, 4))); len(c) != 1 || !slices.Equal(c[0].Nodes, tree.Cover(2, 4)) {
 		t.Errorf("wanted [2,4): %v", c)

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"slices"
+	"time"
 
 	"convoy/api"
 	"convoy/internal/bus"
@@ -25,10 +26,13 @@ type results struct {
 // they are computed.
 type result struct {
 	Computed
-	term         uint64 // of the leader that it was sent to; 0: none
-	sent         int    // chunks
-	acknowledged int    // chunks
-	dropped      bool   // see Rules.DropResults
+	term         uint64        // of the leader that it was sent to; 0: none
+	sent         int           // chunks
+	acknowledged int           // chunks
+	attempt      uint32        // how often it was begun to be sent
+	missed       bool          // the leader has asked for it
+	took         time.Duration // to compute it and the nodes before it
+	dropped      bool          // see Rules.DropResults
 }
 
 // begin forgets the results of other steps.
@@ -40,12 +44,12 @@ func (r *results) begin(step int) {
 }
 
 // add takes a node, or more of one.
-func (r *results) add(c Computed) {
+func (r *results) add(c Computed, took time.Duration) {
 	if d := r.result(c.Node); d != nil {
-		d.Computed = c
+		d.Computed, d.took = c, took
 		return
 	}
-	r.done = append(r.done, &result{Computed: c})
+	r.done = append(r.done, &result{Computed: c, took: took})
 	if slices.Contains(r.copies, c.Node) {
 		r.prioritise(func(d *result) bool { return d.Node == c.Node })
 	}
@@ -133,12 +137,12 @@ func (r *results) resend(n tree.Node) {
 	r.wanted = append(slices.DeleteFunc(r.wanted, func(e tree.Node) bool { return within(e, n) }), n)
 }
 
-// prioritise marks results as not sent, and moves them before those that wait for credits.
+// prioritise marks results as missed, and moves them before those that wait for credits.
 func (r *results) prioritise(are func(*result) bool) {
 	var first, rest []*result
 	for _, d := range r.done {
 		if are(d) {
-			d.term = 0
+			d.missed = true
 			first = append(first, d)
 		} else {
 			rest = append(rest, d)
@@ -154,6 +158,9 @@ func (r *results) credit(c *api.Credit) error {
 		return bus.OtherStep
 	}
 	d.acknowledged = max(d.acknowledged, int(c.Chunks))
+	if c.Lost == d.attempt {
+		d.term = 0
+	}
 	return nil
 }
 
@@ -163,12 +170,14 @@ func (m *Machine) sendResults() {
 	if m.plan.leader == "" || m.keeper == nil || m.results.step != m.keeper.Step() {
 		return
 	}
+	m.probe()
 	for _, r := range m.results.done {
 		if r.dropped {
 			continue
 		}
 		if r.term != m.out.Term {
 			r.term, r.sent, r.acknowledged = m.out.Term, 0, 0
+			r.attempt++
 		}
 		chunks := max(1, state.Chunks(len(r.Data), m.cfg.ChunkFloats))
 		for ; r.sent < chunks && (r.final(chunks) || m.cfg.Rules.SendEarly); r.sent++ {
@@ -178,6 +187,23 @@ func (m *Machine) sendResults() {
 			m.sendChunk(r, chunks)
 		}
 		r.dropped = m.cfg.Rules.DropResults && r.sent == chunks
+	}
+}
+
+// probe answers for the results that the leader misses. Their chunks may only wait in a
+// queue, so a probe follows them, and they are sent again only if it finds some lost.
+func (m *Machine) probe() {
+	for _, d := range m.results.done {
+		switch {
+		case !d.missed || d.term != m.out.Term || d.sent == 0:
+		case len(d.Data) == 0 || m.cfg.Rules.NoProbe: // it is as short as a probe
+			d.term = 0
+		default:
+			m.out.Send(bus.ReplicaIn(m.cfg.Cluster, m.plan.leader), &api.Envelope{Body: &api.Envelope_Probe{Probe: &api.Probe{
+				Step: uint64(d.Step), Low: uint32(d.Node.Low), High: uint32(d.Node.High), Sent: uint32(d.sent), Attempt: d.attempt,
+			}}})
+		}
+		d.missed = false
 	}
 }
 
@@ -198,5 +224,6 @@ func (m *Machine) sendChunk(d *result, chunks int) {
 		Low: uint32(d.Node.Low), High: uint32(d.Node.High),
 		Chunk: uint32(i), Chunks: uint32(chunks),
 		LossSum: d.Sums.Loss, Correct: uint32(d.Sums.Correct), Top5: uint32(d.Sums.Top5), Examples: uint32(d.Sums.Examples),
+		ComputeNanos: uint64(d.took),
 	}}}, part, d.Buffer)
 }

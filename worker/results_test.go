@@ -38,7 +38,7 @@ func TestDue(t *testing.T) {
 		widest := cmp.Or(c.widest, seq.MicroBatches)
 		r := results{step: c.step, wanted: c.extra}
 		for _, n := range c.done {
-			r.add(Computed{Step: c.step, Node: n})
+			r.add(Computed{Step: c.step, Node: n}, 0)
 		}
 		if got := r.due(seq, c.low, c.high, 1, widest); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
@@ -61,8 +61,9 @@ func TestCopies(t *testing.T) {
 	if p := partials(d.step(computed(0, 0, 4))); len(p) != wire.Window || p[0].High != 4 {
 		t.Errorf("%d chunks of the copy, want %d of [0,4)", len(p), wire.Window)
 	}
-	if p := partials(d.step(Idle{}, copied(0, 0, 4))); len(p) != wire.Window || p[0].High != 4 {
-		t.Errorf("%d chunks when it is wanted again", len(p))
+	lost := from("r1", 1, &api.Envelope{Body: &api.Envelope_Credit{Credit: &api.Credit{High: 4, Lost: 1}}}, nil)
+	if p := partials(d.step(Idle{}, copied(0, 0, 4), lost)); len(p) != wire.Window || p[0].High != 4 {
+		t.Errorf("%d chunks when it is wanted again and was lost", len(p))
 	}
 	for _, w := range []Received{copied(0, 1, 3), copied(0, 2, 2), copied(0, 0, 8)} {
 		if got := d.step(w); len(asked[Compute](got)) != 0 {

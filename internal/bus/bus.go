@@ -9,9 +9,9 @@
 // that it notices and never blocks its caller. The protocol above repairs
 // losses over gRPC. The package promises three things. A message arrives
 // complete and unchanged, or not at all. Messages of one kind (control, or
-// floats) from one sender to one subject keep their order. Calls of one
+// bulk) from one sender to one subject keep their order. Calls of one
 // subscription's function never overlap. There is no order between control
-// messages and floats: a Plan may overtake a gradient or arrive after it.
+// and bulk messages: a Plan may overtake a gradient or arrive after it.
 //
 // At-most-once delivery with separate repair follows NATS' core protocol and
 // the end-to-end argument (Saltzer, Reed and Clark, 1984).

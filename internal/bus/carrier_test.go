@@ -77,7 +77,7 @@ func testDelivers(t *testing.T, a, b Carrier) {
 	for _, m := range everyKind() {
 		publish(t, a, ReplicaIn("x", "c1"), m)
 		all := []<-chan Message{got, own}
-		if _, over := a.(*NATS); over && m.bulk() {
+		if _, over := a.(*NATS); over && m.Bulk() {
 			all = all[:1]
 		}
 		for _, c := range all {

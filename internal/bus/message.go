@@ -32,8 +32,14 @@ const (
 	prefixBytes = sumBytes + 4
 )
 
-// bulk reports whether m is of a kind that carries floats.
-func (m Message) bulk() bool { return m.GetPartial() != nil || m.GetGradient() != nil }
+// vector reports whether m is of a kind that carries floats.
+func (m Message) vector() bool { return m.GetPartial() != nil || m.GetGradient() != nil }
+
+// Bulk reports whether m travels in order with the floats. Rows, heads and probes do: when
+// one arrives, floats that were sent before it and are still missing were lost.
+func (m Message) Bulk() bool {
+	return m.vector() || m.GetRow() != nil || m.GetHead() != nil || m.GetProbe() != nil
+}
 
 // width returns the number of bytes for each float of m in a frame.
 func (m Message) width() int {
@@ -62,7 +68,7 @@ func (m Message) Check() error {
 	if total := prefixBytes + proto.Size(m.Envelope) + m.width()*len(m.Data); total > MaxPayload {
 		return fmt.Errorf("a message of %d bytes is longer than %d: send smaller chunks", total, MaxPayload)
 	}
-	if len(m.Data) > 0 && !m.bulk() {
+	if len(m.Data) > 0 && !m.vector() {
 		return fmt.Errorf("%d floats follow a message of kind %T", len(m.Data), m.Body)
 	}
 	if m.GetBf16() && !floats.IsBF16(m.Data) {

@@ -180,7 +180,7 @@ func (n *NATS) Publish(subject string, m Message) error {
 		return err
 	}
 	l := n.control
-	if m.bulk() {
+	if m.Bulk() {
 		l, subject = n.bulk, subject+bulkSuffix
 	}
 	select {

@@ -93,7 +93,7 @@ func (c *collection) add(now time.Duration, worker string, p *api.Partial, data 
 		return 0, false, fmt.Errorf("node %v has %d examples, not %d with %d correct and %d within the top 5", n, c.examples(n), p.Examples, p.Correct, p.Top5)
 	case p.Chunks < 1 || int64(p.Chunks) > int64(max(c.floats(n), 1)):
 		return 0, false, fmt.Errorf("node %v comes in %d chunks", n, p.Chunks)
-	case have != nil && !c.rules.countTwice && (have.worker == worker || !c.wanted[key] || c.copies[key] != nil):
+	case !c.needs(key) && !c.rules.countTwice:
 		return int(p.Chunks), false, nil
 	}
 	in := c.parts[key]
@@ -152,12 +152,24 @@ func (c *collection) release() {
 	c.nodes, c.copies, c.parts = nil, nil, nil
 }
 
-// lost notes that results of a worker are asked for again. They then say nothing of the
-// carrier's speed.
-func (c *collection) lost(worker string) {
-	for key, in := range c.parts {
-		in.again = in.again || key.worker == worker
+// probe returns how many of the chunks that a worker has sent are here or not needed. A
+// result that has lost some says nothing of the carrier's speed.
+func (c *collection) probe(key part, sent int) (count int) {
+	in := c.parts[key]
+	switch {
+	case !c.needs(key):
+		return sent
+	case in == nil:
+		return 0
 	}
+	in.again = in.again || in.Count() < sent
+	return in.Count()
+}
+
+// needs reports whether a worker's result of a node would be kept.
+func (c *collection) needs(key part) bool {
+	have := c.nodes[key.node]
+	return have == nil || have.worker != key.worker && c.wanted[key] && c.copies[key] == nil
 }
 
 // measure takes the carrier's speed from a result that is whole.

@@ -122,7 +122,7 @@ func (x *crosscheck) helper(c *check, idle bool) string {
 func (x *crosscheck) answering(c *check) bool {
 	eligible := x.schedule.eligible()
 	return slices.ContainsFunc(c.asked, func(r request) bool {
-		return x.out.Now < r.until && x.collect.of(r.worker, c.node) == nil && slices.Contains(eligible, r.worker)
+		return (x.out.Now < r.until || x.schedule.queued(r.worker)) && x.collect.of(r.worker, c.node) == nil && slices.Contains(eligible, r.worker)
 	})
 }
 

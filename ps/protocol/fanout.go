@@ -22,6 +22,7 @@ const maxOnTheWay = 2
 type fanout struct {
 	out       *wire.Outbox
 	listeners func() []listener // who takes gradients now
+	live      *liveness
 
 	queue     []*state.Gradient // the first is being sent
 	open      int               // chunks at its beginning that are not known yet
@@ -87,6 +88,14 @@ func (f *fanout) begin() {
 // sending reports whether a gradient that is known as a whole is being sent.
 func (f *fanout) sending() bool { return len(f.queue) > 0 && f.open == 0 }
 
+// unsent is the number of gradients before a step that are still being sent.
+func (f *fanout) unsent(step int) int {
+	if !f.sending() {
+		return 0
+	}
+	return max(0, step-f.queue[0].Step())
+}
+
 // lastSent is when the last whole gradient was sent: now while one is being sent.
 func (f *fanout) lastSent() time.Duration {
 	if f.sending() {
@@ -111,7 +120,7 @@ func (f *fanout) push() {
 				return
 			}
 			if f.sent >= f.slowest()+wire.Window {
-				if f.out.Now-f.movedAt < stalledAfter {
+				if f.out.Now-f.movedAt < stalledAfter || !f.live.still(stalledAfter/2) {
 					return
 				}
 				f.drop()

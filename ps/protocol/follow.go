@@ -6,6 +6,7 @@ import (
 	"convoy/api"
 	"convoy/internal/bus"
 	"convoy/internal/state"
+	"convoy/ps/wire"
 )
 
 // follow applies the gradients that have arrived. Each is acknowledged as soon as it is in
@@ -42,7 +43,10 @@ func (m *Machine) headed(term uint64, h *api.Head) error {
 	case h.Step > uint64(m.job.Sequence.Len()):
 		return bus.OtherStep
 	}
-	m.headAt, m.headStep = m.out.Now, int(h.Step)
+	m.headAt, m.headStep = m.out.Now, wire.Sent(h)
+	if h.Leader == m.leader {
+		m.headDelay.Add(m.out.Now, m.headClock.Waited(&m.out, h.UpNanos))
+	}
 	m.cfg.Quarantined.learn(h.Quarantined)
 	m.acknowledge()
 	return nil
@@ -50,6 +54,9 @@ func (m *Machine) headed(term uint64, h *api.Head) error {
 
 func (m *Machine) gradientChunk(msg bus.Message, c *api.Gradient) error {
 	count, err := m.out.Receive(m.keeper, &m.repair.missing, msg, m.lead == nil)
+	if count > 0 && msg.From == m.leader {
+		m.headAt = m.out.Now // heads wait behind chunks
+	}
 	if f := m.cfg.rules.chunk; f != nil && m.lead == nil && count > 0 {
 		f(m, c, msg.Data)
 	}
@@ -103,4 +110,4 @@ func (m *Machine) acknowledgeReceived(received int) {
 }
 
 // quiet reports whether the bus brings nothing from the leader.
-func (m *Machine) quiet() bool { return m.out.Now-m.headAt > quietAfter }
+func (m *Machine) quiet() bool { return m.out.Now-m.headAt > quietAfter+m.headDelay.Margin(m.out.Now) }

@@ -28,6 +28,7 @@ type leader struct {
 	m        *Machine
 	adoption adoption
 	receipts receipts
+	live     liveness
 	schedule scheduler
 	collect  *collection // of the keeper's step
 	checks   crosscheck
@@ -42,14 +43,15 @@ type leader struct {
 
 func newLeader(m *Machine) *leader {
 	l := &leader{m: m, movedAt: m.out.Now, adoption: newAdoption(m.out.Now), receipts: newReceipts(&m.members, m.cfg.rules)}
-	l.fan = fanout{out: &m.out, listeners: l.listeners}
+	l.live = liveness{out: &m.out, silence: m.cfg.Silence}
+	l.fan = fanout{out: &m.out, listeners: l.listeners, live: &l.live}
 	l.log = proposals{
 		out: &m.out, job: m.job, members: &m.members, receipts: &l.receipts, rules: m.cfg.rules,
 		checkpoints: map[uint64]map[string]string{},
 	}
 	l.schedule = scheduler{
 		out: &m.out, job: m.job, submit: m.record.Submit, workers: m.workers, quarantine: m.cfg.Quarantined,
-		silence: m.cfg.Silence, chunkFloats: m.cfg.ChunkFloats, versions: m.cfg.Plans, lastSent: l.fan.lastSent,
+		live: &l.live, versions: m.cfg.Plans, lastSent: l.fan.lastSent,
 		reassigned: map[string]string{}, waited: map[string]time.Duration{},
 	}
 	l.checks = crosscheck{
@@ -161,6 +163,7 @@ func (l *leader) begin() {
 		before.release()
 	}
 	l.ready, l.movedAt = nil, l.m.out.Now
+	l.live.begin()
 	l.schedule.begin(l.collect)
 	l.checks.begin(l.collect)
 }
@@ -253,16 +256,19 @@ func (l *leader) partial(msg bus.Message, p *api.Partial) error {
 	l.collect.hold(worker, tree.Node{Low: int(p.Low), High: int(p.High)}, msg.Buffer)
 	if fresh {
 		l.movedAt = l.m.out.Now
-		l.schedule.received(worker)
+		l.live.moved(l.m.workers[worker])
+		l.schedule.received(worker, time.Duration(p.ComputeNanos))
 	} else {
 		err = bus.Duplicate
 	}
 	if !fresh || count%wire.CreditEvery == 0 { // a chunk comes twice if a credit was lost
-		l.m.out.Send(bus.WorkerIn(l.m.cfg.Cluster, worker), &api.Envelope{Body: &api.Envelope_Credit{
-			Credit: &api.Credit{Step: p.Step, Low: p.Low, High: p.High, Chunks: uint32(count)},
-		}})
+		l.sendCredit(worker, &api.Credit{Step: p.Step, Low: p.Low, High: p.High, Chunks: uint32(count)})
 	}
 	return err
+}
+
+func (l *leader) sendCredit(worker string, c *api.Credit) {
+	l.m.out.Send(bus.WorkerIn(l.m.cfg.Cluster, worker), &api.Envelope{Body: &api.Envelope_Credit{Credit: c}})
 }
 
 // refuse says why a worker's result is of no use for the step being collected, or returns
@@ -286,9 +292,7 @@ func (l *leader) refuse(worker string, p *api.Partial) error {
 
 // credit notes how many chunks of a gradient a receiver has.
 func (l *leader) credit(from string, c *api.Credit) {
-	if w := l.m.workers[from]; w != nil {
-		w.caughtUp = l.m.out.Now // it will be, once it has the rest
-	}
+	l.live.moved(l.m.workers[from])
 	l.fan.credit(from, c)
 }
 
@@ -302,6 +306,9 @@ func (l *leader) acknowledged(a *api.Ack) {
 
 // hello answers a worker's hello.
 func (l *leader) hello(id string) {
+	if w := l.m.workers[id]; w != nil && w.At == l.m.out.Now {
+		l.live.hello(w)
+	}
 	if l.m.keeper != nil && l.adoption.done && l.m.running() {
 		l.schedule.greet(id, l.m.keeper.Step())
 	}
@@ -319,7 +326,7 @@ func (l *leader) sendHead() {
 	chain := l.m.keeper.Chain()
 	l.m.out.Send(bus.Gradients(l.m.cfg.Cluster, l.m.job.ID), &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{
 		RecipeHash: l.m.job.Hash[:], Leader: l.m.cfg.Self,
-		Step: uint64(l.m.keeper.Step()), Chain: chain[:],
+		Step: uint64(l.m.keeper.Step()), Chain: chain[:], Unsent: uint32(l.fan.unsent(l.m.keeper.Step())), UpNanos: uint64(l.m.out.Now),
 		Plan: l.schedule.plan.version, Committed: l.m.record.Committed, Quarantined: l.m.cfg.Quarantined.list(l.m.workers),
 	}}})
 }

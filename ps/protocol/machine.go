@@ -75,13 +75,15 @@ type Machine struct {
 	before  string  // the other replica that led last, "" if unknown
 	lead    *leader // nil unless this replica leads
 
-	headAt   time.Duration // when the leader was last heard of on the bus
-	headStep int           // the step it collects
-	askedAt  time.Duration
-	repair   repair
-	saves    saves
-	workers  Workers
-	figures  Figures
+	headAt    time.Duration // when the leader was last heard of on the bus
+	headStep  int           // the gradients that it has sent
+	headClock wire.Clock
+	headDelay wire.Delay
+	askedAt   time.Duration
+	repair    repair
+	saves     saves
+	workers   Workers
+	figures   Figures
 }
 
 // NewMachine returns the machine of a job whose record is in the log.
@@ -124,7 +126,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		if ev.Term != m.out.Term || ev.Leader != m.leader {
 			m.repair = repair{differs: m.repair.differs}
 			m.out.Term, m.leader, m.lead = ev.Term, ev.Leader, nil
-			m.headAt, m.headStep = m.out.Now, 0
+			m.headAt, m.headStep, m.headClock = m.out.Now, 0, wire.Clock{}
 		}
 	case Membership:
 		m.members.joining = ev.Joining
@@ -220,6 +222,11 @@ func (m *Machine) take(msg bus.Message) error {
 	case *api.Envelope_Partial:
 		if m.lead != nil {
 			return m.lead.partial(msg, body.Partial)
+		}
+		return bus.OldTerm
+	case *api.Envelope_Probe:
+		if m.lead != nil {
+			return m.lead.probed(msg.From, body.Probe)
 		}
 		return bus.OldTerm
 	case *api.Envelope_Credit:

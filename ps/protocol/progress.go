@@ -32,8 +32,8 @@ func (s *scheduler) begin(c *collection) {
 func (s *scheduler) began() time.Duration { return max(s.step.begun, s.lastSent(), s.plan.at) }
 
 // received notes that a worker has sent something new, and measures it once its whole block
-// is here.
-func (s *scheduler) received(id string) {
+// is here. computed is how long it says that it has computed, or 0.
+func (s *scheduler) received(id string, computed time.Duration) {
 	s.step.heard[id] = s.out.Now
 	i := slices.IndexFunc(s.plan.assigned, func(a assignment) bool { return a.worker == id })
 	if i < 0 || s.step.done[id] {
@@ -49,7 +49,7 @@ func (s *scheduler) received(id string) {
 	if w := s.workers[id]; w != nil && s.step.helped[id] {
 		w.speed.patience = min(w.speed.patience+1, maxPatience)
 	}
-	s.measure(a)
+	s.measure(a, computed)
 }
 
 // finished ends the step. Workers whose blocks helpers have computed meanwhile are measured
@@ -66,7 +66,7 @@ func (s *scheduler) finished() {
 			w.speed.patience = max(w.speed.patience-1, 0)
 		}
 		if s.out.Now-s.began() > s.expected(a.worker, a.low, a.high) {
-			s.measure(a)
+			s.measure(a, 0)
 		}
 	}
 }
@@ -112,7 +112,7 @@ func (s *scheduler) helper(n tree.Node, idle bool, except func(id string) bool) 
 	best, at := "", time.Duration(0)
 	for _, id := range s.eligible() {
 		free := s.free(id)
-		if except(id) || idle && (free > s.out.Now || s.owesBlock(id)) {
+		if except(id) || !s.workers[id].fits(n) || idle && (free > s.out.Now || s.owesBlock(id)) {
 			continue
 		}
 		if done := max(s.out.Now, free) + s.expected(id, n.Low, n.High); best == "" || done < at {

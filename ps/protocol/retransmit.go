@@ -7,11 +7,10 @@ import (
 	"convoy/api"
 	"convoy/internal/bus"
 	"convoy/internal/tree"
-	"convoy/ps/wire"
 )
 
 // retryAtMost bounds the time between two requests for lost results.
-const retryAtMost = time.Second
+const retryAtMost = 400 * time.Millisecond
 
 // retry is when a worker was asked again, and how long its answer may take.
 type retry struct {
@@ -20,10 +19,13 @@ type retry struct {
 
 // retransmit asks workers again for results that the bus has lost. A worker with nothing to
 // compute has sent all that it knows of. If something of that is missing and nothing
-// arrives any more, the result or the request for it was lost. So the time to find out does
+// arrives any more, the result or the request for it may be lost. The time to find out does
 // not depend on how fast workers compute, and a loss does not make a worker count as slow:
 // timeouts that follow from measured times would grow with each loss (Karn and Partridge,
 // "Improving round-trip time estimates in reliable transport protocols", 1987).
+//
+// The request is cheap if the chunks only wait in a queue: the worker first sends a probe
+// behind them.
 //
 // copies returns the nodes that a worker still has to send for the cross-check.
 func (s *scheduler) retransmit(copies func(worker string) []tree.Node) {
@@ -32,29 +34,19 @@ func (s *scheduler) retransmit(copies func(worker string) []tree.Node) {
 		if !w.Hello.Idle || int(w.Hello.Step) != s.collect.step || w.Term != s.out.Term || w.Hello.Plan != s.plan.version {
 			continue
 		}
-		since, wait := max(s.began(), s.step.heard[id], s.step.asked[id]), s.lossTimeout()
+		since, wait := max(s.began(), s.step.heard[id], s.step.asked[id]), lateFloor
 		if before != nil && before.at >= since {
 			since, wait = before.at, before.wait
 		}
 		if w.At-since > wait && s.requestAgain(id, copies(id)) {
-			s.step.again[id] = &retry{s.out.Now, min(2*wait, max(retryAtMost, wait))}
+			s.step.again[id] = &retry{s.out.Now, min(2*wait, retryAtMost)}
 		}
 	}
-}
-
-// lossTimeout is how long the chunks that a worker has sent may take to arrive: as long as a
-// window of them takes.
-func (s *scheduler) lossTimeout() time.Duration {
-	if s.collect.speed == 0 {
-		return lateFloor
-	}
-	return max(lateFloor, time.Duration(4*wire.Window*float64(s.chunkFloats)/s.collect.speed*float64(time.Second)))
 }
 
 // requestAgain asks a worker for all that it still has to send: copies, and what is missing
 // of its block. It reports whether that is anything.
 func (s *scheduler) requestAgain(id string, copies []tree.Node) bool {
-	s.collect.lost(id)
 	for _, n := range copies {
 		s.want(id, n, true)
 	}
@@ -79,4 +71,21 @@ func (s *scheduler) want(id string, n tree.Node, copied bool) {
 	s.out.Send(bus.WorkerIn(s.out.Cluster, id), &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{
 		Step: uint64(s.collect.step), Low: uint32(n.Low), High: uint32(n.High), Copy: copied,
 	}}})
+}
+
+// probed tells a worker whether the chunks before its probe have arrived.
+func (l *leader) probed(worker string, p *api.Probe) error {
+	if !l.collecting() || p.Step != uint64(l.collect.step) {
+		return bus.OtherStep
+	}
+	c := &api.Credit{Step: p.Step, Low: p.Low, High: p.High}
+	c.Chunks = uint32(l.collect.probe(part{worker, tree.Node{Low: int(p.Low), High: int(p.High)}}, int(p.Sent)))
+	if c.Chunks < p.Sent {
+		c.Lost = p.Attempt
+		if r := l.schedule.step.again[worker]; r != nil {
+			r.wait = lateFloor // no queue is in the way
+		}
+	}
+	l.sendCredit(worker, c)
+	return nil
 }

@@ -29,8 +29,7 @@ func TestLostResultsAreAskedForAgain(t *testing.T) {
 	s.publishes(s.sends("w1", 0, 2))
 }
 
-// A loss does not change the measured speed of the carrier, so the next one is noticed as
-// soon as the first.
+// The next loss is noticed as soon as the first.
 func TestALossDoesNotSlowTheNextRequest(t *testing.T) {
 	s := newStory(t, 2, nil)
 	s.sends("w2", 2, 4)
@@ -48,7 +47,6 @@ func TestALossDoesNotSlowTheNextRequest(t *testing.T) {
 	s.pass(time.Second)
 	s.expect("its last chunk was lost", s.idles("w1"), []string{"[0,2)"})
 	s.publishes(bring(chunks - 1))
-	if got := s.m.lead.schedule.lossTimeout(); got != lateFloor {
-		t.Errorf("what is lost next is asked for after %v, want %v", got, lateFloor)
-	}
+	s.pass(lateFloor + wire.TickEvery)
+	s.expect("the next loss", s.idles("w1"), []string{"[0,2)"})
 }

@@ -23,15 +23,14 @@ const (
 // scheduler decides which worker computes which micro-batches. It owns the standing plan
 // and what is known of the workers' progress with the step.
 type scheduler struct {
-	out         *wire.Outbox
-	job         *state.Job
-	submit      *api.JobSubmit // its limits on workers
-	workers     Workers
-	quarantine  Quarantine
-	silence     time.Duration        // a worker that is unheard for longer gets no blocks
-	chunkFloats int                  // of a chunk on the wire
-	versions    *uint64              // of the newest plan of any job here
-	lastSent    func() time.Duration // when the last gradient was sent, which workers wait for
+	out        *wire.Outbox
+	job        *state.Job
+	submit     *api.JobSubmit // its limits on workers
+	workers    Workers
+	quarantine Quarantine
+	live       *liveness
+	versions   *uint64              // of the newest plan of any job here
+	lastSent   func() time.Duration // when the last gradient was sent, which workers wait for
 
 	plan        plan
 	collect     *collection // of the step, nil before the first one
@@ -65,7 +64,7 @@ type assignment struct {
 func (s *scheduler) eligible() []string {
 	var ids []string
 	for id, w := range s.workers {
-		if s.out.Now-w.At > s.silence || s.out.Now-w.caughtUp > max(behindAfter, 4*s.interval) || w.Job != s.job.ID || !w.Hello.Ready || w.Unfit() != "" {
+		if s.live.gone(w) || w.At-w.caughtUp > max(behindAfter, 4*s.interval) || w.Job != s.job.ID || !w.Hello.Ready || w.Unfit() != "" {
 			continue
 		}
 		if _, is := s.quarantine.Has(id, w); !is {
@@ -201,7 +200,7 @@ func (s *scheduler) reassignedTo(id string) string {
 // listeners are the workers that take the job's gradients.
 func (s *scheduler) listeners() (all []listener) {
 	for id, w := range s.workers {
-		if w.Job == s.job.ID && w.Hello.Ready && s.out.Now-w.At <= s.silence {
+		if w.Job == s.job.ID && w.Hello.Ready && !s.live.gone(w) {
 			all = append(all, listener{id, w.Hello.Step})
 		}
 	}
@@ -222,7 +221,7 @@ func describe(assigned []assignment) string {
 // forget drops workers that have been silent for long.
 func (s *scheduler) forget() {
 	for id, w := range s.workers {
-		if s.out.Now-w.At > forgetAfter {
+		if s.live.unheard(w, forgetAfter) {
 			delete(s.workers, id)
 		}
 	}

@@ -302,7 +302,7 @@ func (sim *simulation) deliver(from, to *process, subject string, m bus.Message,
 	if sim.faulty && sim.chance(0.02) {
 		at += sim.between(0, 300*time.Millisecond)
 	}
-	key := route{from, to, subject, m.GetPartial() != nil || m.GetGradient() != nil}
+	key := route{from, to, subject, m.Bulk()}
 	at = max(at, sim.lastAt[key])
 	sim.lastAt[key] = at
 	arrive := func() {

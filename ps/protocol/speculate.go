@@ -36,9 +36,11 @@ type lateNode struct {
 // late returns the nodes that are overdue.
 func (s *scheduler) late() (all []lateNode) {
 	for _, a := range s.plan.assigned {
-		expected := s.expected(a.worker, a.low, a.high)
-		if s.step.done[a.worker] || expected == 0 || s.out.Now-s.began() <= s.patience(a.worker, expected) ||
-			s.out.Now-s.step.heard[a.worker] < lateFloor {
+		expected, began := s.expected(a.worker, a.low, a.high), s.began()
+		if w := s.workers[a.worker]; w != nil {
+			began = max(began, w.since)
+		}
+		if s.step.done[a.worker] || expected == 0 || !s.live.passed(began, s.patience(a.worker, expected)) || s.queued(a.worker) {
 			continue
 		}
 		for _, n := range s.missing(a) {
@@ -46,6 +48,17 @@ func (s *scheduler) late() (all []lateNode) {
 		}
 	}
 	return all
+}
+
+// queued reports whether the links may be what holds up a worker: chunks still move, or the
+// worker says that it waits for the gradient or has computed everything.
+func (s *scheduler) queued(id string) bool {
+	if !s.live.still(lateFloor) {
+		return true
+	}
+	w := s.workers[id]
+	return w != nil && (w.Hello.Idle || int(w.Hello.Step) < s.collect.step) &&
+		!s.live.unheard(w, lateFloor) && !s.live.still(max(behindAfter, s.interval))
 }
 
 // missing are the largest nodes of a worker's block of which nothing is here.

@@ -17,8 +17,8 @@ const (
 )
 
 // speed is how fast a worker has been lately: the seconds that an example costs it, in
-// training steps and in evaluations; 0 while unknown. It includes the transfer of messages,
-// but not that of the gradients' sums.
+// training steps and in evaluations; 0 while unknown. The worker measures it, so time in
+// queues does not count.
 type speed struct {
 	train, evaluate float64
 	at              time.Duration // when it was last measured
@@ -65,19 +65,22 @@ func (s *scheduler) transferTimeOfSums() float64 {
 	return float64(4*s.collect.form.Sums) / speed
 }
 
-// measure takes the time since the step began as what a worker needs for its block.
-func (s *scheduler) measure(a assignment) {
+// measure takes the time that a worker has computed as what it needs for its block. If that
+// is 0, the time since the step began stands in for it.
+func (s *scheduler) measure(a assignment, computed time.Duration) {
 	w := s.workers[a.worker]
 	examples := state.Examples(s.job.Sequence, s.collect.step, a.low, a.high)
-	took := (s.out.Now - s.began()).Seconds()
-	if w == nil || examples == 0 || took <= 0 {
+	if w == nil || examples == 0 || s.plan.at > s.step.begun { // it may have had results before this plan
 		return
 	}
-	if s.plan.at > s.step.begun || s.step.again[a.worker] != nil {
-		return // it may have had results before this plan, and a lost message says nothing of it
+	took := computed.Seconds()
+	if computed <= 0 && s.step.again[a.worker] == nil { // a lost message says nothing of it
+		took = (s.out.Now - s.began()).Seconds()
+		took = max(took-s.transferTime()*float64(nodes(a.low, a.high)), took/4)
 	}
-	took = max(took-s.transferTime()*float64(nodes(a.low, a.high)), took/4)
-	w.speed.add(s.out.Now, s.evaluates(), took/float64(examples))
+	if took > 0 {
+		w.speed.add(s.out.Now, s.evaluates(), took/float64(examples))
+	}
 }
 
 // expected is how long a worker should take for [low, high) of the step. One that has not

@@ -6,6 +6,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/bus"
+	"convoy/internal/tree"
 	"convoy/job"
 	"convoy/ps/wire"
 )
@@ -26,6 +27,11 @@ type Worker struct {
 	Job   string
 	At    time.Duration // of the hello
 
+	heard     time.Duration // when it last sent or acknowledged a chunk
+	since     time.Duration // when it was first seen at its step
+	clock     wire.Clock
+	receiving bool          // chunks have reached it since the hello before
+	gone      bool          // see liveness.gone
 	caughtUp  time.Duration // when it last was at the leader's step
 	speed     speed
 	lateNoted time.Duration // until then the log does not say again that it is late
@@ -37,6 +43,11 @@ func (w *Worker) Unfit() string {
 		return fmt.Sprintf("it has arithmetic version %d, the coordinators have %d: run the same release everywhere", w.Hello.ArithmeticVersion, job.ArithmeticVersion)
 	}
 	return w.Hello.Problem
+}
+
+// fits reports whether the worker has the memory to compute a node as a whole.
+func (w *Worker) fits(n tree.Node) bool {
+	return w.Hello.Widest == 0 || n.High-n.Low <= int(w.Hello.Widest)
 }
 
 // Workers are the workers that a replica has heard of, by name.
@@ -67,10 +78,17 @@ func (all Workers) hello(now time.Duration, msg bus.Message, step uint64) error 
 		delete(all, msg.From)
 		return nil
 	}
-	w := &Worker{Hello: h, Term: msg.Term, Job: msg.Job, At: now, caughtUp: now}
+	w := &Worker{Hello: h, Term: msg.Term, Job: msg.Job, At: now, since: now, caughtUp: now}
 	if before := all[msg.From]; before != nil {
 		w.speed, w.lateNoted = before.speed, before.lateNoted
-		if h.Step < step {
+		if h.Incarnation == before.Hello.Incarnation {
+			w.clock = before.clock
+			w.receiving = h.Received > before.Hello.Received && h.Step+1 >= step
+		}
+		if h.Step == before.Hello.Step {
+			w.since = before.since
+		}
+		if h.Step < step && !w.receiving {
 			w.caughtUp = before.caughtUp
 		}
 	}

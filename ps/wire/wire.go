@@ -23,8 +23,8 @@ const (
 	CreditEvery = Window / 2
 	// TickEvery is the time between two Ticks of a machine.
 	TickEvery = 20 * time.Millisecond
-	// RepairAfter is how long the bus may take to bring a gradient. After that it is
-	// fetched over gRPC.
+	// RepairAfter is how long a gradient may be missing behind a head that says it was
+	// sent. After that it is fetched over gRPC.
 	RepairAfter = 150 * time.Millisecond
 	// MaxProblem bounds the text of a worker's problem, in bytes.
 	MaxProblem = 1024
@@ -51,10 +51,16 @@ type Outbox struct {
 	Round   bool   // vectors travel as bfloat16
 
 	actions []any
+	awake   time.Duration // since when the process has not stood still
 }
 
 // Begin starts a step.
-func (o *Outbox) Begin(now time.Duration) { o.Now, o.actions = now, nil }
+func (o *Outbox) Begin(now time.Duration) {
+	if now-o.Now > pauseAfter {
+		o.awake = now
+	}
+	o.Now, o.actions = now, nil
+}
 
 // Actions returns what the step asks for so far.
 func (o *Outbox) Actions() []any { return o.actions }
@@ -128,3 +134,6 @@ func (m *Missing) Late(now time.Duration, step int) bool {
 	}
 	return now-m.since > RepairAfter
 }
+
+// Sent returns the number of gradients that the leader had sent before a head.
+func Sent(h *api.Head) int { return int(h.Step) - int(h.Unsent) }

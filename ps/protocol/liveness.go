@@ -1,0 +1,60 @@
+package protocol
+
+import (
+	"time"
+
+	"convoy/ps/wire"
+)
+
+// liveness tells workers that are gone from workers whose messages wait in a queue. On a
+// full link a false alarm makes things worse: others compute and send the same again. So
+// silence says nothing while chunks still move, and timeouts grow with the measured delay.
+type liveness struct {
+	out     *wire.Outbox
+	silence time.Duration // after which a worker is gone, if no message waits
+	delay   wire.Delay    // of hellos
+
+	movedAt       time.Duration // when a chunk last arrived, here or at a worker
+	begun, before time.Duration // when this step began, and the one before it
+}
+
+func (v *liveness) begin() { v.begun, v.before = v.out.Now, v.begun }
+
+// hello takes what a worker's last hello shows of the links.
+func (v *liveness) hello(w *Worker) {
+	v.delay.Add(v.out.Now, w.clock.Waited(v.out, w.Hello.UpNanos))
+	if w.receiving {
+		v.movedAt = v.out.Now
+	}
+}
+
+// moved notes that a worker has sent or acknowledged a chunk. w is nil for a replica.
+func (v *liveness) moved(w *Worker) {
+	v.movedAt = v.out.Now
+	if w != nil {
+		w.heard, w.caughtUp, w.gone = v.out.Now, v.out.Now, false
+	}
+}
+
+// passed reports whether more than limit has passed since some time, beyond what queues
+// explain.
+func (v *liveness) passed(since, limit time.Duration) bool {
+	return v.out.Now-since > limit+v.delay.Margin(v.out.Now)
+}
+
+// still reports whether no chunk has moved for some time.
+func (v *liveness) still(limit time.Duration) bool { return v.passed(v.movedAt, limit) }
+
+// unheard reports whether nothing has come from a worker for some time.
+func (v *liveness) unheard(w *Worker, limit time.Duration) bool {
+	return v.passed(max(w.At, w.heard), limit)
+}
+
+// gone reports whether a worker is silent although the links are idle, or was silent for a
+// whole step. It stays gone until it is heard again.
+func (v *liveness) gone(w *Worker) bool {
+	if v.unheard(w, v.silence) && (v.still(v.silence) || max(w.At, w.heard) < v.before) {
+		w.gone = true
+	}
+	return w.gone
+}
