@@ -1083,6 +1083,8 @@ type JobStatus struct {
 	TestTop5           float64                `protobuf:"fixed64,30,opt,name=test_top5,json=testTop5,proto3" json:"test_top5,omitempty"`           // in the last evaluation, 0 to 1
 	HasTestTop5        bool                   `protobuf:"varint,31,opt,name=has_test_top5,json=hasTestTop5,proto3" json:"has_test_top5,omitempty"` // false if there are at most 5 classes
 	Turn               uint64                 `protobuf:"varint,32,opt,name=turn,proto3" json:"turn,omitempty"`                                    // how often the job was paused or resumed
+	Scaling            string                 `protobuf:"bytes,33,opt,name=scaling,proto3" json:"scaling,omitempty"`                               // for people: what a step costs and what more workers gain; empty until it is measured
+	Sums               string                 `protobuf:"bytes,34,opt,name=sums,proto3" json:"sums,omitempty"`                                     // for people: who adds the gradients of a running job
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1339,6 +1341,20 @@ func (x *JobStatus) GetTurn() uint64 {
 		return x.Turn
 	}
 	return 0
+}
+
+func (x *JobStatus) GetScaling() string {
+	if x != nil {
+		return x.Scaling
+	}
+	return ""
+}
+
+func (x *JobStatus) GetSums() string {
+	if x != nil {
+		return x.Sums
+	}
+	return ""
 }
 
 type MissingShardsRequest struct {
@@ -2477,7 +2493,7 @@ const file_jobs_proto_rawDesc = "" +
 	"up_seconds\x18\b \x01(\x01R\tupSeconds\x12'\n" +
 	"\x0fcompute_seconds\x18\t \x01(\x01R\x0ecomputeSeconds\x12!\n" +
 	"\fwait_seconds\x18\n" +
-	" \x01(\x01R\vwaitSeconds\"\xf4\b\n" +
+	" \x01(\x01R\vwaitSeconds\"\xa2\t\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -2514,7 +2530,9 @@ const file_jobs_proto_rawDesc = "" +
 	"\x0fcheckpoint_step\x18\x1d \x01(\x04R\x0echeckpointStep\x12\x1b\n" +
 	"\ttest_top5\x18\x1e \x01(\x01R\btestTop5\x12\"\n" +
 	"\rhas_test_top5\x18\x1f \x01(\bR\vhasTestTop5\x12\x12\n" +
-	"\x04turn\x18  \x01(\x04R\x04turn\x1a>\n" +
+	"\x04turn\x18  \x01(\x04R\x04turn\x12\x18\n" +
+	"\ascaling\x18! \x01(\tR\ascaling\x12\x12\n" +
+	"\x04sums\x18\" \x01(\tR\x04sums\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"2\n" +

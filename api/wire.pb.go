@@ -21,8 +21,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Envelope is the head of every message on the bus. Floats accompany Partial
-// and Gradient.
+// Envelope is the head of every message on the bus. Floats accompany Partial,
+// Gradient, Addend and Part.
 type Envelope struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Body:
@@ -37,6 +37,8 @@ type Envelope struct {
 	//	*Envelope_Head
 	//	*Envelope_Credit
 	//	*Envelope_Probe
+	//	*Envelope_Addend
+	//	*Envelope_Part
 	Body isEnvelope_Body `protobuf_oneof:"body"`
 	Term uint64          `protobuf:"varint,9,opt,name=term,proto3" json:"term,omitempty"` // Raft term of the leader that sends or receives the message
 	Job  string          `protobuf:"bytes,10,opt,name=job,proto3" json:"job,omitempty"`
@@ -175,6 +177,24 @@ func (x *Envelope) GetProbe() *Probe {
 	return nil
 }
 
+func (x *Envelope) GetAddend() *Addend {
+	if x != nil {
+		if x, ok := x.Body.(*Envelope_Addend); ok {
+			return x.Addend
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetPart() *Part {
+	if x != nil {
+		if x, ok := x.Body.(*Envelope_Part); ok {
+			return x.Part
+		}
+	}
+	return nil
+}
+
 func (x *Envelope) GetTerm() uint64 {
 	if x != nil {
 		return x.Term
@@ -254,6 +274,14 @@ type Envelope_Probe struct {
 	Probe *Probe `protobuf:"bytes,15,opt,name=probe,proto3,oneof"`
 }
 
+type Envelope_Addend struct {
+	Addend *Addend `protobuf:"bytes,16,opt,name=addend,proto3,oneof"`
+}
+
+type Envelope_Part struct {
+	Part *Part `protobuf:"bytes,17,opt,name=part,proto3,oneof"`
+}
+
 func (*Envelope_Hello) isEnvelope_Body() {}
 
 func (*Envelope_Plan) isEnvelope_Body() {}
@@ -274,6 +302,10 @@ func (*Envelope_Credit) isEnvelope_Body() {}
 
 func (*Envelope_Probe) isEnvelope_Body() {}
 
+func (*Envelope_Addend) isEnvelope_Body() {}
+
+func (*Envelope_Part) isEnvelope_Body() {}
+
 // Hello is a worker's heartbeat. All replicas receive it.
 type Hello struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -292,6 +324,8 @@ type Hello struct {
 	Memory            uint64                 `protobuf:"varint,13,opt,name=memory,proto3" json:"memory,omitempty"`                                 // bytes of memory that its process may use (host.Memory); 0 if unknown
 	Received          uint64                 `protobuf:"varint,14,opt,name=received,proto3" json:"received,omitempty"`                             // bytes of vectors that have arrived; while it grows, the worker's link is busy
 	Widest            uint32                 `protobuf:"varint,15,opt,name=widest,proto3" json:"widest,omitempty"`                                 // most micro-batches in one of its nodes; 0 if there is no limit
+	Address           string                 `protobuf:"bytes,16,opt,name=address,proto3" json:"address,omitempty"`                                // host:port at which it accepts direct connections, empty if it does not
+	Unreached         []string               `protobuf:"bytes,17,rep,name=unreached,proto3" json:"unreached,omitempty"`                            // inboxes of some peers of its Exchange to which it has no connection
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -431,6 +465,20 @@ func (x *Hello) GetWidest() uint32 {
 	return 0
 }
 
+func (x *Hello) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Hello) GetUnreached() []string {
+	if x != nil {
+		return x.Unreached
+	}
+	return nil
+}
+
 // Plan is valid until a plan with a higher term or version replaces it, even
 // one of another job.
 type Plan struct {
@@ -442,6 +490,7 @@ type Plan struct {
 	RecipeHash    []byte                 `protobuf:"bytes,5,opt,name=recipe_hash,json=recipeHash,proto3" json:"recipe_hash,omitempty"`
 	Step          uint64                 `protobuf:"varint,6,opt,name=step,proto3" json:"step,omitempty"`              // the first step of the plan; the gradients before it are published or will be
 	Incarnation   string                 `protobuf:"bytes,7,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // incarnation of the worker that the plan is for, since another process may have its name
+	Exchange      *Exchange              `protobuf:"bytes,8,opt,name=exchange,proto3" json:"exchange,omitempty"`       // unset if the leader adds all sums
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -525,6 +574,302 @@ func (x *Plan) GetIncarnation() string {
 	return ""
 }
 
+func (x *Plan) GetExchange() *Exchange {
+	if x != nil {
+		return x.Exchange
+	}
+	return nil
+}
+
+// Exchange spreads the sums of training steps over the workers. The sums of a
+// gradient are divided into chunks, and chunk i belongs to worker i mod owners.
+// Each source sends each chunk to its owner as an Addend. The owner sends the
+// mean to all workers and replicas as a Part.
+type Exchange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workers       []*Peer                `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"` // the owners first
+	Replicas      []string               `protobuf:"bytes,2,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	Owners        uint32                 `protobuf:"varint,3,opt,name=owners,proto3" json:"owners,omitempty"` // 0: the workers only try to connect, and the leader adds
+	Chunks        uint32                 `protobuf:"varint,4,opt,name=chunks,proto3" json:"chunks,omitempty"`
+	Sources       []*Share               `protobuf:"bytes,5,rep,name=sources,proto3" json:"sources,omitempty"` // the nodes that are added, in order; worker is an index into workers
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Exchange) Reset() {
+	*x = Exchange{}
+	mi := &file_wire_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Exchange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Exchange) ProtoMessage() {}
+
+func (x *Exchange) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Exchange.ProtoReflect.Descriptor instead.
+func (*Exchange) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Exchange) GetWorkers() []*Peer {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+func (x *Exchange) GetReplicas() []string {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
+func (x *Exchange) GetOwners() uint32 {
+	if x != nil {
+		return x.Owners
+	}
+	return 0
+}
+
+func (x *Exchange) GetChunks() uint32 {
+	if x != nil {
+		return x.Chunks
+	}
+	return 0
+}
+
+func (x *Exchange) GetSources() []*Share {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+// Peer is a worker that accepts direct connections.
+type Peer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Peer) Reset() {
+	*x = Peer{}
+	mi := &file_wire_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Peer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Peer) ProtoMessage() {}
+
+func (x *Peer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Peer.ProtoReflect.Descriptor instead.
+func (*Peer) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Peer) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Peer) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+// Addend is one chunk of the sums of a node, for the chunk's owner.
+type Addend struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          uint64                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`
+	Chain         []byte                 `protobuf:"bytes,2,opt,name=chain,proto3" json:"chain,omitempty"`    // c(step)
+	Plan          uint64                 `protobuf:"varint,3,opt,name=plan,proto3" json:"plan,omitempty"`     // version
+	Source        uint32                 `protobuf:"varint,4,opt,name=source,proto3" json:"source,omitempty"` // index into the sources of the plan's Exchange
+	Chunk         uint32                 `protobuf:"varint,5,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Addend) Reset() {
+	*x = Addend{}
+	mi := &file_wire_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Addend) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Addend) ProtoMessage() {}
+
+func (x *Addend) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Addend.ProtoReflect.Descriptor instead.
+func (*Addend) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Addend) GetStep() uint64 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *Addend) GetChain() []byte {
+	if x != nil {
+		return x.Chain
+	}
+	return nil
+}
+
+func (x *Addend) GetPlan() uint64 {
+	if x != nil {
+		return x.Plan
+	}
+	return 0
+}
+
+func (x *Addend) GetSource() uint32 {
+	if x != nil {
+		return x.Source
+	}
+	return 0
+}
+
+func (x *Addend) GetChunk() uint32 {
+	if x != nil {
+		return x.Chunk
+	}
+	return 0
+}
+
+// Part has elements of a step's gradient from first on: a mean from its owner,
+// or rows of factors from their source. The leader's StepRow closes the
+// gradient.
+type Part struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	RecipeHash    []byte                 `protobuf:"bytes,1,opt,name=recipe_hash,json=recipeHash,proto3" json:"recipe_hash,omitempty"`
+	Step          uint64                 `protobuf:"varint,2,opt,name=step,proto3" json:"step,omitempty"`
+	Chain         []byte                 `protobuf:"bytes,3,opt,name=chain,proto3" json:"chain,omitempty"` // c(step)
+	Plan          uint64                 `protobuf:"varint,4,opt,name=plan,proto3" json:"plan,omitempty"`  // version
+	First         uint64                 `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Part) Reset() {
+	*x = Part{}
+	mi := &file_wire_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Part) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Part) ProtoMessage() {}
+
+func (x *Part) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Part.ProtoReflect.Descriptor instead.
+func (*Part) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Part) GetRecipeHash() []byte {
+	if x != nil {
+		return x.RecipeHash
+	}
+	return nil
+}
+
+func (x *Part) GetStep() uint64 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *Part) GetChain() []byte {
+	if x != nil {
+		return x.Chain
+	}
+	return nil
+}
+
+func (x *Part) GetPlan() uint64 {
+	if x != nil {
+		return x.Plan
+	}
+	return 0
+}
+
+func (x *Part) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
 // Want asks a worker to send lost nodes of [low, high) again.
 type Want struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -538,7 +883,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_wire_proto_msgTypes[3]
+	mi := &file_wire_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -550,7 +895,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[3]
+	mi := &file_wire_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -563,7 +908,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{3}
+	return file_wire_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Want) GetStep() uint64 {
@@ -612,13 +957,14 @@ type Partial struct {
 	Examples      uint32                 `protobuf:"varint,10,opt,name=examples,proto3" json:"examples,omitempty"`
 	Top5          uint32                 `protobuf:"varint,11,opt,name=top5,proto3" json:"top5,omitempty"`                                     // examples for which fewer than 5 logits exceed the label's
 	ComputeNanos  uint64                 `protobuf:"varint,12,opt,name=compute_nanos,json=computeNanos,proto3" json:"compute_nanos,omitempty"` // time that the worker has computed in this step; 0 if unknown
+	Digest        []byte                 `protobuf:"bytes,13,opt,name=digest,proto3" json:"digest,omitempty"`                                  // of the node, in place of its floats if owners add them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Partial) Reset() {
 	*x = Partial{}
-	mi := &file_wire_proto_msgTypes[4]
+	mi := &file_wire_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +976,7 @@ func (x *Partial) String() string {
 func (*Partial) ProtoMessage() {}
 
 func (x *Partial) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[4]
+	mi := &file_wire_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,7 +989,7 @@ func (x *Partial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partial.ProtoReflect.Descriptor instead.
 func (*Partial) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{4}
+	return file_wire_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Partial) GetRecipeHash() []byte {
@@ -730,6 +1076,13 @@ func (x *Partial) GetComputeNanos() uint64 {
 	return 0
 }
 
+func (x *Partial) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
 // Probe asks the leader whether chunks of a node were lost. It travels behind
 // them, so none of them is in a queue when it arrives. A Credit answers it.
 type Probe struct {
@@ -745,7 +1098,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_wire_proto_msgTypes[5]
+	mi := &file_wire_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -757,7 +1110,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[5]
+	mi := &file_wire_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -770,7 +1123,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{5}
+	return file_wire_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Probe) GetStep() uint64 {
@@ -823,7 +1176,7 @@ type Gradient struct {
 
 func (x *Gradient) Reset() {
 	*x = Gradient{}
-	mi := &file_wire_proto_msgTypes[6]
+	mi := &file_wire_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -835,7 +1188,7 @@ func (x *Gradient) String() string {
 func (*Gradient) ProtoMessage() {}
 
 func (x *Gradient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[6]
+	mi := &file_wire_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -848,7 +1201,7 @@ func (x *Gradient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gradient.ProtoReflect.Descriptor instead.
 func (*Gradient) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{6}
+	return file_wire_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Gradient) GetRecipeHash() []byte {
@@ -905,7 +1258,7 @@ type Head struct {
 
 func (x *Head) Reset() {
 	*x = Head{}
-	mi := &file_wire_proto_msgTypes[7]
+	mi := &file_wire_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +1270,7 @@ func (x *Head) String() string {
 func (*Head) ProtoMessage() {}
 
 func (x *Head) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[7]
+	mi := &file_wire_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +1283,7 @@ func (x *Head) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Head.ProtoReflect.Descriptor instead.
 func (*Head) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{7}
+	return file_wire_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Head) GetRecipeHash() []byte {
@@ -1010,7 +1363,7 @@ type Quarantined struct {
 
 func (x *Quarantined) Reset() {
 	*x = Quarantined{}
-	mi := &file_wire_proto_msgTypes[8]
+	mi := &file_wire_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1375,7 @@ func (x *Quarantined) String() string {
 func (*Quarantined) ProtoMessage() {}
 
 func (x *Quarantined) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[8]
+	mi := &file_wire_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1388,7 @@ func (x *Quarantined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quarantined.ProtoReflect.Descriptor instead.
 func (*Quarantined) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{8}
+	return file_wire_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Quarantined) GetWorker() string {
@@ -1075,7 +1428,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_wire_proto_msgTypes[9]
+	mi := &file_wire_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1087,7 +1440,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[9]
+	mi := &file_wire_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1100,7 +1453,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{9}
+	return file_wire_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Credit) GetStep() uint64 {
@@ -1143,7 +1496,7 @@ var File_wire_proto protoreflect.FileDescriptor
 const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"wire.proto\x12\tconvoy.v1\x1a\tlog.proto\"\x9f\x04\n" +
+	"wire.proto\x12\tconvoy.v1\x1a\tlog.proto\"\xf3\x04\n" +
 	"\bEnvelope\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x10.convoy.v1.HelloH\x00R\x05hello\x12%\n" +
 	"\x04plan\x18\x02 \x01(\v2\x0f.convoy.v1.PlanH\x00R\x04plan\x12%\n" +
@@ -1154,14 +1507,16 @@ const file_wire_proto_rawDesc = "" +
 	"\x03ack\x18\a \x01(\v2\x0e.convoy.v1.AckH\x00R\x03ack\x12%\n" +
 	"\x04head\x18\b \x01(\v2\x0f.convoy.v1.HeadH\x00R\x04head\x12+\n" +
 	"\x06credit\x18\f \x01(\v2\x11.convoy.v1.CreditH\x00R\x06credit\x12(\n" +
-	"\x05probe\x18\x0f \x01(\v2\x10.convoy.v1.ProbeH\x00R\x05probe\x12\x12\n" +
+	"\x05probe\x18\x0f \x01(\v2\x10.convoy.v1.ProbeH\x00R\x05probe\x12+\n" +
+	"\x06addend\x18\x10 \x01(\v2\x11.convoy.v1.AddendH\x00R\x06addend\x12%\n" +
+	"\x04part\x18\x11 \x01(\v2\x0f.convoy.v1.PartH\x00R\x04part\x12\x12\n" +
 	"\x04term\x18\t \x01(\x04R\x04term\x12\x10\n" +
 	"\x03job\x18\n" +
 	" \x01(\tR\x03job\x12\x12\n" +
 	"\x04from\x18\v \x01(\tR\x04from\x12\x12\n" +
 	"\x04bf16\x18\r \x01(\bR\x04bf16\x12\x18\n" +
 	"\acluster\x18\x0e \x01(\tR\aclusterB\x06\n" +
-	"\x04body\"\x9e\x03\n" +
+	"\x04body\"\xd6\x03\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12-\n" +
 	"\x12arithmetic_version\x18\x02 \x01(\rR\x11arithmeticVersion\x12\x18\n" +
@@ -1178,7 +1533,9 @@ const file_wire_proto_rawDesc = "" +
 	"\awarning\x18\f \x01(\tR\awarning\x12\x16\n" +
 	"\x06memory\x18\r \x01(\x04R\x06memory\x12\x1a\n" +
 	"\breceived\x18\x0e \x01(\x04R\breceived\x12\x16\n" +
-	"\x06widest\x18\x0f \x01(\rR\x06widest\"\xb5\x01\n" +
+	"\x06widest\x18\x0f \x01(\rR\x06widest\x12\x18\n" +
+	"\aaddress\x18\x10 \x01(\tR\aaddress\x12\x1c\n" +
+	"\tunreached\x18\x11 \x03(\tR\tunreached\"\xe6\x01\n" +
 	"\x04Plan\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x10\n" +
@@ -1187,12 +1544,35 @@ const file_wire_proto_rawDesc = "" +
 	"\vrecipe_hash\x18\x05 \x01(\fR\n" +
 	"recipeHash\x12\x12\n" +
 	"\x04step\x18\x06 \x01(\x04R\x04step\x12 \n" +
-	"\vincarnation\x18\a \x01(\tR\vincarnation\"T\n" +
+	"\vincarnation\x18\a \x01(\tR\vincarnation\x12/\n" +
+	"\bexchange\x18\b \x01(\v2\x13.convoy.v1.ExchangeR\bexchange\"\xad\x01\n" +
+	"\bExchange\x12)\n" +
+	"\aworkers\x18\x01 \x03(\v2\x0f.convoy.v1.PeerR\aworkers\x12\x1a\n" +
+	"\breplicas\x18\x02 \x03(\tR\breplicas\x12\x16\n" +
+	"\x06owners\x18\x03 \x01(\rR\x06owners\x12\x16\n" +
+	"\x06chunks\x18\x04 \x01(\rR\x06chunks\x12*\n" +
+	"\asources\x18\x05 \x03(\v2\x10.convoy.v1.ShareR\asources\"0\n" +
+	"\x04Peer\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\"t\n" +
+	"\x06Addend\x12\x12\n" +
+	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x14\n" +
+	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x12\n" +
+	"\x04plan\x18\x03 \x01(\x04R\x04plan\x12\x16\n" +
+	"\x06source\x18\x04 \x01(\rR\x06source\x12\x14\n" +
+	"\x05chunk\x18\x05 \x01(\rR\x05chunk\"{\n" +
+	"\x04Part\x12\x1f\n" +
+	"\vrecipe_hash\x18\x01 \x01(\fR\n" +
+	"recipeHash\x12\x12\n" +
+	"\x04step\x18\x02 \x01(\x04R\x04step\x12\x14\n" +
+	"\x05chain\x18\x03 \x01(\fR\x05chain\x12\x12\n" +
+	"\x04plan\x18\x04 \x01(\x04R\x04plan\x12\x14\n" +
+	"\x05first\x18\x05 \x01(\x04R\x05first\"T\n" +
 	"\x04Want\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
 	"\x04high\x18\x03 \x01(\rR\x04high\x12\x12\n" +
-	"\x04copy\x18\x04 \x01(\bR\x04copy\"\xb2\x02\n" +
+	"\x04copy\x18\x04 \x01(\bR\x04copy\"\xca\x02\n" +
 	"\aPartial\x12\x1f\n" +
 	"\vrecipe_hash\x18\x01 \x01(\fR\n" +
 	"recipeHash\x12\x12\n" +
@@ -1207,7 +1587,8 @@ const file_wire_proto_rawDesc = "" +
 	"\bexamples\x18\n" +
 	" \x01(\rR\bexamples\x12\x12\n" +
 	"\x04top5\x18\v \x01(\rR\x04top5\x12#\n" +
-	"\rcompute_nanos\x18\f \x01(\x04R\fcomputeNanos\"o\n" +
+	"\rcompute_nanos\x18\f \x01(\x04R\fcomputeNanos\x12\x16\n" +
+	"\x06digest\x18\r \x01(\fR\x06digest\"o\n" +
 	"\x05Probe\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
@@ -1255,39 +1636,49 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_wire_proto_goTypes = []any{
 	(*Envelope)(nil),    // 0: convoy.v1.Envelope
 	(*Hello)(nil),       // 1: convoy.v1.Hello
 	(*Plan)(nil),        // 2: convoy.v1.Plan
-	(*Want)(nil),        // 3: convoy.v1.Want
-	(*Partial)(nil),     // 4: convoy.v1.Partial
-	(*Probe)(nil),       // 5: convoy.v1.Probe
-	(*Gradient)(nil),    // 6: convoy.v1.Gradient
-	(*Head)(nil),        // 7: convoy.v1.Head
-	(*Quarantined)(nil), // 8: convoy.v1.Quarantined
-	(*Credit)(nil),      // 9: convoy.v1.Credit
-	(*StepRow)(nil),     // 10: convoy.v1.StepRow
-	(*Ack)(nil),         // 11: convoy.v1.Ack
+	(*Exchange)(nil),    // 3: convoy.v1.Exchange
+	(*Peer)(nil),        // 4: convoy.v1.Peer
+	(*Addend)(nil),      // 5: convoy.v1.Addend
+	(*Part)(nil),        // 6: convoy.v1.Part
+	(*Want)(nil),        // 7: convoy.v1.Want
+	(*Partial)(nil),     // 8: convoy.v1.Partial
+	(*Probe)(nil),       // 9: convoy.v1.Probe
+	(*Gradient)(nil),    // 10: convoy.v1.Gradient
+	(*Head)(nil),        // 11: convoy.v1.Head
+	(*Quarantined)(nil), // 12: convoy.v1.Quarantined
+	(*Credit)(nil),      // 13: convoy.v1.Credit
+	(*StepRow)(nil),     // 14: convoy.v1.StepRow
+	(*Ack)(nil),         // 15: convoy.v1.Ack
+	(*Share)(nil),       // 16: convoy.v1.Share
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: convoy.v1.Envelope.hello:type_name -> convoy.v1.Hello
 	2,  // 1: convoy.v1.Envelope.plan:type_name -> convoy.v1.Plan
-	3,  // 2: convoy.v1.Envelope.want:type_name -> convoy.v1.Want
-	4,  // 3: convoy.v1.Envelope.partial:type_name -> convoy.v1.Partial
-	6,  // 4: convoy.v1.Envelope.gradient:type_name -> convoy.v1.Gradient
-	10, // 5: convoy.v1.Envelope.row:type_name -> convoy.v1.StepRow
-	11, // 6: convoy.v1.Envelope.ack:type_name -> convoy.v1.Ack
-	7,  // 7: convoy.v1.Envelope.head:type_name -> convoy.v1.Head
-	9,  // 8: convoy.v1.Envelope.credit:type_name -> convoy.v1.Credit
-	5,  // 9: convoy.v1.Envelope.probe:type_name -> convoy.v1.Probe
-	10, // 10: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
-	8,  // 11: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	7,  // 2: convoy.v1.Envelope.want:type_name -> convoy.v1.Want
+	8,  // 3: convoy.v1.Envelope.partial:type_name -> convoy.v1.Partial
+	10, // 4: convoy.v1.Envelope.gradient:type_name -> convoy.v1.Gradient
+	14, // 5: convoy.v1.Envelope.row:type_name -> convoy.v1.StepRow
+	15, // 6: convoy.v1.Envelope.ack:type_name -> convoy.v1.Ack
+	11, // 7: convoy.v1.Envelope.head:type_name -> convoy.v1.Head
+	13, // 8: convoy.v1.Envelope.credit:type_name -> convoy.v1.Credit
+	9,  // 9: convoy.v1.Envelope.probe:type_name -> convoy.v1.Probe
+	5,  // 10: convoy.v1.Envelope.addend:type_name -> convoy.v1.Addend
+	6,  // 11: convoy.v1.Envelope.part:type_name -> convoy.v1.Part
+	3,  // 12: convoy.v1.Plan.exchange:type_name -> convoy.v1.Exchange
+	4,  // 13: convoy.v1.Exchange.workers:type_name -> convoy.v1.Peer
+	16, // 14: convoy.v1.Exchange.sources:type_name -> convoy.v1.Share
+	14, // 15: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
+	12, // 16: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -1307,6 +1698,8 @@ func file_wire_proto_init() {
 		(*Envelope_Head)(nil),
 		(*Envelope_Credit)(nil),
 		(*Envelope_Probe)(nil),
+		(*Envelope_Addend)(nil),
+		(*Envelope_Part)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1314,7 +1707,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -94,7 +94,6 @@ func Open(cfg Config) (_ *Server, err error) {
 		return nil, err
 	}
 	s.cfg.carrier = s.carrier
-	bus.Show(s.carrier, &s.cfg.Metrics.Process)
 	pool := kernels.NewPool(runtime.GOMAXPROCS(0))
 	s.release = append(s.release, func() error { pool.Close(); return nil })
 	s.cfg.pool = pool

@@ -46,6 +46,12 @@ func Widest(net *nn.Net, r job.Recipe, memory int64) int {
 	return width
 }
 
+// FitsCopy reports whether a worker that computes so many micro-batches at once has memory
+// left for a copy of the state.
+func FitsCopy(net *nn.Net, r job.Recipe, microBatches int, memory int64) bool {
+	return workerBytes(net, r, microBatches)+stateBytes(net, r) <= memory
+}
+
 // workerBytes is what a worker needs to compute so many micro-batches at once.
 func workerBytes(net *nn.Net, r job.Recipe, microBatches int) int64 {
 	if r.Simulated() > 0 {

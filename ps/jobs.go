@@ -118,7 +118,7 @@ func (j *jobs) receive(m bus.Message) bool {
 
 func (j *jobs) tick() {
 	if j.shell != nil {
-		j.shell.step(protocol.Tick{})
+		j.shell.step(protocol.Tick{Received: j.messenger.mesh.Stats().ReceivedBytes})
 	}
 }
 

@@ -101,6 +101,7 @@ func (s *jobShell) close() {
 	s.closed = true
 	s.stop()
 	s.drop()
+	s.messenger.connect(nil)
 	s.loop.task(func(context.Context) { s.leave() })
 }
 
@@ -186,6 +187,8 @@ func (s *jobShell) carryOut(a protocol.Action) {
 	switch a := a.(type) {
 	case protocol.Send:
 		s.send(a)
+	case protocol.Connect:
+		s.messenger.connect(a.Peers)
 	case protocol.Note:
 		s.journal.write(s.id(), a.Text)
 	case bus.Refused:

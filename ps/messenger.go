@@ -8,6 +8,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/bus"
+	"convoy/internal/bus/mesh"
 	"convoy/internal/metrics"
 )
 
@@ -15,6 +16,7 @@ import (
 type messenger struct {
 	replica, cluster string
 	carrier          bus.Carrier
+	mesh             *mesh.Mesh    // brings gradients directly from workers
 	uid              func() string // identifies the cluster, "" while that is not known
 	clock            func() time.Duration
 	metrics          *metrics.Replica
@@ -44,6 +46,8 @@ func (m *messenger) publish(subject string, msg bus.Message) {
 		m.log.Debug("message lost, it will be repaired", zap.String("subject", subject), zap.Error(err))
 	}
 }
+
+func (m *messenger) connect(peers []mesh.Peer) { m.mesh.Connect(m.uid(), peers) }
 
 // refused counts a message that is of no use.
 func (m *messenger) refused(r bus.Refused) {

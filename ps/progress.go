@@ -15,12 +15,13 @@ type progress struct {
 	figures         protocol.Figures
 	workers         int    // in the plan
 	waiting         string // why there is no plan
+	sums, scaling   string // for people
 	imagesPerSecond float64
 }
 
 // progress returns how far the job is. It runs in the loop.
 func (s *jobShell) progress() *progress {
-	p := &progress{job: s.id()}
+	p := &progress{job: s.id(), sums: s.machine.Sums()}
 	if k := s.keeper(); k != nil {
 		p.step, p.figures = k.Step(), s.machine.Figures()
 		p.imagesPerSecond = s.speed.add(time.Now(), imagesBefore(s.job.Sequence, k.Step()))
@@ -35,6 +36,7 @@ func (s *jobShell) progress() *progress {
 func (p *progress) addTo(j *api.JobStatus) {
 	j.Step = max(j.Step, uint64(p.step))
 	j.Reason, j.Workers, j.ImagesPerSecond = p.waiting, uint32(p.workers), p.imagesPerSecond
+	j.Sums, j.Scaling = p.sums, p.scaling
 	f := p.figures
 	if f.HasTrain {
 		j.HasTrainLoss, j.TrainLoss = true, f.TrainLoss

@@ -16,6 +16,7 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/internal/bus"
+	"convoy/internal/bus/mesh"
 	"convoy/internal/metrics"
 	"convoy/internal/rundir"
 	"convoy/internal/state"
@@ -80,6 +81,7 @@ type Replica struct {
 	ledgers      *ledgers
 	journal      *journal
 	completeness *completeness
+	mesh         *mesh.Mesh
 	messenger    *messenger
 	fleet        *fleet
 	jobs         *jobs
@@ -106,6 +108,11 @@ func Open(cfg Config) (*Replica, error) {
 		cfg: cfg, loop: newLoop(), news: newNews(), identity: identityFile{dir: cfg.Dir, first: identity},
 		removed: make(chan struct{}), broken: make(chan error, 1),
 	}
+	r.mesh, err = mesh.Open(mesh.Options{Name: bus.ReplicaIn(cfg.Cluster, cfg.ID), Receive: r.receive, Log: cfg.Log})
+	if err != nil {
+		return nil, err
+	}
+	bus.Show(cfg.Carrier, &cfg.Metrics.Process, r.mesh)
 	r.members = &members{self: cfg.ID, dial: cfg.Dial}
 	r.members.list.Store(&[]raftnode.Member{})
 	r.ledgers = newLedgers(r.loop.ctx, cfg.Dir, r.members, r.fail, cfg.Metrics, cfg.Log)
@@ -114,7 +121,7 @@ func Open(cfg Config) (*Replica, error) {
 		ID: cfg.ID, Dir: cfg.Dir, FSM: r.control, Log: cfg.Log, Failed: r.fail, Cluster: r.uid, Identify: r.members.identify,
 	})
 	if err != nil {
-		return nil, errors.Join(err, r.ledgers.close())
+		return nil, errors.Join(err, r.ledgers.close(), r.mesh.Close())
 	}
 	r.members.node = r.node
 	r.members.refresh()
@@ -135,7 +142,7 @@ func (r *Replica) assemble() {
 		loop: r.loop, node: r.node, members: r.members, leadership: r.leadership, refresh: r.refreshMembers, log: cfg.Log,
 	}
 	r.messenger = &messenger{
-		replica: cfg.ID, cluster: cfg.Cluster, carrier: cfg.Carrier, uid: r.control.UID, clock: clock, metrics: cfg.Metrics, log: cfg.Log,
+		replica: cfg.ID, cluster: cfg.Cluster, carrier: cfg.Carrier, mesh: r.mesh, uid: r.control.UID, clock: clock, metrics: cfg.Metrics, log: cfg.Log,
 	}
 	r.fleet = newFleet(cfg.ID, cfg.Cluster, clock, r.messenger, r.news, cfg.Log)
 	r.journal = &journal{dir: cfg.Dir, replica: cfg.ID, later: r.ledgers.later, log: cfg.Log}
@@ -212,7 +219,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	}
 	unsubscribe()
 	r.loop.stop(context.Cause(ctx))
-	err = errors.Join(err, r.node.Close())
+	err = errors.Join(err, r.mesh.Close(), r.node.Close())
 	r.loop.tasks.Wait()
 	err = errors.Join(err, r.ledgers.close())
 	if broken != nil {

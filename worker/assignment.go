@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"time"
 
 	"go.uber.org/zap"
@@ -63,7 +64,7 @@ func (w *Worker) join(ctx context.Context, id string) Event {
 	if err != nil {
 		return Joined{ID: id, Err: err}
 	}
-	return prepared{Joined{ID: id, Job: a.job, Widest: a.widest}, a}
+	return prepared{Joined{ID: id, Job: a.job, Widest: a.widest, UpdateAhead: w.updatesAhead(a)}, a}
 }
 
 func (w *Worker) prepare(ctx context.Context, id string) (a *assignment, err error) {
@@ -119,6 +120,14 @@ func (w *Worker) fits(net *nn.Net, r job.Recipe) (widest int, err error) {
 		memory = need.Share(memory, w.cfg.Beside)
 	}
 	return models.Widest(net, r, memory), models.Fits("worker "+w.cfg.ID, need.Worker, memory)
+}
+
+// updatesAhead reports whether updates should begin while gradients arrive. That copies the
+// state in every step, so it needs the memory, and a network to wait for: on loopback the
+// cores move the chunks, and the copy would only slow them down.
+func (w *Worker) updatesAhead(a *assignment) bool {
+	at, err := netip.ParseAddrPort(w.mesh.Address())
+	return err == nil && !at.Addr().IsLoopback() && models.FitsCopy(a.net, a.job.Recipe, a.widest, w.cfg.Memory)
 }
 
 // sets opens data sets within the limits of this worker.

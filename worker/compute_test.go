@@ -39,6 +39,7 @@ func TestJobsTakeTurns(t *testing.T) {
 	}
 	w.pool = kernels.NewPool(2)
 	defer w.pool.Close()
+	defer func() { _ = w.mesh.Close() }()
 	var all sync.WaitGroup
 	ready := make(chan struct{})
 	for range 2 {

@@ -15,8 +15,13 @@ import (
 type (
 	// Event is one of the types below.
 	Event = any
-	// Tick passes the time.
-	Tick struct{}
+	// Tick passes the time, and has the state of the direct connections.
+	Tick struct {
+		Received  uint64   // bytes so far
+		Unreached []string // peers without a connection
+	}
+	// Again is an event that the machine asks for. It follows the events that are waiting.
+	Again struct{}
 	// Received is a message from the bus.
 	Received struct{ bus.Message }
 	// Joined answers Join: the job's data and network are here, and its gradients are
@@ -25,7 +30,9 @@ type (
 		ID     string // of the job
 		Job    *state.Job
 		Widest int // most micro-batches that fit into memory; 0: all
-		Err    error
+		// UpdateAhead lets updates begin while the gradient arrives, which takes memory.
+		UpdateAhead bool
+		Err         error
 	}
 	// FetchedState answers FetchState.
 	FetchedState struct {
@@ -65,6 +72,14 @@ type (
 	Action = any
 	// Send publishes a message.
 	Send = wire.Send
+	// Connect replaces the direct connections.
+	Connect = wire.Connect
+	// SendDirect sends a message of a step over direct connections.
+	SendDirect struct {
+		Step    int
+		To      []string
+		Message bus.Message
+	}
 	// Join prepares a job: its recipe, data, network and subscription.
 	Join struct{ Job string }
 	// Drop ends the work on the job.

@@ -137,7 +137,7 @@ func (m *Machine) repairIfBehind() {
 	switch {
 	case m.fetching || m.headSent <= t:
 		m.missing.Found()
-	case !m.missing.Late(m.out.Now, t):
+	case !m.missing.Late(m.out.Now, m.keeper, m.headSent, m.links.Received):
 	case m.headStep == t+1:
 		m.fetching = true
 		m.out.Do(FetchGradient{m.out.Job, t})

@@ -42,6 +42,8 @@ func streamed(msg bus.Message) (recipe []byte, step uint64, ok bool) {
 	switch body := msg.Body.(type) {
 	case *api.Envelope_Gradient:
 		return body.Gradient.GetRecipeHash(), body.Gradient.GetStep(), true
+	case *api.Envelope_Part:
+		return body.Part.GetRecipeHash(), body.Part.GetStep(), true
 	case *api.Envelope_Row:
 		return body.Row.GetRecipeHash(), body.Row.GetStep(), true
 	}
@@ -59,7 +61,11 @@ func (m *Machine) planned(term uint64, jobID string, p *api.Plan) error {
 		return nil // the state is in use; the leader sends the plan again
 	}
 	m.out.Term = term
-	m.plan = plan{p.Version, p.Leader, int(p.Low), int(p.High), int(p.Step)}
+	m.plan = plan{p.Version, p.Leader, int(p.Low), int(p.High), int(p.Step), p.Exchange}
+	if now := peers(m.cfg.Cluster, p.Exchange); !slices.Equal(now, m.peers) {
+		m.peers = now
+		m.out.Do(Connect{Peers: now})
+	}
 	if jobID == m.out.Job {
 		return nil
 	}
@@ -80,7 +86,7 @@ func (m *Machine) drop() {
 	m.joining, m.fetching, m.refetch, m.problem, m.differs = false, false, false, "", 0
 	m.headStep, m.headSent = 0, 0
 	m.missing.Found()
-	m.results, m.requests = results{}, nil
+	m.results, m.requests, m.exchange, m.addends = results{}, nil, exchange{}, nil
 }
 
 func (m *Machine) joined(ev Joined) {
@@ -91,7 +97,7 @@ func (m *Machine) joined(ev Joined) {
 		m.failed(ev.Err)
 	default:
 		m.job, m.widest, m.problem = ev.Job, cmp.Or(ev.Widest, ev.Job.Recipe.MicroBatches), ""
-		m.out.Round = ev.Job.Recipe.Rounds()
+		m.out.Round, m.mayUpdateAhead = ev.Job.Recipe.Rounds(), ev.UpdateAhead
 		m.out.Do(FetchState{m.out.Job})
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/bus"
+	"convoy/internal/bus/mesh"
 	"convoy/internal/state"
 	"convoy/internal/tree"
 	"convoy/job"
@@ -19,7 +20,7 @@ const (
 	locateAfter = time.Second // without a message from a leader
 	offerEvery  = 250 * time.Millisecond
 	rejoinAfter = 2 * time.Second // after a job could not be joined
-	maxEarly    = 4096            // gradients' chunks that are kept before the first state is here
+	maxEarly    = 4096            // chunks that are kept until their state is here
 	maxRequests = 1024            // of leaders, that are kept for later steps
 )
 
@@ -28,6 +29,7 @@ type MachineConfig struct {
 	Cluster     string
 	Self        string // worker id
 	Incarnation string // new at every start
+	Address     string // at which it accepts direct connections; "": it does not
 	Threads     int
 	Memory      uint64 // bytes that this process may have
 	ChunkFloats int    // of a chunk on the wire; 0 means state.ChunkFloats
@@ -45,6 +47,10 @@ type Rules struct {
 	SendEarly    bool // chunks are sent before they are computed
 	NoProbe      bool // a result is sent again whenever the leader asks for it
 	AnyCluster   bool // messages of another cluster are accepted, see Gate
+	AddInTurn    bool // owners add from left to right, not in the tree
+	NoRounding   bool // owners add rounded sums exactly
+	AnyPlan      bool // owners accept addends of earlier plans
+	DropAddends  bool // owners drop addends that have overtaken their plan or step
 }
 
 // Machine is a worker's side of the protocol: a pure state machine, as that of package
@@ -62,6 +68,13 @@ type Machine struct {
 	early   []bus.Message // from before the first state
 	problem string
 	warning string // a problem that does not keep it from working
+
+	peers          []mesh.Peer // of the plan
+	links          Tick        // the last one
+	exchange       exchange
+	addends        []bus.Message // for a later step or plan
+	mayUpdateAhead bool
+	again          bool // an Again is under way
 
 	computing    []tree.Node   // nil while idle
 	computeBegun time.Duration // when that began
@@ -90,6 +103,7 @@ type plan struct {
 	leader    string // replica id
 	low, high int    // micro-batches
 	step      int    // the first one: the gradients before it have been sent
+	exchange  *api.Exchange
 }
 
 // NewMachine returns a worker without a job.
@@ -105,7 +119,11 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	m.out.Begin(now)
 	switch ev := ev.(type) {
 	case Tick:
+		m.links = ev
 		m.tick()
+	case Again:
+		m.again = false
+		m.updateAhead()
 	case Received:
 		m.received(ev.Message)
 	case Joined:
@@ -144,6 +162,7 @@ func (m *Machine) tick() {
 	}
 	if m.keeper != nil && len(m.computing) == 0 {
 		m.repairIfBehind()
+		m.updateAhead()
 	}
 }
 
@@ -157,7 +176,8 @@ func (m *Machine) hello(leaving bool) {
 		Incarnation: m.cfg.Incarnation, ArithmeticVersion: job.ArithmeticVersion, Threads: uint32(m.cfg.Threads),
 		Plan: m.plan.version, Leaving: leaving, Problem: m.problem, Warning: m.warning,
 		UpNanos: uint64(m.out.Now), ComputeNanos: uint64(spent), Memory: m.cfg.Memory,
-		Received: m.bytesIn, Widest: uint32(m.widest),
+		Received: m.bytesIn + m.links.Received, Widest: uint32(m.widest),
+		Address: m.cfg.Address, Unreached: m.links.Unreached[:min(len(m.links.Unreached), wire.MaxUnreached)],
 	}
 	if m.keeper != nil {
 		h.Ready, h.Step, h.Idle = true, uint64(m.keeper.Step()), len(m.computing) == 0
@@ -190,6 +210,10 @@ func (m *Machine) take(msg bus.Message) error {
 	case *api.Envelope_Row:
 		m.confirmed = 0
 		return m.keeper.AddRow(body.Row)
+	case *api.Envelope_Part:
+		return m.keeper.AddPart(body.Part, msg.Data)
+	case *api.Envelope_Addend:
+		return m.addend(msg, body.Addend)
 	case *api.Envelope_Want:
 		return m.wanted(body.Want)
 	case *api.Envelope_Credit:

@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/digest"
 	"convoy/internal/bus"
+	"convoy/internal/floats"
 	"convoy/internal/state"
 	"convoy/internal/tree"
 	"convoy/job"
@@ -30,6 +32,7 @@ type result struct {
 	sent         int           // chunks
 	acknowledged int           // chunks
 	attempt      uint32        // how often it was begun to be sent
+	reported     round         // in which the leader was told its digest
 	missed       bool          // the leader has asked for it
 	took         time.Duration // to compute it and the nodes before it
 	dropped      bool          // see Rules.DropResults
@@ -82,7 +85,7 @@ func (r *results) due(seq job.Sequence, low, high, unit, widest int) []tree.Node
 		for j < len(open) && open[j] {
 			j++
 		}
-		for _, n := range cover(i, j, widest) {
+		for _, n := range tree.CoverUpTo(i, j, widest) {
 			if state.Examples(seq, r.step, n.Low, n.High) > 0 {
 				nodes = append(nodes, n)
 			}
@@ -92,16 +95,6 @@ func (r *results) due(seq job.Sequence, low, high, unit, widest int) []tree.Node
 	for _, n := range r.copies {
 		if n.High-n.Low <= widest && r.result(n) == nil && !slices.Contains(nodes, n) && state.Examples(seq, r.step, n.Low, n.High) > 0 {
 			nodes = append(nodes, n)
-		}
-	}
-	return nodes
-}
-
-// cover is tree.Cover with nodes of at most widest micro-batches.
-func cover(low, high, widest int) (nodes []tree.Node) {
-	for _, n := range tree.Cover(low, high) {
-		for width := min(widest, n.High-n.Low); n.Low < n.High; n.Low += width {
-			nodes = append(nodes, tree.Node{Low: n.Low, High: n.Low + width})
 		}
 	}
 	return nodes
@@ -164,12 +157,38 @@ func (r *results) credit(c *api.Credit) error {
 	return nil
 }
 
-// sendResults sends the leader the chunks that are final and not sent yet, one result after
-// the other, a window of chunks ahead of its acknowledgements.
+// sendResults sends what is new of the results to the processes that add them.
 func (m *Machine) sendResults() {
-	if m.plan.leader == "" || m.keeper == nil || m.results.step != m.keeper.Step() {
+	if m.keeper == nil {
 		return
 	}
+	m.nextExchange()
+	switch t := m.keeper.Step(); {
+	case m.plan.leader == "" || m.results.step != t || t < m.plan.step:
+	case m.exchange.plan == nil:
+		m.sendToLeader()
+	default:
+		m.scatter()
+		m.report()
+	}
+}
+
+// report tells the leader of the nodes that are done, with digests in place of their floats.
+func (m *Machine) report() {
+	for _, d := range m.results.done {
+		d.term = 0 // the leader has dropped its chunks
+		if d.From > 0 || d.dropped || d.reported == m.exchange.round && !d.missed {
+			continue
+		}
+		d.reported, d.missed, d.dropped = m.exchange.round, false, m.cfg.Rules.DropResults
+		sum := digest.OfGradient(d.Data, d.Sums)
+		m.sendPartial(d, &api.Partial{Chunks: 1, Digest: sum[:]}, nil, nil)
+	}
+}
+
+// sendToLeader sends the leader the chunks that are final and not sent yet, one result after
+// the other, a window of chunks ahead of its acknowledgements.
+func (m *Machine) sendToLeader() {
 	m.probe()
 	for _, r := range m.results.done {
 		if r.dropped {
@@ -217,13 +236,14 @@ func (d *result) final(chunks int) bool {
 func (m *Machine) sendChunk(d *result, chunks int) {
 	i := chunks - 1 - d.sent
 	low, high := state.Chunk(len(d.Data), chunks, i)
-	part := d.Data[low:high]
+	m.sendPartial(d, &api.Partial{Chunk: uint32(i), Chunks: uint32(chunks)}, d.Data[low:high], d.Buffer)
+}
+
+// sendPartial completes p with what all messages of a result say, and sends it to the leader.
+func (m *Machine) sendPartial(d *result, p *api.Partial, data []float32, buffer *floats.Buffer) {
 	chain := m.keeper.Chain()
-	m.out.SendFloats(bus.ReplicaIn(m.cfg.Cluster, m.plan.leader), &api.Envelope{Body: &api.Envelope_Partial{Partial: &api.Partial{
-		RecipeHash: m.job.Hash[:], Step: uint64(d.Step), Chain: chain[:],
-		Low: uint32(d.Node.Low), High: uint32(d.Node.High),
-		Chunk: uint32(i), Chunks: uint32(chunks),
-		LossSum: d.Sums.Loss, Correct: uint32(d.Sums.Correct), Top5: uint32(d.Sums.Top5), Examples: uint32(d.Sums.Examples),
-		ComputeNanos: uint64(d.took),
-	}}}, part, d.Buffer)
+	p.RecipeHash, p.Step, p.Chain = m.job.Hash[:], uint64(d.Step), chain[:]
+	p.Low, p.High, p.ComputeNanos = uint32(d.Node.Low), uint32(d.Node.High), uint64(d.took)
+	p.LossSum, p.Correct, p.Top5, p.Examples = d.Sums.Loss, uint32(d.Sums.Correct), uint32(d.Sums.Top5), uint32(d.Sums.Examples)
+	m.out.SendFloats(bus.ReplicaIn(m.cfg.Cluster, m.plan.leader), &api.Envelope{Body: &api.Envelope_Partial{Partial: p}}, data, buffer)
 }

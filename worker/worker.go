@@ -25,6 +25,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/bus"
+	"convoy/internal/bus/mesh"
 	"convoy/internal/failpoint"
 	"convoy/internal/host"
 	"convoy/internal/metrics"
@@ -51,6 +52,10 @@ type Config struct {
 	Memory  int64
 	Beside  int
 	Carrier bus.Carrier
+	// Listen is the host:port for direct connections, over which workers add large gradients
+	// themselves. If it is empty, the leader adds them. Advertise is the host:port at which
+	// others reach it; empty: the listener's.
+	Listen, Advertise string
 	// Replicas returns connections to some or all replicas as they are known now;
 	// any that answers will do.
 	Replicas func() []grpc.ClientConnInterface
@@ -89,6 +94,7 @@ var ErrKilled = errors.New("killed")
 type Worker struct {
 	cfg      Config
 	machine  *Machine
+	mesh     *mesh.Mesh
 	gate     *Gate
 	locating locating
 	pool     *kernels.Pool
@@ -105,7 +111,7 @@ type Worker struct {
 	counts   counts               // owned by the loop
 }
 
-// New returns a worker; Run starts it.
+// New returns a worker that listens. After it succeeds, call Run.
 func New(cfg Config) (*Worker, error) {
 	if err := cfg.Check(); err != nil {
 		return nil, err
@@ -118,14 +124,18 @@ func New(cfg Config) (*Worker, error) {
 	if cfg.Metrics == nil {
 		cfg.Metrics = metrics.NewWorker()
 	}
-	bus.Show(cfg.Carrier, &cfg.Metrics.Process)
 	cfg.ChunkFloats = bus.FitChunk(cfg.Carrier, cmp.Or(cfg.ChunkFloats, state.ChunkFloats))
 	w := &Worker{poolLock: newPoolLock(), counts: counts{metrics: cfg.Metrics}, cfg: cfg, inbox: make(chan func(), 1024), done: make(chan struct{}), started: time.Now()}
 	w.gate = &Gate{Cluster: cfg.Cluster, Self: cfg.ID, Incarnation: fmt.Sprintf("%016x-%s", w.started.UnixNano(), rand.Text())}
+	var err error
+	if w.mesh, err = mesh.Open(mesh.Options{Name: bus.WorkerIn(cfg.Cluster, cfg.ID), Listen: cfg.Listen, Receive: w.receive, Log: cfg.Log}); err != nil {
+		return nil, err
+	}
+	bus.Show(cfg.Carrier, &cfg.Metrics.Process, w.mesh)
 	w.machine = NewMachine(MachineConfig{
 		Memory:  uint64(cfg.Memory),
 		Cluster: cfg.Cluster, Self: cfg.ID, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
-		Incarnation: w.gate.Incarnation,
+		Incarnation: w.gate.Incarnation, Address: cmp.Or(cfg.Advertise, w.mesh.Address()),
 	})
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	return w, nil
@@ -148,7 +158,7 @@ func (w *Worker) Run(ctx context.Context) error {
 		leave()
 		w.pool.Close()
 		statePool.Close()
-		return fmt.Errorf("worker %s: subscribe: %w", w.cfg.ID, err)
+		return fmt.Errorf("worker %s: subscribe: %w", w.cfg.ID, errors.Join(err, w.mesh.Close()))
 	}
 	if w.cfg.Cache != "" {
 		w.task(func(context.Context) { w.cached(tryCache(w.cfg.Cache)) })
@@ -192,7 +202,7 @@ func (w *Worker) Run(ctx context.Context) error {
 			<-ended
 		}
 	}
-	return nil
+	return w.mesh.Close()
 }
 
 // listen subscribes to messages for this worker, and to hellos of others with its name.
@@ -236,7 +246,7 @@ func (w *Worker) loop(ctx context.Context) {
 			for range len(w.inbox) { // what came before the tick
 				(<-w.inbox)()
 			}
-			w.step(Tick{})
+			w.step(Tick{Received: w.mesh.Stats().ReceivedBytes, Unreached: w.mesh.Unreached()})
 			if w.gate.Asks() && time.Since(w.locating.at) >= askEvery {
 				w.locate("")
 			}
@@ -318,56 +328,6 @@ func (w *Worker) step(ev Event) {
 func isRow(ev Event) bool {
 	received, ok := ev.(Received)
 	return ok && received.ClosingRow() != nil
-}
-
-func (w *Worker) carryOut(a Action) {
-	switch a := a.(type) {
-	case Send:
-		if !w.gate.Out(w.clock(), a.Message) {
-			w.hello.Store(nil)
-			a.Message.Buffer.Release()
-			return
-		}
-		if a.Message.GetHello() != nil {
-			w.hello.Store(&a)
-		}
-		partial := a.Message.GetPartial() != nil
-		if partial {
-			failpoint.Pass(failpoint.WorkerBeforePartial)
-		}
-		if err := w.cfg.Carrier.Publish(a.Subject, a.Message); err != nil {
-			w.cfg.Log.Debug("message lost, it will be repaired", zap.String("subject", a.Subject), zap.Error(err))
-		}
-		if partial {
-			failpoint.Pass(failpoint.WorkerAfterPartial)
-		}
-	case Note:
-		w.cfg.Log.Info(a.Text)
-	case bus.Refused:
-		w.refused(a)
-	case Join:
-		w.task(func(ctx context.Context) { w.post(w.join(ctx, a.Job)) })
-	case Drop:
-		if current := w.current; current != nil {
-			// Beside the loop: close waits for a delivery, which may wait for the loop.
-			w.task(func(context.Context) { current.close() })
-			w.current = nil
-			w.counts.dropped()
-		}
-	case FetchState:
-		current := w.current
-		w.task(func(ctx context.Context) { w.post(w.fetchState(ctx, a.Job, current)) })
-	case Locate:
-		w.locate(a.Job)
-	case FetchGradient:
-		w.task(func(ctx context.Context) { w.post(w.fetchGradient(ctx, a)) })
-	case Compute:
-		w.counts.begins(a.Step)
-		current := w.current
-		w.task(func(context.Context) { current.work(current.ctx, a, w.post) })
-	default:
-		panic(fmt.Sprintf("worker: unknown action %T", a))
-	}
 }
 
 // task runs f beside the loop until the worker stops.

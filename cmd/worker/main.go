@@ -42,14 +42,15 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 
 // workerFlags are the program's flags, as the user typed them.
 type workerFlags struct {
-	addr                string
-	nats                cli.URLs
-	cluster, id         string
-	threads             int
-	cache               string
-	cacheSize, memory   int64 // MiB
-	logFormat, logLevel string
-	metricsListen       string
+	addr                      string
+	nats                      cli.URLs
+	cluster, id               string
+	threads                   int
+	cache                     string
+	cacheSize, memory         int64 // MiB
+	logFormat, logLevel       string
+	metricsListen             string
+	peerListen, peerAdvertise string
 }
 
 func root() *cobra.Command {
@@ -80,6 +81,8 @@ Environment variables can set all flags: CONVOY_NATS sets --nats.`,
 	flags.StringVar(&f.cache, "cache", defaultCache(), "folder for shards of data sets; several workers can share it")
 	flags.Int64Var(&f.cacheSize, "cache-size", 32<<10, "MiB of shards to keep in the cache, 0 for no limit")
 	flags.Int64Var(&f.memory, "data-memory", data.MaxResidentBytes>>20, "MiB of a data set to hold in memory; jobs on larger sets need data.window")
+	flags.StringVar(&f.peerListen, "peer-listen", "", "host:port or :port for gradients from other workers, or off (default: a free port on the address that reaches NATS)")
+	flags.StringVar(&f.peerAdvertise, "peer-advertise", "", "host:port at which others reach --peer-listen, if that is another one")
 	flags.StringVar(&f.metricsListen, "metrics-listen", "", "address to serve metrics on, at http://host:port/metrics (default: none)")
 	flags.StringVar(&f.logFormat, "log-format", "auto", "console, json, or auto: console on a terminal")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
@@ -97,6 +100,9 @@ func (f workerFlags) run(ctx context.Context) error {
 		f.id = defaultID()
 	}
 	if err := cli.CheckAddress("--metrics-listen", f.metricsListen); err != nil {
+		return err
+	}
+	if err := f.checkPeer(); err != nil {
 		return err
 	}
 	if f.threads == 0 {
@@ -120,6 +126,7 @@ func (f workerFlags) run(ctx context.Context) error {
 	count := metrics.NewWorker()
 	w, err := worker.New(worker.Config{
 		ID: f.id, Cluster: f.cluster, Threads: f.threads, Cache: f.cache, CacheBytes: f.cacheSize << 20, DataMemory: f.memory << 20,
+		Listen: f.peerAddress(carrier.LocalHost()), Advertise: f.peerAdvertise,
 		Carrier: carrier, Replicas: cl.Connections, Metrics: count, Log: log,
 	})
 	if err == nil {

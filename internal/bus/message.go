@@ -10,7 +10,7 @@ import (
 	"convoy/internal/floats"
 )
 
-// Message is an envelope and, for a Partial or a Gradient, floats. Nobody may
+// Message is an envelope and, for a chunk of a vector, floats. Nobody may
 // change a message after it was published, because receivers in the same process
 // share its memory.
 type Message struct {
@@ -33,7 +33,9 @@ const (
 )
 
 // vector reports whether m is of a kind that carries floats.
-func (m Message) vector() bool { return m.GetPartial() != nil || m.GetGradient() != nil }
+func (m Message) vector() bool {
+	return m.GetPartial() != nil || m.GetGradient() != nil || m.GetAddend() != nil || m.GetPart() != nil
+}
 
 // Bulk reports whether m travels in order with the floats. Rows, heads and probes do: when
 // one arrives, floats that were sent before it and are still missing were lost.

@@ -51,6 +51,15 @@ const (
 	WorkerAfterApply    Point = "worker-after-apply"    // the worker has processed the row
 )
 
+// These are the points that a worker passes only if workers add the sums.
+const (
+	WorkerBeforeAddend Point = "worker-before-addend" // a chunk is about to be sent to its owner
+	WorkerBeforePart   Point = "worker-before-part"   // an owner's mean, or rows of factors, are about to be sent
+)
+
+// Owners lists those points.
+var Owners = []Point{WorkerBeforeAddend, WorkerBeforePart}
+
 // Coordinators lists the points of a coordinator.
 var Coordinators = []Point{
 	BeforePartial, AfterPartial, BeforePublish, AfterPublish, BeforeReceipt, AfterReceipt, BeforeApply, AfterApply,
@@ -81,7 +90,7 @@ func Arm(value string) error {
 	if counted {
 		n, err = strconv.Atoi(count)
 	}
-	all := slices.Concat(Coordinators, Workers)
+	all := slices.Concat(Coordinators, Workers, Owners)
 	if err != nil || n < 1 || !slices.Contains(all, Point(name)) {
 		return fmt.Errorf("%s=%s: want one of %v, and :2 behind it for the second time that it is passed", Variable, value, all)
 	}

@@ -3,8 +3,9 @@
 // workers use the same code, because both follow the same stream.
 //
 // A gradient is buffered until all of it has arrived, and compared with its digest before it
-// is applied. So a damaged gradient, or one from another run, never changes the parameters.
-// A Keeper belongs to one goroutine. It knows no clock, network or disk.
+// is applied. So a damaged gradient, or one from another run, never changes the parameters
+// that anybody reads. A Keeper belongs to one goroutine. It knows no clock, network or
+// disk.
 package state
 
 import (

@@ -46,13 +46,26 @@ type Keeper struct {
 	digest    digest.Sum // of the state, where it is due; else zero
 
 	incoming map[int]*incoming
+	ahead    *floats.Buffer // the vector by which UpdateAhead has changed the state, or nil
 	last     *Gradient      // of step−1, to help others with
 	rows     []*api.StepRow // of the steps before step that are not committed, in order
 }
 
 type incoming struct {
-	row  *api.StepRow
-	data *Assembly
+	row   *api.StepRow
+	data  *Assembly // from one sender
+	parts *parts    // from many
+}
+
+// whole returns the gradient's floats if all have arrived, else nil.
+func (in *incoming) whole() ([]float32, *floats.Buffer) {
+	switch {
+	case in.data != nil && in.data.Complete():
+		return in.data.Data(), in.data.Buffer()
+	case in.parts != nil && len(in.parts.missing) == 0:
+		return in.parts.buffer.Floats, in.parts.buffer
+	}
+	return nil, nil
 }
 
 // NewKeeper starts from a state: the initial one, a checkpoint, or one fetched from a
@@ -70,6 +83,7 @@ func (k *Keeper) Share(r optim.Runner) { k.optimizer = optim.New(k.job.Rule, r) 
 // Adopt replaces the state by a later one that was fetched. It keeps the gradients that have
 // arrived since.
 func (k *Keeper) Adopt(s *optim.State, step int, chain digest.Sum, rows []*api.StepRow) {
+	k.undo()
 	k.state, k.step, k.chain, k.last, k.rows = s, step, chain, nil, rows
 	k.noteDigest()
 	k.forget()
@@ -87,8 +101,12 @@ func (k *Keeper) Chain() digest.Sum { return k.chain }
 // Digest is the digest of the state if one is due, otherwise zero.
 func (k *Keeper) Digest() digest.Sum { return k.digest }
 
-// State is the state itself. The caller may only read it, and not during Apply.
-func (k *Keeper) State() *optim.State { return k.state }
+// State is the state itself. The caller may only read it, and not during Apply or
+// UpdateAhead.
+func (k *Keeper) State() *optim.State {
+	k.undo()
+	return k.state
+}
 
 // Last is the gradient of step t−1, or nil.
 func (k *Keeper) Last() *Gradient { return k.last }
@@ -213,10 +231,9 @@ func (k *Keeper) Next() (*Gradient, error) {
 	}
 	g := &Gradient{Row: in.row}
 	if k.GradientLen(k.step) > 0 {
-		if in.data == nil || !in.data.Complete() {
+		if g.Data, g.Buffer = in.whole(); g.Data == nil {
 			return nil, nil
 		}
-		g.Data, g.Buffer = in.data.Data(), in.data.Buffer()
 	}
 	if err := k.check(g); err != nil {
 		delete(k.incoming, k.step)
@@ -268,6 +285,10 @@ func (k *Keeper) Apply(g *Gradient) {
 	if g.Step() != k.step {
 		panic(fmt.Sprintf("state: gradient %d applied to state %d", g.Step(), k.step))
 	}
+	if g.Buffer != k.ahead {
+		k.undo()
+	}
+	k.ahead = nil
 	evaluated, v := k.job.Sequence.At(k.step).Evaluation, k.vector(g.Data)
 	at := optim.Step{Before: k.job.Sequence.TrainingBefore(k.step), LR: g.Row.LearningRate, Clip: g.Row.ClipFactor}
 	k.step++

@@ -29,7 +29,7 @@ func (k *Keeper) Copy() *Copy { return k.Snapshot()() }
 // Snapshot is Copy without waiting. The function that it returns copies the state, and may
 // run beside the keeper.
 func (k *Keeper) Snapshot() func() *Copy {
-	now, c := k.state.Snapshot(), &Copy{Step: k.step, Chain: k.chain}
+	now, c := k.State().Snapshot(), &Copy{Step: k.step, Chain: k.chain}
 	for _, r := range k.rows {
 		c.Rows = append(c.Rows, proto.CloneOf(r))
 	}

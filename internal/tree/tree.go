@@ -42,6 +42,16 @@ func Cover(low, high int) []Node {
 	return nodes
 }
 
+// CoverUpTo is Cover with nodes of at most widest micro-batches.
+func CoverUpTo(low, high, widest int) (nodes []Node) {
+	for _, n := range Cover(low, high) {
+		for width := min(widest, n.High-n.Low); n.Low < n.High; n.Low += width {
+			nodes = append(nodes, Node{Low: n.Low, High: n.Low + width})
+		}
+	}
+	return nodes
+}
+
 // Sum is the reference for every sum over micro-batches. The kernels add in the same
 // order tile by tile, and tests compare them with Sum.
 //

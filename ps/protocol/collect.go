@@ -7,6 +7,7 @@ import (
 	"convoy/api"
 	"convoy/digest"
 	"convoy/gradient"
+	"convoy/internal/bus"
 	"convoy/internal/floats"
 	"convoy/internal/state"
 	"convoy/internal/tree"
@@ -17,17 +18,19 @@ import (
 // the same, whatever workers sent the nodes and in whatever order. The first result of a node
 // counts. Others that were asked for are kept as copies, to be compared with it.
 type collection struct {
-	seq    job.Sequence
-	step   int
-	form   *gradient.Form
-	unit   int  // micro-batches of the smallest node that is accepted
-	round  bool // sums are rounded to bfloat16
-	nodes  map[tree.Node]*node
-	parts  map[part]*incoming // that are not whole yet
-	wanted map[part]bool      // to be kept, even if another worker's result is here
-	copies map[part]*node     // kept beside the first result of their node
-	speed  float64            // bytes a second at which nodes arrive, smoothed; 0 while unknown
-	rules  rules
+	seq     job.Sequence
+	step    int
+	form    *gradient.Form
+	unit    int  // micro-batches of the smallest node that is accepted
+	round   bool // sums are rounded to bfloat16
+	spread  bool // workers add the floats, and only their digests are here
+	stalled bool // their exchange has, at least once
+	nodes   map[tree.Node]*node
+	parts   map[part]*incoming // that are not whole yet
+	wanted  map[part]bool      // to be kept, even if another worker's result is here
+	copies  map[part]*node     // kept beside the first result of their node
+	speed   float64            // bytes a second at which nodes arrive, smoothed; 0 while unknown
+	rules   rules
 }
 
 // part names one worker's result of a node.
@@ -69,9 +72,9 @@ func (c *collection) root() tree.Node { return tree.Node{Low: 0, High: c.seq.Mic
 
 func (c *collection) examples(n tree.Node) int { return state.Examples(c.seq, c.step, n.Low, n.High) }
 
-// floats is the length of a node's vector, 0 in an evaluation.
+// floats is the length of a node's vector, 0 in an evaluation or a spread step.
 func (c *collection) floats(n tree.Node) int {
-	if c.seq.At(c.step).Evaluation {
+	if c.spread || c.seq.At(c.step).Evaluation {
 		return 0
 	}
 	return c.form.Len(c.examples(n))
@@ -85,6 +88,8 @@ func (c *collection) add(now time.Duration, worker string, p *api.Partial, data 
 	key := part{worker, n}
 	have := c.nodes[n]
 	switch {
+	case c.spread != (len(p.Digest) == len(digest.Gradient{})):
+		return 0, false, bus.OldTerm
 	case !n.Valid(c.seq.MicroBatches):
 		return 0, false, fmt.Errorf("%v is no node of the tree over %d micro-batches", n, c.seq.MicroBatches)
 	case n.High-n.Low < c.unit:
@@ -113,11 +118,12 @@ func (c *collection) add(now time.Duration, worker string, p *api.Partial, data 
 	if in.Complete() {
 		delete(c.parts, key)
 		c.measure(in)
-		whole := &node{data: in.Data(), buffer: in.Buffer(), worker: worker, sums: in.sums}
+		whole := &node{data: in.Data(), buffer: in.Buffer(), worker: worker, sums: in.sums, hashed: c.spread}
+		copy(whole.sum[:], p.Digest)
 		switch {
 		case have == nil:
 			c.nodes[n] = whole
-		case c.rules.countTwice:
+		case c.rules.countTwice && c.floats(n) > 0:
 			twice := c.plus(have, whole)
 			twice.data = make([]float32, c.form.Len(twice.sums.Examples))
 			twice.write(twice.data, 0)
@@ -149,7 +155,15 @@ func (c *collection) release() {
 	for _, in := range c.parts {
 		in.Buffer().Release()
 	}
-	c.nodes, c.copies, c.parts = nil, nil, nil
+	clear(c.nodes)
+	clear(c.copies)
+	clear(c.parts)
+}
+
+// restart drops all results. Copies that were wanted still are.
+func (c *collection) restart(spread bool) {
+	c.release()
+	c.spread = spread
 }
 
 // probe returns how many of the chunks that a worker has sent are here or not needed. A
@@ -177,7 +191,10 @@ func (c *collection) measure(in *incoming) {
 	if in.fastest == 0 || in.again {
 		return // it is too short, or has the time that a loss took
 	}
-	speed := float64(4*len(in.Data())) * burst / float64(in.Chunks()) / in.fastest.Seconds()
+	c.addSpeed(float64(4*len(in.Data())) * burst / float64(in.Chunks()) / in.fastest.Seconds())
+}
+
+func (c *collection) addSpeed(speed float64) {
 	if c.speed == 0 {
 		c.speed = speed
 	}

@@ -13,8 +13,8 @@ import (
 type (
 	// Event is one of the types below.
 	Event = any
-	// Tick passes the time.
-	Tick struct{}
+	// Tick passes the time, and has the bytes that direct connections have brought so far.
+	Tick struct{ Received uint64 }
 	// Again is the next event if a step asks for it. The shell first carries out the other
 	// actions: so a gradient leaves before it is applied here.
 	Again struct{}
@@ -71,6 +71,8 @@ type (
 	Action = any
 	// Send publishes a message.
 	Send = wire.Send
+	// Connect replaces the direct connections.
+	Connect = wire.Connect
 	// Acknowledge sends a receipt over gRPC, where NATS is silent.
 	Acknowledge struct {
 		To  string

@@ -55,6 +55,13 @@ func (f *fanout) start(g *state.Gradient) {
 	f.push()
 }
 
+// close sends the row of a gradient whose floats workers have sent.
+func (f *fanout) close(row *api.StepRow) {
+	f.giveUp()
+	f.out.SendRow(f.subject(), row)
+	f.endedAt = f.out.Now
+}
+
 // continues reports whether the gradient being sent is the part of this one that was known
 // before.
 func (f *fanout) continues(r *api.StepRow) bool {

@@ -31,11 +31,14 @@ type leader struct {
 	live     liveness
 	schedule scheduler
 	collect  *collection // of the keeper's step
+	owners   owners
 	checks   crosscheck
 	fan      fanout
 	log      proposals
 
 	ready   *state.Gradient // of the step being collected, to be published
+	spread  bool            // workers have sent the floats of ready
+	addedBy string          // what the log last said of the sums
 	pending *state.Gradient // published, to be applied here
 	headAt  time.Duration   // when the last head was sent
 	movedAt time.Duration   // when a result last arrived
@@ -43,7 +46,7 @@ type leader struct {
 
 func newLeader(m *Machine) *leader {
 	l := &leader{m: m, movedAt: m.out.Now, adoption: newAdoption(m.out.Now), receipts: newReceipts(&m.members, m.cfg.rules)}
-	l.live = liveness{out: &m.out, silence: m.cfg.Silence}
+	l.live = liveness{out: &m.out, silence: m.cfg.Silence, noQueues: m.cfg.rules.noQueues}
 	l.fan = fanout{out: &m.out, listeners: l.listeners, live: &l.live}
 	l.log = proposals{
 		out: &m.out, job: m.job, members: &m.members, receipts: &l.receipts, rules: m.cfg.rules,
@@ -54,6 +57,7 @@ func newLeader(m *Machine) *leader {
 		live: &l.live, versions: m.cfg.Plans, lastSent: l.fan.lastSent,
 		reassigned: map[string]string{}, waited: map[string]time.Duration{},
 	}
+	l.owners, l.addedBy = owners{m: m, schedule: &l.schedule, receipts: &l.receipts}, addedByLeader
 	l.checks = crosscheck{
 		out: &m.out, schedule: &l.schedule, verdicts: l, auditShare: m.record.Submit.Audit, seed: m.job.Recipe.Seed,
 	}
@@ -92,7 +96,13 @@ func (l *leader) tick() {
 	}
 }
 
-func (l *leader) replan() { l.schedule.replan(l.m.keeper.Step(), int(l.m.record.Committed)) }
+// replan replaces the plan within a step if workers have come or gone.
+func (l *leader) replan() {
+	l.schedule.replan(l.m.keeper.Step(), int(l.m.record.Committed))
+	if l.schedule.plan.revised || l.owners.lost() {
+		l.rearrange()
+	}
+}
 
 // resting reports whether the job is to be paused, and so publishes nothing more. Only steps
 // that were committed and then lost by all replicas are computed again.
@@ -137,7 +147,7 @@ func (l *leader) step() {
 		if err != nil {
 			l.m.out.Do(bus.Refused{Kind: "gradient", Err: err})
 		}
-		l.ready = g
+		l.ready, l.spread = g, false
 	}
 	if l.ready == nil && l.log.ending == nil {
 		l.checks.advance()
@@ -156,7 +166,8 @@ func (l *leader) step() {
 func (l *leader) begin() {
 	k, before := l.m.keeper, l.collect
 	l.collect = newCollection(l.m.job.Sequence, k.Step(), k.Form())
-	l.collect.rules = l.m.cfg.rules
+	l.collect.rules, l.collect.spread = l.m.cfg.rules, l.spreads()
+	l.dropParts()
 	l.collect.unit, l.collect.round = l.m.job.Recipe.Unit(), l.m.job.Recipe.Rounds()
 	if before != nil {
 		l.collect.speed = before.speed
@@ -172,13 +183,13 @@ func (l *leader) begin() {
 func (l *leader) finish() {
 	k := l.m.keeper
 	total, shares := l.collect.total()
-	g, finite := mean(k, total)
-	if !finite && l.checks.doubt(false) {
-		l.m.out.Note("step %d: the gradient or the loss is not finite: other workers compute it too", k.Step())
-		return
+	var g *state.Gradient
+	if l.collect.spread {
+		g = l.gather(total, shares)
+	} else {
+		g = l.add(total)
 	}
-	if !finite {
-		l.log.fail("diverged at step %d: the gradient or the loss is not finite; lower the learning rate and submit again", k.Step())
+	if g == nil {
 		return
 	}
 	row := g.Row
@@ -194,7 +205,21 @@ func (l *leader) finish() {
 		return
 	}
 	l.schedule.finished()
-	l.ready = g
+	l.ready, l.spread = g, l.collect.spread
+}
+
+// add returns the mean of the results, or nil if it is not finite.
+func (l *leader) add(total *node) *state.Gradient {
+	k := l.m.keeper
+	switch g, finite := mean(k, total); {
+	case finite:
+		return g
+	case l.checks.doubt(false):
+		l.m.out.Note("step %d: the gradient or the loss is not finite: other workers compute it too", k.Step())
+	default:
+		l.log.fail("diverged at step %d: the gradient or the loss is not finite; lower the learning rate and submit again", k.Step())
+	}
+	return nil
 }
 
 // inLog is c(t+1) by the log, for a step that was committed before its state was lost.
@@ -232,7 +257,14 @@ func (l *leader) publish() {
 	g, t := l.ready, l.m.keeper.Step()
 	l.ready, l.pending = nil, g
 	l.schedule.retune(t + 1)
-	l.fan.start(g)
+	if l.schedule.plan.version > 0 {
+		l.arrange(t + 1)
+	}
+	if l.spread {
+		l.fan.close(g.Row)
+	} else {
+		l.fan.start(g)
+	}
 	l.log.published(t, int(l.m.record.Committed))
 	l.schedule.published()
 	l.m.out.Do(Again{})
@@ -261,7 +293,7 @@ func (l *leader) partial(msg bus.Message, p *api.Partial) error {
 	} else {
 		err = bus.Duplicate
 	}
-	if !fresh || count%wire.CreditEvery == 0 { // a chunk comes twice if a credit was lost
+	if !l.collect.spread && (!fresh || count%wire.CreditEvery == 0) { // a chunk comes twice if a credit was lost
 		l.sendCredit(worker, &api.Credit{Step: p.Step, Low: p.Low, High: p.High, Chunks: uint32(count)})
 	}
 	return err
@@ -284,7 +316,7 @@ func (l *leader) refuse(worker string, p *api.Partial) error {
 		return bus.OtherStep
 	case !bytes.Equal(p.Chain, chain[:]) && !l.m.cfg.rules.anyChain:
 		return bus.OtherChain
-	case quarantined || w == nil:
+	case quarantined || w == nil || l.collect.spread && !l.owners.owns(worker):
 		return bus.OtherSender
 	}
 	return nil

@@ -10,9 +10,10 @@ import (
 // full link a false alarm makes things worse: others compute and send the same again. So
 // silence says nothing while chunks still move, and timeouts grow with the measured delay.
 type liveness struct {
-	out     *wire.Outbox
-	silence time.Duration // after which a worker is gone, if no message waits
-	delay   wire.Delay    // of hellos
+	out      *wire.Outbox
+	silence  time.Duration // after which a worker is gone, if no message waits
+	delay    wire.Delay    // of hellos
+	noQueues bool          // see rules
 
 	movedAt       time.Duration // when a chunk last arrived, here or at a worker
 	begun, before time.Duration // when this step began, and the one before it
@@ -22,6 +23,9 @@ func (v *liveness) begin() { v.begun, v.before = v.out.Now, v.begun }
 
 // hello takes what a worker's last hello shows of the links.
 func (v *liveness) hello(w *Worker) {
+	if v.noQueues {
+		return
+	}
 	v.delay.Add(v.out.Now, w.clock.Waited(v.out, w.Hello.UpNanos))
 	if w.receiving {
 		v.movedAt = v.out.Now
@@ -43,7 +47,7 @@ func (v *liveness) passed(since, limit time.Duration) bool {
 }
 
 // still reports whether no chunk has moved for some time.
-func (v *liveness) still(limit time.Duration) bool { return v.passed(v.movedAt, limit) }
+func (v *liveness) still(limit time.Duration) bool { return v.noQueues || v.passed(v.movedAt, limit) }
 
 // unheard reports whether nothing has come from a worker for some time.
 func (v *liveness) unheard(w *Worker, limit time.Duration) bool {

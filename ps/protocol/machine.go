@@ -8,6 +8,7 @@ import (
 	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/bus"
+	"convoy/internal/bus/mesh"
 	"convoy/internal/state"
 	"convoy/ps/wire"
 )
@@ -28,6 +29,9 @@ type MachineConfig struct {
 	Voters      []string // replica ids that count for a majority
 	Joining     []string // replica ids that follow, and do not count yet
 	ChunkFloats int      // of a chunk on the wire; 0 means state.ChunkFloats
+	// SpreadFrom is the number of floats in the partials of a step from which on workers add
+	// them; 0 means 1.5 MB of them.
+	SpreadFrom int
 	// Silence is how long a worker may be silent before others get its blocks; 0 means
 	// 300 ms.
 	Silence time.Duration
@@ -49,6 +53,9 @@ type MachineConfig struct {
 func (c *MachineConfig) setDefaults() {
 	if c.ChunkFloats == 0 {
 		c.ChunkFloats = state.ChunkFloats
+	}
+	if c.SpreadFrom == 0 {
+		c.SpreadFrom = spreadFrom
 	}
 	if c.Silence == 0 {
 		c.Silence = 300 * time.Millisecond
@@ -84,6 +91,8 @@ type Machine struct {
 	saves     saves
 	workers   Workers
 	figures   Figures
+	peers     []mesh.Peer // workers with direct connections
+	bytesIn   uint64      // over those
 }
 
 // NewMachine returns the machine of a job whose record is in the log.
@@ -106,7 +115,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	m.out.Begin(now)
 	switch ev := ev.(type) {
 	case Tick:
-		m.tick()
+		m.tick(ev.Received)
 	case Again:
 	case Received:
 		m.received(ev.Message)
@@ -183,7 +192,12 @@ func (m *Machine) advance() {
 	}
 }
 
-func (m *Machine) tick() {
+func (m *Machine) tick(bytesIn uint64) {
+	if m.lead != nil && bytesIn != m.bytesIn {
+		m.lead.live.moved(nil)
+	}
+	m.bytesIn = bytesIn
+	m.connect()
 	switch {
 	case m.lead != nil:
 		m.lead.tick()
@@ -215,6 +229,11 @@ func (m *Machine) take(msg bus.Message) error {
 		return m.headed(msg.Term, body.Head)
 	case *api.Envelope_Gradient:
 		return m.gradientChunk(msg, body.Gradient)
+	case *api.Envelope_Part:
+		if m.lead != nil {
+			return m.lead.part(msg, body.Part)
+		}
+		return m.keeper.AddPart(body.Part, msg.Data)
 	case *api.Envelope_Row:
 		return m.keeper.AddRow(body.Row)
 	case *api.Envelope_Ack:

@@ -27,6 +27,9 @@ func (s *scheduler) begin(c *collection) {
 	}
 }
 
+// restart notes that the results of the step so far were dropped.
+func (s *scheduler) restart() { clear(s.step.done) }
+
 // began is when workers could begin with the step: once the gradient before it had been
 // sent, and the plan.
 func (s *scheduler) began() time.Duration { return max(s.step.begun, s.lastSent(), s.plan.at) }

@@ -41,7 +41,7 @@ func (m *Machine) repairIfBehind() {
 	switch {
 	case r.inFlight || !m.running() || (m.headStep <= t && !r.differs):
 		r.missing.Found()
-	case r.missing.Late(m.out.Now, t):
+	case r.missing.Late(m.out.Now, m.keeper, m.headStep, m.bytesIn):
 		m.fetch(m.leader, m.headStep)
 	}
 }

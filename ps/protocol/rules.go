@@ -23,6 +23,11 @@ type rules struct {
 	countJoining bool // replicas count before they have a vote
 	anyCluster   bool // messages of another cluster with the same name are accepted
 	noRounding   bool // sums that are rounded for the wire are added up exactly
+	spreadAudits bool // workers add the sums of a job with audits too
+	keepSources  bool // owners add the planned results, whichever count
+	keepParts    bool // the leader keeps the parts of earlier plans
+	noQueues     bool // timeouts do not depend on what the links carry
+	noRetry      bool // an exchange that has stalled is not repeated
 
 	// chunk sees each chunk of a gradient that a follower takes off the bus.
 	chunk func(*Machine, *api.Gradient, []float32)

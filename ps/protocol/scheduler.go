@@ -45,7 +45,9 @@ type scheduler struct {
 // replaces it.
 type plan struct {
 	version  uint64 // 0: there is none
+	revised  bool   // workers have not been sent this version
 	assigned []assignment
+	exchange *api.Exchange // who adds the sums; nil: the leader
 	workers  []string      // for whom it was made
 	step     int           // the first one
 	at       time.Duration // when it was made
@@ -60,18 +62,30 @@ type assignment struct {
 	low, high int
 }
 
-// eligible are the workers that may be given blocks, in order.
-func (s *scheduler) eligible() []string {
-	var ids []string
-	for id, w := range s.workers {
-		if s.live.gone(w) || w.At-w.caughtUp > max(behindAfter, 4*s.interval) || w.Job != s.job.ID || !w.Hello.Ready || w.Unfit() != "" {
-			continue
-		}
-		if _, is := s.quarantine.Has(id, w); !is {
+// isHealthy reports whether a worker follows the job and can compute.
+func (s *scheduler) isHealthy(id string) bool {
+	w := s.workers[id]
+	if w == nil || s.live.gone(w) || w.At-w.caughtUp > max(behindAfter, 4*s.interval) {
+		return false
+	}
+	_, quarantined := s.quarantine.Has(id, w)
+	return w.Job == s.job.ID && w.Hello.Ready && w.Unfit() == "" && !quarantined
+}
+
+// healthy are those workers, in order.
+func (s *scheduler) healthy() (ids []string) {
+	for id := range s.workers {
+		if s.isHealthy(id) {
 			ids = append(ids, id)
 		}
 	}
 	slices.Sort(ids)
+	return ids
+}
+
+// eligible are the workers that may be given blocks, in order.
+func (s *scheduler) eligible() []string {
+	ids := s.healthy()
 	if most := int(s.submit.WorkersMax); most > 0 && len(ids) > most {
 		ids = ids[:most]
 	}
@@ -158,13 +172,33 @@ func (s *scheduler) setPlan(ids []string, assigned []assignment, step int) {
 	if slices.Equal(assigned, s.plan.assigned) {
 		return
 	}
-	*s.versions++
-	s.plan.version = *s.versions
+	s.revise(step)
 	s.noteReassigned(assigned)
-	s.plan.assigned, s.plan.at, s.plan.step = assigned, s.out.Now, step
+	s.plan.assigned = assigned
 	s.out.Note("step %d: plan %d: %s", step, s.plan.version, describe(assigned))
-	for id := range sorted(s.workers) {
-		s.sendPlan(id, step)
+}
+
+// setExchange changes who adds the sums from a step on.
+func (s *scheduler) setExchange(x *api.Exchange, step int) {
+	s.revise(step)
+	s.plan.exchange = x
+}
+
+// revise begins a new version of the plan, which announce sends.
+func (s *scheduler) revise(step int) {
+	if !s.plan.revised {
+		*s.versions++
+	}
+	s.plan.version, s.plan.revised, s.plan.at, s.plan.step = *s.versions, true, s.out.Now, step
+}
+
+// announce sends a revised plan to all workers.
+func (s *scheduler) announce() {
+	if s.plan.revised {
+		s.plan.revised = false
+		for id := range sorted(s.workers) {
+			s.sendPlan(id, s.plan.step)
+		}
 	}
 }
 
@@ -237,7 +271,7 @@ func (s *scheduler) greet(id string, step int) {
 
 func (s *scheduler) sendPlan(id string, step int) {
 	p := &api.Plan{
-		Version: *s.versions, Leader: s.out.From,
+		Version: *s.versions, Leader: s.out.From, Exchange: s.plan.exchange,
 		RecipeHash: s.job.Hash[:], Step: uint64(max(s.plan.step, step)),
 	}
 	if w := s.workers[id]; w != nil {

@@ -42,7 +42,9 @@ type simulation struct {
 	truth      []truth
 	replicas   []*simReplica
 	byName     map[string]*simReplica // with those that were removed
-	freeNames  []string               // of removed replicas
+	byInbox    map[string]*process
+	traffic    traffic
+	freeNames  []string // of removed replicas
 	workers    []*simWorker
 	invariants *invariants
 	trace      func(format string, args ...any)
@@ -52,6 +54,7 @@ const simCluster, simUID = "sim", "uid-1"
 
 // process can be killed, frozen or cut off.
 type process struct {
+	port
 	sim      *simulation
 	id       string
 	up       bool
@@ -120,6 +123,7 @@ func (p *process) later(d time.Duration, do func()) {
 func (p *process) begin() {
 	p.up, p.started, p.crashIn, p.frozen = true, p.sim.now, 0, 0
 	p.lives++
+	p.peers, p.bytesIn, p.sim.byInbox[p.inbox] = nil, 0, p
 	for _, f := range p.hanging {
 		p.sim.after(time.Millisecond, f)
 	}
@@ -146,6 +150,7 @@ func (p *process) crash(back time.Duration) {
 // crashes kills the process before an action if a fault is due, and reports whether it is
 // dead.
 func (p *process) crashes(action any) bool {
+	p.sim.traffic.see(p, action)
 	gone := p.sim.inject != nil && p.sim.inject(p, action)
 	if p.crashIn > 0 {
 		p.crashIn--
@@ -180,6 +185,7 @@ type network int
 const (
 	raftNet network = iota
 	grpcNet
+	directNet
 )
 
 // cut breaks networks between two processes, in one direction.
@@ -275,12 +281,12 @@ func (p *process) publish(subject string, m bus.Message) {
 	}
 	gradients := subject == bus.Gradients(simCluster, toyjob.ID)
 	for _, r := range sim.replicas {
-		if subject == bus.ReplicaIn(simCluster, r.id) || m.GetHello() != nil || (gradients && r.machine != nil) {
+		if subject == r.inbox || m.GetHello() != nil || (gradients && r.machine != nil) {
 			sim.deliver(p, &r.process, subject, m, func() { r.received(m) })
 		}
 	}
 	for _, k := range sim.workers {
-		if subject == bus.WorkerIn(simCluster, k.id) || (gradients && k.job != nil) {
+		if subject == k.inbox || (gradients && k.job != nil) {
 			sim.deliver(p, &k.process, subject, m, func() { k.received(m) })
 		}
 	}
@@ -298,7 +304,7 @@ func (sim *simulation) deliver(from, to *process, subject string, m bus.Message,
 	if !to.up || (sim.loss > 0 && sim.chance(sim.loss)) {
 		return
 	}
-	at := sim.now + sim.between(100*time.Microsecond, 2*time.Millisecond)
+	at := sim.transmit(from, to, m) + sim.between(100*time.Microsecond, 2*time.Millisecond)
 	if sim.faulty && sim.chance(0.02) {
 		at += sim.between(0, 300*time.Millisecond)
 	}

@@ -28,6 +28,8 @@ func (sim *simulation) randomFault() {
 		func() { sim.natsFails(mended) },
 		func() { sim.cutNATS(p, mended, sim.chance(0.7), sim.chance(0.7)) },
 		func() { sim.split(r, mended) },
+		func() { sim.isolate(p, mended, directNet) },
+		func() { sim.cut(&k.process, p, mended, directNet) },
 		func() { p.freeze(mended) },
 		func() { r.freeze(mended); k.freeze(mended) },
 		func() { sim.transfer() },

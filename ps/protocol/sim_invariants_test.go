@@ -254,6 +254,7 @@ func (v *invariants) workerMemory(k *simWorker) {
 		return
 	}
 	v.bound(k.id, "early messages", length(k.machine, "early"), maxEarly)
+	v.bound(k.id, "early addends", length(k.machine, "addends"), maxEarly)
 	v.bound(k.id, "results", length(k.machine, "results", "done"), 2*v.sim.recipe.MicroBatches)
 	v.bound(k.id, "wanted nodes", length(k.machine, "results", "wanted"), wantedAtMost)
 	v.bound(k.id, "wanted copies", length(k.machine, "results", "copies"), 2*v.sim.recipe.MicroBatches)

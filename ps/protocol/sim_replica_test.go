@@ -42,6 +42,7 @@ type simReplica struct {
 	fsm         *control.FSM
 	applied     int // entries of the log
 	pumping     bool
+	ended       bool          // the job has, by the entries applied
 	memorySince time.Duration // when it last lost its memory of the job
 	lag         time.Duration // extra time to apply an entry
 	machine     *Machine
@@ -73,7 +74,8 @@ type simFile struct {
 
 func newSimReplica(sim *simulation, id string) *simReplica {
 	r := &simReplica{process: process{sim: sim, id: id}, disk: map[int]*simFile{}, written: map[int]bool{}}
-	r.raft.r = r
+	r.raft.r, r.inbox, r.receives = r, bus.ReplicaIn(simCluster, id), r.received
+	sim.byInbox[r.inbox] = &r.process
 	r.boot, r.die = r.start, func() { r.machine = nil }
 	sim.replicas, sim.byName[id] = append(sim.replicas, r), r
 	return r
@@ -84,8 +86,8 @@ func (r *simReplica) start() {
 	r.fsm = control.New(r.watch, func() error { return nil })
 	r.applied, r.pumping, r.machine, r.role, r.rows = 0, false, nil, leadership{}, nil
 	r.connectedAt, r.handedAt, r.memorySince = r.sim.now, 0, r.sim.now
-	r.every(wire.TickEvery, func() { r.step(Tick{}); r.handOverIfCutOff() })
-	r.changing, r.asked, r.leaderlessSince = false, 0, 0
+	r.every(wire.TickEvery, func() { r.step(Tick{Received: r.bytesIn}); r.handOverIfCutOff() })
+	r.changing, r.asked, r.leaderlessSince, r.ended = false, 0, 0, false
 	r.raft.restart()
 	r.members = r.raft.members
 	r.every(100*time.Millisecond, r.noteMembers)
@@ -121,7 +123,7 @@ func (r *simReplica) pump() {
 func (r *simReplica) watch(c control.Change) {
 	r.sim.invariants.recorded(r, c.Rows)
 	r.sim.invariants.decided(r, c)
-	r.rows = append(r.rows, c.Rows...)
+	r.rows, r.ended = append(r.rows, c.Rows...), r.ended || c.Job.GetPhase().Ended()
 	r.later(100*time.Microsecond, r.refresh)
 }
 
@@ -180,7 +182,7 @@ func (r *simReplica) refresh() {
 	record := r.fsm.Active()
 	switch {
 	case record == nil:
-		r.machine = nil
+		r.machine, r.peers = nil, nil
 	case r.machine == nil:
 		r.open(record)
 	default:
@@ -211,7 +213,7 @@ func (r *simReplica) open(record *api.JobRecord) {
 			}
 			return digest.FromBytes(r.rows[t].Chain)
 		},
-		rules: r.sim.scenario.rules,
+		rules: r.sim.scenario.rules, SpreadFrom: map[adders]int{workersAdd: 1}[r.sim.scenario.adders],
 	}, j, record)
 	r.begun, r.record, r.memorySince = false, record, r.sim.now
 	r.applyRole()
@@ -305,6 +307,8 @@ func (r *simReplica) carryOut(a Action) {
 			a.Message.Term = 0
 		}
 		r.publish(a.Subject, a.Message)
+	case Connect:
+		r.connect(a.Peers)
 	case Note:
 		sim.trace("%v: %s notes: %s", sim.now, r.id, a.Text)
 	case Propose:

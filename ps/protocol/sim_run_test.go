@@ -38,9 +38,12 @@ const (
 type scenario struct {
 	replicas, workers, microBatches, chunk int
 	noClip                                 bool
-	calm                                   bool    // no faults but the script's, and no message lost by chance
-	bitFlips                               bool    // fetched gradients may have a bit flipped
-	loss                                   float64 // share of NATS's messages that is lost throughout
+	calm                                   bool          // no faults but the script's, and no message lost by chance
+	bitFlips                               bool          // fetched gradients may have a bit flipped
+	loss                                   float64       // share of NATS's messages that is lost throughout
+	adders                                 adders        // 0: the leader in a calm scenario, else the seed decides
+	together                               bool          // the job waits for all workers
+	floatTime                              time.Duration // that a link takes for a float; 0: none
 	audit                                  float32
 	rules                                  rules
 	workerRules                            worker.Rules
@@ -51,7 +54,7 @@ type scenario struct {
 func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulation {
 	sim := &simulation{
 		scenario: p, rng: rand.New(rand.NewPCG(seed, 1)), lastAt: map[route]time.Duration{}, cuts: map[link]bool{}, byName: map[string]*simReplica{},
-		trace: trace, faulty: true, loss: p.loss,
+		trace: trace, faulty: true, loss: p.loss, byInbox: map[string]*process{}, traffic: traffic{floats: map[uint64]int{}},
 	}
 	sim.invariants = &invariants{sim: sim, voters: map[int][]simMember{}}
 	pick := func(settled int, from ...int) int {
@@ -62,14 +65,17 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	}
 	sim.recipe = toyjob.Recipe(pick(p.microBatches, 4, 8, 16))
 	sim.recipe.Epochs = 4 + sim.rng.IntN(5)
-	if p.noClip {
+	if p.adders == 0 && !p.calm && sim.chance(0.6) {
+		sim.scenario.adders = workersAdd
+	}
+	if p.noClip || sim.scenario.adders == workersAdd && sim.chance(0.5) { // updates begin early without it
 		sim.recipe.Optimizer.ClipNorm = 0
 	}
 	sim.chunk = pick(p.chunk, 1, 2, 7, toyjob.Floats)
 	if sim.chance(0.25) {
 		sim.recipe.Wire, sim.recipe.WireUnit = job.WireBFloat16, 1<<sim.rng.IntN(3)
 	}
-	if sim.chance(0.15) {
+	if sim.chance(0.15) && p.floatTime == 0 {
 		sim.recipe.Model = toyjob.Wide
 		sim.chunk *= 128 // since its gradients are longer
 	}
@@ -84,8 +90,12 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	if !p.calm && p.audit == 0 && sim.chance(0.2) {
 		p.audit = 0.3
 	}
+	least := 1
+	if p.together {
+		least = len(sim.workers)
+	}
 	submit, err := proto.Marshal(&api.Entry{Body: &api.Entry_JobSubmit{JobSubmit: &api.JobSubmit{
-		Job: toyjob.ID, Recipe: sim.recipe.Canonical(), CheckpointEvery: uint64(sim.rng.IntN(4)), WorkersMin: 1, Audit: p.audit,
+		Job: toyjob.ID, Recipe: sim.recipe.Canonical(), CheckpointEvery: uint64(sim.rng.IntN(4)), WorkersMin: uint32(least), Audit: p.audit,
 	}}})
 	if err != nil {
 		panic(err)
@@ -96,7 +106,7 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	}
 	for i, k := range sim.workers {
 		from := 300 * time.Millisecond
-		if i > 0 && sim.chance(0.2) {
+		if i >= least && sim.chance(0.2) {
 			from = simFaulty // it joins while the job runs
 		}
 		sim.after(sim.between(0, from), k.start)
@@ -142,7 +152,9 @@ func (sim *simulation) planFaults() {
 
 // run runs until the job has ended on all replicas. It returns what was wrong, or "".
 func (sim *simulation) run() string {
-	for len(sim.invariants.violations) == 0 && sim.now < sim.repairedAt+simPatience && len(sim.queue) > 0 {
+	const perStep = 16 * toyjob.Floats // more than any link carries
+	patience := simPatience + time.Duration(len(sim.truth))*perStep*sim.scenario.floatTime
+	for len(sim.invariants.violations) == 0 && sim.now < sim.repairedAt+patience && len(sim.queue) > 0 {
 		t := heap.Pop(&sim.queue).(task)
 		sim.now = t.at
 		t.do()
@@ -160,7 +172,7 @@ func (sim *simulation) run() string {
 
 func (sim *simulation) ended() bool {
 	for _, r := range sim.replicas {
-		if !r.up || r.fsm.Job(toyjob.ID) == nil || !r.fsm.Job(toyjob.ID).Phase.Ended() {
+		if !r.up || !r.ended {
 			return false
 		}
 	}

@@ -18,18 +18,21 @@ import (
 // simWorker is a worker's shell around its machine.
 type simWorker struct {
 	process
-	machine    *worker.Machine
-	gate       *worker.Gate
-	job        *state.Job // nil without one
-	joinsOther bool       // the next state that it fetches has another history
-	onOther    bool       // it continues from such a state
-	slow       int        // how many times slower than others; 0: not
-	errorRate  float64    // share of its results with a flipped bit
-	errors     int        // number of those
+	machine     *worker.Machine
+	gate        *worker.Gate
+	job         *state.Job // nil without one
+	joinsOther  bool       // the next state that it fetches has another history
+	onOther     bool       // it continues from such a state
+	slow        int        // how many times slower than others; 0: not
+	errorRate   float64    // share of its results with a flipped bit
+	errors      int        // number of those
+	addsWrongly bool       // as an owner
+	hangs       bool       // its next gradient is wrong, and the last element takes a second
 }
 
 func newSimWorker(sim *simulation, id string) *simWorker {
 	k := &simWorker{process: process{sim: sim, id: id}}
+	k.inbox, k.receives = bus.WorkerIn(simCluster, id), k.received
 	k.boot, k.die = k.start, func() { k.job = nil }
 	return k
 }
@@ -38,14 +41,15 @@ func (k *simWorker) start() {
 	k.begin()
 	k.job, k.onOther = nil, false
 	incarnation := fmt.Sprintf("%s %08d", k.id, k.lives)
+	k.address = incarnation
 	k.gate = &worker.Gate{Cluster: simCluster, Self: k.id, Incarnation: incarnation, Rules: k.sim.scenario.workerRules}
 	k.machine = worker.NewMachine(worker.MachineConfig{
 		Cluster: simCluster, Self: k.id, Incarnation: incarnation, Threads: 1, ChunkFloats: k.sim.chunk,
-		Rules: k.sim.scenario.workerRules,
+		Rules: k.sim.scenario.workerRules, Address: k.address,
 	})
 	k.locate()
 	k.every(wire.TickEvery, func() {
-		k.step(worker.Tick{})
+		k.step(worker.Tick{Received: k.bytesIn, Unreached: k.unreached()})
 		if k.gate.Asks() {
 			k.locate()
 		}
@@ -99,6 +103,17 @@ func (k *simWorker) carryOut(a worker.Action) {
 		if k.gate.Out(k.clock(), a.Message) {
 			k.publish(a.Subject, a.Message)
 		}
+	case worker.SendDirect:
+		if k.addsWrongly && a.Message.GetPart() != nil {
+			flipBit(a.Message.Data, nil, 1)
+		}
+		if k.gate.Out(k.clock(), a.Message) {
+			k.sendDirect(a)
+		}
+	case worker.Connect:
+		k.connect(a.Peers)
+	case worker.Again:
+		k.later(time.Millisecond, func() { k.step(a) })
 	case worker.Note:
 		sim.trace("%v: %s notes: %s", sim.now, k.id, a.Text)
 	case worker.Join:
@@ -108,7 +123,7 @@ func (k *simWorker) carryOut(a worker.Action) {
 			}
 			return func() {
 				k.job = state.NewJob(a.Job, sim.recipe)
-				k.step(worker.Joined{ID: a.Job, Job: k.job})
+				k.step(worker.Joined{ID: a.Job, Job: k.job, UpdateAhead: true})
 			}
 		}, func() { k.step(worker.Joined{ID: a.Job, Err: errNobody}) })
 	case worker.Drop:
@@ -194,6 +209,14 @@ func (k *simWorker) compute(c worker.Compute, i int) {
 		if k.errorRate > 0 && k.sim.chance(k.errorRate) {
 			k.errors++
 			flipBit(data, &sums, k.errors)
+		}
+		if k.hangs && len(data) > 0 {
+			k.hangs = false
+			data[toyjob.Floats-2] = 1
+			part := worker.Computed{Step: c.Step, Node: c.Nodes[i], Data: data, From: 1}
+			k.step(part)
+			k.later(time.Second, func() { k.backward(c, i, part, data, sums) })
+			return
 		}
 		known := slices.Repeat([]float32{float32(math.NaN())}, len(data))
 		k.backward(c, i, worker.Computed{Step: c.Step, Node: c.Nodes[i], Data: known, From: len(data)}, data, sums)

@@ -65,6 +65,18 @@ func (s *scheduler) transferTimeOfSums() float64 {
 	return float64(4*s.collect.form.Sums) / speed
 }
 
+// exchanged takes the speed of the links from the time that an exchange took after the last
+// result. The busiest link has carried the nodes of one worker and about one mean.
+func (s *scheduler) exchanged(took time.Duration) {
+	most := 0
+	for _, a := range s.plan.assigned {
+		most = max(most, nodes(a.low, a.high))
+	}
+	if took > 0 && s.plan.at <= s.step.begun {
+		s.collect.addSpeed(float64(4*s.collect.form.Sums*(most+1)) / took.Seconds())
+	}
+}
+
 // measure takes the time that a worker has computed as what it needs for its block. If that
 // is 0, the time since the step began stands in for it.
 func (s *scheduler) measure(a assignment, computed time.Duration) {

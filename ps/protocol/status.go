@@ -42,3 +42,11 @@ func (m *Machine) ReassignedTo(worker string) string {
 	}
 	return m.lead.schedule.reassignedTo(worker)
 }
+
+// Sums says who adds the job's gradients, "" unless this replica leads and has a plan.
+func (m *Machine) Sums() string {
+	if m.lead == nil || m.lead.schedule.plan.version == 0 {
+		return ""
+	}
+	return m.lead.addedBy
+}

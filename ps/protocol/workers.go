@@ -14,7 +14,8 @@ import (
 // Bounds of what is kept of workers, whoever says hello.
 const (
 	maxWorkers     = 4096
-	MaxIncarnation = 64 // bytes
+	maxAddress     = 260 // bytes
+	MaxIncarnation = 64  // bytes
 )
 
 // twinAfter is how long a worker must be silent before another process may take its name.
@@ -60,7 +61,7 @@ func (all Workers) Check(from string, h *api.Hello, now time.Duration) error {
 	switch {
 	case before != nil && before.Hello.Incarnation != h.Incarnation && now-before.At < twinAfter:
 		return bus.OtherSender
-	case len(h.Incarnation) > MaxIncarnation || len(h.Problem) > wire.MaxProblem:
+	case len(h.Incarnation) > MaxIncarnation || len(h.Problem) > wire.MaxProblem || len(h.Address) > maxAddress || len(h.Unreached) > wire.MaxUnreached:
 		return bus.Malformed
 	case before == nil && len(all) >= maxWorkers:
 		return bus.OtherSender

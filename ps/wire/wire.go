@@ -10,6 +10,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/bus"
+	"convoy/internal/bus/mesh"
 	"convoy/internal/floats"
 	"convoy/internal/state"
 )
@@ -26,17 +27,25 @@ const (
 	// RepairAfter is how long a gradient may be missing behind a head that says it was
 	// sent. After that it is fetched over gRPC.
 	RepairAfter = 150 * time.Millisecond
+	// StalledAfter is how long direct connections may bring nothing before chunks count as
+	// lost. TCP takes 1.4 s to repair the loss of one packet three times in a row.
+	StalledAfter = 1500 * time.Millisecond
+	// MaxUnreached bounds the peers that a hello names.
+	MaxUnreached = 16
 	// MaxProblem bounds the text of a worker's problem, in bytes.
 	MaxProblem = 1024
 )
 
-// Actions that both machines ask of their shells. The third one is bus.Refused.
+// Actions that both machines ask of their shells. bus.Refused is another one.
 type (
 	// Send publishes a message.
 	Send struct {
 		Subject string
 		Message bus.Message
 	}
+	// Connect replaces the processes to which there are direct connections. Each is named by
+	// its inbox on the bus.
+	Connect struct{ Peers []mesh.Peer }
 	// Note is a line for the log.
 	Note struct{ Text string }
 )
@@ -76,10 +85,15 @@ func (o *Outbox) Send(subject string, e *api.Envelope) { o.SendFloats(subject, e
 
 // SendFloats sends part of a vector. buffer holds its memory, or is nil.
 func (o *Outbox) SendFloats(subject string, e *api.Envelope, data []float32, buffer *floats.Buffer) {
+	o.Do(Send{subject, o.Message(e, data, buffer)})
+}
+
+// Message completes a message and retains its buffer.
+func (o *Outbox) Message(e *api.Envelope, data []float32, buffer *floats.Buffer) bus.Message {
 	e.Job, e.From, e.Term = o.Job, o.From, o.Term
 	e.Bf16 = len(data) > 0 && o.Round
 	buffer.Retain()
-	o.Do(Send{subject, bus.Message{Envelope: e, Data: data, Buffer: buffer}})
+	return bus.Message{Envelope: e, Data: data, Buffer: buffer}
 }
 
 // SendChunk sends chunk i of a gradient. Chunk 0 carries the row that closes it.
@@ -115,25 +129,3 @@ func (o *Outbox) Receive(k *state.Keeper, missing *Missing, msg bus.Message, cre
 	}
 	return count, err
 }
-
-// Missing is a gradient that a machine has not received although its leader has published
-// it.
-type Missing struct {
-	since time.Duration // 0: none
-	step  int
-}
-
-// Found forgets the gradient: it is arriving, or is being fetched.
-func (m *Missing) Found() { m.since = 0 }
-
-// Late reports whether the gradient of a step has been missing for longer than RepairAfter.
-func (m *Missing) Late(now time.Duration, step int) bool {
-	if m.since == 0 || m.step != step {
-		m.since, m.step = now, step
-		return false
-	}
-	return now-m.since > RepairAfter
-}
-
-// Sent returns the number of gradients that the leader had sent before a head.
-func Sent(h *api.Head) int { return int(h.Step) - int(h.Unsent) }

@@ -1,0 +1,24 @@
+package state
+
+import "convoy/optim"
+
+// UpdateAhead updates some parameters whose part of the gradient of step t has arrived, and
+// reports whether it could update more. Apply then does only the rest. No row has confirmed
+// these parts, so the update is undone if the state is read or another vector is applied.
+func (k *Keeper) UpdateAhead() (more bool) {
+	if !k.HasParts() {
+		return false
+	}
+	p := k.incoming[k.step].parts
+	if p.buffer != k.ahead {
+		k.undo()
+		k.ahead = p.buffer
+	}
+	at := optim.Step{Before: k.job.Sequence.TrainingBefore(k.step), LR: k.job.Recipe.LearningRate(k.step), Clip: 1}
+	return k.optimizer.Ahead(k.state, k.vector(p.buffer.Floats), at, p.has)
+}
+
+func (k *Keeper) undo() {
+	k.optimizer.Undo()
+	k.ahead = nil
+}

@@ -1,0 +1,175 @@
+package protocol
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"convoy/api"
+	"convoy/internal/bus"
+	"convoy/internal/tree"
+)
+
+const (
+	// spreadFrom is the number of floats in the partials of a step from which on workers add
+	// them. Below it, more messages cost more than fewer bytes save.
+	spreadFrom = 384 << 10
+	// turns is how many chunks each owner should have. Backward finishes a gradient from its
+	// end, so with one chunk each, a single link would carry all of the last one.
+	turns = 4
+	// centralFor is how long the leader adds after the workers have stalled twice.
+	centralFor = 10 * time.Second
+)
+
+// owners decides who adds the sums of a step. Workers do if they can: then no link carries
+// much more than two gradients, however many workers there are. Otherwise the leader does,
+// which needs only NATS and trusts no worker's additions.
+type owners struct {
+	m        *Machine
+	schedule *scheduler
+	receipts *receipts
+
+	doubted int           // the steps before this one are in doubt
+	stalled time.Duration // until then the workers are not tried again
+	why     string        // the leader adds, "" if workers do or there is no need
+}
+
+// worthSpreading reports whether so many workers should add the job's gradients themselves.
+func (m *Machine) worthSpreading(workers int) bool {
+	return workers > 1 && workers*m.keeper.Form().Len(m.job.Recipe.Batch) >= m.cfg.SpreadFrom
+}
+
+// exchange returns the exchange for the standing plan from a step on, or nil.
+func (o *owners) exchange(step int) *api.Exchange {
+	if o.why = ""; !o.m.worthSpreading(len(o.m.workers)) {
+		return nil
+	}
+	healthy := o.schedule.healthy()
+	if !o.m.worthSpreading(len(healthy)) {
+		return nil
+	}
+	if o.m.record.Submit.Audit > 0 && !o.m.cfg.rules.spreadAudits {
+		o.why = "the job has audits, which trust no worker's additions"
+		return nil
+	}
+	x := &api.Exchange{Replicas: slices.Concat(o.m.members.voters, o.m.members.joining)}
+	for _, id := range slices.Concat(healthy, o.catchingUp(healthy)) {
+		address := o.m.workers[id].Hello.Address
+		if address == "" {
+			o.why = id + " accepts no direct connections"
+			return nil
+		}
+		x.Workers = append(x.Workers, &api.Peer{Id: id, Address: address})
+	}
+	if o.why = o.obstacle(x, step); o.why == "" && setSources(x, o.planned()) {
+		x.Owners, x.Chunks = uint32(len(healthy)), uint32(o.chunks(len(healthy)))
+	}
+	return x
+}
+
+// catchingUp are the workers that own nothing yet, but need the gradients.
+func (o *owners) catchingUp(healthy []string) (ids []string) {
+	for id := range sorted(o.m.workers) {
+		w := o.m.workers[id]
+		if _, is := slices.BinarySearch(healthy, id); !is && w.Job == o.m.job.ID && w.Unfit() == "" && !o.schedule.live.gone(w) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// obstacle says why the workers of an exchange cannot add a step, or returns "".
+func (o *owners) obstacle(x *api.Exchange, step int) string {
+	const remedy = "open the workers' ports, see worker --peer-listen"
+	for _, w := range x.Workers {
+		for _, inbox := range o.m.workers[w.Id].Hello.Unreached {
+			if id := o.receiver(x, inbox); id != "" {
+				return fmt.Sprintf("%s (%s) and %s have no direct connection: %s", w.Id, w.Address, id, remedy)
+			}
+		}
+	}
+	switch {
+	case o.m.out.Now < o.stalled:
+		return "chunks between workers do not arrive: " + remedy
+	case step < max(o.doubted, int(o.m.record.Committed)):
+		return "it checks the results of this step"
+	}
+	return ""
+}
+
+// receiver returns the name of the process with an inbox if it runs and takes gradients.
+func (o *owners) receiver(x *api.Exchange, inbox string) string {
+	for _, w := range x.Workers {
+		if inbox == bus.WorkerIn(o.m.cfg.Cluster, w.Id) {
+			return w.Id
+		}
+	}
+	for _, r := range append(o.receipts.listeners(o.m.out.Now), listener{id: o.m.cfg.Self}) {
+		if inbox == bus.ReplicaIn(o.m.cfg.Cluster, r.id) {
+			return r.id
+		}
+	}
+	return ""
+}
+
+// planned are the nodes that workers compute under the standing plan.
+func (o *owners) planned() (all []share) {
+	for _, a := range o.schedule.plan.assigned {
+		widest := o.m.job.Recipe.MicroBatches
+		for w := o.m.workers[a.worker]; w != nil && !w.fits(tree.Node{High: widest}); {
+			widest /= 2
+		}
+		for _, n := range tree.CoverUpTo(a.low, a.high, widest) {
+			all = append(all, share{a.worker, n})
+		}
+	}
+	return all
+}
+
+// chunks is the number of chunks of the sums, the same for each owner.
+func (o *owners) chunks(owners int) int {
+	sums, most := o.m.keeper.Form().Sums, o.m.cfg.ChunkFloats
+	each := max((sums/owners+most)/most, min(turns, sums/owners/max(1, most/turns)))
+	return min(sums, each*owners)
+}
+
+// setSources makes shares the sources of x. It reports false if there are none, or one of
+// their workers takes no part.
+func setSources(x *api.Exchange, shares []share) bool {
+	x.Sources = nil
+	for _, s := range shares {
+		i := slices.IndexFunc(x.Workers, func(p *api.Peer) bool { return p.Id == s.worker })
+		if i < 0 {
+			return false
+		}
+		x.Sources = append(x.Sources, &api.Share{Worker: uint32(i), Low: uint32(s.node.Low), High: uint32(s.node.High)})
+	}
+	return len(shares) > 0
+}
+
+// lost reports whether an owner of the standing exchange can no longer add.
+func (o *owners) lost() bool {
+	x := o.schedule.plan.exchange
+	return slices.ContainsFunc(x.GetWorkers()[:x.GetOwners()], func(p *api.Peer) bool {
+		return !o.schedule.isHealthy(p.Id) || o.m.workers[p.Id].Hello.Address != p.Address
+	})
+}
+
+// owns reports whether a worker is an owner in the standing exchange.
+func (o *owners) owns(id string) bool {
+	x := o.schedule.plan.exchange
+	return slices.ContainsFunc(x.GetWorkers()[:x.GetOwners()], func(p *api.Peer) bool { return p.Id == id })
+}
+
+// String says who adds the sums, for people.
+func (o *owners) String() string {
+	switch n := o.schedule.plan.exchange.GetOwners(); {
+	case n > 0:
+		return fmt.Sprintf("added by %d workers", n)
+	case o.why != "":
+		return addedByLeader + ", because " + o.why
+	}
+	return addedByLeader
+}
+
+const addedByLeader = "added by the leader"

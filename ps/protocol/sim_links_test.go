@@ -1,0 +1,101 @@
+package protocol
+
+import (
+	"slices"
+	"time"
+
+	"convoy/internal/bus"
+	"convoy/internal/bus/mesh"
+	"convoy/worker"
+)
+
+// port is a process's end of the network.
+type port struct {
+	inbox    string
+	address  string                   // for direct connections, new at every start; "" for a replica
+	peers    []mesh.Peer              // that its machine wants connections to
+	seen     map[string]time.Duration // when each was last connected, or first wanted
+	bytesIn  uint64                   // over direct connections
+	in, out  time.Duration            // until when its link is busy
+	receives func(bus.Message)
+}
+
+// transmit returns when a message has passed the links of both processes. On slow links all
+// messages share one queue, as on a route between two NATS servers.
+func (sim *simulation) transmit(from, to *process, m bus.Message) time.Duration {
+	if sim.scenario.floatTime == 0 || from == to {
+		return sim.now
+	}
+	takes := sim.scenario.floatTime * time.Duration(len(m.Data))
+	from.out = max(from.out, sim.now) + takes
+	if takes == 0 {
+		return max(from.out, to.in)
+	}
+	to.in = max(to.in+takes, from.out)
+	return to.in
+}
+
+func (p *process) connect(peers []mesh.Peer) {
+	seen := map[string]time.Duration{}
+	for _, peer := range peers {
+		if seen[peer.Name] = p.sim.now; slices.Contains(p.peers, peer) {
+			seen[peer.Name] = p.seen[peer.Name]
+		}
+	}
+	p.peers, p.seen = peers, seen
+}
+
+// connected reports whether both processes want a connection, and the network allows it.
+func (p *process) connected(o *process) bool {
+	wants := func(a, b *process) bool {
+		return a.up && slices.Contains(a.peers, mesh.Peer{Name: b.inbox, Address: b.address}) && a.sim.open(a, b, directNet)
+	}
+	return wants(p, o) && wants(o, p)
+}
+
+func (p *process) unreached() (names []string) {
+	for _, peer := range p.peers {
+		if p.connected(p.sim.byInbox[peer.Name]) {
+			p.seen[peer.Name] = p.sim.now
+		} else if peer.Name != p.inbox && p.sim.now-p.seen[peer.Name] > time.Second {
+			names = append(names, peer.Name)
+		}
+	}
+	return names
+}
+
+// sendDirect sends a message with what package mesh promises: it waits a second for its
+// connection, and is lost if the connection breaks.
+func (p *process) sendDirect(a worker.SendDirect) {
+	if err := a.Message.Check(); err != nil {
+		p.sim.violated("%s sends a bad message: %v", p.id, err)
+	}
+	m := a.Message
+	m.Data, m.Buffer = slices.Clone(m.Data), nil
+	a.Message.Buffer.Release()
+	for _, name := range a.To {
+		p.sendTo(p.sim.byInbox[name], m)
+	}
+}
+
+func (p *process) sendTo(to *process, m bus.Message) {
+	sim := p.sim
+	if !p.connected(to) {
+		if at, wanted := p.seen[to.inbox]; wanted && sim.now-at < time.Second {
+			p.later(100*time.Millisecond, func() { p.sendTo(to, m) })
+		}
+		return
+	}
+	at := sim.transmit(p, to, m) + sim.between(100*time.Microsecond, 2*time.Millisecond)
+	if sim.faulty && sim.chance(0.002) { // TCP repairs a loss
+		at += sim.between(0, 300*time.Millisecond)
+	}
+	key := route{from: p, to: to}
+	sim.lastAt[key] = max(at, sim.lastAt[key])
+	to.later(sim.lastAt[key]-sim.now, func() {
+		if p.connected(to) {
+			to.bytesIn += uint64(4 * len(m.Data))
+			to.receives(m)
+		}
+	})
+}

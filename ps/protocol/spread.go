@@ -1,0 +1,150 @@
+package protocol
+
+import (
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+	"convoy/internal/bus"
+	"convoy/internal/bus/mesh"
+	"convoy/internal/state"
+	"convoy/internal/tree"
+	"convoy/optim"
+	"convoy/ps/wire"
+)
+
+// In a spread step, workers add the sums (worker/exchange.go). The leader collects digests in
+// place of results, so it schedules and compares as always. It receives the gradient like
+// everybody else, and publishes only the row.
+
+// spreads reports whether workers add the keeper's step under the standing plan.
+func (l *leader) spreads() bool {
+	return l.schedule.plan.exchange.GetOwners() > 0 && l.m.keeper.GradientLen(l.m.keeper.Step()) > 0
+}
+
+// arrange chooses the owners from a step on, and sends the plan if it has changed.
+func (l *leader) arrange(step int) {
+	if x := l.owners.exchange(step); !proto.Equal(x, l.schedule.plan.exchange) {
+		l.schedule.setExchange(x, step)
+	}
+	if now := l.owners.String(); now != l.addedBy {
+		l.addedBy = now
+		l.m.out.Note("step %d: sums are %s", step, now)
+	}
+	l.schedule.announce()
+}
+
+// rearrange chooses other owners within a step. The digests so far are dropped, because the
+// floats behind them may be gone. Workers report again what they have.
+func (l *leader) rearrange() {
+	l.schedule.revise(l.m.keeper.Step())
+	l.arrange(l.m.keeper.Step())
+	if l.collecting() && (l.collect.spread || l.spreads()) {
+		l.collect.restart(l.spreads())
+		l.schedule.restart()
+		l.dropParts()
+	}
+}
+
+// dropParts forgets what owners have added under earlier plans, maybe of other results than
+// those that count.
+func (l *leader) dropParts() {
+	if !l.m.cfg.rules.keepParts {
+		l.m.keeper.DropParts()
+	}
+}
+
+// part takes a part of the gradient, or says why it is of no use.
+func (l *leader) part(msg bus.Message, p *api.Part) error {
+	switch {
+	case !l.collecting() || p.Step != uint64(l.collect.step):
+		return bus.OtherStep
+	case msg.Term != l.m.out.Term || p.Plan != l.schedule.plan.version:
+		return bus.OldTerm
+	case !l.owners.owns(msg.From):
+		return bus.OtherSender
+	}
+	err := l.m.keeper.AddPart(p, msg.Data)
+	if err == nil {
+		l.live.moved(l.m.workers[msg.From])
+	}
+	return err
+}
+
+// gather returns the gradient that owners have made of the results that count, or nil. If
+// they add other results, such as that of a worker whom a helper has beaten, they begin again.
+func (l *leader) gather(total *node, shares []share) *state.Gradient {
+	k := l.m.keeper
+	if !slices.Equal(shares, l.sources()) && !l.m.cfg.rules.keepSources {
+		x := proto.CloneOf(l.schedule.plan.exchange)
+		setSources(x, shares) // only owners' results were accepted
+		l.schedule.setExchange(x, k.Step())
+		l.schedule.announce()
+		l.dropParts()
+		return nil
+	}
+	g := k.TakeParts()
+	if g == nil {
+		l.retryIfStalled()
+		return nil
+	}
+	if !optim.Finite(k.Form(), g.Data) || nonFinite(total.sums.Loss) {
+		l.owners.doubted = k.Step() + 1 // an owner may be to blame
+		l.rearrange()
+		return nil
+	}
+	l.schedule.exchanged(l.m.out.Now - l.movedAt)
+	g.Row = k.NewRow(g.Data, total.sums)
+	return g
+}
+
+// sources are the results that owners add in this step.
+func (l *leader) sources() (all []share) {
+	x := l.schedule.plan.exchange
+	for _, s := range x.Sources {
+		if n := (tree.Node{Low: int(s.Low), High: int(s.High)}); l.collect.examples(n) > 0 {
+			all = append(all, share{x.Workers[s.Worker].Id, n})
+		}
+	}
+	return all
+}
+
+// retryIfStalled repeats the exchange if everything is computed and no link moves: a
+// connection has broken. After the second time the leader adds for a while.
+func (l *leader) retryIfStalled() {
+	if !l.live.still(wire.StalledAfter) || !l.live.passed(l.schedule.plan.at, wire.StalledAfter) || l.m.cfg.rules.noRetry {
+		return
+	}
+	if l.collect.stalled {
+		l.owners.stalled = l.m.out.Now + centralFor
+	}
+	l.collect.stalled = true
+	l.m.out.Note("step %d: chunks between workers were lost, and are sent again", l.collect.step)
+	l.rearrange()
+}
+
+// connectedFor is how long a replica keeps its connection to a silent worker.
+const connectedFor = 30 * time.Second
+
+// connect keeps a direct connection to each worker of a job whose sums may be spread.
+// Replicas dial, so they need no port for it.
+func (m *Machine) connect() {
+	var peers []mesh.Peer
+	if m.keeper == nil || m.record.Submit.Audit > 0 && !m.cfg.rules.spreadAudits {
+		return
+	}
+	for id := range sorted(m.workers) {
+		if w := m.workers[id]; w.Job == m.job.ID && w.Hello.Address != "" && m.out.Now-w.At < connectedFor {
+			peers = append(peers, mesh.Peer{Name: bus.WorkerIn(m.cfg.Cluster, id), Address: w.Hello.Address})
+		}
+	}
+	if !m.worthSpreading(len(peers)) {
+		peers = nil
+	}
+	if !slices.Equal(peers, m.peers) {
+		m.peers = peers
+		m.out.Do(Connect{Peers: peers})
+	}
+}

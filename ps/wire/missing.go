@@ -1,0 +1,36 @@
+package wire
+
+import (
+	"time"
+
+	"convoy/api"
+	"convoy/internal/state"
+)
+
+// Sent returns the number of gradients that the leader had sent before a head.
+func Sent(h *api.Head) int { return int(h.Step) - int(h.Unsent) }
+
+// Missing is a gradient that a machine has not received although its leader has sent it.
+type Missing struct {
+	since    time.Duration // 0: none
+	step     int
+	received uint64 // bytes over direct connections
+}
+
+// Found forgets the gradient: it is arriving, or is being fetched.
+func (m *Missing) Found() { m.since = 0 }
+
+// Late reports whether the keeper's gradient should be fetched. The leader has sent so many
+// gradients, and direct connections have brought so many bytes. Parts from workers do not
+// travel in order with heads, so they get more time, and are not late while bytes arrive.
+func (m *Missing) Late(now time.Duration, k *state.Keeper, sent int, received uint64) bool {
+	near := sent-k.Step() <= state.MaxAhead/2
+	if m.since == 0 || m.step != k.Step() || near && received != m.received {
+		m.since, m.step, m.received = now, k.Step(), received
+		return false
+	}
+	if near && k.HasParts() {
+		return now-m.since > StalledAfter
+	}
+	return now-m.since > RepairAfter
+}

@@ -1,0 +1,86 @@
+package worker
+
+import (
+	"context"
+	"fmt"
+
+	"go.uber.org/zap"
+
+	"convoy/internal/bus"
+	"convoy/internal/failpoint"
+)
+
+// carryOut does what the machine asks for. What takes long runs beside the loop, and returns
+// as an event.
+func (w *Worker) carryOut(a Action) {
+	switch a := a.(type) {
+	case Send:
+		w.send(a)
+	case SendDirect:
+		w.sendDirect(a)
+	case Connect:
+		w.mesh.Connect(w.gate.uid, a.Peers)
+	case Again:
+		w.task(func(context.Context) { w.post(a) })
+	case Note:
+		w.cfg.Log.Info(a.Text)
+	case bus.Refused:
+		w.refused(a)
+	case Join:
+		w.task(func(ctx context.Context) { w.post(w.join(ctx, a.Job)) })
+	case Drop:
+		if current := w.current; current != nil {
+			// Beside the loop: close waits for a delivery, which may wait for the loop.
+			w.task(func(context.Context) { current.close() })
+			w.current = nil
+			w.counts.dropped()
+		}
+	case FetchState:
+		current := w.current
+		w.task(func(ctx context.Context) { w.post(w.fetchState(ctx, a.Job, current)) })
+	case Locate:
+		w.locate(a.Job)
+	case FetchGradient:
+		w.task(func(ctx context.Context) { w.post(w.fetchGradient(ctx, a)) })
+	case Compute:
+		w.counts.begins(a.Step)
+		current := w.current
+		w.task(func(context.Context) { current.work(current.ctx, a, w.post) })
+	default:
+		panic(fmt.Sprintf("worker: unknown action %T", a))
+	}
+}
+
+func (w *Worker) send(a Send) {
+	if !w.gate.Out(w.clock(), a.Message) {
+		w.hello.Store(nil)
+		a.Message.Buffer.Release()
+		return
+	}
+	if a.Message.GetHello() != nil {
+		w.hello.Store(&a)
+	}
+	partial := a.Message.GetPartial() != nil
+	if partial {
+		failpoint.Pass(failpoint.WorkerBeforePartial)
+	}
+	if err := w.cfg.Carrier.Publish(a.Subject, a.Message); err != nil {
+		w.cfg.Log.Debug("message lost, it will be repaired", zap.String("subject", a.Subject), zap.Error(err))
+	}
+	if partial {
+		failpoint.Pass(failpoint.WorkerAfterPartial)
+	}
+}
+
+func (w *Worker) sendDirect(a SendDirect) {
+	if !w.gate.Out(w.clock(), a.Message) {
+		a.Message.Buffer.Release()
+		return
+	}
+	if a.Message.GetAddend() != nil {
+		failpoint.Pass(failpoint.WorkerBeforeAddend)
+	} else {
+		failpoint.Pass(failpoint.WorkerBeforePart)
+	}
+	w.mesh.Send(a.Step, a.To, a.Message)
+}

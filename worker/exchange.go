@@ -1,0 +1,203 @@
+package worker
+
+import (
+	"fmt"
+	"slices"
+
+	"convoy/api"
+	"convoy/digest"
+	"convoy/internal/bus"
+	"convoy/internal/bus/mesh"
+	"convoy/internal/floats"
+	"convoy/internal/state"
+	"convoy/internal/tree"
+)
+
+// exchange is a worker's part in the sums of one step under one plan: a reduce-scatter and
+// an all-gather. Under another plan it begins again, from the results that workers keep.
+type exchange struct {
+	round     round
+	plan      *api.Exchange // nil: the leader adds
+	self      int           // among the plan's workers, or −1
+	receivers []string      // inboxes of all other processes
+	sources   []source      // this worker's
+	owner     owner
+}
+
+// round names an exchange. The chain names its step and state.
+type round struct {
+	term, plan uint64
+	chain      digest.Sum
+}
+
+// source is a node of this worker that owners add.
+type source struct {
+	index    int // among the plan's sources
+	node     tree.Node
+	unsent   int // chunks at the beginning of its sums
+	rowsSent bool
+}
+
+// peers returns the processes to which a plan's workers connect.
+func peers(cluster string, x *api.Exchange) (all []mesh.Peer) {
+	for _, id := range x.GetReplicas() {
+		all = append(all, mesh.Peer{Name: bus.ReplicaIn(cluster, id)})
+	}
+	for _, w := range x.GetWorkers() {
+		all = append(all, mesh.Peer{Name: bus.WorkerIn(cluster, w.Id), Address: w.Address})
+	}
+	return all
+}
+
+// checkExchange returns an error unless x fits a job with so many micro-batches and sums.
+func checkExchange(x *api.Exchange, microBatches, sums int) error {
+	if int(x.Owners) > len(x.Workers) || int(x.Chunks) > sums {
+		return fmt.Errorf("%d of %d workers own %d chunks of %d floats", x.Owners, len(x.Workers), x.Chunks, sums)
+	}
+	end := 0
+	for _, s := range x.Sources {
+		n := nodeOf(s)
+		if int(s.Worker) >= len(x.Workers) || !n.Valid(microBatches) || n.Low < end {
+			return fmt.Errorf("worker %d of %d is the source of %v, after micro-batch %d", s.Worker, len(x.Workers), n, end)
+		}
+		end = n.High
+	}
+	return nil
+}
+
+func nodeOf(s *api.Share) tree.Node { return tree.Node{Low: int(s.Low), High: int(s.High)} }
+
+// nextExchange begins another exchange if the state or the plan has changed.
+func (m *Machine) nextExchange() {
+	k, x := m.keeper, m.plan.exchange
+	now := round{m.out.Term, m.plan.version, k.Chain()}
+	if now == m.exchange.round {
+		return
+	}
+	m.exchange = exchange{round: now}
+	if t := k.Step(); x.GetOwners() > 0 && t >= m.plan.step && t < m.job.Sequence.Len() && k.GradientLen(t) > 0 {
+		if err := checkExchange(x, m.job.Recipe.MicroBatches, k.Form().Sums); err != nil {
+			m.out.Do(bus.Refused{Kind: "plan", From: m.plan.leader, Err: err})
+		} else {
+			m.beginExchange(x)
+		}
+	}
+	early := m.addends
+	m.addends = nil
+	for _, msg := range early {
+		m.received(msg)
+		msg.Buffer.Release()
+	}
+}
+
+func (m *Machine) beginExchange(x *api.Exchange) {
+	e := &m.exchange
+	e.plan, e.owner = x, newOwner(m.keeper, x, m.cfg.Rules)
+	e.self = slices.IndexFunc(x.Workers, func(p *api.Peer) bool { return p.Id == m.cfg.Self })
+	own := bus.WorkerIn(m.cfg.Cluster, m.cfg.Self)
+	for _, p := range m.peers {
+		if p.Name != own {
+			e.receivers = append(e.receivers, p.Name)
+		}
+	}
+	for i, s := range x.Sources {
+		if int(s.Worker) == e.self {
+			e.sources = append(e.sources, source{index: i, node: nodeOf(s), unsent: int(x.Chunks)})
+		}
+	}
+}
+
+// scatter sends what is final of this worker's sources: rows to everybody, and each chunk of
+// the sums to its owner.
+func (m *Machine) scatter() {
+	e, sums := &m.exchange, m.keeper.Form().Sums
+	for i := range e.sources {
+		s := &e.sources[i]
+		d := m.results.result(s.node)
+		if d == nil || d.From > sums {
+			continue
+		}
+		if !s.rowsSent {
+			s.rowsSent = true
+			m.sendRows(d)
+		}
+		for ; s.unsent > 0; s.unsent-- {
+			low, high := state.Chunk(sums, int(e.plan.Chunks), s.unsent-1)
+			if low < d.From && !m.cfg.Rules.SendEarly {
+				break
+			}
+			m.sendAddend(s.index, s.unsent-1, d.Data[low:high], d.Buffer)
+		}
+	}
+}
+
+// sendRows sends a node's rows of factors, which nobody adds.
+func (m *Machine) sendRows(d *result) {
+	form, before := m.keeper.Form(), 0
+	if d.Node.Low > 0 {
+		before = state.Examples(m.job.Sequence, d.Step, 0, d.Node.Low)
+	}
+	first := form.Len(before)
+	for part := range slices.Chunk(form.Rows(d.Data), m.cfg.ChunkFloats) {
+		m.sendPart(first, part, d.Buffer)
+		first += len(part)
+	}
+}
+
+func (m *Machine) sendAddend(source, chunk int, data []float32, buffer *floats.Buffer) {
+	e, chain := &m.exchange, m.keeper.Chain()
+	msg := m.out.Message(&api.Envelope{Body: &api.Envelope_Addend{Addend: &api.Addend{
+		Step: uint64(m.keeper.Step()), Chain: chain[:], Plan: m.plan.version, Source: uint32(source), Chunk: uint32(chunk),
+	}}}, data, buffer)
+	if to := chunk % int(e.plan.Owners); to != e.self {
+		m.out.Do(SendDirect{m.keeper.Step(), []string{bus.WorkerIn(m.cfg.Cluster, e.plan.Workers[to].Id)}, msg})
+		return
+	}
+	m.received(msg)
+	buffer.Release()
+}
+
+// sendPart gives elements of the step's gradient to all processes, including this one.
+func (m *Machine) sendPart(first int, data []float32, buffer *floats.Buffer) {
+	t, chain := m.keeper.Step(), m.keeper.Chain()
+	p := &api.Part{RecipeHash: m.job.Hash[:], Step: uint64(t), Chain: chain[:], Plan: m.plan.version, First: uint64(first)}
+	m.out.Do(SendDirect{t, m.exchange.receivers, m.out.Message(&api.Envelope{Body: &api.Envelope_Part{Part: p}}, data, buffer)})
+	_ = m.keeper.AddPart(p, data) // an earlier plan may have brought it
+}
+
+// addend takes a chunk that this worker owns, and sends the mean once all sources have sent
+// theirs. An addend that has overtaken its plan or the gradient before it is kept.
+func (m *Machine) addend(msg bus.Message, a *api.Addend) error {
+	e, t := &m.exchange, uint64(m.keeper.Step())
+	newer := slices.Compare([]uint64{msg.Term, a.Plan}, []uint64{m.out.Term, m.plan.version})
+	switch {
+	case newer < 0 && !m.cfg.Rules.AnyPlan:
+		return bus.OldTerm
+	case a.Step < t || a.Step > t+state.MaxAhead:
+		return bus.OtherStep
+	case newer > 0 || a.Step > t:
+		if len(m.addends) < maxEarly && !m.cfg.Rules.DropAddends {
+			msg.Buffer.Retain()
+			m.addends = append(m.addends, msg)
+		}
+		return nil
+	case string(a.Chain) != string(e.round.chain[:]):
+		return bus.OtherChain
+	case e.plan == nil || int(a.Chunk%e.plan.Owners) != e.self:
+		return bus.Unexpected
+	}
+	mean, first, err := e.owner.add(msg)
+	if mean != nil {
+		m.sendPart(first, mean.Floats, mean)
+		mean.Release()
+	}
+	return err
+}
+
+// updateAhead uses the time in which the worker only waits for the rest of the gradient.
+func (m *Machine) updateAhead() {
+	if m.mayUpdateAhead && m.exchange.plan != nil && len(m.computing) == 0 && !m.again && m.keeper.UpdateAhead() {
+		m.again = true
+		m.out.Do(Again{})
+	}
+}
