@@ -21,7 +21,7 @@ type progress struct {
 
 // progress returns how far the job is. It runs in the loop.
 func (s *jobShell) progress() *progress {
-	p := &progress{job: s.id(), sums: s.machine.Sums()}
+	p := &progress{job: s.id(), sums: s.machine.Sums(), scaling: s.machine.Scaling()}
 	if k := s.keeper(); k != nil {
 		p.step, p.figures = k.Step(), s.machine.Figures()
 		p.imagesPerSecond = s.speed.add(time.Now(), imagesBefore(s.job.Sequence, k.Step()))

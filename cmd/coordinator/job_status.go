@@ -90,6 +90,11 @@ func printStatus(w io.Writer, s *api.JobStatus, about dataJSON) error {
 		{"started", text.Local(s.GetStartedUnixNanos())},
 		{"ended", text.Local(s.GetEndedUnixNanos())},
 	}
+	for _, row := range [][]string{{"sums", s.GetSums()}, {"scaling", s.GetScaling()}} {
+		if row[1] != "" { // only while the job runs
+			rows = append(rows, row)
+		}
+	}
 	return table(w, rows)
 }
 
@@ -130,7 +135,9 @@ type statusJSON struct {
 	Digest             string            `json:"digest,omitempty"`
 	DigestStep         uint64            `json:"digest_step"`
 	Workers            uint32            `json:"workers"`
-	WorkersUsed        map[string]uint64 `json:"workers_used"` // accepted partials
+	WorkersUsed        map[string]uint64 `json:"workers_used"`      // accepted partials
+	Sums               string            `json:"sums,omitempty"`    // who adds the gradients
+	Scaling            string            `json:"scaling,omitempty"` // what more workers gain
 	Submitted          string            `json:"submitted,omitempty"`
 	Started            string            `json:"started,omitempty"`
 	Ended              string            `json:"ended,omitempty"`
@@ -149,7 +156,7 @@ func statusOf(s *api.JobStatus) statusJSON {
 		Epoch: s.GetEpoch(), Epochs: s.GetEpochs(),
 		ImagesPerSecond: s.GetImagesPerSecond(),
 		Digest:          s.GetDigest(), DigestStep: s.GetDigestStep(),
-		Workers: s.GetWorkers(), WorkersUsed: used(s),
+		Workers: s.GetWorkers(), WorkersUsed: used(s), Sums: s.GetSums(), Scaling: s.GetScaling(),
 		Submitted: text.Instant(s.GetSubmittedUnixNanos()), Started: text.Instant(s.GetStartedUnixNanos()), Ended: text.Instant(s.GetEndedUnixNanos()),
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
 		JobFile: s.GetJobFile(),

@@ -9,13 +9,14 @@ import (
 
 // progress is how far the workers are with one step.
 type progress struct {
-	begun  time.Duration
-	heard  map[string]time.Duration // when a worker last sent something new
-	done   map[string]bool          // workers that have sent their whole block
-	busy   map[string]time.Duration // until when a worker needs for what else it was asked
-	asked  map[string]time.Duration // when it was last asked
-	again  map[string]*retry        // workers that were asked for lost results
-	helped map[string]bool          // workers whose blocks others were given too
+	begun      time.Duration
+	arithmetic time.Duration            // the longest that a worker has computed
+	heard      map[string]time.Duration // when a worker last sent something new
+	done       map[string]bool          // workers that have sent their whole block
+	busy       map[string]time.Duration // until when a worker needs for what else it was asked
+	asked      map[string]time.Duration // when it was last asked
+	again      map[string]*retry        // workers that were asked for lost results
+	helped     map[string]bool          // workers whose blocks others were given too
 }
 
 // begin starts to watch the workers' progress with the step that c collects.
@@ -37,7 +38,7 @@ func (s *scheduler) began() time.Duration { return max(s.step.begun, s.lastSent(
 // received notes that a worker has sent something new, and measures it once its whole block
 // is here. computed is how long it says that it has computed, or 0.
 func (s *scheduler) received(id string, computed time.Duration) {
-	s.step.heard[id] = s.out.Now
+	s.step.heard[id], s.step.arithmetic = s.out.Now, max(s.step.arithmetic, computed)
 	i := slices.IndexFunc(s.plan.assigned, func(a assignment) bool { return a.worker == id })
 	if i < 0 || s.step.done[id] {
 		return

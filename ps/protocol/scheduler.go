@@ -33,6 +33,7 @@ type scheduler struct {
 	lastSent   func() time.Duration // when the last gradient was sent, which workers wait for
 
 	plan        plan
+	reserve     reserve
 	collect     *collection // of the step, nil before the first one
 	step        progress
 	reassigned  map[string]string        // who got the blocks of workers that are gone, for people
@@ -89,7 +90,7 @@ func (s *scheduler) eligible() []string {
 	if most := int(s.submit.WorkersMax); most > 0 && len(ids) > most {
 		ids = ids[:most]
 	}
-	return ids
+	return s.reserve.active(ids)
 }
 
 // replan replaces the plan if the eligible workers have changed. If there are none, the old
@@ -136,11 +137,15 @@ func (s *scheduler) unable() string {
 	return ""
 }
 
-// retune adapts the plan to the workers' speeds as a step is published, where that is worth
+// retune adapts the plan to what was measured as a step is published, where that is worth
 // it. next is the step after it. The plan goes out before the gradient that the workers wait
 // for: in the middle of a step they would compute what others have begun.
 func (s *scheduler) retune(next int) {
-	if s.out.Now-s.plan.retuned >= retuneEvery && next < s.job.Sequence.Len() && slices.Equal(s.eligible(), s.plan.workers) {
+	switch {
+	case next == s.job.Sequence.Len():
+	case s.resize():
+		s.replan(next, 0)
+	case s.out.Now-s.plan.retuned >= retuneEvery && slices.Equal(s.eligible(), s.plan.workers):
 		s.setPlan(s.plan.workers, s.faster(s.plan.workers, s.plan.assigned), next)
 	}
 }

@@ -50,3 +50,12 @@ func (m *Machine) Sums() string {
 	}
 	return m.lead.addedBy
 }
+
+// Scaling says what a step costs and what more workers gain, "" unless this replica leads and
+// has measured it.
+func (m *Machine) Scaling() string {
+	if m.lead == nil {
+		return ""
+	}
+	return m.lead.schedule.reserve.sizing.String()
+}

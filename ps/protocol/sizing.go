@@ -1,0 +1,117 @@
+package protocol
+
+import (
+	"fmt"
+	"math/bits"
+	"slices"
+	"time"
+)
+
+const (
+	// A measurement has at least so many steps, and takes at least so long.
+	sizingSteps = 5
+	sizingTime  = 2 * time.Second
+	// Fewer workers are first tried after firstTrial measurements, and then every trialEvery.
+	// A trial of half as many at most doubles the time of one, so trials cost about 1 %.
+	firstTrial = 5
+	trialEvery = 100
+	asFast     = 1.02 // steps that take so much longer count as equally fast
+	tooSlow    = 1.25 // steps that take so much longer bring all workers back
+)
+
+// sizing finds out how many workers help a job. What a step costs besides its arithmetic
+// depends on links, brokers and shared cores, so it measures: it tries half as many workers
+// for a few steps, and goes on halving while steps are as fast.
+type sizing struct {
+	batch int
+	least int // workers that the job keeps
+	most  int // workers that its micro-batches can occupy
+
+	limit int // workers that get blocks; 0: all
+	steps []cost
+	spent time.Duration // in steps
+	count int           // measurements since all workers last got blocks
+
+	all, kept, rejected cost // of all workers, of the fewest that are as fast, and of still fewer
+	fastest             time.Duration
+	trying              bool
+}
+
+// cost is what a training step takes with some workers.
+type cost struct {
+	workers          int
+	step, arithmetic time.Duration // the latter on the slowest worker
+}
+
+// reset forgets all measurements, and gives blocks to all workers.
+func (z *sizing) reset() { *z = sizing{batch: z.batch, least: z.least, most: z.most} }
+
+// add takes a step, and may change the limit. It reports whether a search has ended.
+func (z *sizing) add(c cost) (decided bool) {
+	z.steps, z.spent = append(z.steps, c), z.spent+c.step
+	if len(z.steps) < sizingSteps || z.spent < sizingTime {
+		return false
+	}
+	slices.SortFunc(z.steps, func(a, b cost) int { return int(a.step - b.step) })
+	median := z.steps[len(z.steps)/2]
+	z.steps, z.spent = z.steps[:0], 0
+	z.count++
+	switch {
+	case z.trying && median.step.Seconds() > asFast*z.fastest.Seconds():
+		z.rejected, z.trying, z.limit = median, false, z.kept.workers
+		if z.kept == z.all {
+			z.limit = 0
+		}
+		return true
+	case z.trying:
+		z.kept, z.fastest = median, min(z.fastest, median.step)
+		z.halve()
+		return !z.trying
+	case z.count > trialEvery || z.limit > 0 && median.step.Seconds() > tooSlow*z.all.step.Seconds():
+		z.reset()
+	case z.count <= firstTrial:
+		if z.count == 1 || median.step < z.all.step { // a busy moment must not count against all workers
+			z.all, z.kept, z.fastest = median, median, median.step
+		}
+		if z.count == firstTrial {
+			z.halve()
+		}
+	}
+	return false
+}
+
+// halve tries the next lower power of two, which divides the micro-batches evenly.
+func (z *sizing) halve() {
+	fewer := max(z.least, 1<<bits.Len(uint(z.kept.workers-1))/2)
+	if z.trying = fewer < z.kept.workers; z.trying {
+		z.limit = fewer
+	}
+}
+
+// String says what a step costs and what more workers gain, "" before it is measured.
+func (z *sizing) String() string {
+	c := z.kept
+	if c.workers == 0 {
+		return ""
+	}
+	share := min(1, c.arithmetic.Seconds()/c.step.Seconds())
+	costs := fmt.Sprintf("a step takes %.1f ms, %.0f %% of it arithmetic", 1000*c.step.Seconds(), 100*share)
+	if c.workers < z.all.workers {
+		return fmt.Sprintf("%s as fast as %d: batch %d is small for this network; %s", workersAre(c.workers), z.all.workers, z.batch, costs)
+	}
+	if r := z.rejected; r.workers > 0 {
+		costs = fmt.Sprintf("%s %.2f times as fast as %d; %s", workersAre(c.workers), r.step.Seconds()/c.step.Seconds(), r.workers, costs)
+	}
+	if c.workers >= z.most {
+		return costs + "; more workers need more micro_batches"
+	}
+	// At best the arithmetic divides evenly, and the rest of the step stays as it is.
+	return fmt.Sprintf("%s; one more worker gains at most %.0f %%", costs, 100*share/(float64(c.workers+1)-share))
+}
+
+func workersAre(n int) string {
+	if n == 1 {
+		return "1 worker is"
+	}
+	return fmt.Sprintf("%d workers are", n)
+}
