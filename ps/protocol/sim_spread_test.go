@@ -3,6 +3,7 @@ package protocol
 import (
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 
 	"convoy/internal/bus"
@@ -44,6 +45,12 @@ var linkScenarios = map[string]scenario{
 	"a worker sends wrong chunks and hangs": spreading(func(sim *simulation) {
 		sim.atPart(func(*process) { sim.workers[0].hangs = true })
 	}, spreadThroughout),
+	"addends overtake the row before them": spreading(func(sim *simulation) {
+		sim.atPart(func(owner *process) {
+			rows := route{&sim.leader().process, owner, bus.Gradients(simCluster, toyjob.ID), true}
+			sim.lastAt[rows] = sim.now + 200*time.Millisecond
+		})
+	}, func(sim *simulation) string { return sim.traffic.stalled }),
 	"an owner adds wrongly in a job with audits": {
 		replicas: 3, workers: 4, calm: true, adders: workersAdd, audit: 1,
 		script: func(sim *simulation) { sim.occurred, sim.workers[0].addsWrongly = 1, true },
@@ -57,7 +64,7 @@ var linkMutations = map[string]mutation{
 	"owners add rounded sums exactly":   {"", func(p *scenario) { p.adders, p.workerRules.NoRounding = workersAdd, true }, "I2: "},
 	"addends of earlier plans accepted": {"", func(p *scenario) { p.adders, p.workerRules.AnyPlan = workersAdd, true }, "I2: "},
 	"early addends dropped": {
-		"links between workers are slow", func(p *scenario) { p.workerRules.DropAddends = true }, "waste: ",
+		"addends overtake the row before them", func(p *scenario) { p.workerRules.DropAddends = true }, "stalled: ",
 	},
 	"owners add the planned results, whichever count": {
 		"a worker sends wrong chunks and hangs", func(p *scenario) { p.rules.keepSources = true }, "I2: ",
@@ -120,6 +127,7 @@ func slowLinks(by adders) scenario {
 type traffic struct {
 	toLeader int            // floats of results
 	floats   map[uint64]int // of results, by step
+	stalled  string         // an exchange was repeated
 	waste    string         // the first thing that a cluster without faults does not need
 }
 
@@ -133,6 +141,10 @@ func (v *traffic) see(p *process, action any) {
 	case worker.SendDirect:
 		if addend := a.Message.GetAddend(); addend != nil {
 			v.result(p, addend.Step, a.Message)
+		}
+	case Note:
+		if strings.Contains(a.Text, "were lost") {
+			v.stalled = fmt.Sprintf("%v: stalled: %s", p.sim.now, a.Text)
 		}
 	case FetchGradient, FetchState, worker.FetchGradient:
 		v.wasted(p, "fetches what is on its way")
