@@ -170,15 +170,6 @@ func Next(chain Sum, g Gradient) Sum {
 // Bytes returns the xxh3 of b, which detects accidental damage on the wire.
 func Bytes(b []byte) uint64 { return xxh3.Hash(b) }
 
-// Joined returns Bytes of the concatenation of parts.
-func Joined(parts ...[]byte) uint64 {
-	var h xxh3.Hasher
-	for _, p := range parts {
-		_, _ = h.Write(p) // a hash never fails
-	}
-	return h.Sum64()
-}
-
 func writeText(w io.Writer, s string) {
 	writeUint(w, uint64(len(s)))
 	write(w, []byte(s))

@@ -16,7 +16,7 @@ import (
 // Frame is a message on the wire. It has this form, with all numbers in
 // little-endian order:
 //
-//	8 bytes  xxh3 of the rest, so that no bit can change unnoticed
+//	8 bytes  checksum of the rest, so that no bit can change unnoticed
 //	4 bytes  length of the head
 //	         the floats; of bfloat16 only the upper halves
 //	         the head, an Envelope
@@ -46,8 +46,19 @@ func NewFrame(m Message) (Frame, error) {
 		buffer.Retain()
 	}
 	binary.LittleEndian.PutUint32(prefix[sumBytes:], uint32(len(head)))
-	binary.LittleEndian.PutUint64(prefix, digest.Joined(prefix[sumBytes:], data, head))
+	binary.LittleEndian.PutUint64(prefix, checksum(data, head))
 	return Frame{Parts: [3][]byte{prefix, data, head}, Buffer: buffer}, nil
+}
+
+// checksum is the xxh3 of the head behind its length, plus the xxh3 of the floats if
+// there are any. One hash over scattered parts would copy the floats.
+func checksum(data, head []byte) uint64 {
+	b := binary.LittleEndian.AppendUint32(make([]byte, 0, 512), uint32(len(head)))
+	sum := digest.Bytes(append(b, head...))
+	if len(data) > 0 {
+		sum += digest.Bytes(data)
+	}
+	return sum
 }
 
 // Encode appends m's Frame to b. m must have passed Check.
@@ -96,14 +107,14 @@ func Decode(frame []byte) (Message, error) {
 	if len(frame) < prefixBytes || len(frame) > MaxPayload {
 		return Message{}, fmt.Errorf("a frame of %d bytes: want %d to %d", len(frame), prefixBytes, MaxPayload)
 	}
-	if got, want := digest.Bytes(frame[sumBytes:]), binary.LittleEndian.Uint64(frame); got != want {
-		return Message{}, fmt.Errorf("checksum of a frame of %d bytes is %016x, it says %016x: it was changed on its way", len(frame), got, want)
-	}
 	length, rest := binary.LittleEndian.Uint32(frame[sumBytes:]), frame[prefixBytes:]
 	if uint64(length) > uint64(len(rest)) {
 		return Message{}, fmt.Errorf("a head of %d bytes in a frame of %d", length, len(frame))
 	}
 	data, head := rest[:len(rest)-int(length)], rest[len(rest)-int(length):]
+	if got, want := checksum(data, head), binary.LittleEndian.Uint64(frame); got != want {
+		return Message{}, fmt.Errorf("checksum of a frame of %d bytes is %016x, it says %016x: it was changed on its way", len(frame), got, want)
+	}
 	m := Message{Envelope: new(api.Envelope)}
 	if err := proto.Unmarshal(head, m.Envelope); err != nil {
 		return Message{}, fmt.Errorf("decode head: %w", err)

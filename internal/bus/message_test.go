@@ -132,9 +132,19 @@ func TestCheckRefuses(t *testing.T) {
 	}
 }
 
+// Processes of different releases must read each other's control messages, to say that
+// the releases differ.
+func TestChecksumWithoutFloats(t *testing.T) {
+	frame := mustEncode(t, plan(1))
+	if got, want := binary.LittleEndian.Uint64(frame), digest.Bytes(frame[sumBytes:]); got != want {
+		t.Errorf("checksum %x, want the xxh3 of the rest, %x", got, want)
+	}
+}
+
 // sealed sets the checksum of a frame whose other bytes were chosen.
 func sealed(frame []byte) []byte {
-	binary.LittleEndian.PutUint64(frame, digest.Bytes(frame[sumBytes:]))
+	head := len(frame) - int(binary.LittleEndian.Uint32(frame[sumBytes:]))
+	binary.LittleEndian.PutUint64(frame, checksum(frame[prefixBytes:head], frame[head:]))
 	return frame
 }
 
@@ -156,7 +166,7 @@ func TestDecodeRefuses(t *testing.T) {
 		"empty":             {nil, "a frame of 0 bytes"},
 		"eleven bytes":      {good[:11], "a frame of 11 bytes"},
 		"too long":          {make([]byte, MaxPayload+1), "a frame of"},
-		"head beyond frame": {sealed(alter(func(b []byte) []byte { binary.LittleEndian.PutUint32(b[sumBytes:], math.MaxUint32); return b })), "a head of"},
+		"head beyond frame": {alter(func(b []byte) []byte { binary.LittleEndian.PutUint32(b[sumBytes:], math.MaxUint32); return b }), "a head of"},
 		"head not proto":    {headed(0xff), "decode head"},
 		"head altered":      {alter(func(b []byte) []byte { b[len(b)-3] ^= 4; return b }), "checksum of a frame"},
 		"no body":           {headed(), "no body"},
