@@ -17,12 +17,14 @@ import (
 const lengthBytes = 4
 
 // A connection ends after quietBeats without a byte. On a congested link, TCP's back-off
-// can starve one connection for longer while others move, so there it takes
-// congestedBeats. Counting beats, not time, keeps a process that was suspended from
-// blaming its peers.
+// can starve a healthy connection for longer. So it takes congestedBeats while other
+// frames crawl, or if the peer answers a probe: a new connection, which has no back-off.
+// Counting beats, not time, keeps a process that was suspended from blaming its peers.
 const (
+	probeBeats     = 2 // of silence before probes start
+	probesPerBeat  = 4
 	quietBeats     = 4
-	congestedBeats = 32
+	congestedBeats = 64
 )
 
 var (
@@ -39,11 +41,12 @@ type conn struct {
 	end  context.CancelCauseFunc
 	wake chan struct{}
 
-	beatDue    atomic.Bool
-	heard      atomic.Bool // bytes have arrived since the last beat
-	delivering atomic.Bool // Receive runs, so nothing can be heard
-	silence    int         // in congested beats; guarded by the mesh's lock
-	frameStart time.Time   // of the frame that is being read
+	beatDue           atomic.Bool
+	heard             atomic.Bool // bytes have arrived since the last beat
+	delivering        atomic.Bool // Receive runs, so nothing can be heard
+	starved           atomic.Bool // the peer has answered a probe during this silence
+	silent, unexcused int         // beats of this silence; guarded by the mesh's lock
+	frameStart        time.Time   // of the frame that is being read
 }
 
 // serve makes s the connection to p, and returns when it has ended.
@@ -80,18 +83,37 @@ func (p *peer) serve(s socket) {
 func (c *conn) beat(congested bool) {
 	switch {
 	case c.heard.Swap(false) || c.delivering.Load():
-		c.silence = 0
-	case congested:
-		c.silence++
+		c.silent, c.unexcused = 0, 0
+		c.starved.Store(false)
+	case congested || c.starved.Load():
+		c.silent++
 	default:
-		c.silence += congestedBeats / quietBeats
+		c.silent++
+		c.unexcused++
 	}
-	if c.silence >= congestedBeats {
+	if c.unexcused >= quietBeats || c.silent >= congestedBeats {
 		c.end(errSilent)
 		return
 	}
+	if c.unexcused >= probeBeats && !congested && c.peer.Address != "" {
+		m := c.peer.mesh
+		for i := range time.Duration(probesPerBeat) {
+			m.running.Go(func() { c.probe(i * m.timing.beat / probesPerBeat) })
+		}
+	}
 	c.beatDue.Store(true)
 	c.wakeWriter()
+}
+
+// probe exchanges greetings with the peer after a delay, unless it has shown life by then.
+func (c *conn) probe(delay time.Duration) {
+	if !sleep(c.peer.ctx, delay) || c.heard.Load() || c.starved.Load() {
+		return
+	}
+	if s, err := c.peer.dial(farewell); err == nil {
+		s.close()
+		c.starved.Store(true)
+	}
 }
 
 func (c *conn) wakeWriter() {

@@ -15,10 +15,11 @@ import (
 
 // The handshake has three lines. The dialer greets. The listener greets once the dialer
 // is in its set. The dialer confirms, so that the listener never writes messages to a
-// connection that the dialer abandoned while it waited.
+// connection that the dialer abandoned while it waited. A probe says farewell instead.
 const (
 	magic        = "convoy mesh 1 "
 	confirmation = "ok\n"
+	farewell     = "bye\n"
 )
 
 const (
@@ -77,7 +78,7 @@ func handshake(ctx context.Context, tcp net.Conn, part func(socket) error) (sock
 func (p *peer) redial() {
 	warned := false
 	for wait := time.Duration(0); sleep(p.ctx, wait); wait = min(max(2*wait, firstBackoff), maxBackoff) {
-		s, err := p.dial()
+		s, err := p.dial(confirmation)
 		if err == nil {
 			p.serve(s)
 			wait, warned = 0, false
@@ -88,7 +89,8 @@ func (p *peer) redial() {
 	}
 }
 
-func (p *peer) dial() (socket, error) {
+// dial connects to p and ends the handshake with the line last.
+func (p *peer) dial(last string) (socket, error) {
 	dialer := net.Dialer{Timeout: dialTimeout}
 	tcp, err := dialer.DialContext(p.ctx, "tcp", p.Address)
 	if err != nil {
@@ -101,7 +103,7 @@ func (p *peer) dial() (socket, error) {
 		if err := s.expect(p.theirs); err != nil {
 			return err
 		}
-		return s.say(confirmation)
+		return s.say(last)
 	})
 }
 
@@ -145,7 +147,7 @@ func (m *Mesh) admit(ctx context.Context, tcp net.Conn) {
 	})
 	if err == nil {
 		p.serve(s)
-	} else if m.ctx.Err() == nil {
+	} else if p == nil && m.ctx.Err() == nil {
 		m.opts.Log.Info("refused a connection on the port for peers", zap.Stringer("from", tcp.RemoteAddr()), zap.Error(err))
 	}
 }
