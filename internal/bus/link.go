@@ -3,6 +3,8 @@ package bus
 import (
 	"errors"
 	"fmt"
+	"math"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,8 +17,10 @@ import (
 // socket blocks if the server has stopped reading, and Publish must not block.
 type link struct {
 	conn    *nats.Conn
-	up      atomic.Bool           // conn's own IsConnected blocks during a blocked write
-	refusal atomic.Pointer[error] // why the last attempt to reconnect failed
+	up      atomic.Bool // conn's own IsConnected blocks during an attempt to connect
+	dialer  net.Dialer
+	socket  atomic.Pointer[socket] // the newest; nil before the first
+	refusal atomic.Pointer[error]  // why the last attempt to reconnect failed
 	queue   chan outgoing
 	quit    chan struct{} // closed to stop the goroutine
 	done    chan struct{} // closed by the goroutine when it ends
@@ -52,11 +56,12 @@ func (n *NATS) newLink(kind string, first chan<- struct{}) (*link, error) {
 	o.IgnoreAuthErrorAbort = true
 	o.IgnoreDiscoveredServers = true // use only configured addresses
 	o.Timeout = min(attemptTimeout, n.opts.Timeout)
-	o.FlusherTimeout = writeTimeout
-	o.PingInterval, o.MaxPingsOut = pingInterval, 2
+	l.dialer.Timeout, o.CustomDialer = o.Timeout, l
+	// Pings make an idle server speak. Only the watchdog decides that it is lost.
+	o.PingInterval, o.MaxPingsOut, o.FlusherTimeout = pingInterval, math.MaxInt, 0
 	o.ConnectedCB = func(*nats.Conn) { turn(true); first <- struct{}{} }
 	o.ReconnectedCB = func(conn *nats.Conn) {
-		_ = flush(conn) // others' later messages then arrive; if conn has failed again, DisconnectedErrCB reports it
+		_ = l.flush(conn) // others' later messages then arrive; if conn has failed again, DisconnectedErrCB reports it
 		turn(true)
 	}
 	o.ReconnectErrCB = func(_ *nats.Conn, err error) { l.refusal.Store(&err) } // for each failed attempt
@@ -88,13 +93,13 @@ func (n *NATS) send(l *link) {
 }
 
 func (n *NATS) drain(l *link, frame []byte) {
-	deadline := time.Now().Add(flushTimeout)
+	deadline := time.Now().Add(closeTimeout)
 	for time.Now().Before(deadline) {
 		select {
 		case o := <-l.queue:
 			frame = n.sendOne(l, frame, o)
 		default:
-			if err := flush(l.conn); err != nil {
+			if err := l.flush(l.conn); err != nil {
 				n.opts.Log.Warn("the last messages to NATS may be lost", zap.Error(err))
 			}
 			return
@@ -105,6 +110,7 @@ func (n *NATS) drain(l *link, frame []byte) {
 // sendOne encodes a message into frame. It returns the memory for the next
 // message.
 func (n *NATS) sendOne(l *link, frame []byte, o outgoing) []byte {
+	l.socket.Load().awaitBacklog()
 	next, err := Encode(frame[:0], o.message)
 	o.message.Buffer.Release()
 	if err == nil {
@@ -125,19 +131,33 @@ func (n *NATS) sendOne(l *link, frame []byte, o outgoing) []byte {
 }
 
 // flush waits until the server has processed all that was written, including
-// subscriptions. Without a connection it returns immediately, since nothing
-// would answer.
-func flush(conn *nats.Conn) error {
+// subscriptions, or until the connection is lost. Without a connection it returns
+// immediately, since nothing would answer.
+func (l *link) flush(conn *nats.Conn) error {
 	if !conn.IsConnected() {
 		return nil
 	}
-	return conn.FlushTimeout(flushTimeout)
+	s, answer := l.socket.Load(), make(chan error, 1)
+	go func() { answer <- conn.FlushTimeout(flushTimeout) }() // closing conn ends it
+	select {
+	case err := <-answer:
+		return err
+	case <-s.ctx.Done():
+		return ErrDisconnected
+	}
 }
 
 // close stops the goroutine and then closes the connection.
 func (l *link) close() {
 	l.stop.Do(func() { close(l.quit) })
-	<-l.done
+	for ended := false; !ended; {
+		select {
+		case <-l.done:
+			ended = true
+		case <-time.After(closeTimeout):
+			l.socket.Load().abort()
+		}
+	}
 	l.conn.Close()
 	l.up.Store(false)
 }
@@ -169,6 +189,17 @@ func (n *NATS) Subscribe(subject string, f func(Message)) (func(), error) {
 	if err := checkSubject(subject, true); err != nil {
 		return nil, err
 	}
+	s, err := n.subscribe(subject, f)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range []*link{n.control, n.bulk} {
+		_ = l.flush(l.conn) // a broken connection repeats its subscriptions when it reconnects
+	}
+	return func() { n.unsubscribe(s) }, nil
+}
+
+func (n *NATS) subscribe(subject string, f func(Message)) (*natsSub, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
@@ -185,11 +216,8 @@ func (n *NATS) Subscribe(subject string, f func(Message)) (func(), error) {
 		_ = s.subs[0].Unsubscribe() // the connection is closed anyway
 		return nil, err
 	}
-	for _, l := range []*link{n.control, n.bulk} {
-		_ = flush(l.conn) // a broken connection repeats its subscriptions when it reconnects
-	}
 	n.subs[s] = struct{}{}
-	return func() { n.unsubscribe(s) }, nil
+	return s, nil
 }
 
 func (n *NATS) listen(l *link, subject string, s *natsSub, f func(Message), messages, bytes int) (*nats.Subscription, error) {

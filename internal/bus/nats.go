@@ -18,9 +18,9 @@ import (
 const (
 	dialTimeout    = 10 * time.Second // limit for the first connection, unless set
 	attemptTimeout = 2 * time.Second  // limit for one attempt at one address
-	writeTimeout   = 2 * time.Second  // a server that reads nothing for this long counts as lost
-	flushTimeout   = 2 * time.Second  // limit for a round trip in Subscribe and Close
-	pingInterval   = time.Second      // a silent server is noticed after three pings
+	flushTimeout   = 5 * time.Minute  // limit for a round trip behind queued floats, while the server lives
+	closeTimeout   = 5 * time.Second  // limit for sending the queued messages in Close
+	pingInterval   = time.Second
 	reconnectWait  = 50 * time.Millisecond
 	reconnectMore  = 200 * time.Millisecond // upper limit of the random part of the wait
 	logInterval    = 10 * time.Second       // between two log lines about the same kind of loss
@@ -84,7 +84,8 @@ type NATS struct {
 	opts    Options
 	control *link
 	bulk    *link
-	payload int // see Payload
+	payload int    // see Payload
+	unwatch func() // stops the watchdog
 
 	mu     sync.Mutex
 	subs   map[*natsSub]struct{}
@@ -128,6 +129,7 @@ func Dial(ctx context.Context, o Options) (*NATS, error) {
 		n.control.close()
 		return nil, err
 	}
+	n.unwatch = watch(n.control, n.bulk)
 	timer := time.NewTimer(o.Timeout)
 	defer timer.Stop()
 	for range 2 {
@@ -146,8 +148,7 @@ func Dial(ctx context.Context, o Options) (*NATS, error) {
 		err = n.checkPayload()
 	}
 	if err != nil {
-		n.control.close()
-		n.bulk.close()
+		n.hangUp()
 		return nil, fmt.Errorf("connect to NATS at %s: %w", RedactList(o.URLs), err)
 	}
 	n.open.Store(true)
@@ -230,8 +231,8 @@ func (n *NATS) Stats() Stats {
 	return s
 }
 
-// Close sends the queued messages, for at most about two seconds on each
-// connection, and closes both connections.
+// Close sends the queued messages, for at most about five seconds, and
+// closes both connections.
 func (n *NATS) Close() error {
 	n.mu.Lock()
 	if n.closed {
@@ -246,9 +247,16 @@ func (n *NATS) Close() error {
 	for s := range subs {
 		n.retire(s)
 	}
-	n.control.close()
-	n.bulk.close()
+	n.hangUp()
 	return nil
+}
+
+func (n *NATS) hangUp() {
+	var both sync.WaitGroup
+	both.Go(n.control.close)
+	both.Go(n.bulk.close)
+	both.Wait()
+	n.unwatch()
 }
 
 // changed calls OnEvent if Connected has changed.

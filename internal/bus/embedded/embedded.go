@@ -28,6 +28,14 @@ const (
 	// before it disconnects the client. The client itself keeps the same
 	// number.
 	maxPending = 256 << 20
+	// clientStall is how long a client may take no byte before the server disconnects
+	// it. By default the server would do so whenever one write of many megabytes
+	// takes 10 s.
+	clientStall = time.Minute
+	routeStall  = 10 * time.Second // the same for another server
+	// routePings is the number of unanswered pings, 30 s apart, that end a route. A
+	// ping waits behind the route's messages, and maxPending takes 215 s at 10 Mbit/s.
+	routePings = 8
 )
 
 // Options are the settings of Start.
@@ -86,6 +94,8 @@ func (o Options) server() (*server.Options, error) {
 		Port:                   anyPort(o.Port),
 		MaxPayload:             bus.MaxPayload,
 		MaxPending:             maxPending,
+		WriteDeadline:          clientStall,
+		WriteTimeout:           server.WriteTimeoutPolicyRetry,
 		NoSigs:                 true,
 		NoLog:                  true,
 		DisableShortFirstPing:  true,
@@ -98,7 +108,10 @@ func (o Options) server() (*server.Options, error) {
 		}
 		return opts, nil
 	}
-	opts.Cluster = server.ClusterOpts{Name: o.ClusterName, Host: o.Host, Port: anyPort(o.ClusterPort)}
+	opts.Cluster = server.ClusterOpts{
+		Name: o.ClusterName, Host: o.Host, Port: anyPort(o.ClusterPort),
+		WriteDeadline: routeStall, WriteTimeout: server.WriteTimeoutPolicyRetry, MaxPingsOut: routePings,
+	}
 	for _, route := range o.Routes {
 		u, err := url.Parse(route)
 		if err != nil || u.Host == "" {
