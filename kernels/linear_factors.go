@@ -22,6 +22,7 @@ type LinearFactors struct {
 	pitch  int
 	panel  int       // columns of x that stay in a first-level cache for many rows of weights
 	packed []float32 // x in panels [⌈I/panel⌉][n][panel], and what a vector reads beyond them
+	tile   int       // rows of weights that are summed at a time
 	ones   []float32
 	leaves []treeLeaf
 	stack  int // floats
@@ -40,6 +41,9 @@ func (f *LinearFactors) Set(rows []float32, pitch int, cuts []int) {
 	f.n = lastCut(op, cuts)
 	atLeast(op, "rows", len(rows), (f.n-1)*pitch+f.s.I+f.s.O)
 	f.rows, f.pitch, f.panel = rows, pitch, max(32, min(panelFloats/f.n, 128)&^15)
+	if f.tile = f.isa.treeRows(); f.n >= manyExamples {
+		f.tile = f.isa.rows
+	}
 	f.leaves = linearPieces.leaves(f.leaves, cuts)
 	f.stack = treeStack(cuts, f.isa)
 	f.ones = grow(f.ones, f.n)
@@ -58,6 +62,9 @@ func (f *LinearFactors) Set(rows []float32, pitch int, cuts []int) {
 
 const (
 	panelFloats = 4 << 10 // half of a first-level cache
+	// With so many examples the arithmetic takes longer than the memory of the parameters, and
+	// the largest tiles are the fastest. Panels have 32 columns then.
+	manyExamples = panelFloats / 32
 	// A block of sums, and what it updates, stay in a second-level cache.
 	blockTiles   = 12
 	blockColumns = 512
@@ -79,7 +86,7 @@ func (f *LinearFactors) Apply(r Rule, s Scalars, params []float32, slots [][]flo
 	w.rule = r
 	w.update = Block{Scalars: s, Params: params, Slots: slots, Pitch: f.s.I, GradPitch: blockPitch}
 	w.update.check("LinearFactors.Apply", first+n)
-	w.offset = first - at
+	w.offset, w.end = first-at, first+n
 	if w.shift = w.n&(w.n-1) == 0 && s.Scale == 1; w.shift {
 		w.update.Scale = 1 / float32(w.n) // exact, as the division is
 	}
@@ -96,6 +103,7 @@ type factorsWindow struct {
 	rule     Rule
 	update   Block
 	offset   int  // from an element's place in the gradient to its parameter's
+	end      int  // of the parameters to update
 	shift    bool // the update divides by the number of examples
 
 	gy, block, waiting []float32 // some outputs of all examples, a block's sums, and the stack of their trees
@@ -118,62 +126,69 @@ func (w *factorsWindow) release() {
 	freeWindows.Put(w)
 }
 
-// compute handles elements [low, high): the rest of a row of weights, whole rows, the
-// beginning of another row, and biases.
+// compute handles elements [low, high): weights, then biases.
 func (w *factorsWindow) compute(low, high int) {
-	in, weights := w.s.I, w.s.Weights()
-	end := min(high, weights)
-	if i := low % in; low < end && i > 0 {
-		n := min(in-i, end-low)
-		w.weights(low/in, 1, i, i+n)
-		low += n
+	weights := w.s.Weights()
+	if low < min(high, weights) {
+		w.weights(low, min(high, weights))
 	}
-	if rows := (end - low) / in; rows > 0 {
-		w.weights(low/in, rows, 0, in)
-		low += rows * in
-	}
-	if low < end {
-		w.weights(low/in, 1, 0, end-low)
-		low = end
-	}
-	if low < high {
-		w.biases(low-weights, high-weights)
+	w.biases(max(low, weights)-weights, high-weights)
+}
+
+// weights handles the weights [low, high). It sums the first and the last row whole, with the
+// others: alone, each would read all of x for one row of sums.
+func (w *factorsWindow) weights(low, high int) {
+	in := w.s.I
+	blocks := newPartition((high-1)/in+1-low/in, blockTiles*w.isa.treeRows())
+	for i := range blocks.parts {
+		o, rows := blocks.part(i)
+		o += low / in
+		w.gather(o, rows)
+		for column := 0; column < in; column += blockColumns {
+			width := min(blockColumns, in-column)
+			w.sums(o, rows, column, width)
+			w.useWithin(low, high, o*in+column, rows, width)
+		}
 	}
 }
 
-// weights handles columns [low, high) of some rows.
-func (w *factorsWindow) weights(o, rows, low, high int) {
-	blocks := newPartition(rows, blockTiles*w.isa.treeRows())
-	for i := range blocks.parts {
-		r, n := blocks.part(i)
-		w.gather(o+r, n)
-		for column := low; column < high; column += blockColumns {
-			width := min(blockColumns, high-column)
-			w.sums(o+r, n, column, width)
-			w.use((o+r)*w.s.I+column, n, width)
+// useWithin uses those elements of the block that are in [low, high). at is the place of the
+// block's first element.
+func (w *factorsWindow) useWithin(low, high, at, rows, width int) {
+	for r := 0; r < rows; {
+		row := at + r*w.s.I
+		first, end, count := max(row, low), min(row+width, high), 1
+		if end-first == width {
+			count = min(rows-r, (high-end)/w.s.I+1)
 		}
+		if first < end {
+			w.use(w.block[r*blockPitch+first-row:], first, count, end-first)
+		}
+		r += count
 	}
 }
 
 // gather makes the output gradients of each tile contiguous.
 func (w *factorsWindow) gather(o, rows int) {
 	w.gy = grow(w.gy, w.n*rows)
-	tiles := newPartition(rows, w.isa.treeRows())
+	tiles := newPartition(rows, w.tile)
 	for q := range tiles.parts {
 		r, n := tiles.part(q)
 		gatherColumns(w.gy[w.n*r:], n, w.rows[w.s.I+o+r:], w.pitch, w.n)
 	}
 }
 
-// sums computes a block, panel by panel of x.
+// sums computes a block, panel by panel of x. Each tile prefetches a share of the next panel.
 func (w *factorsWindow) sums(o, rows, column, width int) {
-	tiles := newPartition(rows, w.isa.treeRows())
+	tiles := newPartition(rows, w.tile)
+	share := (4*w.panel + tiles.parts - 1) / tiles.parts // bytes for each example
 	for end := column + width; column < end; {
 		i := column % w.panel
 		n := min(w.panel-i, end-column)
 		x := w.packed[(column-i)*w.n+i:]
 		for q := range tiles.parts {
 			r, count := tiles.part(q)
+			w.tree.next, w.tree.nextStep = uintptr(w.n*(4*w.panel+q*share)), uintptr(share)
 			w.sum((o+r)*w.s.I+column, w.gy[w.n*r:], count, x, w.panel, w.block[r*blockPitch+width-(end-column):], n)
 		}
 		column += n
@@ -182,15 +197,15 @@ func (w *factorsWindow) sums(o, rows, column, width int) {
 
 // biases handles the biases of outputs [low, high), as a row whose inputs are all 1.
 func (w *factorsWindow) biases(low, high int) {
-	w.gy = grow(w.gy, w.n*blockColumns)
 	for low < high {
+		w.gy = grow(w.gy, w.n*blockColumns)
 		width := min(high-low, blockColumns)
 		for n := range w.n {
 			copy(w.gy[n*blockColumns:][:width], w.rows[n*w.pitch+w.s.I+low:])
 		}
 		at := w.s.Weights() + low
 		w.sum(at, w.ones, 1, w.gy, blockColumns, w.block, width)
-		w.use(at, 1, width)
+		w.use(w.block, at, 1, width)
 		low += width
 	}
 }
@@ -203,21 +218,23 @@ func (w *factorsWindow) sum(at int, a []float32, rows int, b []float32, pitch in
 		b: unsafe.Pointer(&b[0]), bStep: uintptr(4 * pitch),
 		c: unsafe.Pointer(&c[0]), cRow: 4 * blockPitch,
 		leaves: unsafe.Pointer(&w.leaves[0]), count: uintptr(len(w.leaves)), stack: unsafe.Pointer(&w.waiting[0]),
+		next: w.tree.next, nextStep: w.tree.nextStep,
 	}
-	if w.rule != nil {
+	// A row that is summed whole may reach beyond the parameters.
+	if first := at + w.offset; w.rule != nil && first >= 0 && first+width <= w.end {
 		w.tree.aheadRow = uintptr(4 * w.s.I)
-		w.tree.ahead[0] = unsafe.Pointer(&w.update.Params[at+w.offset])
+		w.tree.ahead[0] = unsafe.Pointer(&w.update.Params[first])
 		if len(w.update.Slots) > 0 {
-			w.tree.ahead[1] = unsafe.Pointer(&w.update.Slots[0][at+w.offset])
+			w.tree.ahead[1] = unsafe.Pointer(&w.update.Slots[0][first])
 		}
 	}
 	w.isa.tree(&w.tree, rows, (width+vectorGroup-1)&^(vectorGroup-1))
 }
 
-// use divides the block by the number of examples, and writes it or updates with it. at is
-// the place of its first element.
-func (w *factorsWindow) use(at, count, width int) {
-	r, block := &w.args, unsafe.Pointer(&w.block[0])
+// use divides a part of the block by the number of examples, and writes it or updates with it.
+// at is the place of its first element.
+func (w *factorsWindow) use(sums []float32, at, count, width int) {
+	r, block := &w.args, unsafe.Pointer(&sums[0])
 	*r = rows{x: block, xRow: 4 * blockPitch, y: block, yRow: 4 * blockPitch, rows: uintptr(count), n: uintptr(width)}
 	r.s[0] = float32(w.n)
 	if w.rule == nil {
@@ -227,7 +244,7 @@ func (w *factorsWindow) use(at, count, width int) {
 		r.apply(opDivide, 4)
 	}
 	if w.rule != nil {
-		w.update.Rows, w.update.Len, w.update.First, w.update.Grad = count, width, at+w.offset, w.block
+		w.update.Rows, w.update.Len, w.update.First, w.update.Grad = count, width, at+w.offset, sums
 		w.rule.Update(&w.update)
 	}
 }

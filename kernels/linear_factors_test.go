@@ -22,6 +22,7 @@ func TestLinearFactors(t *testing.T) {
 		{Linear{130, 90}, 300},
 		{Linear{64, 2100}, 12},
 		{Linear{2100, 15}, 3},
+		{Linear{530, 29}, 128},
 	} {
 		for seed := range uint32(4) {
 			checkLinearFactors(t, c.s, c.n, uint32(4*i)+seed)

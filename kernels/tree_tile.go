@@ -28,6 +28,9 @@ type treeTile struct {
 	// ends the list.
 	ahead    [2]unsafe.Pointer
 	aheadRow uintptr
+	// Tiles of 32 columns and more than 8 rows prefetch the B of a later call: from next
+	// bytes behind B on, nextStep bytes for each k, unless that is 0.
+	next, nextStep uintptr
 }
 
 // A treeLeaf is k products of one chain. After it, the kernel pops as many sums from the stack

@@ -201,6 +201,8 @@ const (
 	treeAhead // of two
 	_
 	treeAheadRow
+	treeNext
+	treeNextStep
 )
 
 // Offsets in the struct treeLeaf, and its size.
@@ -218,6 +220,10 @@ func treeKernel(a *asm, rows, columns16 int) {
 	k.bPtr, k.bStep, k.aStep = a.pointer(), a.argument(treeBStep), a.argument(treeAStep)
 	c, groups := a.argument(treeC), a.argument(treeGroups)
 	t := treeRegisters{leaf: a.pointer(), left: a.pointer(), stack: a.pointer(), count: a.pointer()}
+	if t.prefetches = rows > 8 && columns16 == 2; t.prefetches {
+		t.next = a.argument(treeNext)
+		a.add(t.next, b)
+	}
 	a.loop(groups, func() {
 		k.prefetchAhead(c, t)
 		a.move(k.bPtr, b)
@@ -245,7 +251,11 @@ func treeKernel(a *asm, rows, columns16 int) {
 
 // treeRegisters hold the position of a kernel in the tree: its leaf, the number of leaves
 // left, the end of the stack, and a counter.
-type treeRegisters struct{ leaf, left, stack, count ptr }
+type treeRegisters struct {
+	leaf, left, stack, count ptr
+	prefetches               bool // only the large tiles of AVX-512 have the time to
+	next                     ptr
+}
 
 // prefetchAhead prefetches two other matrices, which are used next, in the place of the tile
 // that begins at c.
@@ -323,8 +333,26 @@ func (k *tileKernel) leafSums(t treeRegisters) {
 	for _, v := range k.sums {
 		k.zero(v)
 	}
-	k.loadPointer(t.count, t.leaf, leafK)
-	k.unrolled(t.count, 4, k.step, k.advance)
+	sum := func(step func(u int)) {
+		k.loadPointer(t.count, t.leaf, leafK)
+		k.unrolled(t.count, 4, step, k.advance)
+	}
+	if !t.prefetches {
+		sum(k.step)
+		return
+	}
+	plain, done := k.label(), k.label()
+	k.loadPointer(t.count, k.args, treeNextStep)
+	k.jumpIfZero(t.count, plain)
+	sum(func(u int) {
+		k.prefetchSecond(at(t.next, 0))
+		k.line("ADDQ %d(%s), %s", treeNextStep, k.args, t.next) // no register is left
+		k.step(u)
+	})
+	k.jump(done)
+	k.place(plain)
+	sum(k.step)
+	k.place(done)
 }
 
 // push pushes the sums on the stack.
