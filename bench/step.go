@@ -162,7 +162,7 @@ func newStepper(net *nn.Net, pool *kernels.Pool, o StepOptions) *stepper {
 		Epochs: 1, Batch: o.Batch, MicroBatches: o.MicroBatches, Seed: seed, Algorithm: algorithm(o.Direct),
 		Optimizer: job.Optimizer{LR: 0.001},
 		Wire:      job.WireFloat32, ArithmeticVersion: job.ArithmeticVersion,
-	})
+	}.WithFactors(net.Layout()))
 	initial := models.Zeros(net, j.Rule)
 	net.Init(seed, initial.Params)
 	s := &stepper{

@@ -8,7 +8,7 @@
 // such layer take 1.3 MB and their product 105 MB. Every process computes the same product
 // (Xie, Kim, Zhou, Ho, Kumar, Yu and Xing, "Lighter-communication distributed machine
 // learning via sufficient factor broadcasting", 2016). The form depends only on the layout
-// of the parameters and the batch, so all processes of a job find the same one.
+// of the parameters and the recipe (job.Recipe.Form), so all processes of a job find the same one.
 package gradient
 
 import (
@@ -53,13 +53,29 @@ const (
 	// minSaving is by how much the factors must be smaller than their product. Every
 	// process computes the product again, which costs time.
 	minSaving = 8
+	// minLinkSaving is how many floats fewer a link must carry for that time to pay: 4 MB.
+	minLinkSaving = 1 << 20
 )
 
 // New returns the form for a layout of parameters and steps of at most batch examples.
+// A layer has factors if they take at most an eighth of their product.
 func New(layout []Tensor, batch int) *Form {
+	return formWith(layout, func(t Tensor) bool { return saves(t, batch) })
+}
+
+// ForLinks is New, but a layer also has factors if that saves a worker's link 4 MB of float32.
+// The link carries the rows of the whole batch once, and sums twice: as parts and as their total.
+func ForLinks(layout []Tensor, batch int) *Form {
+	return formWith(layout, func(t Tensor) bool {
+		return saves(t, batch) || (2*t.Len()-minLinkSaving)/(t.Dims[0]+t.Dims[1]) >= batch
+	})
+}
+
+// formWith returns the form in which the chosen fully connected layers have factors.
+func formWith(layout []Tensor, chosen func(weights Tensor) bool) *Form {
 	f, products := &Form{}, 0
 	for _, t := range layout {
-		if t.Factors && saves(t, batch) {
+		if t.Factors && chosen(t) {
 			p := Product{First: f.Params, In: t.Dims[1], Out: t.Dims[0], At: f.Row}
 			f.Products = append(f.Products, p)
 			f.Row += p.In + p.Out

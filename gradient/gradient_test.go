@@ -56,6 +56,22 @@ func TestWhatHasFactors(t *testing.T) {
 	}
 }
 
+// One more example never costs a link much more than its row and the least saving.
+func TestForLinksHasNoCliff(t *testing.T) {
+	carried := func(batch int) int {
+		f := ForLinks(alexNet, batch)
+		return f.Sums + f.Len(batch)
+	}
+	for batch := 1; batch < 8192; batch++ {
+		if more := carried(batch+1) - carried(batch); more < 0 || more > 1_100_000 {
+			t.Fatalf("example %d adds %d floats", batch+1, more)
+		}
+	}
+	if f := ForLinks(alexNet, 8192); f.Row != 0 {
+		t.Errorf("8192 rows of %d floats are sent for %d parameters", f.Row, f.Params)
+	}
+}
+
 // Statistics are found among the sums, whatever products stand before them.
 func TestStatistic(t *testing.T) {
 	f := New(slices.Concat(linear(4096, 4096), []Tensor{

@@ -225,6 +225,7 @@ func (o *origin) override(path, text string) *origin {
 }
 
 // Recipe returns the arithmetic part of f, for the data set d that f names.
+// Factors depend on the network: see Recipe.WithFactors.
 func (f File) Recipe(d Data) Recipe {
 	return Recipe{
 		Model: f.Model, Auxiliary: f.Auxiliary, Layers: f.Layers, Init: f.init(), Data: d, Window: f.Data.Window, Input: f.Input, Augment: f.Augment,

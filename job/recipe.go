@@ -39,6 +39,7 @@ type Recipe struct {
 	Schedule          Schedule  `json:"schedule"`
 	Wire              string    `json:"wire"`                          // format of the gradients on the wire: "fp32" or "bf16"
 	WireUnit          int       `json:"wire_unit,omitempty"`           // micro-batches in the smallest sum that travels as bf16
+	Factors           string    `json:"factors,omitempty"`             // which layers send factors: "" or FactorsByLink
 	SimulateComputeMS int       `json:"simulate_compute_ms,omitempty"` // sleep this long instead of computing a part of a step
 	ArithmeticVersion int       `json:"arithmetic_version"`
 }
@@ -174,6 +175,9 @@ func (r Recipe) Check() error {
 	}
 	if err := checkWire(r.Wire, r.WireUnit, r.MicroBatches); err != nil {
 		return err
+	}
+	if r.Factors != "" && r.Factors != FactorsByLink {
+		return fmt.Errorf("factors %q, this program knows %q: run the same release everywhere", clip(r.Factors), FactorsByLink)
 	}
 	if r.SimulateComputeMS < 0 || r.Simulated() > MaxSimulate {
 		return fmt.Errorf("simulate_compute_ms %d: want 0, for none, to %d", r.SimulateComputeMS, MaxSimulate.Milliseconds())

@@ -2,7 +2,7 @@ package job
 
 // FileOf returns a job file that gives the recipe r. Settings that a recipe
 // does not contain have their defaults: the data's folder, workers,
-// checkpoints, audit.
+// checkpoints, audit. A job file has no key for Factors.
 func FileOf(r Recipe) File {
 	f := Default()
 	f.Name, f.Model, f.Auxiliary, f.Layers = r.Model, r.Model, r.Auxiliary, r.Layers

@@ -31,7 +31,7 @@ func NeedOf(r job.Recipe) (Need, error) {
 	return Need{
 		// The state, a copy that is being written to disk, and part of the next copy. A
 		// gradient that arrives, one that is applied, and one that is kept for others.
-		Coordinator: processBytes + state*9/4 + 3*gradientBytes(net, r.Batch),
+		Coordinator: processBytes + state*9/4 + 3*gradientBytes(net, r, r.Batch),
 		Worker:      workerBytes(net, r, r.Unit()),
 	}, nil
 }
@@ -55,21 +55,22 @@ func FitsCopy(net *nn.Net, r job.Recipe, microBatches int, memory int64) bool {
 // workerBytes is what a worker needs to compute so many micro-batches at once.
 func workerBytes(net *nn.Net, r job.Recipe, microBatches int) int64 {
 	if r.Simulated() > 0 {
-		return processBytes + stateBytes(net, r) + 2*gradientBytes(net, r.Batch)
+		return processBytes + stateBytes(net, r) + 2*gradientBytes(net, r, r.Batch)
 	}
 	examples := max(1, r.Batch*microBatches/max(1, r.MicroBatches))
 	m := net.Memory(examples, microBatches)
+	m.Gradient = int(gradientBytes(net, r, examples))
 	slots := stateBytes(net, r) - int64(m.Parameters)
 	// A fifth more covers the threads' work space, the examples, and garbage.
-	return processBytes + (slots+gradientBytes(net, r.Batch)+int64(m.Total()))/5*6
+	return processBytes + (slots+gradientBytes(net, r, r.Batch)+int64(m.Total()))/5*6
 }
 
 func stateBytes(net *nn.Net, r job.Recipe) int64 {
 	return int64(floatBytes * net.NumParams() * (1 + len(optim.RuleOf(r.Optimizer).Slots())))
 }
 
-func gradientBytes(net *nn.Net, examples int) int64 {
-	return int64(floatBytes * net.Form(examples).Len(examples))
+func gradientBytes(net *nn.Net, r job.Recipe, examples int) int64 {
+	return int64(floatBytes * r.Form(net.Layout()).Len(examples))
 }
 
 // Together is what one process needs for a coordinator and so many workers.

@@ -16,7 +16,7 @@ func (n *Net) Layout() []gradient.Tensor {
 	return layout
 }
 
-// Form returns the form in which gradients are sent if a step has at most batch examples.
+// Form returns gradient.New of the layout. For a job use job.Recipe.Form.
 func (n *Net) Form(batch int) *gradient.Form { return gradient.New(n.Layout(), batch) }
 
 // A target is where operators write the gradients of their parameters.

@@ -58,13 +58,16 @@ func (s *State) Blank() *State {
 	return blank
 }
 
-// Form is the form in which the gradients of steps of at most batch examples travel.
-func (s *State) Form(batch int) *gradient.Form {
+// Form is gradient.New of the state's tensors. For a job use job.Recipe.Form.
+func (s *State) Form(batch int) *gradient.Form { return gradient.New(s.Tensors(), batch) }
+
+// Tensors returns Layout as package gradient takes it.
+func (s *State) Tensors() []gradient.Tensor {
 	layout := make([]gradient.Tensor, len(s.Layout))
 	for i, t := range s.Layout {
 		layout[i] = gradient.Tensor(t)
 	}
-	return gradient.New(layout, batch)
+	return layout
 }
 
 // vector returns the parameters for 0, and slot i−1 otherwise.

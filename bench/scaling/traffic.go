@@ -50,7 +50,7 @@ func (o Options) traffic(p Point, leader string, natsOf func(worker string) stri
 	if o.Wire == job.WireBFloat16 {
 		floatBytes = 2
 	}
-	form := net.Form(p.Batch)
+	form := job.Recipe{Batch: p.Batch}.WithFactors(net.Layout()).Form(net.Layout())
 	gradient := func(examples int) float64 { return float64(floatBytes * form.Len(examples)) }
 	t := &Traffic{Leader: leader, GradientBytes: gradient(p.Batch), NeededBytes: needed(p, leader, natsOf, gradient)}
 	t.count(before, after, p.Steps)

@@ -251,6 +251,8 @@ func summaryOf(m models.Model, o summaryOptions) (summary, error) {
 	}
 	if o.batch > 0 {
 		b := net.Memory(o.batch, job.Default().MicroBatches)
+		form := job.Recipe{Batch: o.batch}.WithFactors(net.Layout()).Form(net.Layout())
+		b.Gradient = 4 * form.Len(o.batch)
 		s.Memory = &memorySummary{b.Parameters, b.Gradient, b.Packed, b.Activations, b.Gradients, b.Total()}
 	}
 	return s, nil

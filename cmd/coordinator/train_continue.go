@@ -198,7 +198,7 @@ func (e *former) readJobFile() error {
 	if err != nil {
 		return err
 	}
-	differences, err := job.Differences(e.about.Recipe.Canonical(), file.Recipe(e.about.Recipe.Data).Canonical())
+	differences, err := changesSince(e.about.Recipe, file)
 	if err != nil {
 		return err
 	}

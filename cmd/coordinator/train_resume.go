@@ -81,11 +81,18 @@ func (r *trainRun) unedited(recipe json.RawMessage) error {
 	if json.Unmarshal(recipe, &trained) != nil || trained.ArithmeticVersion != job.ArithmeticVersion {
 		return nil // another release's recipe may differ from its job file
 	}
-	list, err := job.Differences(trained.Canonical(), r.file.Recipe(trained.Data).Canonical())
+	list, err := changesSince(trained, r.file)
 	if err != nil {
 		return err
 	}
 	return r.edited(list)
+}
+
+// changesSince compares a job file with the recipe that was trained from it.
+func changesSince(trained job.Recipe, file job.File) ([]job.KeyDifference, error) {
+	now := file.Recipe(trained.Data)
+	now.Factors = trained.Factors // no key of a job file
+	return job.Differences(trained.Canonical(), now.Canonical())
 }
 
 // edited returns an error if the job file was changed after the start of the run.

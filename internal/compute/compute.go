@@ -54,7 +54,7 @@ func New(j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernel
 }
 
 func assemble(j *state.Job, net *nn.Net, set *data.Set, inputs *data.Preparation, pool *kernels.Pool) *Computer {
-	return &Computer{job: j, form: net.Form(j.Recipe.Batch), pass: net.NewPass(pool), feed: newFeed(j.Recipe, set, inputs, pool)}
+	return &Computer{job: j, form: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), feed: newFeed(j.Recipe, set, inputs, pool)}
 }
 
 // Plan sets the nodes of step t that come next. All of them must have examples.

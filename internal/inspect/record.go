@@ -16,6 +16,7 @@ import (
 	"convoy/internal/ledger"
 	"convoy/internal/rundir"
 	"convoy/job"
+	"convoy/models"
 )
 
 // A Record is the ledger of a run and, if the folder has them, its recipe, states and data.
@@ -80,7 +81,28 @@ func (r *Record) jobRecipe() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return file.Recipe(m.ForRecipe()).Canonical(), nil
+	// The job file does not say which layers sent factors, but the ledger's chain does.
+	recipe := file.Recipe(m.ForRecipe())
+	if net, err := models.ForRecipe(recipe); err == nil && !r.beginsWith(recipe) {
+		recipe = recipe.WithFactors(net.Layout())
+	}
+	return recipe.Canonical(), nil
+}
+
+// beginsWith reports whether the ledger's first row links to a recipe.
+func (r *Record) beginsWith(recipe job.Recipe) bool {
+	var initial digest.Sum
+	for row, err := range r.Rows() {
+		if err != nil {
+			return false
+		}
+		copy(initial[:], row.GetStateDigest())
+		break
+	}
+	for _, err := range ledger.Checked(digest.Chain0(recipe.Hash(), initial), r.Rows()) {
+		return err == nil
+	}
+	return false
 }
 
 // manifest finds the manifest of the data set called name: built in, or in the run's folder.

@@ -26,7 +26,8 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {
 		return f, r, err
 	}
-	if _, err := models.ForRecipe(r); err != nil {
+	net, err := models.ForRecipe(r)
+	if err != nil {
 		return f, r, f.Errorf(f.ModelKey(), "%w", err)
 	}
 	input, err := models.InputOf(r)
@@ -36,7 +37,7 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	if err != nil {
 		return f, r, f.Errorf("input.normalize", "%w", err)
 	}
-	return f, r, nil
+	return f, r.WithFactors(net.Layout()), nil
 }
 
 // Model checks only the part of f that needs no data set: that its model exists. Call

@@ -6,6 +6,7 @@ import (
 
 	"convoy/data"
 	"convoy/job"
+	"convoy/models"
 )
 
 func TestJob(t *testing.T) {
@@ -39,6 +40,42 @@ func TestJob(t *testing.T) {
 		}
 		if err != nil || r.Data.Classes != 10 || f.Optimizer.LR != r.Optimizer.LR || f.Optimizer.Momentum != 0.9 {
 			t.Errorf("%s: %+v, %v", name, r, err)
+		}
+	}
+}
+
+// TestFactors: only large layers with large batches add the key to a recipe.
+func TestFactors(t *testing.T) {
+	for _, c := range []struct {
+		file      string
+		named     bool
+		megabytes int
+	}{
+		{"model: alexnet, input: {resize: 224}, batch: 256", false, 34},
+		{"model: alexnet, input: {resize: 224}, batch: 257", true, 34},
+		{"model: alexnet, input: {resize: 224}, batch: 512", true, 53},
+		{"model: alexnet, input: {resize: 224}, batch: 8192", false, 187},
+		{"model: vgg11, input: {resize: 224}, batch: 512", true, 113},
+		{"model: lenet, batch: 512", false, 0},
+	} {
+		f, err := job.Parse([]byte("{data: digits, "+c.file+"}"), "job.yaml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, r, err := Job(f, data.Digits().Manifest)
+		if err != nil {
+			t.Fatal(err)
+		}
+		net, err := models.ForRecipe(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		named, megabytes := strings.Contains(string(r.Canonical()), "factors"), 4*r.Form(net.Layout()).Len(r.Batch)/1e6
+		if named != c.named || megabytes != c.megabytes {
+			t.Errorf("%s: %d MB with factors %q, want %d MB", c.file, megabytes, r.Factors, c.megabytes)
+		}
+		if r.Factors = "all"; r.Check() == nil {
+			t.Errorf("%s: an unknown rule for factors passes", c.file)
 		}
 	}
 }

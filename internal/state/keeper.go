@@ -71,7 +71,7 @@ func (in *incoming) whole() ([]float32, *floats.Buffer) {
 // NewKeeper starts from a state: the initial one, a checkpoint, or one fetched from a
 // replica. The keeper owns it from then on.
 func NewKeeper(j *Job, s *optim.State, step int, chain digest.Sum) *Keeper {
-	k := &Keeper{job: j, form: s.Form(j.Recipe.Batch), optimizer: optim.New(j.Rule, nil), incoming: map[int]*incoming{}}
+	k := &Keeper{job: j, form: j.Recipe.Form(s.Tensors()), optimizer: optim.New(j.Rule, nil), incoming: map[int]*incoming{}}
 	k.Adopt(s, step, chain, nil)
 	return k
 }

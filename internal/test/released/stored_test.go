@@ -62,10 +62,10 @@ func TestStoredRuns(t *testing.T) {
 	}
 }
 
-func TestInterruptedRun(t *testing.T) {
-	now, dir := binaries.Build(t), t.TempDir()
-	const epochs = "3"
-	c := exec.Command(filepath.Join(programs, "coordinator"), "train", "--epochs", epochs, "--no-progress", "--out", "run")
+// interrupt leaves an interrupted run of the release in dir/run.
+func interrupt(t *testing.T, dir string, flags ...string) {
+	t.Helper()
+	c := exec.Command(filepath.Join(programs, "coordinator"), append([]string{"train", "--no-progress", "--out", "run"}, flags...)...)
 	c.Dir = dir
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
@@ -82,6 +82,12 @@ func TestInterruptedRun(t *testing.T) {
 	if err := c.Wait(); err == nil {
 		t.Fatal("the run was done before it was interrupted")
 	}
+}
+
+func TestInterruptedRun(t *testing.T) {
+	now, dir := binaries.Build(t), t.TempDir()
+	const epochs = "3"
+	interrupt(t, dir, "--epochs", epochs)
 	got := parse(t, succeed(t, now, "coordinator", dir, "train", "--resume", "run", "--no-progress", "-o", "json"))
 	want := parse(t, succeed(t, programs, "coordinator", dir, "train", "--epochs", epochs, "--no-progress", "--out", "whole", "-o", "json"))
 	if got.Digest != want.Digest || got.Digest == "" {
@@ -89,9 +95,58 @@ func TestInterruptedRun(t *testing.T) {
 	}
 }
 
+// largeBatch has a layer whose gradient the release writes out, and new jobs send as factors.
+const largeBatch = `name: wide
+model:
+  layers: [{type: flatten}, {type: linear, out: 1200}, {type: relu}, {type: linear, out: 10}]
+data: digits
+batch: 320
+`
+
+// TestRunsOfBothForms: a run keeps the form of its gradients, and both give the same model.
+func TestRunsOfBothForms(t *testing.T) {
+	now, dir := binaries.Build(t), t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "job.yaml"), []byte(largeBatch+"epochs: 1\ncheckpoint: {every: 20}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	train := func(flags ...string) result {
+		return parse(t, succeed(t, now, "coordinator", dir, append([]string{"train", "--no-progress", "-o", "json"}, flags...)...))
+	}
+	interrupt(t, dir, "--job", "job.yaml")
+	stored, fresh := train("--resume", "run"), train("--job", "job.yaml", "--out", "fresh")
+	if stored.Digest != fresh.Digest || stored.RecipeHash == fresh.RecipeHash {
+		t.Errorf("stored %+v, new %+v: want one digest of two recipes", stored, fresh)
+	}
+	var more [2]result
+	for i, run := range []string{"run", "fresh"} {
+		train("--resume", run) // finished, and its job file does not count as edited
+		more[i] = train("--resume", run, "--epochs", "2", "--out", run+"-more")
+		succeed(t, now, "coordinator", dir, "job", "verify", run, "--steps", "0:30")
+		// Without checkpoints the recipe has to follow from the job file.
+		err := filepath.WalkDir(filepath.Join(dir, run), func(path string, _ os.DirEntry, err error) error {
+			if filepath.Ext(path) == ".safetensors" {
+				return os.Remove(path)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		succeed(t, now, "coordinator", dir, "job", "verify", run, "--steps", "0:30")
+	}
+	if more[0] != more[1] || more[0].Digest == fresh.Digest {
+		t.Errorf("the runs continue to %+v", more)
+	}
+}
+
 // TestStoredCluster has the new programs take over a cluster's folder in the middle
 // of a job.
 func TestStoredCluster(t *testing.T) {
+	t.Run("small", func(t *testing.T) { takeOver(t, jobFile) })
+	t.Run("large batch", func(t *testing.T) { takeOver(t, largeBatch+"epochs: 1\nwire: {format: bf16, unit: 8}\n") })
+}
+
+func takeOver(t *testing.T, jobFile string) {
 	now, c := binaries.Build(t), newCluster(t)
 	if err := os.WriteFile(filepath.Join(c.dir, "job.yaml"), []byte(jobFile), 0o600); err != nil {
 		t.Fatal(err)
@@ -115,6 +170,7 @@ func TestStoredCluster(t *testing.T) {
 		succeed(t, now, "coordinator", c.dir, "job", "watch", id, "--addr", c.addr)
 		r := parse(t, succeed(t, now, "coordinator", c.dir, "job", "status", id, "-o", "json", "--addr", c.addr))
 		digests[i] = r.Digest
+		succeed(t, now, "coordinator", c.dir, "job", "verify", id, "--steps", "0:30", "--addr", c.addr)
 		succeed(t, now, "coordinator", c.dir, "job", "model", id, "--out", id+".safetensors", "--addr", c.addr)
 	}
 	if digests[0] != digests[1] || digests[0] == "" {

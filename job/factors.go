@@ -1,0 +1,32 @@
+package job
+
+import "convoy/gradient"
+
+// FactorsByLink is the Factors of a recipe whose form is that of
+// gradient.ForLinks. Other recipes have that of gradient.New. The form enters
+// the digests of gradients, and with WireBFloat16 the model's bits.
+const FactorsByLink = "link"
+
+// smallBatch is the largest batch for which WithFactors leaves Factors out. The
+// large layers of AlexNet and VGG have factors up to there anyway, and the job
+// files of such batches have the same hash in every release.
+const smallBatch = 256
+
+// Form returns the form of the recipe's gradients. layout is its network's.
+func (r Recipe) Form(layout []gradient.Tensor) *gradient.Form {
+	if r.Factors == FactorsByLink {
+		return gradient.ForLinks(layout, r.Batch)
+	}
+	return gradient.New(layout, r.Batch)
+}
+
+// WithFactors returns r with the Factors of a new job. They are left out unless
+// they change the form. Do not call it on a stored recipe, whose record depends
+// on the form that it has.
+func (r Recipe) WithFactors(layout []gradient.Tensor) Recipe {
+	r.Factors = ""
+	if r.Batch > smallBatch && gradient.ForLinks(layout, r.Batch).Row != r.Form(layout).Row {
+		r.Factors = FactorsByLink
+	}
+	return r
+}
