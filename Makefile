@@ -144,6 +144,10 @@ reliability: build ## bench/results: what faults and replication cost, beside Py
 	bench/torch/install.sh
 	go run ./bench/reliability --machine "$(MACHINE)" --only "$(PARTS)"
 
+.PHONY: scaling
+scaling: build ## docs/scaling.md: clusters over limited links, beside a model; needs root and nftables
+	go run ./bench/links --only "$(PARTS)"
+
 .PHONY: images
 images: ## the images convoy-coordinator, convoy-worker and convoy-nats
 	deploy/images.sh

@@ -137,3 +137,6 @@ func Number(x float64, digits int) string {
 	}
 	return fmt.Sprintf("%.*f", max(digits, 0), x)
 }
+
+// Percent writes a share as whole percent.
+func Percent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }

@@ -14,10 +14,10 @@ const (
 	patience = 5
 )
 
-// busy is the time that the first cpus have not been idle since the machine was
+// Busy is the time that the first cpus have not been idle since the machine was
 // started, time stolen by a hypervisor included; ok is false where the system does
 // not tell.
-func busy(cpus int) (sum time.Duration, ok bool) {
+func Busy(cpus int) (sum time.Duration, ok bool) {
 	b, err := os.ReadFile("/proc/stat")
 	if err != nil {
 		return 0, false
@@ -47,13 +47,13 @@ type watch struct {
 }
 
 func startWatch(cpus int) watch {
-	b, _ := busy(cpus)
+	b, _ := Busy(cpus)
 	return watch{cpus, time.Now(), b}
 }
 
 // others is how many cores others used, own being the program's own time.
 func (w watch) others(own time.Duration) float64 {
-	b, ok := busy(w.cpus)
+	b, ok := Busy(w.cpus)
 	if !ok {
 		return 0
 	}

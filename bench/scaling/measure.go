@@ -1,14 +1,17 @@
 package scaling
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"convoy/api"
+	"convoy/bench/report"
 	"convoy/client"
 	"convoy/internal/local"
 	"convoy/internal/local/hosts"
@@ -16,9 +19,10 @@ import (
 
 const (
 	parts     = 5 // of a measurement; a figure is their median
-	warmSteps = 4 // before it, at least
+	warmSteps = 4 // before it
 	warmTime  = 2 * time.Second
-	patience  = 2 * time.Minute // for a cluster to begin
+	warmLong  = 5 * time.Second // after it, half of warmSteps are enough
+	patience  = 2 * time.Minute // for a cluster to begin, and for each step besides its traffic
 )
 
 // measure starts a cluster, has it train, and takes its figures.
@@ -71,70 +75,143 @@ func leadWithFirst(ctx context.Context, cluster *local.Cluster) error {
 // sample is how far a job was at some time.
 type sample struct {
 	at    time.Time
-	steps uint64 // training steps done
+	steps uint64        // training steps done
+	rows  uint64        // the same with evaluations
+	cpu   time.Duration // used on this machine
 	links map[string]hosts.Traffic
 }
 
 // errEnough ends watching.
 var errEnough = errors.New("enough")
 
-// take follows the job through its warm-up and its measurement. Samples are taken where
-// a step has just been done: between others a part of a long step would be lost.
+// take follows the job through its warm-up and its measurement, for as long as it makes progress.
 func (p *Point) take(ctx context.Context, cluster *local.Cluster, id string, o Options) error {
-	cl, length := cluster.Client(), o.Time
-	ctx, cancel := context.WithTimeout(ctx, patience+4*length)
-	defer cancel()
-	var start *sample
-	var before *api.ClusterStatus
-	var samples []sample
+	net, err := NewNetwork(o.Model, o.Wire)
+	if err != nil {
+		return err
+	}
+	limit := stepLimit(net.StepOf(*p), o.Link)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stalled := time.AfterFunc(limit, func() { cancel(fmt.Errorf("no step has ended for %v", limit)) })
+	defer stalled.Stop()
+	cl, w := cluster.Client(), sampler{o: o, cluster: cluster}
 	var seen uint64 // steps
-	err := cl.Watch(ctx, id, func(s *api.JobStatus) error {
-		now := sample{at: time.Now(), steps: s.GetTrainingSteps()}
-		fresh := now.steps > seen
-		seen = now.steps
-		switch {
-		case s.GetPhase().Ended():
+	err = cl.Watch(ctx, id, func(s *api.JobStatus) error {
+		if s.GetPhase().Ended() {
 			return fmt.Errorf("job %s ended: %s", id, s.GetReason())
-		case start == nil && now.steps >= 1:
-			start = &now
-			if o.Link > 0 { // all have the data set, which is not measured
-				return cluster.LimitLinks(o.Link)
-			}
-		case start == nil || !fresh || now.steps < start.steps+warmSteps || now.at.Sub(start.at) < warmTime:
-		case len(samples) == 0 || now.at.Sub(samples[len(samples)-1].at) >= length/parts:
-			var err error
-			if o.Link > 0 {
-				if now.links, err = cluster.Traffic(); err != nil {
-					return err
-				}
-			}
-			if len(samples) == 0 {
-				if before, err = cl.Cluster(ctx); err != nil {
-					return err
-				}
-			}
-			if samples = append(samples, now); len(samples) > parts {
-				return errEnough
-			}
 		}
-		return nil
+		if len(w.samples) > 0 {
+			p.added(s.GetSums())
+		}
+		if s.GetTrainingSteps() <= seen {
+			return nil
+		}
+		seen = s.GetTrainingSteps()
+		stalled.Reset(limit)
+		return w.stepEnded(ctx, sample{at: time.Now(), steps: seen, rows: s.GetStep()})
 	})
 	if !errors.Is(err, errEnough) {
-		return errors.Join(err, errors.New("the job was not measured to the end"))
+		return errors.Join(cmp.Or(context.Cause(ctx), err), errors.New("the job was not measured to the end"))
 	}
 	after, err := cl.Cluster(ctx)
 	if err != nil {
 		return err
 	}
-	p.rate(samples)
-	p.shares(before, after)
+	if err := p.readLedger(ctx, cl, id, w.samples); err != nil {
+		return err
+	}
+	first, last := w.samples[0], w.samples[parts]
+	p.rate(w.samples)
+	p.shares(w.before, after)
+	p.costs(o, last.cpu-first.cpu, runtime.NumCPU())
 	if o.Link > 0 {
-		p.Traffic, err = o.traffic(*p, after.GetLeader(), cluster.NATSOf, samples[0].links, samples[parts].links)
-		if err != nil {
+		step := net.StepOf(*p)
+		step.leader = max(0, slices.Index(cluster.Replicas(), after.GetLeader()))
+		p.Traffic = step.traffic(first.links, last.links, p.Steps)
+	}
+	return nil
+}
+
+// stepLimit returns the time after which a step counts as stalled.
+func stepLimit(s Step, link hosts.Rate) time.Duration {
+	if link == 0 {
+		return patience
+	}
+	s.spread = false // the slower way, to which a cluster can fall back
+	return patience + time.Duration(4*s.linkSeconds(link))*time.Second
+}
+
+// sampler takes the samples of one measurement.
+type sampler struct {
+	o       Options
+	cluster *local.Cluster
+	start   sample             // of the warm-up
+	before  *api.ClusterStatus // at the first sample
+	samples []sample
+}
+
+// stepEnded takes a sample if one is due, and returns errEnough after the last. At other times
+// a sample would count a part of a step's traffic.
+func (w *sampler) stepEnded(ctx context.Context, now sample) (err error) {
+	n := len(w.samples)
+	switch {
+	case w.start.steps == 0:
+		if w.start = now; w.o.Link > 0 { // all have the data set, which is not measured
+			return w.cluster.LimitLinks(w.o.Link, w.o.Loss/100)
+		}
+		return nil
+	case !warm(now.steps-w.start.steps, now.at.Sub(w.start.at)), n > 0 && now.at.Sub(w.samples[n-1].at) < w.o.Time/parts:
+		return nil
+	}
+	now.cpu, _ = report.Busy(runtime.NumCPU())
+	if w.o.Link > 0 {
+		if now.links, err = w.cluster.Traffic(); err != nil {
 			return err
 		}
 	}
-	return p.readChains(ctx, cl, id)
+	w.samples = append(w.samples, now)
+	switch n {
+	case 0:
+		w.before, err = w.cluster.Client().Cluster(ctx)
+	case parts:
+		err = errEnough
+	}
+	return err
+}
+
+// warm reports whether the warm-up is over.
+func warm(steps uint64, took time.Duration) bool {
+	return steps >= warmSteps && took >= warmTime || steps >= warmSteps/2 && took >= warmLong
+}
+
+// added notes who adds the sums according to a job's status.
+func (p *Point) added(status string) {
+	if status == "" {
+		return
+	}
+	who, why, _ := strings.Cut(status, ", because ")
+	by := ByLeader
+	if strings.HasSuffix(who, " workers") {
+		by = ByWorkers
+	}
+	if p.AddedBy != "" && p.AddedBy != by {
+		by = ByBoth
+	}
+	p.AddedBy, p.AddedWhy = by, cmp.Or(why, p.AddedWhy)
+}
+
+// costs computes what a step takes besides its computation. cpu is the CPU time of all steps.
+func (p *Point) costs(o Options, cpu time.Duration, cores int) {
+	computeMS, computing := p.Compute*p.StepMS, min(cores, p.Workers*o.Threads)
+	if o.Simulate > 0 {
+		computeMS, computing = float64(o.Simulate.Milliseconds()), 0
+	}
+	p.BesidesMS = max(0, p.StepMS-computeMS)
+	p.CPUMS = 1000 * cpu.Seconds() / float64(p.Steps)
+	if p.BesidesMS > 0 {
+		p.CoreLoad = max(0, p.CPUMS-computeMS*float64(computing)) / (p.BesidesMS * float64(cores))
+	}
 }
 
 // rate turns samples into images/s.
@@ -170,13 +247,27 @@ func (p *Point) shares(before, after *api.ClusterStatus) {
 	}
 }
 
-// readChains reads c(1), c(2) … from the ledger.
-func (p *Point) readChains(ctx context.Context, cl *client.Client, id string) error {
-	for row, err := range cl.Rows(ctx, id, 0) {
-		if err != nil {
-			return fmt.Errorf("ledger of %s: %w", id, err)
+// readLedger reads c(1), c(2) … until the last sample's step is committed. It gives the samples
+// the times at which their steps were published, because a status is up to 100 ms late.
+func (p *Point) readLedger(ctx context.Context, cl *client.Client, id string, samples []sample) error {
+	for {
+		for row, err := range cl.Rows(ctx, id, uint64(len(p.chains))) {
+			if err != nil {
+				return fmt.Errorf("ledger of %s: %w", id, err)
+			}
+			p.chains = append(p.chains, row.GetChain())
+			if len(samples) > 0 && samples[0].rows == row.GetStep()+1 {
+				samples[0].at = time.Unix(0, row.GetUnixNanos()-1000*int64(row.GetPublishedUs()))
+				samples = samples[1:]
+			}
 		}
-		p.chains = append(p.chains, row.GetChain())
+		if len(samples) == 0 {
+			return nil
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
 	}
-	return nil
 }

@@ -5,6 +5,8 @@
 // Raft, gRPC, disks and all bytes on the wire. Results are medians of several parts of one
 // run, with the lowest and the highest one. Speed-up and efficiency follow Amdahl's law with
 // one batch for all workers (strong), and Gustafson's law with a batch for each (weak).
+//
+// step.go has the bytes that a step needs, and model.go predicts its time from them.
 package scaling
 
 import (
@@ -48,7 +50,8 @@ type Options struct {
 	// Link, if not 0, gives each coordinator and worker a network link of its own with this
 	// rate. It needs root on Linux.
 	Link   hosts.Rate
-	Worker string // path of the worker's binary; empty: see local.FindWorker
+	Loss   float64 // percent of the packets that are lost, with Link
+	Worker string  // path of the worker's binary; empty: see local.FindWorker
 }
 
 // most is how many workers a point may have.
@@ -72,6 +75,10 @@ func (o Options) Check() error {
 		return fmt.Errorf("%d micro-batches: want a power of two up to 1024, or 0 for the usual", o.MicroBatches)
 	case o.Wire != "" && o.Wire != job.WireFloat32 && o.Wire != job.WireBFloat16:
 		return fmt.Errorf("wire %q: want %s or %s", o.Wire, job.WireFloat32, job.WireBFloat16)
+	case o.Loss != 0 && !(o.Loss >= 0.001 && o.Loss <= 20): // NaN is neither
+		return fmt.Errorf("a loss of %g %%: want 0.001 to 20, or 0 for none", o.Loss)
+	case o.Loss > 0 && o.Link == 0:
+		return errors.New("only limited links lose packets: add --link, such as --link 1gbit")
 	case o.Time < time.Second || o.Time > time.Hour:
 		return fmt.Errorf("a measurement of %v: want 1 s to 1 h", o.Time)
 	case o.Simulate != 0 && (o.Simulate < time.Millisecond || o.Simulate > job.MaxSimulate || o.Simulate%time.Millisecond != 0):
@@ -130,6 +137,15 @@ type Point struct {
 	Wait          float64 `json:"wait"`
 	Communication float64 `json:"communication"`
 	Steps         int     `json:"steps"` // measured
+	// BesidesMS is StepMS without the time in which a worker computes or sleeps.
+	BesidesMS float64 `json:"besides_ms"`
+	// CPUMS is the CPU time of the whole machine in a step. CoreLoad is the same without the
+	// computation, relative to what all cores offer in BesidesMS: from about 1 on, the cores
+	// limit the step and not the links. Only Linux has both.
+	CPUMS    float64 `json:"cpu_ms,omitempty"`
+	CoreLoad float64 `json:"core_load,omitempty"`
+	AddedBy  Adder   `json:"added_by"`
+	AddedWhy string  `json:"added_why,omitempty"` // the leader added in place of the workers
 	// Digest names the state after DigestStep steps: c(t) of the ledger.
 	Digest     string `json:"digest"`
 	DigestStep int    `json:"digest_step"`
@@ -146,6 +162,7 @@ type Result struct {
 	Threads    int      `json:"threads"`
 	SimulateMS int      `json:"simulate_ms"`    // 0: workers computed
 	Link       string   `json:"link,omitempty"` // rate of each process's network link
+	Loss       float64  `json:"loss_percent,omitempty"`
 	CPUs       int      `json:"cpus"`
 	Warnings   []string `json:"warnings"`
 	Points     []Point  `json:"points"`
@@ -159,9 +176,14 @@ func Run(ctx context.Context, o Options, see func(Point)) (Result, error) {
 	if err := o.Check(); err != nil {
 		return Result{}, err
 	}
+	if o.Loss > 0 {
+		if err := hosts.CheckLoss(); err != nil {
+			return Result{}, err
+		}
+	}
 	r := Result{
 		Model: o.Model, Mode: o.Mode, Threads: o.Threads, SimulateMS: int(o.Simulate / time.Millisecond), Link: o.Link.String(),
-		CPUs: runtime.NumCPU(), Warnings: o.Warnings(),
+		Loss: o.Loss, CPUs: runtime.NumCPU(), Warnings: o.Warnings(),
 	}
 	for _, replicas := range o.Replicas {
 		for _, workers := range o.Workers {

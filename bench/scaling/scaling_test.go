@@ -30,6 +30,9 @@ func TestCheck(t *testing.T) {
 		"3 micro-batches":      func(o *Options) { o.MicroBatches = 3 },
 		"a measurement of 1ms": func(o *Options) { o.Time = time.Millisecond },
 		"computation of 1.5ms": func(o *Options) { o.Simulate = 1500 * time.Microsecond },
+		"a loss of NaN":        func(o *Options) { o.Link, o.Loss = 1e9, math.NaN() },
+		"a loss of 21":         func(o *Options) { o.Link, o.Loss = 1e9, 21 },
+		"add --link":           func(o *Options) { o.Loss = 1 },
 		`wire "fp8"`:           func(o *Options) { o.Wire = "fp8" },
 	} {
 		o := sound()
@@ -133,5 +136,42 @@ func TestWarnings(t *testing.T) {
 	o.Simulate = time.Second
 	if w := o.Warnings(); len(w) != 1 || !strings.Contains(w[0], "nothing is computed") {
 		t.Errorf("%q", w)
+	}
+}
+
+func TestCosts(t *testing.T) {
+	p := Point{Workers: 1, Steps: 10, StepMS: 400, Compute: 0.5}
+	if p.costs(Options{Threads: 1}, 3*time.Second, 2); p.BesidesMS != 200 || p.CPUMS != 300 || p.CoreLoad != 0.25 {
+		t.Errorf("computed: %+v", p)
+	}
+	if p.costs(Options{Threads: 1, Simulate: 250 * time.Millisecond}, 3*time.Second, 2); p.BesidesMS != 150 || p.CoreLoad != 1 {
+		t.Errorf("simulated: %+v", p)
+	}
+}
+
+func TestAdded(t *testing.T) {
+	var p Point
+	for _, c := range []struct {
+		status string
+		want   Adder
+	}{
+		{"added by 8 workers", ByWorkers},
+		{"", ByWorkers},
+		{"added by the leader, because of the workers", ByBoth},
+		{"added by 8 workers", ByBoth},
+	} {
+		if p.added(c.status); p.AddedBy != c.want {
+			t.Errorf("after %q: %s, want %s", c.status, p.AddedBy, c.want)
+		}
+	}
+	if p.AddedWhy != "of the workers" {
+		t.Errorf("the reason is %q", p.AddedWhy)
+	}
+}
+
+// At 1 Mbit/s the leader needs 510 s to receive eight partials of NiN.
+func TestSlowLinksGetTheirTime(t *testing.T) {
+	if limit := stepLimit(network(t, "nin", "").WeakStep(8, 32), 1e6); limit < 2*510*time.Second {
+		t.Errorf("a step may take %v", limit)
 	}
 }

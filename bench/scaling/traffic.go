@@ -6,12 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"convoy/data"
 	"convoy/internal/local/hosts"
-	"convoy/internal/tree"
-	"convoy/job"
-	"convoy/models"
-	"convoy/nn"
 )
 
 // Traffic is what the links of a cluster carried in a training step, on average. A link is
@@ -24,6 +19,8 @@ type Traffic struct {
 	CarriedBytes     float64 `json:"carried_bytes"`     // sent over all links
 	NeededBytes      float64 `json:"needed_bytes"`      // the same if the protocol sent everything once
 	CarriedNeeded    float64 `json:"carried_needed"`    // CarriedBytes over NeededBytes
+	HeaderBytes      float64 `json:"header_bytes"`      // of packets, within CarriedBytes
+	PayloadNeeded    float64 `json:"payload_needed"`    // CarriedNeeded without HeaderBytes
 	Links            []Link  `json:"links"`
 }
 
@@ -34,48 +31,15 @@ type Link struct {
 	Out  float64 `json:"out"`
 }
 
-// traffic returns the traffic of a point, from the counters of its links before and after the
-// measured steps. natsOf returns the coordinator whose NATS server a worker uses.
-func (o Options) traffic(p Point, leader string, natsOf func(worker string) string, before, after map[string]hosts.Traffic) (*Traffic, error) {
-	m, err := models.Lookup(o.Model)
-	if err != nil {
-		return nil, err
-	}
-	digits := data.Digits().Manifest
-	net, err := m.Build(digits.Classes, nn.Shape{C: digits.Channels, H: m.Input.H, W: m.Input.W}, nn.Options{})
-	if err != nil {
-		return nil, err
-	}
-	floatBytes := 4
-	if o.Wire == job.WireBFloat16 {
-		floatBytes = 2
-	}
-	form := job.Recipe{Batch: p.Batch}.WithFactors(net.Layout()).Form(net.Layout())
-	gradient := func(examples int) float64 { return float64(floatBytes * form.Len(examples)) }
-	t := &Traffic{Leader: leader, GradientBytes: gradient(p.Batch), NeededBytes: needed(p, leader, natsOf, gradient)}
-	t.count(before, after, p.Steps)
+// traffic returns the traffic of a step, from the counters of the links before and after some
+// steps.
+func (s Step) traffic(before, after map[string]hosts.Traffic, steps int) *Traffic {
+	t := &Traffic{Leader: fmt.Sprintf("r%d", s.leader+1), GradientBytes: s.bytes(s.batch)}
+	t.NeededBytes, _ = s.needed()
+	t.count(before, after, steps)
 	t.CarriedNeeded = t.CarriedBytes / t.NeededBytes
-	return t, nil
-}
-
-// needed returns the bytes that a step needs on all links together, if workers share the batch
-// evenly. gradient returns the bytes of a gradient over some examples.
-//
-// The gradient takes one link to each other coordinator, whose NATS server passes it on, and
-// one to each worker. A partial takes two links if its worker does not use the leader's NATS
-// server, and otherwise one.
-func needed(p Point, leader string, natsOf func(worker string) string, gradient func(examples int) float64) float64 {
-	sum := gradient(p.Batch) * float64(p.Replicas-1+p.Workers)
-	for i := range p.Workers {
-		links := 1.0
-		if natsOf(fmt.Sprintf("w%d", i+1)) != leader {
-			links = 2
-		}
-		for _, node := range tree.Cover(i*p.MicroBatches/p.Workers, (i+1)*p.MicroBatches/p.Workers) {
-			sum += links * gradient(p.Batch*(node.High-node.Low)/p.MicroBatches)
-		}
-	}
-	return sum
+	t.PayloadNeeded = (t.CarriedBytes - t.HeaderBytes) / t.NeededBytes
+	return t
 }
 
 // count computes what each link carried in each of some steps, from the counters before and
@@ -91,6 +55,7 @@ func (t *Traffic) count(before, after map[string]hosts.Traffic, steps int) {
 		}
 		t.Links = append(t.Links, l)
 		t.CarriedBytes += l.Out
+		t.HeaderBytes += float64(b.Headers-a.Headers) / float64(steps)
 		if l.In > busiest {
 			busiest, t.BusiestLink = l.In, name+" in"
 		}

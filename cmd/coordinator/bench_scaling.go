@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/bench"
+	"convoy/bench/report"
 	"convoy/bench/scaling"
 	"convoy/cmd/internal/cli"
 	"convoy/internal/picture"
@@ -37,6 +38,10 @@ speed-up, efficiency, how the workers spend their time, and the common digest.
 On Linux each worker gets its own cores while there are enough. With
 --simulate-compute workers sleep instead of computing, while all traffic is
 real: that measures the coordination, with up to 64 workers.
+
+A second table says who added the sums, and what a step takes besides its
+computation. If CORE LOAD is near or above 100 %, this machine's cores limit
+that time.
 
 With --link each coordinator and worker has a network link of its own, as on
 separate computers. It carries the given rate in each direction. Coordinators
@@ -64,6 +69,7 @@ interfaces are not used.`,
 	flags.IntVar(&f.o.WireUnit, "wire-unit", 0, "with bf16, micro-batches of the smallest sum on the wire")
 	flags.DurationVar(&f.o.Simulate, "simulate-compute", 0, "let each worker sleep this long in each step instead of computing")
 	flags.Var(&f.o.Link, "link", "give each process a network link of its own with this rate, such as 100mbit or 1gbit (Linux, root)")
+	flags.Float64Var(&f.o.Loss, "loss", 0, "with --link, the `percent` of packets that are lost (needs nftables)")
 	flags.StringVar(&f.o.Worker, "worker-bin", "", "the program worker (default: beside this one, else on PATH)")
 	flags.StringVar(&f.plot, "plot", "", "SVG or PNG file for a chart of the results")
 	f.output.flag(c)
@@ -93,12 +99,15 @@ func (f *scalingFlags) run(c *cobra.Command) error {
 	}
 	r, err := scaling.Run(c.Context(), f.o, func(p scaling.Point) {
 		_, _ = fmt.Fprintf(c.ErrOrStderr(), "%d replicas, %d workers: %.4g images/s (%.4g to %.4g)\n", p.Replicas, p.Workers, p.ImagesPerSec, p.Min, p.Max)
+		if p.AddedWhy != "" {
+			_, _ = fmt.Fprintf(c.ErrOrStderr(), "note: the leader added the sums, because %s\n", p.AddedWhy)
+		}
 	})
 	if err != nil {
 		return err
 	}
 	if f.plot != "" {
-		content, err := picture.Rates(scalingSeries(r), efficiencySeries(r), trafficSeries(r), format)
+		content, err := picture.Scaling(scalingPanels(r), format)
 		if err != nil {
 			return err
 		}
@@ -126,31 +135,25 @@ func printScaling(w io.Writer, r scaling.Result) error {
 	if r.Link != "" {
 		fmt.Fprintf(&head, "; each process has a link of %s", r.Link)
 	}
+	if r.Loss > 0 {
+		fmt.Fprintf(&head, " that loses %g %% of the packets", r.Loss)
+	}
 	if _, err := fmt.Fprintf(w, "%s\n\n", &head); err != nil {
 		return err
 	}
-	percent := func(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
 	rows := [][]string{{"REPLICAS", "WORKERS", "BATCH", "IMAGES/S", "LEAST", "MOST", "MS/STEP", "SPEED-UP", "EFFICIENCY", "COMPUTE", "WAIT", "COMMUNICATION", "DIGEST"}}
-	if r.Link != "" {
-		rows[0] = append(rows[0], "BUSIEST LINK", "GRADIENTS", "CARRIED/NEEDED")
-	}
 	for _, p := range r.Points {
 		rows = append(rows, []string{
 			fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), fmt.Sprint(p.Batch),
 			fmt.Sprintf("%.4g", p.ImagesPerSec), fmt.Sprintf("%.4g", p.Min), fmt.Sprintf("%.4g", p.Max), fmt.Sprintf("%.4g", p.StepMS),
-			fmt.Sprintf("%.2f", p.SpeedUp), percent(p.Efficiency), percent(p.Compute), percent(p.Wait), percent(p.Communication),
+			fmt.Sprintf("%.2f", p.SpeedUp), report.Percent(p.Efficiency), report.Percent(p.Compute), report.Percent(p.Wait), report.Percent(p.Communication),
 			p.Digest[:min(12, len(p.Digest))],
 		})
-		if t := p.Traffic; t != nil {
-			link := t.BusiestLink
-			if strings.HasPrefix(link, t.Leader+" ") {
-				link += ", leader"
-			}
-			last := &rows[len(rows)-1]
-			*last = append(*last, link, fmt.Sprintf("%.3g", t.BusiestGradients), fmt.Sprintf("%.2f", t.CarriedNeeded))
-		}
 	}
 	if err := table(w, rows); err != nil {
+		return err
+	}
+	if err := printStepCosts(w, r); err != nil {
 		return err
 	}
 	if r.Mode == scaling.Strong && r.OneHash {
@@ -160,38 +163,58 @@ func printScaling(w io.Writer, r scaling.Result) error {
 	return nil
 }
 
-// scalingSeries returns the curves of images/s, one for each number of replicas.
-func scalingSeries(r scaling.Result) []picture.Series {
-	return seriesOf(r, func(s *picture.Series, p scaling.Point) {
-		s.Points = append(s.Points, picture.Point{X: float64(p.Workers), Y: p.ImagesPerSec})
-		s.Low, s.High = append(s.Low, p.Min), append(s.High, p.Max)
-	})
-}
-
-func efficiencySeries(r scaling.Result) []picture.Series {
-	return seriesOf(r, func(s *picture.Series, p scaling.Point) {
-		s.Points = append(s.Points, picture.Point{X: float64(p.Workers), Y: p.Efficiency})
-	})
-}
-
-// trafficSeries returns the curves of the gradients on the busiest link, or none without --link.
-func trafficSeries(r scaling.Result) []picture.Series {
-	if r.Link == "" {
-		return nil
+// printStepCosts prints what a step costs in time, on the cores and on the links.
+func printStepCosts(w io.Writer, r scaling.Result) error {
+	rows := [][]string{{"REPLICAS", "WORKERS", "ADDED BY", "MS BESIDES", "CPU MS", "CORE LOAD"}}
+	if r.Link != "" {
+		rows[0] = append(rows[0], "BUSIEST LINK", "GRADIENTS", "CARRIED/NEEDED", "WITHOUT HEADERS")
 	}
-	return seriesOf(r, func(s *picture.Series, p scaling.Point) {
-		s.Points = append(s.Points, picture.Point{X: float64(p.Workers), Y: p.Traffic.BusiestGradients})
-	})
-}
-
-// seriesOf groups the points by replicas, in their order.
-func seriesOf(r scaling.Result, add func(*picture.Series, scaling.Point)) []picture.Series {
-	var list []picture.Series
-	for i, p := range r.Points {
-		if i == 0 || p.Replicas != r.Points[i-1].Replicas {
-			list = append(list, picture.Series{Name: fmt.Sprintf("%d replicas", p.Replicas)})
+	for _, p := range r.Points {
+		cpu, load := "-", "-"
+		if p.CPUMS > 0 {
+			cpu, load = report.Number(p.CPUMS, 3), report.Percent(p.CoreLoad)
 		}
-		add(&list[len(list)-1], p)
+		row := []string{fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), string(p.AddedBy), report.Number(p.BesidesMS, 3), cpu, load}
+		if t := p.Traffic; t != nil {
+			link := t.BusiestLink
+			if strings.HasPrefix(link, t.Leader+" ") {
+				link += ", leader"
+			}
+			row = append(row, link, report.Number(t.BusiestGradients, 3), report.Number(t.CarriedNeeded, 3), report.Number(t.PayloadNeeded, 3))
+		}
+		rows = append(rows, row)
 	}
-	return list
+	if _, err := fmt.Fprintln(w); err != nil {
+		return err
+	}
+	return table(w, rows)
+}
+
+// scalingPanels returns the charts of a result, with a curve for each number of replicas.
+func scalingPanels(r scaling.Result) []picture.Panel {
+	panels := []picture.Panel{{Title: "images/s"}, {Title: "speed-up", SpeedUp: true}, {Title: "efficiency, %"}}
+	if r.SimulateMS > 0 {
+		panels[0].Title += ", simulated"
+	}
+	if r.Link != "" {
+		panels = append(panels, picture.Panel{Title: "busiest link ÷ gradient"})
+	}
+	for i, p := range r.Points {
+		values := []float64{p.ImagesPerSec, p.SpeedUp, 100 * p.Efficiency}
+		if r.Link != "" {
+			values = append(values, p.Traffic.BusiestGradients)
+		}
+		for k, y := range values {
+			c := &panels[k]
+			if i == 0 || p.Replicas != r.Points[i-1].Replicas {
+				c.Series = append(c.Series, picture.Series{Name: fmt.Sprintf("%d replicas", p.Replicas)})
+			}
+			s := &c.Series[len(c.Series)-1]
+			s.Points = append(s.Points, picture.Point{X: float64(p.Workers), Y: y})
+			if k == 0 {
+				s.Low, s.High = append(s.Low, p.Min), append(s.High, p.Max)
+			}
+		}
+	}
+	return panels
 }

@@ -58,10 +58,15 @@ func (c *Cluster) NATSOf(worker string) string {
 var errNoHosts = errors.New("the processes of this cluster have no network links of their own: start it with Options.Hosts")
 
 // LimitLinks makes the link of each coordinator and worker carry at most rate in each
-// direction.
-func (c *Cluster) LimitLinks(rate hosts.Rate) error {
+// direction, and lose a share of the packets, from 0 to 1.
+func (c *Cluster) LimitLinks(rate hosts.Rate, loss float64) error {
 	if c.network == nil {
 		return errNoHosts
+	}
+	if loss > 0 {
+		if err := c.network.Lose(loss); err != nil {
+			return err
+		}
 	}
 	return c.network.Limit(rate)
 }

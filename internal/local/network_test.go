@@ -19,7 +19,7 @@ func TestHosts(t *testing.T) {
 	s := start(t, Options{Replicas: 2, Workers: 3, Hosts: true})
 	id := s.submit()
 	s.further(id, 1)
-	s.must(s.LimitLinks(1e9))
+	s.must(s.LimitLinks(1e9, 0))
 	s.further(id, 1)
 	traffic, err := s.Traffic()
 	s.must(err)

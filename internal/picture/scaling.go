@@ -3,6 +3,8 @@ package picture
 import (
 	"fmt"
 	"image/color"
+	"math"
+	"strconv"
 
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/plotter"
@@ -16,76 +18,93 @@ type Series struct {
 	Name      string
 	Points    []Point
 	Low, High []float64
+	Predicted []Point // drawn dashed
 }
 
-// Rates draws images/s by number of workers, with ranges, and the efficiency from 0 to 1,
-// and encodes the picture in one of Formats. A thin line shows perfect scaling of the first
-// series. If there are any, traffic has the gradients on the busiest link, for a third panel.
-func Rates(rates, efficiency, traffic []Series, format string) ([]byte, error) {
-	left, right := panel("images/s", "workers"), panel("efficiency, %", "workers")
-	left.X.Tick.Marker = ticks{whole: true}
-	left.Legend.Left = true
-	right.Legend.Top = false
-	if len(rates) > 0 && len(rates[0].Points) > 1 {
-		p := rates[0].Points
-		a, b := p[0], p[len(p)-1]
-		ideal, err := plotter.NewLine(xys([]Point{a, {b.X, a.Y / a.X * b.X}}))
-		if err != nil {
-			return nil, err
+// Panel is a chart of series by number of workers.
+type Panel struct {
+	Title  string
+	Series []Series
+	// SpeedUp makes the values' axis logarithmic, and adds a pale line for perfect scaling.
+	SpeedUp bool
+}
+
+// Scaling draws panels beside each other, and encodes the picture in one of Formats. The first
+// panel has the legend, so all must have their series in one order.
+func Scaling(panels []Panel, format string) ([]byte, error) {
+	var plots []*plot.Plot
+	for i, c := range panels {
+		p := panel(c.Title, "workers")
+		p.Legend.Left = true
+		if c.SpeedUp {
+			perfect := plotter.NewFunction(func(x float64) float64 { return x })
+			perfect.Color, perfect.Width = pale, vg.Points(0.6)
+			p.Add(perfect)
 		}
-		ideal.Color, ideal.Width = hair, vg.Points(1.2)
-		left.Add(ideal)
-	}
-	for i, s := range rates {
-		c := colours[i%len(colours)]
-		line, points, err := plotter.NewLinePoints(xys(s.Points))
-		if err != nil {
-			return nil, fmt.Errorf("series %s: %w", s.Name, err)
-		}
-		style(line, points, c)
-		if len(s.Low) == len(s.Points) && len(s.High) == len(s.Points) {
-			bars, err := plotter.NewYErrorBars(spreads{xys(s.Points), s})
-			if err != nil {
-				return nil, fmt.Errorf("series %s: %w", s.Name, err)
+		for k, s := range c.Series {
+			if err := addSeries(p, s, colours[k%len(colours)], i == 0); err != nil {
+				return nil, fmt.Errorf("%s of %s: %w", c.Title, s.Name, err)
 			}
-			bars.Color = c
-			left.Add(bars)
 		}
-		left.Add(line, points)
-		left.Legend.Add(s.Name, line, points)
+		logarithmic(&p.X)
+		if c.SpeedUp {
+			p.Y.Max = max(p.Y.Max, p.X.Max)
+			logarithmic(&p.Y)
+		} else {
+			p.Y.Min, p.Y.Max = 0, 1.2*p.Y.Max // room for the legend
+		}
+		plots = append(plots, p)
 	}
-	left.Y.Min = 0
-	if err := addSeries(right, efficiency, 100); err != nil {
-		return nil, err
-	}
-	if len(traffic) == 0 {
-		return row(format, left, right)
-	}
-	links := panel("busiest link: gradients a step", "workers")
-	if err := addSeries(links, traffic, 1); err != nil {
-		return nil, err
-	}
-	return row(format, left, right, links)
+	return row(format, plots...)
 }
 
-// addSeries draws series by number of workers, with their values multiplied by unit.
-func addSeries(p *plot.Plot, list []Series, unit float64) error {
-	for i, s := range list {
-		scaled := xys(s.Points)
-		for k := range scaled {
-			scaled[k].Y *= unit
+// logarithmic gives each doubling of an axis's positive values the same length.
+func logarithmic(a *plot.Axis) {
+	a.Scale, a.Max = plot.LogScale{}, max(a.Max, 2*a.Min)
+	a.Tick.Marker = plot.TickerFunc(func(low, high float64) (list []plot.Tick) {
+		step := 1
+		if high > 64*low {
+			step = 2
 		}
-		line, points, err := plotter.NewLinePoints(scaled)
+		for power := -20; power <= 20; power += step {
+			label := strconv.Itoa(1 << max(power, -power))
+			if power < 0 {
+				label = "1/" + label
+			}
+			if v := math.Ldexp(1, power); v >= low && v <= high {
+				list = append(list, plot.Tick{Value: v, Label: label})
+			}
+		}
+		return list
+	})
+}
+
+func addSeries(p *plot.Plot, s Series, c color.RGBA, legend bool) error {
+	line, points, err := plotter.NewLinePoints(xys(s.Points))
+	if err != nil {
+		return err
+	}
+	style(line, points, c)
+	if len(s.Low) == len(s.Points) && len(s.High) == len(s.Points) {
+		bars, err := plotter.NewYErrorBars(spreads{xys(s.Points), s})
 		if err != nil {
-			return fmt.Errorf("series %s: %w", s.Name, err)
+			return err
 		}
-		style(line, points, colours[i%len(colours)])
-		p.Add(line, points)
+		bars.Color = c
+		p.Add(bars)
+	}
+	if len(s.Predicted) > 0 {
+		dashed, err := plotter.NewLine(xys(s.Predicted))
+		if err != nil {
+			return err
+		}
+		dashed.Color, dashed.Dashes = c, []vg.Length{vg.Points(4), vg.Points(3)}
+		p.Add(dashed)
+	}
+	p.Add(line, points)
+	if legend {
 		p.Legend.Add(s.Name, line, points)
 	}
-	p.X.Tick.Marker = ticks{whole: true}
-	p.Legend.Left = true
-	p.Y.Min = 0
 	return nil
 }
 

@@ -5,31 +5,27 @@ import (
 	"testing"
 )
 
-func TestRates(t *testing.T) {
-	rates := []Series{
-		{Name: "1 replicas", Points: []Point{{1, 100}, {2, 180}, {4, 300}}, Low: []float64{90, 170, 280}, High: []float64{110, 190, 310}},
-		{Name: "3 replicas", Points: []Point{{1, 95}}},
+func TestScaling(t *testing.T) {
+	panels := []Panel{
+		{Title: "images/s", Series: []Series{
+			{Name: "1 replicas", Points: []Point{{1, 100}, {2, 180}, {4, 300}}, Low: []float64{90, 170, 280}, High: []float64{110, 190, 310}},
+			{Name: "3 replicas", Points: []Point{{1, 95}}, Predicted: []Point{{1, 90}, {2, 170}}},
+		}},
+		{Title: "speed-up", SpeedUp: true, Series: []Series{{Points: []Point{{1, 0.25}}}}}, // one point spans no axis
 	}
-	efficiency := []Series{{Name: "1 replicas", Points: []Point{{1, 1}, {2, 0.9}, {4, 0.75}}}, {Name: "3 replicas", Points: []Point{{1, 1}}}}
-	first, err := Rates(rates, efficiency, nil, "svg")
+	first, err := Scaling(panels, "svg")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range []string{"1 replicas", "3 replicas", "images/s", "workers", "efficiency"} {
+	for _, text := range []string{"1 replicas", "3 replicas", "images/s", "workers", "speed-up", ">1/4<", "dasharray"} {
 		if !bytes.Contains(first, []byte(text)) {
 			t.Errorf("the picture lacks %q", text)
 		}
 	}
-	if again, err := Rates(rates, efficiency, nil, "svg"); err != nil || !bytes.Equal(first, again) {
+	if again, err := Scaling(panels, "svg"); err != nil || !bytes.Equal(first, again) {
 		t.Errorf("the same figures give another picture: %v", err)
 	}
-	if bytes.Contains(first, []byte("busiest link")) {
-		t.Error("there is a panel for links without figures")
-	}
-	if three, err := Rates(rates, efficiency, rates, "svg"); err != nil || !bytes.Contains(three, []byte("busiest link")) {
-		t.Errorf("no panel for links: %v", err)
-	}
-	if _, err := Rates(rates, efficiency, nil, "gif"); err == nil {
+	if _, err := Scaling(panels, "gif"); err == nil {
 		t.Error("a gif was written")
 	}
 }

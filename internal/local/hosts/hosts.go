@@ -9,4 +9,7 @@
 package hosts
 
 // Traffic is what a host has sent and received over its link, in bytes.
-type Traffic struct{ Sent, Received uint64 }
+type Traffic struct {
+	Sent, Received uint64
+	Headers        uint64 // of Ethernet, IP and TCP, within Sent
+}

@@ -179,6 +179,9 @@ func (n *Network) Dial(ctx context.Context, address string) (conn net.Conn, err 
 	return conn, err
 }
 
+// headerBytes are those of Ethernet, IPv4 and TCP with timestamps in one packet.
+const headerBytes = 14 + 20 + 32
+
 // Traffic returns what each host has sent and received.
 func (n *Network) Traffic() (map[string]Traffic, error) {
 	list, err := n.links.LinkList()
@@ -189,7 +192,7 @@ func (n *Network) Traffic() (map[string]Traffic, error) {
 	for _, l := range list {
 		// The bridge's end of a link receives what the host sends.
 		if a := l.Attrs(); a.MasterIndex == n.bridge && a.Statistics != nil {
-			all[a.Name] = Traffic{Sent: a.Statistics.RxBytes, Received: a.Statistics.TxBytes}
+			all[a.Name] = Traffic{Sent: a.Statistics.RxBytes, Received: a.Statistics.TxBytes, Headers: headerBytes * a.Statistics.RxPackets}
 		}
 	}
 	return all, nil

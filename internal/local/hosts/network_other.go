@@ -22,6 +22,12 @@ func (*Network) Add(string) (string, error) { return "", errSystem }
 // Limit returns an error.
 func (*Network) Limit(Rate) error { return errSystem }
 
+// CheckLoss returns an error.
+func CheckLoss() error { return errSystem }
+
+// Lose returns an error.
+func (*Network) Lose(float64) error { return errSystem }
+
 // Start returns an error.
 func (*Network) Start(string, func() error) error { return errSystem }
 
