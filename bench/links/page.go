@@ -128,7 +128,7 @@ func bytesTable(lines []line) string {
 
 // simulated returns the table and the picture of series that begin with one worker.
 func (s settings) simulated(lines []line) (string, error) {
-	panels := []picture.Panel{{Title: "speed-up, simulated (dashed: model)", SpeedUp: true}, {Title: "efficiency, %"}, {Title: "busiest link ÷ gradient"}}
+	panels := []picture.Panel{{Title: "speed-up, simulated", SpeedUp: true}, {Title: "efficiency, % (dashed: model)"}, {Title: "busiest link ÷ gradient"}}
 	var one line
 	for _, l := range lines {
 		if l.of != one.of {

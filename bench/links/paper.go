@@ -48,7 +48,7 @@ func (s settings) paper(*report.Table) (string, error) {
 				flat = fmt.Sprintf("%d: %s", workers, cause)
 			}
 			t.Add(append(row, flat)...)
-			panels[k] = picture.Panel{Title: fmt.Sprintf("model, %s: speed ÷ a host alone", link), SpeedUp: true, Series: append(panels[k].Series, drawn)}
+			panels[k] = picture.Panel{Title: fmt.Sprintf("%s: model ÷ one host", link), SpeedUp: true, Series: append(panels[k].Series, drawn)}
 		}
 	}
 	image, err := s.draw("scaling-model.svg", "The model's speed relative to one host", panels)
