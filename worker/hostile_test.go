@@ -48,10 +48,16 @@ func TestRefusals(t *testing.T) {
 	} {
 		d := joined(t, k, 0, 0, 0)
 		d.step(planFor(1, 7, 0, 0))
-		got := asked[bus.Refused](d.step(c.message))
-		if (c.want == nil) != (len(got) == 0) || (len(got) > 0 && (len(got) > 1 || got[0].Reason() != c.want)) {
-			t.Errorf("%s: refused as %v, want %v", name, got, c.want)
-		}
+		checkRefusal(t, name, d.step(c.message), c.want)
+	}
+}
+
+// checkRefusal requires exactly one refusal with that reason, or none for nil.
+func checkRefusal(t *testing.T, name string, actions []Action, want error) {
+	t.Helper()
+	got := asked[bus.Refused](actions)
+	if (want == nil) != (len(got) == 0) || (len(got) > 0 && (len(got) > 1 || got[0].Reason() != want)) {
+		t.Errorf("%s: refused as %v, want %v", name, got, want)
 	}
 }
 
@@ -96,6 +102,9 @@ func FuzzMachine(f *testing.F) {
 		return all
 	}
 	for _, late := range []bool{false, true} {
+		for _, s := range exchangeStories(k) {
+			f.Add(wiretest.Bytes(messages(s.messages...)...), late)
+		}
 		f.Add(wiretest.Bytes(messages(stream(gradientOf(k))...)...), late)
 		f.Add(wiretest.Bytes(messages(planFor(1, 2, 0, 4), head(k), planFor(1, 3, 2, 3), other(planFor(2, 1, 0, 1)))...), late)
 		f.Add(wiretest.Bytes(messages(

@@ -1,0 +1,69 @@
+package wire
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"convoy/api"
+	"convoy/digest"
+	"convoy/internal/state"
+	"convoy/job"
+	"convoy/optim"
+)
+
+// keeperWith returns a keeper at step 0 that has so many of its gradient's 2 floats as parts.
+func keeperWith(t *testing.T, floats int) *state.Keeper {
+	t.Helper()
+	j := state.NewJob("job-1", job.Recipe{
+		Model: "toy", Data: job.Data{Name: "toy", Manifest: strings.Repeat("ab", 32), Train: 20, Test: 1, Classes: 2, Channels: 1, Height: 1, Width: 1},
+		Epochs: 1, Batch: 1, MicroBatches: 1, Algorithm: job.AlgorithmAuto, Loss: job.LossAuto,
+		Optimizer: job.Optimizer{LR: 1}, Wire: job.WireFloat32, ArithmeticVersion: job.ArithmeticVersion,
+	})
+	var chain digest.Sum
+	k := state.NewKeeper(j, optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{2}}}, make([]float32, 2)), 0, chain)
+	for i := range uint64(floats) {
+		if err := k.AddPart(&api.Part{RecipeHash: j.Hash[:], Chain: chain[:], First: i}, []float32{1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return k
+}
+
+func TestMissingIsLateAfter(t *testing.T) {
+	const busy = 3 * time.Second
+	for name, c := range map[string]struct {
+		floats, sent int
+		bytesFor     time.Duration // direct connections bring bytes
+		chunksFor    time.Duration // the bus brings chunks
+		want         time.Duration
+	}{
+		"nothing arrives": {sent: 1, want: RepairAfter},
+		"chunks arrive":   {sent: 1, chunksFor: busy, want: busy + RepairAfter},
+		"parts stall":     {floats: 1, sent: 1, want: StalledAfter},
+		"parts crawl":     {floats: 1, sent: 1, bytesFor: busy, want: busy + StalledAfter},
+		"far behind":      {floats: 1, sent: state.MaxAhead, bytesFor: busy, want: RepairAfter},
+	} {
+		var m Missing
+		k := keeperWith(t, c.floats)
+		for passed := time.Duration(0); passed <= c.want+TickEvery; passed += TickEvery {
+			if passed <= c.chunksFor {
+				m.Found()
+			}
+			if late := m.Late(time.Minute+passed, k, c.sent, uint64(min(passed, c.bytesFor))); late != (passed > c.want) {
+				t.Errorf("%s: late after %v: %v, want it after %v", name, passed, late, c.want)
+				break
+			}
+		}
+	}
+}
+
+func TestMissingWaitsAgainForEachStep(t *testing.T) {
+	var m Missing
+	k := keeperWith(t, 0)
+	m.Late(time.Second, k, 2, 0)
+	k.Adopt(k.State(), 1, k.Chain(), nil)
+	if m.Late(time.Minute, k, 2, 0) {
+		t.Error("the wait for gradient 0 counts for gradient 1")
+	}
+}

@@ -1,0 +1,96 @@
+package worker
+
+import (
+	"math"
+	"testing"
+
+	"convoy/api"
+	"convoy/internal/bus"
+	"convoy/internal/state"
+)
+
+const (
+	spreadVersion = 7
+	spreadChunk   = testFloats / 4
+)
+
+func unchanged[T any](T) {}
+
+// spreadPlan lets w1 and w2 compute one half each. w1 owns chunks 0 and 2.
+func spreadPlan(change func(*api.Exchange)) Received {
+	ev := planFor(1, spreadVersion, 0, 2)
+	ev.GetPlan().Exchange = &api.Exchange{
+		Replicas: []string{"r1"}, Workers: []*api.Peer{{Id: "w1", Address: "w1:1"}, {Id: "w2", Address: "w2:1"}},
+		Owners: 2, Chunks: 4, Sources: []*api.Share{{High: 2}, {Worker: 1, Low: 2, High: 4}},
+	}
+	change(ev.GetPlan().Exchange)
+	return ev
+}
+
+// addendOf is w2's addend for chunk 0 under spreadPlan.
+func addendOf(k *state.Keeper, floats int, change func(*api.Addend)) Received {
+	chain := k.Chain()
+	a := &api.Addend{Step: uint64(k.Step()), Chain: chain[:], Plan: spreadVersion, Source: 1}
+	change(a)
+	return from("w2", 1, &api.Envelope{Body: &api.Envelope_Addend{Addend: a}}, make([]float32, floats))
+}
+
+// partOf is w2's mean of chunk 1 under spreadPlan.
+func partOf(k *state.Keeper, floats int, change func(*api.Part)) Received {
+	hash, chain := k.Job().Hash, k.Chain()
+	p := &api.Part{RecipeHash: hash[:], Step: uint64(k.Step()), Chain: chain[:], Plan: spreadVersion, First: spreadChunk}
+	change(p)
+	return from("w2", 1, &api.Envelope{Body: &api.Envelope_Part{Part: p}}, make([]float32, floats))
+}
+
+// exchangeStory is a sequence of messages, of which a worker refuses at most one.
+type exchangeStory struct {
+	name     string
+	messages []Event
+	want     error
+}
+
+func exchangeStories(k *state.Keeper) []exchangeStory {
+	fine, goodAddend, goodPart := spreadPlan(unchanged), addendOf(k, spreadChunk, unchanged), partOf(k, spreadChunk, unchanged)
+	plan := func(change func(*api.Exchange)) []Event { return []Event{spreadPlan(change)} }
+	addend := func(change func(*api.Addend)) []Event { return []Event{fine, addendOf(k, spreadChunk, change)} }
+	part := func(change func(*api.Part)) []Event { return []Event{fine, partOf(k, spreadChunk, change)} }
+	onlyW2 := spreadPlan(func(x *api.Exchange) { x.Sources = []*api.Share{{Worker: 1, High: 4}} })
+	whole := addendOf(k, spreadChunk, func(a *api.Addend) { a.Source = 0 })
+	return []exchangeStory{
+		{"fine", []Event{fine, goodAddend, goodPart}, nil},
+		{"more owners than workers", plan(func(x *api.Exchange) { x.Owners = 3 }), bus.Malformed},
+		{"more chunks than floats", plan(func(x *api.Exchange) { x.Chunks = testFloats + 1 }), bus.Malformed},
+		{"a source without a worker", plan(func(x *api.Exchange) { x.Sources[1].Worker = 2 }), bus.Malformed},
+		{"a source that is no node", plan(func(x *api.Exchange) { x.Sources[1].High = 5 }), bus.Malformed},
+		{"sources that overlap", plan(func(x *api.Exchange) { x.Sources[1].Low = 0 }), bus.Malformed},
+		{"an addend without an exchange", []Event{planFor(1, spreadVersion, 0, 0), goodAddend}, bus.Unexpected},
+		{"an addend of a former plan", addend(func(a *api.Addend) { a.Plan-- }), bus.OldTerm},
+		{"an addend of a former step", addend(func(a *api.Addend) { a.Step-- }), bus.OtherStep},
+		{"an addend of a far step", addend(func(a *api.Addend) { a.Step = math.MaxUint64 }), bus.OtherStep},
+		{"an addend without a chain", addend(func(a *api.Addend) { a.Chain = nil }), bus.OtherChain},
+		{"an addend for another owner", addend(func(a *api.Addend) { a.Chunk = 1 }), bus.Unexpected},
+		{"an addend beyond the chunks", addend(func(a *api.Addend) { a.Chunk = 4 }), bus.Malformed},
+		{"an addend of another's source", addend(func(a *api.Addend) { a.Source = 0 }), bus.OtherSender},
+		{"an addend of no source", addend(func(a *api.Addend) { a.Source = math.MaxUint32 }), bus.OtherSender},
+		{"a short addend", []Event{fine, addendOf(k, 1, unchanged)}, bus.Malformed},
+		{"a short addend before its plan", []Event{addendOf(k, 1, unchanged), fine}, bus.Malformed},
+		{"an addend twice", []Event{fine, goodAddend, goodAddend}, bus.Duplicate},
+		{"an addend after its sum", []Event{onlyW2, whole, whole}, bus.Duplicate},
+		{"a part without a recipe", part(func(p *api.Part) { p.RecipeHash = nil }), bus.OtherRecipe},
+		{"a part without a chain", part(func(p *api.Part) { p.Chain = nil }), bus.OtherChain},
+		{"a part of a far step", part(func(p *api.Part) { p.Step = math.MaxUint64 }), bus.OtherStep},
+		{"a part of an evaluation", part(func(p *api.Part) { p.Step, p.First = 4, 0 }), bus.Malformed},
+		{"a part across the end", part(func(p *api.Part) { p.First = testFloats - spreadChunk + 1 }), bus.Malformed},
+		{"a part far beyond the end", part(func(p *api.Part) { p.First = math.MaxUint64 }), bus.Malformed},
+		{"an empty part", []Event{fine, partOf(k, 0, unchanged)}, bus.Malformed},
+		{"a part twice", []Event{fine, goodPart, goodPart}, bus.Duplicate},
+	}
+}
+
+func TestRefusalsInExchanges(t *testing.T) {
+	k := leaderKeeper(2)
+	for _, s := range exchangeStories(k) {
+		checkRefusal(t, s.name, joined(t, k, 0, 0, 0).step(s.messages...), s.want)
+	}
+}

@@ -1,0 +1,82 @@
+package worker
+
+import (
+	"bytes"
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"convoy/api"
+	"convoy/internal/floats"
+	"convoy/internal/state"
+	"convoy/internal/tree"
+)
+
+// randomCover divides n into nodes.
+func randomCover(r *rand.Rand, n tree.Node) []*api.Share {
+	if n.Leaf() || r.IntN(5) == 0 {
+		return []*api.Share{{Low: uint32(n.Low), High: uint32(n.High)}}
+	}
+	left, right := n.Children()
+	return append(randomCover(r, left), randomCover(r, right)...)
+}
+
+// treeSum returns the sum of a node's random micro-batches, or nil if it has no examples.
+func treeSum(k *state.Keeper, seed uint64, n tree.Node) []float32 {
+	vectors := make([][]float32, 5)
+	for i := range vectors {
+		vectors[i] = make([]float32, testFloats)
+	}
+	if !tree.Sum(n, vectors[0], vectors[1:], func(leaf int, dst []float32) bool {
+		r := rand.New(rand.NewPCG(seed, uint64(leaf)))
+		for i := range dst {
+			dst[i] = r.Float32() - 0.5
+			dst[i] /= float32(1 + r.IntN(99)) // so that the order of additions matters
+		}
+		dst[0] = math.Float32frombits(1 << 31) // adding a zero would lose the sign of −0
+		return state.Examples(k.Job().Sequence, k.Step(), leaf, leaf+1) > 0
+	}) {
+		return nil
+	}
+	return vectors[0]
+}
+
+// An owner gets the bits of tree.Sum for any sources, chunks and order of arrival. The last
+// batch of the epoch leaves micro-batches empty.
+func TestOwnerAddsInTheTree(t *testing.T) {
+	defer floats.Keep()() // a buffer that is released too early gets overwritten
+	recipe, root := testJob().Recipe, tree.Node{High: 16}
+	recipe.Batch, recipe.MicroBatches = 32, root.High
+	j, start := state.NewJob(testID, recipe), leaderKeeper(0)
+	for seed := range uint64(200) {
+		r := rand.New(rand.NewPCG(seed, 99))
+		k := state.NewKeeper(j, start.State(), r.IntN(2), start.Chain())
+		x := &api.Exchange{Workers: []*api.Peer{{Id: "w2"}}, Owners: 1, Chunks: 1 + r.Uint32N(5), Sources: randomCover(r, root)}
+		o, chunks, got := newOwner(k, x, Rules{}), int(x.Chunks), make([]float32, testFloats)
+		for _, i := range r.Perm(len(x.Sources) * chunks) {
+			sum := treeSum(k, seed, nodeOf(x.Sources[i/chunks]))
+			if sum == nil {
+				continue
+			}
+			low, high := state.Chunk(testFloats, chunks, i%chunks)
+			msg := addendOf(k, 0, func(a *api.Addend) { a.Source, a.Chunk = uint32(i/chunks), uint32(i%chunks) }).Message
+			msg.Buffer = floats.GetBuffer(high - low)
+			msg.Data = append(msg.Buffer.Floats[:0], sum[low:high]...)
+			mean, first, err := o.add(msg)
+			if err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+			msg.Buffer.Release()
+			if mean != nil {
+				copy(got[first:], mean.Floats)
+			}
+		}
+		want := treeSum(k, seed, root)
+		for i := range want {
+			want[i] /= float32(j.Sequence.At(k.Step()).Examples)
+		}
+		if !bytes.Equal(floats.Bytes(got), floats.Bytes(want)) {
+			t.Fatalf("seed %d, sources %v:\n got %v\nwant %v", seed, x.Sources, got, want)
+		}
+	}
+}
