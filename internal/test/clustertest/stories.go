@@ -29,6 +29,31 @@ func Job(epochs int, seed int) string {
 	return fmt.Sprintf("model: lenet-relu\ndata: {name: small, dir: .}\nepochs: %d\nbatch: 8\nseed: %d\noptimizer: {lr: 0.05, momentum: 0.5}\n", epochs, seed)
 }
 
+// SpreadJob is a job on Small with little arithmetic, but a gradient that two or more
+// workers add themselves: 0.9 MB of sums, and the factors of one layer.
+func SpreadJob(epochs int) string {
+	return fmt.Sprintf(`name: spread
+model:
+  layers:
+    - {type: maxpool, kernel: 4}
+    - {type: conv, out: 32, kernel: 3}
+    - {type: relu}
+    - {type: conv, out: 272, kernel: 5}
+    - {type: flatten}
+    - {type: linear, out: 256}
+    - {type: tanh}
+    - {type: linear, out: 10}
+data: {name: small, dir: .}
+batch: 8
+optimizer: {lr: 0.01, momentum: 0.5}
+epochs: %d
+`, epochs)
+}
+
+// OnWorkers returns a job file that waits for n workers and keeps them. Its recipe is the
+// same.
+func OnWorkers(n int, file string) string { return fmt.Sprintf("%sworkers: {min: %d}\n", file, n) }
+
 // FaultJob lasts long enough for a fault to strike in its middle; with -short, as under
 // the race detector, a step takes longer and fewer will do.
 func FaultJob() string {
