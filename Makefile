@@ -162,8 +162,8 @@ computers: build ## README's cluster on five computers, typed into five network 
 
 .PHONY: faults
 faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at every failpoint, links cut; up to 10 minutes
-	go test -tags faults -count=1 -timeout 40m -v -run 'TestFaultsTable|TestEveryCrash' ./internal/chaos
-	@if [ "$$(id -u)" -eq 0 ] && ip netns list >/dev/null 2>&1; then tools/netns.sh; else \
+	go test -tags faults -count=1 -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./internal/chaos
+	@if [ "$$(id -u)" -eq 0 ] && ip netns list >/dev/null 2>&1; then tools/netns.sh && tools/netns.sh sums; else \
 		echo "LEFT OUT: links cut between network namespaces, which needs root and iproute2"; fi
 
 .PHONY: clean

@@ -7,6 +7,9 @@
 # worker's, then the next leader's. Compares the digest with that of a run in one
 # process. Called by `make faults`.
 #
+# tools/netns.sh sums does the same with a job whose sums the workers add. First only the
+# path between the two workers is cut, so that the leader has to add. Called by `make faults`.
+#
 # tools/netns.sh link RATE MODEL BATCH STEPS measures a job on one coordinator and two
 # workers whose links carry RATE (as tc has it, such as 1gbit) in each direction, and
 # prints the seconds that each step took, a line each. Called by `make reliability`.
@@ -141,9 +144,10 @@ workers() {
 	done
 }
 
-submit() { job=$(coordinator job submit "$work/job.yaml" 2>/dev/null); }
+submit() { job=$(coordinator job submit "$work/job.yaml" "$@" 2>/dev/null); }
 
-cuts() {
+# replicated starts NATS, three coordinators and two workers.
+replicated() {
 	local number=10 i
 	for name in nats r1 r2 r3 w1 w2; do
 		node "$name" $((number++))
@@ -158,13 +162,69 @@ cuts() {
 	done
 	workers "$net.10"
 	await "complete cluster" ready 3
+}
 
+cuts() {
+	replicated
 	printf 'name: netns\nmodel: lenet-relu\ndata: digits\nepochs: %d\n' "${EPOCHS:-12}" >"$work/job.yaml"
 	submit
 	await "first steps" past 20
 	cut "$(leader)"
 	cut w1
 	cut "$(leader)"
+	compare
+}
+
+# added TEXT succeeds once the job's sums are added by TEXT.
+added() {
+	status || return 1
+	running "its sums were added by $1"
+	grep -q "\"sums\": \"added by $1" "$work/status"
+}
+
+# isolate on|off decides whether the bridge drops packets between the two workers.
+isolate() {
+	for name in w1 w2; do
+		ip -n "${tag}hub" link set "$name" type bridge_slave isolated "$1"
+	done
+}
+
+sums() {
+	replicated
+	cat >"$work/job.yaml" <<-END
+		name: sums
+		model:
+		  layers: [{type: maxpool, kernel: 4}, {type: conv, out: 32, kernel: 3}, {type: relu},
+		    {type: conv, out: 272, kernel: 5}, {type: flatten}, {type: linear, out: 10}]
+		data: digits
+		batch: 128
+		epochs: ${EPOCHS:-1}
+		optimizer: {lr: 0.01, momentum: 0.5}
+	END
+	limit w1 100mbit # the job must outlast the timeouts on a fast machine too
+	limit w2 100mbit
+	submit --set workers.min=2
+	await "first steps" past 5
+	await "sums by the workers" added "2 workers"
+	isolate on
+	say "cut the path between w1 and w2 at step $(step)"
+	await "sums by the leader" added "the leader, because"
+	await "progress without that path" past $(($(step) + 5))
+	isolate off
+	say "mended it at step $(step)"
+	await "sums by the workers" added "2 workers"
+	cut w1
+	await "sums by the workers" added "2 workers"
+	cut "$(leader)"
+	await "sums by the workers" added "2 workers"
+	say "the workers add again at step $(step)"
+	unlimit w1
+	unlimit w2
+	compare
+}
+
+# compare waits for the job's end, and compares its digest with that of one process.
+compare() {
 	await "end of the job" finished
 	local there steps here
 	there=$(field digest <"$work/status")
@@ -186,6 +246,11 @@ limit() {
 	tc -n "$tag$1" qdisc add dev eth0 $shape
 	# shellcheck disable=SC2086
 	tc -n "${tag}hub" qdisc add dev "$1" $shape
+}
+
+unlimit() {
+	tc -n "$tag$1" qdisc del dev eth0 root
+	tc -n "${tag}hub" qdisc del dev "$1" root
 }
 
 # link RATE MODEL BATCH STEPS leaves out the first steps, in which workers join.
@@ -253,6 +318,7 @@ hub
 case ${1:-cuts} in
 readme) readme ;;
 cuts) cuts ;;
+sums) sums ;;
 link) link "${@:2}" ;;
-*) die "want no argument, readme, or link RATE MODEL BATCH STEPS" ;;
+*) die "want no argument, sums, readme, or link RATE MODEL BATCH STEPS" ;;
 esac

@@ -28,6 +28,8 @@ func (in *injector) action(f fault) (action, error) {
 	switch f.kind {
 	case KillLeader, KillReplica, KillWorker:
 		return in.kill(f)
+	case KillOwner:
+		return in.killOwner(f)
 	case Pause:
 		target, err := in.target([]role{leader, busyWorker, follower}[(f.nth+int(f.roll%3))%3], f.roll)
 		return action{

@@ -11,6 +11,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,14 +40,16 @@ const (
 	Duplicate   Kind = "duplicate"    // messages arrive again, later
 	Corrupt     Kind = "corrupt"      // bits of messages are flipped
 	KillAll     Kind = "kill-all"     // SIGKILL to all coordinators at once
+	KillOwner   Kind = "kill-owner"   // a worker dies in the middle of a sum that workers add
 )
 
 // Kinds are the default. KillAll is not one of them: it erases every copy of the job's
-// state in memory, so that steps must be computed again.
+// state in memory, so that steps must be computed again. Nor is KillOwner, which needs a
+// large gradient.
 var Kinds = []Kind{KillLeader, KillWorker, KillReplica, Pause, RestartNATS, Partition, Duplicate, Corrupt}
 
 // All has every kind.
-var All = append(slices.Clone(Kinds), KillAll)
+var All = append(slices.Clone(Kinds), KillAll, KillOwner)
 
 // Options set up Run.
 type Options struct {
@@ -92,6 +95,9 @@ func (o *Options) check() error {
 	if slices.Contains(o.Kinds, KillReplica) && o.Cluster.Replicas == 1 {
 		return fmt.Errorf("%s with one replica, which leads: use %s, or more replicas", KillReplica, KillLeader)
 	}
+	if o.needsOwners() && o.Cluster.Workers == 1 {
+		return fmt.Errorf("%s with one worker, which adds no sums: use %s, or more workers", KillOwner, KillWorker)
+	}
 	if o.Cluster.Worker == "" {
 		var err error
 		o.Cluster.Worker, err = local.FindWorker()
@@ -134,6 +140,9 @@ func (o Options) both(ctx context.Context, r *Report) error {
 	}
 	r.reference(reference)
 	o.Notify(fmt.Sprintf("reference: %d steps in %.1f s, digest %s", r.Steps, r.ReferenceSeconds, r.ReferenceDigest))
+	if o.needsOwners() && !addedByWorkers(reference.sums) {
+		return fmt.Errorf("%s needs workers that add the sums, but they were %s: use a larger network or more workers, and no audits", KillOwner, cmp.Or(reference.sums, "added by the leader"))
+	}
 	faults, err := schedule(o.Seed, o.Kinds, o.Times, int(r.Steps))
 	if err != nil {
 		return err
@@ -146,6 +155,7 @@ type outcome struct {
 	status   *api.JobStatus
 	rows     []*api.LedgerRow
 	progress *progress
+	sums     string // who added them, as the status says it: the workers if they ever did
 }
 
 // reference runs the job without faults.
@@ -160,6 +170,7 @@ func (o Options) disturbed(ctx context.Context, faults []fault, reference outcom
 	m := newMessageFaults(o.Seed)
 	got, err := o.run(ctx, m, func(ctx context.Context, c *local.Cluster, job string) error {
 		in := &injector{ctx: ctx, cluster: c, job: job, messages: m, progress: m.progress, replicas: o.Cluster.Replicas, notify: o.Notify, report: r}
+		in.needsOwners = o.needsOwners()
 		return in.run(faults)
 	})
 	if err != nil {
@@ -187,8 +198,7 @@ func (o Options) run(ctx context.Context, m *messageFaults, disturb func(context
 	defer stop(nil)
 	watched := make(chan error, 1)
 	go func() {
-		var err error
-		got.status, err = watch(ctx, c.Client(), s.GetJob())
+		err := got.watch(ctx, c.Client(), s.GetJob())
 		m.progress.end()
 		watched <- err
 	}()
@@ -222,13 +232,16 @@ func ignore(err, cause error) error {
 func requestID() string { return fmt.Sprintf("chaos-%016d", time.Now().UnixNano()) }
 
 // watch waits until the job has finished. Any other end is an error.
-func watch(ctx context.Context, c *client.Client, job string) (*api.JobStatus, error) {
-	var last *api.JobStatus
-	if err := c.Watch(ctx, job, func(s *api.JobStatus) error { last = s; return nil }); err != nil {
-		return last, err
+func (o *outcome) watch(ctx context.Context, c *client.Client, job string) error {
+	err := c.Watch(ctx, job, func(s *api.JobStatus) error {
+		o.status = s
+		if !addedByWorkers(o.sums) {
+			o.sums = cmp.Or(s.GetSums(), o.sums)
+		}
+		return nil
+	})
+	if last := o.status; err == nil && last.GetPhase() != api.Phase_PHASE_FINISHED {
+		return fmt.Errorf("the job ended as %v at step %d: %s", last.GetPhase(), last.GetStep(), last.GetReason())
 	}
-	if last.GetPhase() != api.Phase_PHASE_FINISHED {
-		return last, fmt.Errorf("the job ended as %v at step %d: %s", last.GetPhase(), last.GetStep(), last.GetReason())
-	}
-	return last, nil
+	return err
 }

@@ -67,6 +67,7 @@ func TestScheduleNeedsRoom(t *testing.T) {
 func TestOptionsRefused(t *testing.T) {
 	for want, o := range map[string]Options{
 		"give at least 1": {},
+		"use kill-worker": {Kinds: []Kind{KillOwner}, Cluster: local.Options{Workers: 1}},
 		"use kill-leader": {Kinds: []Kind{KillReplica}, Cluster: local.Options{Replicas: 1, Workers: 1}},
 	} {
 		if _, err := Run(context.Background(), o); err == nil || !strings.Contains(err.Error(), want) {

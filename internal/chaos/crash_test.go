@@ -1,11 +1,10 @@
 package chaos
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -21,21 +20,6 @@ import (
 // smallJob has a last batch of 3 examples for 8 micro-batches, and checkpoints at
 // steps that no epoch ends with.
 const smallJob = "model: lenet-relu\ndata: {name: small, dir: .}\nepochs: 40\nbatch: 8\noptimizer: {lr: 0.05, momentum: 0.5}\ncheckpoint: {every: 100}\n"
-
-// inOneProcess is the digest of the small job without a cluster.
-var inOneProcess struct {
-	sync.Once
-	digest string
-}
-
-func wanted(t *testing.T) string {
-	t.Helper()
-	inOneProcess.Do(func() {
-		c := clustertest.Start(t, clustertest.Config{Workers: 1})
-		inOneProcess.digest = c.WaitDone(c.Submit(smallJob, clustertest.Small())).Digest
-	})
-	return inOneProcess.digest
-}
 
 // cluster is one of real processes, whose folder stays until the test ends.
 func cluster(t *testing.T, replicas, workers int) local.Options {
@@ -71,14 +55,19 @@ var crashes = map[failpoint.Point]int{
 	failpoint.BeforeWrite: 1, failpoint.DuringWrite: 1, failpoint.BeforeRename: 1, failpoint.AfterRename: 1,
 	failpoint.WorkerBeforePartial: 40, failpoint.WorkerAfterPartial: 40,
 	failpoint.WorkerBeforeApply: 30, failpoint.WorkerAfterApply: 30,
+	failpoint.WorkerBeforeAddend: 20, failpoint.WorkerBeforePart: 20,
 }
 
-// crash runs the small job with a failpoint in every coordinator, or in every
+// crash runs a job with a failpoint in every coordinator, or in every
 // worker: whoever comes to it dies there and is started again without it. Points
 // that all come to at once so take the whole cluster's memory.
 func crash(t *testing.T, p failpoint.Point) {
-	want := wanted(t)
-	o := Options{Cluster: cluster(t, 3, 2), File: []byte(smallJob), Data: clustertest.Small(), Notify: func(string) {}}
+	file, least := smallJob, 1
+	if slices.Contains(failpoint.Owners, p) {
+		file, least = clustertest.SpreadJob(4), 2
+	}
+	want := clustertest.Alone(t, file)
+	o := Options{Cluster: cluster(t, 3, 2), File: []byte(clustertest.OnWorkers(least, file)), Data: clustertest.Small(), Notify: func(string) {}}
 	armed := "r"
 	if strings.HasPrefix(string(p), "worker") {
 		armed = "w"
@@ -151,11 +140,11 @@ func killed(t *testing.T, dir string, p failpoint.Point) int {
 	}
 	n := 0
 	for _, path := range logs {
-		text, err := os.ReadFile(path)
+		dead, err := deaths(path, p)
 		if err != nil {
 			t.Fatal(err)
 		}
-		n += bytes.Count(text, fmt.Appendf(nil, "failpoint %s: killed", p))
+		n += dead
 	}
 	return n
 }
@@ -172,7 +161,7 @@ func TestCrashesAtPoints(t *testing.T) {
 
 // TestEveryPointIsTried keeps the table whole.
 func TestEveryPointIsTried(t *testing.T) {
-	for _, p := range append(failpoint.Coordinators[:len(failpoint.Coordinators):len(failpoint.Coordinators)], failpoint.Workers...) {
+	for _, p := range slices.Concat(failpoint.Coordinators, failpoint.Workers, failpoint.Owners) {
 		if crashes[p] < 1 {
 			t.Errorf("no test ends a process at %s", p)
 		}

@@ -5,6 +5,7 @@ package chaos
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 
 	"convoy/internal/failpoint"
@@ -17,7 +18,7 @@ import (
 // TestFaultsTable runs the small job with so many workers and so many faults: one
 // digest, and no step lost.
 func TestFaultsTable(t *testing.T) {
-	want := wanted(t)
+	want := clustertest.Alone(t, smallJob)
 	for _, workers := range []int{1, 2, 3, 5, 8} {
 		for _, faults := range []int{0, 1, 10} {
 			t.Run(fmt.Sprintf("%d workers %d faults", workers, faults), func(t *testing.T) {
@@ -72,9 +73,43 @@ func table(t *testing.T, workers, times int, want string) {
 	t.Logf("%d steps in %.1f s, %d shared out anew, digest %s", got.status.GetSteps(), seconds(got.status), moved, got.status.GetDigest())
 }
 
+// TestFaultsWhileWorkersAdd injects each fault while workers add the sums. Pauses strike
+// three times, so that each role has its turn.
+func TestFaultsWhileWorkersAdd(t *testing.T) {
+	file := clustertest.SpreadJob(30)
+	o := Options{
+		Cluster: cluster(t, 3, 3), File: []byte(clustertest.OnWorkers(3, file)), Data: clustertest.Small(),
+		Kinds: All, Times: 1, Notify: func(text string) { t.Log(text) },
+	}
+	faults := []fault{{kind: KillOwner, nth: 1}, {kind: Pause, nth: 1}, {kind: Pause, nth: 2}}
+	for _, k := range All {
+		faults = append(faults, fault{kind: k})
+	}
+	alone := clustertest.Start(t, clustertest.Config{Workers: 1})
+	done := alone.WaitDone(alone.Submit(file, o.Data))
+	reference := outcome{status: done, rows: alone.Rows(done.Job), progress: newProgress()}
+	r := newReport(o)
+	r.reference(reference)
+	if err := o.disturbed(t.Context(), faults, reference, &r); err != nil {
+		t.Fatal(err)
+	}
+	if !r.Passed || len(r.Timeline) != len(faults) {
+		t.Errorf("%d of %d faults struck: %q", len(r.Timeline), len(faults), r.Problems)
+	}
+}
+
+func TestFaultsOfOwnersNeedALargeGradient(t *testing.T) {
+	_, err := Run(t.Context(), Options{
+		Cluster: cluster(t, 1, 2), File: []byte(clustertest.Job(1, 1)), Data: clustertest.Small(), Kinds: []Kind{KillOwner},
+	})
+	if err == nil || !strings.Contains(err.Error(), "added by the leader: use a larger network") {
+		t.Errorf("owners of LeNet on two workers: %v", err)
+	}
+}
+
 // TestEveryCrash ends processes at each failpoint in turn.
 func TestEveryCrash(t *testing.T) {
-	for _, points := range [][]failpoint.Point{failpoint.Coordinators, failpoint.Workers} {
+	for _, points := range [][]failpoint.Point{failpoint.Coordinators, failpoint.Workers, failpoint.Owners} {
 		for _, p := range points {
 			t.Run(string(p), func(t *testing.T) { crash(t, p) })
 		}

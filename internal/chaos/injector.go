@@ -19,6 +19,8 @@ type injector struct {
 	replicas int
 	notify   func(string)
 	report   *Report
+
+	needsOwners bool // each fault waits until workers add the sums
 }
 
 const (
@@ -101,6 +103,9 @@ func (in *injector) healthy(ctx context.Context) (bool, string) {
 	}
 	if all := len(in.cluster.Workers()); ready < all {
 		return false, fmt.Sprintf("%d of %d workers have joined", ready, all)
+	}
+	if in.needsOwners {
+		return in.hasOwners(ctx)
 	}
 	return true, ""
 }

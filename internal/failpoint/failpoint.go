@@ -107,10 +107,13 @@ func Pass(p Point) {
 	}
 }
 
+// LastWords returns the line that a process writes to stderr before it ends at p.
+func (p Point) LastWords() string { return fmt.Sprintf("failpoint %s: killed\n", p) }
+
 // die kills the process immediately. No other code runs, not even deferred
 // functions.
 func die() {
-	_, _ = fmt.Fprintf(os.Stderr, "failpoint %s: killed\n", armed.Load().point) // for readers of the log
+	_, _ = fmt.Fprint(os.Stderr, armed.Load().point.LastWords()) // for readers of the log
 	if self, err := os.FindProcess(os.Getpid()); err == nil {
 		_ = self.Kill() // a process may always kill itself
 	}

@@ -62,6 +62,11 @@ func FindWorker() (string, error) {
 
 // run starts a program. No other process with that name may run.
 func (c *Cluster) run(name, path string, args ...string) error {
+	return c.runWith(nil, name, path, args)
+}
+
+// runWith is run with more environment variables.
+func (c *Cluster) runWith(env []string, name, path string, args []string) error {
 	p := &process{name: name, path: path, args: args, log: c.Log(name), ended: make(chan struct{})}
 	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
@@ -69,7 +74,7 @@ func (c *Cluster) run(name, path string, args ...string) error {
 	}
 	p.cmd = exec.Command(path, args...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	p.cmd.Env = c.environment(name)
+	p.cmd.Env = append(c.environment(name), env...)
 	p.cmd.SysProcAttr = bound()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -199,12 +204,15 @@ func (c *Cluster) WaitEnd(ctx context.Context, name string) error {
 
 // Restart starts an ended process again with the same command line, addresses and folder. Its
 // log continues in the same file.
-func (c *Cluster) Restart(name string) error {
+func (c *Cluster) Restart(name string) error { return c.RestartWith(name) }
+
+// RestartWith is Restart with more environment variables, KEY=VALUE, for this start only.
+func (c *Cluster) RestartWith(name string, env ...string) error {
 	p, err := c.process(name)
 	if err != nil {
 		return err
 	}
-	return c.run(name, p.path, p.args...)
+	return c.runWith(env, name, p.path, p.args)
 }
 
 // Fallen returns an error if a process has ended by itself.
