@@ -77,7 +77,7 @@ lint: ## staticcheck and errcheck
 
 .PHONY: sim
 sim: ## SEEDS simulated clusters from seed FIRST on, on all cores
-	go test ./ps/protocol -count=1 -timeout 0 -run '^TestSimulatedFaults$$' -sim.first $(FIRST) -sim.seeds $(SEEDS)
+	GOGC=400 go test ./ps/protocol -count=1 -timeout 0 -run '^TestSimulatedFaults$$' -sim.first $(FIRST) -sim.seeds $(SEEDS)
 
 .PHONY: layers
 layers: ## imports point down; bits are the same on arm64: no inexact function, nothing fused

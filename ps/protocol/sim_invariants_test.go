@@ -48,7 +48,8 @@ type invariants struct {
 // and what was under way before and after it.
 const stall = 8 * time.Second
 
-// state is I2. It is checked after every event of a replica.
+// state is I2. It is checked after every event of a replica; the large layer of toyjob.Wide
+// once for each state.
 func (v *invariants) state(r *simReplica) {
 	k := r.machine.Keeper()
 	if k == nil {
@@ -56,8 +57,13 @@ func (v *invariants) state(r *simReplica) {
 	}
 	r.held = max(r.held, k.Step())
 	v.out(r, k.Step()-1) // a gradient waits in memory while the one before is being sent
-	if want := v.sim.truth[k.Step()]; k.Chain() != want.chain || k.State().Digest() != want.digest {
-		v.sim.violated("I2: %s holds another state %d: chain %v, state %v", r.id, k.Step(), k.Chain() == want.chain, k.State().Digest() == want.digest)
+	want := v.sim.truth[k.Step()]
+	same := bytes.Equal(beginning(k.State()), want.first)
+	if r.digested != k.State() || r.digestedAt != k.Step() {
+		same, r.digested, r.digestedAt = k.State().Digest() == want.digest, k.State(), k.Step()
+	}
+	if k.Chain() != want.chain || !same {
+		v.sim.violated("I2: %s holds another state %d: chain %v, state %v", r.id, k.Step(), k.Chain() == want.chain, same)
 	}
 }
 

@@ -59,6 +59,9 @@ type simReplica struct {
 	written  map[int]bool     // checkpoints that it has ever written
 	plans    uint64           // version of the newest plan
 
+	digested   *optim.State // that the invariants have last checked as a whole
+	digestedAt int
+
 	members         []simMember // as the shell knows them
 	changing        bool        // a change is under way
 	asked           uint64      // what was committed when joining replicas were last asked

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"slices"
 	"sync"
 
 	"convoy/digest"
@@ -9,12 +10,19 @@ import (
 	"convoy/internal/test/toyjob"
 	"convoy/internal/tree"
 	"convoy/job"
+	"convoy/optim"
 )
 
 // truth is state t as one process without faults computes it.
 type truth struct {
 	chain  digest.Sum
 	digest digest.Sum
+	first  []byte // see beginning
+}
+
+// beginning returns the bytes of a state without the layer of toyjob.Wide.
+func beginning(s *optim.State) []byte {
+	return slices.Concat(floats.Bytes(s.Params[:toyjob.Floats]), floats.Bytes(s.Slots[0][:toyjob.Floats]))
 }
 
 // truths are computed once for all simulations.
@@ -33,7 +41,7 @@ func computeTruth(r job.Recipe) []truth {
 	j := state.NewJob(toyjob.ID, r)
 	s := toyjob.Initial(j)
 	k := state.NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
-	all := []truth{{k.Chain(), k.State().Digest()}}
+	all := []truth{{k.Chain(), k.State().Digest(), beginning(k.State())}}
 	for t := range j.Sequence.Len() {
 		data, sums := toyjob.Partial(j, t, tree.Node{Low: 0, High: r.MicroBatches}, k.State().Params)
 		if len(data) > 0 {
@@ -45,7 +53,7 @@ func computeTruth(r job.Recipe) []truth {
 			floats.RoundBF16(data)
 		}
 		k.Apply(&state.Gradient{Row: k.NewRow(data, sums), Data: data})
-		all = append(all, truth{k.Chain(), k.State().Digest()})
+		all = append(all, truth{k.Chain(), k.State().Digest(), beginning(k.State())})
 	}
 	return all
 }
