@@ -63,6 +63,9 @@ func (m *Machine) planned(term uint64, jobID string, p *api.Plan) error {
 	m.out.Term = term
 	m.plan = plan{p.Version, p.Leader, int(p.Low), int(p.High), int(p.Step), p.Exchange}
 	if now := peers(m.cfg.Cluster, p.Exchange); !slices.Equal(now, m.peers) {
+		if m.keeper != nil && len(now) < len(m.peers) {
+			m.missing.Broken(m.keeper.Step())
+		}
 		m.peers = now
 		m.out.Do(Connect{Peers: now})
 	}
@@ -85,7 +88,7 @@ func (m *Machine) drop() {
 	m.out.Job, m.job, m.keeper, m.early, m.fetched = "", nil, nil, nil, nil
 	m.joining, m.fetching, m.refetch, m.problem, m.differs = false, false, false, "", 0
 	m.headStep, m.headSent = 0, 0
-	m.missing.Found()
+	m.missing = wire.Missing{}
 	m.results, m.requests, m.exchange, m.addends = results{}, nil, exchange{}, nil
 }
 

@@ -41,9 +41,10 @@ func (v *liveness) moved(w *Worker) {
 }
 
 // passed reports whether more than limit has passed since some time, beyond what queues
-// explain.
+// explain. A queue empties in every step, so a much longer delay was an outage.
 func (v *liveness) passed(since, limit time.Duration) bool {
-	return v.out.Now-since > limit+v.delay.Margin(v.out.Now)
+	step := max(v.begun-v.before, v.movedAt-v.begun)
+	return v.out.Now-since > limit+min(v.delay.Margin(v.out.Now), wire.StalledAfter+2*step)
 }
 
 // still reports whether no chunk has moved for some time.

@@ -17,8 +17,10 @@ const (
 	// turns is how many chunks each owner should have. Backward finishes a gradient from its
 	// end, so with one chunk each, a single link would carry all of the last one.
 	turns = 4
-	// centralFor is how long the leader adds after the workers have stalled twice.
-	centralFor = 10 * time.Second
+	// centralFor is how long the leader adds after the workers have stalled twice. It doubles
+	// up to centralAtMost until they finish a step again.
+	centralFor    = 10 * time.Second
+	centralAtMost = 10 * time.Minute
 )
 
 // owners decides who adds the sums of a step. Workers do if they can: then no link carries
@@ -31,6 +33,7 @@ type owners struct {
 
 	doubted int           // the steps before this one are in doubt
 	stalled time.Duration // until then the workers are not tried again
+	backOff time.Duration // how long that was last time
 	why     string        // the leader adds, "" if workers do or there is no need
 }
 
@@ -80,7 +83,7 @@ func (o *owners) catchingUp(healthy []string) (ids []string) {
 
 // obstacle says why the workers of an exchange cannot add a step, or returns "".
 func (o *owners) obstacle(x *api.Exchange, step int) string {
-	const remedy = "open the workers' ports, see worker --peer-listen"
+	const remedy = "give each worker a --peer-listen that the others can reach, and open its port"
 	for _, w := range x.Workers {
 		for _, inbox := range o.m.workers[w.Id].Hello.Unreached {
 			if id := o.receiver(x, inbox); id != "" {
@@ -97,11 +100,11 @@ func (o *owners) obstacle(x *api.Exchange, step int) string {
 	return ""
 }
 
-// receiver returns the name of the process with an inbox if it runs and takes gradients.
+// receiver describes the process with an inbox if it runs and takes gradients.
 func (o *owners) receiver(x *api.Exchange, inbox string) string {
 	for _, w := range x.Workers {
 		if inbox == bus.WorkerIn(o.m.cfg.Cluster, w.Id) {
-			return w.Id
+			return fmt.Sprintf("%s (%s)", w.Id, w.Address)
 		}
 	}
 	for _, r := range append(o.receipts.listeners(o.m.out.Now), listener{id: o.m.cfg.Self}) {
@@ -145,6 +148,12 @@ func setSources(x *api.Exchange, shares []share) bool {
 		x.Sources = append(x.Sources, &api.Share{Worker: uint32(i), Low: uint32(s.node.Low), High: uint32(s.node.High)})
 	}
 	return len(shares) > 0
+}
+
+// giveUp has the leader add for a while.
+func (o *owners) giveUp() {
+	o.backOff = min(max(centralFor, 2*o.backOff), centralAtMost)
+	o.stalled = o.m.out.Now + o.backOff
 }
 
 // lost reports whether an owner of the standing exchange can no longer add.

@@ -95,6 +95,7 @@ func (l *leader) gather(total *node, shares []share) *state.Gradient {
 		l.rearrange()
 		return nil
 	}
+	l.owners.backOff = 0
 	l.schedule.exchanged(l.m.out.Now - l.movedAt)
 	g.Row = k.NewRow(g.Data, total.sums)
 	return g
@@ -118,7 +119,7 @@ func (l *leader) retryIfStalled() {
 		return
 	}
 	if l.collect.stalled {
-		l.owners.stalled = l.m.out.Now + centralFor
+		l.owners.giveUp()
 	}
 	l.collect.stalled = true
 	l.m.out.Note("step %d: chunks between workers were lost, and are sent again", l.collect.step)

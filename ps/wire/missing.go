@@ -15,7 +15,11 @@ type Missing struct {
 	since    time.Duration // 0: none
 	step     int
 	received uint64 // bytes over direct connections
+	broken   int    // the parts of gradients before this one may never come
 }
+
+// Broken notes that a sender of parts was lost during a step.
+func (m *Missing) Broken(step int) { m.broken = step + 1 }
 
 // Found forgets the gradient: it is arriving, or is being fetched.
 func (m *Missing) Found() { m.since = 0 }
@@ -29,7 +33,7 @@ func (m *Missing) Late(now time.Duration, k *state.Keeper, sent int, received ui
 		m.since, m.step, m.received = now, k.Step(), received
 		return false
 	}
-	if near && k.HasParts() {
+	if near && k.HasParts() && k.Step() >= m.broken {
 		return now-m.since > StalledAfter
 	}
 	return now-m.since > RepairAfter
