@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -223,7 +224,10 @@ func TestCallWaitsOutAnElection(t *testing.T) {
 	}
 }
 
-func TestUnreachable(t *testing.T) {
+// TestUnreachable and TestHealth use a fake clock: a busy machine misses their short timeouts.
+func TestUnreachable(t *testing.T) { synctest.Test(t, testUnreachable) }
+
+func testUnreachable(t *testing.T) {
 	c := dialFakes(t, 200*time.Millisecond, nil, &fake{refusals: 1 << 30})
 	_, err := c.List(t.Context())
 	if err == nil || BadInput(err) {
@@ -240,7 +244,9 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
-func TestHealth(t *testing.T) {
+func TestHealth(t *testing.T) { synctest.Test(t, testHealth) }
+
+func testHealth(t *testing.T) {
 	f := &fake{}
 	c := dialFakes(t, 150*time.Millisecond, nil, f)
 	if err := c.Health(t.Context()); err != nil {
