@@ -56,6 +56,7 @@ func listeners(t *testing.T) (l [2]net.Listener) {
 // TestMembersOnTheCommandLine grows a cluster from one coordinator to two, hands
 // leadership over, and shrinks it again, as an operator does.
 func TestMembersOnTheCommandLine(t *testing.T) {
+	t.Parallel()
 	one := begin(t, coordinator.Config{ID: "a", Dir: t.TempDir(), Embedded: &embedded.Options{}}, listeners(t))
 	defer func() {
 		one.stop()

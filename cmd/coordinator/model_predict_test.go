@@ -15,10 +15,13 @@ import (
 // TestPredictPhotographs: a network that a newcomer trains names at least 95 of 100 digits in
 // pictures that look nothing like its examples.
 func TestPredictPhotographs(t *testing.T) {
+	t.Parallel()
 	t.Run("digits", func(t *testing.T) {
+		t.Parallel()
 		testPhotographs(t, digitphotos.Make(2026, 8), "--epochs", "1")
 	})
 	t.Run("mnist", func(t *testing.T) {
+		t.Parallel()
 		dir := os.Getenv("MNIST_DIR")
 		if dir == "" {
 			t.Skip("MNIST_DIR is not set")
@@ -42,7 +45,7 @@ func TestPredictPhotographs(t *testing.T) {
 
 func testPhotographs(t *testing.T, photos []digitphotos.Photo, flags ...string) {
 	run := filepath.Join(t.TempDir(), "run")
-	trained(t, append([]string{"train", "-o", "json", "--out", run}, flags...)...)
+	trained(t, append([]string{"train", "-o", "json", "--threads", "1", "--out", run}, flags...)...)
 	network, err := inspect.Open(run)
 	if err != nil {
 		t.Fatal(err)

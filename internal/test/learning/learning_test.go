@@ -48,6 +48,7 @@ func TestDefaultsLearn(t *testing.T) {
 			if testing.Short() && c.side > 28 {
 				t.Skip("takes seconds")
 			}
+			t.Parallel()
 			file := fmt.Sprintf("model: %s\ndata: digits\ninput: {resize: %d}\nbatch: %d\nepochs: 1\n", c.model, c.side, batch)
 			f, err := job.Parse([]byte(file), "job.yaml")
 			if err != nil {
@@ -109,7 +110,7 @@ func trained(t *testing.T, f job.File, set *data.Set) (accuracy float64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pool := kernels.NewPool(2)
+	pool := kernels.NewPool(1) // threads that wait for each other waste a busy core
 	defer pool.Close()
 	j := state.NewJob("test", recipe)
 	computer, err := compute.New(j, net, set, nil, pool)
