@@ -34,7 +34,7 @@ func (s *jobService) List(_ context.Context, req *api.ListRequest) (*api.ListRes
 }
 
 // shortened leaves recipe and job file out of the oldest jobs, and then the jobs
-// themselves, so that the rest has at most so many bytes.
+// themselves, so that the rest has at most limit bytes.
 func shortened(jobs []*api.JobStatus, limit int) []*api.JobStatus {
 	size, bare := 0, false
 	for i := len(jobs) - 1; i >= 0; i-- {

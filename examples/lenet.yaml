@@ -13,7 +13,7 @@ optimizer:
   nesterov: false
   weight_decay: 0
 workers:
-  min: 1                # wait for so many before the first step
+  min: 1                # workers to wait for before the first step
   max: 0                # 0 is any number
 checkpoint:
   every: 0              # training steps; 0 is each epoch's end

@@ -17,7 +17,7 @@ import (
 type Model struct {
 	Name   string
 	Doc    string                     // one line
-	Layers func(classes int) nn.Chain // the network for so many classes
+	Layers func(classes int) nn.Chain // the network for a number of classes
 	Input  nn.Shape                   // the size in the paper; others can work too
 
 	// Low and High are what the pixel values 0 and 255 become, if the paper defines a

@@ -46,13 +46,13 @@ func Widest(net *nn.Net, r job.Recipe, memory int64) int {
 	return width
 }
 
-// FitsCopy reports whether a worker that computes so many micro-batches at once has memory
+// FitsCopy reports whether a worker that computes a number of micro-batches at once has memory
 // left for a copy of the state.
 func FitsCopy(net *nn.Net, r job.Recipe, microBatches int, memory int64) bool {
 	return workerBytes(net, r, microBatches)+stateBytes(net, r) <= memory
 }
 
-// workerBytes is what a worker needs to compute so many micro-batches at once.
+// workerBytes is what a worker needs to compute a number of micro-batches at once.
 func workerBytes(net *nn.Net, r job.Recipe, microBatches int) int64 {
 	if r.Simulated() > 0 {
 		return processBytes + stateBytes(net, r) + 2*gradientBytes(net, r, r.Batch)
@@ -73,12 +73,12 @@ func gradientBytes(net *nn.Net, r job.Recipe, examples int) int64 {
 	return int64(floatBytes * r.Form(net.Layout()).Len(examples))
 }
 
-// Together is what one process needs for a coordinator and so many workers.
+// Together is what one process needs for a coordinator and its workers.
 func (n Need) Together(workers int) int64 {
 	return n.Coordinator + int64(workers)*(n.Worker-processBytes)
 }
 
-// Share is the memory for each of so many workers in a process that is also the
+// Share is the memory for each of the workers in a process that is also the
 // coordinator.
 func (n Need) Share(memory int64, workers int) int64 {
 	return (memory-n.Coordinator)/int64(workers) + processBytes

@@ -25,7 +25,7 @@ type target struct {
 	v    []float32
 }
 
-// check panics unless the length fits a gradient of n examples and so many parameters.
+// check panics unless the length fits a gradient of n examples and params parameters.
 func (g target) check(params, n int) {
 	want := params
 	if g.form != nil {

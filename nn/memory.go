@@ -18,7 +18,7 @@ func (m Memory) Total() int {
 
 const floatBytes = 4
 
-// Memory returns the memory for the gradient of so many examples. The number of
+// Memory returns the memory for the gradient of a number of examples. The number of
 // micro-batches is a power of two.
 func (n *Net) Memory(examples, microBatches int) Memory {
 	cuts := make([]int, microBatches+1)

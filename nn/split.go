@@ -78,7 +78,7 @@ func newSplit(n *Net, threads int) *split {
 	return s
 }
 
-// gradient is Pass.Gradient on pool, with the batch split into so many leaves.
+// gradient is Pass.Gradient on pool, with the batch split into the given number of leaves.
 func (s *split) gradient(pool *kernels.Pool, leaves int, params []float32, b Batch, grad []float32) Sums {
 	if len(s.nodes) != 2*leaves {
 		s.nodes = make([]splitNode, 2*leaves)

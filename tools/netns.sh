@@ -96,7 +96,7 @@ cluster() { coordinator cluster status --output json >"$work/cluster"; }
 status() { coordinator job status "$job" --output json >"$work/status"; }
 leader() { cluster && field leader <"$work/cluster"; }
 
-# ready COORDINATORS succeeds once so many and two workers are there.
+# ready COORDINATORS succeeds once that number of coordinators and two workers run.
 ready() {
 	cluster && [ -n "$(field leader <"$work/cluster")" ] &&
 		[ "$(grep -c '"reachable": true' "$work/cluster")" -eq "$1" ] &&

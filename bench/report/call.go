@@ -69,5 +69,5 @@ func One[T any](ctx context.Context, m Machine, args ...string) (v T, others flo
 	return list[0], others, nil
 }
 
-// Progress prints a line for whoever waits.
+// Progress prints a line of progress on stderr.
 func Progress(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }

@@ -127,7 +127,7 @@ func Spread(v []float64, digits int) string {
 	return fmt.Sprintf("%s (%s–%s)", f(Median(v)), f(slices.Min(v)), f(slices.Max(v)))
 }
 
-// Number writes x with so many digits, without an exponent.
+// Number writes x with the given number of digits, without an exponent.
 func Number(x float64, digits int) string {
 	for limit := 1.0; digits > 0 && x >= limit; limit *= 10 {
 		digits--

@@ -77,7 +77,7 @@ func idx(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(writeIDX(ts.MkAbs(args[0]), train, test))
 }
 
-// pictures writes so many grey pictures into a folder: pictures DIR N.
+// pictures writes N grey pictures into a folder: pictures DIR N.
 func pictures(ts *testscript.TestScript, _ bool, args []string) {
 	n, err := strconv.Atoi(args[1])
 	ts.Check(err)

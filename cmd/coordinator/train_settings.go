@@ -62,7 +62,7 @@ func addSettings(flags *pflag.FlagSet, list []*setting) {
 }
 
 // given returns what the command line says of the job file, as overrides in their order.
-// --model and --data begin a group of keys anew, so they come before --set, which may give
+// --model and --data reset a group of keys, so they come before --set, which may give
 // another key of the group.
 func (f trainFlags) given(flags *pflag.FlagSet) []string {
 	var groups, keys []string

@@ -105,7 +105,7 @@ func (l *links) close() error {
 	return errors.Join(errs...)
 }
 
-// Cut separates one process from others; whoever was separated before is
+// Cut separates one process from others. A process that was separated before is
 // connected again.
 func (c *Cluster) Cut(cut Cut) error {
 	if c.links == nil {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestCalmMonitor starts this test as a program: it is started anew once, as the same
+// TestCalmMonitor starts this test as a program: it is restarted once, as the same
 // process with the same arguments, and keeps the user's settings.
 func TestCalmMonitor(t *testing.T) {
 	const child = "CONVOY_TEST_MONITOR"

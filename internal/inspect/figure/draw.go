@@ -12,7 +12,7 @@ type Form struct {
 	Box           int // the longer side of a figure
 }
 
-// Lines of examples are between so many pixels wide where the figure has 20.
+// These bound the width of an example's lines, in pixels, for a figure of 20 pixels.
 const (
 	thinnest = 1.8
 	thickest = 3.6

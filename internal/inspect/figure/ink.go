@@ -19,7 +19,7 @@ const least = 12
 
 // stands returns how much each pixel differs from the ground around it, in the
 // channel in which it differs most, brought to the range from noise to ink. Ink is
-// what so many pixels reach. It returns the light of the ground in each channel too.
+// the level that the given number of pixels reach. It also returns each channel's ground light.
 func stands(p Picture, pixels int) (f field, light []surface) {
 	f = field{make([]byte, p.Height*p.Width), p.Height, p.Width}
 	for c := range p.Channels {

@@ -22,8 +22,8 @@ func small(shard int) *data.Set {
 	return Digits(99, 31, shard)
 }
 
-// Digits is a data set called small of the first so many of the built-in digits,
-// in shards of so many bytes.
+// Digits is a data set called small with the first examples of the built-in digits,
+// in shards of the given size in bytes.
 func Digits(train, test, shard int) *data.Set {
 	all := data.Digits()
 	about := all.Manifest

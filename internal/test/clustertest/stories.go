@@ -23,7 +23,7 @@ func Main(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// Job is a job on Small of so many epochs of 13 training steps (6 with -short), the last
+// Job is a job on Small whose epochs have 13 training steps (6 with -short), the last
 // of 3 examples for 8 micro-batches, and an evaluation.
 func Job(epochs int, seed int) string {
 	return fmt.Sprintf("model: lenet-relu\ndata: {name: small, dir: .}\nepochs: %d\nbatch: 8\nseed: %d\noptimizer: {lr: 0.05, momentum: 0.5}\n", epochs, seed)
