@@ -13,6 +13,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/test/skip"
 )
 
 const mnistJob = "model: lenet-relu\ndata: {name: mnist, dir: /data}\n"
@@ -179,6 +180,7 @@ func TestShardsRoundTrip(t *testing.T) {
 
 // TestTheLongestManifest travels in each call that has one, between coordinators too.
 func TestTheLongestManifest(t *testing.T) {
+	skip.Under(t, skip.Race, "parses 16 MiB several times; other tests make the same calls")
 	c := startCluster(t, 2)
 	long := tinySet(t, "mnist", 28).Manifest
 	for long.Classes = 0; long.Classes < (data.MaxManifestBytes-4096)/(256+len(`"",`)); long.Classes++ {
