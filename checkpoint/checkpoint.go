@@ -201,6 +201,9 @@ func layout(s *optim.State, m Meta) (*header, error) {
 	if got := s.Digest(); got != m.Digest {
 		return nil, fmt.Errorf("the state of step %d has digest %s, not %s as it should", m.Step, got, m.Digest)
 	}
+	if err := optim.Check(m.Recipe.Optimizer); err != nil {
+		return nil, err
+	}
 	slots := optim.RuleOf(m.Recipe.Optimizer).Slots()
 	if len(slots) != len(s.Slots) {
 		return nil, fmt.Errorf("a state with %d optimizer slots, the recipe's optimizer has %d", len(s.Slots), len(slots))

@@ -230,7 +230,7 @@ func (f File) Recipe(d Data) Recipe {
 	return Recipe{
 		Model: f.Model, Auxiliary: f.Auxiliary, Layers: f.Layers, Init: f.init(), Data: d, Window: f.Data.Window, Input: f.Input, Augment: f.Augment,
 		Epochs: f.Epochs, Batch: f.Batch, MicroBatches: f.MicroBatches, Seed: f.Seed, Algorithm: f.Algorithm, Loss: f.Loss,
-		Optimizer: f.Optimizer, Schedule: f.Schedule, Wire: f.Wire.Format, WireUnit: f.Wire.unit(), SimulateComputeMS: f.SimulateComputeMS, ArithmeticVersion: ArithmeticVersion,
+		Optimizer: f.Optimizer.canonical(), Schedule: f.Schedule, Wire: f.Wire.Format, WireUnit: f.Wire.unit(), SimulateComputeMS: f.SimulateComputeMS, ArithmeticVersion: ArithmeticVersion,
 	}
 }
 

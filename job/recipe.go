@@ -59,12 +59,24 @@ type Data struct {
 // Optimizer holds the settings of stochastic gradient descent, as in PyTorch's
 // torch.optim.SGD.
 type Optimizer struct {
+	Type        string  `json:"type,omitempty"` // names a rule of package optim; a recipe has "" for OptimizerSGD
 	LR          float32 `json:"lr"`
 	Momentum    float32 `json:"momentum"`
 	Nesterov    bool    `json:"nesterov"`
 	WeightDecay float32 `json:"weight_decay"`
 	DecayBiases bool    `json:"decay_biases"` // false: only weights decay
 	ClipNorm    float32 `json:"clip_norm"`    // maximum norm of the whole gradient, as in torch.nn.utils.clip_grad_norm_; 0 means no clipping
+}
+
+// OptimizerSGD is the type of the default optimizer.
+const OptimizerSGD = "sgd"
+
+// canonical leaves out the default type, so that naming it does not change a recipe's hash.
+func (o Optimizer) canonical() Optimizer {
+	if o.Type = strings.ToLower(o.Type); o.Type == OptimizerSGD {
+		o.Type = ""
+	}
+	return o
 }
 
 // Canonical returns the JSON that Hash hashes.

@@ -29,6 +29,9 @@ func (f File) YAML() []byte {
 	o := f.Optimizer
 	line("optimizer:\n  lr: %s\n  momentum: %s\n  nesterov: %t\n  weight_decay: %s\n  decay_biases: %t\n  clip_norm: %s",
 		short(o.LR), short(o.Momentum), o.Nesterov, short(o.WeightDecay), o.DecayBiases, short(o.ClipNorm))
+	if o.Type != "" {
+		line("  type: %s", quoted(o.Type))
+	}
 	f.Schedule.write(line)
 	if f.Wire != (Wire{Format: WireFloat32}) {
 		line("wire:\n  format: %s\n  unit: %d", f.Wire.Format, f.Wire.Unit)

@@ -48,6 +48,9 @@ func withAuxiliary(r job.Recipe) (Model, error) {
 
 // ForRecipe builds the network that a recipe names for the recipe's data.
 func ForRecipe(r job.Recipe) (*nn.Net, error) {
+	if err := optim.Check(r.Optimizer); err != nil {
+		return nil, err
+	}
 	model, err := Of(r)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,12 @@
 package optim
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
 	"convoy/gradient"
 	"convoy/job"
 	"convoy/kernels"
@@ -36,8 +42,16 @@ type Step struct {
 
 // rules are the optimizers by the type that a job file names.
 var rules = map[string]func(job.Optimizer) Rule{
-	"sgd": func(o job.Optimizer) Rule { return newSGD(o) },
+	job.OptimizerSGD: func(o job.Optimizer) Rule { return newSGD(o) },
 }
 
-// RuleOf returns the rule that a recipe asks for.
-func RuleOf(o job.Optimizer) Rule { return rules["sgd"](o) }
+// Check returns an error if there is no optimizer of o's type.
+func Check(o job.Optimizer) error {
+	if o.Type != "" && rules[o.Type] == nil {
+		return fmt.Errorf("optimizer.type %q: want %s", o.Type, strings.Join(slices.Sorted(maps.Keys(rules)), " or "))
+	}
+	return nil
+}
+
+// RuleOf returns the rule that a recipe asks for. o must have passed Check.
+func RuleOf(o job.Optimizer) Rule { return rules[cmp.Or(o.Type, job.OptimizerSGD)](o) }

@@ -19,6 +19,7 @@ import (
 	"convoy/internal/rundir"
 	"convoy/internal/state"
 	"convoy/job"
+	"convoy/optim"
 	"convoy/ps/protocol"
 	"convoy/ps/raftnode"
 )
@@ -66,6 +67,9 @@ type jobShell struct {
 // newJobShell starts the shell of a job. It calls unable if the job cannot go on here.
 func newJobShell(cfg shellConfig, record *api.JobRecord, unable func(job string, err error)) (*jobShell, error) {
 	recipe, err := job.ParseRecipe(record.Submit.Recipe)
+	if err == nil {
+		err = optim.Check(recipe.Optimizer)
+	}
 	if err != nil {
 		return nil, err
 	}

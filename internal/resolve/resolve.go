@@ -12,6 +12,7 @@ import (
 	"convoy/data"
 	"convoy/job"
 	"convoy/models"
+	"convoy/optim"
 )
 
 // Job fills in the values that f leaves to the data set, and returns the recipe. It
@@ -25,6 +26,9 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	r := f.Recipe(m.ForRecipe())
 	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {
 		return f, r, err
+	}
+	if err := optim.Check(r.Optimizer); err != nil {
+		return f, r, f.Errorf("optimizer.type", "%w", err)
 	}
 	net, err := models.ForRecipe(r)
 	if err != nil {

@@ -21,11 +21,13 @@ func TestJob(t *testing.T) {
 		data data.Manifest
 		want string // in the error, "" if the job is fine
 	}{
-		"fine":          {"model: lenet\ndata: digits\n", digits, ""},
-		"unknown model": {"model: lenot\ndata: digits\n", digits, `job.yaml:1:8: no model is named "lenot"`},
-		"small images":  {"model: alexnet\ndata: digits\n", digits, "job.yaml:1:8: model alexnet on data set digits"},
-		"large crop":    {"model: lenet\ndata: digits\naugment: {crop: 99}\n", digits, "job.yaml:3:"},
-		"huge data":     {"model: lenet\ndata: digits\n", huge, `job.yaml:2:7: data set "digits": it has 12884901888 bytes`},
+		"fine":              {"model: lenet\ndata: digits\n", digits, ""},
+		"unknown model":     {"model: lenot\ndata: digits\n", digits, `job.yaml:1:8: no model is named "lenot"`},
+		"SGD by name":       {"model: lenet\ndata: digits\noptimizer: {type: SGD}\n", digits, ""},
+		"unknown optimizer": {"model: lenet\ndata: digits\noptimizer: {type: newton}\n", digits, `job.yaml:3:19: optimizer.type "newton": want `},
+		"small images":      {"model: alexnet\ndata: digits\n", digits, "job.yaml:1:8: model alexnet on data set digits"},
+		"large crop":        {"model: lenet\ndata: digits\naugment: {crop: 99}\n", digits, "job.yaml:3:"},
+		"huge data":         {"model: lenet\ndata: digits\n", huge, `job.yaml:2:7: data set "digits": it has 12884901888 bytes`},
 	} {
 		f, err := job.Parse([]byte(c.file), "job.yaml")
 		if err != nil {
@@ -38,7 +40,7 @@ func TestJob(t *testing.T) {
 			}
 			continue
 		}
-		if err != nil || r.Data.Classes != 10 || f.Optimizer.LR != r.Optimizer.LR || f.Optimizer.Momentum != 0.9 {
+		if err != nil || r.Data.Classes != 10 || r.Optimizer.Type != "" || f.Optimizer.LR != r.Optimizer.LR || f.Optimizer.Momentum != 0.9 {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}
 	}
