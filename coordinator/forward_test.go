@@ -117,9 +117,9 @@ func TestNoLeader(t *testing.T) {
 
 // A caller with less patience than the replica still gets the reason.
 func TestNoLeaderBeforeTheDeadline(t *testing.T) {
-	c := startCluster(t, 2)
+	c := startClusterWaiting(t, 2, time.Hour)
 	c.group.lead("")
-	ctx, cancel := context.WithTimeout(c.ctx(), testLeaderWait/4)
+	ctx, cancel := context.WithTimeout(c.ctx(), 3*time.Second) // a tenth of it is for the answer
 	defer cancel()
 	_, err := c.jobs("r1").List(ctx, &api.ListRequest{})
 	wantCode(t, err, codes.Unavailable)
