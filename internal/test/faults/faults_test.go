@@ -77,7 +77,7 @@ func TestFaultsChangeNothing(t *testing.T) {
 func TestLedgerShowsWhoTookOver(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
-	job := c.Submit(clustertest.FaultJob(), clustertest.Small())
+	job := c.Submit(clustertest.OnWorkers(2, clustertest.FaultJob()), clustertest.Small())
 	c.WaitStep(job, 20)
 	c.KillWorker("w1")
 	c.WaitDone(job)

@@ -72,11 +72,20 @@ func (r *rogue) hear(m *nats.Msg) {
 	}
 	kind := garbage[r.turn%len(garbage)]
 	r.turn++
-	for _, frame := range kind(r, m.Subject, m.Data) {
-		if err := r.conn.Publish(m.Subject, frame); err != nil && !errors.Is(err, nats.ErrConnectionClosed) { // the story is over
-			r.t.Errorf("publish %d bytes on %s: %v", len(frame), m.Subject, err)
+	frames := kind(r, m.Subject, m.Data)
+	r.throw(m.Subject, frames...)
+	if real, err := bus.Decode(slices.Clone(m.Data)); err == nil && (real.GetHead() != nil || real.GetRow() != nil) {
+		// These are rare among the chunks, and nothing else uses the job's subject for control.
+		r.throw(bus.Gradients(clustertest.Name, real.Job), append(frames, m.Data)...)
+	}
+}
+
+func (r *rogue) throw(subject string, frames ...[]byte) {
+	for _, frame := range frames {
+		if err := r.conn.Publish(subject, frame); err != nil && !errors.Is(err, nats.ErrConnectionClosed) { // the story is over
+			r.t.Errorf("publish %d bytes on %s: %v", len(frame), subject, err)
 		}
-		r.thrown[m.Subject]++
+		r.thrown[subject]++
 	}
 }
 
@@ -169,7 +178,7 @@ func TestGarbageChangesNothing(t *testing.T) {
 	usual := time.Since(begun)
 	r.begin()
 	begun = time.Now()
-	job := c.Submit(clustertest.FaultJob(), clustertest.Small())
+	job := c.Submit(clustertest.OnWorkers(2, clustertest.FaultJob()), clustertest.Small())
 	done := c.WaitDone(job)
 	t.Logf("%v with garbage, %v without", time.Since(begun), usual)
 	if done.Digest != want {

@@ -85,7 +85,7 @@ func TestAWorkerThatComputesWrongly(t *testing.T) {
 		}
 		return c
 	}})
-	job := c.Submit(clustertest.FaultJob()+"audit: 1\n", clustertest.Small())
+	job := c.Submit(clustertest.OnWorkers(4, clustertest.FaultJob()+"audit: 1\n"), clustertest.Small())
 	done := c.WaitDone(job)
 	if done.Digest != want {
 		t.Errorf("digest %s, want %s", done.Digest, want)
