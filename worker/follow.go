@@ -68,7 +68,7 @@ func (m *Machine) gradientChunk(msg bus.Message, c *api.Gradient) error {
 		m.confirmed = 0
 	}
 	_, err := m.out.Receive(m.keeper, &m.missing, msg, true)
-	if err == nil {
+	if err == nil && c.Row == nil { // more chunks follow
 		m.bytesIn += uint64(4 * len(msg.Data))
 	}
 	return err

@@ -44,7 +44,11 @@ func (v *liveness) moved(w *Worker) {
 // explain. A queue empties in every step, so a much longer delay was an outage.
 func (v *liveness) passed(since, limit time.Duration) bool {
 	step := max(v.begun-v.before, v.movedAt-v.begun)
-	return v.out.Now-since > limit+min(v.delay.Margin(v.out.Now), wire.StalledAfter+2*step)
+	margin := min(v.delay.Margin(v.out.Now), wire.StalledAfter+2*step)
+	if margin < lateFloor { // every limit allows for a busy machine
+		margin = 0
+	}
+	return v.out.Now-since > limit+margin
 }
 
 // still reports whether no chunk has moved for some time.
