@@ -25,8 +25,9 @@ tune(a.threads)
 import numpy as np
 import PIL
 import torch
-from PIL import Image, JpegImagePlugin
 from torch import nn
+
+from photographs import read
 
 torch.set_num_threads(a.threads)
 torch.set_flush_denormal(True)
@@ -36,25 +37,6 @@ with open(f"{a.plan}/plan.json") as f:
 recipe = plan["recipe"]
 
 
-def photograph(path):
-    """The pixels of a file. Where a JPEG has half the samples of colour each way, Pillow smooths them and cannot be
-    told not to; Go repeats them. At half the size libjpeg hands them out as they are: what is left are the two
-    roundings of the cosine transform."""
-    image = Image.open(path)
-    if a.pillow_chroma or image.format != "JPEG" or image.mode != "RGB" or JpegImagePlugin.get_sampling(image) != 2:
-        return np.asarray(image)
-    width, height = image.size
-    image.draft("YCbCr", image.size)
-    luma = np.asarray(image)[..., 0].astype(np.int32) * 0x10101
-    image = Image.open(path)
-    image.draft("YCbCr", (width // 2, height // 2))
-    colour = np.asarray(image)[..., 1:].astype(np.int32) - 128
-    colour = colour.repeat(2, 0).repeat(2, 1)[:height, :width]
-    cb, cr = colour[..., 0], colour[..., 1]
-    rgb = luma + 91881 * cr, luma - 22554 * cb - 46802 * cr, luma + 116130 * cb  # image/color's YCbCrToRGB
-    return np.stack([np.clip(v >> 16, 0, 255) for v in rgb], -1).astype(np.uint8)
-
-
 def photographs(split):
     """All photographs of a split, channels first, and their labels: classes and files in bytewise order. They are
     kept beside DIR for the next job on them."""
@@ -62,14 +44,7 @@ def photographs(split):
     if os.path.exists(kept):
         with np.load(kept) as f:
             return f["pixels"], torch.from_numpy(f["labels"])
-    pixels, labels = [], []
-    for label, name in enumerate(plan["classes"]):
-        folder = os.path.join(a.data_dir, split, name)
-        for file in sorted(f for f in os.listdir(os.fsencode(folder)) if not f.startswith(b".")):
-            v = photograph(os.path.join(folder, os.fsdecode(file)))
-            pixels.append(v.reshape(v.shape[0], v.shape[1], -1).transpose(2, 0, 1))
-            labels.append(label)
-    pixels, labels = np.stack(pixels), np.array(labels)
+    pixels, labels = read(os.path.join(a.data_dir, split), plan["classes"], a.pillow_chroma)
     with open(kept + ".tmp", "wb") as f:
         np.savez(f, pixels=pixels, labels=labels)
     os.replace(kept + ".tmp", kept)
