@@ -21,6 +21,10 @@ type Tensor struct {
 	// Factors marks the weights [out][in] of a fully connected layer. Its bias [out]
 	// is the next tensor. The gradient of both can travel as factors.
 	Factors bool
+	// Frozen tensors keep their values during training.
+	Frozen bool
+	// Momentum is the weight of a step's measurement in a Statistic.
+	Momentum float32
 }
 
 // Len is the number of elements.

@@ -19,6 +19,7 @@ type File struct {
 	Auxiliary    bool    // also train the model's auxiliary classifiers
 	Layers       []Layer // the network if Model is Listed, else nil
 	Init         string  // initial weights; default InitAuto, the model's own method
+	Weights      Weights // default: none are given, all are trained
 	Data         Source
 	Input        Input     // default: original size, normalised as the model requires
 	Augment      Augment   // default: none
@@ -228,7 +229,7 @@ func (o *origin) override(path, text string) *origin {
 // Factors depend on the network: see Recipe.WithFactors.
 func (f File) Recipe(d Data) Recipe {
 	return Recipe{
-		Model: f.Model, Auxiliary: f.Auxiliary, Layers: f.Layers, Init: f.init(), Data: d, Window: f.Data.Window, Input: f.Input, Augment: f.Augment,
+		Model: f.Model, Auxiliary: f.Auxiliary, Layers: f.Layers, Init: f.init(), Weights: f.Weights, Data: d, Window: f.Data.Window, Input: f.Input, Augment: f.Augment,
 		Epochs: f.Epochs, Batch: f.Batch, MicroBatches: f.MicroBatches, Seed: f.Seed, Algorithm: f.Algorithm, Loss: f.Loss,
 		Optimizer: f.Optimizer.canonical(), Schedule: f.Schedule, Wire: f.Wire.Format, WireUnit: f.Wire.unit(), SimulateComputeMS: f.SimulateComputeMS, ArithmeticVersion: ArithmeticVersion,
 	}

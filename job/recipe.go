@@ -25,6 +25,7 @@ type Recipe struct {
 	Auxiliary         bool      `json:"auxiliary"`        // also train the model's auxiliary classifiers
 	Layers            []Layer   `json:"layers,omitempty"` // the network if Model is Listed
 	Init              string    `json:"init,omitempty"`   // initial weights; "" means the model's own method
+	Weights           Weights   `json:"weights,omitzero"`
 	Data              Data      `json:"data"`
 	Window            int       `json:"window"` // number of shards within which examples are mixed; 0 mixes all examples
 	Input             Input     `json:"input"`
@@ -198,6 +199,9 @@ func (r Recipe) Check() error {
 		return err
 	}
 	if _, err := r.Network(); err != nil {
+		return err
+	}
+	if err := r.Weights.check(); err != nil {
 		return err
 	}
 	if r.Init == InitAuto {

@@ -69,7 +69,7 @@ func (f File) writeData(line func(format string, args ...any)) {
 
 // writeModel writes only the model's name if all else has its default.
 func (f File) writeModel(line func(format string, args ...any)) {
-	if !f.Auxiliary && f.Init == InitAuto && len(f.Layers) == 0 {
+	if !f.Auxiliary && f.Init == InitAuto && f.Weights.none() && len(f.Layers) == 0 {
 		line("model: %s", quoted(f.Model))
 		return
 	}
@@ -81,6 +81,7 @@ func (f File) writeModel(line func(format string, args ...any)) {
 	if f.Init != InitAuto {
 		line("  init: %s", f.Init)
 	}
+	f.Weights.write(line)
 	if len(f.Layers) > 0 {
 		line("  layers:")
 	}

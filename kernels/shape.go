@@ -15,6 +15,9 @@ type Conv struct {
 	StrideH, StrideW int // at least 1
 	PadH, PadW       int // zeros added on each side
 	Groups           int `json:",omitempty"` // of channels and outputs; unset: 1
+	// NoBias says that the layer has no bias. Such layers have more algorithms to choose
+	// from: the bits of the others are fixed by released recipes.
+	NoBias bool `json:",omitempty"`
 }
 
 // TooSmall is the error for an image that is smaller than a single window.

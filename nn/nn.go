@@ -96,7 +96,9 @@ type Tensor struct {
 	Dims        []int  // row-major; weights are [out][in][height][width] or [out][in]
 	Offset, Len int
 	Role        gradient.Role
-	Factors     bool // see gradient.Tensor
+	Factors     bool    // see gradient.Tensor
+	Frozen      bool    // training does not change it
+	Momentum    float32 // of a statistic
 }
 
 // Info describes one layer in a summary.

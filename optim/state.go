@@ -13,10 +13,12 @@ const DigestTag = "convoy state 1"
 
 // Tensor is a part of the vector of parameters, as gradient.Tensor describes it.
 type Tensor struct {
-	Name    string // PyTorch's, such as "0.weight"
-	Dims    []int
-	Role    gradient.Role
-	Factors bool // the gradient can travel as factors
+	Name     string // PyTorch's, such as "0.weight"
+	Dims     []int
+	Role     gradient.Role
+	Factors  bool    // the gradient can travel as factors
+	Frozen   bool    // training does not change it
+	Momentum float32 // of a statistic
 }
 
 // Len is the number of elements.
