@@ -13,27 +13,36 @@ package gradient
 
 import (
 	"fmt"
+	"sort"
 
 	"convoy/internal/floats"
 )
 
 // A Form is the layout of the gradients of a job. The gradient over some examples is
 //
-//	[Sums floats: sums over the examples, for all other parameters in their order]
+//	[Sums floats: sums over the examples, for all other parameters that are not frozen, in their order]
 //	[Row floats of the first example] [Row floats of the second] …
 //
 // A row has x, then gy, of each of Products. To join the gradients of two blocks of
 // examples, add their sums and append the rows of the second to those of the first.
 type Form struct {
-	Params   int // floats of the gradient without factors
+	Params   int // number of parameters
 	Sums     int
 	Row      int
 	Products []Product // in the order of the parameters
 	// Statistics are the parts of the sums that belong to running means and variances.
 	Statistics []Span
+
+	frozen []gap // in the order of the parameters
 }
 
-// A Span is elements [First, End) of a gradient.
+// A gap is a run of frozen parameters.
+type gap struct {
+	Span
+	total int // frozen parameters up to its end
+}
+
+// A Span is elements [First, End) of a vector.
 type Span struct{ First, End int }
 
 // A Product is a fully connected layer whose gradient travels as factors. Its weights and
@@ -74,22 +83,54 @@ func ForLinks(layout []Tensor, batch int) *Form {
 // formWith returns the form in which the chosen fully connected layers have factors.
 func formWith(layout []Tensor, chosen func(weights Tensor) bool) *Form {
 	f, products := &Form{}, 0
-	for _, t := range layout {
-		if t.Factors && chosen(t) {
+	for i, t := range layout {
+		switch {
+		case t.Frozen:
+			f.freeze(t.Len())
+		case t.Factors && !layout[i+1].Frozen && chosen(t):
 			p := Product{First: f.Params, In: t.Dims[1], Out: t.Dims[0], At: f.Row}
 			f.Products = append(f.Products, p)
 			f.Row += p.In + p.Out
 			products += p.Len()
-		}
-		if t.Role == Statistic {
-			first := f.Params - products
+		case t.Role == Statistic:
+			first := f.unfrozen(f.Params) - products
 			f.Statistics = append(f.Statistics, Span{first, first + t.Len()})
 		}
 		f.Params += t.Len()
 	}
-	f.Sums = f.Params - products
+	f.Sums = f.unfrozen(f.Params) - products
 	return f
 }
+
+// freeze leaves out the n parameters that follow those of f.
+func (f *Form) freeze(n int) {
+	if len(f.frozen) == 0 || f.frozen[len(f.frozen)-1].End < f.Params {
+		f.frozen = append(f.frozen, gap{Span{f.Params, f.Params}, f.Params - f.unfrozen(f.Params)})
+	}
+	last := &f.frozen[len(f.frozen)-1]
+	last.End, last.total = last.End+n, last.total+n
+}
+
+// unfrozen counts the parameters before end that are not frozen.
+func (f *Form) unfrozen(end int) int {
+	i := sort.Search(len(f.frozen), func(i int) bool { return f.frozen[i].First >= end })
+	if i == 0 {
+		return end
+	}
+	return max(end, f.frozen[i-1].End) - f.frozen[i-1].total
+}
+
+// Frozen returns the first run of frozen parameters among [low, high), or [high, high).
+func (f *Form) Frozen(low, high int) Span {
+	i := sort.Search(len(f.frozen), func(i int) bool { return f.frozen[i].End > low })
+	if i == len(f.frozen) {
+		return Span{high, high}
+	}
+	return f.frozen[i].within(low, high)
+}
+
+// within cuts a span that ends after low down to [low, high).
+func (s Span) within(low, high int) Span { return Span{min(high, max(low, s.First)), min(high, s.End)} }
 
 // saves reports whether the factors of a fully connected layer are small enough to be sent.
 func saves(weights Tensor, batch int) bool {
@@ -105,23 +146,22 @@ func (f *Form) Rows(v []float32) []float32 { return v[f.Sums:] }
 
 // Final returns the place from which a gradient is final, if those of all parameters from
 // first on are. Networks compute gradients from the last layer to the first. Rows are final
-// when all products are.
+// when all products are. The place is 0 if all parameters before first are frozen.
 func (f *Form) Final(first, examples int) int {
 	if len(f.Products) > 0 && f.Products[0].First < first {
 		return f.Len(examples)
 	}
-	return first // no product stands before it
+	return f.unfrozen(first) // no product stands before it
 }
 
 // Statistic returns the first part of elements [low, high) of a gradient that belongs to a
 // statistic, or [high, high).
 func (f *Form) Statistic(low, high int) Span {
-	for _, s := range f.Statistics {
-		if s.End > low && s.First < high {
-			return Span{max(low, s.First), min(high, s.End)}
-		}
+	i := sort.Search(len(f.Statistics), func(i int) bool { return f.Statistics[i].End > low })
+	if i == len(f.Statistics) {
+		return Span{high, high}
 	}
-	return Span{high, high}
+	return f.Statistics[i].within(low, high)
 }
 
 // RoundBF16 rounds v, the elements of a gradient from first on, to bfloat16. Statistics
@@ -156,7 +196,7 @@ func Summed(data []float32) Vector {
 }
 
 // Window returns the place of parameters [low, high) in a gradient. None of them may
-// belong to a Product.
+// belong to a Product. Frozen ones take no room.
 func (f *Form) Window(low, high int) (first, end int) {
 	before := 0
 	for _, p := range f.Products {
@@ -167,5 +207,5 @@ func (f *Form) Window(low, high int) (first, end int) {
 			panic(fmt.Sprintf("gradient: parameters [%d,%d) have factors from %d on, not sums", low, high, p.First))
 		}
 	}
-	return low - before, high - before
+	return f.unfrozen(low) - before, f.unfrozen(high) - before
 }

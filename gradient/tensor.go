@@ -21,7 +21,7 @@ type Tensor struct {
 	// Factors marks the weights [out][in] of a fully connected layer. Its bias [out]
 	// is the next tensor. The gradient of both can travel as factors.
 	Factors bool
-	// Frozen tensors keep their values during training.
+	// Frozen tensors keep their values during training. A Form has no gradient for them.
 	Frozen bool
 	// Momentum is the weight of a step's measurement in a Statistic.
 	Momentum float32

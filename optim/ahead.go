@@ -116,7 +116,8 @@ func (o *Optimizer) workOf(task int, have func(first, end int) bool, rows bool) 
 		if product != nil {
 			work, arrived = work+(end-low)*o.grad.Examples(), rows
 		} else {
-			arrived = have(o.grad.Window(low, end))
+			first, last := o.grad.Window(low, end)
+			arrived = first == last || have(first, last)
 		}
 		if !arrived {
 			return 0, false

@@ -42,7 +42,8 @@ func TestAhead(t *testing.T) {
 	defer pool.Close()
 	layout := slices.Concat([]Tensor{
 		{Name: "weight", Dims: []int{300, 1001}, Role: gradient.Weight},
-		{Name: "mean", Dims: []int{300}, Role: gradient.Statistic},
+		{Name: "mean", Dims: []int{300}, Role: gradient.Statistic, Momentum: 0.1},
+		{Name: "frozen", Dims: []int{50_000}, Role: gradient.Weight, Frozen: true},
 	}, network)
 	partly := map[bool]int{} // states that Ahead left half updated, by whether they were undone
 	for seed := range 24 {

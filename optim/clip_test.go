@@ -71,13 +71,13 @@ func TestWeightsOnly(t *testing.T) {
 	pool := kernels.NewPool(3)
 	defer pool.Close()
 	layout := []Tensor{
-		{"0.weight", []int{3, 5}, gradient.Weight, false},
-		{"0.bias", []int{3}, gradient.Bias, false},
-		{"1.weight", []int{2, 2*digest.LeafFloats - 9}, gradient.Weight, false},
-		{"1.bias", []int{2}, gradient.Bias, false},
-		{"2.weight", []int{5, digest.LeafFloats, 1}, gradient.Weight, false},
-		{"2.bias", []int{digest.LeafFloats + 7}, gradient.Bias, false},
-		{"3.coefficient", []int{1}, gradient.Scale, false},
+		{Name: "0.weight", Dims: []int{3, 5}, Role: gradient.Weight},
+		{Name: "0.bias", Dims: []int{3}, Role: gradient.Bias},
+		{Name: "1.weight", Dims: []int{2, 2*digest.LeafFloats - 9}, Role: gradient.Weight},
+		{Name: "1.bias", Dims: []int{2}, Role: gradient.Bias},
+		{Name: "2.weight", Dims: []int{5, digest.LeafFloats, 1}, Role: gradient.Weight},
+		{Name: "2.bias", Dims: []int{digest.LeafFloats + 7}, Role: gradient.Bias},
+		{Name: "3.coefficient", Dims: []int{1}, Role: gradient.Scale},
 	}
 	n := 0
 	for _, x := range layout {

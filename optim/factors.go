@@ -76,7 +76,7 @@ func (f *factors) next(low, high int) (end int, p *product) {
 // written has parts of gradients, with products in place of factors.
 var written = sync.Pool{New: func() any { return new([]float32) }}
 
-// squareLeaves sums the squares of a task's leaves of the gradient, without statistics.
+// squareLeaves sums the squares of a task's leaves of the gradient.
 func (o *Optimizer) squareLeaves(task int) {
 	v := written.Get().(*[]float32)
 	low, high := o.factors.part(task, o.grad.Params)
@@ -85,11 +85,7 @@ func (o *Optimizer) squareLeaves(task int) {
 		end, p := o.factors.next(at, high)
 		dst := (*v)[at-low : end-low]
 		if p == nil {
-			first, last := o.grad.Window(at, end)
-			copy(dst, o.grad.Data[first:])
-			for s := o.grad.Statistic(first, last); s.First < last; s = o.grad.Statistic(s.End, last) {
-				clear(dst[s.First-first : s.End-first])
-			}
+			o.copySums(dst, at)
 		} else {
 			p.Write(dst, at-p.first)
 		}
@@ -99,4 +95,19 @@ func (o *Optimizer) squareLeaves(task int) {
 		o.squares[low/digest.LeafFloats+i] = kernels.SumOfSquares(digest.LeafAt(*v, i))
 	}
 	written.Put(v)
+}
+
+// copySums writes the gradient of the parameters from low on, which have no factors, to dst.
+// Statistics and frozen parameters get zeros.
+func (o *Optimizer) copySums(dst []float32, low int) {
+	for len(dst) > 0 {
+		frozen := o.grad.Frozen(low, low+len(dst))
+		first, last := o.grad.Window(low, frozen.First)
+		copy(dst, o.grad.Data[first:last])
+		for s := o.grad.Statistic(first, last); s.First < last; s = o.grad.Statistic(s.End, last) {
+			clear(dst[s.First-first : s.End-first])
+		}
+		clear(dst[frozen.First-low : frozen.End-low])
+		dst, low = dst[frozen.End-low:], frozen.End
+	}
 }

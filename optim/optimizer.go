@@ -43,13 +43,6 @@ type Optimizer struct {
 	squares        []float64 // sums of the squares of each leaf of the gradient
 }
 
-// A span is parameters that are updated alike, from the end of the span before to end.
-type span struct {
-	end       int
-	statistic bool
-	scalars   kernels.Scalars
-}
-
 // A Total writes the elements from first on of a sum of gradients into dst. It is
 // called for several parts at a time.
 type Total func(dst []float32, first int)
@@ -100,28 +93,6 @@ func (o *Optimizer) begin(s *State, g gradient.Vector, at Step) {
 }
 
 func (o *Optimizer) end() { o.state, o.grad = nil, gradient.Vector{} }
-
-// plan computes the scalars of a step, and joins neighbours that have the same.
-func (o *Optimizer) plan(at Step) {
-	var scalars [gradient.Statistic]kernels.Scalars // by role
-	for r := range scalars {
-		scalars[r] = o.rule.At(at, gradient.Role(r))
-	}
-	end := 0
-	o.spans = o.spans[:0]
-	for _, t := range o.state.Layout {
-		end += t.Len()
-		s := span{end, t.Role == gradient.Statistic, statisticScalars}
-		if !s.statistic {
-			s.scalars = scalars[t.Role]
-		}
-		if n := len(o.spans); n > 0 && o.spans[n-1].statistic == s.statistic && o.spans[n-1].scalars == s.scalars {
-			o.spans[n-1].end = end
-		} else {
-			o.spans = append(o.spans, s)
-		}
-	}
-}
 
 // Digest is s.Digest().
 func (o *Optimizer) Digest(s *State) digest.Sum {
@@ -261,35 +232,6 @@ func (o *Optimizer) stateLeaves(task int) {
 		for slot, v := range o.state.Slots {
 			o.leaves[1+slot][i] = digest.LeafOf(digest.LeafAt(v, i))
 		}
-	}
-}
-
-// updateRange updates elements [low, high).
-func (o *Optimizer) updateRange(low, high int) {
-	for i := range o.spans {
-		s := &o.spans[i]
-		if end := min(high, s.end); low < end {
-			o.updateAlike(s, low, end)
-			low = end
-		}
-	}
-}
-
-// updateAlike updates elements [low, high) of a span.
-func (o *Optimizer) updateAlike(s *span, low, high int) {
-	rule := kernels.Rule(o.rule)
-	if s.statistic {
-		rule = statistics{}
-	}
-	for low < high {
-		end, product := o.factors.next(low, high)
-		if product == nil {
-			first, last := o.grad.Window(low, end)
-			kernels.Apply(rule, s.scalars, o.state.Params, o.state.Slots, low, o.grad.Data[first:last])
-		} else {
-			product.Apply(rule, s.scalars, o.state.Params, o.state.Slots, low, end-low, low-product.first)
-		}
-		low = end
 	}
 }
 

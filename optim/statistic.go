@@ -9,9 +9,6 @@ import "convoy/kernels"
 // Their gradient g is the value that the step measured.
 type statistics struct{}
 
-// statisticScalars has PyTorch's default momentum of batch normalisation.
-var statisticScalars = kernels.Scalars{Scale: 1, LR: 0.1}
-
 func (statistics) Update(b *kernels.Block) {
 	for i := range b.Rows {
 		p := b.Row(b.Params, i)

@@ -14,7 +14,7 @@ import (
 func TestStatistic(t *testing.T) {
 	layout := slices.Concat(linear("0", 600, 600), []Tensor{
 		{Name: "1.weight", Dims: []int{3}, Role: gradient.Scale},
-		{Name: "1.running_mean", Dims: []int{3}, Role: gradient.Statistic},
+		{Name: "1.running_mean", Dims: []int{3}, Role: gradient.Statistic, Momentum: 0.4},
 		{Name: "2.weight", Dims: []int{2, 3}, Role: gradient.Weight},
 	})
 	rule := SGD{Momentum: 0.9, WeightDecay: 0.5, ClipNorm: 1}
@@ -33,7 +33,7 @@ func TestStatistic(t *testing.T) {
 	}
 	o.Apply(s, g, Step{LR: 100, Clip: clip}, false)
 	for i, was := range []float32{1, 2, 3} {
-		want := 0.9*float64(was) + 0.1*float64(measured[i])
+		want := 0.6*float64(was) + 0.4*float64(measured[i])
 		if got := float64(s.Params[mean+i]); math.Abs(got-want) > 1e-6*math.Abs(want) {
 			t.Errorf("running mean %d is %v, want %v", i, got, want)
 		}

@@ -104,6 +104,9 @@ func early(ctx context.Context, c Compute, part Computed, post func(Event)) func
 	}
 	last := chunks - 1 // chunk that is not final
 	return func(from int) {
+		if from == 0 {
+			return // the rest is frozen, and the whole result follows with its sums
+		}
 		before := last
 		for state.Begin(len(part.Data), chunks, last) >= from {
 			last--
