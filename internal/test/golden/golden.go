@@ -41,13 +41,17 @@ func Dir(t testing.TB) string {
 	return "testdata"
 }
 
-// Each runs f as a subtest for each case of Dir whose name matches the pattern
-// (of filepath.Match, without .safetensors), and fails if there is none.
+// Each runs f as a subtest for each case in Dir and its folder modern whose name matches
+// the pattern (of filepath.Match, without .safetensors), and fails if there is none.
 func Each(t *testing.T, pattern string, f func(t *testing.T, c Case)) {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join(Dir(t), pattern+".safetensors"))
-	if err != nil {
-		t.Fatal(err)
+	var paths []string
+	for _, folder := range []string{"", "modern"} {
+		found, err := filepath.Glob(filepath.Join(Dir(t), folder, pattern+".safetensors"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		paths = append(paths, found...)
 	}
 	if len(paths) == 0 {
 		t.Fatalf("no case %s.safetensors in %s: set %s to the folder of golden cases", pattern, Dir(t), Env)
