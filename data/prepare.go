@@ -211,6 +211,12 @@ func (p *Preparation) give(w *workspace) {
 func valuesOf(m Manifest, in job.Input) ([]pixelValues, error) {
 	values := make([]pixelValues, m.Channels)
 	mean, deviation := m.Moments()
+	if in.Normalize == job.NormalizeImageNet {
+		var err error
+		if mean, deviation, err = ImageNetMoments(m.Channels); err != nil {
+			return nil, err
+		}
+	}
 	for c := range values {
 		if in.Normalize == job.NormalizeSet && deviation[c] == 0 {
 			return nil, fmt.Errorf("data set %s: channel %d has one value in all training examples and cannot be normalised by its deviation: set input.normalize to %s", m.Name, c, job.NormalizeUnit)
@@ -223,7 +229,7 @@ func valuesOf(m Manifest, in job.Input) ([]pixelValues, error) {
 				// Divide as ToTensor does. Multiplying by 1/255 would change
 				// the last bit.
 				of[v] = float32(v) / 255
-			case job.NormalizeSet:
+			case job.NormalizeSet, job.NormalizeImageNet:
 				of[v] = float32((x - mean[c]) / deviation[c])
 			case job.NormalizeRange:
 				low, high := float64(in.Low), float64(in.High)

@@ -34,6 +34,8 @@ const (
 	NormalizeUnit  = "unit"    // v ÷ 255, as in torchvision's ToTensor
 	NormalizeSet   = "dataset" // v ÷ 255, then (x − mean) ÷ deviation of the channel over the training examples, as in torchvision's Normalize
 	NormalizeRange = "range"   // linear, from Low for v = 0 to High for v = 255
+
+	NormalizeImageNet = "imagenet" // like NormalizeSet, with ImageNet's mean and deviation
 )
 
 // Augment says how training examples are changed at random, differently in each
@@ -133,11 +135,11 @@ func checkInput(i Input, a Augment) (key string, err error) {
 
 func checkNormalize(n string) error {
 	switch n {
-	case NormalizeAuto, NormalizeUnit, NormalizeSet, NormalizeRange:
+	case NormalizeAuto, NormalizeUnit, NormalizeSet, NormalizeImageNet, NormalizeRange:
 		return nil
 	}
-	return fmt.Errorf("input.normalize %q: want %s (the model's own), %s (÷ 255), %s (by its mean and deviation) or %s (input.low to input.high)",
-		clip(n), NormalizeAuto, NormalizeUnit, NormalizeSet, NormalizeRange)
+	return fmt.Errorf("input.normalize %q: want %s (the model's own), %s (÷ 255), %s (by its mean and deviation), %s (by ImageNet's) or %s (input.low to input.high)",
+		clip(n), NormalizeAuto, NormalizeUnit, NormalizeSet, NormalizeImageNet, NormalizeRange)
 }
 
 // sides matches a height and a width, such as 96x128.
