@@ -14,6 +14,9 @@ type Start struct {
 	Epochs   int    `json:"epochs"`   // epochs that led to the state
 	State    string `json:"state"`    // its digest, 64 hex digits
 	Manifest string `json:"manifest"` // digest of the manifest of the pieces in which the state travels
+	// Missed is the number of training steps in Epochs minus the number that Adam's moments
+	// have seen. It is 0 unless the optimizer or the batch has changed.
+	Missed int `json:"missed,omitempty"`
 	// Run tells people which run this job continues. It is not part of the
 	// recipe.
 	Run string `json:"-"`
@@ -25,6 +28,7 @@ var startKeys = []key{
 	wholeKey("schedule.start.epochs", func(f *File) *int { return &f.Schedule.Start.Epochs }, 0, maxCount),
 	textKey("schedule.start.state", func(f *File) *string { return &f.Schedule.Start.State }, noCheck),
 	textKey("schedule.start.manifest", func(f *File) *string { return &f.Schedule.Start.Manifest }, noCheck),
+	wholeKey("schedule.start.missed", func(f *File) *int { return &f.Schedule.Start.Missed }, -maxCount, maxCount),
 	textKey("schedule.start.run", func(f *File) *string { return &f.Schedule.Start.Run }, checkStartRun),
 }
 
@@ -62,6 +66,9 @@ func (s Start) write(line func(format string, args ...any)) {
 		return
 	}
 	line("  start:\n    epochs: %d\n    state: %q\n    manifest: %q", s.Epochs, s.State, s.Manifest)
+	if s.Missed != 0 {
+		line("    missed: %d", s.Missed)
+	}
 	if s.Run != "" {
 		line("    run: %s", quoted(s.Run))
 	}
