@@ -44,8 +44,9 @@ type Envelope struct {
 	Job  string          `protobuf:"bytes,10,opt,name=job,proto3" json:"job,omitempty"`
 	From string          `protobuf:"bytes,11,opt,name=from,proto3" json:"from,omitempty"` // worker or replica ID
 	// the message's floats are bfloat16, the upper halves of float32
-	Bf16          bool   `protobuf:"varint,13,opt,name=bf16,proto3" json:"bf16,omitempty"`
-	Cluster       string `protobuf:"bytes,14,opt,name=cluster,proto3" json:"cluster,omitempty"` // uid of the cluster, since another cluster may have the same name
+	Bf16          bool     `protobuf:"varint,13,opt,name=bf16,proto3" json:"bf16,omitempty"`
+	Cluster       string   `protobuf:"bytes,14,opt,name=cluster,proto3" json:"cluster,omitempty"` // uid of the cluster, since another cluster may have the same name
+	Exact         []*Exact `protobuf:"bytes,18,rep,name=exact,proto3" json:"exact,omitempty"`     // with bf16, in ascending order
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -230,6 +231,13 @@ func (x *Envelope) GetCluster() string {
 	return ""
 }
 
+func (x *Envelope) GetExact() []*Exact {
+	if x != nil {
+		return x.Exact
+	}
+	return nil
+}
+
 type isEnvelope_Body interface {
 	isEnvelope_Body()
 }
@@ -306,6 +314,59 @@ func (*Envelope_Addend) isEnvelope_Body() {}
 
 func (*Envelope_Part) isEnvelope_Body() {}
 
+// Exact has floats of a message that are not rounded to bfloat16: running means and variances.
+type Exact struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint32                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"` // index among the message's floats
+	Values        []float32              `protobuf:"fixed32,2,rep,packed,name=values,proto3" json:"values,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Exact) Reset() {
+	*x = Exact{}
+	mi := &file_wire_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Exact) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Exact) ProtoMessage() {}
+
+func (x *Exact) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Exact.ProtoReflect.Descriptor instead.
+func (*Exact) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Exact) GetFirst() uint32 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *Exact) GetValues() []float32 {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
 // Hello is a worker's heartbeat. All replicas receive it.
 type Hello struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -332,7 +393,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_wire_proto_msgTypes[1]
+	mi := &file_wire_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -344,7 +405,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[1]
+	mi := &file_wire_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -357,7 +418,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{1}
+	return file_wire_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Hello) GetIncarnation() string {
@@ -497,7 +558,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_wire_proto_msgTypes[2]
+	mi := &file_wire_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +570,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[2]
+	mi := &file_wire_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +583,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{2}
+	return file_wire_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Plan) GetVersion() uint64 {
@@ -598,7 +659,7 @@ type Exchange struct {
 
 func (x *Exchange) Reset() {
 	*x = Exchange{}
-	mi := &file_wire_proto_msgTypes[3]
+	mi := &file_wire_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -610,7 +671,7 @@ func (x *Exchange) String() string {
 func (*Exchange) ProtoMessage() {}
 
 func (x *Exchange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[3]
+	mi := &file_wire_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -623,7 +684,7 @@ func (x *Exchange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Exchange.ProtoReflect.Descriptor instead.
 func (*Exchange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{3}
+	return file_wire_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Exchange) GetWorkers() []*Peer {
@@ -672,7 +733,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_wire_proto_msgTypes[4]
+	mi := &file_wire_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -684,7 +745,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[4]
+	mi := &file_wire_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -697,7 +758,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{4}
+	return file_wire_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Peer) GetId() string {
@@ -728,7 +789,7 @@ type Addend struct {
 
 func (x *Addend) Reset() {
 	*x = Addend{}
-	mi := &file_wire_proto_msgTypes[5]
+	mi := &file_wire_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -740,7 +801,7 @@ func (x *Addend) String() string {
 func (*Addend) ProtoMessage() {}
 
 func (x *Addend) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[5]
+	mi := &file_wire_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -753,7 +814,7 @@ func (x *Addend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Addend.ProtoReflect.Descriptor instead.
 func (*Addend) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{5}
+	return file_wire_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Addend) GetStep() uint64 {
@@ -807,7 +868,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_wire_proto_msgTypes[6]
+	mi := &file_wire_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +880,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[6]
+	mi := &file_wire_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +893,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{6}
+	return file_wire_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Part) GetRecipeHash() []byte {
@@ -883,7 +944,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_wire_proto_msgTypes[7]
+	mi := &file_wire_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +956,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[7]
+	mi := &file_wire_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +969,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{7}
+	return file_wire_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Want) GetStep() uint64 {
@@ -964,7 +1025,7 @@ type Partial struct {
 
 func (x *Partial) Reset() {
 	*x = Partial{}
-	mi := &file_wire_proto_msgTypes[8]
+	mi := &file_wire_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1037,7 @@ func (x *Partial) String() string {
 func (*Partial) ProtoMessage() {}
 
 func (x *Partial) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[8]
+	mi := &file_wire_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1050,7 @@ func (x *Partial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partial.ProtoReflect.Descriptor instead.
 func (*Partial) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{8}
+	return file_wire_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Partial) GetRecipeHash() []byte {
@@ -1098,7 +1159,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_wire_proto_msgTypes[9]
+	mi := &file_wire_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1110,7 +1171,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[9]
+	mi := &file_wire_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1123,7 +1184,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{9}
+	return file_wire_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Probe) GetStep() uint64 {
@@ -1176,7 +1237,7 @@ type Gradient struct {
 
 func (x *Gradient) Reset() {
 	*x = Gradient{}
-	mi := &file_wire_proto_msgTypes[10]
+	mi := &file_wire_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1188,7 +1249,7 @@ func (x *Gradient) String() string {
 func (*Gradient) ProtoMessage() {}
 
 func (x *Gradient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[10]
+	mi := &file_wire_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1201,7 +1262,7 @@ func (x *Gradient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gradient.ProtoReflect.Descriptor instead.
 func (*Gradient) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{10}
+	return file_wire_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Gradient) GetRecipeHash() []byte {
@@ -1258,7 +1319,7 @@ type Head struct {
 
 func (x *Head) Reset() {
 	*x = Head{}
-	mi := &file_wire_proto_msgTypes[11]
+	mi := &file_wire_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1270,7 +1331,7 @@ func (x *Head) String() string {
 func (*Head) ProtoMessage() {}
 
 func (x *Head) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[11]
+	mi := &file_wire_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1283,7 +1344,7 @@ func (x *Head) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Head.ProtoReflect.Descriptor instead.
 func (*Head) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{11}
+	return file_wire_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Head) GetRecipeHash() []byte {
@@ -1363,7 +1424,7 @@ type Quarantined struct {
 
 func (x *Quarantined) Reset() {
 	*x = Quarantined{}
-	mi := &file_wire_proto_msgTypes[12]
+	mi := &file_wire_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1436,7 @@ func (x *Quarantined) String() string {
 func (*Quarantined) ProtoMessage() {}
 
 func (x *Quarantined) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[12]
+	mi := &file_wire_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1449,7 @@ func (x *Quarantined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quarantined.ProtoReflect.Descriptor instead.
 func (*Quarantined) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{12}
+	return file_wire_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Quarantined) GetWorker() string {
@@ -1428,7 +1489,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_wire_proto_msgTypes[13]
+	mi := &file_wire_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1501,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[13]
+	mi := &file_wire_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1453,7 +1514,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{13}
+	return file_wire_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Credit) GetStep() uint64 {
@@ -1496,7 +1557,7 @@ var File_wire_proto protoreflect.FileDescriptor
 const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"wire.proto\x12\tconvoy.v1\x1a\tlog.proto\"\xf3\x04\n" +
+	"wire.proto\x12\tconvoy.v1\x1a\tlog.proto\"\x9b\x05\n" +
 	"\bEnvelope\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x10.convoy.v1.HelloH\x00R\x05hello\x12%\n" +
 	"\x04plan\x18\x02 \x01(\v2\x0f.convoy.v1.PlanH\x00R\x04plan\x12%\n" +
@@ -1515,8 +1576,12 @@ const file_wire_proto_rawDesc = "" +
 	" \x01(\tR\x03job\x12\x12\n" +
 	"\x04from\x18\v \x01(\tR\x04from\x12\x12\n" +
 	"\x04bf16\x18\r \x01(\bR\x04bf16\x12\x18\n" +
-	"\acluster\x18\x0e \x01(\tR\aclusterB\x06\n" +
-	"\x04body\"\xd6\x03\n" +
+	"\acluster\x18\x0e \x01(\tR\acluster\x12&\n" +
+	"\x05exact\x18\x12 \x03(\v2\x10.convoy.v1.ExactR\x05exactB\x06\n" +
+	"\x04body\"5\n" +
+	"\x05Exact\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\rR\x05first\x12\x16\n" +
+	"\x06values\x18\x02 \x03(\x02R\x06values\"\xd6\x03\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12-\n" +
 	"\x12arithmetic_version\x18\x02 \x01(\rR\x11arithmeticVersion\x12\x18\n" +
@@ -1636,49 +1701,51 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_wire_proto_goTypes = []any{
 	(*Envelope)(nil),    // 0: convoy.v1.Envelope
-	(*Hello)(nil),       // 1: convoy.v1.Hello
-	(*Plan)(nil),        // 2: convoy.v1.Plan
-	(*Exchange)(nil),    // 3: convoy.v1.Exchange
-	(*Peer)(nil),        // 4: convoy.v1.Peer
-	(*Addend)(nil),      // 5: convoy.v1.Addend
-	(*Part)(nil),        // 6: convoy.v1.Part
-	(*Want)(nil),        // 7: convoy.v1.Want
-	(*Partial)(nil),     // 8: convoy.v1.Partial
-	(*Probe)(nil),       // 9: convoy.v1.Probe
-	(*Gradient)(nil),    // 10: convoy.v1.Gradient
-	(*Head)(nil),        // 11: convoy.v1.Head
-	(*Quarantined)(nil), // 12: convoy.v1.Quarantined
-	(*Credit)(nil),      // 13: convoy.v1.Credit
-	(*StepRow)(nil),     // 14: convoy.v1.StepRow
-	(*Ack)(nil),         // 15: convoy.v1.Ack
-	(*Share)(nil),       // 16: convoy.v1.Share
+	(*Exact)(nil),       // 1: convoy.v1.Exact
+	(*Hello)(nil),       // 2: convoy.v1.Hello
+	(*Plan)(nil),        // 3: convoy.v1.Plan
+	(*Exchange)(nil),    // 4: convoy.v1.Exchange
+	(*Peer)(nil),        // 5: convoy.v1.Peer
+	(*Addend)(nil),      // 6: convoy.v1.Addend
+	(*Part)(nil),        // 7: convoy.v1.Part
+	(*Want)(nil),        // 8: convoy.v1.Want
+	(*Partial)(nil),     // 9: convoy.v1.Partial
+	(*Probe)(nil),       // 10: convoy.v1.Probe
+	(*Gradient)(nil),    // 11: convoy.v1.Gradient
+	(*Head)(nil),        // 12: convoy.v1.Head
+	(*Quarantined)(nil), // 13: convoy.v1.Quarantined
+	(*Credit)(nil),      // 14: convoy.v1.Credit
+	(*StepRow)(nil),     // 15: convoy.v1.StepRow
+	(*Ack)(nil),         // 16: convoy.v1.Ack
+	(*Share)(nil),       // 17: convoy.v1.Share
 }
 var file_wire_proto_depIdxs = []int32{
-	1,  // 0: convoy.v1.Envelope.hello:type_name -> convoy.v1.Hello
-	2,  // 1: convoy.v1.Envelope.plan:type_name -> convoy.v1.Plan
-	7,  // 2: convoy.v1.Envelope.want:type_name -> convoy.v1.Want
-	8,  // 3: convoy.v1.Envelope.partial:type_name -> convoy.v1.Partial
-	10, // 4: convoy.v1.Envelope.gradient:type_name -> convoy.v1.Gradient
-	14, // 5: convoy.v1.Envelope.row:type_name -> convoy.v1.StepRow
-	15, // 6: convoy.v1.Envelope.ack:type_name -> convoy.v1.Ack
-	11, // 7: convoy.v1.Envelope.head:type_name -> convoy.v1.Head
-	13, // 8: convoy.v1.Envelope.credit:type_name -> convoy.v1.Credit
-	9,  // 9: convoy.v1.Envelope.probe:type_name -> convoy.v1.Probe
-	5,  // 10: convoy.v1.Envelope.addend:type_name -> convoy.v1.Addend
-	6,  // 11: convoy.v1.Envelope.part:type_name -> convoy.v1.Part
-	3,  // 12: convoy.v1.Plan.exchange:type_name -> convoy.v1.Exchange
-	4,  // 13: convoy.v1.Exchange.workers:type_name -> convoy.v1.Peer
-	16, // 14: convoy.v1.Exchange.sources:type_name -> convoy.v1.Share
-	14, // 15: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
-	12, // 16: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	2,  // 0: convoy.v1.Envelope.hello:type_name -> convoy.v1.Hello
+	3,  // 1: convoy.v1.Envelope.plan:type_name -> convoy.v1.Plan
+	8,  // 2: convoy.v1.Envelope.want:type_name -> convoy.v1.Want
+	9,  // 3: convoy.v1.Envelope.partial:type_name -> convoy.v1.Partial
+	11, // 4: convoy.v1.Envelope.gradient:type_name -> convoy.v1.Gradient
+	15, // 5: convoy.v1.Envelope.row:type_name -> convoy.v1.StepRow
+	16, // 6: convoy.v1.Envelope.ack:type_name -> convoy.v1.Ack
+	12, // 7: convoy.v1.Envelope.head:type_name -> convoy.v1.Head
+	14, // 8: convoy.v1.Envelope.credit:type_name -> convoy.v1.Credit
+	10, // 9: convoy.v1.Envelope.probe:type_name -> convoy.v1.Probe
+	6,  // 10: convoy.v1.Envelope.addend:type_name -> convoy.v1.Addend
+	7,  // 11: convoy.v1.Envelope.part:type_name -> convoy.v1.Part
+	1,  // 12: convoy.v1.Envelope.exact:type_name -> convoy.v1.Exact
+	4,  // 13: convoy.v1.Plan.exchange:type_name -> convoy.v1.Exchange
+	5,  // 14: convoy.v1.Exchange.workers:type_name -> convoy.v1.Peer
+	17, // 15: convoy.v1.Exchange.sources:type_name -> convoy.v1.Share
+	15, // 16: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
+	13, // 17: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -1707,7 +1774,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -126,7 +126,7 @@ func (m *Machine) scatter() {
 			if low < d.From && !m.cfg.Rules.SendEarly {
 				break
 			}
-			m.sendAddend(s.index, s.unsent-1, d.Data[low:high], d.Buffer)
+			m.sendAddend(s.index, s.unsent-1, low, d.Data[low:high], d.Buffer)
 		}
 	}
 }
@@ -144,11 +144,11 @@ func (m *Machine) sendRows(d *result) {
 	}
 }
 
-func (m *Machine) sendAddend(source, chunk int, data []float32, buffer *floats.Buffer) {
+func (m *Machine) sendAddend(source, chunk, first int, data []float32, buffer *floats.Buffer) {
 	e, chain := &m.exchange, m.keeper.Chain()
 	msg := m.out.Message(&api.Envelope{Body: &api.Envelope_Addend{Addend: &api.Addend{
 		Step: uint64(m.keeper.Step()), Chain: chain[:], Plan: m.plan.version, Source: uint32(source), Chunk: uint32(chunk),
-	}}}, data, buffer)
+	}}}, first, data, buffer)
 	if to := chunk % int(e.plan.Owners); to != e.self {
 		m.out.Do(SendDirect{m.keeper.Step(), []string{bus.WorkerIn(m.cfg.Cluster, e.plan.Workers[to].Id)}, msg})
 		return
@@ -161,7 +161,7 @@ func (m *Machine) sendAddend(source, chunk int, data []float32, buffer *floats.B
 func (m *Machine) sendPart(first int, data []float32, buffer *floats.Buffer) {
 	t, chain := m.keeper.Step(), m.keeper.Chain()
 	p := &api.Part{RecipeHash: m.job.Hash[:], Step: uint64(t), Chain: chain[:], Plan: m.plan.version, First: uint64(first)}
-	m.out.Do(SendDirect{t, m.exchange.receivers, m.out.Message(&api.Envelope{Body: &api.Envelope_Part{Part: p}}, data, buffer)})
+	m.out.Do(SendDirect{t, m.exchange.receivers, m.out.Message(&api.Envelope{Body: &api.Envelope_Part{Part: p}}, first, data, buffer)})
 	_ = m.keeper.AddPart(p, data) // an earlier plan may have brought it
 }
 

@@ -100,7 +100,7 @@ func (m *Machine) joined(ev Joined) {
 		m.failed(ev.Err)
 	default:
 		m.job, m.widest, m.problem = ev.Job, cmp.Or(ev.Widest, ev.Job.Recipe.MicroBatches), ""
-		m.out.Round, m.mayUpdateAhead = ev.Job.Recipe.Rounds(), ev.UpdateAhead
+		m.mayUpdateAhead = ev.UpdateAhead
 		m.out.Do(FetchState{m.out.Job})
 	}
 }
@@ -139,6 +139,7 @@ func (m *Machine) takeState() {
 	if m.keeper == nil {
 		m.keeper = state.NewKeeper(m.job, c.State, c.Step, c.Chain)
 		m.keeper.Share(m.cfg.Runner)
+		m.out.Carry(m.keeper)
 		m.problem = "" // a fetch that failed before
 		m.out.Note("job %s: joined at step %d", m.out.Job, c.Step)
 		early := m.early

@@ -182,7 +182,7 @@ func (m *Machine) report() {
 		}
 		d.reported, d.missed, d.dropped = m.exchange.round, false, m.cfg.Rules.DropResults
 		sum := digest.OfGradient(d.Data, d.Sums)
-		m.sendPartial(d, &api.Partial{Chunks: 1, Digest: sum[:]}, nil, nil)
+		m.sendPartial(d, &api.Partial{Chunks: 1, Digest: sum[:]}, 0, nil, nil)
 	}
 }
 
@@ -236,14 +236,14 @@ func (d *result) final(chunks int) bool {
 func (m *Machine) sendChunk(d *result, chunks int) {
 	i := chunks - 1 - d.sent
 	low, high := state.Chunk(len(d.Data), chunks, i)
-	m.sendPartial(d, &api.Partial{Chunk: uint32(i), Chunks: uint32(chunks)}, d.Data[low:high], d.Buffer)
+	m.sendPartial(d, &api.Partial{Chunk: uint32(i), Chunks: uint32(chunks)}, low, d.Data[low:high], d.Buffer)
 }
 
 // sendPartial completes p with what all messages of a result say, and sends it to the leader.
-func (m *Machine) sendPartial(d *result, p *api.Partial, data []float32, buffer *floats.Buffer) {
+func (m *Machine) sendPartial(d *result, p *api.Partial, first int, data []float32, buffer *floats.Buffer) {
 	chain := m.keeper.Chain()
 	p.RecipeHash, p.Step, p.Chain = m.job.Hash[:], uint64(d.Step), chain[:]
 	p.Low, p.High, p.ComputeNanos = uint32(d.Node.Low), uint32(d.Node.High), uint64(d.took)
 	p.LossSum, p.Correct, p.Top5, p.Examples = d.Sums.Loss, uint32(d.Sums.Correct), uint32(d.Sums.Top5), uint32(d.Sums.Examples)
-	m.out.SendFloats(bus.ReplicaIn(m.cfg.Cluster, m.plan.leader), &api.Envelope{Body: &api.Envelope_Partial{Partial: p}}, data, buffer)
+	m.out.SendFloats(bus.ReplicaIn(m.cfg.Cluster, m.plan.leader), &api.Envelope{Body: &api.Envelope_Partial{Partial: p}}, first, data, buffer)
 }

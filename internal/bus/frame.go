@@ -126,6 +126,9 @@ func Decode(frame []byte) (Message, error) {
 		m.Buffer.Release()
 		return Message{}, err
 	}
+	for _, e := range m.Exact {
+		copy(m.Data[e.First:], e.Values)
+	}
 	return m, nil
 }
 

@@ -73,7 +73,26 @@ func (m Message) Check() error {
 	if len(m.Data) > 0 && !m.vector() {
 		return fmt.Errorf("%d floats follow a message of kind %T", len(m.Data), m.Body)
 	}
-	if m.GetBf16() && !floats.IsBF16(m.Data) {
+	if m.Bf16 {
+		return m.checkRounded()
+	}
+	if len(m.Exact) > 0 {
+		return errors.New("the head has exact floats, but no floats are rounded")
+	}
+	return nil
+}
+
+// checkRounded checks that the floats are bfloat16, except for those that the head has exactly.
+func (m Message) checkRounded() error {
+	at, rounded := 0, true
+	for _, e := range m.Exact {
+		if int64(e.First) < int64(at) || int64(e.First) > int64(len(m.Data)-len(e.Values)) {
+			return fmt.Errorf("%d exact floats from %d on: want them within [%d,%d)", len(e.Values), e.First, at, len(m.Data))
+		}
+		rounded = rounded && floats.IsBF16(m.Data[at:e.First])
+		at = int(e.First) + len(e.Values)
+	}
+	if !rounded || !floats.IsBF16(m.Data[at:]) {
 		return errors.New("floats that are no bfloat16 follow a head that says they are: round them first")
 	}
 	return nil

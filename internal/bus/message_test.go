@@ -51,6 +51,7 @@ func everyKind() []Message {
 		{Envelope: &api.Envelope{Body: &api.Envelope_Partial{Partial: partial}}, Data: []float32{1, 2, 3}},
 		{Envelope: &api.Envelope{Body: &api.Envelope_Partial{Partial: &api.Partial{Chunks: 1}}}}, // an evaluation
 		chunk("c1", 0, 1000),
+		{Envelope: &api.Envelope{Bf16: true, Exact: []*api.Exact{{First: 1, Values: []float32{1.001}}}, Body: &api.Envelope_Part{Part: &api.Part{}}}, Data: []float32{1, 1.001, 2}},
 		{Envelope: &api.Envelope{Bf16: true, Body: &api.Envelope_Partial{Partial: &api.Partial{Low: 4, High: 8, Chunks: 1}}}, Data: []float32{1, -2.5, float32(math.Inf(-1)), 0x1p-126}},
 		{Envelope: &api.Envelope{Body: &api.Envelope_Row{Row: &api.StepRow{Step: 4, Chain: make([]byte, 32)}}}},
 		{Envelope: &api.Envelope{Body: &api.Envelope_Ack{Ack: &api.Ack{Replica: "c2", Received: 7}}}},
@@ -113,7 +114,19 @@ func TestEncodeAppends(t *testing.T) {
 func badMessages() map[string]Message {
 	finer := chunk("c1", 0, 4)
 	finer.Bf16 = true
+	exact := func(bf16 bool, firsts ...uint32) Message {
+		m := chunk("c1", 0, 4)
+		m.Bf16, m.Data = bf16, []float32{1.001, 1, 1, 1}
+		for _, first := range firsts {
+			m.Exact = append(m.Exact, &api.Exact{First: first, Values: m.Data[:2]})
+		}
+		return m
+	}
 	return map[string]Message{
+		"exact without bf16":  exact(false, 0),
+		"exact past the end":  exact(true, 0, 3),
+		"exact twice":         exact(true, 0, 1),
+		"exact elsewhere":     exact(true, 2),
 		"no envelope":         {},
 		"no body":             {Envelope: &api.Envelope{From: "c1"}},
 		"no sender":           {Envelope: &api.Envelope{Body: plan(1).Body}},

@@ -101,7 +101,7 @@ func NewMachine(cfg MachineConfig, j *state.Job, record *api.JobRecord) *Machine
 	m := &Machine{
 		cfg: cfg, job: j, record: record, workers: Workers{},
 		members: members{self: cfg.Self, voters: cfg.Voters, joining: cfg.Joining},
-		out:     wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self, Job: j.ID, Round: j.Recipe.Rounds()},
+		out:     wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self, Job: j.ID},
 	}
 	for id, w := range cfg.Workers {
 		own := *w
@@ -121,6 +121,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		m.received(ev.Message)
 	case Prepared:
 		m.keeper = ev.Keeper
+		m.out.Carry(m.keeper)
 		m.noteFigures(nil)
 		m.acknowledge()
 	case Leading:

@@ -6,9 +6,11 @@ package wire
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"convoy/api"
+	"convoy/gradient"
 	"convoy/internal/bus"
 	"convoy/internal/bus/mesh"
 	"convoy/internal/floats"
@@ -57,10 +59,18 @@ type Outbox struct {
 	From    string // replica or worker
 	Job     string // "" without one
 	Term    uint64 // of the leader, as far as it is known here
-	Round   bool   // vectors travel as bfloat16
 
+	rounded *gradient.Form // of vectors that travel as bfloat16, else nil
 	actions []any
 	awake   time.Duration // since when the process has not stood still
+}
+
+// Carry sets the format of vectors to that of a keeper's job.
+func (o *Outbox) Carry(k *state.Keeper) {
+	o.rounded = nil
+	if k.Job().Recipe.Rounds() {
+		o.rounded = k.Form()
+	}
 }
 
 // Begin starts a step.
@@ -81,17 +91,22 @@ func (o *Outbox) Do(action any) { o.actions = append(o.actions, action) }
 func (o *Outbox) Note(format string, args ...any) { o.Do(Note{fmt.Sprintf(format, args...)}) }
 
 // Send sends a message without a vector.
-func (o *Outbox) Send(subject string, e *api.Envelope) { o.SendFloats(subject, e, nil, nil) }
+func (o *Outbox) Send(subject string, e *api.Envelope) { o.SendFloats(subject, e, 0, nil, nil) }
 
-// SendFloats sends part of a vector. buffer holds its memory, or is nil.
-func (o *Outbox) SendFloats(subject string, e *api.Envelope, data []float32, buffer *floats.Buffer) {
-	o.Do(Send{subject, o.Message(e, data, buffer)})
+// SendFloats sends the elements of a vector from first on. buffer holds their memory, or is nil.
+func (o *Outbox) SendFloats(subject string, e *api.Envelope, first int, data []float32, buffer *floats.Buffer) {
+	o.Do(Send{subject, o.Message(e, first, data, buffer)})
 }
 
 // Message completes a message and retains its buffer.
-func (o *Outbox) Message(e *api.Envelope, data []float32, buffer *floats.Buffer) bus.Message {
+func (o *Outbox) Message(e *api.Envelope, first int, data []float32, buffer *floats.Buffer) bus.Message {
 	e.Job, e.From, e.Term = o.Job, o.From, o.Term
-	e.Bf16 = len(data) > 0 && o.Round
+	e.Bf16 = len(data) > 0 && o.rounded != nil
+	if end := first + len(data); e.Bf16 {
+		for s := o.rounded.Statistic(first, end); s.First < end; s = o.rounded.Statistic(s.End, end) {
+			e.Exact = append(e.Exact, &api.Exact{First: uint32(s.First - first), Values: slices.Clone(data[s.First-first : s.End-first])})
+		}
+	}
 	buffer.Retain()
 	return bus.Message{Envelope: e, Data: data, Buffer: buffer}
 }
@@ -104,7 +119,7 @@ func (o *Outbox) SendChunk(subject string, g *state.Gradient, i int) {
 	if i == 0 {
 		chunk.Row = g.Row
 	}
-	o.SendFloats(subject, &api.Envelope{Body: &api.Envelope_Gradient{Gradient: chunk}}, g.Data[low:high], g.Buffer)
+	o.SendFloats(subject, &api.Envelope{Body: &api.Envelope_Gradient{Gradient: chunk}}, low, g.Data[low:high], g.Buffer)
 }
 
 // SendRow sends the row of a gradient without chunks, which closes it.
