@@ -8,14 +8,15 @@ import (
 )
 
 // augmenter changes training examples at random: first it moves them (crop or
-// shift), then it flips them, then it changes their colours. It follows
-// torchvision's RandomCrop, RandomHorizontalFlip and ColorJitter, but works on
+// shift), then it flips them, changes their colours and cuts a square out. It
+// follows torchvision's RandomCrop, RandomHorizontalFlip and ColorJitter, but works on
 // bytes and uses only integers.
 type augmenter struct {
 	job.Augment
 	channels, height, width int
 	seed                    uint64
 	factors                 [3]factorRange // brightness, contrast, saturation
+	mean                    []byte         // of each channel, for Cutout
 }
 
 // one is the factor 1. Factors are multiples of 2⁻¹⁶.
@@ -36,10 +37,11 @@ func newAugmenter(a job.Augment, channels, height, width int, seed uint64) augme
 
 // changes holds the random changes of one example.
 type changes struct {
-	flip   bool
-	dy, dx int       // the pixel at (y, x) comes from (y+dy, x+dx)
-	order  [3]int    // order of the colour changes
-	factor [3]uint32 // of brightness, contrast, saturation
+	flip       bool
+	dy, dx     int       // the pixel at (y, x) comes from (y+dy, x+dx)
+	order      [3]int    // order of the colour changes
+	factor     [3]uint32 // of brightness, contrast, saturation
+	cutY, cutX int       // centre of the square that is cut out
 }
 
 // draw returns the changes of an example in an epoch. It always draws the
@@ -52,6 +54,10 @@ func (g *augmenter) draw(epoch, example int) changes {
 	c.order = orders[below(&s, len(orders))]
 	for k, f := range g.factors {
 		c.factor[k] = f.low + uint32(below(&s, int(f.count)))
+	}
+	c.cutY, c.cutX = below(&s, g.height), below(&s, g.width)
+	if g.Alternate && epoch > 0 {
+		c.flip = g.draw(0, example).flip != (epoch%2 == 1)
 	}
 	return c
 }
@@ -87,6 +93,30 @@ func (g *augmenter) apply(w *workspace, epoch, i int) {
 			saturate(w.image, c.factor[k])
 		}
 	}
+	g.cutOut(w.image, c)
+}
+
+// cutOut fills the part of a square that lies in the image with the mean colour.
+func (g *augmenter) cutOut(pixels []byte, c changes) {
+	top, left := c.cutY-g.Cutout/2, c.cutX-g.Cutout/2
+	for channel, mean := range g.mean {
+		for y := max(top, 0); y < min(top+g.Cutout, g.height); y++ {
+			row := pixels[(channel*g.height+y)*g.width:]
+			for x := max(left, 0); x < min(left+g.Cutout, g.width); x++ {
+				row[x] = mean
+			}
+		}
+	}
+}
+
+// meanColour returns the mean of each channel over the training examples.
+func meanColour(m Manifest) []byte {
+	means, _ := m.Moments()
+	colour := make([]byte, len(means))
+	for c, mean := range means {
+		colour[c] = byte(math.Round(255 * mean))
+	}
+	return colour
 }
 
 // move sets dst[y][x] = src[y+dy][x+dx] in every channel and then flips the

@@ -125,3 +125,37 @@ func TestDraw(t *testing.T) {
 		t.Errorf("%+v without flip, contrast and saturation, %+v with", c, colour)
 	}
 }
+
+// Alternating flips begin like random ones, and neither they nor cutout change other draws.
+func TestAlternate(t *testing.T) {
+	random := newAugmenter(job.Augment{Flip: true, Shift: 2}, 1, 8, 8, 1)
+	g := newAugmenter(job.Augment{Flip: true, Shift: 2, Alternate: true, Cutout: 2}, 1, 8, 8, 1)
+	for example := range 20 {
+		for epoch := range 4 {
+			want := random.draw(epoch, example)
+			if epoch > 0 {
+				want.flip = !g.draw(epoch-1, example).flip
+			}
+			if got := g.draw(epoch, example); got != want {
+				t.Fatalf("example %d in epoch %d: %+v, want %+v", example, epoch, got, want)
+			}
+		}
+	}
+}
+
+// The square lies around every pixel some time, and ends at the edges.
+func TestCutout(t *testing.T) {
+	g := newAugmenter(job.Augment{Cutout: 2}, 2, 2, 3, 1)
+	g.mean = []byte("ab")
+	var got []string
+	for example := range 50 {
+		w := &workspace{image: []byte("............")}
+		g.apply(w, 0, example)
+		got = append(got, string(w.image))
+	}
+	slices.Sort(got)
+	want := []string{".aa....bb...", ".aa.aa.bb.bb", "a.....b.....", "a..a..b..b..", "aa....bb....", "aa.aa.bb.bb."}
+	if got = slices.Compact(got); !slices.Equal(got, want) {
+		t.Errorf("images %q, want %q", got, want)
+	}
+}

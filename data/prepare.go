@@ -52,6 +52,7 @@ func NewPreparation(m Manifest, in job.Input, a job.Augment, seed uint64) (*Prep
 	d := m.ForRecipe()
 	p := &Preparation{channels: m.Channels, height: m.Height, width: m.Width, pad: in.Pad, seed: seed}
 	p.augment = newAugmenter(a, p.channels, p.height, p.width, seed)
+	p.augment.mean = meanColour(m)
 	p.toHeight, p.toWidth = in.Size(d)
 	if h, w := in.Resized(d); h != m.Height || w != m.Width {
 		p.resizer = NewResizer(m.Height, m.Width, h, w)

@@ -37,13 +37,40 @@ func (f File) Check() error {
 	if err := checkWire(f.Wire.Format, f.Wire.unit(), f.MicroBatches); err != nil {
 		return f.Errorf("wire.unit", "%w", err)
 	}
-	switch o := f.Optimizer; {
-	case o.Nesterov && o.Momentum == 0:
-		return f.Errorf("optimizer.nesterov", "optimizer.nesterov needs a momentum: set optimizer.momentum, for example to 0.9, or leave nesterov out")
-	case f.Workers.Max != 0 && f.Workers.Max < f.Workers.Min:
+	if key, err := f.checkTraining(); err != nil {
+		return f.Errorf(key, "%w", err)
+	}
+	if f.Workers.Max != 0 && f.Workers.Max < f.Workers.Min {
 		return f.Errorf("workers.max", "workers.max %d is below workers.min %d: raise it, or leave it out for any number", f.Workers.Max, f.Workers.Min)
 	}
 	return nil
+}
+
+// checkTraining checks the keys of loss, evaluation and optimizer against each other. It
+// returns the key that is wrong.
+func (f File) checkTraining() (key string, err error) {
+	switch {
+	case f.LabelSmoothing != 0 && f.Loss != LossAuto && f.Loss != LossCrossEntropy:
+		return "label_smoothing", fmt.Errorf("label_smoothing is for loss %s, not %s: change the loss or leave it out", LossCrossEntropy, f.Loss)
+	case f.Evaluation == Evaluation{Views: ViewsLast}:
+		return "evaluation.views", errors.New("evaluation.views last needs views: give evaluation.flip or evaluation.shift, or leave it out")
+	}
+	return f.Optimizer.check()
+}
+
+// checkTraining checks the same keys of a recipe, which may come from another process.
+func (r Recipe) checkTraining() error {
+	f := FileOf(r)
+	for _, prefix := range []string{"label_smoothing", "evaluation.", "optimizer.", "average."} {
+		if err := f.checkKeys(prefix); err != nil {
+			return err
+		}
+	}
+	if every := r.Optimizer.Average.Every; every > r.trainingSteps() {
+		return fmt.Errorf("average.every %d of %d training steps: the average would never change: give fewer", every, r.trainingSteps())
+	}
+	_, err := f.checkTraining()
+	return err
 }
 
 func (f File) checkKeysAt() error {

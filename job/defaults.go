@@ -139,6 +139,9 @@ func (s Suited) Rate(batch int) float32 {
 // gets none of them. Values that the file gives stay.
 func (f *File) suitModel(d Data) {
 	f.suited = !f.given("optimizer.lr") && f.Optimizer.LR == defaultLR
+	if f.Optimizer.canonical().Type == OptimizerAdamW && !f.given("optimizer.weight_decay") {
+		f.Optimizer.WeightDecay = adamWDecay
+	}
 	f.SuitData(d)
 }
 
@@ -153,8 +156,8 @@ func (f *File) SuitData(d Data) {
 	if _, named := suited[family(f.Model)]; named && d.Train > 0 && !f.given("batch") {
 		f.Batch = max(batchFor(d), f.MicroBatches)
 	}
-	s := SuitedTo(f.Model, d)
-	f.Optimizer.LR = s.Rate(max(1, f.Batch))
+	s, lr := f.Optimizer.suit(SuitedTo(f.Model, d), max(1, f.Batch))
+	f.Optimizer.LR = lr
 	if !f.given("optimizer.momentum") {
 		f.Optimizer.Momentum = s.Momentum
 	}
@@ -189,7 +192,7 @@ func (r Recipe) Unsuited() []string {
 	if r.Schedule.Start != (Start{}) {
 		return nil
 	}
-	s := SuitedTo(r.Model, r.Data)
+	s, lr := r.Optimizer.suit(SuitedTo(r.Model, r.Data), r.Batch)
 	var sets []string
 	set := func(differs bool, key, value string) {
 		if differs {
@@ -201,7 +204,7 @@ func (r Recipe) Unsuited() []string {
 		init = InitAuto
 	}
 	o := r.Optimizer
-	set(o.LR != s.Rate(r.Batch), "optimizer.lr", short(s.Rate(r.Batch)))
+	set(o.LR != lr, "optimizer.lr", short(lr))
 	set(o.Momentum != s.Momentum, "optimizer.momentum", short(s.Momentum))
 	set(o.Nesterov && s.Momentum == 0, "optimizer.nesterov", "false")
 	set(o.ClipNorm != s.ClipNorm, "optimizer.clip_norm", short(s.ClipNorm))

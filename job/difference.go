@@ -54,7 +54,7 @@ func flatten(into map[string]string, path string, object []byte) error {
 			}
 			continue
 		}
-		into[name] = string(value)
+		into[strings.Replace(name, "optimizer.average.", "average.", 1)] = string(value)
 	}
 	return nil
 }
@@ -66,22 +66,19 @@ func FileDifferences(a, b File) []KeyDifference {
 	var order []string
 	values := [2]map[string]string{{}, {}}
 	for i, f := range []File{a, b} {
-		path := ""
+		var groups []string // that the line is in
 		for line := range strings.Lines(string(f.YAML())) {
 			body := strings.TrimLeft(line, " ")
 			key, value, _ := strings.Cut(strings.TrimSpace(body), ": ")
-			switch {
-			case strings.HasPrefix(body, "- "): // a layer
+			if depth := min(len(groups), (len(line)-len(body))/2); depth >= 2 && groups[1] == "layers" {
 				key, value = "model.layers", values[i]["model.layers"]+strings.TrimSpace(body)
-			case len(body) < len(line):
-				key = path + "." + key
-			default:
-				path = strings.TrimSuffix(key, ":")
-				if strings.HasSuffix(key, ":") {
+			} else {
+				groups = append(groups[:depth], strings.TrimSuffix(key, ":"))
+				if value == "" {
 					continue
 				}
+				key = strings.Join(groups, ".")
 			}
-			key = strings.TrimSuffix(key, ":")
 			if !slices.Contains(order, key) {
 				order = append(order, key)
 			}

@@ -32,6 +32,9 @@ type File struct {
 	Optimizer    Optimizer // default: lr 0.2, biases decay too, all else 0
 	Schedule     Schedule  // default constant
 	Wire         Wire      // default fp32
+	// LabelSmoothing is the share of the target that cross-entropy spreads over all classes.
+	LabelSmoothing float32
+	Evaluation     Evaluation // default: one view
 	// SimulateComputeMS makes workers sleep for this many milliseconds instead
 	// of computing their part of a step. Their gradients are zeros. It serves
 	// to measure clusters.
@@ -130,11 +133,15 @@ func (f *File) Set(override string) error {
 		return fmt.Errorf("%q sets nothing: write KEY=VALUE, for example optimizer.lr=0.05", override)
 	}
 	path, value = strings.TrimSpace(path), strings.TrimSpace(value)
+	if path == "optimizer" && !strings.HasPrefix(value, "{") {
+		path = shorthands[path] // the group's other keys stay given
+	}
 	changed := *f
 	changed.origin = f.origin.override(path, override)
 	if err := changed.override(path, value); err != nil {
 		return fmt.Errorf("%s: %w", override, err)
 	}
+	changed.leaveOptimizer(f.Optimizer)
 	*f = changed
 	return nil
 }
@@ -231,6 +238,7 @@ func (f File) Recipe(d Data) Recipe {
 	return Recipe{
 		Model: f.Model, Auxiliary: f.Auxiliary, Layers: f.Layers, Init: f.init(), Weights: f.Weights, Data: d, Window: f.Data.Window, Input: f.Input, Augment: f.Augment,
 		Epochs: f.Epochs, Batch: f.Batch, MicroBatches: f.MicroBatches, Seed: f.Seed, Algorithm: f.Algorithm, Loss: f.Loss,
+		LabelSmoothing: f.LabelSmoothing, Evaluation: f.Evaluation.canonical(),
 		Optimizer: f.Optimizer.canonical(), Schedule: f.Schedule, Wire: f.Wire.Format, WireUnit: f.Wire.unit(), SimulateComputeMS: f.SimulateComputeMS, ArithmeticVersion: ArithmeticVersion,
 	}
 }

@@ -53,6 +53,41 @@ type Augment struct {
 	Brightness float32 `json:"brightness"`
 	Contrast   float32 `json:"contrast"`
 	Saturation float32 `json:"saturation"`
+	// Alternate makes Flip random only in the first epoch. After that, an example is mirrored
+	// if it was not in the epoch before, as in airbench.
+	Alternate bool `json:"alternate,omitempty"`
+	// Cutout is the side of a square around a random pixel that gets the mean colour of the
+	// training examples (DeVries and Taylor, "Improved regularization of convolutional neural
+	// networks with cutout", 2017).
+	Cutout int `json:"cutout,omitempty"`
+}
+
+// flipAlternate is the value of augment.flip that sets Flip and Alternate.
+const flipAlternate = "alternate"
+
+func setFlip(f *File, n ast.Node) error {
+	alternate := scalar(n) == flipAlternate
+	flip, err := truth("augment.flip", n)
+	if err != nil && !alternate {
+		return fmt.Errorf("%w, or %s", err, flipAlternate)
+	}
+	f.Augment.Flip, f.Augment.Alternate = flip || alternate, alternate
+	return nil
+}
+
+func checkFlip(f *File) error {
+	if f.Augment.Alternate && !f.Augment.Flip {
+		return errors.New("augment alternates flips, but does not flip: set Flip too")
+	}
+	return nil
+}
+
+// flip returns the value of augment.flip as a job file writes it.
+func (a Augment) flip() string {
+	if a.Alternate {
+		return flipAlternate
+	}
+	return strconv.FormatBool(a.Flip)
 }
 
 // These are the limits of Input and Augment.
@@ -86,16 +121,20 @@ func (i Input) fits(d Data) (key string, err error) {
 	return "", nil
 }
 
+// hidden is the error for a key that moves images too far.
+const hidden = "%s %d would move images of %d×%d out of sight: give less than %d"
+
 // fits returns an error, and the key that causes it, if a does not suit the
 // images of d.
 func (a Augment) fits(d Data) (key string, err error) {
 	side := min(d.Height, d.Width)
-	const hidden = "%s %d would move images of %d×%d out of sight: give less than %d"
 	switch {
 	case a.Crop >= side:
 		return "augment.crop", fmt.Errorf(hidden, "augment.crop", a.Crop, d.Height, d.Width, side)
 	case a.Shift >= side:
 		return "augment.shift", fmt.Errorf(hidden, "augment.shift", a.Shift, d.Height, d.Width, side)
+	case a.Cutout >= max(d.Height, d.Width):
+		return "augment.cutout", fmt.Errorf("augment.cutout %d could cover whole images of %d×%d: give less than %d", a.Cutout, d.Height, d.Width, max(d.Height, d.Width))
 	case a.Saturation > 0 && d.Channels != 3:
 		return "augment.saturation", fmt.Errorf("augment.saturation %v needs the 3 channels of colour images, those of %s have %d: leave it out", a.Saturation, d.Name, d.Channels)
 	case a.Contrast > 0 && d.Channels != 1 && d.Channels != 3:
@@ -110,6 +149,9 @@ func (f File) Fits(d Data) error {
 	key, err := f.Input.fits(d)
 	if err == nil {
 		key, err = f.Augment.fits(d)
+	}
+	if err == nil {
+		key, err = f.Evaluation.fits(f.Input.Size(d))
 	}
 	if err != nil {
 		return f.Errorf(key, "%w", err)
@@ -194,7 +236,7 @@ func jitterKey(path string, field func(*File) *float32) key {
 // checkImages checks the input and augmentation of a recipe, which may come
 // from another process.
 func (r Recipe) checkImages() error {
-	f := File{Input: r.Input, Augment: r.Augment}
+	f := File{Input: r.Input, Augment: r.Augment, Evaluation: r.Evaluation}
 	for _, k := range keys {
 		if strings.HasPrefix(k.path, "input.") || strings.HasPrefix(k.path, "augment.") {
 			if err := k.check(&f); err != nil {

@@ -41,12 +41,13 @@ var keys = []key{
 	textKey("input.normalize", func(f *File) *string { return &f.Input.Normalize }, func(f *File) error { return checkNormalize(f.Input.Normalize) }),
 	floatKey("input.low", func(f *File) *float32 { return &f.Input.Low }, finite, "such as 0"),
 	floatKey("input.high", func(f *File) *float32 { return &f.Input.High }, finite, "such as 1"),
-	boolKey("augment.flip", func(f *File) *bool { return &f.Augment.Flip }),
+	{path: "augment.flip", set: setFlip, check: checkFlip},
 	wholeKey("augment.crop", func(f *File) *int { return &f.Augment.Crop }, 0, maxPad),
 	wholeKey("augment.shift", func(f *File) *int { return &f.Augment.Shift }, 0, maxPad),
 	jitterKey("augment.brightness", func(f *File) *float32 { return &f.Augment.Brightness }),
 	jitterKey("augment.contrast", func(f *File) *float32 { return &f.Augment.Contrast }),
 	jitterKey("augment.saturation", func(f *File) *float32 { return &f.Augment.Saturation }),
+	wholeKey("augment.cutout", func(f *File) *int { return &f.Augment.Cutout }, 0, maxInputSide),
 	wholeKey("epochs", func(f *File) *int { return &f.Epochs }, 1, maxCount),
 	wholeKey("batch", func(f *File) *int { return &f.Batch }, 1, maxCount),
 	{path: "micro_batches", set: setWhole("micro_batches", func(f *File) *int { return &f.MicroBatches }), check: func(f *File) error {
@@ -55,21 +56,37 @@ var keys = []key{
 	{path: "seed", set: setSeed, check: func(*File) error { return nil }},
 	textKey("algorithm", func(f *File) *string { return &f.Algorithm }, func(f *File) error { return checkAlgorithm(f.Algorithm) }),
 	textKey("loss", func(f *File) *string { return &f.Loss }, func(f *File) error { return checkLoss(f.Loss) }),
+	floatKey("label_smoothing", func(f *File) *float32 { return &f.LabelSmoothing }, fraction, "from 0 to below 1"),
+	boolKey("evaluation.flip", func(f *File) *bool { return &f.Evaluation.Flip }),
+	wholeKey("evaluation.shift", func(f *File) *int { return &f.Evaluation.Shift }, 0, maxPad),
+	textKey("evaluation.views", func(f *File) *string { return &f.Evaluation.Views }, checkViews),
 	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, func(*File) error { return nil }), // optim.Check knows the types
-	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, func(v float32) bool { return v > 0 }, "above 0"),
-	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, func(v float32) bool { return v >= 0 && v < 1 }, "from 0 to below 1"),
+	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "above 0"),
+	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "from 0 to below 1"),
 	boolKey("optimizer.nesterov", func(f *File) *bool { return &f.Optimizer.Nesterov }),
-	floatKey("optimizer.weight_decay", func(f *File) *float32 { return &f.Optimizer.WeightDecay }, func(v float32) bool { return v >= 0 }, "0 or more"),
+	floatKey("optimizer.weight_decay", func(f *File) *float32 { return &f.Optimizer.WeightDecay }, notNegative, "0 or more"),
 	boolKey("optimizer.decay_biases", func(f *File) *bool { return &f.Optimizer.DecayBiases }),
-	floatKey("optimizer.clip_norm", func(f *File) *float32 { return &f.Optimizer.ClipNorm }, func(v float32) bool { return v >= 0 }, "above 0, or 0 for no clipping"),
+	floatKey("optimizer.clip_norm", func(f *File) *float32 { return &f.Optimizer.ClipNorm }, notNegative, "above 0, or 0 for no clipping"),
+	optionalKey("optimizer.beta1", func(f *File) *Optional { return &f.Optimizer.Beta1 }, fraction, "from 0 to below 1"),
+	optionalKey("optimizer.beta2", func(f *File) *Optional { return &f.Optimizer.Beta2 }, fraction, "from 0 to below 1"),
+	optionalKey("optimizer.epsilon", func(f *File) *Optional { return &f.Optimizer.Epsilon }, positive, "above 0"),
+	optionalKey("optimizer.bias.lr_factor", func(f *File) *Optional { return &f.Optimizer.Bias.LRFactor }, notNegative, "0 or more"),
+	optionalKey("optimizer.bias.weight_decay", func(f *File) *Optional { return &f.Optimizer.Bias.WeightDecay }, notNegative, "0 or more"),
+	optionalKey("optimizer.scale.lr_factor", func(f *File) *Optional { return &f.Optimizer.Scale.LRFactor }, notNegative, "0 or more"),
+	optionalKey("optimizer.scale.weight_decay", func(f *File) *Optional { return &f.Optimizer.Scale.WeightDecay }, notNegative, "0 or more"),
+	floatKey("average.decay", func(f *File) *float32 { return &f.Optimizer.Average.Decay }, fraction, "from 0 to below 1"),
+	wholeKey("average.ramp", func(f *File) *int { return &f.Optimizer.Average.Ramp }, 0, maxRamp),
+	boolKey("average.lookahead", func(f *File) *bool { return &f.Optimizer.Average.Lookahead }),
+	wholeKey("average.every", func(f *File) *int { return &f.Optimizer.Average.Every }, 0, maxCount),
 	textKey("schedule.type", func(f *File) *string { return &f.Schedule.Type }, checkScheduleType),
 	{path: "schedule.milestones", set: setMilestones, check: checkMilestones},
 	wholeKey("schedule.every", func(f *File) *int { return &f.Schedule.Every }, 0, maxCount),
 	floatKey("schedule.gamma", func(f *File) *float32 { return &f.Schedule.Gamma }, func(v float32) bool { return v > 0 && v <= 1 }, "above 0 and at most 1"),
-	floatKey("schedule.final_lr", func(f *File) *float32 { return &f.Schedule.FinalLR }, func(v float32) bool { return v >= 0 }, "0 or more"),
+	floatKey("schedule.final_lr", func(f *File) *float32 { return &f.Schedule.FinalLR }, notNegative, "0 or more"),
 	wholeKey("schedule.warmup_epochs", func(f *File) *int { return &f.Schedule.WarmupEpochs }, 0, maxCount),
 	wholeKey("schedule.warmup_steps", func(f *File) *int { return &f.Schedule.WarmupSteps }, 0, maxCount),
 	wholeKey("schedule.scale_batch", func(f *File) *int { return &f.Schedule.ScaleBatch }, 0, maxCount),
+	optionalKey("schedule.warmup_from", func(f *File) *Optional { return &f.Schedule.WarmupFrom }, fraction, "from 0 to below 1"),
 	textKey("wire.format", func(f *File) *string { return &f.Wire.Format }, func(f *File) error { return checkWireFormat(f.Wire.Format) }),
 	wholeKey("wire.unit", func(f *File) *int { return &f.Wire.Unit }, 0, maxMicroBatches),
 	wholeKey("simulate_compute_ms", func(f *File) *int { return &f.SimulateComputeMS }, 0, int(MaxSimulate.Milliseconds())),
@@ -170,7 +187,7 @@ func truth(path string, n ast.Node) (bool, error) {
 
 // shorthands lists the groups that may be written as one text, with the key
 // that the text sets: data: digits means data: {name: digits}.
-var shorthands = map[string]string{"model": "model.name", "data": "data.name", "schedule": "schedule.type", "wire": "wire.format"}
+var shorthands = map[string]string{"model": "model.name", "data": "data.name", "optimizer": "optimizer.type", "schedule": "schedule.type", "wire": "wire.format"}
 
 // lookup returns the key with this path, or nil.
 func lookup(path string) *key {
@@ -310,3 +327,9 @@ func syntaxError(filename string, err error) error {
 }
 
 func finite(v float32) bool { return !math.IsNaN(float64(v)) && !math.IsInf(float64(v), 0) }
+
+func positive(v float32) bool { return v > 0 }
+
+func notNegative(v float32) bool { return v >= 0 }
+
+func fraction(v float32) bool { return v >= 0 && v < 1 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"convoy/digest"
@@ -21,28 +20,30 @@ const ArithmeticVersion = 5
 // training run: the same recipe gives the same bits on every machine. Settings
 // that it leaves out (name, workers, checkpoints) cannot change the model.
 type Recipe struct {
-	Model             string    `json:"model"`
-	Auxiliary         bool      `json:"auxiliary"`        // also train the model's auxiliary classifiers
-	Layers            []Layer   `json:"layers,omitempty"` // the network if Model is Listed
-	Init              string    `json:"init,omitempty"`   // initial weights; "" means the model's own method
-	Weights           Weights   `json:"weights,omitzero"`
-	Data              Data      `json:"data"`
-	Window            int       `json:"window"` // number of shards within which examples are mixed; 0 mixes all examples
-	Input             Input     `json:"input"`
-	Augment           Augment   `json:"augment"`
-	Epochs            int       `json:"epochs"`
-	Batch             int       `json:"batch"`
-	MicroBatches      int       `json:"micro_batches"`
-	Seed              uint64    `json:"seed"`
-	Algorithm         string    `json:"algorithm"` // for convolutions: "auto" or "direct"
-	Loss              string    `json:"loss"`      // "auto" means the model's own
-	Optimizer         Optimizer `json:"optimizer"`
-	Schedule          Schedule  `json:"schedule"`
-	Wire              string    `json:"wire"`                          // format of the gradients on the wire: "fp32" or "bf16"
-	WireUnit          int       `json:"wire_unit,omitempty"`           // micro-batches in the smallest sum that travels as bf16
-	Factors           string    `json:"factors,omitempty"`             // which layers send factors: "" or FactorsByLink
-	SimulateComputeMS int       `json:"simulate_compute_ms,omitempty"` // sleep this long instead of computing a part of a step
-	ArithmeticVersion int       `json:"arithmetic_version"`
+	Model             string     `json:"model"`
+	Auxiliary         bool       `json:"auxiliary"`        // also train the model's auxiliary classifiers
+	Layers            []Layer    `json:"layers,omitempty"` // the network if Model is Listed
+	Init              string     `json:"init,omitempty"`   // initial weights; "" means the model's own method
+	Weights           Weights    `json:"weights,omitzero"`
+	Data              Data       `json:"data"`
+	Window            int        `json:"window"` // number of shards within which examples are mixed; 0 mixes all examples
+	Input             Input      `json:"input"`
+	Augment           Augment    `json:"augment"`
+	Epochs            int        `json:"epochs"`
+	Batch             int        `json:"batch"`
+	MicroBatches      int        `json:"micro_batches"`
+	Seed              uint64     `json:"seed"`
+	Algorithm         string     `json:"algorithm"` // for convolutions: "auto" or "direct"
+	Loss              string     `json:"loss"`      // "auto" means the model's own
+	LabelSmoothing    float32    `json:"label_smoothing,omitempty"`
+	Evaluation        Evaluation `json:"evaluation,omitzero"`
+	Optimizer         Optimizer  `json:"optimizer"`
+	Schedule          Schedule   `json:"schedule"`
+	Wire              string     `json:"wire"`                          // format of the gradients on the wire: "fp32" or "bf16"
+	WireUnit          int        `json:"wire_unit,omitempty"`           // micro-batches in the smallest sum that travels as bf16
+	Factors           string     `json:"factors,omitempty"`             // which layers send factors: "" or FactorsByLink
+	SimulateComputeMS int        `json:"simulate_compute_ms,omitempty"` // sleep this long instead of computing a part of a step
+	ArithmeticVersion int        `json:"arithmetic_version"`
 }
 
 // Data identifies a data set by its content.
@@ -55,29 +56,6 @@ type Data struct {
 	Channels int    `json:"channels"`
 	Height   int    `json:"height"` // pixels
 	Width    int    `json:"width"`  // pixels
-}
-
-// Optimizer holds the settings of stochastic gradient descent, as in PyTorch's
-// torch.optim.SGD.
-type Optimizer struct {
-	Type        string  `json:"type,omitempty"` // names a rule of package optim; a recipe has "" for OptimizerSGD
-	LR          float32 `json:"lr"`
-	Momentum    float32 `json:"momentum"`
-	Nesterov    bool    `json:"nesterov"`
-	WeightDecay float32 `json:"weight_decay"`
-	DecayBiases bool    `json:"decay_biases"` // false: only weights decay
-	ClipNorm    float32 `json:"clip_norm"`    // maximum norm of the whole gradient, as in torch.nn.utils.clip_grad_norm_; 0 means no clipping
-}
-
-// OptimizerSGD is the type of the default optimizer.
-const OptimizerSGD = "sgd"
-
-// canonical leaves out the default type, so that naming it does not change a recipe's hash.
-func (o Optimizer) canonical() Optimizer {
-	if o.Type = strings.ToLower(o.Type); o.Type == OptimizerSGD {
-		o.Type = ""
-	}
-	return o
 }
 
 // Canonical returns the JSON that Hash hashes.
@@ -234,7 +212,7 @@ func (r Recipe) Check() error {
 	if r.Sequence().TrainingPerEpoch() >= maxSteps/r.Epochs {
 		return fmt.Errorf("%d epochs of %d examples in batches of %d are more than %d steps: raise the batch", r.Epochs, r.Data.Train, r.Batch, maxSteps)
 	}
-	if err := r.Optimizer.check(); err != nil {
+	if err := r.checkTraining(); err != nil {
 		return err
 	}
 	return r.checkSchedule()
@@ -256,20 +234,6 @@ func (d Data) check() error {
 	if d.Channels < 1 || d.Height < 1 || d.Width < 1 ||
 		d.Channels > maxPixels || d.Height > maxPixels/d.Channels || d.Width > maxPixels/d.Channels/d.Height {
 		return fmt.Errorf("data set %s has examples of %d×%d×%d: want 1 to %d values", d.Name, d.Channels, d.Height, d.Width, maxPixels)
-	}
-	return nil
-}
-
-func (o Optimizer) check() error {
-	for _, k := range keys {
-		if strings.HasPrefix(k.path, "optimizer.") {
-			if err := k.check(&File{Optimizer: o}); err != nil {
-				return err
-			}
-		}
-	}
-	if o.Nesterov && o.Momentum == 0 {
-		return errors.New("optimizer.nesterov needs a momentum")
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ const (
 	ScheduleConstant = "constant"
 	ScheduleStep     = "step"
 	ScheduleCosine   = "cosine"
+	ScheduleLinear   = "linear"
 )
 
 const (
@@ -25,15 +26,16 @@ const (
 // Schedule says how the learning rate changes during the training, and at which
 // point of the training the job starts. Recipe.LearningRate gives the formulas.
 type Schedule struct {
-	Type         string  `json:"type"`                 // constant, step or cosine
-	Milestones   []int   `json:"milestones,omitempty"` // step: the epochs, counted from 0, at which the rate drops
-	Every        int     `json:"every"`                // step: epochs between two drops, instead of milestones
-	Gamma        float32 `json:"gamma"`                // step: the factor of each drop
-	FinalLR      float32 `json:"final_lr"`             // cosine: the rate at the end
-	WarmupEpochs int     `json:"warmup_epochs"`
-	WarmupSteps  int     `json:"warmup_steps"` // training steps, instead of warmup_epochs
-	ScaleBatch   int     `json:"scale_batch"`  // the batch size that optimizer.lr is meant for; 0 means the job's
-	Start        Start   `json:"start,omitzero"`
+	Type         string   `json:"type"`                 // constant, step, cosine or linear
+	Milestones   []int    `json:"milestones,omitempty"` // step: the epochs, counted from 0, at which the rate drops
+	Every        int      `json:"every"`                // step: epochs between two drops, instead of milestones
+	Gamma        float32  `json:"gamma"`                // step: the factor of each drop
+	FinalLR      float32  `json:"final_lr"`             // cosine, linear: the rate at the end
+	WarmupEpochs int      `json:"warmup_epochs"`
+	WarmupSteps  int      `json:"warmup_steps"`         // training steps, instead of warmup_epochs
+	ScaleBatch   int      `json:"scale_batch"`          // the batch size that optimizer.lr is meant for; 0 means the job's
+	WarmupFrom   Optional `json:"warmup_from,omitzero"` // the share of the rate at which the warm-up starts
+	Start        Start    `json:"start,omitzero"`
 }
 
 // LearningRate returns the learning rate of step t, computed in float64 and
@@ -51,13 +53,15 @@ type Schedule struct {
 //	constant   peak
 //	step       peak·gamma^k, k the number of milestones ≤ e, or ⌊e/every⌋
 //	cosine     final_lr + (peak − final_lr)·(1 + cos(π·(n−W)/(N−W)))/2
+//	linear     final_lr + (peak − final_lr)·(N−n)/(N−W)
 //
 // During the warm-up (section 2.2 of Goyal et al.) the rate is (n+1)/(W+1) of
-// that, with the peak for cosine. The equivalents in PyTorch are MultiStepLR
+// that, or f + (1−f)·n/W with f = warmup_from, with the peak for cosine and
+// linear. The equivalents in PyTorch are MultiStepLR
 // and StepLR, stepped once an epoch, and CosineAnnealingLR with T_max = N−W and
 // eta_min = final_lr, stepped once a training step (Loshchilov and Hutter,
 // "SGDR", 2017, equation 5). The warm-up is LinearLR with start_factor =
-// 1/(W+1) and total_iters = W.
+// 1/(W+1) or f, and total_iters = W.
 func (r Recipe) LearningRate(t int) float32 {
 	s, seq := r.Schedule, r.Sequence()
 	n, warm := seq.TrainingBefore(t), r.warmup()
@@ -67,13 +71,19 @@ func (r Recipe) LearningRate(t int) float32 {
 	lr := s.peak(r.Optimizer.LR, r.Batch)
 	switch {
 	case s.Type == ScheduleStep:
-		lr *= power(float64(s.Gamma), s.drops(seq.At(t).Epoch))
+		lr *= fmath.Power(float64(s.Gamma), s.drops(seq.At(t).Epoch))
 	case s.Type == ScheduleCosine && n >= warm:
 		final := float64(s.FinalLR)
 		angle := math.Pi * float64(n-warm) / float64(r.trainingSteps()-warm)
 		lr = final + float64((lr-final)*float64((1+fmath.Cos(angle))/2))
+	case s.Type == ScheduleLinear && n >= warm:
+		final := float64(s.FinalLR)
+		lr = final + float64((lr-final)*float64(r.trainingSteps()-n))/float64(r.trainingSteps()-warm)
 	}
-	if n < warm {
+	switch from := float64(s.WarmupFrom.value); {
+	case n < warm && s.WarmupFrom.given:
+		lr *= from + float64((1-from)*float64(n))/float64(warm)
+	case n < warm:
 		lr = float64(lr*float64(n+1)) / float64(warm+1)
 	}
 	return float32(lr)
@@ -93,6 +103,9 @@ func (s Schedule) peak(lr float32, batch int) float64 {
 	return float64(float64(lr)*float64(batch)) / float64(s.ScaleBatch)
 }
 
+// ends reports whether the rate moves towards FinalLR.
+func (s Schedule) ends() bool { return s.Type == ScheduleCosine || s.Type == ScheduleLinear }
+
 // drops returns the number of drops up to an epoch.
 func (s Schedule) drops(epoch int) (k int) {
 	if s.Every > 0 {
@@ -106,19 +119,6 @@ func (s Schedule) drops(epoch int) (k int) {
 	return k
 }
 
-// power returns x to the power of k. It squares repeatedly, starting with the
-// lowest bit of k.
-func power(x float64, k int) float64 {
-	y := 1.0
-	for ; k > 0; k >>= 1 {
-		if k&1 == 1 {
-			y *= x
-		}
-		x *= x
-	}
-	return y
-}
-
 // write leaves out keys that do not belong to the schedule's type.
 func (s Schedule) write(line func(format string, args ...any)) {
 	line("schedule:\n  type: %s", quoted(s.Type))
@@ -127,10 +127,11 @@ func (s Schedule) write(line func(format string, args ...any)) {
 		line("  every: %d\n  gamma: %s", s.Every, short(s.Gamma))
 	case s.Type == ScheduleStep:
 		line("  milestones: [%s]\n  gamma: %s", strings.Trim(strings.ReplaceAll(fmt.Sprint(s.Milestones), " ", ", "), "[]"), short(s.Gamma))
-	case s.Type == ScheduleCosine:
+	case s.ends():
 		line("  final_lr: %s", short(s.FinalLR))
 	}
 	line("  warmup_epochs: %d\n  warmup_steps: %d\n  scale_batch: %d", s.WarmupEpochs, s.WarmupSteps, s.ScaleBatch)
+	s.WarmupFrom.write(line, "  warmup_from")
 	s.Start.write(line)
 }
 
@@ -148,10 +149,12 @@ func checkSchedule(s Schedule, o Optimizer, batch, epochs int) (key string, err 
 		return "schedule.every", fmt.Errorf("schedule.every is for type step, not %s: change the type or leave it out", s.Type)
 	case !step && s.Gamma != defaultGamma:
 		return "schedule.gamma", fmt.Errorf("schedule.gamma is for type step, not %s: change the type or leave it out", s.Type)
-	case s.Type != ScheduleCosine && s.FinalLR != 0:
-		return "schedule.final_lr", fmt.Errorf("schedule.final_lr is for type cosine, not %s: change the type or leave it out", s.Type)
+	case !s.ends() && s.FinalLR != 0:
+		return "schedule.final_lr", fmt.Errorf("schedule.final_lr is for type cosine or linear, not %s: change the type or leave it out", s.Type)
 	case s.WarmupEpochs > 0 && s.WarmupSteps > 0:
 		return "schedule.warmup_steps", fmt.Errorf("schedule has warmup_epochs and warmup_steps: leave one of them out")
+	case s.WarmupFrom.given && s.WarmupEpochs == 0 && s.WarmupSteps == 0:
+		return "schedule.warmup_from", fmt.Errorf("schedule.warmup_from needs a warm-up: give schedule.warmup_steps or warmup_epochs, or leave it out")
 	case s.WarmupEpochs >= epochs:
 		return "schedule.warmup_epochs", fmt.Errorf("schedule.warmup_epochs %d of %d epochs: leave at least one epoch after the warm-up", s.WarmupEpochs, epochs)
 	}
@@ -173,6 +176,9 @@ func (r Recipe) checkSchedule() error {
 	if _, err := checkSchedule(r.Schedule, r.Optimizer, r.Batch, r.Epochs); err != nil {
 		return err
 	}
+	if missed, before := r.Schedule.Start.Missed, r.Sequence().TrainingBefore(0); missed > before {
+		return fmt.Errorf("schedule.start.missed %d of %d training steps before the start: `coordinator train --resume RUN --epochs N` writes it", missed, before)
+	}
 	if r.Schedule.WarmupSteps >= r.trainingSteps() {
 		return fmt.Errorf("schedule.warmup_steps %d of %d training steps: leave at least one after the warm-up", r.Schedule.WarmupSteps, r.trainingSteps())
 	}
@@ -181,10 +187,10 @@ func (r Recipe) checkSchedule() error {
 
 func checkScheduleType(f *File) error {
 	switch t := f.Schedule.Type; t {
-	case ScheduleConstant, ScheduleStep, ScheduleCosine:
+	case ScheduleConstant, ScheduleStep, ScheduleCosine, ScheduleLinear:
 		return nil
 	default:
-		return fmt.Errorf("schedule.type %q: want %s, %s or %s", clip(t), ScheduleConstant, ScheduleStep, ScheduleCosine)
+		return fmt.Errorf("schedule.type %q: want %s, %s, %s or %s", clip(t), ScheduleConstant, ScheduleStep, ScheduleCosine, ScheduleLinear)
 	}
 }
 

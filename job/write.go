@@ -26,12 +26,11 @@ func (f File) YAML() []byte {
 	line("seed: %d", f.Seed)
 	line("algorithm: %s", quoted(f.Algorithm))
 	line("loss: %s", quoted(f.Loss))
-	o := f.Optimizer
-	line("optimizer:\n  lr: %s\n  momentum: %s\n  nesterov: %t\n  weight_decay: %s\n  decay_biases: %t\n  clip_norm: %s",
-		short(o.LR), short(o.Momentum), o.Nesterov, short(o.WeightDecay), o.DecayBiases, short(o.ClipNorm))
-	if o.Type != "" {
-		line("  type: %s", quoted(o.Type))
+	if f.LabelSmoothing != 0 {
+		line("label_smoothing: %s", short(f.LabelSmoothing))
 	}
+	f.Evaluation.write(line)
+	f.Optimizer.write(line)
 	f.Schedule.write(line)
 	if f.Wire != (Wire{Format: WireFloat32}) {
 		line("wire:\n  format: %s\n  unit: %d", f.Wire.Format, f.Wire.Unit)
@@ -100,8 +99,11 @@ func (f File) writeInput(line func(string, ...any)) {
 		}
 	}
 	if a := f.Augment; a != (Augment{}) {
-		line("augment:\n  flip: %t\n  crop: %d\n  shift: %d\n  brightness: %s\n  contrast: %s\n  saturation: %s",
-			a.Flip, a.Crop, a.Shift, short(a.Brightness), short(a.Contrast), short(a.Saturation))
+		line("augment:\n  flip: %s\n  crop: %d\n  shift: %d\n  brightness: %s\n  contrast: %s\n  saturation: %s",
+			a.flip(), a.Crop, a.Shift, short(a.Brightness), short(a.Contrast), short(a.Saturation))
+		if a.Cutout != 0 {
+			line("  cutout: %d", a.Cutout)
+		}
 	}
 }
 

@@ -10,7 +10,9 @@ type rows struct {
 	xRow, gRow, yRow uintptr // bytes from one row to the next
 	rows, n          uintptr // n is a multiple of vectorGroup for generated ones
 	s                [4]float32
-	_                [5]uintptr // two cache lines: each thread has its own
+	more             [6]float32     // continues s
+	z                unsafe.Pointer // a fourth operand or nil, with the rows of x
+	_                uintptr        // two cache lines: each thread has its own
 }
 
 // vectorGroup is the unit of the generated loops, which compute a multiple of
@@ -38,6 +40,8 @@ const (
 	opUpdateMomentumDecay
 	opUpdateNesterov
 	opUpdateNesterovDecay
+	opAdam
+	opApproach
 	elementOps = iota
 )
 
@@ -57,6 +61,8 @@ var genericElements = elementVectors{
 		opScaledTanh:          func(r *rows) { r.each(scaledTanh) },
 		opScaledTanhBackward:  func(r *rows) { r.each(scaledTanhBackward) },
 		opAdd:                 func(r *rows) { r.each(plus) },
+		opAdam:                genericAdam,
+		opApproach:            genericApproach,
 		opDivide:              genericDivide,
 		opDropout:             genericDropout,
 		opUpdate:              func(r *rows) { genericUpdate(r, false, false, false) },
@@ -96,6 +102,9 @@ func (r *rows) apply(op elementOp, gBytes uintptr) {
 		r.x, r.y = unsafe.Add(r.x, 4*whole), unsafe.Add(r.y, 4*whole)
 		if r.g != nil {
 			r.g = unsafe.Add(r.g, gBytes*whole)
+		}
+		if r.z != nil {
+			r.z = unsafe.Add(r.z, 4*whole)
 		}
 		generic.element[op](r)
 	}

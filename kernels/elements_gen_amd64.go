@@ -56,6 +56,12 @@ func updateNesterovRowsAVX512(r *rows)
 func updateNesterovDecayRowsAVX512(r *rows)
 
 //go:noescape
+func adamRowsAVX512(r *rows)
+
+//go:noescape
+func approachRowsAVX512(r *rows)
+
+//go:noescape
 func reluRowsAVX2(r *rows)
 
 //go:noescape
@@ -106,6 +112,12 @@ func updateNesterovRowsAVX2(r *rows)
 //go:noescape
 func updateNesterovDecayRowsAVX2(r *rows)
 
+//go:noescape
+func adamRowsAVX2(r *rows)
+
+//go:noescape
+func approachRowsAVX2(r *rows)
+
 var avx512Elements = elementVectors{element: [elementOps]func(r *rows){
 	opReLU:                reluRowsAVX512,
 	opReLUBackward:        reluBackwardRowsAVX512,
@@ -124,6 +136,8 @@ var avx512Elements = elementVectors{element: [elementOps]func(r *rows){
 	opUpdateMomentumDecay: updateMomentumDecayRowsAVX512,
 	opUpdateNesterov:      updateNesterovRowsAVX512,
 	opUpdateNesterovDecay: updateNesterovDecayRowsAVX512,
+	opAdam:                adamRowsAVX512,
+	opApproach:            approachRowsAVX512,
 }}
 
 var avx2Elements = elementVectors{element: [elementOps]func(r *rows){
@@ -144,4 +158,6 @@ var avx2Elements = elementVectors{element: [elementOps]func(r *rows){
 	opUpdateMomentumDecay: updateMomentumDecayRowsAVX2,
 	opUpdateNesterov:      updateNesterovRowsAVX2,
 	opUpdateNesterovDecay: updateNesterovDecayRowsAVX2,
+	opAdam:                adamRowsAVX2,
+	opApproach:            approachRowsAVX2,
 }}

@@ -55,6 +55,12 @@ func updateNesterovRowsNEON(r *rows)
 //go:noescape
 func updateNesterovDecayRowsNEON(r *rows)
 
+//go:noescape
+func adamRowsNEON(r *rows)
+
+//go:noescape
+func approachRowsNEON(r *rows)
+
 var neonElements = elementVectors{element: [elementOps]func(r *rows){
 	opReLU:                reluRowsNEON,
 	opReLUBackward:        reluBackwardRowsNEON,
@@ -73,4 +79,6 @@ var neonElements = elementVectors{element: [elementOps]func(r *rows){
 	opUpdateMomentumDecay: updateMomentumDecayRowsNEON,
 	opUpdateNesterov:      updateNesterovRowsNEON,
 	opUpdateNesterovDecay: updateNesterovDecayRowsNEON,
+	opAdam:                adamRowsNEON,
+	opApproach:            approachRowsNEON,
 }}

@@ -133,7 +133,11 @@ func TestGoldenCrossEntropy(t *testing.T) {
 			labels = append(labels, int32(l))
 		}
 		losses, gx := make([]float64, n), stale(n*classes)
-		SoftmaxCrossEntropy(newPool(t, 2), classes, c.F32("x"), labels, losses, gx)
+		loss, smoothed := SoftmaxCrossEntropy, c.Meta["label_smoothing"] != nil
+		if smoothed {
+			loss = SmoothedCrossEntropy(float32(c.Float("label_smoothing")))
+		}
+		loss(newPool(t, 2), classes, c.F32("x"), labels, losses, gx)
 		perExample := make([]float32, n)
 		var mean float64
 		for i, l := range losses {
@@ -144,11 +148,13 @@ func TestGoldenCrossEntropy(t *testing.T) {
 		for i, label := range labels {
 			probs[i*classes+int(label)]++
 		}
-		c.Near(t, "probs", probs, elementBound)
+		if !smoothed {
+			c.Near(t, "probs", probs, elementBound)
+			c.Near(t, "per_sample", perExample, elementBound)
+		}
 		for i := range gx {
 			gx[i] /= float32(n) // PyTorch's is the gradient of the mean
 		}
-		c.Near(t, "per_sample", perExample, elementBound)
 		c.Near(t, "loss", []float32{float32(mean)}, elementBound)
 		c.Near(t, "gx", gx, elementBound)
 	})

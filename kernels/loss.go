@@ -21,6 +21,19 @@ func SoftmaxCrossEntropy(p *Pool, classes int, logits []float32, labels []int32,
 	return p.losses("SoftmaxCrossEntropy", lossJob{f: crossEntropy}, classes, logits, labels, losses, gx)
 }
 
+// SmoothedCrossEntropy returns SoftmaxCrossEntropy for smoothed labels (Szegedy et al.,
+// "Rethinking the Inception architecture", 2016, section 7). The target is
+//
+//	t[j] = smoothing/classes + (1 − smoothing if j = l, else 0)
+//
+// so losses[n] = log(S) − Σ t[j]·z[j] and gx[n][j] = exp(z[j])/S − t[j].
+func SmoothedCrossEntropy(smoothing float32) func(p *Pool, classes int, logits []float32, labels []int32, losses []float64, gx []float32) Hits {
+	job := lossJob{f: smoothed(smoothing).crossEntropy}
+	return func(p *Pool, classes int, logits []float32, labels []int32, losses []float64, gx []float32) Hits {
+		return p.losses("SmoothedCrossEntropy", job, classes, logits, labels, losses, gx)
+	}
+}
+
 // An exampleLoss returns the loss of one example with the outputs x. If gx is
 // not nil, it writes the gradient of the loss there. gx may be x. scratch is as
 // long as x.
@@ -90,19 +103,26 @@ func (j *lossJob) do(thread, task int) {
 	j.hits[task] = hits
 }
 
-func crossEntropy(x []float32, label int, exps []float64, gx []float32) float64 {
+// exponentials writes exp(x[j] − top) to exps, where top is the greatest of x, and adds them up.
+func exponentials(x []float32, exps []float64) (top, sum float64) {
 	greatest := x[0]
 	for _, v := range x {
 		if v > greatest {
 			greatest = v
 		}
 	}
-	top, at, sum := float64(greatest), float64(x[label]), 0.0
+	top = float64(greatest)
 	for j, v := range x {
 		e := fmath.Exp(float64(v) - top)
 		exps[j] = e
 		sum += e
 	}
+	return top, sum
+}
+
+func crossEntropy(x []float32, label int, exps []float64, gx []float32) float64 {
+	top, sum := exponentials(x, exps)
+	at := float64(x[label])
 	if gx != nil {
 		for j, e := range exps[:len(gx)] {
 			gx[j] = float32(e / sum)
@@ -110,4 +130,23 @@ func crossEntropy(x []float32, label int, exps []float64, gx []float32) float64 
 		gx[label] = float32(exps[label]/sum - 1)
 	}
 	return fmath.Log(sum) - (at - top)
+}
+
+// smoothed is the share of the target that is spread over all classes.
+type smoothed float64
+
+func (s smoothed) crossEntropy(x []float32, label int, exps []float64, gx []float32) float64 {
+	top, sum := exponentials(x, exps)
+	loss, spread := fmath.Log(sum), float64(s)/float64(len(x))
+	for j, v := range x {
+		target := spread
+		if j == label {
+			target += 1 - float64(s)
+		}
+		loss -= float64(target * (float64(v) - top))
+		if gx != nil {
+			gx[j] = float32(exps[j]/sum - target)
+		}
+	}
+	return loss
 }

@@ -68,8 +68,14 @@ func Apply(r Rule, s Scalars, params []float32, slots [][]float32, first int, gr
 }
 
 // Divide computes y[i] = x[i]/n with a true division, on the caller's goroutine. y may be x.
-func Divide(x, y []float32, n float32) {
-	length("Divide", "y", len(y), len(x))
+func Divide(x, y []float32, n float32) { withScalar("Divide", opDivide, x, y, n) }
+
+// Approach computes y[i] += share·(x[i] − y[i]), on the caller's goroutine.
+func Approach(x, y []float32, share float32) { withScalar("Approach", opApproach, x, y, share) }
+
+// withScalar runs an operation on two vectors and a number.
+func withScalar(name string, op elementOp, x, y []float32, s float32) {
+	length(name, "y", len(y), len(x))
 	if len(x) == 0 {
 		return
 	}
@@ -79,14 +85,19 @@ func Divide(x, y []float32, n float32) {
 			x: unsafe.Pointer(&x[low]), y: unsafe.Pointer(&y[low]),
 			rows: 1, n: uintptr(min(taskFloats, len(x)-low)),
 		}
-		r.s[0] = n
-		r.apply(opDivide, 4)
+		r.s[0] = s
+		r.apply(op, 4)
 	}
 	freeRows.Put(r)
 }
 
 func genericDivide(r *rows) {
 	r.each(func(x, _ float32) float32 { return x / r.s[0] })
+}
+
+func genericApproach(r *rows) {
+	r.g, r.gRow = r.y, r.yRow
+	r.each(func(x, y float32) float32 { return y + float32(r.s[0]*(x-y)) })
 }
 
 // freeRows holds the arguments of operations without a pool, which may run concurrently.

@@ -79,7 +79,14 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 
 // OptionsOf says how a network is computed under a recipe.
 func OptionsOf(r job.Recipe) nn.Options {
-	return nn.Options{Direct: r.Algorithm == job.AlgorithmDirect, Loss: losses[r.Loss]}
+	return nn.Options{Direct: r.Algorithm == job.AlgorithmDirect, Loss: lossOf(r)}
+}
+
+func lossOf(r job.Recipe) nn.Loss {
+	if r.LabelSmoothing != 0 {
+		return nn.CrossEntropy{Smoothing: r.LabelSmoothing}
+	}
+	return losses[r.Loss]
 }
 
 // losses are those that a recipe can name; none is the network's own.

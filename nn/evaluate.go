@@ -23,7 +23,7 @@ func (p *Pass) Evaluate(params []float32, b Batch) Sums {
 	n := p.check(params, b)
 	p.begin(params, false)
 	p.losses = floats.Grown(p.losses, n)
-	hits := p.evaluate(b, p.losses)
+	hits := p.Viewer(Views{}).evaluate(b, p.losses)
 	p.end()
 	return p.sums(hits, b.Cuts)
 }
@@ -32,7 +32,12 @@ func (p *Pass) Evaluate(params []float32, b Batch) Sums {
 // them in order, in batches whose Cuts are ignored. cuts are the Cuts of all examples
 // together.
 func (p *Pass) EvaluateBlocks(params []float32, cuts []int, blocks iter.Seq[Batch]) Sums {
-	n := cuts[len(cuts)-1]
+	return p.Viewer(Views{}).EvaluateBlocks(params, cuts, blocks)
+}
+
+// EvaluateBlocks is Pass.EvaluateBlocks for the mean outputs.
+func (v *Viewer) EvaluateBlocks(params []float32, cuts []int, blocks iter.Seq[Batch]) Sums {
+	p, n := v.pass, cuts[len(cuts)-1]
 	p.checkCuts(params, cuts, n)
 	p.begin(params, false)
 	p.losses = floats.Grown(p.losses, n)
@@ -43,7 +48,7 @@ func (p *Pass) EvaluateBlocks(params []float32, cuts []int, blocks iter.Seq[Batc
 		if end > n || len(b.Images) != len(b.Labels)*size {
 			panic(fmt.Sprintf("nn: a block of %d labels and %d values after %d of %d examples, want %v each", len(b.Labels), len(b.Images), at, n, p.net.in))
 		}
-		hits.Add(p.evaluate(b, p.losses[at:end]))
+		hits.Add(v.evaluate(b, p.losses[at:end]))
 		at = end
 	}
 	if at != n {
@@ -54,15 +59,17 @@ func (p *Pass) EvaluateBlocks(params []float32, cuts []int, blocks iter.Seq[Batc
 }
 
 // evaluate computes the losses of some examples, Piece of them at a time.
-func (p *Pass) evaluate(b Batch, losses []float64) (hits kernels.Hits) {
-	if p.small() && p.run.pool.Threads() > 1 {
+func (v *Viewer) evaluate(b Batch, losses []float64) (hits kernels.Hits) {
+	p := v.pass
+	if v.views == (Views{}) && p.small() && p.run.pool.Threads() > 1 {
 		return p.parts().evaluate(p.run.pool, p.run.params, b, losses)
 	}
 	b.share(p.run.pool)
 	size := p.net.in.Len()
 	for low := 0; low < len(b.Labels); low += p.piece {
 		high := min(low+p.piece, len(b.Labels))
-		hits.Add(p.forward(b.Images[low*size:high*size], b.Labels[low:high], losses[low:high], nil))
+		_, h := v.forward(b.Images[low*size:high*size], b.Labels[low:high], losses[low:high])
+		hits.Add(h)
 	}
 	return hits
 }

@@ -13,6 +13,12 @@ import (
 // the classes' probabilities (for penalties, those of equation 9 in LeCun et al., 1998,
 // without the class of rubbish). For scores only, labels and losses are nil.
 func (p *Pass) Examine(params, images []float32, labels []int32, losses []float64, scores []float32) {
+	p.Viewer(Views{}).Examine(params, images, labels, losses, scores)
+}
+
+// Examine is Pass.Examine for the mean outputs.
+func (v *Viewer) Examine(params, images []float32, labels []int32, losses []float64, scores []float32) {
+	p := v.pass
 	size, classes := p.net.in.Len(), p.net.Classes()
 	n := len(scores) / classes
 	if len(params) != p.net.params || len(images) != n*size || len(scores) != n*classes || len(labels) != len(losses) || labels != nil && len(labels) != n {
@@ -25,8 +31,8 @@ func (p *Pass) Examine(params, images []float32, labels []int32, losses []float6
 	p.begin(params, false)
 	for low := 0; low < n; low += p.piece {
 		high := min(low+p.piece, n)
-		p.forward(images[low*size:high*size], labels[low:high], losses[low:high], nil)
-		copy(scores[low*classes:], p.logits[:(high-low)*classes])
+		outputs, _ := v.forward(images[low*size:high*size], labels[low:high], losses[low:high])
+		copy(scores[low*classes:], outputs)
 	}
 	p.run.params = nil
 	if p.op.last().traits().penalties {

@@ -1,6 +1,7 @@
 package nn
 
 import (
+	"errors"
 	"fmt"
 
 	"convoy/kernels"
@@ -36,12 +37,23 @@ func bindLoss(l Loss, end operator) (Loss, lossFunc, error) {
 
 // CrossEntropy is the cross-entropy of the outputs' softmax, in natural logarithms. The
 // greatest output is the answer. It is the default for networks that end in logits.
-type CrossEntropy struct{}
+type CrossEntropy struct {
+	// Smoothing is the share of the target that is spread evenly over all classes, as
+	// label_smoothing in PyTorch.
+	Smoothing float32
+}
 
 func (CrossEntropy) String() string { return "cross-entropy" }
 
 func (l CrossEntropy) bind(end operator) (lossFunc, error) {
-	if end.traits().penalties {
+	switch penalties := end.traits().penalties; {
+	case !(l.Smoothing >= 0 && l.Smoothing < 1):
+		return nil, fmt.Errorf("label smoothing %v: want 0 to below 1", l.Smoothing)
+	case l.Smoothing > 0 && penalties:
+		return nil, errors.New("the network ends in an RBF layer, whose outputs are penalties: leave out label_smoothing")
+	case l.Smoothing > 0:
+		return kernels.SmoothedCrossEntropy(l.Smoothing), nil
+	case penalties:
 		return nil, fmt.Errorf("the network ends in an RBF layer, whose outputs are penalties: choose %s or %s", Discriminative{}, SquaredDistance{})
 	}
 	return kernels.SoftmaxCrossEntropy, nil

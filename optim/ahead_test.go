@@ -48,14 +48,17 @@ func TestAhead(t *testing.T) {
 	partly := map[bool]int{} // states that Ahead left half updated, by whether they were undone
 	for seed := range 24 {
 		r := rand.New(rand.NewPCG(uint64(seed), 0))
-		rule, form := optimizers[r.IntN(len(optimizers))], formOf(layout, []int{32, math.MaxInt}[seed%2])
+		rule, form := Rule(optimizers[r.IntN(len(optimizers))]), formOf(layout, []int{32, math.MaxInt}[seed%2])
+		if seed%3 == 0 {
+			rule = RuleOf(modern)
+		}
 		o, plain := New(rule, []Runner{nil, pool}[r.IntN(2)]), New(rule, nil)
 		want := StateOf(rule, layout, wave(form.Params, seed))
 		got := want.Snapshot().State()
 		for step := range 4 {
 			g := gradient.Vector{Form: form, Cuts: []int{0, r.IntN(3), 3 + r.IntN(6)}}
 			g.Data = wave(g.Len(g.Examples()), seed+step)
-			at, a := Step{LR: r.Float32(), Clip: 1}, arriving(g, r)
+			at, a := Step{Before: step, LR: r.Float32(), Clip: 1}, arriving(g, r)
 			before, snapshot := want.Snapshot().State(), got.Snapshot()
 			for len(a.missing) > 0 {
 				if a.next(); r.IntN(3) == 0 {

@@ -31,6 +31,7 @@ type Optimizer struct {
 	// of the current call
 	state          *State
 	spans          []span // of its parameters
+	averaging      averaging
 	grad           gradient.Vector
 	factors        factors // of grad
 	total          Total   // writes the sum that grad is the mean of; nil: grad holds it
@@ -88,6 +89,9 @@ func (o *Optimizer) begin(s *State, g gradient.Vector, at Step) {
 	o.ahead.check(s, at)
 	o.state, o.grad, o.update = s, g, true
 	o.plan(at)
+	if o.ahead.state == nil {
+		o.averaging = averagingOf(o.rule, s, at)
+	}
 	o.factors.shape(g.Form)
 	s.forget()
 }

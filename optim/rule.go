@@ -37,21 +37,61 @@ type Rule interface {
 // A Step is what a rule needs to know about a training step.
 type Step struct {
 	Before   int     // training steps before it, those of the runs it continues included
+	Steps    int     // training steps of the whole training, for the ramp of an average
+	Missed   int     // steps of Before that Adam's moments have not seen
 	LR, Clip float32 // the learning rate, and the factor that Gradient returned
 }
 
 // rules are the optimizers by the type that a job file names.
 var rules = map[string]func(job.Optimizer) Rule{
-	job.OptimizerSGD: func(o job.Optimizer) Rule { return newSGD(o) },
+	job.OptimizerSGD:   func(o job.Optimizer) Rule { return newSGD(o) },
+	job.OptimizerAdam:  newAdam,
+	job.OptimizerAdamW: newAdam,
 }
 
 // Check returns an error if there is no optimizer of o's type.
 func Check(o job.Optimizer) error {
 	if o.Type != "" && rules[o.Type] == nil {
-		return fmt.Errorf("optimizer.type %q: want %s", o.Type, strings.Join(slices.Sorted(maps.Keys(rules)), " or "))
+		return fmt.Errorf("optimizer.type %q: want one of %s", o.Type, strings.Join(slices.Sorted(maps.Keys(rules)), ", "))
 	}
 	return nil
 }
 
 // RuleOf returns the rule that a recipe asks for. o must have passed Check.
-func RuleOf(o job.Optimizer) Rule { return rules[cmp.Or(o.Type, job.OptimizerSGD)](o) }
+func RuleOf(o job.Optimizer) Rule {
+	r := rules[cmp.Or(o.Type, job.OptimizerSGD)](o)
+	if o.Bias != (job.Role{}) || o.Scale != (job.Role{}) {
+		r = byRole{r, o.Bias, o.Scale}
+	}
+	if o.Average != (job.Average{}) {
+		r = averaged{r, o.Average}
+	}
+	return r
+}
+
+// byRole is a rule in which biases and scales have their own learning rate and decay.
+type byRole struct {
+	Rule
+	bias, scale job.Role
+}
+
+func (b byRole) At(s Step, r gradient.Role) kernels.Scalars {
+	var own job.Role
+	switch r {
+	case gradient.Bias:
+		own = b.bias
+	case gradient.Scale:
+		own = b.scale
+	}
+	at := b.Rule.At(s, r)
+	at.LR, at.Decay = at.LR*own.LRFactor.Or(1), own.WeightDecay.Or(at.Decay)
+	return at
+}
+
+// scalarsOf returns the scalars that all rules have.
+func scalarsOf(s Step, r gradient.Role, decay float32, weightsOnly bool) kernels.Scalars {
+	if weightsOnly && r != gradient.Weight {
+		decay = 0
+	}
+	return kernels.Scalars{Scale: s.Clip, LR: s.LR, Decay: decay}
+}

@@ -46,11 +46,7 @@ func (o SGD) MaxNorm() float32 { return o.ClipNorm }
 
 // At computes the scalars of a step.
 func (o SGD) At(s Step, r gradient.Role) kernels.Scalars {
-	at := kernels.Scalars{Scale: s.Clip, LR: s.LR, Decay: o.WeightDecay}
-	if o.WeightsOnly && r != gradient.Weight {
-		at.Decay = 0
-	}
-	return at
+	return scalarsOf(s, r, o.WeightDecay, o.WeightsOnly)
 }
 
 // Update changes a block of parameters and their velocity.

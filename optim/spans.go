@@ -48,11 +48,13 @@ func (o *Optimizer) plan(at Step) {
 
 // updateRange updates elements [low, high).
 func (o *Optimizer) updateRange(low, high int) {
+	o.averaging.before(o.state.Params, low, high)
 	for i := sort.Search(len(o.spans), func(i int) bool { return o.spans[i].end > low }); low < high; i++ {
 		s := &o.spans[i]
 		end := min(high, s.end)
 		if !s.frozen {
 			o.updateAlike(s, low, end)
+			o.averaging.after(o.state.Params, low, end)
 		}
 		low = end
 	}

@@ -2,6 +2,7 @@ package optim
 
 import (
 	"fmt"
+	"slices"
 
 	"convoy/digest"
 	"convoy/gradient"
@@ -58,6 +59,24 @@ func (s *State) Blank() *State {
 		blank.Slots = append(blank.Slots, floats.Make(len(v)))
 	}
 	return blank
+}
+
+// Inherit makes s, whose slots are zeros, continue a state of the same network, whose memory it
+// takes over. Slots that from lacks stay zeros. A frozen tensor is its own average.
+func (s *State) Inherit(from *State) {
+	s.Params = from.Params
+	for i, name := range s.Names {
+		if j := slices.Index(from.Names, name); j >= 0 {
+			s.Slots[i] = from.Slots[j]
+		}
+	}
+	model, first := s.Model(), 0
+	for _, t := range s.Layout {
+		if t.Frozen {
+			copy(model[first:][:t.Len()], s.Params[first:])
+		}
+		first += t.Len()
+	}
 }
 
 // Form is gradient.New of the state's tensors. For a job use job.Recipe.Form.

@@ -11,9 +11,6 @@ type statistics struct{}
 
 func (statistics) Update(b *kernels.Block) {
 	for i := range b.Rows {
-		p := b.Row(b.Params, i)
-		for j, g := range b.Gradient(i) {
-			p[j] += float32(b.LR * (g - p[j]))
-		}
+		kernels.Approach(b.Gradient(i), b.Row(b.Params, i), b.LR)
 	}
 }

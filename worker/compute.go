@@ -87,7 +87,7 @@ func (a *assignment) compute(ctx context.Context, c Compute, post func(Event)) {
 			done.Buffer = floats.GetBuffer(length)
 			done.Data = done.Buffer.Floats
 		}
-		done.Sums = a.computer.Node(c.State.Params, c.Step, n, done.Data, early(ctx, c, done, post))
+		done.Sums = a.computer.Node(a.computer.Params(c.State, c.Step), c.Step, n, done.Data, early(ctx, c, done, post))
 		if ctx.Err() != nil {
 			return // the data set may have stopped loading
 		}

@@ -18,6 +18,7 @@ import (
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/optim"
 )
 
 // Computer computes nodes of one job. Its calls must not overlap. It reuses its
@@ -80,6 +81,14 @@ func (c *Computer) GradientLen(t int, n tree.Node) int {
 	return c.form.Len(state.Examples(c.job.Sequence, t, n.Low, n.High))
 }
 
+// Params returns the parameters of s with which step t computes.
+func (c *Computer) Params(s *optim.State, t int) []float32 {
+	if c.job.Sequence.At(t).Evaluation {
+		return s.Model()
+	}
+	return s.Params
+}
+
 // Node computes the plan's next node. It writes the sum of its examples'
 // gradients to grad, in the job's form and without dividing it. grad must have
 // length GradientLen; an evaluation does not use it. If final is not nil, Node
@@ -131,7 +140,7 @@ func (c *Computer) next(b *nn.Batch) {
 // block.
 func (c *Computer) evaluate(params []float32, t int, n tree.Node) nn.Sums {
 	cuts := c.cutsOf(t, n)
-	return c.pass.EvaluateBlocks(params, cuts, func(yield func(nn.Batch) bool) {
+	return c.pass.Viewer(c.job.Recipe.Views(t)).EvaluateBlocks(params, cuts, func(yield func(nn.Batch) bool) {
 		for left := cuts[len(cuts)-1]; left > 0; {
 			var b nn.Batch
 			c.next(&b)

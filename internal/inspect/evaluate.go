@@ -49,7 +49,7 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, m data.Manif
 	losses := make([]float64, n)
 	block := min(n, max(1, min(evaluationBlock, evaluationBytes/(4*size))))
 	labels, images, scores := make([]int32, block), make([]float32, block*size), make([]float32, block*classes)
-	pass := t.Net.NewPass(pool)
+	pass := t.viewer(pool)
 	for low := 0; low < n; low += block {
 		if err := ctx.Err(); err != nil {
 			return Evaluation{}, fmt.Errorf("evaluate: %w", err)

@@ -22,7 +22,7 @@ func (t *Trained) Predict(pool *kernels.Pool, pictures []*Picture, n int) [][]Pr
 	for _, p := range pictures {
 		images = append(images, p.values()...)
 	}
-	t.Net.NewPass(pool).Examine(t.Params, images, nil, nil, scores)
+	t.viewer(pool).Examine(t.Params, images, nil, nil, scores)
 	names := t.ClassNames()
 	all := make([][]Prediction, len(pictures))
 	for i := range all {

@@ -25,6 +25,7 @@ import (
 	"convoy/internal/platform"
 	"convoy/internal/rundir"
 	"convoy/job"
+	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
 	"convoy/optim"
@@ -37,7 +38,7 @@ type Trained struct {
 	Step   int // of the run
 	Digest digest.Sum
 	Net    *nn.Net
-	Params []float32 // as Net wants them
+	Params []float32 // as Net wants them; their average if the job keeps one
 
 	manifest *data.Manifest // of the data that it was trained on, nil if it was not found
 	names    []string       // of the classes
@@ -64,7 +65,7 @@ func Open(run string) (*Trained, error) {
 	if _, err := checkpoint.Load(file, state); err != nil {
 		return nil, err
 	}
-	t := &Trained{File: file, Recipe: about.Recipe, Step: about.Step, Digest: about.Digest, Net: net, Params: state.Params}
+	t := &Trained{File: file, Recipe: about.Recipe, Step: about.Step, Digest: about.Digest, Net: net, Params: state.Model()}
 	if t.manifest, err = t.findManifest(); err != nil {
 		return nil, err
 	}
@@ -73,6 +74,11 @@ func Open(run string) (*Trained, error) {
 		t.names = classNames(*t.manifest)
 	}
 	return t, nil
+}
+
+// viewer computes with the views that an evaluation of the state has.
+func (t *Trained) viewer(pool *kernels.Pool) *nn.Viewer {
+	return t.Net.NewPass(pool).Viewer(t.Recipe.Views(t.Step))
 }
 
 // Parameters returns the network's parameters by their names in PyTorch. They share memory

@@ -1,7 +1,5 @@
 package state
 
-import "convoy/optim"
-
 // UpdateAhead updates some parameters whose part of the gradient of step t has arrived, and
 // reports whether it could update more. Apply then does only the rest. No row has confirmed
 // these parts, so the update is undone if the state is read or another vector is applied.
@@ -14,7 +12,7 @@ func (k *Keeper) UpdateAhead() (more bool) {
 		k.undo()
 		k.ahead = p.buffer
 	}
-	at := optim.Step{Before: k.job.Sequence.TrainingBefore(k.step), LR: k.job.Recipe.LearningRate(k.step), Clip: 1}
+	at := k.job.update(k.step, k.job.Recipe.LearningRate(k.step), 1)
 	return k.optimizer.Ahead(k.state, k.vector(p.buffer.Floats), at, p.has)
 }
 

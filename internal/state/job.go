@@ -28,6 +28,12 @@ func NewJob(id string, r job.Recipe) *Job {
 	return &Job{ID: id, Recipe: r, Hash: r.Hash(), Sequence: r.Sequence(), Rule: optim.RuleOf(r.Optimizer)}
 }
 
+// update describes step t to the optimizer.
+func (j *Job) update(t int, lr, clip float32) optim.Step {
+	s := j.Sequence
+	return optim.Step{Before: s.TrainingBefore(t), Steps: s.TrainingBefore(s.Len()), Missed: j.Recipe.Schedule.Start.Missed, LR: lr, Clip: clip}
+}
+
 // ChunkFloats is the default size of a chunk on the wire: 512 kB, well below the payload
 // limit of NATS.
 const ChunkFloats = 128 << 10

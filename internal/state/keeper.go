@@ -290,7 +290,7 @@ func (k *Keeper) Apply(g *Gradient) {
 	}
 	k.ahead = nil
 	evaluated, v := k.job.Sequence.At(k.step).Evaluation, k.vector(g.Data)
-	at := optim.Step{Before: k.job.Sequence.TrainingBefore(k.step), LR: g.Row.LearningRate, Clip: g.Row.ClipFactor}
+	at := k.job.update(k.step, g.Row.LearningRate, g.Row.ClipFactor)
 	k.step++
 	k.chain = digest.Sum(g.Row.ChainNext)
 	if k.last != nil {

@@ -42,11 +42,11 @@ func newMachine(j *state.Job, from begin, chain digest.Sum, set *data.Set, lazy 
 
 // compute computes the next step and returns its row.
 func (m *machine) compute() *api.StepRow {
-	t, params := m.keeper.Step(), m.keeper.State().Params
+	t := m.keeper.Step()
 	m.computer.Plan(t, []tree.Node{m.root})
 	length := m.keeper.GradientLen(t)
 	m.grad = slices.Grow(m.grad[:0], length)[:length]
-	sums := m.computer.Node(params, t, m.root, m.grad, nil)
+	sums := m.computer.Node(m.computer.Params(m.keeper.State(), t), t, m.root, m.grad, nil)
 	if length == 0 {
 		return m.keeper.NewRow(nil, sums)
 	}

@@ -17,6 +17,7 @@ const (
 	rowsRows
 	rowsN
 	rowsS
+	rowsZ = rowsS + 4*10
 )
 
 // elements emits the elementwise loops.
@@ -54,6 +55,8 @@ func elements(w *writer) string {
 	} {
 		emit(u.name(), "xgy", 2, u.setup)
 	}
+	emit("Adam", "xgyz", 2, (*rowsKernel).adam)
+	emit("Approach", "xy", 4, (*rowsKernel).approach)
 	return table.String() + "}}\n"
 }
 
@@ -61,11 +64,11 @@ func elements(w *writer) string {
 // the u-th vector of an iteration.
 type rowsKernel struct {
 	*asm
-	operands string // of x, g and y
-	exp      *pool
-	x, g, y  ptr    // of the vectors of this iteration
-	oneByte  bool   // g is bytes
-	together func() // emits all vectors of an iteration together; nil: one after another
+	operands   string // of x, g, y and z
+	exp        *pool
+	x, g, y, z ptr    // of the vectors of this iteration
+	oneByte    bool   // g is bytes
+	together   func() // emits all vectors of an iteration together; nil: one after another
 }
 
 func (k *rowsKernel) emit(unroll int, setup func(k *rowsKernel) func(u int)) {
@@ -94,6 +97,9 @@ func (k *rowsKernel) emit(unroll int, setup func(k *rowsKernel) func(u int)) {
 		case 'y':
 			k.y = k.pointer()
 			list = append(list, operand{k.argument(rowsY), &k.y, rowsYRow, size})
+		case 'z':
+			k.z = k.pointer()
+			list = append(list, operand{k.argument(rowsZ), &k.z, rowsXRow, size})
 		}
 	}
 	k.loop(rows, func() {
@@ -200,57 +206,5 @@ func (k *rowsKernel) divide() func(u int) {
 		k.load(v, k.vectorOf(k.x, u))
 		k.divv(v, v, n)
 		k.store(v, k.vectorOf(k.y, u))
-	}
-}
-
-// An update is one variant of Descend. x is the velocity, g the gradient and y the parameters.
-type update struct{ momentum, decay, nesterov bool }
-
-func (o update) name() string {
-	name := "Update"
-	switch {
-	case o.nesterov:
-		name += "Nesterov"
-	case o.momentum:
-		name += "Momentum"
-	}
-	if o.decay {
-		name += "Decay"
-	}
-	return name
-}
-
-func (o update) setup(k *rowsKernel) func(u int) {
-	if !o.momentum {
-		k.operands = "gy"
-	}
-	lr, decay, momentum, scale := k.vector(), k.vector(), k.vector(), k.vector()
-	for i, v := range []vec{lr, decay, momentum, scale} {
-		k.broadcast(v, at(k.args, rowsS+4*i))
-	}
-	p, g, v := k.vector(), k.vector(), k.vector()
-	return func(u int) {
-		k.load(g, k.vectorOf(k.g, u))
-		k.mulv(g, scale, g)
-		k.load(p, k.vectorOf(k.y, u))
-		if o.decay {
-			k.mulv(v, decay, p)
-			k.addv(g, g, v)
-		}
-		step := g
-		if o.momentum {
-			k.load(v, k.vectorOf(k.x, u))
-			k.mulv(v, momentum, v)
-			k.addv(v, v, g)
-			k.store(v, k.vectorOf(k.x, u))
-			step = v
-			if o.nesterov {
-				k.mulv(v, momentum, v)
-				k.addv(v, g, v)
-			}
-		}
-		k.mulv(step, lr, step)
-		k.subv(p, p, step)
-		k.store(p, k.vectorOf(k.y, u))
 	}
 }

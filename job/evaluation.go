@@ -1,0 +1,62 @@
+package job
+
+import (
+	"cmp"
+	"fmt"
+
+	"convoy/nn"
+)
+
+// Evaluation says over which views of each test example an evaluation averages the network's
+// outputs: see nn.Views.
+type Evaluation struct {
+	Flip  bool   `json:"flip,omitempty"`
+	Shift int    `json:"shift,omitempty"` // pixels of the network's input
+	Views string `json:"views,omitempty"` // ViewsAlways, for which a recipe has "", or ViewsLast
+}
+
+// These say which evaluations use the views.
+const (
+	ViewsAlways = "always"
+	ViewsLast   = "last" // only that of the last epoch
+)
+
+// Views returns the views with which state t is evaluated.
+func (r Recipe) Views(t int) nn.Views {
+	e := r.Evaluation
+	if e.Views == ViewsLast && r.Sequence().TrainingBefore(t) < r.trainingSteps() {
+		return nn.Views{}
+	}
+	return nn.Views{Flip: e.Flip, Shift: e.Shift}
+}
+
+func (e Evaluation) canonical() Evaluation {
+	if e.Views == ViewsAlways {
+		e.Views = ""
+	}
+	return e
+}
+
+func checkViews(f *File) error {
+	if v := cmp.Or(f.Evaluation.Views, ViewsAlways); v != ViewsAlways && v != ViewsLast {
+		return fmt.Errorf("evaluation.views %q: want %s, or %s for only the last epoch", clip(v), ViewsAlways, ViewsLast)
+	}
+	return nil
+}
+
+// fits returns an error, and its key, if e does not suit the size of the network's input.
+func (e Evaluation) fits(height, width int) (key string, err error) {
+	if side := min(height, width); e.Shift >= side {
+		return "evaluation.shift", fmt.Errorf(hidden, "evaluation.shift", e.Shift, height, width, side)
+	}
+	return "", nil
+}
+
+func (e Evaluation) write(line func(string, ...any)) {
+	if e != (Evaluation{}) {
+		line("evaluation:\n  flip: %t\n  shift: %d", e.Flip, e.Shift)
+	}
+	if e.Views != "" {
+		line("  views: %s", e.Views)
+	}
+}

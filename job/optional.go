@@ -1,0 +1,55 @@
+package job
+
+import (
+	"encoding/json"
+
+	"github.com/goccy/go-yaml/ast"
+)
+
+// Optional is a number that may be left out, where that differs from 0.
+type Optional struct {
+	value float32
+	given bool
+}
+
+// Given returns the Optional that is v.
+func Given(v float32) Optional { return Optional{v, true} }
+
+// Or returns the number, or otherwise if it is left out.
+func (o Optional) Or(otherwise float32) float32 {
+	if o.given {
+		return o.value
+	}
+	return otherwise
+}
+
+// MarshalJSON writes the number. Fields need the option omitzero.
+func (o Optional) MarshalJSON() ([]byte, error) { return json.Marshal(o.value) }
+
+// UnmarshalJSON reads a number.
+func (o *Optional) UnmarshalJSON(text []byte) error {
+	o.given = true
+	return json.Unmarshal(text, &o.value)
+}
+
+// write writes the number behind an indented key, unless it is left out.
+func (o Optional) write(line func(string, ...any), key string) {
+	if o.given {
+		line("%s: %s", key, short(o.value))
+	}
+}
+
+// optionalKey is floatKey for an Optional.
+func optionalKey(path string, field func(*File) *Optional, fine func(float32) bool, want string) key {
+	number := floatKey(path, func(f *File) *float32 { return &field(f).value }, fine, want)
+	set := func(f *File, n ast.Node) error {
+		field(f).given = true
+		return number.set(f, n)
+	}
+	return key{path: path, set: set, check: func(f *File) error {
+		if !field(f).given {
+			return nil
+		}
+		return number.check(f)
+	}}
+}
