@@ -222,17 +222,12 @@ func (e *former) start(r job.Recipe) (job.Start, *data.Set, error) {
 	if !slices.EqualFunc(s.Layout, e.state.Layout, same) {
 		return job.Start{}, nil, fmt.Errorf("the state of %s is of model %s and does not fit %s with these settings and data: leave out what changes the network", cli.Quote(e.run), e.about.Recipe.Model, r.Model)
 	}
-	s.Params = e.state.Params
-	for i, name := range s.Names {
-		if j := slices.Index(e.state.Names, name); j >= 0 {
-			s.Slots[i] = e.state.Slots[j]
-		}
-	}
+	s.Inherit(e.state)
 	pieces, err := state.Pieces(s)
 	if err != nil {
 		return job.Start{}, nil, err
 	}
-	return job.Start{Epochs: e.epochs, State: s.Digest().String(), Manifest: pieces.Manifest.Digest().String(), Run: e.run}, pieces, nil
+	return job.Start{Epochs: e.epochs, Missed: r.Missed(e.about.Recipe, e.epochs), State: s.Digest().String(), Manifest: pieces.Manifest.Digest().String(), Run: e.run}, pieces, nil
 }
 
 // prepare makes the folder of a new run. It writes the state that the run starts from, and
