@@ -37,6 +37,8 @@
 //	winograd                    F(4×4,3×3) and F(2×2,5×5), in all three directions
 //	lanes                       16 images in the lanes of the vectors
 //	linear                      fully connected layers, and updates by factors
+//	normalisation, channelwise  normalisation, residual sum and activation in one pass;
+//	columns, curves             their inner loops and activations
 //	update                      what an optimizer does to each element
 //	tile.go, tree_tile.go       the arguments of the inner loops for products of matrices
 //	pieces.go, partition.go     where sums are cut, and how outputs are divided

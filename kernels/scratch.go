@@ -45,6 +45,7 @@ type local struct {
 	pointwise pointwiseBlock
 	transform transform
 	rows      rows
+	columns   columns
 	lanes     laneThread
 	matrices  matrices
 	tree      treeTile

@@ -9,8 +9,9 @@ type vectors struct {
 	poolingVectors
 	linearVectors
 	lrnVectors
+	columnVectors
 	copyVectors
 	lanesVectors
 }
 
-var genericVectors = vectors{genericTransforms, genericElements, genericPooling, genericLinear, genericLRN, genericCopies, genericLanes}
+var genericVectors = vectors{genericTransforms, genericElements, genericPooling, genericLinear, genericLRN, genericColumnLoops, genericCopies, genericLanes}

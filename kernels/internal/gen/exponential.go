@@ -14,18 +14,18 @@ type exponential struct {
 }
 
 // expPool writes the constants of exponentials into a group's file, once for
-// each target.
-func expPool(w *writer) *pool {
+// each target. more are further names and values.
+func expPool(w *writer, more ...any) *pool {
 	const ln2High = 0x1.62e43p-1
-	return w.pool("exponential",
-		"sign", uint32(1<<31),
+	return w.pool("exponential", append([]any{
+		"sign", uint32(1 << 31),
 		"sigmoidLow", float32(-87),
 		"sigmoidTop", float32(89),
 		"tanhLow", float32(-20),
 		"log2e", float32(math.Log2E),
-		"magic", float32(3<<22+127),
+		"magic", float32(3<<22 + 127),
 		"ln2High", float32(ln2High),
-		"ln2Low", float32(math.Ln2-ln2High),
+		"ln2Low", float32(math.Ln2 - ln2High),
 		"exp6", float32(0x1.6cd79p-10),
 		"exp5", float32(0x1.122c52p-7),
 		"exp4", float32(0x1.555538p-5),
@@ -34,9 +34,9 @@ func expPool(w *writer) *pool {
 		"one", float32(1),
 		"two", float32(2),
 		"tanhHeight", float32(1.7159),
-		"tanhWidth", float32(2.0/3),
-		"tanhSlope", float32(2/(3*1.7159)),
-	)
+		"tanhWidth", float32(2.0 / 3),
+		"tanhSlope", float32(2 / (3 * 1.7159)),
+	}, more...)...)
 }
 
 // exponential allocates an integer register for the address of the constants,

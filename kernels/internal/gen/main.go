@@ -27,6 +27,7 @@ var groups = []group{
 	{"linear", linear},
 	{"pooling", poolings},
 	{"lrn", normalisations},
+	{"columns", columnLoops},
 	{"copies", copies},
 	{"peak", peaks},
 	{"tile", tiles},

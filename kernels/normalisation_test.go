@@ -1,0 +1,102 @@
+package kernels
+
+import (
+	"math"
+	"slices"
+	"testing"
+)
+
+// normResults computes everything that a Normalisation gives, in maps with gap unused channels.
+func normResults(p *Pool, s Norm, c Curve, cuts []int, sum bool, gap int) []float32 {
+	random, pixels := noise(7), cuts[len(cuts)-1]*s.Pixels
+	maps := func() Maps {
+		m := Maps{stale(pixels * (s.C + gap)), s.C + gap}
+		CopyMaps(p, pixels, s.C, Maps{random.floats(pixels * s.C), s.C}, m)
+		return m
+	}
+	x, y, gy, gx, z := maps(), maps(), maps(), maps(), Maps{}
+	if sum {
+		z = maps()
+	}
+	scale, shift, all := random.floats(s.C), random.floats(s.C), stale(2*s.C)
+	for i := range scale {
+		scale[i] *= 8 // reaches both corners of ReLU6 and the tails of GELU
+	}
+	n := NewNormalisation(s)
+	n.Forward(p, cuts, scale, shift, c, x, z, y)
+	n.Backward(p, c, x, z, gy, gx, sum)
+	n.Gradients(all[:s.C], all[s.C:])
+	for _, m := range []Maps{y, gy, gx} {
+		for q := range pixels {
+			all = append(all, m.from(q).V[:s.C]...)
+		}
+	}
+	return all
+}
+
+// TestNormalisationHasOneResult for all implementations, numbers of threads and pitches.
+func TestNormalisationHasOneResult(t *testing.T) {
+	check := func(s Norm, c Curve, sum bool) {
+		cuts := []int{0, 2, 2, 3, 5}
+		want := normResults(newPool(t, 1), s, c, cuts, sum, 0)
+		eachImpl(t, func(t *testing.T) {
+			for gap := range 2 {
+				sameBits(t, name([]any{s, c, sum, gap}), normResults(newPool(t, 2+gap), s, c, cuts, sum, gap), want)
+			}
+		})
+	}
+	for kind := range CurveKind(curveKinds) {
+		check(Norm{C: 24, Pixels: 7, Epsilon: 1e-5}, Curve{kind, 0.1}, false)
+		check(Norm{C: 33, Pixels: 9, Groups: 3, Epsilon: 1e-5}, Curve{kind, 0.1}, true)
+	}
+	check(Norm{C: 64, Pixels: 170, Epsilon: 1e-5}, Curve{Kind: CurveReLU}, true) // several pieces
+}
+
+// TestVarianceFarFromZero: plain sums of squares in float32 would lose all its digits.
+func TestVarianceFarFromZero(t *testing.T) {
+	const pixels = 40000
+	x := make([]float32, pixels)
+	for i := range x {
+		x[i] = 10000 + float32(i%4)
+	}
+	n, mean, variance := NewNormalisation(Norm{C: 1, Pixels: pixels, Epsilon: 1e-5}), stale(1), stale(1)
+	n.Forward(newPool(t, 2), []int{0, 1}, nil, []float32{0}, Curve{}, Maps{x, 1}, Maps{}, Maps{slices.Clone(x), 1})
+	n.Statistics(nil, mean, variance)
+	if mean[0] != 10001.5 || math.Abs(float64(variance[0])-1.25*pixels/(pixels-1)) > 1e-6 {
+		t.Errorf("mean %v and variance %v, want 10001.5 and 1.25003", mean, variance)
+	}
+}
+
+func TestOneValueKeepsTheAssumedVariance(t *testing.T) {
+	n, y, got := NewNormalisation(Norm{C: 1, Pixels: 1, Epsilon: 1e-5}), stale(3), stale(2)
+	n.Forward(newPool(t, 1), []int{0, 1, 3}, nil, []float32{0.5}, Curve{}, Maps{[]float32{9, 1, 3}, 1}, Maps{}, Maps{y, 1})
+	n.Statistics([]float32{7}, got[:1], got[1:])
+	sameBits(t, "sums of means and variances, first output", append(got, y[0]), []float32{9 + 2*2, 7 + 2*2, 0.5})
+}
+
+func TestNormalDistribution(t *testing.T) {
+	for u := float32(-12); u < 12; u += 1.0 / 64 {
+		if got, _ := gaussian(u); math.Abs(float64(got)-math.Erfc(-float64(u)/math.Sqrt2)/2) > 3e-7 {
+			t.Fatalf("Φ(%v) = %v, want %v", u, got, math.Erfc(-float64(u)/math.Sqrt2)/2)
+		}
+	}
+}
+
+func BenchmarkNormalisation(b *testing.B) {
+	for _, s := range []Norm{{C: 16, Pixels: 32 * 32}, {C: 96, Pixels: 112 * 112}, {C: 256, Pixels: 14 * 14}, {C: 2048, Pixels: 7 * 7}} {
+		for _, c := range []Curve{{Kind: CurveReLU}, {Kind: CurveGELU}} {
+			b.Run(name([]int{s.C, s.Pixels, int(c.Kind)}), func(b *testing.B) {
+				s.Epsilon = 1e-5
+				random, cuts := noise(1), []int{0, 8, 16}
+				p, n, shift := newPool(b, 1), NewNormalisation(s), random.floats(s.C)
+				x, y := Maps{Floats(16 * s.Pixels * s.C), s.C}, Maps{Floats(16 * s.Pixels * s.C), s.C}
+				copy(x.V, random.floats(len(x.V)))
+				for b.Loop() {
+					n.Forward(p, cuts, nil, shift, c, x, Maps{}, y)
+					n.Backward(p, c, x, Maps{}, y, y, false)
+				}
+				b.ReportMetric(float64(b.Elapsed())/float64(b.N*len(x.V)), "ns/value")
+			})
+		}
+	}
+}

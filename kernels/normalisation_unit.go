@@ -1,0 +1,152 @@
+package kernels
+
+import "math"
+
+// A normUnit is the pixels over which a Normalisation measures, with what it measured.
+type normUnit struct {
+	n         *Normalisation
+	low, high int // pixels
+	pass      columnPass
+	table     []float32 // of the coefficients
+	pieces    []float32 // two planes of sums for each piece
+
+	// For each channel:
+	sums, products    []float64 // of the last summing pass
+	variance, inverse []float64 // inverse is 1/√(variance + ε)
+}
+
+// unitVectors is the number of a unit's vectors of float64.
+const unitVectors = 4
+
+// place sets the unit's pixels and makes room for its sums.
+func (u *normUnit) place(n *Normalisation, low, high int) {
+	if u.n == nil {
+		v := make([]float64, unitVectors*n.c)
+		u.sums, u.products, u.variance, u.inverse = plane(v, 0, n.c), plane(v, 1, n.c), plane(v, 2, n.c), plane(v, 3, n.c)
+		u.n, u.table = n, Floats(columnPlanes*n.plane)
+	}
+	u.low, u.high = low, high
+	u.pieces = grow(u.pieces, 2*n.plane*n.pieces(high-low))
+}
+
+// compute runs both passes of the plan's call. each calls computePiece for all pieces.
+func (u *normUnit) compute(each func(pieces int)) {
+	n := u.n
+	run := func(pass columnPass) {
+		u.pass, u.pass.table = pass, u.table
+		each(n.pieces(u.high - u.low))
+		u.pass = columnPass{}
+	}
+	forward := n.summing.form == formMoments
+	if forward {
+		u.guessMeans()
+	}
+	run(n.summing)
+	u.addPieces()
+	size := 1 // channels that are measured together
+	if n.s.Groups > 0 {
+		size = n.c / n.s.Groups
+	}
+	if forward {
+		u.normalise(size)
+	} else {
+		u.differentiate(size)
+	}
+	if n.final.maps[columnY].V != nil {
+		run(n.final)
+	}
+}
+
+// computePiece runs the unit's pass over a piece. The summing pass goes from the last piece to
+// the first, so that each pass begins with the pixels that are still in the cache.
+func (u *normUnit) computePiece(thread, i int) {
+	n := u.n
+	var sums []float32
+	if u.pass.form == n.summing.form {
+		i = n.pieces(u.high-u.low) - 1 - i
+		sums = plane(u.pieces, i, 2*n.plane)
+	}
+	low := u.low + i*n.piece
+	u.pass.run(&n.pool.locals[thread].columns, low, min(low+n.piece, u.high), sums)
+}
+
+// guessMeans takes the mean of four pixels. Sums of the differences to it give the variance
+// in one pass, and little cancels even if the mean is far from 0 (Chan, Golub and LeVeque,
+// "Algorithms for computing the sample variance", 1983, section 3). The places avoid the
+// corners of images, whose values are the least typical.
+func (u *normUnit) guessMeans() {
+	n := u.n
+	pixel := func(percent int) []float32 {
+		return n.summing.maps[columnX].from(u.low + (u.high-u.low)*percent/101).V[:n.c]
+	}
+	a, b, c, d := pixel(17), pixel(41), pixel(59), pixel(83)
+	mean := n.of(u.table, planeMean)
+	for i := range mean {
+		mean[i] = ((a[i] + b[i]) + (c[i] + d[i])) / 4
+	}
+	n.repeat(u.table, planeMean, planeMean)
+}
+
+// addPieces adds the sums of all pieces and of all pixels of a row.
+func (u *normUnit) addPieces() {
+	n := u.n
+	for i, total := range [...][]float64{u.sums, u.products} {
+		clear(total)
+		for first := i * n.plane; first < len(u.pieces); first += 2 * n.plane {
+			for pixel := range n.pixels {
+				for c, v := range plane(u.pieces[first:], pixel, len(total)) {
+					total[c] += float64(v)
+				}
+			}
+		}
+	}
+}
+
+// normalise turns the sums of d and d² into the coefficients of the forward pass.
+func (u *normUnit) normalise(size int) {
+	n := u.n
+	means, scales := n.of(u.table, planeMean), n.of(u.table, planeScale)
+	perPixel, perChannel := 1/float64(u.high-u.low), 1/float64(size)
+	for first := 0; first < n.c; first += size {
+		var mean, variance float64
+		for c := first; c < first+size; c++ {
+			mean += float64(means[c]) + float64(u.sums[c]*perPixel)
+		}
+		mean = float64(mean * perChannel)
+		for c := first; c < first+size; c++ {
+			missed := mean - float64(means[c])
+			variance += float64((u.products[c]-float64(2*missed*u.sums[c]))*perPixel) + float64(missed*missed)
+		}
+		variance = max(float64(variance*perChannel), 0)
+		inverse := 1 / math.Sqrt(variance+float64(n.s.Epsilon))
+		for c := first; c < first+size; c++ {
+			means[c], scales[c], u.variance[c], u.inverse[c] = float32(mean), float32(inverse), variance, inverse
+			if n.scale != nil {
+				scales[c] = float32(inverse * float64(n.scale[c]))
+			}
+		}
+	}
+	copy(n.of(u.table, planeShift), n.shift)
+	n.repeat(u.table, planeMean, planeShift)
+}
+
+// differentiate turns the sums of g and g·d into the coefficients of the input's gradient.
+// With the forward pass's factor a = scale·inverse, and means over all that is measured together:
+//
+//	gx = a·g − mean(a·g) − d·inverse²·mean(a·g·d)
+func (u *normUnit) differentiate(size int) {
+	n := u.n
+	scales, tilts, lifts := n.of(u.table, planeScale), n.of(u.table, planeTilt), n.of(u.table, planeLift)
+	share := -1 / float64(size*(u.high-u.low))
+	for first := 0; first < n.c; first += size {
+		var lift, tilt float64
+		for c := first; c < first+size; c++ {
+			lift += float64(float64(scales[c]) * u.sums[c])
+			tilt += float64(float64(scales[c]) * u.products[c])
+		}
+		for c := first; c < first+size; c++ {
+			lifts[c], tilts[c] = float32(share*lift), float32(share*tilt*u.inverse[c]*u.inverse[c])
+		}
+	}
+	n.repeat(u.table, planeTilt, planeLift)
+}
