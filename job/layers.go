@@ -200,7 +200,7 @@ func written(spec *nn.Spec) string {
 	return text + "}"
 }
 
-// valueText returns an attribute's value as YAML, or "" for an empty text.
+// valueText returns an attribute's value as YAML, or "" if it need not be written.
 func valueText(value any) string {
 	switch v := value.(type) {
 	case *int:
@@ -209,7 +209,15 @@ func valueText(value any) string {
 		return short(*v)
 	case *bool:
 		return strconv.FormatBool(*v)
+	case *nn.Off:
+		if *v {
+			return "false"
+		}
+		return ""
 	case *nn.Chain:
+		if len(*v) == 0 {
+			return ""
+		}
 		var layers []string
 		for _, l := range *v {
 			layers = append(layers, written(nn.SpecOf(l)))

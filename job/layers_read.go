@@ -112,6 +112,10 @@ func readAttribute(a nn.Attribute, n ast.Node) (err error) {
 		*v, err = realNumber(a.Name, n)
 	case *bool:
 		*v, err = truth(a.Name, n)
+	case *nn.Off:
+		var on bool
+		on, err = truth(a.Name, n)
+		*v = nn.Off(!on)
 	case *nn.Chain:
 		*v, err = readNetwork(a.Name, n)
 	case encoding.TextUnmarshaler:

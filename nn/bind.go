@@ -11,16 +11,19 @@ import (
 // layers while a network is bound.
 type binder struct {
 	options Options
-	path    []string // names of the layers that contain the next one
-	depth   int      // chains that contain it
-	below   bool     // the gradient of its input is needed
-	apart   bool     // fuse nothing: every layer's output is observed
-	field   field    // of its input
+	path    []string        // names of the layers that contain the next one
+	depth   int             // chains that contain it
+	below   bool            // the gradient of its input is needed
+	apart   bool            // fuse nothing: every layer's output is observed
+	field   field           // of its input
+	frozen  map[string]bool // by the names of layers
 
 	tensors     []parameter
 	infos       []Info
 	auxiliaries []*auxiliary
 	params      int
+	trained     int      // parameters that are not frozen
+	statistics  int      // among the parameters
 	drops       int      // random words for each example that the dropout layers use so far
 	packers     []packer // in the order of the layers
 	sides       [][2]int // values of an example's largest gradient, by depth and side
@@ -38,10 +41,13 @@ func (f field) after(kernel, stride int) field {
 	return field{f.size + (kernel-1)*f.stride, f.stride * stride}
 }
 
+// wider returns the field of a value that is computed from two others.
+func (f field) wider(g field) field { return field{max(f.size, g.size), max(f.stride, g.stride)} }
+
 // newBinder returns a binder. below says that the gradient of the input is needed, as
 // in a part of a network.
 func newBinder(o Options, below bool) *binder {
-	return &binder{options: o, below: below, field: field{1, 1}}
+	return &binder{options: o, below: below, field: field{1, 1}, frozen: map[string]bool{}}
 }
 
 // A parameter is a tensor with its initial values.
@@ -51,11 +57,20 @@ type parameter struct {
 }
 
 // A window is a part of the flat vector of parameters or of gradients.
-type window struct{ low, high int }
+type window struct {
+	low, high int
+	frozen    bool
+}
 
 func (w window) size() int { return w.high - w.low }
 
-func (w window) of(v []float32) []float32 { return v[w.low:w.high:w.high] }
+// of returns the window's elements, or nil for a tensor that the layer does not have.
+func (w window) of(v []float32) []float32 {
+	if w.size() == 0 {
+		return nil
+	}
+	return v[w.low:w.high:w.high]
+}
 
 // param takes the next window, for a tensor of the layer being bound.
 func (b *binder) param(name string, role gradient.Role, init initializer, dims ...int) window {
@@ -63,10 +78,13 @@ func (b *binder) param(name string, role gradient.Role, init initializer, dims .
 	for _, d := range dims {
 		n *= d
 	}
-	w := window{b.params, b.params + n}
+	w := window{b.params, b.params + n, b.frozen[b.name()]}
+	if !w.frozen {
+		b.trained += n
+	}
 	b.params = w.high
 	b.tensors = append(b.tensors, parameter{
-		Tensor: Tensor{Name: b.name() + "." + name, Dims: dims, Role: role, Offset: w.low, Len: n},
+		Tensor: Tensor{Name: b.name() + "." + name, Dims: dims, Role: role, Offset: w.low, Len: n, Frozen: w.frozen},
 		init:   init,
 	})
 	return w
@@ -76,7 +94,15 @@ func (b *binder) param(name string, role gradient.Role, init initializer, dims .
 // whose gradient can travel as factors. The bias [out] must be the next parameter.
 func (b *binder) factored(init initializer, out, in int) window {
 	w := b.param("weight", gradient.Weight, init, out, in)
-	b.tensors[len(b.tensors)-1].Factors = true
+	b.tensors[len(b.tensors)-1].Factors = !w.frozen
+	return w
+}
+
+// statistic takes the next window, for n running averages.
+func (b *binder) statistic(name string, initial float64, momentum float32, n int) window {
+	w := b.param(name, gradient.Statistic, initializer{scale: initial}, n)
+	b.tensors[len(b.tensors)-1].Momentum = momentum
+	b.statistics += n
 	return w
 }
 
@@ -95,7 +121,7 @@ type composite interface{ composite() }
 // layer binds one layer at the end of the path and lists it, unless it is a
 // composite.
 func (b *binder) layer(l Layer, in Shape) (operator, error) {
-	before := b.params
+	before, trained := b.params-b.statistics, b.trained
 	op, err := l.bind(b, in)
 	if _, ok := l.(composite); ok {
 		return op, err // its errors name the layer within
@@ -103,12 +129,12 @@ func (b *binder) layer(l Layer, in Shape) (operator, error) {
 	if err != nil {
 		return nil, fmt.Errorf("layer %s (%s), input %v: %w", b.name(), l, in, err)
 	}
-	info := Info{Params: b.params - before}
+	info := Info{Params: b.params - b.statistics - before}
 	if o, ok := op.(describer); ok {
 		o.describe(&info)
 	}
 	b.listOperator(l, op, info)
-	b.below = b.below || b.params > before
+	b.below = b.below || b.trained > trained
 	return op, nil
 }
 
@@ -165,6 +191,14 @@ func settings(stride, defaultStride, pad int) string {
 		s += fmt.Sprintf(", padding %d", pad)
 	}
 	return s
+}
+
+// without formats a part that a layer lacks: ", no bias".
+func without(lacks bool, part string) string {
+	if lacks {
+		return ", no " + part
+	}
+	return ""
 }
 
 // or returns v, or the default if v is unset.

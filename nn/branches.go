@@ -39,7 +39,7 @@ func (l Branches) bind(b *binder, in Shape) (operator, error) {
 		br.chains = append(br.chains, chain)
 		br.shape = Shape{br.shape.C + s.C, s.H, s.W}
 		learned = learned || b.below
-		widest.size, widest.stride = max(widest.size, b.field.size), max(widest.stride, b.field.stride)
+		widest = widest.wider(b.field)
 	}
 	b.below, b.field = learned, widest
 	return br, nil
@@ -62,13 +62,7 @@ func (b *branches) traits() traits {
 	return t
 }
 
-func (b *branches) memory(cuts []int) (packed, activations int) {
-	for _, c := range b.chains {
-		p, a := c.memory(cuts)
-		packed, activations = packed+p, activations+a
-	}
-	return packed, activations
-}
+func (b *branches) memory(cuts []int) (packed, activations int) { return memoryOf(cuts, b.chains...) }
 
 func (b *branches) forward(r *run, x, y kernels.Maps) {
 	first := 0

@@ -19,14 +19,30 @@ func (l Chain) String() string {
 
 func (Chain) kind() string { return "chain" }
 
-// flat returns the layers, those of inner chains included, and their names.
-func (l Chain) flat() (layers []Layer, names []string) {
+// members returns the layers with their names, those of inner chains included.
+func (l Chain) members() (members []Named) {
 	l.each("", func(layer Layer, name string) {
 		if name == "" {
-			name = strconv.Itoa(len(layers))
+			name = strconv.Itoa(len(members))
 		}
-		layers, names = append(layers, layer), append(names, name)
+		members = append(members, Named{name, layer})
 	})
+	return members
+}
+
+// flat returns the members and their names, with each Block replaced by its layers.
+func (l Chain) flat() (layers []Layer, names []string) {
+	for _, m := range l.members() {
+		block, ok := m.Layer.(Block)
+		if !ok {
+			layers, names = append(layers, m.Layer), append(names, m.Name)
+			continue
+		}
+		inner, innerNames := block.Layers.flat()
+		for i, name := range innerNames {
+			layers, names = append(layers, inner[i]), append(names, m.Name+"."+name)
+		}
+	}
 	return layers, names
 }
 
@@ -50,6 +66,15 @@ func (l Chain) each(name string, f func(l Layer, name string)) {
 func (l Chain) bind(b *binder, in Shape) (operator, error) { return l.chain(b, in) }
 
 func (l Chain) chain(b *binder, in Shape) (*chain, error) {
+	c, err := l.unplanned(b, in)
+	if err == nil {
+		c.plan(b)
+	}
+	return c, err
+}
+
+// unplanned binds the layers. The caller may add links, and then calls plan.
+func (l Chain) unplanned(b *binder, in Shape) (*chain, error) {
 	layers, names := l.flat()
 	if len(layers) == 0 {
 		where := "network"
@@ -71,7 +96,6 @@ func (l Chain) chain(b *binder, in Shape) (*chain, error) {
 			return nil, err
 		}
 	}
-	c.plan(b)
 	return c, nil
 }
 
@@ -82,7 +106,7 @@ type chain struct {
 	links      []link
 	depth      int
 	wantsInput bool // the gradient of the chain's input is needed
-	first      int  // backward ends here: no operator before it has parameters
+	first      int  // backward ends here: no operator before it is trained
 }
 
 // A link is an operator at its place in a chain.
@@ -102,7 +126,7 @@ type link struct {
 
 // append binds a layer to the end of the chain.
 func (c *chain) append(b *binder, l Layer, in Shape) error {
-	before := b.params
+	before, trained := b.params, b.trained
 	var previous operator
 	if n := len(c.links); n > 0 {
 		previous, in = c.links[n-1].op, c.links[n-1].out
@@ -118,7 +142,7 @@ func (c *chain) append(b *binder, l Layer, in Shape) error {
 	if f, ok := op.(follower); ok {
 		f.follow(previous)
 	}
-	c.links = append(c.links, link{op: op, name: b.name(), in: in, out: op.out(), learns: b.params > before, first: before})
+	c.links = append(c.links, link{op: op, name: b.name(), in: in, out: op.out(), learns: b.trained > trained, first: before})
 	return nil
 }
 
@@ -165,7 +189,7 @@ func (c *chain) planGradients(b *binder) {
 		dense := i > 0 && window && !c.links[i-1].traits.windows
 		switch {
 		case i == c.first && !c.wantsInput:
-		case l.traits.view, l.traits.inPlace && !dense:
+		case l.traits.view, l.traits.inPlace && !dense, l.traits.overGradient && !window:
 			l.side = inPlace
 		case i == 0 && (l.traits.adds || c.depth == 0):
 		default:

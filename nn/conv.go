@@ -7,7 +7,7 @@ import (
 	"convoy/kernels"
 )
 
-// Conv is a two-dimensional convolution (cross-correlation) with a bias, with
+// Conv is a two-dimensional convolution (cross-correlation) with
 // weights [Out][C/Groups][Kernel][Kernel], or with a Table [connections][Kernel]
 // [Kernel]. A ReLU that follows is computed with it.
 type Conv struct {
@@ -20,8 +20,9 @@ type Conv struct {
 	// 3.5). Unset: 1.
 	Groups int
 	// Table says which channels of the input each output sees. Unset: all.
-	Table Table
-	Init  Init // unset: Xavier
+	Table  Table
+	NoBias bool // as usual before a normalisation
+	Init   Init // unset: Xavier
 }
 
 func (l Conv) String() string {
@@ -32,7 +33,7 @@ func (l Conv) String() string {
 	if l.Table != nil {
 		s += ", by a table"
 	}
-	return s
+	return s + without(l.NoBias, "bias")
 }
 
 func (Conv) kind() string   { return "conv" }
@@ -49,6 +50,7 @@ var convForm = newForm(Conv{Out: 3, Kernel: 3}, Shape{2, 5, 4},
 		value: func(l *Conv) any { return &l.Table },
 		check: func(l *Conv) error { return l.Table.checkRows(l.Out) },
 	}.orZero(),
+	unless("bias", func(l *Conv) *bool { return &l.NoBias }),
 )
 
 // geometry describes the convolution to the kernels.
@@ -57,7 +59,7 @@ func (l Conv) geometry(in Shape) kernels.Conv {
 	return kernels.Conv{
 		C: in.C, H: in.H, W: in.W, O: l.Out, KH: l.Kernel, KW: l.Kernel,
 		StrideH: stride, StrideW: stride, PadH: l.Pad, PadW: l.Pad,
-		Groups: l.Groups,
+		Groups: l.Groups, NoBias: l.NoBias,
 	}
 }
 
@@ -87,9 +89,14 @@ func (l Conv) params(b *binder, in Shape) (p convParams) {
 		p.table, w = l.Table.connect(l.Out, k, l.Init)
 		p.weights = b.param("weight", gradient.Weight, w, len(p.table.kernels), l.Kernel, l.Kernel)
 	} else {
+		if l.Init == Identity && groups == 1 {
+			w.passes = passing{in.C, l.Kernel}
+		}
 		p.weights = b.param("weight", gradient.Weight, w, l.Out, c, l.Kernel, l.Kernel)
 	}
-	p.bias = b.param("bias", gradient.Bias, z, l.Out)
+	if !l.NoBias {
+		p.bias = b.param("bias", gradient.Bias, z, l.Out)
+	}
 	return p
 }
 
@@ -103,17 +110,17 @@ func (p *convParams) kernels(params []float32) []float32 {
 }
 
 // gradient returns where the kernels write the gradient of the weights. Afterwards,
-// gathered copies it to grad if the layer has a table.
-func (p *convParams) gradient(grad target) []float32 {
+// gathered copies it to its place if the layer has a table.
+func (p *convParams) gradient(r *run) []float32 {
 	if p.table != nil {
 		return p.table.grad
 	}
-	return grad.of(p.weights)
+	return r.gradientOf(p.weights)
 }
 
-func (p *convParams) gathered(grad target) {
+func (p *convParams) gathered(r *run) {
 	if p.table != nil {
-		p.table.gather(grad.of(p.weights))
+		p.table.gather(r.gradientOf(p.weights))
 	}
 }
 
@@ -145,6 +152,9 @@ type conv struct {
 	below  bool // the gradient of the input is needed
 	relu   bool // a ReLU is fused
 	masked bool // the next operator applies the derivative of the ReLU
+
+	norm *batchNorm   // the next operator, if it can fold itself into the weights
+	x    kernels.Maps // of this pass, for norm
 }
 
 func (c *conv) out() Shape         { return Shape{c.s.O, c.s.OutH(), c.s.OutW()} }
@@ -179,18 +189,26 @@ func (c *conv) leaveReLU() bool {
 	return c.relu
 }
 
-func (c *conv) pack(r *run) { c.plan.Pack(r.pool, c.kernels(r.params), r.training && c.below) }
+func (c *conv) pack(r *run) {
+	if !c.norm.folds(r) {
+		c.plan.Pack(r.pool, c.kernels(r.params), r.training && c.below)
+	}
+}
 
 func (c *conv) forward(r *run, x, y kernels.Maps) {
-	c.plan.Forward(r.pool, r.n, x, c.bias.of(r.params), c.relu, y)
+	if c.x = x; !c.norm.folds(r) {
+		c.plan.Forward(r.pool, r.n, x, c.bias.of(r.params), c.relu, y)
+	}
 }
 
 func (c *conv) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {
 	if c.relu && !c.masked {
 		kernels.ReLUBackward(r.pool, r.n*c.out().pixels(), c.s.O, y, gy, gy)
 	}
-	c.plan.BackwardWeights(r.pool, x, gy, r.cuts, c.gradient(r.grad), r.grad.of(c.bias))
-	c.gathered(r.grad)
+	if !c.weights.frozen {
+		c.plan.BackwardWeights(r.pool, x, gy, r.cuts, c.gradient(r), r.gradientOf(c.bias))
+		c.gathered(r)
+	}
 	if c.below {
 		c.plan.BackwardData(r.pool, r.n, gy, gx, add)
 	}

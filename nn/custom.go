@@ -58,7 +58,7 @@ func (l Custom) bind(b *binder, in Shape) (operator, error) {
 	case f.Forward == nil || f.Backward == nil:
 		return nil, errors.New("it has no Forward or no Backward")
 	}
-	c := &custom{f: f, in: in, params: make([][]float32, len(f.Params)), all: window{low: b.params}}
+	c := &custom{f: f, in: in, params: make([][]float32, len(f.Params)), all: window{low: b.params, frozen: b.frozen[b.name()]}}
 	for _, p := range f.Params {
 		init := initializer{scale: p.Start}
 		if p.Spread != 0 {
@@ -133,7 +133,7 @@ func (c *custom) backward(r *run, _, _, gy, gx kernels.Maps, _ bool) {
 	c.run = r
 	r.pool.Run(m, c.backwardTask)
 	if c.all.size() > 0 {
-		tree.Sum(tree.Node{High: m}, r.grad.of(c.all), c.scratch, c.copyTask)
+		tree.Sum(tree.Node{High: m}, r.gradientOf(c.all), c.scratch, c.copyTask)
 	}
 	c.run = nil
 	if gx.V != nil {
@@ -146,7 +146,7 @@ func (c *custom) makeRoom(m int) {
 	for len(c.grads) < m {
 		g := microBatchGrad{v: make([]float32, c.all.size())}
 		for _, w := range c.windows {
-			g.views = append(g.views, window{w.low - c.all.low, w.high - c.all.low}.of(g.v))
+			g.views = append(g.views, window{low: w.low - c.all.low, high: w.high - c.all.low}.of(g.v))
 		}
 		c.grads = append(c.grads, g)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"convoy/gradient"
+	"convoy/internal/floats"
 	"convoy/kernels"
 )
 
@@ -36,12 +37,17 @@ func (g target) check(params, n int) {
 	}
 }
 
-// of returns the elements for the gradient of a window of parameters.
-func (g target) of(w window) []float32 {
-	if g.form != nil {
-		w.low, w.high = g.form.Window(w.low, w.high)
+// gradientOf returns the elements for the gradient of a window of parameters. What is written
+// there for a frozen window is discarded.
+func (r *run) gradientOf(w window) []float32 {
+	switch {
+	case w.frozen:
+		r.scratch = floats.Grown(r.scratch, w.size())
+		return r.scratch
+	case r.grad.form != nil && w.size() > 0:
+		w.low, w.high = r.grad.form.Window(w.low, w.high)
 	}
-	return w.of(g.v)
+	return w.of(r.grad.v)
 }
 
 // final returns from which element on the gradient of n examples is final, once that of

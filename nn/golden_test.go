@@ -76,4 +76,5 @@ func TestGoldenGlobalAvgPool(t *testing.T) {
 func TestGoldenNoticesChanges(t *testing.T) {
 	golden.Notices(t, "TestGoldenConcat", "concat_*")
 	golden.Notices(t, "TestGoldenGlobalAvgPool", "gap_*")
+	golden.Notices(t, "TestGoldenBatchNorm", "batchnorm_*")
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"convoy/gradient"
 	"convoy/internal/rng"
 	"convoy/kernels"
 )
@@ -41,6 +42,10 @@ func TestGradients(t *testing.T) {
 		{Branches{{Subsample{}}, {Subsample{Max: true}, ReLU{}}}, Shape{2, 4, 4}},
 		{Branches{{Linear{Out: 2}}, {Flatten{}}, {Linear{Out: 3}, ReLU{}}, {Dropout{Rate: 0.4}}}, Shape{5, 1, 1}},
 		{Chain{Branches{{Conv{Out: 2, Kernel: 1}, ReLU{}}, {Branches{{ReLU{}}, {Tanh{}}}}, {LRN{Size: 2, Alpha: 1, Beta: 0.75, K: 1}}}, Sigmoid{}}, Shape{2, 3, 3}},
+		{Chain{Sigmoid{}, BatchNorm{NoScale: true}, GELU{Tanh: true}, Conv{Out: 2, Kernel: 1, NoBias: true}}, Shape{2, 3, 3}},
+		{Chain{SiLU{}, Residual{Layers: Chain{Conv{Out: 2, Kernel: 3, Pad: 1}, BatchNorm{}}}, GELU{}, Residual{Layers: Chain{GroupNorm{Groups: 1}}}, AvgPool{Kernel: 2}}, Shape{2, 4, 4}},
+		{Chain{Residual{Chain{Widen{Out: 3}, SiLU{}}, Chain{Conv{Out: 3, Kernel: 1}}}, SiLU{}}, Shape{2, 2, 3}},
+		{Branches{{Residual{Layers: Chain{Residual{Layers: Chain{Tanh{}}}}}}, {Dense{Chain{Conv{Out: 1, Kernel: 3, Pad: 1}, BatchNorm{}}}, Sigmoid{}}}, Shape{2, 3, 3}},
 		{Auxiliary{Chain{Linear{Out: 2}}, 0.3}, Shape{5, 1, 1}},
 		{Chain{Sigmoid{}, Auxiliary{Chain{AvgPool{Kernel: 2}, Conv{Out: 3, Kernel: 1}, ReLU{}, Flatten{}, Dropout{Rate: 0.4}, Linear{Out: 2}}, 0.5}, ReLU{}}, Shape{2, 4, 4}},
 		{Branches{{Auxiliary{Chain{GlobalAvgPool{}}, 0.3}}, {Conv{Out: 3, Kernel: 1}, Auxiliary{Chain{Flatten{}, Linear{Out: 2}}, 2}}}, Shape{2, 2, 3}},
@@ -81,7 +86,12 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 	backward(gx, false)
 	grad := append([]float32(nil), m.grad.v...)
 	compare(t, "input", gx.V, x.V, objective)
-	compare(t, "parameters", grad, m.params, func() float64 { m.pack(); return objective() })
+	b, _ := bindInBranch(t, layer, in, true)
+	for _, p := range b.tensors {
+		if p.Role != gradient.Statistic && !p.Frozen {
+			compare(t, p.Name, grad[p.Offset:][:p.Len], m.params[p.Offset:][:p.Len], func() float64 { m.pack(); return objective() })
+		}
+	}
 	m.pack()
 	objective()
 	if op.traits().adds {
@@ -104,14 +114,19 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 	}
 }
 
-// bound binds one layer and makes a run for it.
-func bound(t *testing.T, layer Layer, in Shape, below bool) (*run, operator) {
+func bindInBranch(t *testing.T, layer Layer, in Shape, below bool) (*binder, operator) {
 	b := newBinder(Options{}, below)
-	b.depth = 1 // as in a branch
+	b.depth = 1
 	op, err := layer.bind(b, in)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return b, op
+}
+
+// bound binds one layer and makes a run for it.
+func bound(t *testing.T, layer Layer, in Shape, below bool) (*run, operator) {
+	b, op := bindInBranch(t, layer, in, below)
 	return &run{
 		pool: pool(t, 2), training: true, step: 3, first: 5,
 		params: uniform(b.params, 1), grad: target{v: uniform(b.params, 2)},

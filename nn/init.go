@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"slices"
 
 	"convoy/internal/rng"
 	"convoy/kernels"
@@ -23,6 +24,9 @@ const (
 	he
 	gaussian
 	leCun
+	heFanOut
+	small
+	passOn
 )
 
 var (
@@ -38,6 +42,16 @@ var (
 	// LeCun: weights uniform in ±2.4/fanIn, biases 0 (LeCun, Bottou, Bengio and Haffner,
 	// "Gradient-based learning applied to document recognition", 1998, appendix A).
 	LeCun = Init{rule: leCun}
+
+	// HeFanOut is He with the variance 2/fanOut (equation 14), as in torchvision's networks.
+	HeFanOut = Init{rule: heFanOut}
+
+	// Uniform: weights uniform in ±1/√fanIn, which is PyTorch's default; biases 0.
+	Uniform = Init{rule: small}
+
+	// Identity is Uniform, but the first outputs of a convolution without groups pass its inputs
+	// on unchanged (Jordan, "94% on CIFAR-10 in 3.29 seconds on a single GPU", 2024, section 3.3).
+	Identity = Init{rule: passOn}
 )
 
 // Gaussian returns the rule of weights normally distributed around 0 and equal biases.
@@ -49,6 +63,10 @@ func (i Init) of(fanIn, fanOut int) (weights, bias initializer) {
 	switch i.rule {
 	case he:
 		weights = initializer{distribution: normally, scale: math.Sqrt(2 / float64(fanIn))}
+	case heFanOut:
+		weights = initializer{distribution: normally, scale: math.Sqrt(2 / float64(fanOut))}
+	case small, passOn:
+		weights = initializer{distribution: uniformly, scale: 1 / math.Sqrt(float64(fanIn))}
 	case gaussian:
 		weights = initializer{distribution: normally, scale: i.deviation}
 	case leCun:
@@ -61,7 +79,7 @@ func (i Init) of(fanIn, fanOut int) (weights, bias initializer) {
 
 // Initialised returns the chain with i for all layers that have no Init of their own.
 func (l Chain) Initialised(i Init) Chain {
-	c := make(Chain, len(l))
+	c := slices.Clone(l)
 	for j, layer := range l {
 		if p, ok := layer.(interface{ initialised(i Init) Layer }); ok {
 			layer = p.initialised(i)
@@ -108,6 +126,21 @@ type initializer struct {
 	scales []float64
 	block  int
 	values []float32
+	passes passing
+}
+
+// passing describes the kernels of a convolution whose first outputs are its inputs. The zero
+// value stands for no such outputs.
+type passing struct{ channels, kernel int }
+
+// set overwrites the weights of those outputs.
+func (p passing) set(weights []float32) {
+	taps := p.kernel * p.kernel
+	for c := 0; c < p.channels && len(weights) > 0; c++ {
+		clear(weights[:p.channels*taps])
+		weights[c*taps+p.kernel/2*(p.kernel+1)] = 1
+		weights = weights[p.channels*taps:]
+	}
 }
 
 // at returns the scale of value i.
@@ -182,5 +215,6 @@ func (n *Net) Init(seed uint64, dst []float32) {
 			first := task * fillAtOnce
 			p.init.fill(v[first:min(first+fillAtOnce, len(v))], seed, uint64(i), first)
 		})
+		p.init.passes.set(v)
 	}
 }

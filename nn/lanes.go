@@ -9,7 +9,7 @@ import "convoy/kernels"
 // The operator takes images as they come, [C][H][W]. It computes no gradient of its
 // input, so only a whole network can begin with it.
 func (c *chain) bindLanes(b *binder, layers []Layer, names []string, in Shape) (taken int, err error) {
-	if b.options.Direct || b.apart || c.depth > 0 || c.wantsInput {
+	if b.options.Direct || b.apart || c.depth > 0 || c.wantsInput || len(b.frozen) > 0 {
 		return 0, nil
 	}
 	op, first := &lanes{shape: in}, len(b.infos)
@@ -45,10 +45,10 @@ func (c *chain) bindLanes(b *binder, layers []Layer, names []string, in Shape) (
 }
 
 // laneStage returns the stage that the first layers form, and their number: 0 if the
-// first one is not a convolution.
+// first one is not a convolution with a bias.
 func laneStage(layers []Layer, in Shape) (s kernels.LaneStage, n int) {
 	conv, ok := layers[0].(Conv)
-	if !ok || conv.check(in) != nil {
+	if !ok || conv.NoBias || conv.check(in) != nil {
 		return s, 0
 	}
 	s.Conv = conv.geometry(in)
@@ -98,7 +98,6 @@ type lanes struct {
 	convs []convParams
 
 	w, b, gw, gb [][]float32 // of this pass
-	whole        [2]int      // the cuts of an evaluation
 	y, gy        []float32   // in the kernels' order, [C][H][W]
 }
 
@@ -150,11 +149,7 @@ func (o *lanes) pack(r *run) {
 }
 
 func (o *lanes) forward(r *run, x, y kernels.Maps) {
-	cuts := r.cuts
-	if !r.training {
-		o.whole[1] = r.n
-		cuts = o.whole[:]
-	}
+	cuts := r.microBatches()
 	if !o.turned() {
 		o.plan.Forward(r.pool, cuts, x.V, o.b, y.V)
 		return
@@ -171,11 +166,11 @@ func (o *lanes) backward(r *run, _, _, gy, _ kernels.Maps, _ bool) {
 		gy = planes
 	}
 	for i := range o.convs {
-		o.gw[i], o.gb[i] = o.convs[i].gradient(r.grad), r.grad.of(o.convs[i].bias)
+		o.gw[i], o.gb[i] = o.convs[i].gradient(r), r.gradientOf(o.convs[i].bias)
 	}
 	o.plan.Backward(r.pool, gy.V, o.gw, o.gb)
 	for i := range o.convs {
-		o.convs[i].gathered(r.grad)
+		o.convs[i].gathered(r)
 	}
 }
 

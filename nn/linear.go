@@ -7,18 +7,20 @@ import (
 	"convoy/kernels"
 )
 
-// Linear is a fully connected layer with a bias, with weights [Out][In]. Its
+// Linear is a fully connected layer with weights [Out][In]. Its
 // input is flat. A ReLU that follows is computed with it.
 type Linear struct {
-	Out  int  // values
-	Init Init // unset: Xavier
+	Out    int // values
+	NoBias bool
+	Init   Init // unset: Xavier
 }
 
-func (l Linear) String() string { return fmt.Sprintf("Linear %d", l.Out) }
+func (l Linear) String() string { return fmt.Sprintf("Linear %d", l.Out) + without(l.NoBias, "bias") }
 func (Linear) kind() string     { return "linear" }
 
 var linearForm = newForm(Linear{Out: 5}, Shape{7, 1, 1},
 	channels("out", func(l *Linear) *int { return &l.Out }),
+	unless("bias", func(l *Linear) *bool { return &l.NoBias }),
 )
 
 func (l Linear) bind(b *binder, in Shape) (operator, error) {
@@ -30,12 +32,11 @@ func (l Linear) bind(b *binder, in Shape) (operator, error) {
 		return nil, err
 	}
 	weights, bias := l.Init.of(s.I, s.O)
-	op := &linear{
-		s:       s,
-		plan:    kernels.NewFullyConnected(s),
-		below:   b.below,
-		weights: b.factored(weights, s.O, s.I),
-		bias:    b.param("bias", gradient.Bias, bias, s.O),
+	op := &linear{s: s, plan: kernels.NewFullyConnected(s), below: b.below}
+	if l.NoBias {
+		op.weights = b.param("weight", gradient.Weight, weights, s.O, s.I)
+	} else {
+		op.weights, op.bias = b.factored(weights, s.O, s.I), b.param("bias", gradient.Bias, bias, s.O)
 	}
 	b.packers = append(b.packers, op)
 	return op, nil
@@ -85,8 +86,8 @@ func (l *linear) backward(r *run, x, y, gy, gx kernels.Maps, _ bool) {
 	}
 	if p := r.grad.product(l.weights); p != nil {
 		r.factors(p, x, gy)
-	} else {
-		l.plan.BackwardWeights(r.pool, x.V, gy.V, r.cuts, r.grad.of(l.weights), r.grad.of(l.bias))
+	} else if !l.weights.frozen {
+		l.plan.BackwardWeights(r.pool, x.V, gy.V, r.cuts, r.gradientOf(l.weights), r.gradientOf(l.bias))
 	}
 	if l.below {
 		l.plan.BackwardData(r.pool, r.n, gy.V, l.weights.of(r.params), gx.V)

@@ -62,3 +62,12 @@ func (c *chain) memory(cuts []int) (packed, activations int) {
 	}
 	return packed, activations
 }
+
+// memoryOf adds the memory of chains.
+func memoryOf(cuts []int, chains ...*chain) (packed, activations int) {
+	for _, c := range chains {
+		p, a := c.memory(cuts)
+		packed, activations = packed+p, activations+a
+	}
+	return packed, activations
+}

@@ -25,6 +25,7 @@ package nn
 import (
 	"errors"
 	"fmt"
+	"maps"
 
 	"convoy/gradient"
 	"convoy/kernels"
@@ -71,14 +72,15 @@ type operator interface {
 
 // traits are what an operator can do, and what it needs.
 type traits struct {
-	windows    bool // y and gy may be a window of channels of other maps
-	adds       bool // backward supports add
-	inPlace    bool // y may be x, and gx may be gy
-	keepsSigns bool // in place, a positive x stays positive unless no gradient passes there
-	view       bool // y uses x's memory and gx uses gy's: nothing is computed
-	images     bool // x is images as they come, [C][H][W]
-	penalties  bool // the least output is the answer, not the greatest
-	needs      need // what backward reads of y
+	windows      bool // y and gy may be a window of channels of other maps
+	adds         bool // backward supports add
+	inPlace      bool // y may be x, and gx may be gy
+	overGradient bool // gx may be gy, if gy is not a window
+	keepsSigns   bool // in place, a positive x stays positive unless no gradient passes there
+	view         bool // y uses x's memory and gx uses gy's: nothing is computed
+	images       bool // x is images as they come, [C][H][W]
+	penalties    bool // the least output is the answer, not the greatest
+	needs        need // what backward reads of y
 }
 
 // A need is what backward reads of an output.
@@ -107,7 +109,7 @@ type Info struct {
 	Type      string // as in a job file: conv, relu, maxpool
 	Layer     string // the type with its settings
 	Out       Shape
-	Params    int
+	Params    int                 // without statistics
 	Fixed     int                 // constants that are not trained, such as codes
 	MACs      int                 // multiply-adds of one example's forward pass
 	Conv      *kernels.Conv       // nil unless the layer is a convolution
@@ -138,6 +140,7 @@ type Net struct {
 	tensors []parameter
 	infos   []Info
 	params  int
+	frozen  map[string]bool // by the names of layers
 	loss    Loss
 	lossOf  lossFunc
 }
@@ -145,10 +148,16 @@ type Net struct {
 // Build binds a model to inputs of a shape. The model must end in a flat vector with one
 // value for each class. An error names the layer and the shapes that do not fit.
 func Build(model Chain, in Shape, o Options) (*Net, error) {
+	return bindNet(model, in, o, nil)
+}
+
+// bindNet is Build with frozen layers.
+func bindNet(model Chain, in Shape, o Options, frozen map[string]bool) (*Net, error) {
 	if in.C < 1 || in.H < 1 || in.W < 1 {
 		return nil, fmt.Errorf("network input %v (channels × height × width): each must be at least 1", in)
 	}
 	b := newBinder(o, false)
+	maps.Copy(b.frozen, frozen)
 	op, err := model.chain(b, in)
 	if err != nil {
 		return nil, err
@@ -157,7 +166,7 @@ func Build(model Chain, in Shape, o Options) (*Net, error) {
 	if out.H != 1 || out.W != 1 {
 		return nil, fmt.Errorf("the network ends in %v: end it with GlobalAvgPool, or Flatten and Linear, so that there is one value for each class", out)
 	}
-	if b.params == 0 {
+	if b.trained == 0 {
 		return nil, errors.New("the network has no parameters: add a Conv or Linear layer")
 	}
 	for _, a := range b.auxiliaries {
@@ -165,7 +174,7 @@ func Build(model Chain, in Shape, o Options) (*Net, error) {
 			return nil, err
 		}
 	}
-	n := &Net{model: model, options: o, in: in, out: out, tensors: b.tensors, infos: b.infos, params: b.params}
+	n := &Net{model: model, options: o, in: in, out: out, tensors: b.tensors, infos: b.infos, params: b.params, frozen: b.frozen}
 	if n.loss, n.lossOf, err = bindLoss(o.Loss, op.last()); err != nil {
 		return nil, err
 	}
@@ -186,6 +195,7 @@ func (n *Net) checkNames() error {
 
 // mustBind binds the model again, to operators with buffers of their own.
 func (n *Net) mustBind(b *binder) *chain {
+	maps.Copy(b.frozen, n.frozen)
 	op, err := n.model.chain(b, n.in)
 	if err != nil {
 		panic("nn: a network that was built does not bind: " + err.Error())
@@ -202,8 +212,18 @@ func (n *Net) Classes() int { return n.out.C }
 // Loss returns the loss that the network is trained with.
 func (n *Net) Loss() Loss { return n.loss }
 
-// NumParams returns the length of the vector of parameters.
+// NumParams returns the length of the vector of parameters, statistics included.
 func (n *Net) NumParams() int { return n.params }
+
+// NumStatistics returns how many elements of the vector of parameters are running means and
+// variances. Papers and PyTorch do not count them as parameters.
+func (n *Net) NumStatistics() int {
+	statistics := n.params
+	for _, i := range n.infos {
+		statistics -= i.Params
+	}
+	return statistics
+}
 
 // Tensors lists the windows of the vector of parameters in canonical order; they
 // cover it without gaps.

@@ -9,7 +9,7 @@ import (
 
 // Observe computes one image's forward pass, without dropout. It returns the shape and
 // the values, [C][H][W], of a layer's output. name is the layer's name in Layers, or the
-// part of it that names Branches. image is [C][H][W], params NumParams long.
+// part of it that names a block. image is [C][H][W], params NumParams long.
 //
 // Observe fuses no layers, so that each of them has an output. After layers that training
 // computes in the lanes, the last bits can differ from those of training.
@@ -24,7 +24,7 @@ func (n *Net) Observe(pool *kernels.Pool, params, image []float32, name string) 
 	var shape Shape
 	var values []float32
 	p.run.observe = func(layer string, s Shape, y kernels.Maps) {
-		if layer == name {
+		if contains(name, layer) {
 			shape, values = s, make([]float32, s.Len())
 			kernels.MapsToNCHW(pool, 1, s.C, s.pixels(), y, values)
 		}

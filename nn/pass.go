@@ -83,6 +83,17 @@ type run struct {
 
 	packers   []packer
 	gradients [][2][]float32 // by depth of the chain and side
+	scratch   []float32      // for one operator at a time
+	whole     [2]int
+}
+
+// microBatches returns the cuts. The examples of an evaluation count as one micro-batch.
+func (r *run) microBatches() []int {
+	if r.training {
+		return r.cuts
+	}
+	r.whole[1] = r.n
+	return r.whole[:]
 }
 
 // pack packs the weights of all operators.
@@ -168,6 +179,7 @@ func (p *Pass) gradient(b Batch, grad []float32) Sums {
 	n := len(b.Labels)
 	r := &p.run
 	r.grad, r.cuts = target{b.Form, grad}, b.Cuts
+	p.net.clearFrozen(r.grad)
 	r.seed, r.step, r.first = b.Seed, b.Step, b.First
 	p.gy = floats.Grown(p.gy, n*p.net.Classes())
 	p.losses = floats.Grown(p.losses, n)

@@ -71,7 +71,7 @@ func (r *rbf) forward(run *run, x, y kernels.Maps) {
 
 func (r *rbf) backward(run *run, x, _, gy, gx kernels.Maps, _ bool) {
 	if r.weights != nil {
-		kernels.RBFBackwardWeights(run.pool, r.s, x.V, r.centres(run), gy.V, run.cuts, run.grad.of(*r.weights))
+		kernels.RBFBackwardWeights(run.pool, r.s, x.V, r.centres(run), gy.V, run.cuts, run.gradientOf(*r.weights))
 	}
 	if r.below {
 		kernels.RBFBackwardData(run.pool, r.s, run.n, x.V, r.centres(run), gy.V, gx.V)

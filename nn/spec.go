@@ -1,6 +1,7 @@
 package nn
 
 import (
+	"encoding/json"
 	"fmt"
 	"math"
 	"reflect"
@@ -11,6 +12,8 @@ import (
 var forms = []form{
 	convForm, linearForm, maxPoolForm, avgPoolForm, globalAvgPoolForm, lrnForm, inceptionForm, dropoutForm,
 	flattenForm, reluForm, sigmoidForm, tanhForm, scaledTanhForm, subsampleForm,
+	batchNormForm, groupNormForm, geluForm, siluForm, leakyReLUForm, relu6Form, multiplyForm,
+	blockForm, residualForm, widenForm, denseForm, whitenForm,
 }
 
 // A Spec is a layer as a job file writes it: a type, and attributes with names.
@@ -26,8 +29,8 @@ func (s *Spec) Layer() Layer { return s.layer() }
 // An Attribute is one setting of a Spec's layer.
 type Attribute struct {
 	Name string
-	// Value points to the setting. It is an *int, a *float32, a *bool or a *Chain, or
-	// an encoding.TextUnmarshaler that is an encoding.TextMarshaler too.
+	// Value points to the setting. It is an *int, a *float32, a *bool, an *Off or a *Chain,
+	// or an encoding.TextUnmarshaler that is an encoding.TextMarshaler too.
 	Value any
 	// Want describes the text that Value takes, if it takes text.
 	Want string
@@ -167,6 +170,32 @@ func number[L Layer](name, want string, fine func(float32) bool, field func(*L) 
 }
 
 // truth is an attribute that is true or false.
-func truth[L Layer](name string, field func(*L) *bool) attribute[L] {
+func truth[L Layer](name string, field func(*L) *bool) attribute[L] { return unchecked(name, field) }
+
+// Off is the value of an attribute that is true unless it is switched off, as by bias: false.
+// Its JSON is that of the attribute.
+type Off bool
+
+// MarshalJSON writes false if o is set.
+func (o Off) MarshalJSON() ([]byte, error) { return json.Marshal(!bool(o)) }
+
+// UnmarshalJSON reads the output of MarshalJSON.
+func (o *Off) UnmarshalJSON(text []byte) error {
+	on := true
+	err := json.Unmarshal(text, &on)
+	*o = Off(!on)
+	return err
+}
+
+// unless is an optional attribute that is true unless the field is set.
+func unless[L Layer](name string, field func(*L) *bool) attribute[L] {
+	return unchecked(name, func(l *L) *Off { return (*Off)(field(l)) }).orZero()
+}
+
+// layers is an attribute that lists layers. They have checks of their own.
+func layers[L Layer](name string, field func(*L) *Chain) attribute[L] { return unchecked(name, field) }
+
+// unchecked is an attribute that takes all values of its type.
+func unchecked[L Layer, V any](name string, field func(*L) *V) attribute[L] {
 	return attribute[L]{name: name, value: func(l *L) any { return field(l) }, check: func(*L) error { return nil }}
 }

@@ -94,8 +94,8 @@ func (s *subsample) forward(r *run, x, y kernels.Maps) {
 }
 
 func (s *subsample) backward(r *run, x, _, gy, gx kernels.Maps, add bool) {
-	scale := r.grad.of(s.scale)
-	kernels.AffineBackward(r.pool, s.shape.pixels(), s.shape.C, s.taken, gy, s.scales, r.cuts, gy, scale, r.grad.of(s.shift))
+	scale := r.gradientOf(s.scale)
+	kernels.AffineBackward(r.pool, s.shape.pixels(), s.shape.C, s.taken, gy, s.scales, r.cuts, gy, scale, r.gradientOf(s.shift))
 	for i := range scale {
 		scale[i] *= s.factor
 	}

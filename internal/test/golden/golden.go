@@ -45,6 +45,16 @@ func Dir(t testing.TB) string {
 // the pattern (of filepath.Match, without .safetensors), and fails if there is none.
 func Each(t *testing.T, pattern string, f func(t *testing.T, c Case)) {
 	t.Helper()
+	for _, path := range find(t, pattern) {
+		t.Run(strings.TrimSuffix(filepath.Base(path), ".safetensors"), func(t *testing.T) {
+			f(t, Load(t, path))
+		})
+	}
+}
+
+// find returns the paths of the cases that match a pattern.
+func find(t *testing.T, pattern string) []string {
+	t.Helper()
 	var paths []string
 	for _, folder := range []string{"", "modern"} {
 		found, err := filepath.Glob(filepath.Join(Dir(t), folder, pattern+".safetensors"))
@@ -56,11 +66,7 @@ func Each(t *testing.T, pattern string, f func(t *testing.T, c Case)) {
 	if len(paths) == 0 {
 		t.Fatalf("no case %s.safetensors in %s: set %s to the folder of golden cases", pattern, Dir(t), Env)
 	}
-	for _, path := range paths {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".safetensors"), func(t *testing.T) {
-			f(t, Load(t, path))
-		})
-	}
+	return paths
 }
 
 // Load reads the file at path.

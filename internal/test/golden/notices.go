@@ -27,10 +27,7 @@ func Notices(t *testing.T, test string, patterns ...string) {
 	}
 	copies := map[string][]byte{} // by the copy's path
 	for _, pattern := range patterns {
-		paths, err := filepath.Glob(filepath.Join(Dir(t), pattern+".safetensors"))
-		if err != nil || len(paths) == 0 {
-			t.Fatalf("no case %s in %s: %v", pattern, Dir(t), err)
-		}
+		paths := find(t, pattern)
 		b, err := os.ReadFile(paths[0])
 		if err != nil {
 			t.Fatal(err)

@@ -1,0 +1,144 @@
+package nn
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+
+	"convoy/internal/floats"
+	"convoy/kernels"
+)
+
+// BatchNorm normalises each channel to mean 0 and variance 1, then scales and shifts it (Ioffe
+// and Szegedy, "Batch normalization", 2015). An activation that follows is computed with it.
+//
+// Training normalises each micro-batch by itself, so the result does not depend on who computes
+// which. With one micro-batch this is PyTorch's BatchNorm2d. Evaluations and frozen layers use
+// running averages of mean and variance. These are tensors with the role gradient.Statistic:
+// their "gradient" is what the micro-batches measured, times their examples.
+type BatchNorm struct {
+	Epsilon  float32 // added to the variance; unset: 1e-5
+	Momentum float32 // the weight of a step in the running averages; unset: 0.1
+	NoScale  bool    // only shift the result
+}
+
+const defaultMomentum = 0.1
+
+func (l BatchNorm) String() string { return "BatchNorm" + without(l.NoScale, "scale") }
+func (BatchNorm) kind() string     { return "batchnorm" }
+
+var batchNormForm = newForm(BatchNorm{Epsilon: 0.01, Momentum: 0.3}, Shape{3, 3, 4},
+	epsilon(func(l *BatchNorm) *float32 { return &l.Epsilon }),
+	number("momentum", "above 0 and at most 1", func(v float32) bool { return v > 0 && v <= 1 }, func(l *BatchNorm) *float32 { return &l.Momentum }).
+		or(func(l *BatchNorm) { l.Momentum = defaultMomentum }),
+	unless("scale", func(l *BatchNorm) *bool { return &l.NoScale }),
+)
+
+func (l BatchNorm) bind(b *binder, in Shape) (operator, error) {
+	if !(l.Momentum >= 0 && l.Momentum <= 1) {
+		return nil, fmt.Errorf("a momentum of %v: want one above 0 and at most 1", l.Momentum)
+	}
+	measuring, err := bindNorm(b, in, 0, l.Epsilon, !l.NoScale)
+	if err != nil {
+		return nil, err
+	}
+	momentum := cmp.Or(l.Momentum, defaultMomentum)
+	n := &batchNorm{
+		norm: measuring, below: b.below, apart: b.apart,
+		mean: b.statistic("running_mean", 0, momentum, in.C), variance: b.statistic("running_var", 1, momentum, in.C),
+		running: kernels.NewChannelwise(in.C, 1), folded: kernels.NewChannelwise(in.C, 1),
+	}
+	b.packers = append(b.packers, n)
+	return n, nil
+}
+
+// batchNorm computes in one of three ways. It measures, or it applies the running averages, or
+// it folds them into the weights of the convolution before it and runs that convolution.
+type batchNorm struct {
+	*norm
+	mean, variance window
+	below, apart   bool  // as in binder
+	conv           *conv // that can be folded, or nil
+
+	running, folded *kernels.Channelwise // folded only computes the ending
+	factors, bias   []float32            // bias is that of the folded convolution
+}
+
+func (n *batchNorm) follow(previous operator) {
+	if c, ok := previous.(*conv); ok && !c.relu && !n.apart {
+		n.conv, c.norm = c, n
+	}
+}
+
+func (n *batchNorm) measures(r *run) bool { return r.training && !n.shift.frozen }
+
+// folds reports whether n computes the convolution in this pass. It does if no backward
+// pass needs the convolution's output. n may be nil.
+func (n *batchNorm) folds(r *run) bool {
+	return n != nil && n.conv != nil && (!r.training || n.shift.frozen && !n.below && !n.sums)
+}
+
+func (n *batchNorm) pack(r *run) {
+	if n.measures(r) {
+		return
+	}
+	n.factors = floats.Grown(n.factors, n.s.C)
+	scale := n.scale.of(r.params)
+	for c, variance := range n.variance.of(r.params) {
+		factor := 1 / math.Sqrt(float64(variance)+float64(n.s.Epsilon))
+		if scale != nil {
+			factor *= float64(scale[c])
+		}
+		n.factors[c] = float32(factor)
+	}
+	if n.folds(r) {
+		n.fold(r)
+	} else {
+		n.running.Set(n.mean.of(r.params), n.factors, n.shift.of(r.params))
+	}
+}
+
+// fold packs the convolution's weights times the factors, and computes the bias.
+func (n *batchNorm) fold(r *run) {
+	weights, bias := n.conv.kernels(r.params), n.conv.bias.of(r.params)
+	mean, shift := n.mean.of(r.params), n.shift.of(r.params)
+	r.scratch, n.bias = floats.Grown(r.scratch, len(weights)), floats.Grown(n.bias, n.s.C)
+	size := len(weights) / n.s.C
+	for c, factor := range n.factors {
+		scaled := r.scratch[c*size:][:size]
+		for i, w := range weights[c*size:][:size] {
+			scaled[i] = factor * w
+		}
+		offset := -mean[c]
+		if bias != nil {
+			offset += bias[c]
+		}
+		n.bias[c] = float32(factor*offset) + shift[c]
+	}
+	n.conv.plan.Pack(r.pool, r.scratch, false)
+}
+
+func (n *batchNorm) forward(r *run, x, y kernels.Maps) {
+	pixels := r.n * n.s.Pixels
+	switch {
+	case n.measures(r):
+		n.norm.forward(r, x, y)
+	case n.folds(r):
+		relu := n.curve.Kind == kernels.CurveReLU && !n.sums
+		n.conv.plan.Forward(r.pool, r.n, n.conv.x, n.bias, relu, y)
+		if n.sums || !relu && n.curve.Kind != kernels.CurveIdentity {
+			n.folded.Forward(r.pool, pixels, n.curve, y, n.shortcut, y)
+		}
+	default:
+		n.running.Forward(r.pool, pixels, n.curve, x, n.shortcut, y)
+	}
+}
+
+func (n *batchNorm) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {
+	if !n.measures(r) {
+		n.running.Backward(r.pool, r.n*n.s.Pixels, n.curve, x, n.shortcut, gy, gx, add)
+		return
+	}
+	n.norm.backward(r, x, y, gy, gx, add)
+	n.plan.Statistics(n.variance.of(r.params), r.gradientOf(n.mean), r.gradientOf(n.variance))
+}

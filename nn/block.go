@@ -1,0 +1,17 @@
+package nn
+
+import "fmt"
+
+// Block groups layers under one name, like a torch.nn.Sequential inside another: layer j of
+// block i is named i.j. It changes nothing else.
+type Block struct{ Layers Chain }
+
+func (l Block) String() string { return fmt.Sprintf("Block of %d", len(l.Layers)) }
+func (Block) kind() string     { return "block" }
+
+var blockForm = newForm(Block{Chain{Sigmoid{}, Block{Chain{Linear{Out: 2}}}}}, Shape{3, 1, 1},
+	layers("layers", func(l *Block) *Chain { return &l.Layers }),
+)
+
+func (l Block) initialised(i Init) Layer                   { return Block{l.Layers.Initialised(i)} }
+func (l Block) bind(b *binder, in Shape) (operator, error) { return l.Layers.bind(b, in) }

@@ -1,0 +1,76 @@
+package nn
+
+import (
+	"fmt"
+	"slices"
+
+	"convoy/kernels"
+)
+
+// Dense is the block of Huang, Liu, van der Maaten and Weinberger, "Densely connected
+// convolutional networks", 2017. Each of Layers, usually a Block, sees the input and the
+// outputs of all layers before it, concatenated by channels. The output is all of them.
+type Dense struct{ Layers Chain }
+
+func (Dense) String() string { return "Dense block" }
+func (Dense) kind() string   { return "dense_block" }
+func (Dense) composite()     {}
+
+var denseForm = newForm(Dense{Chain{Linear{Out: 2}, Block{Chain{SiLU{}, Linear{Out: 3}}}}}, Shape{3, 1, 1},
+	layers("layers", func(l *Dense) *Chain { return &l.Layers }),
+)
+
+func (l Dense) initialised(i Init) Layer { return Dense{l.Layers.Initialised(i)} }
+
+func (l Dense) bind(b *binder, in Shape) (operator, error) {
+	d := &dense{in: in, shape: in}
+	for _, member := range l.Layers.members() {
+		c, err := Chain{member}.unplanned(b, d.shape)
+		if err != nil {
+			return nil, err
+		}
+		if endingOf(c.links[0].op) == nil { // other operators take no window
+			c.links = slices.Insert(c.links, 0, identity(d.shape))
+		}
+		c.plan(b)
+		s := c.out()
+		if s.H != in.H || s.W != in.W {
+			return nil, fmt.Errorf("layer %s (%s), input %v: its layer %s ends in %v: height and width must stay, so pad its convolutions", b.name(), l, in, member.Name, s)
+		}
+		if d.shape.C += s.C; d.shape.C > maxChannels {
+			return nil, fmt.Errorf("layer %s (%s), input %v: more than %d channels after its layer %s: group each convolution and the layers before it in a block", b.name(), l, in, maxChannels, member.Name)
+		}
+		d.chains = append(d.chains, c)
+	}
+	b.list(l, Info{Out: d.shape, Algorithm: "fused"})
+	return d, nil
+}
+
+// dense copies only its input. Each chain reads the first channels of the output and writes the
+// next ones (Pleiss et al., "Memory-efficient implementation of DenseNets", 2017).
+type dense struct {
+	chains    []*chain
+	in, shape Shape
+}
+
+func (d *dense) out() Shape     { return d.shape }
+func (d *dense) traits() traits { return traits{windows: true, needs: values} }
+
+func (d *dense) memory(cuts []int) (packed, activations int) { return memoryOf(cuts, d.chains...) }
+
+func (d *dense) forward(r *run, x, y kernels.Maps) {
+	kernels.CopyMaps(r.pool, r.n*d.in.pixels(), d.in.C, x, y)
+	for _, c := range d.chains {
+		c.forward(r, y, y.Window(c.links[0].in.C))
+	}
+}
+
+func (d *dense) backward(r *run, _, y, gy, gx kernels.Maps, _ bool) {
+	for _, c := range slices.Backward(d.chains) {
+		first := c.links[0].in.C
+		c.backward(r, y, y.Window(first), gy.Window(first), gy, true)
+	}
+	if gx.V != nil {
+		kernels.CopyMaps(r.pool, r.n*d.in.pixels(), d.in.C, gy, gx)
+	}
+}

@@ -1,0 +1,33 @@
+package nn
+
+import "convoy/kernels"
+
+// GELU is x·Φ(x), with the normal distribution Φ (Hendrycks and Gimpel, "Gaussian error
+// linear units", 2016).
+type GELU struct {
+	Tanh bool // approximate Φ by the paper's formula with tanh
+}
+
+func (l GELU) String() string {
+	if l.Tanh {
+		return "GELU, by tanh"
+	}
+	return "GELU"
+}
+
+func (GELU) kind() string { return "gelu" }
+
+var geluForm = newForm(GELU{}, Shape{2, 3, 4},
+	truth("tanh", func(l *GELU) *bool { return &l.Tanh }).orZero(),
+)
+
+func (l GELU) curve() kernels.Curve {
+	if l.Tanh {
+		return kernels.Curve{Kind: kernels.CurveGELUTanh}
+	}
+	return kernels.Curve{Kind: kernels.CurveGELU}
+}
+
+func (l GELU) bind(_ *binder, in Shape) (operator, error) {
+	return newChannelwise(in, 1, l.curve()), nil
+}

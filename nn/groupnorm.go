@@ -1,0 +1,26 @@
+package nn
+
+import "fmt"
+
+// GroupNorm normalises each group of channels of each example to mean 0 and variance 1. Then
+// it scales and shifts each channel (Wu and He, "Group normalization", 2018). It does not
+// depend on the batch. An activation that follows is computed with it.
+type GroupNorm struct {
+	Groups  int     // divides the channels
+	Epsilon float32 // added to the variance; unset: 1e-5
+}
+
+func (l GroupNorm) String() string { return fmt.Sprintf("GroupNorm, groups %d", l.Groups) }
+func (GroupNorm) kind() string     { return "groupnorm" }
+
+var groupNormForm = newForm(GroupNorm{Groups: 2, Epsilon: 0.01}, Shape{6, 3, 2},
+	channels("groups", func(l *GroupNorm) *int { return &l.Groups }),
+	epsilon(func(l *GroupNorm) *float32 { return &l.Epsilon }),
+)
+
+func (l GroupNorm) bind(b *binder, in Shape) (operator, error) {
+	if l.Groups < 1 || in.C%l.Groups != 0 {
+		return nil, fmt.Errorf("%d channels in %d groups: the groups must divide the channels", in.C, l.Groups)
+	}
+	return bindNorm(b, in, l.Groups, l.Epsilon, true)
+}

@@ -1,0 +1,29 @@
+package nn
+
+import (
+	"fmt"
+
+	"convoy/kernels"
+)
+
+// LeakyReLU is x for x > 0, else Slope·x (Maas, Hannun and Ng, "Rectifier nonlinearities
+// improve neural network acoustic models", 2013).
+type LeakyReLU struct {
+	Slope float32 // a job file's default is 0.01
+}
+
+func (l LeakyReLU) String() string { return fmt.Sprintf("LeakyReLU %v", l.Slope) }
+func (LeakyReLU) kind() string     { return "leaky_relu" }
+
+var leakyReLUForm = newForm(LeakyReLU{Slope: 0.2}, Shape{2, 3, 4},
+	number("slope", "from 0 to 1", func(v float32) bool { return v >= 0 && v <= 1 }, func(l *LeakyReLU) *float32 { return &l.Slope }).
+		or(func(l *LeakyReLU) { l.Slope = 0.01 }),
+)
+
+func (l LeakyReLU) curve() kernels.Curve {
+	return kernels.Curve{Kind: kernels.CurveLeaky, Slope: l.Slope}
+}
+
+func (l LeakyReLU) bind(_ *binder, in Shape) (operator, error) {
+	return newChannelwise(in, 1, l.curve()), nil
+}

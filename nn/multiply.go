@@ -1,0 +1,21 @@
+package nn
+
+import (
+	"fmt"
+
+	"convoy/kernels"
+)
+
+// Multiply multiplies all values by a constant.
+type Multiply struct{ Factor float32 }
+
+func (l Multiply) String() string { return fmt.Sprintf("Multiply by %v", l.Factor) }
+func (Multiply) kind() string     { return "multiply" }
+
+var multiplyForm = newForm(Multiply{Factor: 0.3}, Shape{2, 3, 4},
+	number("factor", "other than 0", func(v float32) bool { return v != 0 }, func(l *Multiply) *float32 { return &l.Factor }),
+)
+
+func (l Multiply) bind(_ *binder, in Shape) (operator, error) {
+	return newChannelwise(in, l.Factor, kernels.Curve{}), nil
+}

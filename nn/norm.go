@@ -1,0 +1,50 @@
+package nn
+
+import (
+	"cmp"
+	"fmt"
+
+	"convoy/gradient"
+	"convoy/kernels"
+)
+
+// defaultEpsilon is what PyTorch's normalisations add to the variance.
+const defaultEpsilon = 1e-5
+
+// epsilon is the attribute of a normalisation that is added to the variance.
+func epsilon[L Layer](field func(*L) *float32) attribute[L] {
+	return number("epsilon", "above 0", func(v float32) bool { return v > 0 }, field).or(func(l *L) { *field(l) = defaultEpsilon })
+}
+
+// norm normalises by statistics that it measures, with an ending.
+type norm struct {
+	ending
+	s            kernels.Norm
+	plan         *kernels.Normalisation
+	scale, shift window // scale is empty if there is none
+}
+
+// bindNorm takes a normalisation's parameters. groups is that of kernels.Norm.
+func bindNorm(b *binder, in Shape, groups int, epsilon float32, scaled bool) (*norm, error) {
+	if !(epsilon >= 0) {
+		return nil, fmt.Errorf("an epsilon of %v: want one above 0", epsilon)
+	}
+	s := kernels.Norm{C: in.C, Pixels: in.pixels(), Groups: groups, Epsilon: cmp.Or(epsilon, defaultEpsilon)}
+	n := &norm{ending: ending{shape: in}, s: s, plan: kernels.NewNormalisation(s)}
+	if scaled {
+		n.scale = b.param("weight", gradient.Scale, initializer{scale: 1}, in.C)
+	}
+	n.shift = b.param("bias", gradient.Bias, initializer{}, in.C)
+	return n, nil
+}
+
+func (n *norm) memory(cuts []int) (packed, activations int) { return n.plan.Bytes(cuts), 0 }
+
+func (n *norm) forward(r *run, x, y kernels.Maps) {
+	n.plan.Forward(r.pool, r.microBatches(), n.scale.of(r.params), n.shift.of(r.params), n.curve, x, n.shortcut, y)
+}
+
+func (n *norm) backward(r *run, x, _, gy, gx kernels.Maps, add bool) {
+	n.plan.Backward(r.pool, n.curve, x, n.shortcut, gy, gx, add)
+	n.plan.Gradients(r.gradientOf(n.scale), r.gradientOf(n.shift))
+}

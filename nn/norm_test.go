@@ -1,0 +1,90 @@
+package nn
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"convoy/internal/test/golden"
+	"convoy/kernels"
+)
+
+// through runs an operator that keeps the shape on images [N][C][H][W]. Without gy it evaluates.
+func through(r *run, op operator, x, gy []float32) (y, gx []float32) {
+	s := op.out()
+	r.n, r.training = len(x)/s.Len(), gy != nil
+	maps := func(images []float32) kernels.Maps {
+		m := r.maps(new([]float32), s)
+		kernels.NCHWToMaps(r.pool, r.n, s.C, s.pixels(), images, m)
+		return m
+	}
+	in, out, y, gx := maps(x), maps(x), slices.Clone(x), slices.Clone(gy)
+	r.pack()
+	op.forward(r, in, out)
+	kernels.MapsToNCHW(r.pool, r.n, s.C, s.pixels(), out, y)
+	if r.training {
+		g := maps(gy)
+		op.backward(r, in, out, g, g, false)
+		kernels.MapsToNCHW(r.pool, r.n, s.C, s.pixels(), g, gx)
+	}
+	return y, gx
+}
+
+func shapeOf(c golden.Case) Shape {
+	d := c.Dims("x")
+	return Shape{d[1], d[2], d[3]}
+}
+
+func TestGoldenBatchNorm(t *testing.T) {
+	golden.Each(t, "batchnorm_*", func(t *testing.T, c golden.Case) {
+		momentum := float32(c.Float("momentum"))
+		r, op := bound(t, BatchNorm{Epsilon: float32(c.Float("eps")), Momentum: momentum}, shapeOf(c), true)
+		r.cuts, r.params = c.Ints("cuts"), slices.Concat(c.F32("weight"), c.F32("bias"), c.F32("running_mean0"), c.F32("running_var0"))
+		y, gx := through(r, op, c.F32("x"), c.F32("gy"))
+		n := op.(*batchNorm)
+		c.Near(t, "y", y, 2e-6)
+		c.Near(t, "gx", gx, 1e-5)
+		c.Near(t, "gweight", n.scale.of(r.grad.v), 1e-5)
+		c.Near(t, "gbias", n.shift.of(r.grad.v), 1e-5)
+		for i := n.mean.low; i < n.variance.high; i++ {
+			r.params[i] += float32(momentum * (r.grad.v[i]/float32(r.n) - r.params[i]))
+		}
+		c.Near(t, "running_mean1", n.mean.of(r.params), 2e-6)
+		c.Near(t, "running_var1", n.variance.of(r.params), 2e-6)
+		y, _ = through(r, op, c.F32("x"), nil)
+		c.Near(t, "y_eval", y, 2e-6)
+	})
+}
+
+func TestGoldenCurves(t *testing.T) {
+	for name, l := range map[string]Layer{"gelu": GELU{}, "gelu_tanh": GELU{Tanh: true}, "silu": SiLU{}, "leaky_relu": LeakyReLU{Slope: 0.1}} {
+		golden.Each(t, "act_"+name, func(t *testing.T, c golden.Case) {
+			r, op := bound(t, l, shapeOf(c), true)
+			y, gx := through(r, op, c.F32("x"), c.F32("gy"))
+			c.Near(t, "y", y, 2e-6)
+			c.Near(t, "gx", gx, 2e-6)
+		})
+	}
+}
+
+func TestGroupNormFollowsItsDefinition(t *testing.T) {
+	in := Shape{6, 5, 3}
+	r, op := bound(t, GroupNorm{Groups: 3}, in, true)
+	x := uniform(4*in.Len(), 5)
+	for i := range x {
+		x[i] += float32(i / in.pixels()) // each channel has another mean
+	}
+	var want []float32
+	for group := range slices.Chunk(x, in.Len()/3) {
+		var mean, square float64
+		for _, v := range group {
+			mean, square = mean+float64(v)/float64(len(group)), square+float64(v)*float64(v)/float64(len(group))
+		}
+		for _, v := range group {
+			c := len(want) / in.pixels() % in.C
+			want = append(want, float32((float64(v)-mean)/math.Sqrt(square-mean*mean+1e-5))*r.params[c]+r.params[in.C+c])
+		}
+	}
+	y, _ := through(r, op, x, nil)
+	golden.Near(t, "y", y, want, 2e-6)
+}

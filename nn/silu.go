@@ -1,0 +1,17 @@
+package nn
+
+import "convoy/kernels"
+
+// SiLU is x·sigmoid(x), also called swish (Elfwing, Uchibe and Doya, "Sigmoid-weighted
+// linear units", 2017).
+type SiLU struct{}
+
+func (SiLU) String() string       { return "SiLU" }
+func (SiLU) kind() string         { return "silu" }
+func (SiLU) curve() kernels.Curve { return kernels.Curve{Kind: kernels.CurveSiLU} }
+
+var siluForm = newForm(SiLU{}, Shape{2, 3, 4})
+
+func (l SiLU) bind(_ *binder, in Shape) (operator, error) {
+	return newChannelwise(in, 1, l.curve()), nil
+}

@@ -1,0 +1,36 @@
+package nn
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Whiten is a first convolution that is not trained. A job sets its weights, [2·C·Kernel²][C]
+// [Kernel][Kernel], so that it decorrelates the patches of the training images; each output
+// comes with both signs (Jordan, "94% on CIFAR-10 in 3.29 seconds on a single GPU", 2024,
+// section 3.2). Net.Init knows no images, and gives it random weights.
+type Whiten struct {
+	Kernel int // height and width
+}
+
+func (l Whiten) String() string { return "Whiten " + square(l.Kernel) }
+func (Whiten) kind() string     { return "whiten" }
+
+// maxPatch limits the values of a patch: the time for its eigenvectors grows with their cube.
+const maxPatch = 256
+
+var whitenForm = newForm(Whiten{Kernel: 2}, Shape{1, 3, 4},
+	integer("kernel", 1, 16, func(l *Whiten) *int { return &l.Kernel }),
+)
+
+func (l Whiten) bind(b *binder, in Shape) (operator, error) {
+	patch := in.C * l.Kernel * l.Kernel
+	switch {
+	case len(b.infos) > 0:
+		return nil, errors.New("it whitens the images themselves: make it the first layer")
+	case patch > maxPatch:
+		return nil, fmt.Errorf("its patches have %d values, at most %d can be whitened: take a smaller kernel", patch, maxPatch)
+	}
+	b.frozen[b.name()] = true
+	return Conv{Out: 2 * patch, Kernel: l.Kernel, NoBias: true}.bind(b, in)
+}
