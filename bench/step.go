@@ -74,7 +74,7 @@ type StepResult struct {
 // Step measures a worker's training step without the network: the gradient (with packing,
 // dropout and the sum over micro-batches), its division by the number of examples, its
 // digest, the update, and the digest of the state in the steps in which a job needs it.
-// Images and labels are random and always the same, with one channel and ten classes.
+// Images and labels are random and always the same, with ten classes.
 func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 	if err := o.Check(); err != nil {
 		return StepResult{}, err
@@ -111,14 +111,17 @@ const (
 	seed    = 1
 )
 
-// build returns the model for ten classes and grey images of its usual size.
+// build returns the model for ten classes and images of its usual size. They are grey for the
+// networks from before batch normalisation, as in the course that compares those.
 func build(name string, direct bool) (*nn.Net, error) {
 	model, err := models.Lookup(name)
 	if err != nil {
 		return nil, err
 	}
 	input := model.Input
-	input.C = 1
+	if job.SuitedTo(name, job.Data{}).MicroBatch == 0 {
+		input.C = 1
+	}
 	return model.Build(classes, input, nn.Options{Direct: direct})
 }
 

@@ -15,12 +15,15 @@ const defaultLR = 0.2
 // defaultBatch is the batch size of Default.
 const defaultBatch = 256
 
+// defaultMicroBatches is the number of micro-batches of Default.
+const defaultMicroBatches = 8
+
 // Default returns a file that lacks only the model and the data. If a file
 // gives no learning rate, Parse and SuitData replace some of these values by
 // those of SuitedTo.
 func Default() File {
 	return File{
-		Epochs: defaultEpochs, Batch: defaultBatch, MicroBatches: 8, Seed: 1, Algorithm: AlgorithmAuto, Loss: LossAuto, Init: InitAuto,
+		Epochs: defaultEpochs, Batch: defaultBatch, MicroBatches: defaultMicroBatches, Seed: 1, Algorithm: AlgorithmAuto, Loss: LossAuto, Init: InitAuto,
 		Input:      Input{Normalize: NormalizeAuto},
 		Optimizer:  Optimizer{LR: defaultLR, DecayBiases: true},
 		Schedule:   Schedule{Type: ScheduleConstant, Gamma: defaultGamma},
@@ -36,18 +39,23 @@ func Default() File {
 // scores.
 const InitBalanced = "balanced"
 
-func init() { inits = append(inits, InitBalanced) }
+// InitIdentity lets the first outputs of each convolution pass its inputs on unchanged. All
+// other weights are uniform in ±1 ÷ √inputs, as in PyTorch.
+const InitIdentity = "identity"
+
+func init() { inits = append(inits, InitBalanced, InitIdentity) }
 
 // Suited holds the settings with which a network learns in the default number
 // of epochs.
 type Suited struct {
-	LR        float32 // for a batch of 256
-	Momentum  float32
-	ClipNorm  float32
-	Schedule  string // a type without further keys
-	Init      string
-	Normalize string
-	Low, High float32 // with NormalizeRange
+	LR         float32 // for a batch of 256
+	Momentum   float32
+	ClipNorm   float32
+	Schedule   string // a type without further keys
+	Init       string
+	Normalize  string
+	Low, High  float32 // with NormalizeRange
+	MicroBatch int     // the examples that a micro-batch should have at least; 0 if any number will do
 }
 
 // released holds the values of Default.
@@ -56,6 +64,11 @@ var released = Suited{LR: defaultLR, Schedule: ScheduleConstant, Init: InitAuto,
 // balanced returns the settings for a network that starts with InitBalanced.
 func balanced(lr float32) Suited {
 	return Suited{LR: lr, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitBalanced, Normalize: NormalizeSet}
+}
+
+// normalised returns the settings for a network with batch normalisation.
+func normalised(lr float32) Suited {
+	return Suited{LR: lr, Momentum: 0.9, ClipNorm: 2, Schedule: ScheduleCosine, Init: InitAuto, Normalize: NormalizeSet, MicroBatch: 16}
 }
 
 // penalties holds the settings for a network whose outputs are penalties, not
@@ -82,6 +95,21 @@ var suited = map[string]Suited{
 	"vgg19":        balanced(0.02),
 	"nin":          balanced(0.01),
 	"googlenet":    balanced(0.02),
+	"lenet-bn":     normalised(0.5),
+	"vgg11-bn":     normalised(0.05),
+	"vgg13-bn":     normalised(0.05),
+	"vgg16-bn":     normalised(0.05),
+	"vgg19-bn":     normalised(0.05),
+	"resnet18":     normalised(0.2),
+	"resnet34":     normalised(0.2),
+	"resnet50":     normalised(0.2),
+	"resnet20":     normalised(0.2),
+	"resnet32":     normalised(0.2),
+	"resnet56":     normalised(0.2),
+	"resnet18-d2l": normalised(0.2),
+	"densenet121":  normalised(0.2),
+	"densenet-d2l": normalised(0.2),
+	"mobilenet-v2": normalised(0.2),
 }
 
 // SuitedTo returns the settings with which a named model learns a data set. It
@@ -112,6 +140,16 @@ func batchFor(d Data) int {
 		batch /= 2
 	}
 	return batch
+}
+
+// MicroBatchesOf returns the default number of micro-batches, or fewer if that is needed to
+// give each at least so many examples.
+func MicroBatchesOf(batch, examples int) int {
+	m := defaultMicroBatches
+	for m > 1 && batch < m*examples {
+		m /= 2
+	}
+	return m
 }
 
 // smallestBatch is the smallest result of batchFor.
@@ -153,11 +191,14 @@ func (f *File) SuitData(d Data) {
 	if !f.suited {
 		return
 	}
+	s := SuitedTo(f.Model, d)
 	if _, named := suited[family(f.Model)]; named && d.Train > 0 && !f.given("batch") {
-		f.Batch = max(batchFor(d), f.MicroBatches)
+		f.Batch = max(batchFor(d), f.MicroBatches, 2*s.MicroBatch)
 	}
-	s, lr := f.Optimizer.suit(SuitedTo(f.Model, d), max(1, f.Batch))
-	f.Optimizer.LR = lr
+	if s.MicroBatch > 0 && !f.given("micro_batches") {
+		f.MicroBatches = max(MicroBatchesOf(f.Batch, s.MicroBatch), min(f.Wire.Unit, defaultMicroBatches))
+	}
+	s, f.Optimizer.LR = f.Optimizer.suit(s, max(1, f.Batch))
 	if !f.given("optimizer.momentum") {
 		f.Optimizer.Momentum = s.Momentum
 	}

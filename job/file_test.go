@@ -217,11 +217,20 @@ func drawLayer(t *rapid.T) Layer {
 	for _, a := range spec.Attributes {
 		switch v := a.Value.(type) {
 		case *int:
-			*v = rapid.IntRange(1, 20).Draw(t, a.Name)
+			*v = rapid.IntRange(1, 16).Draw(t, a.Name)
 		case *float32:
 			*v = rapid.Float32Range(1e-45, 0.999).Draw(t, a.Name)
 		case *bool:
 			*v = rapid.Bool().Draw(t, a.Name)
+		case *nn.Off:
+			*v = nn.Off(rapid.Bool().Draw(t, a.Name))
+		case *nn.Chain:
+			if a.Default == nil || rapid.Bool().Draw(t, "has a "+a.Name) {
+				var err error
+				if *v, err = networkOf([]Layer{drawLayer(t)}); err != nil {
+					t.Fatal(err)
+				}
+			}
 		case *nn.Table:
 			if out := spec.Layer().(nn.Conv).Out; rapid.Bool().Draw(t, "has a table") {
 				*v = rapid.SliceOfN(rapid.StringMatching(fmt.Sprintf(`[X.]{%d}`, out)), 1, 4).Draw(t, a.Name)

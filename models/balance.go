@@ -3,6 +3,7 @@ package models
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"convoy/gradient"
@@ -139,15 +140,23 @@ func parametersOf(net *nn.Net, layer string, params []float32) (weights, biases 
 }
 
 // canBalance returns an error if balance does not support a network: one that ends in
-// penalties, or one with tables, where outputs have different numbers of inputs.
+// penalties, one that keeps its scale by normalisation, one that lacks biases, or one with
+// tables, where outputs have different numbers of inputs.
 func canBalance(net *nn.Net) error {
 	for _, l := range net.Layers() {
 		if l.Type == "rbf" {
 			return fmt.Errorf("init %s is for networks that end in logits: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitLeCun)
+		}
+		if l.Type == "batchnorm" || l.Type == "groupnorm" || l.MACs > 0 && !hasBias(net, l) {
+			return fmt.Errorf("init %s is for networks with biases and without normalisation: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitHe)
 		}
 		if l.Sparse {
 			return fmt.Errorf("init %s is for convolutions without a table: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitLeCun)
 		}
 	}
 	return nil
+}
+
+func hasBias(net *nn.Net, l nn.Info) bool {
+	return slices.ContainsFunc(net.Tensors(), func(t nn.Tensor) bool { return t.Name == l.Name+".bias" })
 }

@@ -18,6 +18,9 @@ import (
 // say their number of input channels too, and name some things differently.
 func listOf(t *testing.T, c golden.Case) nn.Chain {
 	t.Helper()
+	if c.Meta["layers"] == nil {
+		return goldenResNet(c)
+	}
 	var list []map[string]any
 	for _, item := range c.Meta["layers"].([]any) {
 		given, l := item.(map[string]any), map[string]any{}
@@ -60,13 +63,53 @@ func listOf(t *testing.T, c golden.Case) nn.Chain {
 	return network
 }
 
+// goldenResNet is a golden case's network of two blocks.
+func goldenResNet(c golden.Case) nn.Chain {
+	first, _ := basic(16, 1)
+	second, out := basic(32, 2)
+	var shortcut nn.Chain
+	if c.Has("param.layer.0.conv3.weight") {
+		first, _ = bottleneck(16, 1)
+		second, out = bottleneck(16, 2)
+		shortcut = projection(out, 1)
+	}
+	return nn.Chain{
+		normalised(1, conv(16, 3, 1)),
+		nn.ReLU{},
+		named("layer.0", relu(nn.Residual{Layers: first, Shortcut: shortcut})),
+		named("layer.1", relu(nn.Residual{Layers: second, Shortcut: projection(out, 2)})),
+		resNetHead(10),
+	}
+}
+
+// seeing is the identity for flat vectors, and appends those that pass it to seen.
+func seeing(seen *[]float32) nn.Layer {
+	return nn.Custom{Build: func(in nn.Shape) (nn.Function, error) {
+		return nn.Function{
+			Out:      in,
+			Forward:  func(_ [][]float32, x, y []float32) { *seen = append(*seen, x...); copy(y, x) },
+			Backward: func(_ [][]float32, _, _, gy, gx []float32, _ [][]float32) { copy(gx, gy) },
+		}, nil
+	}}
+}
+
+// trainingLogits returns the outputs of a case's network during training.
+func trainingLogits(t *testing.T, c golden.Case, in nn.Shape, o nn.Options, params []float32, b nn.Batch) (logits []float32) {
+	net, err := nn.Build(nn.Chain{listOf(t, c), seeing(&logits)}, in, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	net.NewPass(kernels.NewPool(1)).Gradient(params, b, make([]float32, len(params)))
+	return logits
+}
+
 // pyTorchName turns a tensor's name in an inception block into the golden
 // files': layer 0.1.2 is the second convolution of the second branch, b2_2.
 func pyTorchName(name string) string {
 	for from, to := range map[string]string{
 		".0.0.": ".b1_1.", ".1.0.": ".b2_1.", ".1.2.": ".b2_2.", ".2.0.": ".b3_1.", ".2.2.": ".b3_2.", ".3.1.": ".b4_2.",
 	} {
-		if i := strings.Index(name, from); i > 0 {
+		if i := strings.Index(name, from); i > 0 && !strings.HasPrefix(name, "layer") {
 			return name[:i] + to + name[i+len(from):]
 		}
 	}
@@ -105,19 +148,26 @@ func testGoldenModel(t *testing.T, c golden.Case, o nn.Options) {
 	near := func(prefix string, v []float32) {
 		t.Helper()
 		for _, x := range net.Tensors() {
-			c.Near(t, prefix+pyTorchName(x.Name), v[x.Offset:x.Offset+x.Len], bound)
+			if x.Role != gradient.Statistic || prefix != "grad." {
+				c.Near(t, prefix+pyTorchName(x.Name), v[x.Offset:x.Offset+x.Len], bound)
+			}
 		}
 	}
 	pool := kernels.NewPool(2)
 	defer pool.Close()
 	p, logits := net.NewPass(pool), make([]float32, n*net.Classes())
 	sgd, lr := goldenSGD(c)
-	state := optim.StateOf(sgd, []optim.Tensor{{Name: "all", Dims: []int{len(params)}}}, params)
+	state := Zeros(net, sgd)
+	state.Params = params
 	b := nn.Batch{Images: c.F32("x"), Cuts: []int{0, n / 2, n}}
 	for _, l := range c.I64("labels") {
 		b.Labels = append(b.Labels, int32(l))
 	}
-	p.Examine(params, b.Images, nil, nil, logits)
+	normalises := net.NumStatistics() > 0
+	if p.Examine(params, b.Images, nil, nil, logits); normalises {
+		b.Cuts = c.Ints("cuts")
+		logits = trainingLogits(t, c, net.Input(), o, params, b)
+	}
 	c.Near(t, "logits", logits, bound)
 	var losses []float32
 	for step := range 3 {
@@ -133,7 +183,13 @@ func testGoldenModel(t *testing.T, c golden.Case, o nn.Options) {
 		optim.New(sgd, pool).Apply(state, gradient.Summed(grad), optim.Step{LR: lr, Clip: 1}, false)
 	}
 	near("after3.", params)
-	c.Near(t, "losses", append(losses, float32(p.Evaluate(params, b).Loss/float64(n))), bound)
+	last := p.Evaluate(params, b)
+	if normalises {
+		p.Examine(params, b.Images, nil, nil, logits)
+		c.Near(t, "logits_eval_after3", logits, bound)
+		last = p.Gradient(params, b, grad)
+	}
+	c.Near(t, "losses", append(losses, float32(last.Loss/float64(n))), bound)
 }
 
 // goldenSGD are the settings of a case's three steps.

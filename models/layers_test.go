@@ -12,7 +12,7 @@ import (
 
 // A tableHead is the line of testdata/layers.txt that a network's table begins
 // with; then comes a line for each layer: its name, type, output, parameters and
-// multiplications.
+// multiplications. Tables of networks with batch normalisation only have the layers that multiply.
 type tableHead struct {
 	model        string
 	in           nn.Shape
@@ -42,9 +42,12 @@ func (h tableHead) table(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.params, h.macs = net.NumParams(), net.MACs()
+	h.params, h.macs = net.NumParams()-net.NumStatistics(), net.MACs()
 	lines := []string{h.String()}
 	for _, l := range net.Layers() {
+		if l.MACs == 0 && net.NumStatistics() > 0 {
+			continue
+		}
 		lines = append(lines, fmt.Sprintf("%s %s %v %d %d", l.Name, l.Type, l.Out, l.Params, l.MACs))
 	}
 	return lines

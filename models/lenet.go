@@ -36,3 +36,10 @@ var leNetReLU = Model{
 	Layers: lenet(nn.ReLU{}, nn.MaxPool{Kernel: 2}),
 	Input:  nn.Shape{C: 1, H: 28, W: 28},
 }
+
+var leNetBN = Model{
+	Name:   "lenet-bn",
+	Doc:    "LeNet-5 with batch normalisation (2015) before each sigmoid",
+	Layers: lenet(nn.Chain{nn.BatchNorm{}, nn.Sigmoid{}}, nn.AvgPool{Kernel: 2}),
+	Input:  nn.Shape{C: 1, H: 28, W: 28},
+}

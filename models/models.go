@@ -35,7 +35,11 @@ type Model struct {
 }
 
 // all lists the models in the order in which they are shown.
-var all = []Model{leNet, leNetReLU, leNet5, leNet5Trained, alexNet, alexNet2012, vgg11, vgg13, vgg16, vgg19, nin, googLeNet}
+var all = []Model{
+	leNet, leNetReLU, leNet5, leNet5Trained, alexNet, alexNet2012, vgg11, vgg13, vgg16, vgg19, nin, googLeNet,
+	leNetBN, vgg11BN, vgg13BN, vgg16BN, vgg19BN,
+	resNet18, resNet34, resNet50, resNet20, resNet32, resNet56, bookResNet18, denseNet121, bookDenseNet, mobileNetV2,
+}
 
 // All lists the models in the order in which they are shown.
 func All() []Model { return slices.Clone(all) }
@@ -101,3 +105,18 @@ func listed(numbers []int) string {
 
 // relu is a layer followed by ReLU.
 func relu(l nn.Layer) nn.Chain { return nn.Chain{l, nn.ReLU{}} }
+
+// named gives a layer the name that it has in other programs' files.
+func named(name string, l nn.Layer) nn.Named { return nn.Named{Name: name, Layer: l} }
+
+// block is a torch.nn.Sequential within a network.
+func block(layers ...nn.Layer) nn.Block { return nn.Block{Layers: layers} }
+
+// conv is a convolution before a normalisation: without a bias, and padded so that only the
+// stride shrinks the maps.
+func conv(out, kernel, stride int) nn.Conv {
+	return nn.Conv{Out: out, Kernel: kernel, Stride: stride, Pad: kernel / 2, NoBias: true}
+}
+
+// imageNet is the input of the networks that were made for that set.
+var imageNet = nn.Shape{C: 3, H: 224, W: 224}

@@ -117,17 +117,17 @@ func TestLookup(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{
-		"lenet_relu": `did you mean "lenet-relu"?; the models are lenet, lenet-relu, lenet5, lenet5-codes, alexnet`,
-		"LeNet":      `did you mean "lenet"?`,
-		"lenet-5":    `did you mean "lenet5"?`,
-		"resnet50":   `no model is named "resnet50"; the models are lenet, lenet-relu`,
-		"vgg12":      `did you mean "vgg11"?`,
-		"vgg12/4":    `no model is named "vgg12/4": did you mean "vgg11"?`,
-		"vgg11/3":    "model vgg11/3: the channels can be divided by 2, 4, 8, 16, 32 or 64",
-		"vgg11/":     "model vgg11/: the channels can be divided by",
-		"vgg11/04":   "model vgg11/04: the channels can be divided by",
-		"lenet/2":    "model lenet has no narrower variants: leave out /2",
-		"":           `no model is named ""; the models`,
+		"lenet_relu":  `did you mean "lenet-relu"?; the models are lenet, lenet-relu, lenet5, lenet5-codes, alexnet`,
+		"LeNet":       `did you mean "lenet"?`,
+		"lenet-5":     `did you mean "lenet5"?`,
+		"transformer": `no model is named "transformer"; the models are lenet, lenet-relu`,
+		"vgg12":       `did you mean "vgg11"?`,
+		"vgg12/4":     `no model is named "vgg12/4": did you mean "vgg11"?`,
+		"vgg11/3":     "model vgg11/3: the channels can be divided by 2, 4, 8, 16, 32 or 64",
+		"vgg11/":      "model vgg11/: the channels can be divided by",
+		"vgg11/04":    "model vgg11/04: the channels can be divided by",
+		"lenet/2":     "model lenet has no narrower variants: leave out /2",
+		"":            `no model is named ""; the models`,
 	} {
 		if _, err := Lookup(name); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Lookup(%q): %v, want %q in it", name, err, want)

@@ -21,7 +21,7 @@ func Of(r job.Recipe) (Model, error) {
 }
 
 // inits are those that a recipe can name, beside job.InitBalanced.
-var inits = map[string]nn.Init{job.InitHe: nn.He, job.InitLeCun: nn.LeCun}
+var inits = map[string]nn.Init{job.InitHe: nn.He, job.InitLeCun: nn.LeCun, job.InitIdentity: nn.Identity}
 
 // begun is the model with weights that begin in a way other than by Xavier. One
 // whose layers say how they begin keeps to that.
@@ -63,6 +63,9 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 	net, err := model.Build(d.Classes, in, OptionsOf(r))
 	if tooSmall(err) {
 		err = fmt.Errorf("%w; input.resize enlarges the data's", err)
+	}
+	if err == nil && len(r.Weights.Freeze) > 0 {
+		net, err = net.Freeze(r.Weights.Freeze...)
 	}
 	if err == nil && r.Init == job.InitBalanced {
 		err = canBalance(net)

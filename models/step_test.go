@@ -83,6 +83,9 @@ var measured = []struct {
 	{"nin", 224, 32, 67},
 	{"googlenet", 96, 32, 32},
 	{"googlenet" + assisted, 96, 32, 80},
+	{"resnet20", 32, 128, 16},
+	{"densenet-d2l", 32, 32, 32},
+	{"mobilenet-v2", 64, 32, 40},
 }
 
 // TestStepAllocatesNothing, once the buffers have grown.

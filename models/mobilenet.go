@@ -1,0 +1,49 @@
+package models
+
+import "convoy/nn"
+
+// MobileNetV2 (Sandler, Howard, Zhu, Zhmoginov and Chen, "MobileNetV2: inverted residuals and
+// linear bottlenecks", 2018). Names are torchvision's.
+var mobileNetV2 = Model{
+	Name:  "mobilenet-v2",
+	Doc:   "MobileNetV2 (2018) with depthwise convolutions, as in torchvision; 224×224 images",
+	Input: imageNet,
+	Layers: func(classes int) nn.Chain {
+		features, in := nn.Chain{clipped(conv(32, 3, 2))}, 32
+		for _, row := range []struct{ expansion, out, repeats, stride int }{ // table 2
+			{1, 16, 1, 1},
+			{6, 24, 2, 2},
+			{6, 32, 3, 2},
+			{6, 64, 4, 2},
+			{6, 96, 3, 1},
+			{6, 160, 3, 2},
+			{6, 320, 1, 1},
+		} {
+			features = append(features, block(inverted(in, row.expansion, row.out, row.stride)))
+			in = row.out
+			for range row.repeats - 1 {
+				features = append(features, nn.Residual{Layers: inverted(in, row.expansion, in, 1)})
+			}
+		}
+		return nn.Chain{
+			named("features", block(features, clipped(conv(1280, 1, 1)))),
+			named("avgpool", nn.GlobalAvgPool{}),
+			named("classifier", block(nn.Dropout{Rate: 0.2}, nn.Linear{Out: classes, Init: nn.Gaussian(0.01, 0)})),
+		}.Initialised(nn.HeFanOut)
+	},
+}
+
+// clipped is a convolution with its normalisation and ReLU6.
+func clipped(c nn.Conv) nn.Block { return block(c, nn.BatchNorm{}, nn.ReLU6{}) }
+
+// inverted is the block of table 1: it expands the channels, filters each by itself, and
+// projects them without an activation.
+func inverted(in, expansion, out, stride int) nn.Chain {
+	var expand nn.Chain
+	if expansion > 1 {
+		expand = nn.Chain{clipped(conv(in*expansion, 1, 1))}
+	}
+	depthwise := conv(in*expansion, 3, stride)
+	depthwise.Groups = depthwise.Out
+	return nn.Chain{named("conv", block(expand, clipped(depthwise), conv(out, 1, 1), nn.BatchNorm{}))}
+}

@@ -1,0 +1,106 @@
+package models
+
+import (
+	"fmt"
+	"strconv"
+
+	"convoy/nn"
+)
+
+// ResNet (He, Zhang, Ren and Sun, "Deep residual learning for image recognition", 2015): the
+// columns of table 1, each the number of blocks with 64, 128, 256 and 512 channels, and the
+// networks of section 4.2. Names and initial weights are torchvision's.
+var (
+	resNet18 = resNet(18, basic, 2, 2, 2, 2)
+	resNet34 = resNet(34, basic, 3, 4, 6, 3)
+	resNet50 = resNet(50, bottleneck, 3, 4, 6, 3)
+
+	resNet20, resNet32, resNet56 = cifarResNet(3), cifarResNet(5), cifarResNet(9)
+)
+
+func resNet(depth int, unit unit, blocks ...int) Model {
+	return Model{
+		Name:  fmt.Sprint("resnet", depth),
+		Doc:   fmt.Sprintf("ResNet (2015) with %d layers, as in torchvision; 224×224 images", depth),
+		Input: imageNet,
+		Layers: func(classes int) nn.Chain {
+			return nn.Chain{
+				normalised(1, conv(64, 7, 2)), named("relu", nn.ReLU{}), named("maxpool", stemPool),
+				stages(64, unit, projection, blocks...),
+				resNetHead(classes),
+			}.Initialised(nn.HeFanOut)
+		},
+	}
+}
+
+func cifarResNet(n int) Model {
+	return Model{
+		Name:  fmt.Sprint("resnet", 6*n+2),
+		Doc:   fmt.Sprintf("ResNet (2015) with %d layers for CIFAR-10; 32×32 images", 6*n+2),
+		Input: nn.Shape{C: 3, H: 32, W: 32},
+		Layers: func(classes int) nn.Chain {
+			return nn.Chain{
+				normalised(1, conv(16, 3, 1)), named("relu", nn.ReLU{}),
+				stages(16, basic, zeros, n, n, n),
+				resNetHead(classes),
+			}.Initialised(nn.He)
+		},
+	}
+}
+
+var stemPool = nn.MaxPool{Kernel: 3, Stride: 2, Pad: 1}
+
+func resNetHead(classes int) nn.Chain {
+	return nn.Chain{named("avgpool", nn.GlobalAvgPool{}), named("fc", nn.Linear{Out: classes, Init: nn.Uniform})}
+}
+
+// normalised is a block's i-th convolution with its normalisation.
+func normalised(i int, c nn.Conv) nn.Chain {
+	return nn.Chain{named(fmt.Sprint("conv", i), c), named(fmt.Sprint("bn", i), nn.BatchNorm{})}
+}
+
+// A unit returns the layers of a residual block, and the channels that they end in.
+type unit func(width, stride int) (layers nn.Chain, out int)
+
+// basic is the left block of figure 5.
+func basic(width, stride int) (nn.Chain, int) {
+	return nn.Chain{
+		normalised(1, conv(width, 3, stride)), named("relu1", nn.ReLU{}),
+		normalised(2, conv(width, 3, 1)),
+	}, width
+}
+
+// bottleneck is the right block of figure 5. As in torchvision, the 3×3 convolution has the stride.
+func bottleneck(width, stride int) (nn.Chain, int) {
+	return nn.Chain{
+		normalised(1, conv(width, 1, 1)), named("relu1", nn.ReLU{}),
+		normalised(2, conv(width, 3, stride)), named("relu2", nn.ReLU{}),
+		normalised(3, conv(4*width, 1, 1)),
+	}, 4 * width
+}
+
+// zeros and projection are the shortcuts of options A and B, for blocks that change the shape.
+func zeros(out, stride int) nn.Chain      { return nn.Chain{nn.Widen{Out: out, Stride: stride}} }
+func projection(out, stride int) nn.Chain { return nn.Chain{conv(out, 1, stride), nn.BatchNorm{}} }
+
+// stages are rows of blocks. Each after the first halves the maps and doubles the width.
+func stages(width int, unit unit, shortcut func(out, stride int) nn.Chain, blocks ...int) (all nn.Chain) {
+	in := width
+	for s, n := range blocks {
+		var stage nn.Chain
+		for i := range n {
+			stride := 1
+			if s > 0 && i == 0 {
+				stride = 2
+			}
+			layers, out := unit(width<<s, stride)
+			sum := nn.Residual{Layers: layers}
+			if out != in {
+				sum.Shortcut = shortcut(out, stride)
+			}
+			stage, in = append(stage, named(strconv.Itoa(i), relu(sum))), out
+		}
+		all = append(all, named(fmt.Sprint("layer", s+1), block(stage)))
+	}
+	return all
+}
