@@ -42,7 +42,7 @@ func trainedModern(t *testing.T) (*Net, []float32) {
 
 // TestModernBits pins the gradient and the scores, for whole batches and for their halves.
 func TestModernBits(t *testing.T) {
-	const want = "?"
+	const want = "cfd0375362834c6024233dc7c8f846c407185c46a78b6a0179b881dd31ae904a"
 	net, params := trainedModern(t)
 	b := batchOf(net, 7, 4)
 	whole, left, right, scores := slices.Clone(params), slices.Clone(params), slices.Clone(params), make([]float32, 7*net.Classes())
