@@ -9,6 +9,8 @@
 // the recipe, the step, the chain and the digest. The format is Hugging Face's safetensors.
 // The order temp file, fsync, rename, fsync of the folder is that of Pillai et al., "All file
 // systems are not created equal", 2014.
+//
+// ReadWeights and WriteWeights exchange plain tensors with other programs.
 package checkpoint
 
 import (
@@ -297,13 +299,13 @@ func load(f io.ReaderAt, size int64, into *optim.State) (m Meta, err error) {
 		if !h.own {
 			return m, errRewritten
 		}
-		return m, damaged(fmt.Errorf("the state's digest is %s, the file says %s", got, m.Digest))
+		return m, changedError{got, m.Digest}
 	}
 	return m, nil
 }
 
 // ErrDamaged is wrapped by errors about a file whose content has changed since Write.
-var ErrDamaged = errors.New("the file is damaged; delete it and go on from an older checkpoint")
+var ErrDamaged = errors.New("the file is damaged; go on from an older checkpoint")
 
 // damaged adds what to do about a damaged file.
 func damaged(err error) error { return fmt.Errorf("%w: %w", err, ErrDamaged) }

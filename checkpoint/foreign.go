@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"convoy/digest"
 )
 
 // want says what users can name instead of a file that is not a checkpoint.
@@ -66,7 +68,20 @@ func unreadable(f io.ReaderAt, err error) error {
 }
 
 // errRewritten is about a checkpoint that another program has read and saved.
-var errRewritten = errors.New("another program changed this checkpoint and saved it again: " + want)
+var errRewritten = errors.New("another program changed this checkpoint and saved it again: " + want + asWeights)
+
+// asWeights is the other remedy for a file that has weights.
+const asWeights = "; `coordinator train --weights FILE` starts from its weights"
+
+// changedError is about a checkpoint with an intact header and other values. Damage and an
+// edit look the same.
+type changedError struct{ got, want digest.Sum }
+
+func (e changedError) Unwrap() error { return ErrDamaged }
+
+func (e changedError) Error() string {
+	return fmt.Sprintf("the state's digest is %s, the file says %s: another program changed it, or the file is damaged; go on from an older checkpoint%s", e.got, e.want, asWeights)
+}
 
 // errForeign describes a safetensors file of another program. Such a file does not say which
 // network its tensors belong to, or what it was trained on.
@@ -82,5 +97,5 @@ func errForeign(h *header) error {
 	if more := len(h.Tensors) - named; more > 0 {
 		about += fmt.Sprintf(" and %d more", more)
 	}
-	return fmt.Errorf("no checkpoint of convoy but a safetensors file of another program %s, which does not say what network they belong to: %s", about, want)
+	return fmt.Errorf("no checkpoint of convoy but a safetensors file of another program %s, which does not say what network they belong to: %s", about, want+asWeights)
 }

@@ -173,7 +173,7 @@ func parseHeader(text []byte) (*header, error) {
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("something follows the JSON object")
 	}
-	slices.SortStableFunc(h.Tensors, func(a, b entry) int { return cmp.Compare(a.Low, b.Low) })
+	slices.SortStableFunc(h.Tensors, func(a, b entry) int { return cmp.Or(cmp.Compare(a.Low, b.Low), cmp.Compare(a.High, b.High)) })
 	return h, nil
 }
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"convoy/internal/pickle"
 )
 
 // records reads a file of CIFAR's Python version: a pickled dictionary with the
@@ -22,11 +24,11 @@ func (f cifarForm) records(r io.Reader) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	dict, is := value.(*pickledDict)
+	dict, is := value.(*pickle.Dict)
 	if !is {
 		return nil, errors.New("holds no dictionary: take the publisher's file")
 	}
-	content, found := dict.get("data")
+	content, found := dict.Get("data")
 	if !found {
 		return nil, errors.New("has no data: take the publisher's file")
 	}
@@ -59,13 +61,13 @@ func (f cifarForm) records(r io.Reader) ([]byte, error) {
 }
 
 // pickledLabels returns the n labels under a key, from a list or an array.
-func pickledLabels(dict *pickledDict, key string, n int) (labels []int, err error) {
-	value, found := dict.get(key)
+func pickledLabels(dict *pickle.Dict, key string, n int) (labels []int, err error) {
+	value, found := dict.Get(key)
 	if !found {
 		return nil, fmt.Errorf("has no %s: take the publisher's file", key)
 	}
-	if list, is := value.(*pickledList); is {
-		for _, v := range list.items {
+	if list, is := value.(*pickle.List); is {
+		for _, v := range list.Items {
 			label, is := v.(int)
 			if !is {
 				return nil, fmt.Errorf("its %s are no numbers: take the publisher's file", key)

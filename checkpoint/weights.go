@@ -1,0 +1,142 @@
+package checkpoint
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"gorgonia.org/tensor"
+)
+
+// Weights are the tensors of a file that any program may have written.
+type Weights struct {
+	Tensors []Named
+	// Ordered says that Tensors has the order in which the network defines its layers.
+	// PyTorch's files keep it; writers of safetensors sort by name.
+	Ordered bool
+	Meta    map[string]string
+}
+
+// Named is a tensor with its name.
+type Named struct {
+	Name  string
+	Value *tensor.Dense
+}
+
+// NewNamed wraps values, row by row, without copying them. A scalar gets the shape [1].
+func NewNamed(name string, dims []int, values []float32) Named {
+	if len(dims) == 0 {
+		dims = []int{1}
+	}
+	return Named{name, tensor.New(tensor.WithShape(dims...), tensor.WithBacking(values))}
+}
+
+// Bounds of a file of weights.
+const (
+	maxName    = 512     // bytes
+	maxWeights = 1 << 30 // elements; VGG-19 has an eighth of it
+)
+
+// wantWeights says what users can name instead of a file without weights.
+const wantWeights = "name a .safetensors file, or one that torch.save(model.state_dict(), FILE) wrote"
+
+// ReadWeights reads a safetensors file or a file of torch.save, whatever its name is. It runs
+// nothing that the file names, and takes memory in proportion to the file's size. It converts
+// all values to float32, and leaves out empty tensors and the optimizer's state.
+func ReadWeights(path string) (w Weights, err error) {
+	f, size, err := open(path)
+	if err == nil {
+		w, err = readWeights(f, size)
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		return Weights{}, fmt.Errorf("weights %q: %w", path, err)
+	}
+	return w, nil
+}
+
+func readWeights(f io.ReaderAt, size int64) (Weights, error) {
+	h, notSafetensors := readHeader(f, size)
+	if notSafetensors == nil {
+		return h.weights(f)
+	}
+	head, err := readAt(f, 0, min(size, 512))
+	switch {
+	case err != nil:
+		return Weights{}, err
+	case size == 0:
+		return Weights{}, errors.New("the file is empty: fetch or save it again")
+	case bytes.HasPrefix(head, []byte("PK\x03\x04")):
+		return readTorchZip(f, size)
+	case bytes.Contains(head[:min(size, 32)], []byte(torchMagic)):
+		return readTorchLegacy(f, size)
+	case bytes.HasPrefix(head[min(size, lengthSize):], []byte("{")):
+		return Weights{}, fmt.Errorf("an incomplete or damaged safetensors file (%.200q): fetch it again", notSafetensors)
+	case bytes.HasPrefix(head[min(size, 257):], []byte("ustar")):
+		return Weights{}, errors.New("a tar archive: unpack it; if PyTorch 0.1 wrote it, load it in PyTorch and save it again")
+	}
+	for _, b := range beginnings {
+		if bytes.HasPrefix(head, []byte(b.magic)) {
+			return Weights{}, fmt.Errorf("the file is %s: %s", b.name, wantWeights)
+		}
+	}
+	return Weights{}, errors.New("the file's format is unknown: " + wantWeights)
+}
+
+// weights reads the tensors of a safetensors file.
+func (h *header) weights(f io.ReaderAt) (Weights, error) {
+	w, total := Weights{Meta: h.Meta}, 0
+	for _, t := range h.Tensors {
+		if t.count == 0 || isSlot(t.Name) {
+			continue
+		}
+		switch total += t.count; {
+		case len(t.Name) > maxName:
+			return w, fmt.Errorf("tensor %.80q has a name of more than %d bytes: rename it", t.Name, maxName)
+		case decoders[t.DType] == nil:
+			return w, fmt.Errorf("tensor %q has the type %s: convert it to float32", t.Name, t.DType)
+		case total > maxWeights:
+			return w, fmt.Errorf("the file has more than %d values: save only the weights of the network", maxWeights)
+		}
+		b, err := readAt(f, h.Start+t.Low, t.High-t.Low)
+		if err != nil {
+			return w, err
+		}
+		values := gather(make([]float32, 0, t.count), b, t.DType, []int{t.count}, []int{1})
+		w.Tensors = append(w.Tensors, NewNamed(t.Name, t.Dims, values))
+	}
+	return w, nil
+}
+
+// readAt reads n bytes. The caller has compared n with the file's size.
+func readAt(f io.ReaderAt, at, n int64) ([]byte, error) {
+	b := make([]byte, n)
+	_, err := io.ReadFull(io.NewSectionReader(f, at, n), b)
+	return b, err
+}
+
+// WriteWeights writes a safetensors file. The tensors must be float32 or int64, and no views.
+func WriteWeights(out io.Writer, w Weights) error {
+	h, end := header{Meta: w.Meta}, int64(0)
+	var contents [][]byte
+	for _, t := range w.Tensors {
+		dtype := map[tensor.Dtype]string{tensor.Float32: "F32", tensor.Int64: "I64"}[t.Value.Dtype()]
+		if dtype == "" || t.Value.IsMaterializable() {
+			return fmt.Errorf("tensor %q of %v: want contiguous float32 or int64", t.Name, t.Value.Dtype())
+		}
+		b := t.Value.Raw
+		h.Tensors = append(h.Tensors, entry{Name: t.Name, DType: dtype, Dims: append([]int{}, t.Value.Shape()...), Low: end, High: end + int64(len(b))})
+		contents, end = append(contents, b), end+int64(len(b))
+	}
+	head, err := h.encode()
+	if err != nil {
+		return err
+	}
+	for _, b := range append([][]byte{head}, contents...) {
+		if _, err := out.Write(b); err != nil {
+			return err
+		}
+	}
+	return nil
+}

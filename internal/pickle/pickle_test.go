@@ -1,0 +1,41 @@
+package pickle
+
+import (
+	"reflect"
+	"testing"
+)
+
+var examples = map[string]any{
+	"\x8a\x00.":                          0,
+	"\x8a\x02\x00\xff.":                  -256,
+	"\x8a\x09123456789.":                 Long("123456789"),
+	"G\x3f\xe0\x00\x00\x00\x00\x00\x00.": 0.5,
+	"\x8f(K\x01K\x02\x90.":               &List{[]any{1, 2}},
+	"K\x07Q.":                            Reference{7},
+	"ca\nB\nN\x85\x81K\x01K\x02s\x88b.":  &Call{Function: "a.B", Args: Tuple{nil}, State: true, Items: []any{1, 2}},
+}
+
+func TestRead(t *testing.T) {
+	for b, want := range examples {
+		if p, err := Read([]byte(b + "more")); err != nil || p.Len != len(b) || !reflect.DeepEqual(p.Value, want) {
+			t.Errorf("%q: %+v, %v, want %v", b, p, err, want)
+		}
+	}
+}
+
+// FuzzRead checks that a pickle needs exactly the bytes that Read reports.
+func FuzzRead(f *testing.F) {
+	for b := range examples {
+		f.Add([]byte(b))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		p, err := Read(b)
+		if err != nil {
+			return
+		}
+		_, whole := Read(b[:p.Len])
+		if _, cut := Read(b[:p.Len-1]); whole != nil || cut == nil {
+			t.Errorf("%d bytes: %v; one less: %v", p.Len, whole, cut)
+		}
+	})
+}
