@@ -27,6 +27,8 @@ type Submission struct {
 	File      []byte // YAML, as job.Parse reads it
 	// Data is the data set to upload; nil for a built-in set.
 	Data *data.Set
+	// Start has the values that the job starts from (see weights.Load); nil if there are none.
+	Start *data.Set
 }
 
 // Submit uploads the shards of the data set that the cluster does not have, and submits the
@@ -36,6 +38,11 @@ func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 	if s.Data != nil {
 		request.Manifest = s.Data.Manifest.Canonical()
 		if err := c.upload(ctx, s.Data, request.Manifest); err != nil {
+			return nil, err
+		}
+	}
+	if s.Start != nil {
+		if err := c.PutStart(ctx, s.Start); err != nil {
 			return nil, err
 		}
 	}

@@ -16,6 +16,9 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
+	"convoy/data"
+	"convoy/digest"
+	"convoy/job"
 )
 
 // Model writes a job's newest recorded checkpoint to path, and returns the status that it
@@ -119,4 +122,16 @@ func fetchCheckpoint(ctx context.Context, from api.ReplicasClient, req *api.Fetc
 			return err
 		}
 	}
+}
+
+// Manifest downloads the manifest of a job's data set.
+func (c *Client) Manifest(ctx context.Context, d job.Data) (data.Manifest, error) {
+	if data.Builtin(d.Name) {
+		return data.Digits().Manifest, nil
+	}
+	sum, err := digest.Parse(d.Manifest)
+	if err != nil {
+		return data.Manifest{}, err
+	}
+	return Sets{Replicas: c.Connections}.manifest(ctx, sum)
 }

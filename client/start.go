@@ -11,7 +11,7 @@ import (
 )
 
 // PutStart uploads the state that a job starts from. The job file of a later Submission names
-// it in schedule.start.
+// it in schedule.start or model.loaded.
 func (c *Client) PutStart(ctx context.Context, pieces *data.Set) error {
 	manifest := pieces.Manifest.Canonical()
 	err := c.upload(ctx, pieces, manifest)

@@ -42,6 +42,9 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 		return nil, invalid(err)
 	}
 	file, recipe, err := resolve.Job(file, manifest)
+	if err == nil {
+		err = resolve.Loaded(file, recipe)
+	}
 	if err != nil {
 		return nil, invalid(err)
 	}
@@ -174,7 +177,7 @@ func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 // commitStart makes sure that a majority of the replicas has the state that a job starts from,
 // and records that in the log. It returns an error if the state does not fit the job's network.
 func (s *jobService) commitStart(ctx context.Context, r job.Recipe) error {
-	start := r.Schedule.Start
+	start := r.Stored()
 	if start == (job.Start{}) {
 		return nil
 	}
@@ -190,7 +193,7 @@ func (s *jobService) commitStart(ctx context.Context, r job.Recipe) error {
 	}
 	into, err := models.ZerosFor(r)
 	if err == nil {
-		err = state.StoredStart(start, s.store, into)
+		err = state.StoredStart(r, s.store, into)
 	}
 	if err != nil {
 		return invalid(err)
@@ -213,7 +216,7 @@ func (s *jobService) startManifest(ctx context.Context, start job.Start) (data.M
 		b, err = s.store.Get(sum)
 	}
 	if err != nil {
-		return data.Manifest{}, status.Errorf(codes.FailedPrecondition, "state %s to start from is not in the cluster: submit the job together with the run that it continues", start.State)
+		return data.Manifest{}, status.Errorf(codes.FailedPrecondition, "state %s to start from is not in the cluster: submit the job together with its weights, or the run that it continues", start.State)
 	}
 	return parseManifest(b)
 }

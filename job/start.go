@@ -1,10 +1,6 @@
 package job
 
-import (
-	"fmt"
-
-	"convoy/digest"
-)
+import "fmt"
 
 // Start says which state a job starts from if it continues another job, and how
 // many epochs led to that state. The zero value is the beginning of a training,
@@ -51,7 +47,7 @@ func (s Start) check(epochs int) error {
 		return nil
 	}
 	for _, text := range []string{s.State, s.Manifest} {
-		if sum, err := digest.Parse(text); err != nil || sum.String() != text {
+		if !isDigest(text) {
 			return fmt.Errorf("schedule.start needs the digests of a state and of its manifest, not %q: `coordinator train --resume RUN --epochs N` writes them", clip(text))
 		}
 	}

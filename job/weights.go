@@ -1,32 +1,128 @@
 package job
 
 import (
+	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/goccy/go-yaml/ast"
+
+	"convoy/digest"
 )
 
-// Weights says which of the model's weights are trained.
+// Weights says which weights a model starts from, and which of them are trained.
 type Weights struct {
+	// From names a file, the folder of a run or a cluster's job. It is not part of the
+	// recipe, which identifies the values themselves.
+	From   string   `json:"-"`
+	Loaded Loaded   `json:"loaded,omitzero"`
 	Freeze []string `json:"freeze,omitempty"` // names of layers that keep their weights
 }
 
-func (w Weights) none() bool { return len(w.Freeze) == 0 }
+// Loaded identifies the values that replace initial weights: those of Weights.From that fit
+// the network, and the kernels of a whitening layer. weights.Load sets it.
+type Loaded struct {
+	Digest   string `json:"digest"`   // of the values, 64 hex digits
+	Manifest string `json:"manifest"` // digest of the manifest of the pieces in which they travel
+	// For is Recipe.LoadedFor at the time of loading. It shows if a job file was edited
+	// since, and is not part of the recipe.
+	For string `json:"-"`
+}
 
-func (w Weights) check() error {
-	for _, name := range w.Freeze {
-		if !printable(name) {
-			return fmt.Errorf("model.freeze %q is no layer's name", clip(name))
-		}
+// Stored returns which stored values the job needs for its state 0: the state of the job that
+// it continues, loaded weights, or the zero value for none.
+func (r Recipe) Stored() Start {
+	if r.Schedule.Start != (Start{}) {
+		return r.Schedule.Start
+	}
+	return Start{State: r.Weights.Loaded.Digest, Manifest: r.Weights.Loaded.Manifest}
+}
+
+// LoadedFor returns a checksum of the settings that loaded weights depend on. r must come
+// from File.Recipe.
+func (r Recipe) LoadedFor() string {
+	part := Recipe{Model: r.Model, Auxiliary: r.Auxiliary, Layers: r.Layers, Data: r.Data, Input: r.Input}
+	return digest.Of(append(part.Canonical(), r.Weights.From...)).String()[:16]
+}
+
+var weightsKeys = []key{
+	textKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom),
+	{path: "model.freeze", set: setFreeze, check: func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }},
+	textKey("model.loaded.digest", func(f *File) *string { return &f.Weights.Loaded.Digest }, noCheck),
+	textKey("model.loaded.manifest", func(f *File) *string { return &f.Weights.Loaded.Manifest }, noCheck),
+	textKey("model.loaded.for", func(f *File) *string { return &f.Weights.Loaded.For }, noCheck),
+}
+
+func init() { keys = append(keys, weightsKeys...) }
+
+func checkWeightsFrom(f *File) error {
+	switch from := f.Weights.From; {
+	case len(from) > maxPath || !printable(from):
+		return fmt.Errorf("model.weights %q is no path: between double quotes a backslash means another character, so write the path without quotes", clip(from))
+	case strings.Contains(from, "://"):
+		return fmt.Errorf("model.weights %q is an address: download the file, and name it", clip(from))
+	case from != "" && f.Schedule.Start != Start{}:
+		return errors.New("the job continues another one, whose state has the weights: leave out model.weights or schedule.start")
 	}
 	return nil
 }
 
+// setFreeze reads a list of names, or one text with commas. A name may look like a number.
+func setFreeze(f *File, n ast.Node) error {
+	nodes := []ast.Node{n}
+	if list, ok := n.(*ast.SequenceNode); ok {
+		nodes = list.Values
+	}
+	var names []string
+	for _, n := range nodes {
+		switch n.(type) {
+		case *ast.StringNode, *ast.IntegerNode, *ast.FloatNode:
+			for name := range strings.SplitSeq(n.GetToken().Value, ",") {
+				names = append(names, strings.TrimSpace(name))
+			}
+		default:
+			return fmt.Errorf("%s: want backbone, names of layers such as [conv1, layer1], or none", describe("model.freeze", n))
+		}
+	}
+	if len(names) == 1 && names[0] == "none" {
+		names = nil
+	}
+	f.Weights.Freeze = names
+	return nil
+}
+
+func (w Weights) none() bool { return w.From == "" && w.Loaded == Loaded{} && len(w.Freeze) == 0 }
+
+func (w Weights) check() error {
+	for _, name := range w.Freeze {
+		if name == "" || !printable(name) {
+			return fmt.Errorf("model.freeze %q is no layer's name: `coordinator model summary` lists them", clip(name))
+		}
+	}
+	if l := w.Loaded; l != (Loaded{}) && (!isDigest(l.Digest) || !isDigest(l.Manifest)) {
+		return errors.New("model.loaded needs the digests of the weights and of their manifest: leave it out, it is written when the job is submitted")
+	}
+	return nil
+}
+
+// isDigest reports whether text is a digest in its canonical form.
+func isDigest(text string) bool {
+	sum, err := digest.Parse(text)
+	return err == nil && sum.String() == text
+}
+
 func (w Weights) write(line func(format string, args ...any)) {
+	if w.From != "" {
+		line("  weights: %s", quoted(w.From))
+	}
 	var names []string
 	for _, name := range w.Freeze {
 		names = append(names, quoted(name))
 	}
 	if names != nil {
 		line("  freeze: [%s]", strings.Join(names, ", "))
+	}
+	if l := w.Loaded; l != (Loaded{}) {
+		line("  loaded: {digest: %q, manifest: %q, for: %q}", l.Digest, l.Manifest, l.For)
 	}
 }

@@ -34,6 +34,8 @@ var words = map[string]string{
 	"augmentation": "augment", "augmentations": "augment", "dataaugmentation": "augment", "transforms": "augment",
 	"randomseed": "seed", "manualseed": "seed", "randomstate": "seed", "rngseed": "seed", "seedeverything": "seed",
 	"arch": "model", "architecture": "model", "network": "model", "net": "model", "modelname": "model", "modeltype": "model", "modelnameorpath": "model", "backbone": "model",
+	"initcheckpoint": "model.weights", "initialcheckpoint": "model.weights", "pretrainedpath": "model.weights", "loadfrom": "model.weights", "statedict": "model.weights",
+	"frozen": "model.freeze", "freezelayers": "model.freeze", "freezebackbone": "model.freeze", "frozenstages": "model.freeze",
 	"dataset": "data", "datasetname": "data", "datasets": "data",
 	"datapath": "data.dir", "dataroot": "data.dir", "datafolder": "data.dir", "datadirectory": "data.dir", "datasetdir": "data.dir", "datasetpath": "data.dir",
 	"traindir": "data.dir", "traindatadir": "data.dir", "imagefolder": "data.dir", "root": "data.dir", "folder": "data.dir", "path": "data.dir",
@@ -48,14 +50,14 @@ var words = map[string]string{
 // absent lists settings of other programs that job files do not have, with what
 // to do instead. The names are in the form that bare returns.
 var absent = []struct{ names, remedy string }{
-	{"optimizer optimizername optim solver adam adamw sgd", "networks are trained by SGD: give its settings, such as optimizer.lr"},
+	{"optimizer optimizername optim solver adam adamw sgd", "choose sgd, adam or adamw with optimizer.type, and give its settings, such as optimizer.lr"},
 	{"device gpu gpus ngpu ngpus cuda nocuda usecuda accelerator devices", "networks are trained on the processor's cores: leave it out"},
 	{"numclasses nclasses nbclasses classes numlabels", "the data set says how many classes there are: leave it out"},
 	{"datatrain dataval datatest datavalidation traindata testdata valdata", "give the folder that holds the training and the test examples as data.dir"},
 	{"valsplit validationsplit testsize valsize validationfraction", "a tenth of each class is set aside where a data set has no test examples; `coordinator data import --validation` takes another part"},
 	{"testbatchsize evalbatchsize valbatchsize perdeviceevalbatchsize", "the test needs no batch size: leave it out"},
 	{"dropout dropoutrate activation", "it belongs to a layer: list the network's layers as examples/network.yaml does"},
-	{"pretrained weights finetune initcheckpoint", "go on from a run with `coordinator train --resume RUN --epochs N`"},
+	{"pretrained finetune", "name a file of weights, a run or a job in model.weights, or with --weights"},
 	{"outputdir outdir savedir logdir checkpointdir rundir", "name the run's folder with `coordinator train --out FOLDER`"},
 	{"train training trainer hyperparameters hparams params config", "write its keys without indentation, as examples/lenet.yaml does"},
 }
@@ -92,6 +94,9 @@ func Meant(name string) string {
 		return ""
 	}
 	for _, k := range keys {
+		if strings.HasPrefix(k.path, "model.loaded.") { // people do not write these
+			continue
+		}
 		parent, last := "", k.path
 		if dot := strings.LastIndexByte(k.path, '.'); dot >= 0 {
 			parent, last = k.path[:dot], k.path[dot+1:]

@@ -23,7 +23,8 @@ func jobSubmitCommand(r *remote) *cobra.Command {
 		Short: "Submit a job",
 		Long: `Reads and checks a job file, uploads the parts of the data set that the cluster
 does not have, submits the job and prints its id. Data that is not built in is
-read on this machine, from the folder data.dir.`,
+read on this machine, from the folder data.dir. So is model.weights, unless it
+names a job of the cluster.`,
 		Example: `  coordinator job submit examples/lenet.yaml --watch
   coordinator job submit examples/lenet.yaml --set optimizer.lr=0.05 --set seed=7
   coordinator job submit examples/lenet.yaml --dry-run`,
@@ -36,7 +37,7 @@ read on this machine, from the folder data.dir.`,
 			if err := offerData(c, &file); err != nil {
 				return err
 			}
-			job, err := openJob(c.Context(), file)
+			job, err := r.openWithWeights(c, file)
 			if err != nil {
 				return err
 			}
@@ -58,7 +59,7 @@ read on this machine, from the folder data.dir.`,
 
 func submit(c *cobra.Command, cl *client.Client, in resolved, o output, watching bool) error {
 	s, err := cl.Submit(c.Context(), client.Submission{
-		RequestID: strings.ToLower(rand.Text()), File: in.file.YAML(), Data: in.upload(),
+		RequestID: strings.ToLower(rand.Text()), File: in.file.YAML(), Data: in.upload(), Start: in.start,
 	})
 	if err != nil {
 		return err

@@ -25,6 +25,7 @@ type resolved struct {
 	file   job.File
 	set    *data.Set
 	recipe job.Recipe
+	start  *data.Set // the weights to upload, nil if there are none
 }
 
 // upload returns the data set to send to a cluster, nil if it is built in.
@@ -49,5 +50,5 @@ func openJob(ctx context.Context, f job.File) (resolved, error) {
 	if err != nil {
 		return resolved{}, cli.Usage(err)
 	}
-	return resolved{file, set, recipe}, nil
+	return resolved{file: file, set: set, recipe: recipe}, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -115,15 +116,24 @@ func offerData(c *cobra.Command, f *job.File) error {
 	return err
 }
 
-// locate finds the folder data.dir: relative to the working directory or, if a job file names
-// it, to that file. It expands ~ and variables such as $HOME only if no folder has that
-// literal name.
+// locate finds the folder data.dir.
 func locate(f *job.File) (string, error) {
-	places := []string{f.Data.Dir}
-	if file := f.At(""); !f.Overridden("data.dir") && !f.Overridden("data.name") && !filepath.IsAbs(f.Data.Dir) {
-		places = append(places, filepath.Join(filepath.Dir(file), f.Data.Dir))
+	dir, err := findPath(f, f.Data.Dir, "data.dir", "data.name")
+	if err != nil {
+		return "", fmt.Errorf("%w: name the folder that holds the data set's files", err)
 	}
-	if dir := expanded(f.Data.Dir); dir != f.Data.Dir {
+	return dir, nil
+}
+
+// findPath finds the path that one of keys gives: relative to the working directory or, if a
+// job file names it, to that file. It expands ~ and variables such as $HOME only if nothing
+// has that literal name.
+func findPath(f *job.File, path string, keys ...string) (string, error) {
+	places := []string{path}
+	if !slices.ContainsFunc(keys, f.Overridden) && !filepath.IsAbs(path) {
+		places = append(places, filepath.Join(filepath.Dir(f.At("")), path))
+	}
+	if dir := expanded(path); dir != path {
 		places = append(places, dir)
 	}
 	var tried []string
@@ -139,7 +149,7 @@ func locate(f *job.File) (string, error) {
 			tried = append(tried, cli.Quote(full))
 		}
 	}
-	return "", fmt.Errorf("there is no %s: name the folder that holds the data set's files", strings.Join(tried, " and no "))
+	return "", fmt.Errorf("there is no %s", strings.Join(tried, " and no "))
 }
 
 // expanded expands a path as a shell does.

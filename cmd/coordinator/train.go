@@ -44,6 +44,7 @@ immediately. The bits of the model depend only on the recipe: neither --workers
 nor --threads changes them.`,
 		Example: `  coordinator train
   coordinator train --data photos --resize 64 --epochs 10
+  coordinator train --model resnet18 --weights resnet18.pt --data photos
   coordinator train --workers 4 --out runs/four -o json
   coordinator train --resume runs/four`,
 		Args: noTrainArgument,

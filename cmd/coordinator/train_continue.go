@@ -90,7 +90,11 @@ func continued(ctx context.Context, run string, given []string) (file job.File, 
 			return file, nil, err
 		}
 	}
+	other := file.Weights.From != e.file.Weights.From
+	file.Weights = job.Weights{Freeze: file.Weights.Freeze} // the state replaces given weights
 	switch {
+	case other:
+		return file, nil, fmt.Errorf("--resume continues with the weights of %s: leave out --weights or --resume", cli.Quote(run))
 	case !names(given, "epochs"):
 		return file, nil, fmt.Errorf("%s has trained %d epochs: give the total of the new job with --epochs, for example --epochs %d", cli.Quote(run), e.epochs, 2*e.epochs)
 	case file.Epochs <= e.epochs:
@@ -220,7 +224,7 @@ func (e *former) start(r job.Recipe) (job.Start, *data.Set, error) {
 	}
 	same := func(a, b optim.Tensor) bool { return a.Name == b.Name && slices.Equal(a.Dims, b.Dims) }
 	if !slices.EqualFunc(s.Layout, e.state.Layout, same) {
-		return job.Start{}, nil, fmt.Errorf("the state of %s is of model %s and does not fit %s with these settings and data: leave out what changes the network", cli.Quote(e.run), e.about.Recipe.Model, r.Model)
+		return job.Start{}, nil, fmt.Errorf("the state of %s is of model %s and does not fit %s with these settings and data: leave out what changes the network, or take the layers that fit with --weights instead of --resume", cli.Quote(e.run), e.about.Recipe.Model, r.Model)
 	}
 	s.Inherit(e.state)
 	pieces, err := state.Pieces(s)

@@ -79,7 +79,7 @@ func (r *trainRun) prepare(c *cobra.Command) (resolved, error) {
 	if err := offerData(c, &r.file); err != nil {
 		return resolved{}, err
 	}
-	job, err := openJob(c.Context(), r.file)
+	job, err := defaultRemote().openWithWeights(c, r.file)
 	if err != nil {
 		return job, err
 	}
@@ -154,7 +154,7 @@ func (r *trainRun) runJob(ctx context.Context, c *cobra.Command, cl *client.Clie
 	watching, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.Context(), cancel)()
-	status, err := r.submit(watching, cl, job)
+	status, err := r.submit(watching, c, cl, job)
 	if err != nil {
 		if c.Context().Err() != nil {
 			err = r.interrupted(nil)
@@ -207,7 +207,7 @@ func (r *trainRun) finish(ctx context.Context, cl *client.Client, s *api.JobStat
 
 // submit resumes the folder's job, or submits it if the folder has none yet. A folder has one
 // job, so the request ID can follow from the recipe.
-func (r *trainRun) submit(ctx context.Context, cl *client.Client, job resolved) (*api.JobStatus, error) {
+func (r *trainRun) submit(ctx context.Context, c *cobra.Command, cl *client.Client, job resolved) (*api.JobStatus, error) {
 	if r.resumed {
 		jobs, err := cl.List(ctx)
 		if err != nil {
@@ -219,7 +219,7 @@ func (r *trainRun) submit(ctx context.Context, cl *client.Client, job resolved) 
 		if data.Builtin(r.file.Data.Name) {
 			r.file.Data.Dir = "" // older releases wrote a folder that they did not read
 		}
-		if job, err = openJob(ctx, r.file); err != nil {
+		if job, err = defaultRemote().openWithWeights(c, r.file); err != nil {
 			return nil, err
 		}
 		r.about = aboutSet(job.set)
@@ -231,6 +231,6 @@ func (r *trainRun) submit(ctx context.Context, cl *client.Client, job resolved) 
 		return nil, err
 	}
 	return cl.Submit(ctx, client.Submission{
-		RequestID: "train-" + job.recipe.Hash().String()[:32], File: job.file.YAML(), Data: job.upload(),
+		RequestID: "train-" + job.recipe.Hash().String()[:32], File: job.file.YAML(), Data: job.upload(), Start: job.start,
 	})
 }

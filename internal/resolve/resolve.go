@@ -12,6 +12,7 @@ import (
 	"convoy/data"
 	"convoy/job"
 	"convoy/models"
+	"convoy/nn"
 	"convoy/optim"
 )
 
@@ -52,4 +53,26 @@ func Model(f job.File) (models.Model, error) {
 		return m, f.Errorf(f.ModelKey(), "%w", err)
 	}
 	return m, nil
+}
+
+// Whitens reports whether a network's first layer takes its weights from the training images.
+func Whitens(net *nn.Net) bool { return net.Layers()[0].Type == "whiten" }
+
+// Loaded checks that the client has loaded the weights that a resolved job needs. A
+// coordinator cannot load them: it reads no paths that clients name.
+func Loaded(f job.File, r job.Recipe) error {
+	const remedy = "submit the job with `coordinator job submit`, or call weights.Load in Go"
+	switch {
+	case f.Weights.Loaded != job.Loaded{} && f.Weights.Loaded.For != r.LoadedFor():
+		return f.Errorf("model.loaded", "model.loaded belongs to other weights, data, inputs or layers: %s", remedy)
+	case r.Stored() != job.Start{}:
+		return nil
+	case f.Weights.From != "":
+		return f.Errorf("model.weights", "the job came without the values of model.weights, which the client must read: %s", remedy)
+	}
+	net, err := models.ForRecipe(r)
+	if err == nil && Whitens(net) {
+		return f.Errorf(f.ModelKey(), "the job came without the kernels of its whitening layer, which the client must compute: %s", remedy)
+	}
+	return err
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"math"
 
 	"convoy/data"
 	"convoy/digest"
@@ -57,8 +58,30 @@ func (l leaves) at(i int) []float32 {
 	return nil
 }
 
-// Start reads the state that a job starts from into a state of the same shape.
-func Start(from job.Start, pieces *data.Set, into *optim.State) error {
+// Absent marks the parameters that given weights do not set. Weights are finite, so it is a
+// NaN.
+var Absent = math.Float32frombits(0x7fc00000)
+
+// Start changes the initial state of a recipe to its state 0. pieces are those of r.Stored: the
+// state of the job that it continues, or given weights.
+func Start(r job.Recipe, pieces *data.Set, initial *optim.State) error {
+	if r.Schedule.Start != (job.Start{}) {
+		return join(r.Stored(), pieces, initial)
+	}
+	given := &optim.State{Params: make([]float32, len(initial.Params))}
+	if err := join(r.Stored(), pieces, given); err != nil {
+		return err
+	}
+	for i, v := range given.Params {
+		if !math.IsNaN(float64(v)) {
+			initial.Params[i] = v
+		}
+	}
+	return nil
+}
+
+// join reads pieces into a state of the same shape.
+func join(from job.Start, pieces *data.Set, into *optim.State) error {
 	m, params, slots := pieces.Manifest, leaves{into.Params}, leaves(into.Slots)
 	if m.Name != piecesName || m.ImageBytes() != leafSide*leafSide || m.Train != params.Len() || m.Test != slots.Len() {
 		return fmt.Errorf("state %s to start from does not have the %d parameters of this network and the optimizer's values for them: name a run of the same network", from.State, len(into.Params))
@@ -80,7 +103,8 @@ func (l leaves) take(from data.Split) {
 }
 
 // StoredStart is Start from a store.
-func StoredStart(from job.Start, store *data.Store, into *optim.State) error {
+func StoredStart(r job.Recipe, store *data.Store, initial *optim.State) error {
+	from := r.Stored()
 	sum, err := digest.Parse(from.Manifest)
 	if err != nil {
 		return err
@@ -93,5 +117,5 @@ func StoredStart(from job.Start, store *data.Store, into *optim.State) error {
 	if err != nil {
 		return fmt.Errorf("state %s to start from: %w", from.State, err)
 	}
-	return Start(from, pieces, into)
+	return Start(r, pieces, initial)
 }

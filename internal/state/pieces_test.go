@@ -36,7 +36,7 @@ func TestPieces(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			start := job.Start{Epochs: 1, State: s.Digest().String(), Manifest: pieces.Manifest.Digest().String()}
+			start := job.Recipe{Schedule: job.Schedule{Start: job.Start{Epochs: 1, State: s.Digest().String(), Manifest: pieces.Manifest.Digest().String()}}}
 			into := optim.StateOf(o, s.Layout, make([]float32, n))
 			if err := StoredStart(start, store, into); err == nil || !strings.Contains(err.Error(), "not in the store") {
 				t.Errorf("%d parameters before they are stored: %v", n, err)
@@ -57,7 +57,7 @@ func TestPieces(t *testing.T) {
 				t.Errorf("%d parameters: %v, digest %s, want %s", n, err, into.Digest(), s.Digest())
 			}
 			other := start
-			other.State = strings.Repeat("0a", 32)
+			other.Schedule.Start.State = strings.Repeat("0a", 32)
 			if err := StoredStart(other, store, into); err == nil || !strings.Contains(err.Error(), "has the digest") {
 				t.Errorf("another state's digest: %v", err)
 			}
@@ -65,5 +65,18 @@ func TestPieces(t *testing.T) {
 				t.Errorf("a larger network: %v", err)
 			}
 		}
+	}
+}
+
+func TestGivenWeightsReplaceInitialOnes(t *testing.T) {
+	given := &optim.State{Params: []float32{0, Absent, -7}}
+	pieces, err := Pieces(given)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &optim.State{Params: []float32{1, 2, 3}}
+	r := job.Recipe{Weights: job.Weights{Loaded: job.Loaded{Digest: given.Digest().String()}}}
+	if err := Start(r, pieces, s); err != nil || [3]float32(s.Params) != [3]float32{0, 2, -7} {
+		t.Error(s.Params, err)
 	}
 }

@@ -1,0 +1,139 @@
+package weights
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/checkpoint"
+	"convoy/nn"
+)
+
+// layer is the tensors of a network or a file whose names differ only in their last part.
+type layer struct {
+	name    string
+	tensors []array
+
+	// These describe the layers of a network.
+	first     bool // a convolution that sees all channels of the image
+	head      bool // this and all later layers have an output for each class
+	whitens   bool
+	auxiliary bool
+}
+
+// array is a tensor of a layer.
+type array struct {
+	name   string // such as "bias"
+	dims   []int
+	values []float32
+}
+
+// counter is a tensor of PyTorch's batch normalisation that no result depends on.
+const counter = "num_batches_tracked"
+
+// split separates the name of a layer from that of its tensor.
+func split(name string) (layer, tensor string) {
+	dot := strings.LastIndexByte(name, '.')
+	return name[:max(dot, 0)], name[dot+1:]
+}
+
+// layersIn groups tensors by layer, in their order.
+func layersIn(tensors []checkpoint.Named) (layers []*layer) {
+	named := map[string]*layer{}
+	for _, t := range tensors {
+		name, own := split(t.Name)
+		if own == counter {
+			continue
+		}
+		if named[name] == nil {
+			named[name] = &layer{name: name}
+			layers = append(layers, named[name])
+		}
+		named[name].tensors = append(named[name].tensors, array{own, t.Value.Shape(), t.Value.Float32s()})
+	}
+	return layers
+}
+
+// layersOf returns the layers of a network that have tensors. Their values are windows of
+// params.
+func layersOf(net *nn.Net, params []float32) []*layer {
+	var tensors []checkpoint.Named
+	for _, t := range net.Tensors() {
+		tensors = append(tensors, checkpoint.NewNamed(t.Name, t.Dims, params[t.Offset:][:t.Len]))
+	}
+	infos := map[string]nn.Info{}
+	for _, i := range net.Layers() {
+		infos[i.Name] = i
+	}
+	layers, head := layersIn(tensors), true
+	for i, l := range slices.Backward(layers) {
+		dims := l.dims()
+		head = head && dims[0] == net.Classes()
+		l.head, l.whitens, l.auxiliary = head, infos[l.name].Type == "whiten", infos[l.name].Auxiliary
+		l.first = i == 0 && len(dims) == 4 && dims[1] == net.Input().C
+		head = head && len(dims) != 2 // nothing before a fully connected layer belongs to classes
+	}
+	return layers
+}
+
+func (l *layer) tensor(name string) *array {
+	if i := slices.IndexFunc(l.tensors, func(a array) bool { return a.name == name }); i >= 0 {
+		return &l.tensors[i]
+	}
+	return nil
+}
+
+// dims returns the shape of the layer's weights, or of its first tensor if it has none.
+func (l *layer) dims() []int {
+	if w := l.tensor("weight"); w != nil {
+		return w.dims
+	}
+	return l.tensors[0].dims
+}
+
+// fits reports whether a network's layer can take a file's: they have tensors in common, and
+// all of those have matching shapes.
+func (l *layer) fits(from *layer) bool {
+	if from == nil || !l.takes(l.dims(), from.dims()) {
+		return false
+	}
+	common := false
+	for _, to := range l.tensors {
+		if a := from.tensor(to.name); a != nil {
+			if !l.takes(to.dims, a.dims) {
+				return false
+			}
+			common = true
+		}
+	}
+	return common
+}
+
+func (l *layer) takes(to, from []int) bool {
+	switch {
+	case len(from) == 4 && len(to) == 2: // timm writes VGG's fully connected layers as convolutions
+		return to[0] == from[0] && to[1] == from[1]*from[2]*from[3]
+	case len(from) == 4 && len(to) == 4 && l.first && (from[1] == 1 || from[1] == 3):
+		return to[0] == from[0] && slices.Equal(to[2:], from[2:])
+	}
+	return slices.Equal(to, from)
+}
+
+// adapt converts kernels to another number of input channels, as timm's adapt_input_conv
+// does. For one channel it adds them. Otherwise it repeats and scales them.
+func adapt(to, from array) {
+	want, have, area := to.dims[1], from.dims[1], to.dims[2]*to.dims[3]
+	for i := range to.values {
+		kernels := from.values[i/(want*area)*have*area+i%area:]
+		if want == 1 {
+			to.values[i] = kernels[0] + kernels[area] + kernels[2*area]
+		} else {
+			to.values[i] = kernels[i/area%want%have*area] * (float32(have) / float32(want))
+		}
+	}
+}
+
+// shape formats dimensions as 64×3×7×7.
+func shape(dims []int) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(dims), "[]"), " ", "×")
+}

@@ -1,0 +1,138 @@
+package weights
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/nn"
+)
+
+// pairs maps layers of a network to layers of a file. They need not fit.
+type pairs map[*layer]*layer
+
+func (p pairs) fitting() (n int) {
+	for to, from := range p {
+		if to.fits(from) {
+			n++
+		}
+	}
+	return n
+}
+
+// match pairs layers by name. It pairs them by order instead if more layers fit that way and
+// no name contradicts it.
+func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how string, err error) {
+	named := map[string]*layer{}
+	for _, l := range file {
+		name := rewrite(l.name, spellings)
+		if other := named[name]; other != nil {
+			return nil, "", fmt.Errorf("%q and %q name the same layer: save one of them", other.name, l.name)
+		}
+		named[name] = l
+	}
+	for _, prefix := range prefixes(file) {
+		for _, spell := range []func(string) string{strings.Clone, sectioned(net)} {
+			next := byName(layers, func(name string) *layer { return named[prefix+spell(name)] })
+			if len(p) == 0 || next.fitting() > p.fitting() {
+				p = next
+			}
+		}
+	}
+	inOrder := byOrder(layers, file, ordered)
+	for to, from := range p {
+		if !numbered(to.name) && to.fits(from) && inOrder[to] != from {
+			return p, "name", nil
+		}
+	}
+	if inOrder.fitting() > p.fitting() {
+		return inOrder, "order and shape", nil
+	}
+	return p, "name", nil
+}
+
+// prefixes returns "" and the beginnings that more than half of a file's layers share. A
+// module that wraps a network adds one, such as "model." or "backbone.".
+func prefixes(file []*layer) []string {
+	list, count := []string{""}, map[string]int{}
+	for _, l := range file {
+		name := rewrite(l.name, spellings)
+		for i, c := range name {
+			if c != '.' {
+				continue
+			}
+			if count[name[:i]]++; count[name[:i]] == len(file)/2+1 {
+				list = append(list, name[:i+1])
+			}
+			if numbered(name[i+1:]) { // a block in a sequence wraps no network
+				break
+			}
+		}
+	}
+	return list
+}
+
+// byName pairs layers of equal names. If the file lacks a numbered layer, it counts
+// differently, and later numbers would match only by chance.
+func byName(layers []*layer, find func(name string) *layer) pairs {
+	p, inStep := pairs{}, true
+	for _, l := range layers {
+		switch from := find(l.name); {
+		case from == nil:
+			inStep = inStep && (l.whitens || !numbered(l.name))
+		case inStep || !numbered(l.name):
+			p[l] = from
+		}
+	}
+	return p
+}
+
+// byOrder pairs the nth convolution with the nth convolution, and so normalisations and fully
+// connected layers. It returns nil unless the file has the same network, except for the head
+// and for sizes that follow from the image's.
+func byOrder(layers, file []*layer, ordered bool) pairs {
+	p, place := pairs{}, placesOf(file)
+	for rank := 1; rank <= 4; rank++ {
+		to, from := ofRank(layers, rank), ofRank(file, rank)
+		if n := len(from); len(to) == n+1 && to[n].head {
+			to = to[:n]
+		}
+		if len(to) != len(from) || !ordered && !sortByPlace(from, place) {
+			return nil
+		}
+		for i, l := range to {
+			flattens := rank == 2 && i == 0 && l.dims()[0] == from[i].dims()[0]
+			if !l.fits(from[i]) && !l.head && !flattens {
+				return nil
+			}
+			p[l] = from[i]
+		}
+	}
+	return p
+}
+
+// ofRank returns the layers whose weights have a number of dimensions.
+func ofRank(layers []*layer, rank int) []*layer {
+	return slices.DeleteFunc(slices.Clone(layers), func(l *layer) bool {
+		return l.auxiliary || len(l.dims()) != rank || l.tensor("weight") == nil && l.tensor("running_mean") == nil
+	})
+}
+
+// sortByPlace sorts layers by name. It returns false if only the alphabet orders two layers of
+// one shape, because nothing would show if they were swapped.
+func sortByPlace(layers []*layer, place map[*layer][]string) bool {
+	slices.SortStableFunc(layers, func(a, b *layer) int {
+		order, _ := comparePlaces(place[a], place[b])
+		return order
+	})
+	last := map[string]*layer{} // by shape
+	for _, l := range layers {
+		if before := last[shape(l.dims())]; before != nil {
+			if _, certain := comparePlaces(place[before], place[l]); !certain {
+				return false
+			}
+		}
+		last[shape(l.dims())] = l
+	}
+	return true
+}

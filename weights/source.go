@@ -1,0 +1,97 @@
+// Package weights starts jobs from given weights, and exports trained networks.
+//
+// Open reads weights, and Load fits them to a job's network. The result depends on neither
+// the seed nor the optimizer, and has the same bits on every machine. A layer gets weights
+// only if their name or their place identifies it, and Load reports everything else.
+// docs/weights.md has the rules.
+package weights
+
+import (
+	"encoding/json"
+	"os"
+
+	"convoy/checkpoint"
+	"convoy/data"
+	"convoy/internal/inspect"
+	"convoy/job"
+	"convoy/models"
+	"convoy/nn"
+)
+
+// Source is weights, and what is known about their training.
+type Source struct {
+	checkpoint.Weights
+	Classes []string // names; nil if they are unknown
+
+	input   job.Input // zero if it is unknown
+	changed bool      // it is a checkpoint that fails its checks
+}
+
+// Keys of the metadata of exported files. Their values are JSON.
+const (
+	recipeKey  = "recipe"
+	classesKey = "classes"
+)
+
+// Open reads the weights of a run's folder, a checkpoint, any other safetensors file, or a
+// file of torch.save.
+func Open(path string) (*Source, error) {
+	t, notOurs := inspect.Open(path)
+	if notOurs == nil {
+		return sourceOf(t)
+	}
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return nil, notOurs
+	}
+	w, err := checkpoint.ReadWeights(path)
+	if err != nil {
+		return nil, err
+	}
+	// Other programs may use the same keys for other things.
+	s := &Source{Weights: w, changed: w.Meta["format"] == "convoy"}
+	if json.Unmarshal([]byte(w.Meta[classesKey]), &s.Classes) != nil {
+		s.Classes = nil
+	}
+	if r, err := job.ParseRecipe([]byte(w.Meta[recipeKey])); err == nil {
+		if in, err := models.InputOf(r); err == nil {
+			s.input = in
+		}
+	}
+	return s, nil
+}
+
+func sourceOf(t *inspect.Trained) (*Source, error) {
+	_, tensors, err := withoutAuxiliary(t)
+	if err != nil {
+		return nil, err
+	}
+	s := &Source{Weights: checkpoint.Weights{Tensors: tensors, Ordered: true}}
+	if t.Manifest() != nil {
+		s.Classes = t.ClassNames()
+	}
+	s.input, err = models.InputOf(t.Recipe)
+	return s, err
+}
+
+// withoutAuxiliary returns the network that makes predictions, and its tensors.
+func withoutAuxiliary(t *inspect.Trained) (*nn.Net, []checkpoint.Named, error) {
+	r := t.Recipe
+	r.Auxiliary, r.Weights = false, job.Weights{}
+	net, err := models.ForRecipe(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	var tensors []checkpoint.Named
+	names := net.Tensors()
+	for _, l := range layersOf(t.Net, t.Params) {
+		for _, x := range l.tensors {
+			if !l.auxiliary {
+				tensors = append(tensors, checkpoint.NewNamed(names[len(tensors)].Name, x.dims, x.values))
+			}
+		}
+	}
+	return net, tensors, nil
+}
+
+// Meet tells the source which data set it was trained on.
+func (s *Source) Meet(m data.Manifest) { s.Classes = inspect.ClassNamesOf(m) }
