@@ -121,17 +121,17 @@ func (s *jobShell) fromStart(record *api.JobRecord) (*state.Keeper, error) {
 	return state.NewKeeper(s.job, first, 0, chain), nil
 }
 
-// initial returns the state that the recipe gives. If the job continues another one, the
-// recipe names a state that every replica has in its store, or is about to have.
+// initial returns the state that the recipe gives. If the job continues another one or has
+// given weights, the recipe names values that every replica has in its store, or is
+// about to have.
 func (s *jobShell) initial() (*optim.State, error) {
 	first, err := s.cfg.Initial(s.job.Recipe)
-	start := s.job.Recipe.Schedule.Start
-	if err != nil || start == (job.Start{}) {
+	if err != nil || s.job.Recipe.Stored() == (job.Start{}) {
 		return first, err
 	}
 	store, err := data.OpenStore(filepath.Join(s.cfg.Dir, rundir.Data))
 	if err != nil {
 		return nil, err
 	}
-	return first, state.StoredStart(start, store, first)
+	return first, state.StoredStart(s.job.Recipe, store, first)
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -54,7 +53,7 @@ happened three times while the job ran. By default all kinds are injected but
 					o.Kinds = append(o.Kinds, k)
 				}
 			}
-			if err := prepareChaos(c.Context(), &o, args[0], sets); err != nil {
+			if err := prepareChaos(c, &o, args[0], sets); err != nil {
 				return err
 			}
 			if !quiet {
@@ -92,7 +91,7 @@ happened three times while the job ran. By default all kinds are injected but
 }
 
 // prepareChaos reads the job and checks the flags.
-func prepareChaos(ctx context.Context, o *chaos.Options, path string, sets []string) error {
+func prepareChaos(c *cobra.Command, o *chaos.Options, path string, sets []string) error {
 	if o.Times < 1 || o.Times > 1000 || o.Cluster.Replicas < 1 || o.Cluster.Workers < 1 || o.Cluster.Threads < 1 {
 		return cli.Usagef("--times %d --replicas %d --workers %d --threads %d: want 1 or more of each", o.Times, o.Cluster.Replicas, o.Cluster.Workers, o.Cluster.Threads)
 	}
@@ -100,11 +99,11 @@ func prepareChaos(ctx context.Context, o *chaos.Options, path string, sets []str
 	if err != nil {
 		return err
 	}
-	job, err := openJob(ctx, file)
+	job, err := defaultRemote().openWithWeights(c, file)
 	if err != nil {
 		return err
 	}
-	o.File, o.Data = job.file.YAML(), job.upload()
+	o.File, o.Data, o.Start = job.file.YAML(), job.upload(), job.start
 	if o.Cluster.Worker != "" {
 		if _, err := os.Stat(o.Cluster.Worker); err != nil {
 			return cli.Usagef("--worker-bin: %w: build it with `make build`", err)

@@ -110,7 +110,7 @@ func folderRun(c *cobra.Command, name string) (verify.Run, error) {
 		Data: func(life context.Context, fail func(error)) (*data.Set, *data.Lazy, error) {
 			return rec.Data(life, recipe, fail)
 		},
-		Start: func(context.Context) (*data.Set, error) { return rec.Start(recipe.Schedule.Start) },
+		Start: func(context.Context) (*data.Set, error) { return rec.Start(recipe.Stored()) },
 	}
 	states, err := rec.States()
 	if err != nil {
@@ -155,7 +155,7 @@ func (r *remote) jobRun(c *cobra.Command, name string, do func(verify.Run) error
 		run.Data = func(life context.Context, _ func(error)) (*data.Set, *data.Lazy, error) {
 			return sets.Open(life, life, recipe)
 		}
-		run.Start = func(ctx context.Context) (*data.Set, error) { return sets.Start(ctx, recipe.Schedule.Start) }
+		run.Start = func(ctx context.Context) (*data.Set, error) { return sets.Start(ctx, recipe.Stored()) }
 		return do(run)
 	})
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"time"
@@ -19,12 +20,13 @@ type remote struct {
 	waits   *pflag.Flag // --timeout; if it is given, the command waits for a coordinator to start
 }
 
+// defaultRemote is the cluster of a command without these flags.
+func defaultRemote() *remote {
+	return &remote{cmp.Or(os.Getenv(client.AddressVariable), client.DefaultAddress), client.DefaultTimeout, &pflag.Flag{}}
+}
+
 func (r *remote) flags(c *cobra.Command, timeout time.Duration) {
-	address := client.DefaultAddress
-	if named := os.Getenv(client.AddressVariable); named != "" {
-		address = named
-	}
-	c.PersistentFlags().StringVar(&r.address, "addr", address,
+	c.PersistentFlags().StringVar(&r.address, "addr", defaultRemote().address,
 		"addresses of coordinators, host:port,…; one is enough; "+client.AddressVariable+" sets the default")
 	c.PersistentFlags().DurationVar(&r.timeout, "timeout", timeout, "how long to wait for an answer; if given, also wait for a coordinator to start instead of failing immediately")
 	r.waits = c.PersistentFlags().Lookup("timeout")

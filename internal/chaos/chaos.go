@@ -59,6 +59,7 @@ type Options struct {
 	Cluster local.Options
 	File    []byte    // the job file, YAML
 	Data    *data.Set // to upload; nil for a built-in data set
+	Start   *data.Set // the weights to upload; nil for none
 	Kinds   []Kind    // default: all of the package's Kinds that the cluster can have
 	Times   int       // how often each kind is injected, default 3
 	Seed    uint64
@@ -190,7 +191,7 @@ func (o Options) run(ctx context.Context, m *messageFaults, disturb func(context
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 	m.progress.begin()
-	s, err := c.Client().Submit(ctx, client.Submission{RequestID: requestID(), File: o.File, Data: o.Data})
+	s, err := c.Client().Submit(ctx, client.Submission{RequestID: requestID(), File: o.File, Data: o.Data, Start: o.Start})
 	if err != nil {
 		return got, err
 	}

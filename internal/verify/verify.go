@@ -119,15 +119,14 @@ func (r Run) Verify(ctx context.Context, o Options) (Report, error) {
 // initial returns state 0, which follows from the recipe or is the state that it names.
 func (r Run) initial(ctx context.Context) (*optim.State, error) {
 	s, err := models.Initial(r.Recipe)
-	from := r.Recipe.Schedule.Start
-	if err != nil || from == (job.Start{}) {
+	if err != nil || r.Recipe.Stored() == (job.Start{}) {
 		return s, err
 	}
 	pieces, err := r.Start(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return s, state.Start(from, pieces, s)
+	return s, state.Start(r.Recipe, pieces, s)
 }
 
 // record is the part of the ledger whose chains link.
