@@ -192,6 +192,9 @@ func convolutionCalls(pool *kernels.Pool, c *kernels.Convolution, l Layer) [dire
 	y := kernels.Maps{V: kernels.Floats(n * s.Out()), Pitch: s.O}
 	w, b := noise(s.Weights()), noise(s.O)
 	gw, gb := kernels.Floats(s.Weights()), kernels.Floats(s.O)
+	if s.NoBias {
+		b, gb = nil, nil
+	}
 	cuts := cuts(n, microBatches)
 	return [directions]func(){
 		pack:            func() { c.Pack(pool, w, true) },

@@ -29,6 +29,9 @@ type algorithm interface {
 // out the algorithms that transform their operands.
 func NewConvolution(s Conv, direct bool) *Convolution {
 	must(s.Check())
+	if s.depthwise() {
+		return &Convolution{s, newDirect(s)}
+	}
 	choose := func(s Conv) algorithm { return chooseAlgorithm(s, direct) }
 	return &Convolution{s, newGroups(s, choose)}
 }

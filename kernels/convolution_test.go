@@ -3,6 +3,8 @@ package kernels
 import (
 	"fmt"
 	"testing"
+
+	"convoy/internal/test/skip"
 )
 
 // convs are shapes with every kind of edge: one pixel, kernels as large as the
@@ -22,13 +24,17 @@ var convs = []Conv{
 	{C: 300, H: 2, W: 2, O: 2, KH: 1, KW: 1, StrideH: 1, StrideW: 1},
 	{C: 48, H: 2, W: 3, O: 21, KH: 1, KW: 1, StrideH: 1, StrideW: 1},
 	{C: 16, H: 12, W: 13, O: 16, KH: 1, KW: 1, StrideH: 1, StrideW: 1},
-	{C: 16, H: 40, W: 53, O: 3, KH: 1, KW: 1, StrideH: 1, StrideW: 1}, // above treePixels
+	{C: 16, H: 40, W: 53, O: 3, KH: 1, KW: 1, StrideH: 1, StrideW: 1},
 	{C: 2, H: 3, W: 3, O: 90, KH: 3, KW: 3, StrideH: 1, StrideW: 1, PadH: 1, PadW: 1},
 	{C: 1, H: 2, W: 300, O: 2, KH: 2, KW: 2, StrideH: 1, StrideW: 1},
 	{C: 6, H: 7, W: 6, O: 34, KH: 3, KW: 2, StrideH: 1, StrideW: 2, PadH: 1, PadW: 1, Groups: 2},
 	{C: 36, H: 4, W: 5, O: 54, KH: 1, KW: 1, StrideH: 1, StrideW: 1, Groups: 2},
 	{C: 64, H: 4, W: 5, O: 36, KH: 1, KW: 1, StrideH: 1, StrideW: 1, Groups: 4},
 	{C: 7, H: 6, W: 5, O: 7, KH: 3, KW: 3, StrideH: 1, StrideW: 1, Groups: 7},
+	{C: 80, H: 4, W: 6, O: 80, KH: 3, KW: 3, StrideH: 2, StrideW: 2, PadH: 1, PadW: 1, Groups: 80},
+	{C: 19, H: 3, W: 5, O: 19, KH: 5, KW: 4, StrideH: 1, StrideW: 3, PadH: 2, PadW: 2, Groups: 19},
+	{C: 32, H: 2, W: 3, O: 32, KH: 1, KW: 1, StrideH: 1, StrideW: 1, Groups: 32},
+	{C: 2, H: 17, W: 17, O: 2, KH: 17, KW: 17, StrideH: 3, StrideW: 3, Groups: 2},
 }
 
 // A termSum adds up products as a doc comment says.
@@ -230,7 +236,7 @@ func FuzzConvolution(f *testing.F) {
 		f.Add(s.C, s.H, s.W, s.O, s.KH, s.KW, s.StrideH, s.StrideW, s.PadH, s.PadW, s.Groups, 3, uint32(i))
 	}
 	f.Fuzz(func(t *testing.T, c, h, w, o, kh, kw, sh, sw, ph, pw, groups, n int, seed uint32) {
-		s := Conv{c, h, w, o, kh, kw, sh, sw, ph, pw, groups}
+		s := Conv{c, h, w, o, kh, kw, sh, sw, ph, pw, groups, false}
 		if s.Check() != nil || n < 1 || n > 300 || s.FLOPs()*n > 1e6 || (s.In()+s.Out()+s.C*(h+2*ph)*(w+2*pw))*n > 1e5 {
 			t.Skip()
 		}
@@ -334,6 +340,38 @@ func checkAlgorithm(t *testing.T, s Conv, n int, seed uint32, reference convolut
 			p.Close()
 		}
 	})
+}
+
+// Layers that exceed the cache are cut into blocks and nodes. The reference would take long
+// for all of their results, so it computes one output and one channel.
+func TestLargeConvolutions(t *testing.T) {
+	skip.Under(t, skip.Emulation, "blocks are the same everywhere")
+	for _, s := range []Conv{squareConv(768, 5, 136, 1, 1, 0), squareConv(48, 6, 240, 3, 2, 1), squareConv(16, 40, 20, 3, 2, 1)} {
+		const n = 4
+		z, cuts, kernel := noise(1), []int{0, 1, 2, 3, n}, s.KH*s.KW
+		x, gy, w := Maps{z.floats(n * s.In()), s.C}, Maps{z.floats(n * s.Out()), s.O}, z.floats(s.Weights())
+		y, gx, gw, gb := Maps{stale(len(gy.V)), s.O}, Maps{stale(len(x.V)), s.C}, stale(len(w)), stale(s.O)
+		p, c := newPool(t, 4), NewConvolution(s, true)
+		c.Pack(p, w, true)
+		c.Forward(p, n, x, nil, false, y)
+		c.BackwardData(p, n, gy, gx, false)
+		c.BackwardWeights(p, x, gy, cuts, gw, gb)
+
+		output, channel := s, s
+		output.O, channel.C = 1, 1
+		wantY, wantX, wantW, wantB := y.clone(), gx.clone(), stale(s.C*kernel), stale(1)
+		var ofChannel []float32
+		for o := range s.O {
+			ofChannel = append(ofChannel, plane(w, (o+1)*s.C-1, kernel)...)
+		}
+		referenceForward(output, n, x, plane(w, s.O-1, s.C*kernel), nil, false, wantY.Window(s.O-1))
+		referenceBackwardData(channel, n, gy, ofChannel, wantX.Window(s.C-1), false)
+		referenceBackwardWeights(output, x, gy.Window(s.O-1), cuts, wantW, wantB)
+		sameBits(t, name(s)+" y", y.V, wantY.V)
+		sameBits(t, name(s)+" gx", gx.V, wantX.V)
+		sameBits(t, name(s)+" gw", plane(gw, s.O-1, s.C*kernel), wantW)
+		sameBits(t, name(s)+" gb", gb[s.O-1:], wantB)
+	}
 }
 
 // Without examples there is nothing to compute, whatever the algorithm.

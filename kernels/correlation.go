@@ -5,10 +5,12 @@ package kernels
 //	out[r][q][o] = init + Σ in[top+r·strideH+i][left+q·strideW+j][c] · w[o][c][i][j]
 //
 // over (i, j, c) in that order. in is inH×inW, and zero outside. Forward is one correlation,
-// and backward-data is one for each phase of a stride.
+// and backward-data is one for each phase of a stride. In a depthwise correlation, the only c
+// of output o is o.
 type correlation struct {
 	isa               *isa
 	channels, outputs int
+	depthwise         bool
 	kh, kw            int
 	inH, inW          int
 	top, left         int
@@ -18,7 +20,7 @@ type correlation struct {
 	weights           weightOrder
 
 	pieces []kernelPiece
-	panels []float32 // [outputs/cols][kh][kw][channels][cols], zeros for missing outputs
+	panels []float32 // [outputs/cols][kh][kw][summed][cols], zeros for missing outputs
 	bias   []float32 // as wide as the panels
 	call   correlationCall
 }
@@ -38,20 +40,35 @@ type correlationCall struct {
 	bias    []float32
 	low     float32
 	add     bool
-	// A task is some rows of an example. If flat, all pixels of all examples count as one row,
-	// and a task is a part of it.
-	flat  bool
-	parts partition
+	// A block is some of the rows of all examples. If flat, all their pixels count as one row,
+	// and a block is some tiles of it. A task is successive blocks.
+	flat          bool
+	pixels        int // of all examples
+	tileRows      int // pixels of the largest tile
+	blocks, tasks partition
 	// padded says that a task copies the rows that it reads, with the zeros around them.
 	padded bool
 }
 
 func (c *correlation) plan() {
-	c.pieces = kernelPieces(c.kh, c.kw*c.channels)
+	line := c.width
+	if c.dense() && c.kh*c.kw*c.strideH*c.strideW == 1 {
+		line = manyRows
+	}
+	c.isa = active.shaped(line, c.outputs)
+	c.pieces = kernelPieces(c.kh, c.kw*c.summed())
+}
+
+// summed is the number of channels in a sum.
+func (c *correlation) summed() int {
+	if c.depthwise {
+		return 1
+	}
+	return c.channels
 }
 
 // depth is the number of products in a sum.
-func (c *correlation) depth() int { return c.kh * c.kw * c.channels }
+func (c *correlation) depth() int { return c.kh * c.kw * c.summed() }
 
 func (c *correlation) floats() int {
 	return padded(c.outputs, c.isa.cols)*(c.depth()+1) + c.isa.rows*c.isa.cols
@@ -77,14 +94,14 @@ func (j *packJob) do(thread, task int) {
 		if present < width {
 			clear(panel)
 		}
-		c.call.pool.transposeTo(c.isa, thread, present, c.channels, w[o*c.weights.output:], c.weights.output, panel, width)
+		c.call.pool.transposeTo(c.isa, thread, present, c.summed(), w[o*c.weights.output:], c.weights.output, panel, width)
 		return
 	}
 	at := 0
 	for row := range c.kh {
 		for column := range c.kw {
 			from := c.weights.first + o*c.weights.output + row*c.weights.row + column*c.weights.column
-			for channel := range c.channels {
+			for channel := range c.summed() {
 				packRow(panel[at:][:width], w[from+channel*c.weights.channel:], present, c.weights.output)
 				at += width
 			}
@@ -116,8 +133,8 @@ func (c *correlation) run(p *Pool, n int, in, out Maps, bias []float32, low floa
 		clear(c.bias[copy(c.bias, bias):])
 		c.call.bias = c.bias
 	}
-	tasks := c.divide(p, n)
+	c.divide(p, n)
 	p.reserve(c.scratch())
-	p.run(tasks, (*correlationJob)(c))
+	p.run(c.call.tasks.parts, (*correlationJob)(c))
 	c.call = correlationCall{}
 }

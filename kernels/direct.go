@@ -5,6 +5,9 @@ package kernels
 // of KW·C numbers, so the micro-kernels read the image in place (after Georganas et al.,
 // "Anatomy of high-performance deep learning convolutions on SIMD architectures", 2018).
 //
+// A depthwise convolution has its channels in the lanes of the vectors. Each rounds like a
+// convolution with C = O = 1.
+//
 // How it rounds: Forward sums over (kh, kw, c) in that order. BackwardData sums over (oh, ow,
 // o), for the kernel rows and columns that reach the input pixel. A run is KW·C products long
 // in Forward, and in BackwardData the pixel's kernel columns times O. If a run has at most 256
@@ -20,22 +23,20 @@ package kernels
 // each output row is cut evenly.
 type direct struct {
 	s       Conv
-	isa     *isa
 	forth   correlation
 	back    []correlation // one for each phase of input pixels that the kernel reaches
 	reached bool          // whether back covers all input pixels
 	filler  zeroJob
 	weights weightGradient
-	point   pointwiseGradient // replaces weights for some 1×1 convolutions
 }
 
 func newDirect(s Conv) *direct {
-	d := &direct{s: s, isa: active}
+	d := &direct{s: s}
 	d.forth = correlation{
-		isa: active, channels: s.C, outputs: s.O, kh: s.KH, kw: s.KW,
+		depthwise: s.depthwise(), channels: s.C, outputs: s.O, kh: s.KH, kw: s.KW,
 		inH: s.H, inW: s.W, top: -s.PadH, left: -s.PadW, strideH: s.StrideH, strideW: s.StrideW,
 		rows: s.OutH(), width: s.OutW(), out: lattice{s.OutH(), s.OutW(), 0, 0, 1, 1},
-		weights: weightOrder{0, s.C * s.KH * s.KW, s.KH * s.KW, s.KW, 1},
+		weights: weightOrder{0, s.Weights() / s.O, s.KH * s.KW, s.KW, 1},
 	}
 	d.forth.plan()
 	for a := range s.StrideH {
@@ -47,7 +48,6 @@ func newDirect(s Conv) *direct {
 	}
 	d.reached = len(d.back) == min(s.StrideH, s.H)*min(s.StrideW, s.W)
 	d.weights = newWeightGradient(s)
-	d.point = pointwiseGradient{s: s, isa: active}
 	return d
 }
 
@@ -59,7 +59,7 @@ func phase(s Conv, a, b int) (c correlation, ok bool) {
 	v, vOK := phaseLine(s.H, s.KH, s.StrideH, s.PadH, a)
 	h, hOK := phaseLine(s.W, s.KW, s.StrideW, s.PadW, b)
 	c = correlation{
-		isa: active, channels: s.O, outputs: s.C, kh: v.taps, kw: h.taps,
+		depthwise: s.depthwise(), channels: s.O, outputs: s.C, kh: v.taps, kw: h.taps,
 		inH: s.OutH(), inW: s.OutW(), top: v.first, left: h.first, strideH: 1, strideW: 1,
 		rows: v.n, width: h.n, out: lattice{s.H, s.W, v.to, h.to, s.StrideH, s.StrideW},
 		weights: weightOrder{
@@ -94,6 +94,9 @@ func phaseLine(size, kernel, stride, pad, a int) (l phaseOf, ok bool) {
 }
 
 func (d *direct) name() string {
+	if d.s.depthwise() {
+		return "depthwise"
+	}
 	if d.s.KH*d.s.KW == 1 {
 		return "1×1"
 	}
@@ -129,10 +132,6 @@ func (d *direct) backwardData(p *Pool, n int, gy, gx Maps, add bool) {
 }
 
 func (d *direct) backwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []float32) {
-	if pointwise(d.s) && d.s.C%16 == 0 {
-		d.point.run(p, x, gy, cuts, gw, gb)
-		return
-	}
 	d.weights.run(p, x, gy, cuts, gw, gb)
 }
 

@@ -3,24 +3,41 @@ package kernels
 // A division says how backward-weights divides the weights into blocks, one for
 // each task.
 type division struct {
-	kernelRows, channels partition
-	panels               partition // of outputs, cols wide
+	kernelRows partition
+	channels   partition // of a group, in 16s
+	panels     partition // of outputs, cols wide
 }
 
-// maxBlock is how many sums a block should have at most: half of a second-level
-// cache.
-const maxBlock = 128 << 10
+// maxBlock is how many floats of sums and inputs a block should have at most: most of a
+// second-level cache.
+const maxBlock = 288 << 10
 
-// divideWeights returns the division with the shortest time by a simple model
+// divideTree returns how many nodes of the tree get tasks of their own, and how many threads
+// share a node. Threads with different nodes read different maps. This pays if the maps of
+// each node are much larger than its gradient, and about equally large.
+func divideTree(s Conv, cuts []int, threads int) (nodes, sharing int) {
+	batches := len(cuts) - 1
+	for nodes = 1; threads%(2*nodes) == 0 && nodes < batches; nodes *= 2 {
+		for m, step := 0, batches/(2*nodes); m < batches; m += step {
+			n := cuts[m+step] - cuts[m]
+			if n*(s.In()+s.Out()) < 8*s.Weights() || 8*2*nodes*n < 7*cuts[batches] {
+				return nodes, threads / nodes
+			}
+		}
+	}
+	return nodes, threads / nodes
+}
+
+// divide returns the division with the shortest time by a simple model
 // of a task: its products, plus the copies that make its operands contiguous.
-func divideWeights(s Conv, i *isa, threads int) (best division) {
-	least := -1.0
-	panels := (s.O + i.cols - 1) / i.cols
+func (g *weightGradient) divide(threads int) (best division) {
+	s, least := g.s, -1.0
+	panels, groups := newPartition(s.O, g.isa.cols).parts, round16(s.group().C)/16
 	for rows := 1; rows <= s.KH; rows++ {
-		for channels := 1; channels == 1 || channels <= s.C/i.rows; channels++ {
+		for channels := 1; channels <= groups; channels++ {
 			for outputs := 1; outputs <= panels; outputs++ {
-				d := division{partition{s.KH, rows}, partition{s.C, channels}, partition{panels, outputs}}
-				if c := d.cost(s, i, threads); least < 0 || c < least {
+				d := division{partition{s.KH, rows}, partition{groups, channels}, partition{panels, outputs}}
+				if c := g.cost(d, threads); least < 0 || c < least {
 					least, best = c, d
 				}
 			}
@@ -29,21 +46,34 @@ func divideWeights(s Conv, i *isa, threads int) (best division) {
 	return best
 }
 
+// largest returns how many channels the largest block of d reads, how many outputs it has, and
+// how many weights each of these.
+func (g *weightGradient) largest(d division) (channels, outputs, weights int) {
+	channels, outputs = min(16*d.channels.longest(), g.s.C), d.panels.longest()*g.isa.cols
+	taps := d.kernelRows.longest() * g.s.KW
+	if g.s.depthwise() {
+		return outputs, outputs, taps
+	}
+	return channels, outputs, taps * channels
+}
+
 // cost estimates how many cycles an output pixel takes on the busiest thread.
-func (d division) cost(s Conv, i *isa, threads int) float64 {
-	rows, channels, outputs := d.kernelRows.longest(), d.channels.longest(), d.panels.longest()*i.cols
-	products := float64(float64(rows*s.KW*channels*outputs) / 16)
-	copied := float64(outputs)
-	inputs := float64(s.StrideH * s.StrideW * channels)
-	if s.OutH()*s.OutW() <= piece/2 {
-		inputs = float64(inputs * float64(rows))
+func (g *weightGradient) cost(d division, threads int) float64 {
+	s := &g.s
+	channels, outputs, weights := g.largest(d)
+	products := weights * outputs / 16
+	copied := outputs + min(s.StrideH, s.KH)*min(s.StrideW, s.KW)*channels
+	if g.pieces.examples > 1 {
+		copied *= d.kernelRows.longest()
 	}
-	copied += inputs
-	cycles := products + copied
-	if rows*s.KW*channels*outputs > maxBlock {
-		cycles += float64(products / 4)
+	cycles := products + copied + 16
+	if weights*outputs+2*g.xFloats(d) > maxBlock {
+		cycles += cycles / 4
 	}
-	return cycles * float64((d.tasks()+threads-1)/threads)
+	if d.kernelRows.parts > 1 { // such blocks are written without vectors
+		cycles += products / 4
+	}
+	return float64(cycles) * float64((d.tasks()+threads-1)/threads)
 }
 
 func (d division) tasks() int { return d.kernelRows.parts * d.channels.parts * d.panels.parts }
@@ -53,19 +83,21 @@ func (g *weightGradient) take(b *weightBlock, task int) {
 	row, task := task%g.kernelRows.parts, task/g.kernelRows.parts
 	channel, panel := task%g.channels.parts, task/g.channels.parts
 	b.row, b.rows = g.kernelRows.part(row)
-	b.channel, b.channels = g.channels.part(channel)
+	b.channel = 16 * g.channels.from(channel)
+	b.channels = min(16*g.channels.from(channel+1), g.s.group().C) - b.channel
+	b.bias = g.call.gb != nil && row == 0 && channel == 0
+	b.run = g.s.KW * b.channels
+	b.tiles = newTiling(b.run, g.isa.rows)
 	first, n := g.panels.part(panel)
 	b.output = first * g.isa.cols
 	b.outputs = min(n*g.isa.cols, g.s.O-b.output)
+	if g.s.depthwise() {
+		b.channel, b.channels = b.output, b.outputs
+	}
 }
 
 // panelWidth returns the width of the next panel if left outputs remain.
-func panelWidth(left, cols int) int {
-	if left <= 16 {
-		return 16
-	}
-	return cols
-}
+func panelWidth(left, cols int) int { return min(round16(left), cols) }
 
 // padded returns the number of outputs, including those that fill the last
 // panel.
@@ -74,23 +106,24 @@ func padded(outputs, cols int) int {
 	return last + panelWidth(outputs-last, cols)
 }
 
-// blockFloats returns the number of sums of a block.
-func (g *weightGradient) blockFloats(b *weightBlock) int {
-	return padded(b.outputs, g.isa.cols) * (b.rows*g.s.KW*b.channels + 1)
+// xFloats returns how many floats the gathered inputs of a piece take.
+func (g *weightGradient) xFloats(d division) int {
+	s, q := &g.s, &g.pieces
+	channels, _, _ := g.largest(d)
+	if s.KH*s.KW == 1 {
+		return max(q.examples, 1) * q.lines.longest() * q.parts.longest() * (round16(channels) + 16)
+	}
+	line := ((q.parts.longest()-1)*s.StrideW + s.KW) * channels
+	rows := (q.lines.longest()-1)*s.StrideH + d.kernelRows.longest()
+	return round16(line * max(rows, q.examples*s.OutH()))
 }
 
-// xFloats and gyFloats return how many floats the gathered operands of a piece
-// take.
-func (g *weightGradient) xFloats() int {
-	s, q := g.s, newPixelPieces(g.s)
-	line := ((q.parts.longest()-1)*s.StrideW + s.KW) * g.channels.longest()
-	rows := (q.lines.longest()-1)*s.StrideH + g.kernelRows.longest()
-	return line * max(rows, q.examples*s.OutH())
+// gyFloats returns the floats of a panel of gradients, whose memory tapSums.write uses too.
+func (g *weightGradient) gyFloats() int {
+	return max(piece, min(16, g.s.C)*g.s.KH*g.s.KW) * g.isa.cols
 }
-
-func (g *weightGradient) gyFloats() int { return piece * g.panels.longest() * g.isa.cols }
 
 func (g *weightGradient) scratch() int {
-	block := g.panels.longest() * g.isa.cols * (g.kernelRows.longest()*g.s.KW*g.channels.longest() + 1)
-	return g.xFloats() + g.gyFloats() + stackDepth(g.call.cuts)*block
+	_, outputs, weights := g.largest(g.division)
+	return g.xFloats(g.division) + g.gyFloats() + stackDepth(g.call.cuts)*outputs*(weights+1)
 }

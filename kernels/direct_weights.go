@@ -8,10 +8,11 @@ import "unsafe"
 // sums of micro-batches that wait for their siblings in the tree.
 //
 // The rows of a tile are numbers of the run (kw, c) under a kernel row, its columns are
-// outputs, and its products are over pixels.
+// outputs, and its products are over pixels. In a depthwise convolution the run is only kw.
 type weightGradient struct {
 	s       Conv
 	isa     *isa
+	pieces  pixelPieces
 	threads int // for which division was computed
 	division
 	call weightCall
@@ -22,21 +23,48 @@ type weightCall struct {
 	x, gy  Maps
 	cuts   []int
 	gw, gb []float32
+	nodes  int // of the tree, which have tasks of their own
 }
 
-func newWeightGradient(s Conv) weightGradient { return weightGradient{s: s, isa: active} }
+func newWeightGradient(s Conv) weightGradient {
+	return weightGradient{s: s, isa: active.shaped(s.KW*s.group().C, s.O), pieces: newPixelPieces(s)}
+}
 
 func (g *weightGradient) run(p *Pool, x, gy Maps, cuts []int, gw, gb []float32) {
-	if g.threads != p.threads {
-		g.threads, g.division = p.threads, divideWeights(g.s, g.isa, p.threads)
+	nodes, threads := divideTree(g.s, cuts, p.threads)
+	if g.threads != threads {
+		g.threads, g.division = threads, g.divide(threads)
 	}
-	g.call = weightCall{p, x, gy, cuts, gw, gb}
+	g.call = weightCall{p, x, gy, cuts, gw, gb, nodes}
+	p.shared = grow(p.shared, (nodes-1)*(len(gw)+len(gb)))
 	p.reserve(g.scratch())
-	p.run(g.tasks(), (*weightJob)(g))
+	p.run(nodes*g.tasks(), (*weightJob)(g))
+	g.call.addNodes()
 	g.call = weightCall{}
 }
 
-// A weightJob computes the gradients of a block of weights per task.
+// node returns the memory for the gradients of a node.
+func (c *weightCall) node(i int) (gw, gb []float32) {
+	if i == 0 {
+		return c.gw, c.gb
+	}
+	v := plane(c.pool.shared, i-1, len(c.gw)+len(c.gb))
+	return v[:len(c.gw)], v[len(c.gw):]
+}
+
+// addNodes adds the gradients of the nodes as tree.Sum does.
+func (c *weightCall) addNodes() {
+	for step := 1; step < c.nodes; step *= 2 {
+		for i := 0; i < c.nodes; i += 2 * step {
+			gw, gb := c.node(i)
+			w, b := c.node(i + step)
+			AddMaps(c.pool, 1, len(w), Maps{w, len(w)}, Maps{gw, len(w)})
+			AddMaps(c.pool, 1, len(b), Maps{b, len(b)}, Maps{gb, len(b)})
+		}
+	}
+}
+
+// A weightJob computes a node's gradients of a block of weights per task.
 type weightJob weightGradient
 
 // A weightBlock is the block of a task: its first kernel row, channel and output, how many of
@@ -46,10 +74,12 @@ type weightBlock struct {
 	channel, channels int
 	output, outputs   int
 	bias              bool
-	tiles             int // how many use a panel of outputs
-	t                 *tile
-	x, gy             []float32 // gathered operands of a piece
-	sums              []float32 // [panel][row][column][channel][cols] and, if bias, [panel][cols]
+	run               int    // weights of an output in a kernel row
+	tiles             tiling // of a run
+	end               int    // the pixel behind the task's last
+	l                 *local
+	x, gy             []float32 // gathered operands of a piece: gy has one panel
+	sums              []float32 // [panel][row][run][cols] and, if bias, [panel][cols]
 	add               bool      // whether to add to sums or overwrite it
 }
 
@@ -58,207 +88,151 @@ func (j *weightJob) do(thread, task int) {
 	call := &g.call
 	l := &call.pool.locals[thread]
 	b := &l.weights
-	g.take(b, task)
-	b.bias = call.gb != nil && b.row == 0 && b.channel == 0
-	b.tiles = b.rows * newPartition(g.s.KW*b.channels, g.isa.rows).parts
-	b.t = &l.tile
+	g.take(b, task%g.tasks())
+	node, batches := task/g.tasks(), (len(call.cuts)-1)/call.nodes
 	space := call.pool.space(thread, g.scratch())
-	x, gy := g.xFloats(), g.gyFloats()
-	b.x, b.gy = space[:x], space[x:][:gy]
-	stack, size := space[x+gy:], g.blockFloats(b)
+	x, gy := g.xFloats(g.division), g.gyFloats()
+	b.l, b.x, b.gy = l, space[:x], space[x:][:gy]
+	g.sum(b, call.cuts[node*batches:][:batches+1], space[x+gy:])
+	g.write(b, thread, node)
+	l.tile, *b = tile{}, weightBlock{}
+}
 
+// sum sets b.sums to the gradients of the micro-batches between cuts.
+func (g *weightGradient) sum(b *weightBlock, cuts []int, stack []float32) {
 	var order treeOrder
-	depth := 0
-	pixels, pieces := g.s.OutH()*g.s.OutW(), newPixelPieces(g.s)
-	for m := range len(call.cuts) - 1 {
-		low, high := call.cuts[m]*pixels, call.cuts[m+1]*pixels
+	depth, size, pixels := 0, padded(b.outputs, g.isa.cols)*(b.rows*b.run+1), g.s.OutH()*g.s.OutW()
+	b.end = cuts[len(cuts)-1] * pixels
+	for m := range len(cuts) - 1 {
+		low, high := cuts[m]*pixels, cuts[m+1]*pixels
+		additions := order.after(low < high)
 		if low < high {
-			b.sums, b.add = stack[depth*size:][:size], false
-			for p := low; p < high; {
-				q := pieces.next(p, high)
-				g.addPiece(b, q)
-				p += q.pixels()
-				b.add = true
+			// A micro-batch of one piece is added to its sibling without a pass of its own.
+			if b.add = additions > 0 && g.pieces.next(low, high).pixels() == high-low; b.add {
+				additions--
+			} else {
+				depth++
 			}
-			depth++
+			b.sums = plane(stack, depth-1, size)
 		}
-		for range order.after(low < high) {
+		for p := low; p < high; b.add = true {
+			q := g.pieces.next(p, high)
+			g.addPiece(b, q)
+			p += q.pixels()
+		}
+		for range additions {
 			depth--
-			g.isa.addTo(l, stack[(depth-1)*size:][:size], stack[depth*size:][:size])
+			g.isa.addTo(b.l, plane(stack, depth-1, size), plane(stack, depth, size))
 		}
 	}
 	b.sums = stack[:size]
-	g.write(b)
-	*b.t, *b = tile{}, weightBlock{}
 }
-
-var one = []float32{1}
 
 // addPiece adds the products of a piece's pixels to the sums.
 func (g *weightGradient) addPiece(b *weightBlock, q pixelPiece) {
-	cols := g.isa.cols
-	for o := 0; o < b.outputs; o += cols {
-		if !b.inPlace(o, cols) {
-			g.gatherOutputs(b, q, o)
-		}
-	}
-	s := g.s
+	s := &g.s
+	g.prefetch(b, q)
 	line := ((q.width-1)*s.StrideW + s.KW) * b.channels
-	step := 4 * s.StrideW * b.channels
-	*b.t = tile{aStep: uintptr(step), k: uintptr(q.width), segs: uintptr(q.lines)}
-	together := q.lines <= s.OutH()
-	if together {
-		b.t.aSeg = uintptr(4*line*s.StrideH - q.width*step)
+	x := pieceInputs{unsafe.Pointer(&b.x[0]), s.StrideW * b.channels, line, line}
+	switch {
+	case g.inputsInPlace():
+		pitch := g.call.x.Pitch
+		g.addRows(b, q, 0, 1, pieceInputs{g.call.x.at(q.p, b.channel), pitch, q.width * pitch, 0})
+	case s.KH*s.KW == 1:
+		pitch := g.gatherPixels(b, q)
+		g.addRows(b, q, 0, 1, pieceInputs{x.at, pitch, q.width * pitch, 0})
+	case q.lines <= s.OutH():
+		x.line *= s.StrideH
 		g.gatherRows(b, q, line, b.row, (q.lines-1)*s.StrideH+b.rows)
-	} else {
-		b.t.aSeg = uintptr(4*line - q.width*step)
-	}
-	for row := range b.rows {
-		if together {
-			g.addRow(b, q, row, unsafe.Pointer(&b.x[row*line]))
-			continue
-		}
-		g.gatherLines(b, q, line, b.row+row)
-		g.addRow(b, q, row, unsafe.Pointer(&b.x[0]))
-	}
-}
-
-// inPlace reports whether the panel of gradients from output o on is read in place. That is so
-// if it is whole and too few tiles use it for a copy to pay.
-func (b *weightBlock) inPlace(o, cols int) bool {
-	return b.tiles <= fewTiles && o+panelWidth(b.outputs-o, cols) <= b.outputs
-}
-
-// fewTiles is up to how many tiles read gradients in place. With more, a contiguous copy saves
-// more time than it takes.
-const fewTiles = 12
-
-// gatherOutputs copies the gradients of a piece's pixels to a panel.
-func (g *weightGradient) gatherOutputs(b *weightBlock, q pixelPiece, o int) {
-	width := panelWidth(b.outputs-o, g.isa.cols)
-	present := min(width, b.outputs-o)
-	n := q.pixels()
-	dst := b.gy[o*n:]
-	src, pitch := g.call.gy.V[q.p*g.call.gy.Pitch+b.output+o:], g.call.gy.Pitch
-	for i := range n {
-		row := dst[i*width:][:width]
-		copy(row[:present], src[i*pitch:])
-		clear(row[present:])
-	}
-}
-
-// gatherRows copies n input rows as the pixels of a piece see them from a kernel row on, with
-// the zeros around the image. The piece lies in one example.
-func (g *weightGradient) gatherRows(b *weightBlock, q pixelPiece, line, row, n int) {
-	s := g.s
-	example, oh, ow := q.p/(s.OutH()*s.OutW()), q.p/s.OutW()%s.OutH(), q.p%s.OutW()
-	top := oh*s.StrideH + row - s.PadH
-	for i := range n {
-		g.gatherRow(b, b.x[i*line:][:line], example, top+i, ow*s.StrideW-s.PadW)
-	}
-}
-
-// gatherLines copies for each line of a piece the input row under a kernel row.
-func (g *weightGradient) gatherLines(b *weightBlock, q pixelPiece, line, row int) {
-	s := g.s
-	for i := range q.lines {
-		l := q.p/s.OutW() + i
-		g.gatherRow(b, b.x[i*line:][:line], l/s.OutH(), l%s.OutH()*s.StrideH+row-s.PadH, -s.PadW)
-	}
-}
-
-func (g *weightGradient) gatherRow(b *weightBlock, dst []float32, example, row, left int) {
-	s := g.s
-	if row < 0 || row >= s.H {
-		clear(dst)
-		return
-	}
-	copyRow(dst, g.call.x.from((example*s.H+row)*s.W), b.channel, b.channels, left, s.W)
-}
-
-// copyRow fills dst with the pixels of a row of w pixels from left on, which may be negative.
-// Pixels outside of the row are zeros. It copies n channels of each pixel, from channel on.
-func copyRow(dst []float32, row Maps, channel, n, left, w int) {
-	pixels := len(dst) / n
-	before := min(max(-left, 0), pixels)
-	from := max(left, 0)
-	inside := max(0, min(pixels-before, w-from))
-	clear(dst[:before*n])
-	clear(dst[(before+inside)*n:])
-	if inside == 0 {
-		return
-	}
-	dst = dst[before*n:][:inside*n]
-	if row.Pitch == n {
-		copy(dst, row.V[from*n:])
-		return
-	}
-	src := row.V[from*row.Pitch+channel:]
-	for q := range inside {
-		copy(dst[q*n:][:n], src[q*row.Pitch:])
-	}
-}
-
-// addRow adds the products of one kernel row to the sums. a points at the input under the
-// row's first column.
-func (g *weightGradient) addRow(b *weightBlock, q pixelPiece, row int, a unsafe.Pointer) {
-	run, n, cols := g.s.KW*b.channels, q.pixels(), g.isa.cols
-	tiles := newPartition(run, g.isa.rows)
-	for o := 0; o < b.outputs; o += cols {
-		width := panelWidth(b.outputs-o, cols)
-		t := b.t
-		t.b, t.bStep = unsafe.Pointer(&b.gy[o*n]), uintptr(4*width)
-		if b.inPlace(o, cols) {
-			t.b, t.bStep = g.call.gy.at(q.p, b.output+o), uintptr(4*g.call.gy.Pitch)
-		}
-		t.cRow, t.low = uintptr(4*width), noLow
-		t.initRow = t.cRow
-		sums := b.sums[(o*b.rows+row*width)*run:]
-		for i := range tiles.parts {
-			r := tiles.from(i)
-			t.a, t.c = unsafe.Add(a, 4*r), unsafe.Pointer(&sums[r*width])
-			t.init = nil
-			if b.add {
-				t.init = t.c
-			}
-			g.isa.tileColumns[width/16][tiles.from(i+1)-r](t)
-		}
-		if b.bias && row == 0 {
-			g.addBias(b, o, width, n)
-		}
-	}
-}
-
-// addBias adds the gradients of n pixels to the bias's sums of a panel.
-func (g *weightGradient) addBias(b *weightBlock, o, width, n int) {
-	t, saved := b.t, *b.t
-	t.a, t.aStep, t.k, t.segs = unsafe.Pointer(&one[0]), 0, uintptr(n), 1
-	t.c = unsafe.Pointer(&b.sums[padded(b.outputs, g.isa.cols)*b.rows*g.s.KW*b.channels+o])
-	t.init = nil
-	if b.add {
-		t.init = t.c
-	}
-	g.isa.tileColumns[width/16][1](t)
-	*t = saved
-}
-
-// write copies the sums to gw and gb.
-func (g *weightGradient) write(b *weightBlock) {
-	s, cols := g.s, g.isa.cols
-	run := s.KW * b.channels
-	for o := range b.outputs {
-		panel := o / cols * cols
-		width := panelWidth(b.outputs-panel, cols)
-		sums := b.sums[panel*b.rows*run+o-panel:]
+		g.addRows(b, q, 0, b.rows, x)
+	default:
 		for row := range b.rows {
-			for column := range s.KW {
-				for channel := range b.channels {
-					g.call.gw[(((b.output+o)*s.C+b.channel+channel)*s.KH+b.row+row)*s.KW+column] = sums[(row*run+column*b.channels+channel)*width]
-				}
-			}
+			g.gatherLines(b, q, line, b.row+row)
+			g.addRows(b, q, row, 1, x)
 		}
 	}
 	if b.bias {
-		copy(g.call.gb[b.output:][:b.outputs], b.sums[padded(b.outputs, cols)*b.rows*run:])
+		g.addBias(b, q)
+	}
+}
+
+// pieceInputs are the inputs of a piece: the first, and the floats to those of the next output
+// pixel, output line and kernel row.
+type pieceInputs struct {
+	at               unsafe.Pointer
+	pixel, line, row int
+}
+
+// addRows adds the products of some of the block's kernel rows to the sums.
+func (g *weightGradient) addRows(b *weightBlock, q pixelPiece, first, rows int, x pieceInputs) {
+	t := &b.l.tile
+	t.aStep, t.aSeg, t.low = uintptr(4*x.pixel), uintptr(4*(x.line-q.width*x.pixel)), noLow
+	if t.k, t.segs = uintptr(q.width), uintptr(q.lines); t.aSeg == 0 {
+		t.k, t.segs = t.k*t.segs, 1
+	}
+	for o := 0; o < b.outputs; o += g.isa.cols {
+		width := panelWidth(b.outputs-o, g.isa.cols)
+		t.b, t.bStep = g.panel(b, q, o, width, rows*b.tiles.parts)
+		g.prefetchPanel(b, q, o)
+		f, a := &g.isa.tileColumns[width/16], x.at
+		t.aRow, t.cRow, t.initRow = 4, uintptr(4*width), uintptr(4*width)
+		if g.s.depthwise() {
+			f, a, t.aRow = &g.isa.tileChannels[width/16], unsafe.Add(a, 4*o), uintptr(4*b.channels)
+		}
+		for row := range rows {
+			sums := b.sums[(o*b.rows+(first+row)*width)*b.run:]
+			for i := range b.tiles.parts {
+				r, n := b.tiles.part(i)
+				t.a = unsafe.Add(a, 4*row*x.row+r*int(t.aRow))
+				b.addTile(f[n], &sums[r*width])
+			}
+		}
+	}
+}
+
+// addTile computes the tile of the sums at c.
+func (b *weightBlock) addTile(f micro, c *float32) {
+	t := &b.l.tile
+	if t.c, t.init = unsafe.Pointer(c), nil; b.add {
+		t.init = t.c
+	}
+	f(t)
+	t.fetch[0].renew()
+	t.fetch[1].renew()
+}
+
+// one is a factor that turns sums of products into plain sums.
+var one = [16]float32{1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}
+
+// addBias adds the gradients of a piece to the bias's sums. A row of its tiles is 16 outputs,
+// so that several chains advance at a time.
+func (g *weightGradient) addBias(b *weightBlock, q pixelPiece) {
+	t, sums := &b.l.tile, b.sums[padded(b.outputs, g.isa.cols)*b.rows*b.run:]
+	t.b, t.bStep, t.k, t.segs = unsafe.Pointer(&one), 0, uintptr(q.pixels()), 1
+	t.aRow, t.cRow, t.initRow = 4*16, 4*16, 4*16
+	for o := 0; o < b.outputs; {
+		rows := min(max((b.outputs-o)/16, 1), g.isa.rows)
+		t.a, t.aStep = g.panel(b, q, o, 16*rows, 1)
+		b.addTile(g.isa.tileChannels[1][rows], &sums[o])
+		o += 16 * rows
+	}
+}
+
+// write copies the sums to the gradients of a node.
+func (g *weightGradient) write(b *weightBlock, thread, node int) {
+	s, cols := &g.s, g.isa.cols
+	gw, gb := g.call.node(node)
+	channels, kernel, pitch := b.run/s.KW, s.KH*s.KW, s.Weights()/s.O
+	gw = gw[b.output*pitch+b.channel%s.group().C*kernel+b.row*s.KW:]
+	for o := 0; o < b.outputs; o += cols {
+		width := panelWidth(b.outputs-o, cols)
+		sums := tapSums{
+			v: b.sums[o*b.rows*b.run:], taps: b.rows * s.KW, step: channels * width,
+			channels: channels, width: width, outputs: min(width, b.outputs-o),
+		}
+		sums.write(g.call.pool, g.isa, thread, gw[o*pitch:], pitch, kernel, b.gy)
+	}
+	if b.bias {
+		copy(gb[b.output:][:b.outputs], b.sums[padded(b.outputs, cols)*b.rows*b.run:])
 	}
 }

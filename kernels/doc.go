@@ -32,8 +32,7 @@
 // Where to look:
 //
 //	convolution.go, groups.go   the plan of a convolution, and how it chooses an algorithm
-//	direct, correlation,        convolution by its definition; 1×1 convolutions as a
-//	pointwise                   product of matrices
+//	direct, correlation         convolution by its definition, also 1×1 and depthwise
 //	winograd                    F(4×4,3×3) and F(2×2,5×5), in all three directions
 //	lanes                       16 images in the lanes of the vectors
 //	linear                      fully connected layers, and updates by factors
@@ -41,6 +40,7 @@
 //	columns, curves             their inner loops and activations
 //	update                      what an optimizer does to each element
 //	tile.go, tree_tile.go       the arguments of the inner loops for products of matrices
+//	prefetch.go                 how these loops fetch the operands of later ones
 //	pieces.go, partition.go     where sums are cut, and how outputs are divided
 //	isa.go, vectors.go          the implementations, and how one is chosen
 //

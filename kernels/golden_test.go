@@ -44,7 +44,7 @@ func goldenConv(c golden.Case) (s Conv, n int) {
 func goldenConvolutions(t *testing.T) []string {
 	patterns := []string{"conv2d_[0-9]*", "conv2d_grouped_*"}
 	if golden.Dir(t) != "testdata" {
-		patterns = append(patterns, "conv2d_wide_*")
+		patterns = append(patterns, "conv2d_wide_*", "conv2d_depthwise_*")
 	}
 	return patterns
 }

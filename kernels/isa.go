@@ -10,15 +10,41 @@ import (
 // differ in speed and in the block sizes that suit them.
 type isa struct {
 	name string
-	// rows and cols are the size of the largest tile. cols, 16 or 32, is also
+	// rows and cols are the size of the largest tile. cols, a multiple of 16, is also
 	// the width of a panel of weights.
 	rows, cols int
-	// tileRows and tileColumns are the micro-kernels of the two forms of a
-	// tile, by columns/16 and rows.
-	tileRows, tileColumns [3][maxRows + 1]micro
+	// The micro-kernels of each form of a tile.
+	tileRows, tileLongRows, tileColumns, tileChannels micros
 	vectors
 	peak peakLoops
+	// wider are the same implementation with tiles of more columns and fewer rows.
+	wider []*isa
 }
+
+// shaped returns the variant of i whose tiles compute rows × columns sums fastest. A core
+// multiplies two vectors in a cycle, but may load only one of 512 bits, and a sum waits four
+// cycles for its last product.
+func (i *isa) shaped(rows, columns int) *isa {
+	cost := func(v *isa) (quarters int) {
+		tiles := newPartition(rows, v.rows).parts
+		for c := 0; c < columns; c += v.cols {
+			n := panelWidth(columns-c, v.cols) / 16
+			loads := rows + n*tiles
+			quarters += max(2*rows*n, 4*loads, 16*tiles) + loads
+		}
+		return quarters
+	}
+	best := i
+	for _, v := range i.wider {
+		if cost(v) < cost(best) {
+			best = v
+		}
+	}
+	return best
+}
+
+// manyRows is a number of rows that fills tiles of every shape.
+const manyRows = 126
 
 // maxRows is the number of rows of the largest tile of any isa.
 const maxRows = 14
@@ -29,12 +55,14 @@ var generic = newGeneric()
 
 func newGeneric() *isa {
 	g := &isa{name: "generic", rows: 6, cols: 32, vectors: genericVectors, peak: genericPeak}
-	for nv := 1; nv <= 2; nv++ {
+	for nv := 1; nv < len(g.tileRows); nv++ {
 		for rows := 1; rows <= maxRows; rows++ {
-			g.tileRows[nv][rows] = func(t *tile) { genericRows(t, rows, 16*nv) }
-			g.tileColumns[nv][rows] = func(t *tile) { genericColumns(t, rows, 16*nv) }
+			g.tileRows[nv][rows] = func(t *tile) { genericTile(t, rows, 16*nv, t.aRow, 4, 0) }
+			g.tileColumns[nv][rows] = func(t *tile) { genericTile(t, rows, 16*nv, 4, t.aStep, 0) }
+			g.tileChannels[nv][rows] = func(t *tile) { genericTile(t, rows, 16*nv, t.aRow, t.aStep, 4) }
 		}
 	}
+	g.tileLongRows = g.tileRows
 	return g
 }
 

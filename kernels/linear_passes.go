@@ -91,7 +91,6 @@ func (j *linearForwardJob) do(thread, task int) {
 	tiles := newPartition(outputs, l.isa.rows)
 	for i := 0; i < s.I; i += piece {
 		t.k = uintptr(min(piece, s.I-i))
-		t.ahead = 4 * piece
 		if i+piece >= s.I {
 			t.low = call.low
 		}
@@ -106,7 +105,7 @@ func (j *linearForwardJob) do(thread, task int) {
 				if i > 0 || call.b != nil {
 					t.init = t.c
 				}
-				l.isa.tileRows[width/16][rows](t)
+				l.isa.tileLongRows[width/16][rows](t)
 			}
 		}
 	}

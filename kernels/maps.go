@@ -3,6 +3,8 @@ package kernels
 import (
 	"fmt"
 	"unsafe"
+
+	"convoy/internal/floats"
 )
 
 // Maps are the feature maps of some examples in NHWC order. Channel c of pixel p is
@@ -36,7 +38,7 @@ const alignment = 64
 
 // Floats returns n zeros, aligned to the size of a cache line and of the widest vectors.
 func Floats(n int) []float32 {
-	v := make([]float32, n+alignment/4)
+	v := floats.Make(n + alignment/4)
 	skip := -int(uintptr(unsafe.Pointer(&v[0]))/4) & (alignment/4 - 1)
 	return v[skip : skip+n : skip+n]
 }

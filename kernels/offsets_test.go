@@ -16,7 +16,7 @@ import (
 // arguments are the structs whose fields internal/gen finds at offsets that it names by
 // hand, by the first part of those names: the offset of tile.aRow is tileARow.
 var arguments = map[string]any{
-	"tile": tile{}, "tree": treeTile{}, "leaf": treeLeaf{}, "rows": rows{}, "transposed": transposed{}, "matrices": matrices{}, "panelGather": panelGather{},
+	"tile": tile{}, "prefetch": prefetch{}, "tree": treeTile{}, "leaf": treeLeaf{}, "rows": rows{}, "transposed": transposed{}, "matrices": matrices{}, "panelGather": panelGather{},
 	"laneTile": laneTile{}, "laneSum": laneSum{}, "laneWindows": laneWindows{}, "laneBlocks": laneBlocks{}, "laneFold": laneFold{}, "lanePoints": lanePoints{},
 	"channels": channels{}, "windows": windows{}, "transform": transform{},
 }

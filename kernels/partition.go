@@ -30,6 +30,23 @@ func (p partition) at(from int) int {
 	return i
 }
 
+// A tiling has parts of the same lengths as a partition, but the longer ones first. It finds
+// them without a division, which would delay a micro-kernel.
+type tiling struct{ parts, short, longer int }
+
+func newTiling(n, limit int) tiling {
+	parts := newPartition(n, limit).parts
+	return tiling{parts, n / parts, n % parts}
+}
+
+// part returns where part i begins and its length.
+func (t tiling) part(i int) (from, n int) {
+	if i < t.longer {
+		return i * (t.short + 1), t.short + 1
+	}
+	return i*t.short + t.longer, t.short
+}
+
 // divide cuts a product of rows × panels into at most one part for each thread, so that the
 // largest part costs least.
 func divide(threads, rows, panels int, cost func(rows, panels int) int) (r, p partition) {

@@ -57,6 +57,7 @@ type Pool struct {
 	exited  sync.WaitGroup
 
 	scratch [][]float32 // of each thread
+	shared  []float32   // scratch that outlives a task, but not an operation
 	locals  []local
 	ops     operations
 }

@@ -42,7 +42,6 @@ type local struct {
 	tile      tile
 	block     block
 	weights   weightBlock
-	pointwise pointwiseBlock
 	transform transform
 	rows      rows
 	columns   columns

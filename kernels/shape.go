@@ -55,6 +55,14 @@ func (s Conv) Check() error {
 // groups is the number of groups.
 func (s Conv) groups() int { return max(s.Groups, 1) }
 
+// depthwise reports whether each of several channels is a group with one output.
+func (s Conv) depthwise() bool { return s.Groups > 1 && s.Groups == s.C && s.Groups == s.O }
+
+// pointwise reports whether pixel p of the output depends only on pixel p of the input.
+func (s Conv) pointwise() bool {
+	return s.KH*s.KW == 1 && s.StrideH == 1 && s.StrideW == 1 && s.PadH == 0 && s.PadW == 0
+}
+
 // group is the convolution of one group.
 func (s Conv) group() Conv {
 	s.C, s.O, s.Groups = s.C/s.groups(), s.O/s.groups(), 0

@@ -6,15 +6,19 @@ import (
 )
 
 // A tile is the argument of a micro-kernel. For each row r and column j of a block of rows ×
-// 16 or 32 columns, the micro-kernel computes
+// 16 to 64 columns, the micro-kernel computes
 //
 //	sum     = Σ A[r][k] · B[k][j], one FMA chain from +0 over the segments and k in each
 //	C[r][j] = max(low, init[r][j] + sum)      (only sum if init is nil)
 //
-// where max(low, v) is low if low > v, else v. A has one of two forms. In the form of rows,
-// row r begins aRow bytes after row r−1, and the k of a row are contiguous. In the form of
-// columns, the rows of one k are contiguous, and k is aStep bytes after k−1. The columns of B,
-// C and init are contiguous. k of B is bStep bytes after k−1.
+// where max(low, v) is low if low > v, else v. The columns of B, C and init are
+// contiguous. k of B is bStep bytes after k−1. A has one of these forms:
+//
+//   - Rows: row r begins aRow bytes after row r−1, and the k of a row are contiguous.
+//   - Long rows: the same, but the micro-kernel prefetches each row's next piece, not fetch.
+//   - Columns: the rows of one k are contiguous, and k is aStep bytes after k−1.
+//   - Channels: each column has its own A[r][k][j]. The columns are contiguous, r has steps of
+//     aRow and k of aStep.
 //
 // After each segment of k products, A's pointer, which is then behind the last k, advances by
 // aSeg bytes, and B's by bSeg. Steps are in bytes. Only the micro-kernel's own loads may form
@@ -23,8 +27,8 @@ import (
 // internal/gen depends on the layout of this struct.
 type tile struct {
 	a       unsafe.Pointer
-	aRow    uintptr // rows: from one row of A to the next
-	aStep   uintptr // columns: from one k of A to the next
+	aRow    uintptr // from one row of A to the next
+	aStep   uintptr // from one k of A to the next
 	aSeg    uintptr
 	b       unsafe.Pointer
 	bStep   uintptr
@@ -37,9 +41,8 @@ type tile struct {
 	segs    uintptr // at least 1
 	low     float32 // 0 for ReLU, noLow for none
 	_       float32
-	ahead   uintptr // rows: what to prefetch for a later call, in bytes from where A is read
-	next    unsafe.Pointer
-	lines   uintptr // cache lines to prefetch into the second-level cache from next on
+	cEnd    uintptr // the micro-kernel's own
+	fetch   [2]prefetch
 }
 
 // noLow is a low that changes nothing.
@@ -53,17 +56,15 @@ func element(p unsafe.Pointer, bytes uintptr, i int) *float32 {
 	return (*float32)(unsafe.Add(p, int(bytes)+4*i))
 }
 
-// genericRows and genericColumns are the micro-kernels of both forms for any
-// number of rows and columns.
-func genericRows(t *tile, rows, cols int) { genericTile(t, rows, cols, t.aRow, 4) }
+// micros are the micro-kernels of a form, by columns/16 and rows.
+type micros [5][maxRows + 1]micro
 
-func genericColumns(t *tile, rows, cols int) { genericTile(t, rows, cols, 4, t.aStep) }
-
-func genericTile(t *tile, rows, cols int, aRow, aStep uintptr) {
+// genericTile is the micro-kernel of every form and size. A[r][k][j] has the given steps.
+func genericTile(t *tile, rows, cols int, aRow, aStep, aColumn uintptr) {
 	for r := range rows {
 		for j := range cols {
 			var sum float32
-			a, b := uintptr(r)*aRow, uintptr(0)
+			a, b := uintptr(r)*aRow+uintptr(j)*aColumn, uintptr(0)
 			for range t.segs {
 				for range t.k {
 					sum = fma(*element(t.a, a, 0), *element(t.b, b, j), sum)

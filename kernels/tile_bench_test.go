@@ -9,7 +9,7 @@ import (
 // BenchmarkTiles is the largest tile of each form, operands in the first cache.
 func BenchmarkTiles(b *testing.B) {
 	for _, impl := range implementations[:len(implementations)-1] {
-		for form, table := range []*[3][maxRows + 1]micro{&impl.tileRows, &impl.tileColumns} {
+		for form, table := range []*micros{&impl.tileRows, &impl.tileColumns} {
 			for _, rows := range []int{impl.rows, (impl.rows + 1) / 2, 3, 1} {
 				b.Run(fmt.Sprintf("%s/%s/%dx%d", impl.name, []string{"rows", "columns"}[form], rows, impl.cols), func(b *testing.B) {
 					const k = 128

@@ -89,6 +89,135 @@ func tileRows13x32AVX512(t *tile)
 func tileRows14x32AVX512(t *tile)
 
 //go:noescape
+func tileRows1x48AVX512(t *tile)
+
+//go:noescape
+func tileRows2x48AVX512(t *tile)
+
+//go:noescape
+func tileRows3x48AVX512(t *tile)
+
+//go:noescape
+func tileRows4x48AVX512(t *tile)
+
+//go:noescape
+func tileRows5x48AVX512(t *tile)
+
+//go:noescape
+func tileRows6x48AVX512(t *tile)
+
+//go:noescape
+func tileRows7x48AVX512(t *tile)
+
+//go:noescape
+func tileRows8x48AVX512(t *tile)
+
+//go:noescape
+func tileRows9x48AVX512(t *tile)
+
+//go:noescape
+func tileRows1x64AVX512(t *tile)
+
+//go:noescape
+func tileRows2x64AVX512(t *tile)
+
+//go:noescape
+func tileRows3x64AVX512(t *tile)
+
+//go:noescape
+func tileRows4x64AVX512(t *tile)
+
+//go:noescape
+func tileRows5x64AVX512(t *tile)
+
+//go:noescape
+func tileRows6x64AVX512(t *tile)
+
+//go:noescape
+func tileLongRows1x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows2x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows3x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows4x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows5x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows6x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows7x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows8x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows9x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows10x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows11x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows12x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows13x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows14x16AVX512(t *tile)
+
+//go:noescape
+func tileLongRows1x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows2x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows3x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows4x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows5x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows6x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows7x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows8x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows9x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows10x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows11x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows12x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows13x32AVX512(t *tile)
+
+//go:noescape
+func tileLongRows14x32AVX512(t *tile)
+
+//go:noescape
 func tileColumns1x16AVX512(t *tile)
 
 //go:noescape
@@ -173,6 +302,180 @@ func tileColumns13x32AVX512(t *tile)
 func tileColumns14x32AVX512(t *tile)
 
 //go:noescape
+func tileColumns1x48AVX512(t *tile)
+
+//go:noescape
+func tileColumns2x48AVX512(t *tile)
+
+//go:noescape
+func tileColumns3x48AVX512(t *tile)
+
+//go:noescape
+func tileColumns4x48AVX512(t *tile)
+
+//go:noescape
+func tileColumns5x48AVX512(t *tile)
+
+//go:noescape
+func tileColumns6x48AVX512(t *tile)
+
+//go:noescape
+func tileColumns7x48AVX512(t *tile)
+
+//go:noescape
+func tileColumns8x48AVX512(t *tile)
+
+//go:noescape
+func tileColumns9x48AVX512(t *tile)
+
+//go:noescape
+func tileColumns1x64AVX512(t *tile)
+
+//go:noescape
+func tileColumns2x64AVX512(t *tile)
+
+//go:noescape
+func tileColumns3x64AVX512(t *tile)
+
+//go:noescape
+func tileColumns4x64AVX512(t *tile)
+
+//go:noescape
+func tileColumns5x64AVX512(t *tile)
+
+//go:noescape
+func tileColumns6x64AVX512(t *tile)
+
+//go:noescape
+func tileChannels1x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels2x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels3x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels4x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels5x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels6x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels7x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels8x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels9x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels10x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels11x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels12x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels13x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels14x16AVX512(t *tile)
+
+//go:noescape
+func tileChannels1x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels2x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels3x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels4x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels5x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels6x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels7x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels8x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels9x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels10x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels11x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels12x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels13x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels14x32AVX512(t *tile)
+
+//go:noescape
+func tileChannels1x48AVX512(t *tile)
+
+//go:noescape
+func tileChannels2x48AVX512(t *tile)
+
+//go:noescape
+func tileChannels3x48AVX512(t *tile)
+
+//go:noescape
+func tileChannels4x48AVX512(t *tile)
+
+//go:noescape
+func tileChannels5x48AVX512(t *tile)
+
+//go:noescape
+func tileChannels6x48AVX512(t *tile)
+
+//go:noescape
+func tileChannels7x48AVX512(t *tile)
+
+//go:noescape
+func tileChannels8x48AVX512(t *tile)
+
+//go:noescape
+func tileChannels9x48AVX512(t *tile)
+
+//go:noescape
+func tileChannels1x64AVX512(t *tile)
+
+//go:noescape
+func tileChannels2x64AVX512(t *tile)
+
+//go:noescape
+func tileChannels3x64AVX512(t *tile)
+
+//go:noescape
+func tileChannels4x64AVX512(t *tile)
+
+//go:noescape
+func tileChannels5x64AVX512(t *tile)
+
+//go:noescape
+func tileChannels6x64AVX512(t *tile)
+
+//go:noescape
 func tileRows1x16AVX2(t *tile)
 
 //go:noescape
@@ -189,6 +492,24 @@ func tileRows5x16AVX2(t *tile)
 
 //go:noescape
 func tileRows6x16AVX2(t *tile)
+
+//go:noescape
+func tileLongRows1x16AVX2(t *tile)
+
+//go:noescape
+func tileLongRows2x16AVX2(t *tile)
+
+//go:noescape
+func tileLongRows3x16AVX2(t *tile)
+
+//go:noescape
+func tileLongRows4x16AVX2(t *tile)
+
+//go:noescape
+func tileLongRows5x16AVX2(t *tile)
+
+//go:noescape
+func tileLongRows6x16AVX2(t *tile)
 
 //go:noescape
 func tileColumns1x16AVX2(t *tile)
@@ -208,7 +529,25 @@ func tileColumns5x16AVX2(t *tile)
 //go:noescape
 func tileColumns6x16AVX2(t *tile)
 
-var avx512TileRows = [3][maxRows + 1]micro{
+//go:noescape
+func tileChannels1x16AVX2(t *tile)
+
+//go:noescape
+func tileChannels2x16AVX2(t *tile)
+
+//go:noescape
+func tileChannels3x16AVX2(t *tile)
+
+//go:noescape
+func tileChannels4x16AVX2(t *tile)
+
+//go:noescape
+func tileChannels5x16AVX2(t *tile)
+
+//go:noescape
+func tileChannels6x16AVX2(t *tile)
+
+var avx512TileRows = micros{
 	1: {
 		1:  tileRows1x16AVX512,
 		2:  tileRows2x16AVX512,
@@ -241,9 +580,63 @@ var avx512TileRows = [3][maxRows + 1]micro{
 		13: tileRows13x32AVX512,
 		14: tileRows14x32AVX512,
 	},
+	3: {
+		1: tileRows1x48AVX512,
+		2: tileRows2x48AVX512,
+		3: tileRows3x48AVX512,
+		4: tileRows4x48AVX512,
+		5: tileRows5x48AVX512,
+		6: tileRows6x48AVX512,
+		7: tileRows7x48AVX512,
+		8: tileRows8x48AVX512,
+		9: tileRows9x48AVX512,
+	},
+	4: {
+		1: tileRows1x64AVX512,
+		2: tileRows2x64AVX512,
+		3: tileRows3x64AVX512,
+		4: tileRows4x64AVX512,
+		5: tileRows5x64AVX512,
+		6: tileRows6x64AVX512,
+	},
 }
 
-var avx512TileColumns = [3][maxRows + 1]micro{
+var avx512TileLongRows = micros{
+	1: {
+		1:  tileLongRows1x16AVX512,
+		2:  tileLongRows2x16AVX512,
+		3:  tileLongRows3x16AVX512,
+		4:  tileLongRows4x16AVX512,
+		5:  tileLongRows5x16AVX512,
+		6:  tileLongRows6x16AVX512,
+		7:  tileLongRows7x16AVX512,
+		8:  tileLongRows8x16AVX512,
+		9:  tileLongRows9x16AVX512,
+		10: tileLongRows10x16AVX512,
+		11: tileLongRows11x16AVX512,
+		12: tileLongRows12x16AVX512,
+		13: tileLongRows13x16AVX512,
+		14: tileLongRows14x16AVX512,
+	},
+	2: {
+		1:  tileLongRows1x32AVX512,
+		2:  tileLongRows2x32AVX512,
+		3:  tileLongRows3x32AVX512,
+		4:  tileLongRows4x32AVX512,
+		5:  tileLongRows5x32AVX512,
+		6:  tileLongRows6x32AVX512,
+		7:  tileLongRows7x32AVX512,
+		8:  tileLongRows8x32AVX512,
+		9:  tileLongRows9x32AVX512,
+		10: tileLongRows10x32AVX512,
+		11: tileLongRows11x32AVX512,
+		12: tileLongRows12x32AVX512,
+		13: tileLongRows13x32AVX512,
+		14: tileLongRows14x32AVX512,
+	},
+}
+
+var avx512TileColumns = micros{
 	1: {
 		1:  tileColumns1x16AVX512,
 		2:  tileColumns2x16AVX512,
@@ -276,9 +669,82 @@ var avx512TileColumns = [3][maxRows + 1]micro{
 		13: tileColumns13x32AVX512,
 		14: tileColumns14x32AVX512,
 	},
+	3: {
+		1: tileColumns1x48AVX512,
+		2: tileColumns2x48AVX512,
+		3: tileColumns3x48AVX512,
+		4: tileColumns4x48AVX512,
+		5: tileColumns5x48AVX512,
+		6: tileColumns6x48AVX512,
+		7: tileColumns7x48AVX512,
+		8: tileColumns8x48AVX512,
+		9: tileColumns9x48AVX512,
+	},
+	4: {
+		1: tileColumns1x64AVX512,
+		2: tileColumns2x64AVX512,
+		3: tileColumns3x64AVX512,
+		4: tileColumns4x64AVX512,
+		5: tileColumns5x64AVX512,
+		6: tileColumns6x64AVX512,
+	},
 }
 
-var avx2TileRows = [3][maxRows + 1]micro{
+var avx512TileChannels = micros{
+	1: {
+		1:  tileChannels1x16AVX512,
+		2:  tileChannels2x16AVX512,
+		3:  tileChannels3x16AVX512,
+		4:  tileChannels4x16AVX512,
+		5:  tileChannels5x16AVX512,
+		6:  tileChannels6x16AVX512,
+		7:  tileChannels7x16AVX512,
+		8:  tileChannels8x16AVX512,
+		9:  tileChannels9x16AVX512,
+		10: tileChannels10x16AVX512,
+		11: tileChannels11x16AVX512,
+		12: tileChannels12x16AVX512,
+		13: tileChannels13x16AVX512,
+		14: tileChannels14x16AVX512,
+	},
+	2: {
+		1:  tileChannels1x32AVX512,
+		2:  tileChannels2x32AVX512,
+		3:  tileChannels3x32AVX512,
+		4:  tileChannels4x32AVX512,
+		5:  tileChannels5x32AVX512,
+		6:  tileChannels6x32AVX512,
+		7:  tileChannels7x32AVX512,
+		8:  tileChannels8x32AVX512,
+		9:  tileChannels9x32AVX512,
+		10: tileChannels10x32AVX512,
+		11: tileChannels11x32AVX512,
+		12: tileChannels12x32AVX512,
+		13: tileChannels13x32AVX512,
+		14: tileChannels14x32AVX512,
+	},
+	3: {
+		1: tileChannels1x48AVX512,
+		2: tileChannels2x48AVX512,
+		3: tileChannels3x48AVX512,
+		4: tileChannels4x48AVX512,
+		5: tileChannels5x48AVX512,
+		6: tileChannels6x48AVX512,
+		7: tileChannels7x48AVX512,
+		8: tileChannels8x48AVX512,
+		9: tileChannels9x48AVX512,
+	},
+	4: {
+		1: tileChannels1x64AVX512,
+		2: tileChannels2x64AVX512,
+		3: tileChannels3x64AVX512,
+		4: tileChannels4x64AVX512,
+		5: tileChannels5x64AVX512,
+		6: tileChannels6x64AVX512,
+	},
+}
+
+var avx2TileRows = micros{
 	1: {
 		1: tileRows1x16AVX2,
 		2: tileRows2x16AVX2,
@@ -289,7 +755,18 @@ var avx2TileRows = [3][maxRows + 1]micro{
 	},
 }
 
-var avx2TileColumns = [3][maxRows + 1]micro{
+var avx2TileLongRows = micros{
+	1: {
+		1: tileLongRows1x16AVX2,
+		2: tileLongRows2x16AVX2,
+		3: tileLongRows3x16AVX2,
+		4: tileLongRows4x16AVX2,
+		5: tileLongRows5x16AVX2,
+		6: tileLongRows6x16AVX2,
+	},
+}
+
+var avx2TileColumns = micros{
 	1: {
 		1: tileColumns1x16AVX2,
 		2: tileColumns2x16AVX2,
@@ -297,5 +774,16 @@ var avx2TileColumns = [3][maxRows + 1]micro{
 		4: tileColumns4x16AVX2,
 		5: tileColumns5x16AVX2,
 		6: tileColumns6x16AVX2,
+	},
+}
+
+var avx2TileChannels = micros{
+	1: {
+		1: tileChannels1x16AVX2,
+		2: tileChannels2x16AVX2,
+		3: tileChannels3x16AVX2,
+		4: tileChannels4x16AVX2,
+		5: tileChannels5x16AVX2,
+		6: tileChannels6x16AVX2,
 	},
 }

@@ -23,6 +23,24 @@ func tileRows5x16NEON(t *tile)
 func tileRows6x16NEON(t *tile)
 
 //go:noescape
+func tileLongRows1x16NEON(t *tile)
+
+//go:noescape
+func tileLongRows2x16NEON(t *tile)
+
+//go:noescape
+func tileLongRows3x16NEON(t *tile)
+
+//go:noescape
+func tileLongRows4x16NEON(t *tile)
+
+//go:noescape
+func tileLongRows5x16NEON(t *tile)
+
+//go:noescape
+func tileLongRows6x16NEON(t *tile)
+
+//go:noescape
 func tileColumns1x16NEON(t *tile)
 
 //go:noescape
@@ -40,7 +58,25 @@ func tileColumns5x16NEON(t *tile)
 //go:noescape
 func tileColumns6x16NEON(t *tile)
 
-var neonTileRows = [3][maxRows + 1]micro{
+//go:noescape
+func tileChannels1x16NEON(t *tile)
+
+//go:noescape
+func tileChannels2x16NEON(t *tile)
+
+//go:noescape
+func tileChannels3x16NEON(t *tile)
+
+//go:noescape
+func tileChannels4x16NEON(t *tile)
+
+//go:noescape
+func tileChannels5x16NEON(t *tile)
+
+//go:noescape
+func tileChannels6x16NEON(t *tile)
+
+var neonTileRows = micros{
 	1: {
 		1: tileRows1x16NEON,
 		2: tileRows2x16NEON,
@@ -51,7 +87,18 @@ var neonTileRows = [3][maxRows + 1]micro{
 	},
 }
 
-var neonTileColumns = [3][maxRows + 1]micro{
+var neonTileLongRows = micros{
+	1: {
+		1: tileLongRows1x16NEON,
+		2: tileLongRows2x16NEON,
+		3: tileLongRows3x16NEON,
+		4: tileLongRows4x16NEON,
+		5: tileLongRows5x16NEON,
+		6: tileLongRows6x16NEON,
+	},
+}
+
+var neonTileColumns = micros{
 	1: {
 		1: tileColumns1x16NEON,
 		2: tileColumns2x16NEON,
@@ -59,5 +106,16 @@ var neonTileColumns = [3][maxRows + 1]micro{
 		4: tileColumns4x16NEON,
 		5: tileColumns5x16NEON,
 		6: tileColumns6x16NEON,
+	},
+}
+
+var neonTileChannels = micros{
+	1: {
+		1: tileChannels1x16NEON,
+		2: tileChannels2x16NEON,
+		3: tileChannels3x16NEON,
+		4: tileChannels4x16NEON,
+		5: tileChannels5x16NEON,
+		6: tileChannels6x16NEON,
 	},
 }

@@ -6,9 +6,9 @@ import (
 	"unsafe"
 )
 
-// tileCase is a tile of either form with everything that can differ.
+// tileCase is a tile of any form with everything that can differ.
 type tileCase struct {
-	columns       bool // the form
+	columns       bool // whether k has steps of aStep
 	rows, cols    int
 	k, segs, skip int
 	init          int // 0: none, 1: C itself, 2: a bias
@@ -20,7 +20,7 @@ type tileCase struct {
 func (c tileCase) run(f micro) []float32 {
 	z := noise(c.seed)
 	k := c.k*c.segs + c.skip*c.segs
-	a, b := z.floats(c.rows*k+c.rows), z.floats((k+1)*(c.cols+3))
+	a, b := z.floats(2*c.rows*k+c.cols), z.floats((k+1)*(c.cols+3))
 	out, bias := z.floats(c.rows*(c.cols+5)), z.floats(c.cols)
 	t := tile{
 		a: unsafe.Pointer(&a[0]), aRow: uintptr(4 * k), aStep: uintptr(4 * c.rows), aSeg: uintptr(4 * c.skip),
@@ -47,24 +47,45 @@ func (c tileCase) run(f micro) []float32 {
 func TestTiles(t *testing.T) {
 	for _, impl := range implementations[:len(implementations)-1] {
 		t.Run(impl.name, func(t *testing.T) {
-			for i := range 3000 {
-				c := tileCase{
-					columns: i%2 == 1, rows: i/2%impl.rows + 1, cols: 16 * (i/28%(impl.cols/16) + 1),
-					k: i*7%19 + 1, segs: i*5%3 + 1, skip: i * 3 % 4, init: i % 3, relu: i%5 == 0, seed: uint32(i),
-				}
-				checkTile(t, impl, c)
-			}
+			checkTiles(t, &impl.tileRows, &generic.tileRows, false)
+			checkTiles(t, &impl.tileLongRows, &generic.tileLongRows, false)
+			checkTiles(t, &impl.tileColumns, &generic.tileColumns, true)
+			checkTiles(t, &impl.tileChannels, &generic.tileChannels, true)
 		})
 	}
 }
 
-func checkTile(t *testing.T, impl *isa, c tileCase) {
+// checkTiles compares all micro-kernels of a form.
+func checkTiles(t *testing.T, fast, slow *micros, columns bool) {
 	t.Helper()
-	fast, slow := impl.tileRows[c.cols/16][c.rows], generic.tileRows[c.cols/16][c.rows]
-	if c.columns {
-		fast, slow = impl.tileColumns[c.cols/16][c.rows], generic.tileColumns[c.cols/16][c.rows]
+	for groups := range fast {
+		for rows, f := range fast[groups] {
+			for i := 0; f != nil && i < 19; i++ {
+				c := tileCase{
+					columns: columns, rows: rows, cols: 16 * groups,
+					k: i*7%19 + 1, segs: i/3%3 + 1, skip: i * 3 % 4, init: i % 3, relu: i%5 == 0, seed: uint32(i),
+				}
+				sameBits(t, name(c), c.run(f), c.run(slow[groups][rows]))
+			}
+		}
 	}
-	sameBits(t, name(c), c.run(fast), c.run(slow))
+}
+
+// A prefetch changes no result, so only its position shows that it keeps pace with the tiles.
+func TestPrefetchEndsWithItsRounds(t *testing.T) {
+	const k, calls = 21, 5
+	a, c, later := Floats(k), Floats(16), Floats(400)
+	for _, impl := range implementations[:len(implementations)-1] {
+		arg := tile{a: unsafe.Pointer(&a[0]), b: unsafe.Pointer(&a[0]), c: unsafe.Pointer(&c[0]), k: k, segs: 1}
+		f := &arg.fetch[1]
+		f.spread(later, calls*impl.rounds(k))
+		for call := 1; call <= calls; call++ {
+			impl.tileRows[1][1](&arg)
+			if done := f.at >= f.end; done != (call == calls) {
+				t.Errorf("%s: after %d of %d calls, done is %v", impl.name, call, calls, done)
+			}
+		}
+	}
 }
 
 // TestFMA compares with exact arithmetic, over the whole range of exponents.

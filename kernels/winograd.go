@@ -28,10 +28,10 @@ package kernels
 // pieces of one FMA chain each. If an example has at most 128 tiles, a piece is as many whole
 // examples as have at most 128, counted from the micro-batch's first. Otherwise the tiles of
 // each example are cut evenly into as few pieces as have at most 128. Pieces are added in
-// order. Micro-batches are added after the transform of the output, as tree.Sum does.
+// order. Micro-batches are added after the transform of the output, as tree.Sum does. Small
+// layers without a bias have a lower limit than 128 (chainTiles).
 type winograd struct {
 	s        Conv
-	isa      *isa
 	forth    winogradPass
 	back     winogradPass
 	gradient winogradGradient
@@ -44,6 +44,18 @@ const (
 	channelChain = 96
 	tileChain    = 128
 )
+
+// chainTiles returns how many tiles a piece of backward-weights has at most. If the sums at
+// all points fit into a second-level cache, a short piece fits beside them.
+func chainTiles(s Conv) int {
+	switch {
+	case !s.NoBias || s.C*s.O > 64*64:
+		return tileChain
+	case s.C+s.O > 64:
+		return 32
+	}
+	return 64
+}
 
 // winogradFits reports whether winograd can compute s at all.
 func winogradFits(s Conv) bool {
@@ -64,17 +76,17 @@ func winogradPays(s Conv) bool {
 
 func newWinograd(s Conv) *winograd {
 	k := s.KH
-	w := &winograd{s: s, isa: active}
+	w := &winograd{s: s}
 	w.forth = winogradPass{
-		isa: active, taps: k, k: s.C, o: s.O,
-		in:   patches{c: s.C, h: s.H, w: s.W, padH: s.PadH, padW: s.PadW},
-		outH: s.OutH(), outW: s.OutW(),
+		taps: k, k: s.C, o: s.O,
+		in:    patches{c: s.C, h: s.H, w: s.W, padH: s.PadH, padW: s.PadW},
+		out:   patches{c: s.O, h: s.OutH(), w: s.OutW()},
 		kStep: k * k, oStep: k * k * s.C,
 	}
 	w.back = winogradPass{
-		isa: active, taps: k, k: s.O, o: s.C,
-		in:   patches{c: s.O, h: s.OutH(), w: s.OutW(), padH: k - 1 - s.PadH, padW: k - 1 - s.PadW},
-		outH: s.H, outW: s.W,
+		taps: k, k: s.O, o: s.C,
+		in:    patches{c: s.O, h: s.OutH(), w: s.OutW(), padH: k - 1 - s.PadH, padW: k - 1 - s.PadW},
+		out:   patches{c: s.C, h: s.H, w: s.W},
 		kStep: k * k * s.C, oStep: k * k, turned: true,
 	}
 	w.forth.plan()

@@ -103,19 +103,23 @@ func (j *winogradBatch) do(thread, task int) {
 	for i := range pieces {
 		piece := pieces[i : i+1]
 		first, end := piece[0].first, piece[0].first+piece[0].tiles
+		tiles := g.x.grid.walk(first, end-first)
 		v, rest := newPlanes(rest, piece[0].tiles, g.s.C, g.blockRows(), 0)
-		g.x.transform(g.isa, l, scratch, first, end, &v)
+		g.x.transform(g.isa, l, scratch, tiles, &v)
 		for o := 0; o < g.s.O; o += g.isa.cols {
-			gy := g.gy
-			gy.maps, gy.c = gy.maps.Window(o), min(g.isa.cols, g.s.O-o)
+			gy := g.gy.window(o, g.isa.cols)
 			d, _ := newPlanes(rest, piece[0].tiles, gy.c, round16(gy.c), 0)
-			gy.transform(g.isa, l, scratch, first, end, &d)
+			gy.transform(g.isa, l, scratch, tiles, &d)
+			if g.cached {
+				g.prefetch(&l.tile, pieces[i:], o)
+			}
 			for c := 0; c < g.s.C; c += g.blockRows() {
 				s := g.blockSum(c, o, sums)
 				g.multiply(&l.tile, &s, v.block(c), d.block(0), first, piece)
 			}
 		}
 	}
+	l.tile = tile{}
 	for o := 0; o < g.s.O; o += g.isa.cols {
 		for c := 0; c < g.s.C; c += g.blockRows() {
 			s := g.blockSum(c, o, sums)
@@ -123,6 +127,22 @@ func (j *winogradBatch) do(thread, task int) {
 			g.push(l, &s, winogradPiece{})
 		}
 	}
+}
+
+// prefetch has t fetch the maps that are transformed after the panel from output o on of the
+// first of some pieces.
+func (g *winogradGradient) prefetch(t *tile, pieces []winogradPiece, o int) {
+	p := pieces[0]
+	rounds := winogradPoints * newPartition(g.s.C, g.isa.rows).parts * g.isa.rounds(p.tiles)
+	if o += g.isa.cols; o >= g.s.O {
+		if len(pieces) == 1 {
+			return
+		}
+		o, p = 0, pieces[1]
+		g.x.prefetch(&t.fetch[1], p.first, p.first+p.tiles, rounds)
+	}
+	gy := g.gy.window(o, g.isa.cols)
+	gy.prefetch(&t.fetch[0], p.first, p.first+p.tiles, rounds)
 }
 
 // blockSum returns the sums of a block of the weights. sums has the memory of all blocks' sums
@@ -157,7 +177,7 @@ func (j *winogradTotal) do(thread, task int) {
 	s := g.blockSum(task/g.panels()*g.blockRows(), task%g.panels()*g.isa.cols, nil)
 	next := 0
 	s.stack = g.total(&g.pool.locals[thread], &s, g.cuts, &next)
-	g.write(&s)
+	g.write(thread, &s, g.pool.space(thread, g.tapsSize()))
 }
 
 // total adds the gradients of the micro-batches between cuts as tree.Sum does, in the memory

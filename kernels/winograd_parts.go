@@ -101,7 +101,7 @@ func (j *winogradParts) do(thread, task int) {
 	g := (*winogradGradient)(j)
 	row, panel := task/g.partPanels.parts, task%g.partPanels.parts
 	p := winogradPart{
-		g: g, l: &g.pool.locals[thread],
+		g: g, thread: thread, l: &g.pool.locals[thread],
 		c: 16 * g.partRows.from(row), cEnd: min(16*g.partRows.from(row+1), g.s.C),
 		o: g.isa.cols * g.partPanels.from(panel), oEnd: min(g.isa.cols*g.partPanels.from(panel+1), g.s.O),
 	}
@@ -115,11 +115,13 @@ func (j *winogradParts) do(thread, task int) {
 		block, rest = g.nextBlock(rest)
 		p.add(block, len(rest) == 0)
 	}
+	p.l.tile = tile{}
 }
 
 // A winogradPart is the weights from input channels c to cEnd, to outputs o to oEnd.
 type winogradPart struct {
 	g             *winogradGradient
+	thread        int
 	l             *local
 	c, cEnd       int
 	o, oEnd       int
@@ -135,18 +137,17 @@ type winogradPart struct {
 // panels.
 func (p *winogradPart) add(block []winogradPiece, last bool) {
 	g, first := p.g, block[0].first
-	x, gy := g.x, g.gy
-	gy.maps, gy.c = gy.maps.Window(p.o), p.oEnd-p.o
+	gy := g.gy.window(p.o, p.oEnd-p.o)
 	d, rest := newPlanes(p.tiles, tilesOf(block), gy.c, g.isa.cols, 0)
-	gy.transform(g.isa, p.l, p.scratch, first, first+tilesOf(block), &d)
+	gy.transform(g.isa, p.l, p.scratch, g.x.grid.walk(first, tilesOf(block)), &d)
 	for c := p.c; c < p.cEnd; c += g.blockRows() {
-		x.maps, x.c = g.x.maps.Window(c), min(g.blockRows(), p.cEnd-c)
+		x := g.x.window(c, min(g.blockRows(), p.cEnd-c))
 		var run []winogradPiece
 		for runs := block; len(runs) > 0; {
 			run, runs = nextRun(runs)
 			begin, tiles := run[0].first, tilesOf(run)
 			v, _ := newPlanes(rest, tiles, x.c, round16(x.c), 0)
-			x.transform(g.isa, p.l, p.scratch, begin, begin+tiles, &v)
+			x.transform(g.isa, p.l, p.scratch, g.x.grid.walk(begin, tiles), &v)
 			for o := p.o; o < p.oEnd; o += g.isa.cols {
 				s, b := p.sum(c, x.c, o), d.block(o-p.o)
 				b.v = b.v[(begin-first)*b.pitch:]
@@ -155,7 +156,7 @@ func (p *winogradPart) add(block []winogradPiece, last bool) {
 					g.push(p.l, &s, end)
 				}
 				if last && len(runs) == 0 {
-					g.write(&s)
+					g.write(p.thread, &s, p.spare)
 				}
 			}
 		}

@@ -1,15 +1,12 @@
 package kernels
 
-import "unsafe"
-
 // A winogradPass computes output maps from input maps: forward, or backward-data.
 type winogradPass struct {
-	isa        *isa
-	taps       int // of the kernel, in each dimension
-	k, o       int // channels of the input and output
-	in         patches
-	outH, outW int
-	grid       grid
+	isa     *isa
+	taps    int // of the kernel, in each dimension
+	k, o    int // channels of the input and output
+	in, out patches
+	grid    grid
 
 	// The weight of tap (i, j) from input k to output o is w[k·kStep+o·oStep+taps·i+j]. The
 	// taps are turned by 180° if turned.
@@ -17,7 +14,7 @@ type winogradPass struct {
 	turned       bool
 
 	// u holds the transformed weights in panels of isa.cols outputs, [36][o][k][cols];
-	// the last panel may be 16 wide. A point is uSize floats after the one before.
+	// the last panel may be narrower. A point is uSize floats after the one before.
 	u     []float32
 	uSize int
 
@@ -31,11 +28,11 @@ type winogradPass struct {
 	// Arguments and division of the call.
 	pool    *Pool
 	w       []float32
-	y       Maps
 	bias    []float32
 	add     bool
 	low     float32
 	blocks  partition // of the tiles of all examples
+	runs    partition // of the blocks: those of a task
 	outputs partition // of the panels
 }
 
@@ -45,30 +42,49 @@ type winogradPass struct {
 // block has up to a quarter more floats than the weights.
 const (
 	fewWeights  = 5 << 18
-	blockFloats = 3 << 17
+	blockFloats = 108 << 10
 )
 
 func (q *winogradPass) plan() {
-	q.grid = newGrid(q.outH, q.outW, 7-q.taps)
+	q.isa = active.shaped(manyRows, q.o)
+	q.grid = newGrid(q.out.h, q.out.w, 7-q.taps)
+	q.out.grid, q.out.size = q.grid, q.grid.step
 	q.in.grid, q.in.size, q.in.form = q.grid, 6, inputs6
 	q.uSize = q.k*round16(q.o) + 16
 	q.paddedBias = Floats(round16(q.o))
-	floats := blockFloats
-	if weights := winogradPoints * q.uSize; weights > fewWeights {
-		floats = weights + weights/4
+	q.blockTiles = max(36, blockFloats/(winogradPoints*round16(max(q.k, q.o))))
+	if !q.few() {
+		q.blockTiles = (q.uSize + q.uSize/4) / (q.k + q.o + 32)
 	}
-	q.blockTiles = max(1, floats/(winogradPoints*(q.k+q.o+32)))
 }
+
+func (q *winogradPass) few() bool { return winogradPoints*q.uSize <= fewWeights }
 
 func (q *winogradPass) panels() int { return (q.o + q.isa.cols - 1) / q.isa.cols }
 
 // panelWidth returns how many columns the panel from output o on has.
 func (q *winogradPass) panelWidth(o int) int { return min(q.isa.cols, round16(q.o-o)) }
 
+// layout returns the planes of a block's inputs and products, without memory, and where the
+// inputs begin behind the start of the products. The products overwrite the inputs of
+// earlier points, which are in the cache.
+func (q *winogradPass) layout() (v, m planes, offset int) {
+	of := func(channels int) planes {
+		p := planes{tiles: q.blocks.longest(), channels: channels, width: channels}
+		if channels%128 == 0 {
+			p.pad = 16
+		}
+		return p
+	}
+	outputs := min(q.isa.cols*q.outputs.longest(), round16(q.o))
+	v, m = of(round16(q.k)), of(outputs)
+	return v, m, max(m.planeSize(m.width), m.floats()-v.floats()+v.planeSize(v.width))
+}
+
 // space returns the scratch floats of a task.
 func (q *winogradPass) space() int {
-	tiles, outputs := q.blocks.longest(), q.isa.cols*q.outputs.longest()
-	return tileScratch + planesFloats(tiles, q.k, round16(q.k), 16) + planesFloats(tiles, outputs, outputs, 16)
+	v, _, offset := q.layout()
+	return tileScratch + offset + v.floats()
 }
 
 func (q *winogradPass) bytes() int { return 4 * (winogradPoints*q.uSize + len(q.paddedBias)) }
@@ -78,11 +94,11 @@ func (q *winogradPass) run(p *Pool, n int, x, y Maps) {
 	if n == 0 {
 		return
 	}
-	q.pool, q.in.maps, q.y = p, x, y
+	q.pool, q.in.maps, q.out.maps = p, x, y
 	q.divide(n*q.grid.tiles(), p.threads)
 	p.reserve(q.space())
-	p.run(q.blocks.parts*q.outputs.parts, (*winogradBlocks)(q))
-	q.pool, q.in.maps, q.y, q.bias = nil, Maps{}, Maps{}, nil
+	p.run(q.runs.parts*q.outputs.parts, (*winogradBlocks)(q))
+	q.pool, q.in.maps, q.out.maps, q.bias = nil, Maps{}, Maps{}, nil
 }
 
 // weightTiles is how many tiles' products take as long as reading the weights.
@@ -95,120 +111,5 @@ func (q *winogradPass) divide(tiles, threads int) {
 		return (tiles + weightTiles) * (q.isa.cols*panels + transformProducts)
 	})
 	q.blocks.parts *= newPartition(q.blocks.longest(), q.blockTiles).parts
-}
-
-// A winogradBlocks computes some outputs of a block of tiles per task.
-type winogradBlocks winogradPass
-
-func (j *winogradBlocks) do(thread, task int) {
-	q := (*winogradPass)(j)
-	first, tiles := q.blocks.part(task / q.outputs.parts)
-	panel, panels := q.outputs.part(task % q.outputs.parts)
-	from, end := panel*q.isa.cols, min((panel+panels)*q.isa.cols, round16(q.o))
-	l, space := &q.pool.locals[thread], q.pool.space(thread, q.space())
-	scratch, space := space[:tileScratch], space[tileScratch:]
-	inputs, space := newPlanes(space, tiles, q.k, round16(q.k), 16)
-	outputs, _ := newPlanes(space, tiles, end-from, end-from, 16)
-	q.in.transform(q.isa, l, scratch, first, first+tiles, &inputs)
-	v, m := inputs.block(0), outputs.block(0)
-	for point := range winogradPoints {
-		for o := from; o < end; o += q.isa.cols {
-			q.multiply(&l.tile, point, o, tiles, &v, &m, o-from)
-		}
-	}
-	q.output(l, scratch, first, first+tiles, from, end-from, &m)
-}
-
-// fetchLines is how many cache lines a micro-kernel prefetches at most. More would delay its
-// own loads.
-const fetchLines = 32
-
-// multiply computes the products of some tiles with the panel of outputs from o on at a point,
-// and writes them to m from column on. Meanwhile each micro-kernel prefetches a part of the
-// weights that follow.
-func (q *winogradPass) multiply(t *tile, point, o, tiles int, v, m *planeBlock, column int) {
-	width := q.panelWidth(o)
-	u := q.u[point*q.uSize+o*q.k:]
-	pieces, rows := newPartition(q.k, channelChain), newPartition(tiles, q.isa.rows)
-	*t = tile{
-		aRow: uintptr(4 * v.pitch), bStep: uintptr(4 * width),
-		cRow: uintptr(4 * m.pitch), initRow: uintptr(4 * m.pitch), segs: 1, low: noLow,
-	}
-	for i := range pieces.parts {
-		k, n := pieces.part(i)
-		t.b, t.k = unsafe.Pointer(&u[k*width]), uintptr(n)
-		following := partition{n * width / 16, rows.parts} // cache lines
-		for b := range rows.parts {
-			row := rows.from(b)
-			line, lines := following.part(b)
-			t.next, t.lines = unsafe.Pointer(&u[min((k+n)*width+16*line, len(u)-1)]), uintptr(min(lines, fetchLines))
-			t.a, t.c = v.at(point, row, k), m.at(point, row, column)
-			if i > 0 {
-				t.init = t.c
-			}
-			q.isa.tileRows[width/16][rows.from(b+1)-row](t)
-		}
-	}
-	*t = tile{}
-}
-
-// output transforms the tiles first to end−1, which m holds, to width outputs from o on.
-func (q *winogradPass) output(l *local, scratch []float32, first, end, o, width int, m *planeBlock) {
-	step := q.grid.step
-	f, t := q.isa.transforms[outputs2+step-2], &l.transform
-	*t = transform{
-		temp: unsafe.Pointer(&scratch[0]), constants: &winogradTable, low: q.low,
-		srcRow: uintptr(4 * 6 * m.size), srcColumn: uintptr(4 * m.size),
-	}
-	patch := scratch[transformTemp:][:patchSize]
-	for tile := first; tile < end; tile++ {
-		example, y, x := q.grid.place(tile)
-		pixel := (example*q.outH+y)*q.outW + x
-		rows, columns := min(step, q.outH-y), min(step, q.outW-x)
-		if rows == step && columns == step && o+width <= q.o {
-			t.dst, t.dstRow, t.dstColumn = q.y.at(pixel, o), uintptr(4*q.outW*q.y.Pitch), uintptr(4*q.y.Pitch)
-			t.src, t.groups = m.at(0, tile-first, 0), uintptr(width/16)
-			q.setInit(t, o)
-			f(t)
-			continue
-		}
-		t.dst, t.dstRow, t.dstColumn = unsafe.Pointer(&patch[0]), uintptr(4*step*patchChannels), 4*patchChannels
-		for c := 0; c < width; c += patchChannels {
-			n := min(patchChannels, width-c)
-			t.src, t.groups = m.at(0, tile-first, c), uintptr(n/16)
-			q.setInit(t, o+c)
-			present := min(n, q.o-o-c)
-			if q.add {
-				q.exchange(patch, pixel, rows, columns, o+c, present, true)
-			}
-			f(t)
-			q.exchange(patch, pixel, rows, columns, o+c, present, false)
-		}
-	}
-	*t = transform{}
-}
-
-// setInit sets what the transform adds to the outputs from channel c on.
-func (q *winogradPass) setInit(t *transform, c int) {
-	if q.add {
-		t.init, t.initRow, t.initColumn = t.dst, t.dstRow, t.dstColumn
-	} else if q.bias != nil {
-		t.init = unsafe.Pointer(&q.bias[c])
-	}
-}
-
-// exchange copies n channels from c on of rows×columns pixels of y to a patch, or
-// back.
-func (q *winogradPass) exchange(patch []float32, pixel, rows, columns, c, n int, toPatch bool) {
-	for i := range rows {
-		for j := range columns {
-			a := patch[(i*q.grid.step+j)*patchChannels:][:n]
-			b := q.y.V[(pixel+i*q.outW+j)*q.y.Pitch+c:][:n]
-			if toPatch {
-				copy(a, b)
-			} else {
-				copy(b, a)
-			}
-		}
-	}
+	q.runs = partition{q.blocks.parts, min(q.blocks.parts, 4*threads)}
 }

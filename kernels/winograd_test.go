@@ -26,6 +26,9 @@ var winogradConvs = []Conv{
 	{C: 2, H: 5, W: 2, O: 50, KH: 5, KW: 5, StrideH: 1, StrideW: 1, PadH: 3, PadW: 6},
 	{C: 36, H: 7, W: 9, O: 42, KH: 3, KW: 3, StrideH: 1, StrideW: 1, PadH: 1, PadW: 1, Groups: 2},
 	{C: 48, H: 6, W: 5, O: 48, KH: 5, KW: 5, StrideH: 1, StrideW: 1, PadH: 2, PadW: 2, Groups: 3},
+	{C: 2, H: 7, W: 11, O: 65, KH: 3, KW: 3, StrideH: 1, StrideW: 1, PadH: 1, PadW: 1, NoBias: true},
+	{C: 3, H: 3, W: 3, O: 4, KH: 3, KW: 3, StrideH: 1, StrideW: 1, PadH: 1, PadW: 1, NoBias: true},
+	{C: 1, H: 17, W: 15, O: 2, KH: 5, KW: 5, StrideH: 1, StrideW: 1, PadH: 2, PadW: 2, NoBias: true},
 }
 
 // newWinogradPlan forces Winograd, with tasks of whole micro-batches or small blocks
@@ -85,7 +88,7 @@ func FuzzWinograd(f *testing.F) {
 		f.Add(s.C, s.H, s.W, s.O, s.KH == 5, s.PadH, s.PadW, s.Groups, 3, uint32(i))
 	}
 	f.Fuzz(func(t *testing.T, c, h, w, o int, five bool, ph, pw, groups, n int, seed uint32) {
-		s := Conv{c, h, w, o, 3, 3, 1, 1, ph, pw, groups}
+		s := Conv{c, h, w, o, 3, 3, 1, 1, ph, pw, groups, seed%3 == 0}
 		if five {
 			s.KH, s.KW = 5, 5
 		}
@@ -241,7 +244,7 @@ func referenceWinogradBackwardData(s Conv, n int, gy Maps, w []float32, gx Maps,
 
 func referenceWinogradBackwardWeights(s Conv, x, gy Maps, cuts []int, gw, gb []float32) {
 	referenceBackwardWeights(s, x, gy, cuts, nil, gb)
-	step, n := 7-s.KH, cuts[len(cuts)-1]
+	step, n, chain := 7-s.KH, cuts[len(cuts)-1], chainTiles(s)
 	columns := (s.OutW() + step - 1) / step
 	tiles := (s.OutH() + step - 1) / step * columns
 	v, d := make([]square, n*tiles*s.C), make([]square, n*tiles*s.O)
@@ -263,8 +266,8 @@ func referenceWinogradBackwardWeights(s Conv, x, gy Maps, cuts []int, gw, gb []f
 				sum.add(&v[i*s.C+c], &d[i*s.O+o])
 				done := i + 1 - cuts[m]*tiles
 				last := i+1 == cuts[m+1]*tiles
-				if tiles <= tileChain && (last || done%(tileChain/tiles*tiles) == 0) ||
-					tiles > tileChain && isBound((done-1)%tiles+1, tiles, (tiles+tileChain-1)/tileChain) {
+				if tiles <= chain && (last || done%(chain/tiles*tiles) == 0) ||
+					tiles > chain && isBound((done-1)%tiles+1, tiles, (tiles+chain-1)/chain) {
 					sum.cut()
 				}
 			}

@@ -66,30 +66,12 @@ func (b *planeBlock) at(point, tile, channel int) unsafe.Pointer {
 	return unsafe.Pointer(&b.v[point*b.size+tile*b.pitch+channel])
 }
 
-// Tiles that reach over an edge, or whose channels do not fill whole groups, go through a
-// patch of some channels in scratch memory.
-const (
-	patchChannels = 64
-	patchSize     = winogradPoints * patchChannels
-)
+// patchSize is the floats of a patch: one group of channels of a tile. If the maps do not fill
+// their last group, it goes through a patch in scratch memory.
+const patchSize = winogradPoints * 16
 
 // tileScratch is how many scratch floats it takes to transform tiles.
 const tileScratch = transformTemp + patchSize
-
-// A grid says how the output of a convolution is cut into tiles.
-type grid struct {
-	rows, columns int // tiles of an image
-	step          int // pixels from a tile to the next
-}
-
-func newGrid(h, w, step int) grid { return grid{(h + step - 1) / step, (w + step - 1) / step, step} }
-
-func (g grid) tiles() int { return g.rows * g.columns }
-
-// place returns the example of a tile, and the row and column of its first pixel.
-func (g grid) place(tile int) (example, y, x int) {
-	return tile / g.tiles(), tile / g.columns % g.rows * g.step, tile % g.columns * g.step
-}
 
 // patches are the squares of size×size pixels that a transform turns into tiles. The square of
 // tile (0, 0) begins padH rows above and padW columns left of the image.
@@ -101,48 +83,65 @@ type patches struct {
 	size, form int
 }
 
-// transform transforms the tiles first to end−1 and writes them to planes.
-func (q *patches) transform(isa *isa, l *local, scratch []float32, first, end int, to *planes) {
-	f, t := isa.transforms[q.form], &l.transform
+// transform transforms the tiles of w and writes them to planes.
+func (q *patches) transform(isa *isa, l *local, scratch []float32, w walk, to *planes) {
+	f, t, pitch := isa.transforms[q.form], &l.transform, q.maps.Pitch
 	*t = transform{temp: unsafe.Pointer(&scratch[0]), constants: &winogradTable}
-	patch := scratch[transformTemp:][:patchSize]
 	for c := 0; c < to.channels; c += to.width {
-		b, width := to.block(c), to.blockWidth(c)
+		b, width, w := to.block(c), to.blockWidth(c), w
 		t.dstRow, t.dstColumn = uintptr(4*6*b.size), uintptr(4*b.size)
-		for tile := first; tile < end; tile++ {
-			example, y, x := q.grid.place(tile)
-			y, x = y-q.padH, x-q.padW
-			if y >= 0 && x >= 0 && y+q.size <= q.h && x+q.size <= q.w && c+width <= q.c {
-				t.src, t.srcRow, t.srcColumn = q.maps.at((example*q.h+y)*q.w+x, c), uintptr(4*q.w*q.maps.Pitch), uintptr(4*q.maps.Pitch)
-				t.dst, t.groups = b.at(0, tile-first, 0), uintptr(width/16)
-				f(t)
-				continue
+		for w.next() {
+			y, x := w.y-q.padH, w.x-q.padW
+			first := ((w.example*q.h+y)*q.w+x)*pitch + c
+			valid := min(max(first, 0), len(q.maps.V)-1)
+			t.src, t.srcRow, t.srcColumn = unsafe.Pointer(&q.maps.V[valid]), uintptr(4*q.w*pitch), uintptr(4*pitch)
+			t.outside, t.origin = outside(q.size, y, x, q.h, q.w), uintptr(4*(first-valid))
+			t.dst, t.groups = b.at(0, w.slot, 0), uintptr(width/16)
+			// Lanes without a channel read what follows in the maps, unless they end there.
+			if c+width > q.c && first+(q.size-1)*(q.w+1)*pitch+width > len(q.maps.V) {
+				if t.groups--; t.groups > 0 {
+					f(t)
+				}
+				q.cut(t, scratch[transformTemp:][:patchSize], first+width-16)
+				t.dst, t.groups = b.at(0, w.slot, width-16), 1
 			}
-			t.src, t.srcRow, t.srcColumn = unsafe.Pointer(&patch[0]), uintptr(4*q.size*patchChannels), 4*patchChannels
-			for i := 0; i < width; i += patchChannels {
-				n := min(patchChannels, width-i)
-				q.cut(patch, example, y, x, c+i, n)
-				t.dst, t.groups = b.at(0, tile-first, i), uintptr(n/16)
-				f(t)
-			}
+			f(t)
 		}
 	}
 	*t = transform{}
 }
 
-// cut copies n channels from c on of a square of pixels into a patch, with zeros outside of
-// the image.
-func (q *patches) cut(patch []float32, example, y, x, c, n int) {
-	present := min(n, q.c-c)
+// cut makes a patch the source of t. It gets the last group of channels, which begins at
+// element first of the maps.
+func (q *patches) cut(t *transform, patch []float32, first int) {
 	for i := range q.size {
 		for j := range q.size {
-			dst := patch[(i*q.size+j)*patchChannels:][:n]
-			if y+i < 0 || y+i >= q.h || x+j < 0 || x+j >= q.w {
-				clear(dst)
-				continue
+			if t.inside(i, j) {
+				packRow(plane(patch, i*q.size+j, 16), q.maps.V[first+(i*q.w+j)*q.maps.Pitch:], q.c%16, 1)
 			}
-			copy(dst, q.maps.V[((example*q.h+y+i)*q.w+x+j)*q.maps.Pitch+c:][:present])
-			clear(dst[present:])
 		}
 	}
+	t.src, t.srcRow, t.srcColumn, t.origin = unsafe.Pointer(&patch[0]), uintptr(4*16*q.size), 4*16, 0
+}
+
+// prefetch has f fetch the rows of pixels that the tiles first to end−1 are the first to touch.
+func (q *patches) prefetch(f *prefetch, first, end, rounds int) {
+	if low, high := q.pixelEnd(first), q.pixelEnd(end); low < high {
+		f.maps(q.maps.from(low), high-low, q.c, rounds)
+	}
+}
+
+// pixelEnd returns the pixel behind the rows of the tiles before end.
+func (q *patches) pixelEnd(end int) int {
+	if end == 0 {
+		return 0
+	}
+	example, y, _ := q.grid.place(end - 1)
+	return (example*q.h + min(max(y-q.padH+q.size, 0), q.h)) * q.w
+}
+
+// window returns the patches of at most n channels from c on.
+func (q patches) window(c, n int) patches {
+	q.maps, q.c = q.maps.Window(c), min(n, q.c-c)
+	return q
 }

@@ -14,6 +14,10 @@ import "unsafe"
 // Only outputs2 and outputs4 use init and low, and init may be nil for none.
 // Strides are in bytes, channels are contiguous.
 //
+// Bit i of outside says that row i is outside of the image, and bit 8+j that column j is.
+// There, outputs2 and outputs4 touch neither dst nor init, and inputs6, kernel2 and kernel4
+// take zeros for src. Other forms have nothing outside.
+//
 // internal/gen depends on the layout of this struct.
 type transform struct {
 	src                 unsafe.Pointer
@@ -25,8 +29,21 @@ type transform struct {
 	temp                unsafe.Pointer // transformTemp floats
 	constants           *winogradConstants
 	groups              uintptr // at least 1
+	outside             uintptr
+	origin              uintptr // added to src, which stays a valid pointer; 0 if nothing is outside
 	low                 float32
 	_                   float32
+}
+
+func (t *transform) inside(i, j int) bool { return t.outside&(1<<i|1<<(8+j)) == 0 }
+
+// outside returns the bits of a transform for size×size pixels from (y, x) on of an h×w image.
+func outside(size, y, x, h, w int) uintptr {
+	line := func(first, n int) uintptr {
+		before, end := uint(min(max(-first, 0), size)), uint(min(max(n-first, 0), size))
+		return (1<<before - 1) | (1<<uint(size) - 1<<end)
+	}
+	return line(y, h) | line(x, w)<<8
 }
 
 // transformTemp is how many floats a transform needs for the results of its
@@ -170,12 +187,14 @@ var genericTransforms = func() (f [transformForms]func(t *transform)) {
 }()
 
 func genericTransform(t *transform, form, lane int) {
-	s := &sequences[form]
+	s, output := &sequences[form], form == outputs2 || form == outputs4
 	var v, w [6][6]float32 // w by columns
 	var out [6]float32
 	for j := range s.in {
 		for i := range s.in {
-			v[j][i] = *element(t.src, uintptr(i)*t.srcRow+uintptr(j)*t.srcColumn, lane)
+			if output || t.inside(i, j) {
+				v[j][i] = *element(t.src, t.origin+uintptr(i)*t.srcRow+uintptr(j)*t.srcColumn, lane)
+			}
 		}
 		s.apply(&v[j], &w[j])
 	}
@@ -186,7 +205,10 @@ func genericTransform(t *transform, form, lane int) {
 		}
 		s.apply(&row, &out)
 		for j, u := range out[:s.out] {
-			if form == outputs2 || form == outputs4 {
+			if output {
+				if !t.inside(i, j) {
+					continue
+				}
 				if t.init != nil {
 					u = *element(t.init, uintptr(i)*t.initRow+uintptr(j)*t.initColumn, lane) + u
 				}

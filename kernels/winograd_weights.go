@@ -11,6 +11,7 @@ type winogradGradient struct {
 	s           Conv
 	isa         *isa
 	x, gy       patches
+	chain       int // tiles of a piece at most
 	blockFloats int // bounds the transformed tiles of gy that a part of the weights holds
 	batchTiles  int // that a micro-batch needs at least to be a task
 
@@ -20,6 +21,7 @@ type winogradGradient struct {
 	cuts   []int
 	gw     []float32
 	sums   []float32 // of micro-batches
+	cached bool      // whether a piece's tiles stay in the cache, so that the maps are prefetched instead
 	bias   biasGradient
 
 	// For runParts.
@@ -46,8 +48,9 @@ const gradientFloats = 3 << 18
 func newWinogradGradient(s Conv) winogradGradient {
 	grid := newGrid(s.OutH(), s.OutW(), 7-s.KH)
 	return winogradGradient{
-		bias: biasGradient{s: s, isa: active},
-		s:    s, isa: active, blockFloats: gradientFloats, batchTiles: batchTiles(s),
+		chain: chainTiles(s),
+		bias:  biasGradient{s: s, isa: active},
+		s:     s, isa: active.shaped(min(s.C, 16*gradientGroups), s.O), blockFloats: gradientFloats, batchTiles: batchTiles(s),
 		x: patches{c: s.C, h: s.H, w: s.W, padH: s.PadH, padW: s.PadW, grid: grid, size: 6, form: inputs6},
 		gy: patches{
 			c: s.O, h: s.OutH(), w: s.OutW(), grid: grid,
@@ -92,7 +95,9 @@ func (g *winogradGradient) bytes(cuts []int) int {
 func (g *winogradGradient) run(p *Pool, x, gy Maps, cuts []int, gw, gb []float32) {
 	g.pool, g.x.maps, g.gy.maps, g.cuts, g.gw = p, x, gy, cuts, gw
 	g.cut()
-	if g.byBatches(p.threads) {
+	batches := g.byBatches(p.threads)
+	g.cached = batches && g.chain < tileChain
+	if batches {
 		g.runBatches()
 	} else {
 		g.runParts()
@@ -112,12 +117,12 @@ func (g *winogradGradient) cut() {
 	for m := range len(g.cuts) - 1 {
 		low, high := g.cuts[m], g.cuts[m+1]
 		begin := len(g.pieces)
-		if tiles <= tileChain {
-			for e := low; e < high; e += tileChain / tiles {
-				g.pieces = append(g.pieces, winogradPiece{first: e * tiles, tiles: min(tileChain/tiles, high-e) * tiles, depth: depth})
+		if tiles <= g.chain {
+			for e := low; e < high; e += g.chain / tiles {
+				g.pieces = append(g.pieces, winogradPiece{first: e * tiles, tiles: min(g.chain/tiles, high-e) * tiles, depth: depth})
 			}
 		} else {
-			parts := newPartition(tiles, tileChain)
+			parts := newPartition(tiles, g.chain)
 			for e := low; e < high; e++ {
 				for i := range parts.parts {
 					g.pieces = append(g.pieces, winogradPiece{first: e*tiles + parts.from(i), tiles: parts.from(i+1) - parts.from(i), depth: depth})
@@ -151,26 +156,51 @@ type winogradSum struct {
 // multiply adds pieces of a micro-batch to the sums at all points. v and d hold the
 // transformed tiles from tile first on.
 func (g *winogradGradient) multiply(t *tile, s *winogradSum, v, d planeBlock, first int, pieces []winogradPiece) {
-	size, rows := g.sumSize(), newPartition(s.rows, g.isa.rows)
-	*t = tile{
-		aStep: uintptr(4 * v.pitch), bStep: uintptr(4 * d.pitch),
-		cRow: uintptr(4 * s.width), initRow: uintptr(4 * s.width), segs: 1, low: noLow,
-	}
+	size, rows, f := g.sumSize(), newTiling(s.rows, g.isa.rows), &g.isa.tileColumns[s.width/16]
+	t.aStep, t.bStep = uintptr(4*v.pitch), uintptr(4*d.pitch)
+	t.cRow, t.initRow, t.low = uintptr(4*s.width), uintptr(4*s.width), noLow
+	tiles := tilesOf(pieces)
+	rounds := rows.parts * g.isa.rounds(tiles)
 	for point := range winogradPoints {
+		if next := point + 1; next < winogradPoints && !g.cached {
+			t.fetch[0].spread(d.v[next*d.size:][:tiles*d.pitch], rounds)
+			t.fetch[1].spread(v.v[next*v.size:][:tiles*v.pitch], rounds)
+		}
+		sums := s.points[point*size:][:s.rows*s.width]
 		for _, p := range pieces {
-			row := p.first - first
-			t.b, t.k = d.at(point, row, 0), uintptr(p.tiles)
+			if g.setChain(t, point, p.tiles); t.k == 0 {
+				clear(sums)
+				break
+			}
+			a := v.at(point, p.first-first, 0)
+			t.b, t.init = d.at(point, p.first-first, 0), nil
 			for i := range rows.parts {
-				r := rows.from(i)
-				t.a, t.c, t.init = v.at(point, row, r), unsafe.Pointer(&s.points[point*size+r*s.width]), nil
+				r, n := rows.part(i)
+				t.a, t.c = unsafe.Add(a, 4*r), unsafe.Pointer(&sums[r*s.width])
 				if !p.opens {
 					t.init = t.c
 				}
-				g.isa.tileColumns[s.width/16][rows.from(i+1)-r](t)
+				f[n](t)
+				t.fetch[0].renew()
 			}
 		}
 	}
-	*t = tile{}
+}
+
+// setChain sets the segments of t for a piece of some tiles at a point. If the last row or
+// column of tiles reaches over the edge, gy is zero at its points ∞. Layers without a bias skip
+// these products in pieces of whole examples.
+func (g *winogradGradient) setChain(t *tile, point, tiles int) {
+	grid, period, skip, segs := &g.gy.grid, tiles, 0, 1
+	switch {
+	case !g.s.NoBias || grid.tiles() > g.chain:
+	case point/6 == 5 && grid.h%grid.step != 0:
+		period, skip, segs = grid.tiles(), grid.columns, tiles/grid.tiles()
+	case point%6 == 5 && grid.w%grid.step != 0:
+		period, skip, segs = grid.columns, 1, tiles/grid.columns
+	}
+	t.k, t.segs = uintptr(period-skip), uintptr(segs)
+	t.aSeg, t.bSeg = uintptr(skip)*t.aStep, uintptr(skip)*t.bStep
 }
 
 // push transforms a micro-batch's sums to taps, and pushes them on the stack or adds them to
@@ -198,15 +228,9 @@ func (g *winogradGradient) push(l *local, s *winogradSum, end winogradPiece) {
 	}
 }
 
-// write copies the gradients from the stack to gw.
-func (g *winogradGradient) write(s *winogradSum) {
-	n, size := g.s.KH*g.s.KW, g.sumSize()
-	for o := range min(s.width, g.s.O-s.o) {
-		dst := g.gw[((s.o+o)*g.s.C+s.c)*n:][:s.rows*n]
-		for r := range s.rows {
-			for tap := range n {
-				dst[r*n+tap] = s.stack[tap*size+r*s.width+o]
-			}
-		}
-	}
+// write copies the gradients from the stack to gw. temp has tapsSize floats.
+func (g *winogradGradient) write(thread int, s *winogradSum, temp []float32) {
+	n := g.s.KH * g.s.KW
+	sums := tapSums{v: s.stack, taps: n, step: g.sumSize(), channels: s.rows, width: s.width, outputs: min(s.width, g.s.O-s.o)}
+	sums.write(g.pool, g.isa, thread, g.gw[(s.o*g.s.C+s.c)*n:], g.s.C*n, n, temp)
 }

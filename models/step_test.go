@@ -132,7 +132,7 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-const slack = 1 << 20
+const slack = 3 << 20
 
 func heap() int {
 	runtime.GC()

@@ -23,7 +23,7 @@ var targets = []target{
 // pointers are the integer registers that kernels may use. Go keeps its
 // goroutine in R14 of amd64, but restores it after a call of assembly.
 var pointers = map[string][]string{
-	"amd64": {"AX", "BX", "CX", "DX", "SI", "DI", "R8", "R9", "R10", "R11", "R12", "R13", "R15"},
+	"amd64": {"AX", "BX", "CX", "DX", "SI", "DI", "R8", "R9", "R10", "R11", "R12", "R13", "R15", "R14"},
 	"arm64": {
 		"R0", "R1", "R2", "R3", "R4", "R5", "R6", "R7", "R8", "R9", "R10", "R11", "R12", "R13", "R14", "R15",
 		"R19", "R20", "R21", "R22", "R23", "R24", "R25", "R26",
@@ -119,6 +119,46 @@ func (a *asm) loadFrame(p ptr, from string) {
 // loadPointer loads an integer from offset bytes after base.
 func (a *asm) loadPointer(p, base ptr, offset int) {
 	a.loadFrame(p, fmt.Sprintf("%d(%s)", offset, base))
+}
+
+// setArgument stores p at an offset of the argument struct.
+func (a *asm) setArgument(offset int, p ptr) {
+	if a.arm() {
+		a.line("MOVD %s, %v", p, at(a.args, offset))
+	} else {
+		a.line("MOVQ %s, %v", p, at(a.args, offset))
+	}
+}
+
+// ifBelow emits body, to run if p is below the unsigned integer at an offset of the argument
+// struct.
+func (a *asm) ifBelow(p ptr, offset int, body func()) {
+	skip := a.label()
+	if a.arm() {
+		q := a.argument(offset)
+		a.line("CMP %s, %s", q, p)
+		a.line("BHS %s", skip)
+		a.free(q)
+	} else {
+		a.line("CMPQ %s, %v", p, at(a.args, offset))
+		a.line("JCC %s", skip)
+	}
+	body()
+	a.place(skip)
+}
+
+// unlessBits emits body, to run if none of two bits of p, both below 31, is set.
+func (a *asm) unlessBits(p ptr, i, j int, body func()) {
+	skip := a.label()
+	if a.arm() {
+		a.line("TBNZ $%d, %s, %s", i, p, skip)
+		a.line("TBNZ $%d, %s, %s", j, p, skip)
+	} else {
+		a.line("TESTL $%d, %s", 1<<i|1<<j, p)
+		a.line("JNE %s", skip)
+	}
+	body()
+	a.place(skip)
 }
 
 // argument allocates a register and loads the integer at an offset of the
@@ -258,6 +298,12 @@ func each(n int, body func(i int)) {
 
 // unrolledAs is unrolled with group instead of body(0) … body(n−1).
 func (a *asm) unrolledAs(count ptr, n int, group func(), body func(u int), advance func(n int)) {
+	a.groups(count, n, group, advance)
+	a.rest(count, func() {}, body, advance)
+}
+
+// groups emits the first loop of unrolledAs.
+func (a *asm) groups(count ptr, n int, group func(), advance func(n int)) {
 	if n > 1 {
 		many, few := a.label(), a.label()
 		if a.arm() {
@@ -275,8 +321,13 @@ func (a *asm) unrolledAs(count ptr, n int, group func(), body func(u int), advan
 		a.place(few)
 		a.addConst(count, n)
 	}
+}
+
+// rest emits the second loop of unrolledAs. If count is not 0, first runs before it.
+func (a *asm) rest(count ptr, first func(), body func(u int), advance func(n int)) {
 	done, again := a.label(), a.label()
 	a.jumpIfZero(count, done)
+	first()
 	a.place(again)
 	body(0)
 	advance(1)

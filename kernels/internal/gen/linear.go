@@ -215,7 +215,7 @@ const (
 // treeKernel emits the sums of a tile over the leaves of a tree. The sums of a leaf are in
 // registers. The sums that wait for their sibling are on a stack.
 func treeKernel(a *asm, rows, columns16 int) {
-	k := newTileKernel(a, rows, columns16, true)
+	k := newTileKernel(a, rows, columns16, ofColumns)
 	ap, b := k.rowPtrs[0], a.argument(treeB)
 	k.bPtr, k.bStep, k.aStep = a.pointer(), a.argument(treeBStep), a.argument(treeAStep)
 	c, groups := a.argument(treeC), a.argument(treeGroups)

@@ -21,12 +21,33 @@ const (
 	tileK
 	tileSegs
 	tileLow
-	tileAhead
-	tileNext
-	tileLines
+	tileCEnd
+	tileFetch
 )
 
-// tileSize is the largest tile of a target: rows, and columns of 16.
+// Offsets in the struct prefetch.
+const (
+	prefetchAt = 8 * iota
+	prefetchStep
+	prefetchEnd
+	_
+	_
+	prefetchSize
+)
+
+const cacheLine = 64
+
+// A tileForm says how a micro-kernel reads A.
+type tileForm string
+
+const (
+	ofRows     tileForm = "Rows"
+	ofLongRows tileForm = "LongRows"
+	ofColumns  tileForm = "Columns"
+	ofChannels tileForm = "Channels"
+)
+
+// tileSize is the tallest tile of a target: rows, and columns of 16.
 func (t *target) tileSize() (rows, columns int) {
 	if t.name == "avx512" {
 		return 14, 2
@@ -34,17 +55,21 @@ func (t *target) tileSize() (rows, columns int) {
 	return 6, 1
 }
 
-// tiles emits the micro-kernels of both forms for every number of rows.
+// tiles emits the micro-kernels of all forms for every number of rows.
 func tiles(w *writer) string {
 	var tables strings.Builder
 	rows, columns := w.tileSize()
-	for _, form := range []string{"Rows", "Columns"} {
-		fmt.Fprintf(&tables, "\nvar %sTile%s = [3][maxRows + 1]micro{\n", w.name, form)
-		for c := 1; c <= columns; c++ {
+	for _, form := range []tileForm{ofRows, ofLongRows, ofColumns, ofChannels} {
+		fmt.Fprintf(&tables, "\nvar %sTile%s = micros{\n", w.name, form)
+		widest := columns
+		if w.lanes == 16 && form != ofLongRows {
+			widest = 4
+		}
+		for c := 1; c <= widest; c++ {
 			fmt.Fprintf(&tables, "\t%d: {\n", c)
-			for r := 1; r <= rows; r++ {
+			for r := 1; r <= min(rows, (w.vectors-2)/c-1); r++ {
 				f := w.kernel(fmt.Sprintf("tile%s%dx%d", form, r, 16*c), "t *tile", func(a *asm) {
-					newTileKernel(a, r, c, form == "Columns").emit()
+					newTileKernel(a, r, c, form).emit()
 				})
 				fmt.Fprintf(&tables, "\t\t%d: %s,\n", r, f)
 			}
@@ -59,21 +84,22 @@ func tiles(w *writer) string {
 type tileKernel struct {
 	*asm
 	rows, width int // width in vectors
-	columns     bool
+	form        tileForm
 	sums        []vec // row by row
 	b           []vec
-	t           []vec // what A's elements are broadcast to
-	rowPtrs     []ptr // amd64: of each third row; arm64: of each row; columns: the one
-	aStep       ptr   // rows: aRow, columns: aStep
-	ahead, t0   ptr   // rows: how far to prefetch, and a register for it
+	t           []vec  // what A's elements are broadcast to
+	rowPtrs     []ptr  // amd64: of each third row; arm64: of each row; columns: the one
+	aStep       ptr    // columns: aStep; other forms: aRow
+	fetch       [2]ptr // where the prefetches are
+	cFetch      ptr    // the row of C to prefetch next
 	bPtr, bStep ptr
 }
 
-func newTileKernel(a *asm, rows, columns16 int, columns bool) *tileKernel {
-	k := &tileKernel{asm: a, rows: rows, width: columns16 * 16 / a.lanes, columns: columns}
+func newTileKernel(a *asm, rows, columns16 int, form tileForm) *tileKernel {
+	k := &tileKernel{asm: a, rows: rows, width: columns16 * 16 / a.lanes, form: form}
 	k.sums, k.b, k.t = a.take(rows*k.width), a.take(k.width), a.take(2)
 	n := 1
-	if !columns {
+	if form != ofColumns {
 		n = (rows + 2) / 3
 		if a.arm() {
 			n = rows
@@ -86,44 +112,52 @@ func newTileKernel(a *asm, rows, columns16 int, columns bool) *tileKernel {
 }
 
 func (k *tileKernel) emit() {
-	k.prefetchNext()
 	for _, v := range k.sums {
 		k.zero(v)
 	}
 	k.loadPointer(k.rowPtrs[0], k.args, tileA)
 	k.bPtr, k.bStep = k.argument(tileB), k.argument(tileBStep)
-	k.aStep = k.argument(tileARow)
-	if k.columns {
-		k.loadPointer(k.aStep, k.args, tileAStep)
+	if k.form == ofColumns {
+		k.aStep = k.argument(tileAStep)
+	} else {
+		k.aStep = k.argument(tileARow)
 	}
-	if !k.columns {
-		k.ahead, k.t0 = k.argument(tileAhead), k.pointer()
-	}
-	if !k.columns {
-		k.prefetchC()
-	}
-	segs := k.argument(tileSegs)
-	count := k.pointer()
+	k.beginPrefetches()
+	segs, count := k.argument(tileSegs), k.pointer()
 	k.loop(segs, func() {
 		k.spreadRows(count)
 		k.loadPointer(count, k.args, tileK)
-		unroll := 4
-		if k.arm() {
-			unroll = 1
-		}
-		k.unrolled(count, unroll, k.step, k.advance)
-		t := count
-		k.loadPointer(t, k.args, tileASeg)
-		k.add(k.rowPtrs[0], t)
-		k.loadPointer(t, k.args, tileBSeg)
-		k.add(k.bPtr, t)
+		k.segment(count)
+		k.addArgument(k.rowPtrs[0], tileASeg)
+		k.addArgument(k.bPtr, tileBSeg)
 	})
-	if !k.columns {
-		k.free(k.ahead, k.t0)
+	for i, p := range k.fetch {
+		k.setArgument(tileFetch+i*prefetchSize+prefetchAt, p)
 	}
-	k.free(segs, count, k.bPtr, k.bStep, k.aStep)
-	k.free(k.rowPtrs...)
+	k.free(segs, count)
 	k.finish()
+}
+
+// segment adds count products, in the rounds that isa.rounds of package kernels counts. In
+// the form of channels, each product is a round.
+func (k *tileKernel) segment(count ptr) {
+	if k.form == ofChannels {
+		k.loop(count, func() {
+			k.prefetches()
+			k.step(0)
+			for _, p := range k.rowPtrs {
+				k.addArgument(p, tileAStep)
+			}
+		})
+		return
+	}
+	_, columns := k.tileSize()
+	n := 8 / columns
+	k.groups(count, n, func() {
+		k.prefetches()
+		each(n, k.step)
+	}, k.advance)
+	k.rest(count, k.prefetches, k.step, k.advance)
 }
 
 // spreadRows computes the rows' pointers from the first one.
@@ -148,7 +182,7 @@ func (k *tileKernel) spreadRows(t ptr) {
 // element returns the place of A's row i, u steps of k further on.
 func (k *tileKernel) element(i, u int) mem {
 	switch {
-	case k.columns:
+	case k.form == ofColumns:
 		return at(k.rowPtrs[0], 4*i)
 	case k.arm():
 		return at(k.rowPtrs[i], 4*u)
@@ -165,6 +199,12 @@ func (k *tileKernel) step(u int) {
 	}
 	k.add(k.bPtr, k.bStep)
 	for i := range k.rows {
+		if k.form == ofChannels {
+			for j, b := range k.b {
+				k.fmaMem(k.sums[i*k.width+j], b, k.element(i, j*k.lanes), k.t[j%2])
+			}
+			continue
+		}
 		if k.width == 1 {
 			k.fmaBroadcast(k.sums[i], k.b[0], k.element(i, u), k.t[i%2])
 			continue
@@ -175,63 +215,61 @@ func (k *tileKernel) step(u int) {
 			k.fma(k.sums[i*k.width+j], t, b)
 		}
 	}
-	if k.columns {
+	if k.form == ofColumns {
 		k.add(k.rowPtrs[0], k.aStep)
 	}
 }
 
 // advance advances the rows' pointers by n steps of k.
 func (k *tileKernel) advance(n int) {
-	if k.columns {
+	if k.form == ofColumns {
 		return
-	}
-	if n > 1 {
-		k.prefetchRows()
 	}
 	for _, p := range k.rowPtrs {
 		k.addConst(p, 4*n)
 	}
 }
 
-// prefetchNext prefetches the data of a later call.
-func (k *tileKernel) prefetchNext() {
-	const line = 64
-	p, count, done := k.argument(tileNext), k.argument(tileLines), k.label()
-	k.jumpIfZero(count, done)
-	k.loop(count, func() {
-		k.prefetchSecond(at(p, 0))
-		k.addConst(p, line)
-	})
-	k.place(done)
-	k.free(p, count)
-}
-
-// prefetchC prefetches the memory that the sums will be stored to, which often is not in the
-// cache. Otherwise the stores would fill their queue and hold up the next tile.
-func (k *tileKernel) prefetchC() {
-	const line = 64
-	p, row := k.argument(tileC), k.argument(tileCRow)
-	for i := range k.rows {
-		for j := 0; j < k.width*k.bytes(); j += line {
-			k.prefetch(at(p, j))
-		}
-		if i < k.rows-1 {
-			k.add(p, row)
-		}
+func (k *tileKernel) beginPrefetches() {
+	for i := range k.fetch {
+		k.fetch[i] = k.argument(tileFetch + i*prefetchSize + prefetchAt)
 	}
-	k.free(p, row)
+	k.cFetch = k.argument(tileC)
+	end := k.argument(tileCRow)
+	if k.arm() {
+		rows := k.pointer()
+		k.line("MOVD $%d, %s", k.rows, rows)
+		k.line("MUL %s, %s", rows, end)
+		k.free(rows)
+	} else {
+		k.line("IMUL3Q $%d, %s, %s", k.rows, end, end)
+	}
+	k.add(end, k.cFetch)
+	k.setArgument(tileCEnd, end)
+	k.free(end)
 }
 
-// prefetchRows prefetches the memory that is ahead of each row of A.
-func (k *tileKernel) prefetchRows() {
-	for i := range k.rows {
-		m := k.element(i, 0)
-		if i%3 == 0 {
-			k.move(k.t0, m.base)
-			k.add(k.t0, k.ahead)
+// prefetches emits those of a round. They include a row of C, which often is not in the cache.
+// Otherwise its stores would fill their queue and hold up the next tile.
+func (k *tileKernel) prefetches() {
+	k.ifBelow(k.cFetch, tileCEnd, func() {
+		for j := 0; j < k.width*k.bytes(); j += cacheLine {
+			k.prefetch(at(k.cFetch, j))
 		}
-		m.base = k.t0
-		k.prefetch(m)
+		k.addArgument(k.cFetch, tileCRow)
+	})
+	if k.form == ofLongRows {
+		const piece = 256
+		each(k.rows, func(i int) { k.prefetch(k.element(i, piece)) })
+		return
+	}
+	for i, p := range k.fetch {
+		f := tileFetch + i*prefetchSize
+		k.ifBelow(p, f+prefetchEnd, func() {
+			k.prefetchSecond(at(p, 0))
+			k.prefetchSecond(at(p, cacheLine))
+			k.addArgument(p, f+prefetchStep)
+		})
 	}
 }
 

@@ -151,6 +151,17 @@ func (a *asm) fmaBroadcast(sum, x vec, m mem, t vec) {
 	a.fma(sum, x, t)
 }
 
+// fmaMem computes sum += x·(the vector at m), rounded once. It overwrites t if the target has
+// no such operand.
+func (a *asm) fmaMem(sum, x vec, m mem, t vec) {
+	if a.arm() {
+		a.load(t, m)
+		a.fma(sum, x, t)
+	} else {
+		a.line("VFMADD231PS %v, %s, %s", m, a.reg(x), a.reg(sum))
+	}
+}
+
 // fms computes sum −= x·y, rounded once.
 func (a *asm) fms(sum, x, y vec) {
 	if a.arm() {

@@ -21,6 +21,8 @@ const (
 	transformTemp
 	transformConstants
 	transformGroups
+	transformOutside
+	transformOrigin
 	transformLow
 )
 
@@ -49,9 +51,26 @@ func transforms(w *writer) string {
 	fmt.Fprintf(&table, "\nvar %sTransforms = [transformForms]func(t *transform){\n", w.name)
 	emit := func(form string, in, out int, sequence func(k *transformKernel)) {
 		f := w.kernel("transform"+strings.ToUpper(form[:1])+form[1:], "t *transform", func(a *asm) {
-			k := &transformKernel{asm: a, in: in, out: out, sequence: sequence}
-			k.constants = map[int]vec{}
-			k.emit(form == "outputs2" || form == "outputs4")
+			output := form == "outputs2" || form == "outputs4"
+			variant := func(outside ptr) {
+				pointers, vectors := slices.Clone(a.freePointers), slices.Clone(a.freeVectors)
+				k := &transformKernel{asm: a, in: in, out: out, sequence: sequence, constants: map[int]vec{}}
+				if output {
+					k.dstOutside = outside
+				} else {
+					k.srcOutside = outside
+				}
+				k.emit(output)
+				a.freePointers, a.freeVectors = pointers, vectors
+			}
+			if in%2 == 0 && out%2 == 0 { // the forms that read or write maps
+				outside, inside := a.argument(transformOutside), a.label()
+				a.jumpIfZero(outside, inside)
+				variant(outside)
+				a.end()
+				a.place(inside)
+			}
+			variant("")
 		})
 		fmt.Fprintf(&table, "\t%s: %s,\n", form, f)
 	}
@@ -74,6 +93,9 @@ type transformKernel struct {
 	constants map[int]vec // those kept in registers, by offset
 	table     ptr
 	spare     vec
+
+	// The argument outside, if it applies to src or to dst.
+	srcOutside, dstOutside ptr
 
 	// If there are enough registers, the results of the first pass stay in
 	// them, by rows. Stores are what limits the speed of a transform.
@@ -133,14 +155,29 @@ func (k *transformKernel) constant(offset int) vec {
 	return k.spare
 }
 
+// ifInside emits body for the element of row i and column j, to run unless that is outside.
+func (k *transformKernel) ifInside(outside ptr, i, j int, body func()) {
+	if outside == "" {
+		body()
+		return
+	}
+	k.unlessBits(outside, i, 8+j, body)
+}
+
 // columns is the first pass.
 func (k *transformKernel) columns(temp, offset ptr) {
 	src, row, column, p := k.argument(transformSrc), k.argument(transformSrcRow), k.argument(transformSrcColumn), k.pointer()
 	k.add(src, offset)
+	if k.srcOutside != "" {
+		k.addArgument(src, transformOrigin)
+	}
 	for j := range k.in {
 		k.move(p, src)
 		for i := range k.in {
-			k.load(k.v[i], at(p, 0))
+			if k.srcOutside != "" {
+				k.zero(k.v[i])
+			}
+			k.ifInside(k.srcOutside, i, j, func() { k.load(k.v[i], at(p, 0)) })
 			if i < k.in-1 {
 				k.add(p, row)
 			}
@@ -214,10 +251,10 @@ func (k *transformKernel) rows(temp, offset ptr, output bool, low vec) {
 			if output {
 				k.atLeast(k.u[j], low, k.t[5])
 			}
-			k.store(k.u[j], at(p, 0))
-			if output {
+			k.ifInside(k.dstOutside, i, j, func() {
+				k.store(k.u[j], at(p, 0))
 				k.prefetch(at(p, ahead))
-			}
+			})
 			if j < k.out-1 {
 				k.add(p, column)
 			}
@@ -241,7 +278,7 @@ func (k *transformKernel) init(i int, offset, p ptr) {
 	}
 	k.loadPointer(step, k.args, transformInitColumn)
 	for j := range k.out {
-		k.addMem(k.u[j], k.u[j], at(p, 0), k.t[5])
+		k.ifInside(k.dstOutside, i, j, func() { k.addMem(k.u[j], k.u[j], at(p, 0), k.t[5]) })
 		if j < k.out-1 {
 			k.add(p, step)
 		}

@@ -1,0 +1,156 @@
+package kernels
+
+import "unsafe"
+
+// cacheFloats is a third of a second-level cache. So many weights stay there from block to
+// block. If there are more, a block has up to so many inputs, because it reads all weights.
+const cacheFloats = 96 << 10
+
+// mapFloats is about how many inputs and outputs a block has if the weights stay in the cache.
+const mapFloats = 48 << 10
+
+// maxLines is how many rows a block has at most.
+const maxLines = 32
+
+// A block is some lines of width output pixels, for which a task computes one panel of outputs
+// after the other. Steps are in bytes.
+type block struct {
+	lines             []blockLine
+	tiles             tiling // of a line
+	inPixel, outPixel int
+	inLine            int // from one kernel row to the next
+	tile              *tile
+	narrow            []float32 // the sums of a tile for which the maps have too few outputs
+	memory            [maxLines]blockLine
+}
+
+// A blockLine has the addresses of a line's first input and output.
+type blockLine struct{ in, out unsafe.Pointer }
+
+func (c *correlation) cached() bool { return len(c.panels) <= cacheFloats }
+
+// dense reports whether the correlation writes all pixels of the maps.
+func (c *correlation) dense() bool { return c.out == lattice{c.rows, c.width, 0, 0, 1, 1} }
+
+// divide cuts a call with n examples into blocks and tasks.
+func (c *correlation) divide(p *Pool, n int) {
+	call := &c.call
+	inside := c.top >= 0 && c.left >= 0 && c.top+c.inRows(c.rows) <= c.inH && c.left+c.inWidth() <= c.inW
+	call.padded = !inside || c.kw > 1 && call.in.Pitch != c.channels || c.depthwise && c.channels%16 != 0
+	call.flat = !call.padded && c.dense() && c.rows == c.inH && c.width == c.inW
+	call.pixels, call.tileRows = n*c.rows*c.width, c.isa.rows
+	if call.in.Pitch*c.strideW%1024 == 0 { // all rows of a tile fall into one set of the cache
+		call.tileRows = min(call.tileRows, 8)
+	}
+	units, pixels := n*c.rows, c.width
+	if call.flat {
+		units, pixels = newPartition(call.pixels, call.tileRows).parts, call.tileRows
+	}
+	inputs := pixels * min(c.strideH, c.kh) * min(c.strideW, c.kw) * c.channels
+	limit := cacheFloats / inputs
+	if c.cached() {
+		limit = mapFloats / (inputs + pixels*c.outputs)
+	}
+	limit = min(max(limit, (4*maxRows+pixels-1)/pixels), maxLines)
+	call.blocks = partition{units, min(units, newPartition(units, limit*p.threads).parts*p.threads)}
+	call.tasks = partition{call.blocks.parts, min(call.blocks.parts, 8*p.threads)}
+}
+
+// inRows returns how many input rows some output rows read, and inWidth how many pixels of
+// each.
+func (c *correlation) inRows(rows int) int { return (rows-1)*c.strideH + c.kh }
+
+func (c *correlation) inWidth() int { return (c.width-1)*c.strideW + c.kw }
+
+// scratch returns how many floats a task needs.
+func (c *correlation) scratch() int {
+	n := maxRows * c.isa.cols
+	if c.call.padded {
+		rows := c.call.blocks.longest()
+		examples := min(rows, rows/c.rows+2)
+		n += (rows*c.strideH + examples*c.kh) * c.inWidth() * c.channels
+	}
+	return n
+}
+
+// blockPixels returns the first output pixel of block i, and the one behind its last.
+func (c *correlation) blockPixels(i int) (first, end int) {
+	call, unit := &c.call, c.width
+	if call.flat {
+		unit = call.tileRows
+	}
+	return call.blocks.from(i) * unit, min(call.blocks.from(i+1)*unit, call.pixels)
+}
+
+// take sets b to block i. The narrow tile lies behind the padded rows in scratch, so that a
+// depthwise tile may read more channels than the last pixel has.
+func (c *correlation) take(b *block, i int, scratch []float32) {
+	call, o := &c.call, &c.out
+	b.narrow, b.lines = scratch[len(scratch)-maxRows*c.isa.cols:], b.memory[:0]
+	b.outPixel, b.inPixel = 4*call.out.Pitch, 4*call.in.Pitch
+	if call.flat {
+		first, end := c.blockPixels(i)
+		b.tiles = newTiling(end-first, call.tileRows)
+		b.lines = append(b.lines, blockLine{call.in.at(first, 0), call.out.at(first, 0)})
+		return
+	}
+	b.tiles, b.inLine = newTiling(c.width, call.tileRows), c.inW*b.inPixel
+	if call.padded {
+		b.inPixel, b.inLine = 4*c.channels, 4*c.channels*c.inWidth()
+	}
+	b.inPixel *= c.strideW
+	b.outPixel *= o.strideW
+	for row, end := call.blocks.from(i), call.blocks.from(i+1); row < end; {
+		example, low := row/c.rows, row%c.rows
+		rows, top := min(end-row, c.rows-low), c.top+low*c.strideH
+		in := unsafe.Pointer(&scratch[0])
+		if call.padded {
+			size := c.inRows(rows) * b.inLine / 4
+			c.pad(scratch[:size], example, top)
+			scratch = scratch[size:]
+		} else {
+			in = call.in.at((example*c.inH+top)*c.inW+c.left, 0)
+		}
+		for r := range rows {
+			out := call.out.at((example*o.h+o.top+(low+r)*o.strideH)*o.w+o.left, 0)
+			b.lines = append(b.lines, blockLine{unsafe.Add(in, r*c.strideH*b.inLine), out})
+		}
+		row += rows
+	}
+}
+
+// pad copies the rows of an example from row top and column left on, with zeros outside of the
+// image.
+func (c *correlation) pad(dst []float32, example, top int) {
+	line := c.inWidth() * c.channels
+	for h := top; len(dst) > 0; h++ {
+		row := dst[:line]
+		dst = dst[line:]
+		if h < 0 || h >= c.inH {
+			clear(row)
+		} else {
+			copyRow(row, c.call.in.from((example*c.inH+h)*c.inW), 0, c.channels, c.left, c.inW)
+		}
+	}
+}
+
+// inputEnd returns the input pixel behind those that the output pixels before end read.
+func (c *correlation) inputEnd(end int) int {
+	if c.call.flat {
+		return end
+	}
+	row := end/c.width - 1
+	return (row/c.rows*c.inH + min(max(c.top+c.inRows(row%c.rows+1), 0), c.inH)) * c.inW
+}
+
+// prefetch has t fetch the maps of block i, which is not the first, during some rounds.
+func (c *correlation) prefetch(t *tile, i, rounds int) {
+	first, end := c.blockPixels(i)
+	skips := c.strideH > c.kh
+	if low, high := c.inputEnd(first), c.inputEnd(end); low < high && !skips {
+		t.fetch[0].maps(c.call.in.from(low), high-low, c.channels, rounds)
+	}
+	if c.cached() && c.dense() {
+		t.fetch[1].maps(c.call.out.from(first), end-first, c.outputs, rounds)
+	}
+}
