@@ -47,7 +47,7 @@ func run(ctx context.Context) error {
 	flag.StringVar(&s.work, "work", "runs/accuracy", "folder for the runs")
 	flag.StringVar(&s.raw, "raw", "bench/results/accuracy", "folder of the raw figures")
 	flag.StringVar(&s.coordinator, "coordinator", "bin/coordinator", "the program coordinator")
-	flag.StringVar(&s.python, "python", "/usr/bin/python3", "the Python that has torch and PIL")
+	flag.StringVar(&s.python, "python", report.Python, "the Python that has torch and PIL")
 	flag.StringVar(&s.torch, "torch", "bench/torch", "folder of the PyTorch programs")
 	flag.IntVar(&s.threads, "threads", 2, "threads of both")
 	flag.Parse()

@@ -18,7 +18,7 @@ func (s settings) writePage() error {
 }
 
 func (s settings) stepsTable(origins *report.Table) (string, error) {
-	t := &report.Table{Head: []string{"training step", "batch", "Convoy, images/s", "PyTorch NCHW", "PyTorch NHWC", "ratio to the better one", "to reach", "Convoy, GFLOP/s"}}
+	t := &report.Table{Head: []string{"training step", "batch", "Convoy, images/s", "PyTorch NCHW", "PyTorch NHWC", "PyTorch compiled", "ratio to the best", "to reach", "Convoy, GFLOP/s"}}
 	for _, m := range subjects {
 		var f stepsFile
 		found, err := report.ReadRaw(s.path("steps", m.model), &f)
@@ -29,24 +29,16 @@ func (s settings) stepsTable(origins *report.Table) (string, error) {
 			continue
 		}
 		origins.From("steps of "+m.model, f.Origin, f.Others)
-		rates := map[string][]float64{}
-		for layout, list := range f.Torch {
-			rates[layout] = report.Each(list, func(r torchStep) float64 { return r.ImagesPerSec })
+		compiled := "-"
+		if rates := f.rates("compiled"); len(rates) > 0 {
+			compiled = report.Spread(rates, 4)
 		}
 		ours := report.Each(f.Ours, func(r bench.StepResult) float64 { return r.ImagesPerSec })
 		gflops := report.Each(f.Ours, func(r bench.StepResult) float64 { return r.GFLOPS })
-		t.Add(m.title, fmt.Sprint(f.Batch), report.Spread(ours, 4), report.Spread(rates["nchw"], 4), report.Spread(rates["nhwc"], 4),
-			"**"+report.Spread(report.Ratios(ours, better(rates)), 3)+"**", fmt.Sprintf("%.1f", m.want), fmt.Sprintf("%.0f", report.Median(gflops)))
+		t.Add(m.title, fmt.Sprint(f.Batch), report.Spread(ours, 4), report.Spread(f.rates("nchw"), 4), report.Spread(f.rates("nhwc"), 4), compiled,
+			"**"+report.Spread(report.Ratios(ours, f.best()), 3)+"**", fmt.Sprintf("%.1f", m.want), fmt.Sprintf("%.0f", report.Median(gflops)))
 	}
 	return t.String(), nil
-}
-
-// better is the layout with the greater median.
-func better(rates map[string][]float64) []float64 {
-	if report.Median(rates["nchw"]) > report.Median(rates["nhwc"]) {
-		return rates["nchw"]
-	}
-	return rates["nhwc"]
 }
 
 func (s settings) errorsTable(origins *report.Table) (string, error) {

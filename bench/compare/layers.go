@@ -103,3 +103,11 @@ func (f layersFile) row(i int, d direction) []string {
 		report.Number(report.Median(torch), 4), "**" + report.Spread(report.Ratios(ours, torch), 3) + "**",
 	}
 }
+
+// better is the layout with the greater median.
+func better(rates map[string][]float64) []float64 {
+	if report.Median(rates["nchw"]) > report.Median(rates["nhwc"]) {
+		return rates["nchw"]
+	}
+	return rates["nhwc"]
+}

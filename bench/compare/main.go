@@ -29,11 +29,16 @@ type subject struct {
 var subjects = []subject{
 	{"lenet", "lenet", 256, "LeNet, sigmoid and average pooling", 4.0},
 	{"lenet-relu", "lenet_relu", 256, "LeNet, ReLU and max pooling", 3.0},
-	{"alexnet", "alexnet", 32, "AlexNet", 1.8},
-	{"vgg11/4", "vgg11_small", 32, "VGG-11, a quarter of the channels", 1.8},
+	{"alexnet", "alexnet", 32, "AlexNet", 2.5},
+	{"vgg11/4", "vgg11_small", 32, "VGG-11, a quarter of the channels", 3.0},
 	{"vgg11", "vgg11", 8, "VGG-11", 2.0},
-	{"nin", "nin", 32, "NiN", 1.5},
-	{"googlenet", "googlenet", 32, "GoogLeNet", 1.3},
+	{"nin", "nin", 32, "NiN", 2.3},
+	{"googlenet", "googlenet", 32, "GoogLeNet", 2.5},
+	{"resnet20", "resnet20", 128, "ResNet-20", 2.5},
+	{"resnet18", "resnet18", 32, "ResNet-18", 2.5},
+	{"resnet50", "resnet50", 16, "ResNet-50", 2.0},
+	{"mobilenet-v2", "mobilenet_v2", 32, "MobileNetV2", 2.0},
+	{"densenet121", "densenet121", 16, "DenseNet-121", 1.7},
 }
 
 // parts are what can be measured.
@@ -63,7 +68,7 @@ func run(ctx context.Context) error {
 	flag.IntVar(&s.threads, "threads", 2, "threads of both")
 	flag.IntVar(&s.alternations, "alternations", 5, "how often each is measured")
 	flag.StringVar(&s.coordinator, "coordinator", "bin/coordinator", "the program coordinator")
-	flag.StringVar(&s.python, "python", "/usr/bin/python3", "the Python that has torch")
+	flag.StringVar(&s.python, "python", report.Python, "the Python that has torch")
 	flag.StringVar(&s.torch, "torch", "bench/torch", "folder of the PyTorch programs")
 	flag.StringVar(&s.name, "machine", "here", "name of this machine: the tables go to bench/results/NAME.md")
 	flag.BoolVar(&s.disturbed, "disturbed", false, "take what is measured while other processes use the cores")

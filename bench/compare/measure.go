@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"convoy/bench"
@@ -34,44 +35,45 @@ func (s settings) step(m subject) []string {
 	}
 }
 
-// steps measures a model's training step, ours and PyTorch's in both layouts in
-// turn.
+// steps measures a model's training step, ours and PyTorch's in turn.
 func (s settings) steps(ctx context.Context, m subject) error {
 	ours := s.step(m)
 	f := stepsFile{
 		Origin: report.NewOrigin(strings.Join(ours, " ")), Model: m.model, Batch: m.batch, Threads: s.threads,
 		Torch: map[string][]torchStep{},
 	}
+	tried := slices.Clone(torchSettings)
 	for range s.alternations {
-		r, t, others, err := s.alternation(ctx, m, ours)
-		if err != nil {
+		if err := s.alternation(ctx, m, tried, &f); err != nil {
 			return err
 		}
-		report.Progress("%s: %.5g images/s, PyTorch %.5g NCHW, %.5g NHWC", m.model, r.ImagesPerSec, t["nchw"].ImagesPerSec, t["nhwc"].ImagesPerSec)
-		f.Ours = append(f.Ours, r)
-		f.Others = append(f.Others, others)
-		for _, layout := range layouts {
-			f.Torch[layout] = append(f.Torch[layout], t[layout])
-		}
+		tried = slices.DeleteFunc(tried, func(t torchSetting) bool {
+			return slices.Max(f.rates(t.name)) < hopeless*report.Median(f.best())
+		})
 	}
 	return report.WriteRaw(s.path("steps", m.model), f)
 }
 
-// alternation measures each side once; others is the worst of the three.
-func (s settings) alternation(ctx context.Context, m subject, ours []string) (r bench.StepResult, t map[string]torchStep, others float64, err error) {
-	t = map[string]torchStep{}
-	if r, others, err = report.One[bench.StepResult](ctx, s.machine(), ours...); err != nil {
-		return r, t, 0, err
+// hopeless is the share of the best setting's speed below which a setting is not measured again.
+const hopeless = 0.8
+
+// alternation measures our step and each of PyTorch's settings once.
+func (s settings) alternation(ctx context.Context, m subject, tried []torchSetting, f *stepsFile) error {
+	r, others, err := report.One[bench.StepResult](ctx, s.machine(), s.step(m)...)
+	if err != nil {
+		return err
 	}
-	for _, layout := range layouts {
-		v, o, err := report.One[torchStep](ctx, s.machine(), s.program("bench_train.py", "--model", m.torch, "--batch", fmt.Sprint(m.batch),
-			"--reps", "3", "--seconds", fmt.Sprint(secondsOf(m)/3), "--layout", layout)...)
+	for _, t := range tried {
+		command := s.program("bench_train.py", "--model", m.torch, "--batch", fmt.Sprint(m.batch), "--reps", "3", "--seconds", fmt.Sprint(secondsOf(m)/3))
+		v, o, err := report.One[torchStep](ctx, s.machine(), append(command, t.flags...)...)
 		if err != nil {
-			return r, t, 0, err
+			return err
 		}
-		t[layout], others = v, max(others, o)
+		report.Progress("%s: %.5g images/s, PyTorch %.5g (%s)", m.model, r.ImagesPerSec, v.ImagesPerSec, t.name)
+		f.Torch[t.name], others = append(f.Torch[t.name], v), max(others, o)
 	}
-	return r, t, others, nil
+	f.Ours, f.Others = append(f.Ours, r), append(f.Others, others)
+	return nil
 }
 
 // kernels is the command that measures a model's layers.

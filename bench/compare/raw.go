@@ -25,7 +25,7 @@ type stepsFile struct {
 	Batch   int                    `json:"batch"`
 	Threads int                    `json:"threads"`
 	Ours    []bench.StepResult     `json:"ours"`
-	Torch   map[string][]torchStep `json:"torch"`  // by layout
+	Torch   map[string][]torchStep `json:"torch"`  // by setting
 	Others  []float64              `json:"others"` // cores that other processes used
 }
 
@@ -73,6 +73,33 @@ type errorsFile struct {
 
 // layouts are PyTorch's memory formats.
 var layouts = []string{"nchw", "nhwc"}
+
+// torchSettings are the ways to run PyTorch's step, with their flags.
+var torchSettings = []torchSetting{
+	{"nchw", []string{"--layout", "nchw"}},
+	{"nhwc", []string{"--layout", "nhwc"}},
+	{"compiled", []string{"--layout", "nhwc", "--compile"}},
+}
+
+type torchSetting struct {
+	name  string
+	flags []string
+}
+
+// rates returns PyTorch's images/s with a setting.
+func (f stepsFile) rates(setting string) []float64 {
+	return report.Each(f.Torch[setting], func(r torchStep) float64 { return r.ImagesPerSec })
+}
+
+// best returns the rates with the greatest median, among the settings of all alternations.
+func (f stepsFile) best() (best []float64) {
+	for _, s := range torchSettings {
+		if r := f.rates(s.name); len(r) == len(f.Ours) && (best == nil || report.Median(r) > report.Median(best)) {
+			best = r
+		}
+	}
+	return best
+}
 
 // path is where a raw file is: steps-vgg11-4.json.
 func (s settings) path(part, model string) string {

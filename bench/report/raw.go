@@ -14,6 +14,9 @@ import (
 	"time"
 )
 
+// Python is the interpreter that has PyTorch, from the top of the repository.
+const Python = "bench/torch/python"
+
 // Origin says where and when a raw file's figures come from.
 type Origin struct {
 	Date     string `json:"date"`     // UTC
@@ -22,7 +25,7 @@ type Origin struct {
 	CPUs     int    `json:"cpus"`
 	OS       string `json:"os"`
 	Go       string `json:"go"`
-	Torch    string `json:"torch"` // Debian's package
+	Torch    string `json:"torch"`
 	Command  string `json:"command"`
 }
 
@@ -31,7 +34,7 @@ func NewOrigin(command string) Origin {
 	return Origin{
 		Date: time.Now().UTC().Format("2006-01-02 15:04"), Revision: revision(),
 		CPU: cpu(), CPUs: runtime.NumCPU(), OS: output("uname", "-sr"), Go: runtime.Version(),
-		Torch:   output("dpkg-query", "--show", "--showformat", "${Version}", "python3-torch"),
+		Torch:   output(Python, "-c", "import importlib.metadata as m; print(m.version('torch'))"),
 		Command: command,
 	}
 }

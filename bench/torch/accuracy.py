@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Test accuracy and seconds by epoch on real data; JSON lines.
 
   accuracy.py --data-dir DIR --data mnist --act relu --pool max --lr 0.1 --epochs 10

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Time of each convolution and fully connected layer in PyTorch, in three directions; JSON lines.
 
   coordinator bench kernels --model alexnet -o json > layers.json
@@ -54,7 +53,7 @@ def convolution(n, s):
     stride, pad, groups = [s["StrideH"], s["StrideW"]], [s["PadH"], s["PadW"]], s.get("Groups", 1)
     x = torch.relu(torch.randn(n, s["C"], s["H"], s["W"])).contiguous(memory_format=layout)
     w = torch.randn(s["O"], s["C"] // groups, s["KH"], s["KW"]).contiguous(memory_format=layout)
-    b = torch.randn(s["O"])
+    b = None if s.get("NoBias") else torch.randn(s["O"])
     gy = torch.randn_like(torch.conv2d(x, w, b, stride, pad, 1, groups))
 
     def backward(*mask):
@@ -64,7 +63,7 @@ def convolution(n, s):
     return {
         "forward": lambda: torch.conv2d(x, w, b, stride, pad, 1, groups),
         "backward_data": lambda: backward(True, False, False),
-        "backward_weights": lambda: backward(False, True, True),
+        "backward_weights": lambda: backward(False, True, b is not None),
     }
 
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Throughput of PyTorch's training step (or, with --mode infer, of its forward pass); prints one JSON line.
 
   bench_train.py --model alexnet --threads 2 --batch 32 --seconds 8 --layout nhwc
@@ -20,6 +19,7 @@ ap.add_argument("--seconds", type=float, default=8, help="per repetition; each t
 ap.add_argument("--reps", type=int, default=3)
 ap.add_argument("--mode", default="train", choices=["train", "infer"])
 ap.add_argument("--layout", default="nchw", choices=["nchw", "nhwc"])
+ap.add_argument("--compile", action="store_true", help="with torch.compile, which needs a C++ compiler")
 ap.add_argument("--profile", action="store_true")
 a = ap.parse_args()
 tune(a.threads)
@@ -41,8 +41,10 @@ y = torch.randint(0, 10, (a.batch,))
 if a.layout == "nhwc":
     net = net.to(memory_format=torch.channels_last)
     x = x.contiguous(memory_format=torch.channels_last)
+if a.compile:
+    net = torch.compile(net)
 loss = nn.CrossEntropyLoss()
-sgd = torch.optim.SGD(net.parameters(), lr=0.1, momentum=0)
+sgd = torch.optim.SGD(net.parameters(), lr=0.001, momentum=0)
 
 
 def infer():
@@ -59,13 +61,11 @@ def train():
 net.train(a.mode == "train")
 step = train if a.mode == "train" else infer
 
-begin = time.perf_counter()
 step()
-first, begin = time.perf_counter() - begin, time.perf_counter()
+begin = time.perf_counter()
 for _ in range(3):  # warm up
-    if first > 4 or time.perf_counter() - begin > 2:
-        break
-    step()
+    if time.perf_counter() - begin < 0.5:
+        step()
 if a.profile:
     with torch.profiler.profile() as prof:
         for _ in range(3):

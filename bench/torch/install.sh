@@ -1,15 +1,8 @@
 #!/bin/bash
-# Installs Debian's PyTorch, the OpenBLAS that shares its threads, and Pillow, unless
-# they are there. Called by `make bench-torch` and `make accuracy-torch`.
+# Installs the newest PyTorch from PyPI, and what the comparisons need besides, into a
+# virtual environment: TORCH_VENV, or convoy-torch in the user's cache. ./python runs it.
 set -euo pipefail
 
-packages=(python3-torch libopenblas0-openmp python3-pil)
-dpkg-query --show "${packages[@]}" >/dev/null 2>&1 && exit
-if ! command -v apt-get >/dev/null; then
-	echo "no apt-get to install ${packages[*]} with: install PyTorch for /usr/bin/python3" >&2
-	exit 1
-fi
-sudo=()
-[ "$(id -u)" -eq 0 ] || sudo=(sudo -n)
-"${sudo[@]}" apt-get update -q
-DEBIAN_FRONTEND=noninteractive "${sudo[@]}" apt-get install -qy --no-install-recommends "${packages[@]}"
+venv=${TORCH_VENV:-${XDG_CACHE_HOME:-$HOME/.cache}/convoy-torch}
+[ -x "$venv/bin/pip" ] || python3 -m venv "$venv"
+"$venv/bin/pip" install --quiet --upgrade torch torchvision timm pillow onnx onnxruntime safetensors

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Rounding error of the kernels and of PyTorch, against float64, on the same data; JSON lines.
 
   kernel_error.py DIR --threads T

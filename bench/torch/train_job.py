@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Trains the network of a job as Convoy trains it: the same parameters to begin with, photographs, order and
 settings. Prints one JSON object; progress goes to stderr.
 

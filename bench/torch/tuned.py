@@ -2,20 +2,13 @@
 import os
 import sys
 
-BLAS = "/usr/lib/x86_64-linux-gnu/openblas-openmp"
-
 
 def tune(threads):
-    """Runs this program again, once, in the tuned environment: BLAS on torch's own OpenMP pool (Debian's
-    libopenblas0-openmp), an allocator that keeps its memory, huge pages for the heap. What the caller's
-    environment sets for BLAS and glibc is left alone. Without that BLAS, Debian's torch takes one that is half as
-    fast, so the program ends. Call it before torch is imported."""
+    """Runs this program again, once, in the tuned environment: an allocator that keeps its memory, and huge
+    pages for the heap unless the caller's environment tunes glibc. Call it before torch is imported."""
     if os.environ.get("BENCH_TUNED"):
         return
     env = dict({"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}, **os.environ)
-    if "LD_LIBRARY_PATH" not in env and not os.path.isdir(BLAS):
-        sys.exit(f"no {BLAS}: run bench/torch/install.sh, or name another BLAS's folder in LD_LIBRARY_PATH")
-    env.setdefault("LD_LIBRARY_PATH", BLAS)
     env.update(
         BENCH_TUNED="1",
         OMP_NUM_THREADS=str(threads),

@@ -12,6 +12,7 @@ import (
 
 	"convoy/bench"
 	"convoy/cmd/internal/cli"
+	"convoy/job"
 )
 
 func benchStepCommand() *cobra.Command {
@@ -33,6 +34,9 @@ result is the median of five measurements.`,
 			if !c.Flags().Changed("batch") {
 				o.Batch = bench.DefaultBatch(o.Model)
 			}
+			if examples := job.SuitedTo(o.Model, job.Data{}).MicroBatch; !c.Flags().Changed("micro-batches") {
+				o.MicroBatches = job.MicroBatchesOf(o.Batch, examples)
+			}
 			if err := o.Check(); err != nil {
 				return cli.Usage(err)
 			}
@@ -52,7 +56,7 @@ result is the median of five measurements.`,
 	}
 	c.Flags().StringVar(&o.Model, "model", "lenet-relu", "network to measure")
 	c.Flags().IntVar(&o.Batch, "batch", 0, "examples of a step (default 256, 32 or 8, by model)")
-	c.Flags().IntVar(&o.MicroBatches, "micro-batches", 8, "slices of the batch, a power of two")
+	c.Flags().IntVar(&o.MicroBatches, "micro-batches", 8, "slices of the batch, a power of two; with batch normalisation fewer by default, as in a job")
 	c.Flags().StringVar(&profile, "cpu-profile", "", "write a profile to this file, for go tool pprof")
 	run.flags(c, 5)
 	return c
