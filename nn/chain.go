@@ -143,6 +143,7 @@ func (c *chain) append(b *binder, l Layer, in Shape) error {
 		f.follow(previous)
 	}
 	c.links = append(c.links, link{op: op, name: b.name(), in: in, out: op.out(), learns: b.trained > trained, first: before})
+	c.poolFirst(b)
 	return nil
 }
 

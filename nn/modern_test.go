@@ -18,7 +18,7 @@ var modern = Chain{
 	ReLU{},
 	Residual{
 		Layers:   Chain{Conv{Out: 16, Kernel: 3, Stride: 2, Pad: 1, Groups: 16, NoBias: true}, BatchNorm{}, ReLU6{}, Conv{Out: 24, Kernel: 1, NoBias: true}},
-		Shortcut: Chain{Conv{Out: 24, Kernel: 1, Stride: 2, NoBias: true}, BatchNorm{}},
+		Shortcut: Chain{Conv{Out: 24, Kernel: 1, NoBias: true}, AvgPool{Kernel: 2}, BatchNorm{}},
 	},
 	SiLU{},
 	Dense{Chain{Block{Chain{BatchNorm{}, LeakyReLU{Slope: 0.1}, Conv{Out: 5, Kernel: 3, Pad: 1}}}, Conv{Out: 3, Kernel: 1}}},
@@ -42,7 +42,7 @@ func trainedModern(t *testing.T) (*Net, []float32) {
 
 // TestModernBits pins the gradient and the scores, for whole batches and for their halves.
 func TestModernBits(t *testing.T) {
-	const want = "cfd0375362834c6024233dc7c8f846c407185c46a78b6a0179b881dd31ae904a"
+	const want = "3c631be29119a0945754e653a13c20e83d0d444968a2158a133da46ec98fbd0e"
 	net, params := trainedModern(t)
 	b := batchOf(net, 7, 4)
 	whole, left, right, scores := slices.Clone(params), slices.Clone(params), slices.Clone(params), make([]float32, 7*net.Classes())
@@ -77,7 +77,7 @@ func TestFoldingChangesLittle(t *testing.T) {
 // TestFrozenLayers have the gradient 0, and the others keep theirs.
 func TestFrozenLayers(t *testing.T) {
 	net, params := trainedModern(t)
-	norms := []string{"0.1", "1.1", "1.4", "3.1", "3.downsample.1", "5.0.0"} // these change the function
+	norms := []string{"0.1", "1.1", "1.4", "3.1", "3.downsample.2", "5.0.0"} // these change the function
 	b := batchOf(net, 3, 2)
 	gradientWithout := func(names ...string) (*Net, []float32) {
 		frozen, err := net.Freeze(append(names, norms...)...)
