@@ -251,10 +251,10 @@ func (f File) init() string {
 	return f.Init
 }
 
-// Warnings describes settings that are valid but wasteful with this number of
-// workers.
+// Warnings describes settings that are valid but learn badly, or are wasteful
+// with this number of workers.
 func (f File) Warnings(workers int) []string {
-	var all []string
+	all := f.noisyStatistics()
 	if text := Uneven(f.MicroBatches, workers); text != "" {
 		all = append(all, text)
 	}

@@ -233,7 +233,7 @@ func summaryOf(m models.Model, o summaryOptions) (summary, error) {
 	}
 	s := summary{
 		Model: m.Name, Input: dims(o.input), Classes: net.Classes(), Algorithm: o.algorithm.String(),
-		Params: net.NumParams(), MACs: net.MACs(), Batch: o.batch,
+		Params: net.NumParams() - net.NumStatistics(), MACs: net.MACs(), Batch: o.batch,
 	}
 	if m.Name != job.Listed {
 		own := job.SuitedTo(m.Name, job.Data{})
