@@ -111,6 +111,10 @@ endif
 race: ## what goroutines share under the race detector, long tests shortened
 	CGO_ENABLED=1 go test -vet=off -race -short -timeout $(RACETIME) $(RACE)
 
+.PHONY: networks
+networks: ## the large models too learn, and have one digest on clusters; some minutes
+	TEST_LARGE=1 go test -vet=off -p 1 -parallel 2 -timeout 30m -run 'TestDefaultsLearn|TestNormalisedNetworks' ./internal/test/learning ./internal/test/onehash
+
 .PHONY: first
 first: ## README's first command, and the accuracy it promises
 	tools/first.sh
@@ -128,7 +132,7 @@ fuzz: ## every fuzz target for FUZZTIME (10s)
 MACHINE ?= here
 
 .PHONY: bench-torch
-bench-torch: build ## bench/results: Convoy and PyTorch in turn on two cores, 25 minutes
+bench-torch: build ## bench/results: Convoy and PyTorch in turn on two cores, over an hour
 	bench/torch/install.sh
 	go run ./bench/compare --machine "$(MACHINE)" --models "$(MODELS)" --only "$(PARTS)"
 
@@ -138,6 +142,11 @@ bench-torch: build ## bench/results: Convoy and PyTorch in turn on two cores, 25
 accuracy-torch: build ## losses and accuracy on PHOTOGRAPHS beside PyTorch's
 	bench/torch/install.sh
 	go run ./bench/accuracy --data-dir "$(PHOTOGRAPHS)" examples/cifar-vgg.yaml examples/cifar-nin.yaml examples/cifar-googlenet.yaml
+
+.PHONY: interop
+interop: build ## weights and exported models against PyTorch, timm and onnxruntime
+	bench/torch/install.sh
+	bench/torch/python bench/torch/interop.py
 
 .PHONY: reliability
 reliability: build ## bench/results: what faults and replication cost, beside PyTorch's DDP, an hour

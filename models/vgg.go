@@ -18,15 +18,16 @@ var (
 	vgg19, vgg19BN = vgg("vgg19", "E", 2, 2, 4, 4, 4)
 )
 
-// vgg returns a column as it is, and with batch normalisation after each convolution.
+// vgg returns a column as it is, and with batch normalisation after each convolution. The
+// latter's classifier starts with small weights, as in torchvision.
 func vgg(name, column string, n ...int) (plain, normalised Model) {
-	plain, normalised = vggWith(name, nn.ReLU{}, n), vggWith(name+"-bn", relu(nn.BatchNorm{}), n)
+	plain, normalised = vggWith(name, nn.ReLU{}, nn.He, n), vggWith(name+"-bn", relu(nn.BatchNorm{}), nn.Gaussian(0.01, 0), n)
 	plain.Doc = "VGG (2014), column " + column + "; " + name + "/4 has a quarter of the convolutions' channels; 224×224 images"
 	normalised.Doc = name + " with batch normalisation"
 	return plain, normalised
 }
 
-func vggWith(name string, activation nn.Layer, n []int) Model {
+func vggWith(name string, activation nn.Layer, classifier nn.Init, n []int) Model {
 	convs := func(n, out int) nn.Chain {
 		return slices.Repeat(nn.Chain{nn.Conv{Out: out, Kernel: 3, Pad: 1}, activation}, n)
 	}
@@ -35,8 +36,7 @@ func vggWith(name string, activation nn.Layer, n []int) Model {
 			convs(n[0], 64/d), halve, convs(n[1], 128/d), halve, convs(n[2], 256/d), halve,
 			convs(n[3], 512/d), halve, convs(n[4], 512/d), halve,
 			nn.Flatten{},
-			hidden(4096), hidden(4096),
-			nn.Linear{Out: classes},
+			nn.Chain{hidden(4096), hidden(4096), nn.Linear{Out: classes}}.Initialised(classifier),
 		}.Initialised(nn.He)
 	}
 	return Model{

@@ -3,6 +3,7 @@ package learning
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,10 +24,11 @@ import (
 func TestDefaultsLearn(t *testing.T) {
 	skip.Under(t, skip.Race|skip.Emulation, "trains for minutes there")
 	const batch, test, guessing = 16, 300, 0.16
-	cases := []struct {
+	type training struct {
 		model       string
 		side, steps int
-	}{
+	}
+	cases := []training{
 		{"lenet", 28, 100},
 		{"lenet-relu", 28, 100},
 		{"lenet5", 28, 100},
@@ -39,7 +41,25 @@ func TestDefaultsLearn(t *testing.T) {
 		{"vgg19/8", 32, 100},
 		{"nin", 67, 60},
 		{"googlenet", 32, 48},
+		{"lenet-bn", 28, 100},
+		{"resnet20", 16, 50},
 	}
+	large := []training{
+		{"vgg11-bn/8", 32, 60},
+		{"vgg13-bn/8", 32, 60},
+		{"vgg16-bn/8", 32, 80},
+		{"vgg19-bn/8", 32, 100},
+		{"resnet32", 16, 60},
+		{"resnet56", 16, 100},
+		{"resnet18", 28, 50},
+		{"resnet34", 28, 60},
+		{"resnet50", 28, 120},
+		{"resnet18-d2l", 28, 50},
+		{"densenet-d2l", 32, 50},
+		{"densenet121", 32, 50},
+		{"mobilenet-v2", 32, 150},
+	}
+	cases = append(cases, large...)
 	if len(cases) != len(models.All()) {
 		t.Errorf("%d models are trained, there are %d", len(cases), len(models.All()))
 	}
@@ -47,6 +67,9 @@ func TestDefaultsLearn(t *testing.T) {
 		t.Run(c.model, func(t *testing.T) {
 			if testing.Short() && c.side > 28 {
 				t.Skip("takes seconds")
+			}
+			if slices.Contains(large, c) {
+				skip.Large(t)
 			}
 			t.Parallel()
 			file := fmt.Sprintf("model: %s\ndata: digits\ninput: {resize: %d}\nbatch: %d\nepochs: 1\n", c.model, c.side, batch)

@@ -1,6 +1,5 @@
-// Package skip lets a test say where it is left out, and why. `make test` leaves out
-// none: these are places where tests run so much slower that each has to be worth its
-// price.
+// Package skip lets a test say where it is left out, and why. Under the race detector and
+// under emulation, tests run so much slower that each has to be worth its price.
 package skip
 
 import (
@@ -32,5 +31,13 @@ func Under(t testing.TB, w Where, why string) {
 	t.Helper()
 	if w.On() {
 		t.Skip(why)
+	}
+}
+
+// Large skips the test of a large model, unless `make networks` runs it.
+func Large(t testing.TB) {
+	t.Helper()
+	if os.Getenv("TEST_LARGE") == "" {
+		t.Skip("a smaller model has the same layers; `make networks` tests this one")
 	}
 }
