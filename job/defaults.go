@@ -191,7 +191,7 @@ func (f *File) SuitData(d Data) {
 	if !f.suited {
 		return
 	}
-	s := SuitedTo(f.Model, d)
+	s := f.Weights.suit(SuitedTo(f.Model, d))
 	if _, named := suited[family(f.Model)]; named && d.Train > 0 && !f.given("batch") {
 		f.Batch = max(batchFor(d), f.MicroBatches, 2*s.MicroBatch)
 	}
@@ -228,9 +228,9 @@ func (f *File) given(key string) bool {
 
 // Unsuited returns the overrides, KEY=VALUE, that would change a recipe's
 // settings to those that suit its network. It returns none if the recipe has
-// them already, or if the job continues from the state of another job.
+// them already, or if the job starts from another job or from given weights.
 func (r Recipe) Unsuited() []string {
-	if r.Schedule.Start != (Start{}) {
+	if r.Stored() != (Start{}) {
 		return nil
 	}
 	s, lr := r.Optimizer.suit(SuitedTo(r.Model, r.Data), r.Batch)

@@ -45,6 +45,22 @@ func (r Recipe) LoadedFor() string {
 	return digest.Of(append(part.Canonical(), r.Weights.From...)).String()[:16]
 }
 
+// fineTuning holds the settings for given weights in a network whose own settings do not clip
+// gradients. Those of a new head are large enough to destroy the weights.
+var fineTuning = Suited{LR: 0.05, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitAuto}
+
+// suit adapts a network's settings to given weights. weights.Load chooses the normalisation.
+func (w Weights) suit(s Suited) Suited {
+	if w.From == "" {
+		return s
+	}
+	if s.ClipNorm == 0 {
+		s = fineTuning
+	}
+	s.Normalize, s.Low, s.High = NormalizeAuto, 0, 0
+	return s
+}
+
 var weightsKeys = []key{
 	textKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom),
 	{path: "model.freeze", set: setFreeze, check: func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }},
