@@ -86,6 +86,9 @@ func (e changedError) Error() string {
 // errForeign describes a safetensors file of another program. Such a file does not say which
 // network its tensors belong to, or what it was trained on.
 func errForeign(h *header) error {
+	if h.Meta["recipe"] != "" && h.Meta["digest"] != "" {
+		return errors.New("no checkpoint but a file that `model export` wrote for other programs: name the run that it came from" + asWeights)
+	}
 	const named = 3
 	about := "without tensors"
 	for i, t := range h.Tensors[:min(named, len(h.Tensors))] {

@@ -54,18 +54,21 @@ func layersIn(tensors []checkpoint.Named) (layers []*layer) {
 	return layers
 }
 
-// layersOf returns the layers of a network that have tensors. Their values are windows of
-// params.
-func layersOf(net *nn.Net, params []float32) []*layer {
-	var tensors []checkpoint.Named
+func tensorsOf(net *nn.Net, params []float32) (tensors []checkpoint.Named) {
 	for _, t := range net.Tensors() {
 		tensors = append(tensors, checkpoint.NewNamed(t.Name, t.Dims, params[t.Offset:][:t.Len]))
 	}
+	return tensors
+}
+
+// layersOf returns the layers of a network that have tensors. Their values are windows of
+// params.
+func layersOf(net *nn.Net, params []float32) []*layer {
 	infos := map[string]nn.Info{}
 	for _, i := range net.Layers() {
 		infos[i.Name] = i
 	}
-	layers, head := layersIn(tensors), true
+	layers, head := layersIn(tensorsOf(net, params)), true
 	for i, l := range slices.Backward(layers) {
 		dims := l.dims()
 		head = head && dims[0] == net.Classes()

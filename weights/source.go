@@ -15,7 +15,6 @@ import (
 	"convoy/internal/inspect"
 	"convoy/job"
 	"convoy/models"
-	"convoy/nn"
 )
 
 // Source is weights, and what is known about their training.
@@ -31,6 +30,7 @@ type Source struct {
 const (
 	recipeKey  = "recipe"
 	classesKey = "classes"
+	inputKey   = "input"
 )
 
 // Open reads the weights of a run's folder, a checkpoint, any other safetensors file, or a
@@ -61,36 +61,16 @@ func Open(path string) (*Source, error) {
 }
 
 func sourceOf(t *inspect.Trained) (*Source, error) {
-	_, tensors, err := withoutAuxiliary(t)
+	p, err := predictorOf(t)
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{Weights: checkpoint.Weights{Tensors: tensors, Ordered: true}}
+	s := &Source{Weights: checkpoint.Weights{Tensors: tensorsOf(p.net, p.params), Ordered: true}}
 	if t.Manifest() != nil {
 		s.Classes = t.ClassNames()
 	}
 	s.input, err = models.InputOf(t.Recipe)
 	return s, err
-}
-
-// withoutAuxiliary returns the network that makes predictions, and its tensors.
-func withoutAuxiliary(t *inspect.Trained) (*nn.Net, []checkpoint.Named, error) {
-	r := t.Recipe
-	r.Auxiliary, r.Weights = false, job.Weights{}
-	net, err := models.ForRecipe(r)
-	if err != nil {
-		return nil, nil, err
-	}
-	var tensors []checkpoint.Named
-	names := net.Tensors()
-	for _, l := range layersOf(t.Net, t.Params) {
-		for _, x := range l.tensors {
-			if !l.auxiliary {
-				tensors = append(tensors, checkpoint.NewNamed(names[len(tensors)].Name, x.dims, x.values))
-			}
-		}
-	}
-	return net, tensors, nil
 }
 
 // Meet tells the source which data set it was trained on.

@@ -16,8 +16,9 @@ func modelCommand() *cobra.Command {
 	return cli.Group("model", "Show the models, and use trained networks",
 		`These commands need no cluster. list and summary show the models that a job file
 or `+"`train --model`"+` can name. predict, eval and features use a trained network:
-the folder of a run, or a checkpoint.`,
-		modelListCommand(), modelSummaryCommand(), modelPredictCommand(), modelEvalCommand(), modelFeaturesCommand())
+the folder of a run, or a checkpoint. export writes one for other programs, and
+also takes a cluster's job.`,
+		modelListCommand(), modelSummaryCommand(), modelPredictCommand(), modelEvalCommand(), modelFeaturesCommand(), modelExportCommand())
 }
 
 // dataChoice has the flags that name a data set for a trained network.

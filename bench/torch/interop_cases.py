@@ -1,0 +1,111 @@
+"""The networks that interop.py checks."""
+import collections
+import functools
+
+import timm
+import torch
+import torchvision
+from torch import nn
+
+import models
+
+CLASSES = 4  # `model predict` prints at most five
+
+# Convoy's model gets its weights from source(), and target() loads them back. Both are optional.
+Case = collections.namedtuple("Case", "model side source target saved flags", defaults=(None, None, "safetensors", ()))
+
+
+def vision(name):
+    return functools.partial(torchvision.models.get_model, name, num_classes=CLASSES)
+
+
+def of_timm(name):
+    return functools.partial(timm.create_model, name, num_classes=CLASSES)
+
+
+def both(model, side, network, saved="safetensors"):
+    return Case(model, side, network, network, saved)
+
+
+def listed(layers):
+    return "{layers: [%s]}" % ", ".join("{type: %s}" % " ".join(layer.split()) for layer in layers.split(";"))
+
+
+def small_vgg():
+    """torchvision's, for images of 32×32."""
+    with torch.device("meta"):
+        net = vision("vgg11_bn")()
+    net.avgpool, net.classifier[0] = nn.Identity(), nn.Linear(512, 4096)
+    for m in net.to_empty(device="cpu").modules():
+        if hasattr(m, "reset_parameters"):
+            m.reset_parameters()
+    return net
+
+
+def nin():
+    return models.nin(3, CLASSES)
+
+
+def nested_nin():
+    """With the blocks and names of the book."""
+    f = list(nin())
+    blocks = [nn.Sequential(*f[i:i + 6]) for i in (0, 7, 14, 22)]
+    net = nn.Sequential(blocks[0], f[6], blocks[1], f[13], blocks[2], *f[20:22], blocks[3], *f[28:])
+    return nn.Sequential(collections.OrderedDict(net=net))
+
+
+class BookResidual(nn.Module):
+    def __init__(self, n, out):
+        super().__init__()
+        self.conv1, self.conv2 = nn.Conv2d(n, out, 3, out // n, 1), nn.Conv2d(out, out, 3, 1, 1)
+        self.conv3 = nn.Conv2d(n, out, 1, 2) if out != n else nn.Identity()
+        self.bn1, self.bn2 = nn.BatchNorm2d(out), nn.BatchNorm2d(out)
+
+    def forward(self, x):
+        return (self.bn2(self.conv2(self.bn1(self.conv1(x)).relu())) + self.conv3(x)).relu()
+
+
+def numbered_resnet():
+    """The book's ResNet-18 with numbers instead of names. Its blocks define their layers in another order than ours."""
+    stem = nn.Sequential(nn.Conv2d(3, 64, 7, 2, 3), nn.BatchNorm2d(64), nn.ReLU(), nn.MaxPool2d(3, 2, 1))
+    stages = [nn.Sequential(BookResidual(max(64, n // 2), n), BookResidual(n, n)) for n in (64, 128, 256, 512)]
+    return nn.Sequential(stem, *stages, nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(512, CLASSES))
+
+
+def layers():
+    shift = nn.BatchNorm2d(8)
+    shift.weight.requires_grad_(False)
+    return nn.Sequential(
+        nn.Conv2d(3, 24, 2, bias=False), nn.GELU(), nn.GroupNorm(3, 24, 0.01), nn.SiLU(), nn.LocalResponseNorm(4, 2, 0.75, 1),
+        nn.Conv2d(24, 8, 3, groups=2), shift, nn.LeakyReLU(0.2), nn.LocalResponseNorm(3, 2, 0.5, 2), nn.AvgPool2d(3, 2, 1),
+        nn.GELU("tanh"), nn.Tanh(), nn.Flatten(), nn.Linear(200, CLASSES, bias=False), models.Multiply(0.5))
+
+
+LAYERS = listed(f"""whiten, kernel: 2; gelu; groupnorm, groups: 3, epsilon: 0.01; silu; lrn, size: 4, alpha: 2, beta: 0.75, k: 1;
+    conv, out: 8, kernel: 3, groups: 2; batchnorm, scale: false; leaky_relu, slope: 0.2; lrn, size: 3, alpha: 2, beta: 0.5, k: 2;
+    avgpool, kernel: 3, stride: 2, padding: 1; gelu, tanh: true; tanh; flatten; linear, out: {CLASSES}, bias: false; multiply, factor: 0.5""")
+
+# PyTorch has no such layers, or does not mix vectors and maps.
+ODD_LAYERS = listed(f"""conv, out: 3, kernel: 3, table: XX./.XX/X..; subsample; scaled_tanh; subsample, max: true; flatten;
+    residual, layers: [{{type: conv, out: 15, kernel: 1}}], shortcut: [{{type: widen, out: 15}}];
+    dense_block, layers: [{{type: linear, out: 3}}]; linear, out: {CLASSES}; groupnorm, groups: 1""")
+
+CASES = {
+    "resnet18": both("resnet18", 48, vision("resnet18"), "pt"),
+    "resnet50-timm": Case("resnet50", 48, of_timm("resnet50"), vision("resnet50")),
+    "densenet121": both("densenet121", 48, vision("densenet121"), "legacy"),
+    "mobilenet-v2": both("mobilenet-v2", 48, vision("mobilenet_v2")),
+    "mobilenet-v2-timm": Case("mobilenet-v2", 48, of_timm("mobilenetv2_100")),
+    "vgg11-bn": both("vgg11-bn", 32, small_vgg),
+    "nin-d2l": Case("nin", 67, nested_nin, nin),
+    "googlenet-d2l": Case("googlenet", 80, lambda: models.googlenet(3, CLASSES), flags=["--auxiliary"]),
+    "resnet18-d2l": Case("resnet18-d2l", 48, numbered_resnet, saved="pt"),
+    "layers": both(LAYERS, 12, layers),
+    "odd-layers": Case(ODD_LAYERS, 12, flags=["--normalize", "imagenet"]),
+    "resnet20": Case("resnet20", 17),
+    "densenet-d2l": Case("densenet-d2l", 32),
+    "lenet-bn": Case("lenet-bn", 28),
+    # Untrained, their penalties are so close together that the range is no measure.
+    "lenet5": Case("lenet5", 28, flags=["--epochs", 40]),
+    "lenet5-codes": Case("lenet5-codes", 28, flags=["--epochs", 40, "--normalize", "auto"]),
+}

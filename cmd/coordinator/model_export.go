@@ -1,0 +1,100 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/checkpoint"
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/data"
+	"convoy/weights"
+)
+
+// exportFlags are the flags of `model export`.
+type exportFlags struct {
+	format, out string
+	data        dataChoice
+	cluster     remote
+}
+
+func modelExportCommand() *cobra.Command {
+	var f exportFlags
+	c := &cobra.Command{
+		Use:   "export RUN|JOB|FILE",
+		Short: "Write a trained network for ONNX runtimes or PyTorch",
+		Long: `Writes the network of a run's folder, a cluster's job or a checkpoint for other
+programs. An ONNX file has the whole network, for batches of any size. A
+safetensors file has the state_dict that PyTorch expects. The metadata of both
+has the names of the classes, and says how to prepare an image. The file appears
+only once it is complete.`,
+		Example: `  coordinator model export runs/resnet18-1 -o pets.onnx
+  coordinator model export resnet18-k3v9qa --format safetensors -o pets.safetensors`,
+		Args: one("the folder of a run, a cluster's job or a checkpoint"),
+		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
+	}
+	c.Flags().StringVar(&f.format, "format", "", "onnx or safetensors (default: by the ending of --out)")
+	c.Flags().StringVarP(&f.out, "out", "o", "", "file to write")
+	f.data.flags(c, "the run's own")
+	f.cluster.flags(c, client.DefaultTimeout)
+	return c
+}
+
+func (f *exportFlags) run(c *cobra.Command, name string) error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	if !onDisk(name) && !fileName.MatchString(name) {
+		return f.cluster.withModel(c, name, func(path string, m data.Manifest) error { return f.write(c, path, &m) })
+	}
+	switch set, err := f.data.open(); {
+	case err != nil:
+		return err
+	case set != nil:
+		return f.write(c, name, &set.Manifest)
+	}
+	return f.write(c, name, nil)
+}
+
+// check checks the flags and settles the format.
+func (f *exportFlags) check() error {
+	formats := []string{weights.ONNX, weights.Safetensors}
+	ending := strings.ToLower(strings.TrimPrefix(filepath.Ext(f.out), "."))
+	f.format = cmp.Or(strings.ToLower(f.format), ending)
+	switch {
+	case f.out == "":
+		return cli.Usagef("no file to write: name it with -o, such as -o network.%s", cmp.Or(f.format, weights.ONNX))
+	case !slices.Contains(formats, f.format):
+		return cli.Usagef("format %q: give --format onnx or safetensors, or a file with that ending", f.format)
+	case slices.Contains(formats, ending) && ending != f.format:
+		return cli.Usagef("--format %s contradicts the ending of %s: change one of them", f.format, cli.Quote(f.out))
+	}
+	if info, err := os.Stat(f.out); err == nil && !info.Mode().IsRegular() {
+		return cli.Usagef("%s is a folder or a device: name a file", cli.Quote(f.out))
+	}
+	if _, err := checkpoint.Recipe(f.out); err == nil {
+		return cli.Usagef("%s is a checkpoint, and no run can continue from an exported file: name another file", cli.Quote(f.out))
+	}
+	return nil
+}
+
+func (f *exportFlags) write(c *cobra.Command, path string, m *data.Manifest) error {
+	file, notes, err := weights.Export(path, f.format, m)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	if err := writeFile(f.out, file); err != nil {
+		return cli.Usagef("write %s: %w: name a file in a folder that can be written and has room", cli.Quote(f.out), err)
+	}
+	if err := printNotes(c.ErrOrStderr(), notes); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s, %.1f MB\n", data.Printable(f.out), f.format, float64(len(file))/1e6)
+	return err
+}

@@ -1,0 +1,226 @@
+package onnx
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"convoy/nn"
+)
+
+// defaultEpsilon is that of normalisations that give none.
+const defaultEpsilon = 1e-5
+
+// layer adds the nodes of any layer. It has the rules for layers that consist of others.
+func (g *graph) layer(l nn.Layer, x value) value {
+	if g.err != nil {
+		return x
+	}
+	switch l := l.(type) {
+	case nn.Chain:
+		for _, inner := range l {
+			x = g.layer(inner, x)
+		}
+		return x
+	case nn.Named:
+		return g.layer(l.Layer, x)
+	case nn.Block:
+		return g.layer(l.Layers, x)
+	case nn.Inception:
+		return g.layer(nn.Chain{l}.Initialised(nn.Init{}), x) // which spells out its branches
+	case nn.Branches:
+		var ends []value
+		for _, branch := range l {
+			ends = append(ends, g.layer(branch, x))
+		}
+		return g.concat(ends...)
+	case nn.Residual:
+		y := g.maps(g.layer(l.Layers, x))
+		return g.apply("Add", y, g.maps(g.layer(l.Shortcut, x)).name)
+	case nn.Dense:
+		return g.grow(l.Layers, x)
+	}
+	return g.single(l, x)
+}
+
+// grow adds the output of each member of a dense block to the channels of x.
+func (g *graph) grow(l nn.Layer, x value) value {
+	switch l := l.(type) {
+	case nn.Named:
+		return g.grow(l.Layer, x)
+	case nn.Chain:
+		for _, member := range l {
+			x = g.grow(member, x)
+		}
+		return x
+	}
+	return g.concat(x, g.layer(l, x))
+}
+
+// single has the rules for layers that combine values.
+func (g *graph) single(l nn.Layer, x value) value {
+	switch l := l.(type) {
+	case nn.Conv:
+		return g.conv(l, x)
+	case nn.Whiten:
+		return g.conv(nn.Conv{Out: 2 * x.C * l.Kernel * l.Kernel, Kernel: l.Kernel, NoBias: true}, x)
+	case nn.Linear:
+		x = g.node("Gemm", g.vector(x), g.withBias(g.parameter(), l.NoBias), integer("transB", 1))
+		x.C = l.Out
+		return x
+	case nn.MaxPool:
+		return g.window("MaxPool", x, l.Kernel, cmp.Or(l.Stride, l.Kernel), l.Pad, nil)
+	case nn.AvgPool:
+		return g.window("AveragePool", x, l.Kernel, cmp.Or(l.Stride, l.Kernel), l.Pad, nil, integer("count_include_pad", 1))
+	case nn.GlobalAvgPool:
+		x.H, x.W = 1, 1
+		return g.apply("GlobalAveragePool", g.maps(x))
+	case nn.Subsample:
+		if l.Max {
+			return g.affine(g.layer(nn.MaxPool{Kernel: 2}, x))
+		}
+		return g.affine(g.times(g.layer(nn.AvgPool{Kernel: 2}, x), 4))
+	case nn.Flatten:
+		return g.vector(x)
+	case nn.Widen:
+		before := (l.Out - x.C) / 2
+		x = g.apply("Pad", g.layer(nn.MaxPool{Kernel: 1, Stride: l.Stride}, x), g.indices(0, before, 0, 0, 0, l.Out-x.C-before, 0, 0))
+		x.C = l.Out
+		return x
+	case nn.BatchNorm:
+		return g.batchNorm(l, x)
+	case nn.GroupNorm:
+		plain := []string{g.filled(l.Groups, 1), g.filled(l.Groups, 0)}
+		x = g.node("InstanceNormalization", g.reshape(x, l.Groups, x.Len()/l.Groups), plain, number("epsilon", cmp.Or(l.Epsilon, defaultEpsilon)))
+		return g.affine(g.reshape(x, x.C, x.H, x.W))
+	case nn.LRN:
+		return g.lrn(l, g.maps(x))
+	case nn.RBF:
+		return g.rbf(l, x)
+	}
+	return g.elementwise(l, x)
+}
+
+// elementwise has the rules for layers that take each value by itself.
+func (g *graph) elementwise(l nn.Layer, x value) value {
+	switch l := l.(type) {
+	case nn.Dropout:
+		return x
+	case nn.ReLU:
+		return g.apply("Relu", x)
+	case nn.ReLU6:
+		return g.apply("Clip", x, g.scalar(0), g.scalar(6))
+	case nn.LeakyReLU:
+		return g.node("LeakyRelu", x, nil, number("alpha", l.Slope))
+	case nn.Sigmoid:
+		return g.apply("Sigmoid", x)
+	case nn.SiLU:
+		return g.apply("Mul", g.apply("Sigmoid", x), x.name)
+	case nn.Tanh:
+		return g.apply("Tanh", x)
+	case nn.ScaledTanh:
+		return g.times(g.apply("Tanh", g.times(x, 2./3)), 1.7159)
+	case nn.GELU:
+		return g.times(g.apply("Mul", x, g.apply("Add", g.erf(l, x), g.scalar(1)).name), 0.5)
+	case nn.Multiply:
+		return g.times(x, l.Factor)
+	}
+	g.err = fmt.Errorf("layer %v has no form in ONNX: export the network as safetensors", l)
+	return x
+}
+
+// erf is erf(x/√2), or GELU's approximation of it.
+func (g *graph) erf(l nn.GELU, x value) value {
+	if !l.Tanh {
+		return g.apply("Erf", g.apply("Div", x, g.scalar(math.Sqrt2)))
+	}
+	cube := g.times(g.apply("Pow", x, g.scalar(3)), 0.044715)
+	return g.apply("Tanh", g.times(g.apply("Add", x, cube.name), math.Sqrt2/math.SqrtPi))
+}
+
+func (g *graph) times(x value, factor float32) value { return g.apply("Mul", x, g.scalar(factor)) }
+
+// affine scales and shifts each channel by the next two tensors.
+func (g *graph) affine(x value) value {
+	x = g.apply("Mul", x, g.parameter(x.C, 1, 1))
+	return g.apply("Add", x, g.parameter(x.C, 1, 1))
+}
+
+func (g *graph) concat(parts ...value) value {
+	x, others := g.maps(parts[0]), []string{}
+	for _, p := range parts[1:] {
+		x.C, others = x.C+p.C, append(others, g.maps(p).name)
+	}
+	return g.node("Concat", x, others, integer("axis", 1))
+}
+
+// window is node for an operator that slides a square over maps.
+func (g *graph) window(op string, x value, kernel, stride, pad int, more []string, attributes ...message) value {
+	attributes = append(attributes, integers("kernel_shape", kernel, kernel), integers("strides", stride, stride), integers("pads", pad, pad, pad, pad))
+	x = g.node(op, g.maps(x), more, attributes...)
+	x.H, x.W = (x.H+2*pad-kernel)/stride+1, (x.W+2*pad-kernel)/stride+1
+	return x
+}
+
+func (g *graph) withBias(weights string, none bool) []string {
+	if none {
+		return []string{weights}
+	}
+	return []string{weights, g.parameter()}
+}
+
+func (g *graph) conv(l nn.Conv, x value) value {
+	x = g.window("Conv", x, l.Kernel, cmp.Or(l.Stride, 1), l.Pad, g.withBias(g.kernels(l), l.NoBias), integer("group", cmp.Or(l.Groups, 1)))
+	x.C = l.Out
+	return x
+}
+
+// kernels stores the weights of a convolution. Those that its table leaves out are zeros.
+func (g *graph) kernels(l nn.Conv) string {
+	if l.Table == nil {
+		return g.parameter()
+	}
+	t, connected := g.next()
+	in, area := len(l.Table), l.Kernel*l.Kernel
+	all := make([]float32, l.Out*in*area)
+	for i := range l.Out * in {
+		if l.Table[i%in][i/in] == 'X' {
+			connected = connected[copy(all[i*area:][:area], connected):]
+		}
+	}
+	return g.store(t.Name, all, l.Out, in, l.Kernel, l.Kernel)
+}
+
+func (g *graph) batchNorm(l nn.BatchNorm, x value) value {
+	var tensors []string // scale, shift, mean, variance
+	if l.NoScale {
+		tensors = append(tensors, g.filled(x.C, 1))
+	}
+	for len(tensors) < 4 {
+		tensors = append(tensors, g.parameter())
+	}
+	return g.node("BatchNormalization", x, tensors, number("epsilon", cmp.Or(l.Epsilon, defaultEpsilon)))
+}
+
+// lrn uses ONNX's operator where runtimes accept it. For even sizes its window is not PyTorch's.
+func (g *graph) lrn(l nn.LRN, x value) value {
+	if l.Size%2 == 1 && l.Alpha > 0 && l.Beta > 0 {
+		return g.node("LRN", x, nil, integer("size", l.Size), number("alpha", l.Alpha), number("beta", l.Beta), number("bias", l.K))
+	}
+	squares := g.reshape(g.apply("Mul", x, x.name), 1, x.C, x.H*x.W)
+	means := g.node("AveragePool", squares, nil, integers("kernel_shape", l.Size, 1), integers("pads", l.Size/2, 0, (l.Size-1)/2, 0), integer("count_include_pad", 1))
+	base := g.apply("Add", g.times(g.reshape(means, x.C, x.H, x.W), l.Alpha), g.scalar(l.K))
+	return g.apply("Div", x, g.apply("Pow", base, g.scalar(l.Beta)).name)
+}
+
+// rbf negates the penalties, so that the greatest output is the answer as with logits.
+func (g *graph) rbf(l nn.RBF, x value) value {
+	codes := slices.Concat(l.Codes...)
+	if l.Trainable {
+		_, codes = g.next()
+	}
+	d := g.apply("Sub", g.reshape(x, 1, x.C), g.store(g.name("codes"), codes, l.Out, x.C))
+	d.C, d.flat = l.Out, true
+	return g.apply("Neg", g.node("ReduceSumSquare", d, nil, integers("axes", 2), integer("keepdims", 0)))
+}

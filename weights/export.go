@@ -1,0 +1,133 @@
+package weights
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"gorgonia.org/tensor"
+
+	"convoy/checkpoint"
+	"convoy/data"
+	"convoy/internal/inspect"
+	"convoy/internal/onnx"
+	"convoy/job"
+	"convoy/models"
+)
+
+// The formats of Export.
+const (
+	ONNX        = "onnx"
+	Safetensors = "safetensors"
+)
+
+// Export returns the network of a run's folder or a checkpoint as a file for other programs,
+// and notes for the user. m describes the data that it was trained on; nil takes that from the
+// run's folder.
+func Export(path, format string, m *data.Manifest) (file []byte, notes []string, err error) {
+	t, err := inspect.Open(path)
+	if err == nil && m != nil {
+		err = t.Meet(*m)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	p, err := predictorOf(t)
+	if err != nil {
+		return nil, nil, err
+	}
+	in, err := inputOf(t)
+	if err != nil {
+		return nil, nil, err
+	}
+	values := map[string]any{inputKey: in, classesKey: t.ClassNames()}
+	if m == nil && t.Manifest() == nil {
+		delete(values, classesKey)
+		notes = append(notes, "the file has no names of classes, because the checkpoint is outside its run's folder: name the data set with --data")
+	}
+	if e := t.Recipe.Evaluation; e.Flip || e.Shift > 0 {
+		notes = append(notes, "the exported network sees each image once, without evaluation.flip and evaluation.shift")
+	}
+	meta := map[string]string{recipeKey: string(t.Recipe.Canonical()), "digest": t.Digest.String()}
+	for key, v := range values {
+		text, err := json.Marshal(v)
+		if err != nil {
+			return nil, nil, err
+		}
+		meta[key] = string(text)
+	}
+	file, err = p.encode(format, meta)
+	return file, notes, err
+}
+
+func (p predictor) encode(format string, meta map[string]string) ([]byte, error) {
+	switch format {
+	case ONNX:
+		return onnx.Encode(p.model.Layers(p.net.Classes()), p.net, p.params, meta)
+	case Safetensors:
+		meta["format"] = "pt" // Hugging Face's libraries require it
+		b := bytes.NewBuffer(make([]byte, 0, 4*len(p.params)+1<<18))
+		err := checkpoint.WriteWeights(b, checkpoint.Weights{Tensors: p.stateDict(), Meta: meta})
+		return b.Bytes(), err
+	}
+	return nil, fmt.Errorf("format %q: want %s or %s", format, ONNX, Safetensors)
+}
+
+// stateDict returns the tensors that the same network has in PyTorch.
+func (p predictor) stateDict() []checkpoint.Named {
+	spell := strings.Clone
+	if strings.HasPrefix(p.model.Name, "vgg") {
+		spell = sectioned(p.net)
+	}
+	var counters, tensors []checkpoint.Named
+	for _, l := range layersOf(p.net, p.params) {
+		prefix := spell(l.name) + "."
+		if l.tensor("running_mean") != nil {
+			counters = append(counters, checkpoint.Named{Name: prefix + counter, Value: tensor.New(tensor.FromScalar(int64(0)))})
+			if l.tensor("weight") == nil { // PyTorch has no shift without a scale
+				l.tensors = append(l.tensors, array{"weight", l.dims(), slices.Repeat([]float32{1}, l.dims()[0])})
+			}
+		}
+		for _, a := range l.tensors {
+			tensors = append(tensors, checkpoint.NewNamed(prefix+a.name, a.dims, a.values))
+		}
+	}
+	return append(counters, tensors...) // wider types first, so that all are aligned
+}
+
+// input says how an image becomes the network's input: resize it, add a border of pixel value
+// 0, and compute (pixel ÷ 255 − mean) ÷ std.
+type input struct {
+	Channels int       `json:"channels"`
+	Height   int       `json:"height"`
+	Width    int       `json:"width"`
+	Pad      int       `json:"pad"`
+	Mean     []float64 `json:"mean"`
+	Std      []float64 `json:"std"`
+}
+
+func inputOf(t *inspect.Trained) (input, error) {
+	given, err := models.InputOf(t.Recipe)
+	if err != nil {
+		return input{}, err
+	}
+	d := t.Recipe.Data
+	all := func(v float64) []float64 { return slices.Repeat([]float64{v}, d.Channels) }
+	in := input{Channels: d.Channels, Pad: given.Pad, Mean: all(0), Std: all(1)}
+	in.Height, in.Width = given.Resized(d)
+	switch given.Normalize {
+	case job.NormalizeRange:
+		low, high := float64(given.Low), float64(given.High)
+		in.Mean, in.Std = all(low/(low-high)), all(1/(high-low))
+	case job.NormalizeImageNet:
+		in.Mean, in.Std, err = data.ImageNetMoments(d.Channels)
+	case job.NormalizeSet:
+		if t.Manifest() == nil {
+			return in, fmt.Errorf("the network's inputs are normalised by data set %s, and the checkpoint is outside its run's folder: name that data set with --data", d.Name)
+		}
+		in.Mean, in.Std = t.Manifest().Moments()
+	}
+	return in, err
+}
