@@ -235,6 +235,7 @@ func (x *ListResponse) GetMore() bool {
 type JobRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Best          bool                   `protobuf:"varint,2,opt,name=best,proto3" json:"best,omitempty"` // for Model: the best checkpoint instead of the newest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -274,6 +275,13 @@ func (x *JobRequest) GetJob() string {
 		return x.Job
 	}
 	return ""
+}
+
+func (x *JobRequest) GetBest() bool {
+	if x != nil {
+		return x.Best
+	}
+	return false
 }
 
 // TurnRequest names the turn in the job status that the caller has seen. If the
@@ -1054,7 +1062,7 @@ type JobStatus struct {
 	Job                string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Name               string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Phase              Phase                  `protobuf:"varint,3,opt,name=phase,proto3,enum=convoy.v1.Phase" json:"phase,omitempty"`
-	Reason             string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                           // why the job failed, or what it is waiting for
+	Reason             string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                           // why the job failed or stopped early, or what it is waiting for
 	Recipe             string                 `protobuf:"bytes,5,opt,name=recipe,proto3" json:"recipe,omitempty"`                           // canonical JSON
 	RecipeHash         string                 `protobuf:"bytes,6,opt,name=recipe_hash,json=recipeHash,proto3" json:"recipe_hash,omitempty"` // 64 hex digits
 	Step               uint64                 `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`                              // steps done, including evaluations
@@ -1080,11 +1088,14 @@ type JobStatus struct {
 	JobFile            string                 `protobuf:"bytes,27,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`                            // the resolved job file
 	CheckpointSha256   string                 `protobuf:"bytes,28,opt,name=checkpoint_sha256,json=checkpointSha256,proto3" json:"checkpoint_sha256,omitempty"` // digest of the newest recorded checkpoint
 	CheckpointStep     uint64                 `protobuf:"varint,29,opt,name=checkpoint_step,json=checkpointStep,proto3" json:"checkpoint_step,omitempty"`
-	TestTop5           float64                `protobuf:"fixed64,30,opt,name=test_top5,json=testTop5,proto3" json:"test_top5,omitempty"`           // in the last evaluation, 0 to 1
-	HasTestTop5        bool                   `protobuf:"varint,31,opt,name=has_test_top5,json=hasTestTop5,proto3" json:"has_test_top5,omitempty"` // false if there are at most 5 classes
-	Turn               uint64                 `protobuf:"varint,32,opt,name=turn,proto3" json:"turn,omitempty"`                                    // how often the job was paused or resumed
-	Scaling            string                 `protobuf:"bytes,33,opt,name=scaling,proto3" json:"scaling,omitempty"`                               // for people: what a step costs and what more workers gain; empty until it is measured
-	Sums               string                 `protobuf:"bytes,34,opt,name=sums,proto3" json:"sums,omitempty"`                                     // for people: who adds the gradients of a running job
+	TestTop5           float64                `protobuf:"fixed64,30,opt,name=test_top5,json=testTop5,proto3" json:"test_top5,omitempty"`            // in the last evaluation, 0 to 1
+	HasTestTop5        bool                   `protobuf:"varint,31,opt,name=has_test_top5,json=hasTestTop5,proto3" json:"has_test_top5,omitempty"`  // false if there are at most 5 classes
+	Turn               uint64                 `protobuf:"varint,32,opt,name=turn,proto3" json:"turn,omitempty"`                                     // how often the job was paused or resumed
+	Scaling            string                 `protobuf:"bytes,33,opt,name=scaling,proto3" json:"scaling,omitempty"`                                // for people: what a step costs and what more workers gain; empty until it is measured
+	Sums               string                 `protobuf:"bytes,34,opt,name=sums,proto3" json:"sums,omitempty"`                                      // for people: who adds the gradients of a running job
+	Best               *Evaluated             `protobuf:"bytes,35,opt,name=best,proto3" json:"best,omitempty"`                                      // the state in the best recorded checkpoint, if there is one
+	BestSha256         string                 `protobuf:"bytes,36,opt,name=best_sha256,json=bestSha256,proto3" json:"best_sha256,omitempty"`        // digest of that checkpoint
+	StoppedEarly       bool                   `protobuf:"varint,37,opt,name=stopped_early,json=stoppedEarly,proto3" json:"stopped_early,omitempty"` // by the recipe's early_stop; steps and training_steps_total then end there
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1355,6 +1366,27 @@ func (x *JobStatus) GetSums() string {
 		return x.Sums
 	}
 	return ""
+}
+
+func (x *JobStatus) GetBest() *Evaluated {
+	if x != nil {
+		return x.Best
+	}
+	return nil
+}
+
+func (x *JobStatus) GetBestSha256() string {
+	if x != nil {
+		return x.BestSha256
+	}
+	return ""
+}
+
+func (x *JobStatus) GetStoppedEarly() bool {
+	if x != nil {
+		return x.StoppedEarly
+	}
+	return false
 }
 
 type MissingShardsRequest struct {
@@ -2432,10 +2464,11 @@ const file_jobs_proto_rawDesc = "" +
 	"\x05after\x18\x02 \x01(\tR\x05after\"L\n" +
 	"\fListResponse\x12(\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x14.convoy.v1.JobStatusR\x04jobs\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\x1e\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"2\n" +
 	"\n" +
 	"JobRequest\x12\x10\n" +
-	"\x03job\x18\x01 \x01(\tR\x03job\"A\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
+	"\x04best\x18\x02 \x01(\bR\x04best\"A\n" +
 	"\vTurnRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x17\n" +
 	"\x04turn\x18\x02 \x01(\x04H\x00R\x04turn\x88\x01\x01B\a\n" +
@@ -2493,7 +2526,8 @@ const file_jobs_proto_rawDesc = "" +
 	"up_seconds\x18\b \x01(\x01R\tupSeconds\x12'\n" +
 	"\x0fcompute_seconds\x18\t \x01(\x01R\x0ecomputeSeconds\x12!\n" +
 	"\fwait_seconds\x18\n" +
-	" \x01(\x01R\vwaitSeconds\"\xa2\t\n" +
+	" \x01(\x01R\vwaitSeconds\"\x92\n" +
+	"\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -2532,7 +2566,11 @@ const file_jobs_proto_rawDesc = "" +
 	"\rhas_test_top5\x18\x1f \x01(\bR\vhasTestTop5\x12\x12\n" +
 	"\x04turn\x18  \x01(\x04R\x04turn\x12\x18\n" +
 	"\ascaling\x18! \x01(\tR\ascaling\x12\x12\n" +
-	"\x04sums\x18\" \x01(\tR\x04sums\x1a>\n" +
+	"\x04sums\x18\" \x01(\tR\x04sums\x12(\n" +
+	"\x04best\x18# \x01(\v2\x14.convoy.v1.EvaluatedR\x04best\x12\x1f\n" +
+	"\vbest_sha256\x18$ \x01(\tR\n" +
+	"bestSha256\x12#\n" +
+	"\rstopped_early\x18% \x01(\bR\fstoppedEarly\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"2\n" +
@@ -2695,9 +2733,10 @@ var file_jobs_proto_goTypes = []any{
 	(*StoreManifestRequest)(nil),   // 35: convoy.v1.StoreManifestRequest
 	nil,                            // 36: convoy.v1.JobStatus.WorkersUsedEntry
 	(Phase)(0),                     // 37: convoy.v1.Phase
-	(*StepRow)(nil),                // 38: convoy.v1.StepRow
-	(*Ack)(nil),                    // 39: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 40: convoy.v1.LedgerRow
+	(*Evaluated)(nil),              // 38: convoy.v1.Evaluated
+	(*StepRow)(nil),                // 39: convoy.v1.StepRow
+	(*Ack)(nil),                    // 40: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 41: convoy.v1.LedgerRow
 }
 var file_jobs_proto_depIdxs = []int32{
 	17, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
@@ -2706,70 +2745,71 @@ var file_jobs_proto_depIdxs = []int32{
 	16, // 3: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
 	37, // 4: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
 	36, // 5: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
-	23, // 6: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	38, // 7: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	38, // 8: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	0,  // 9: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	2,  // 10: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	4,  // 11: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	4,  // 12: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	6,  // 13: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	4,  // 14: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	5,  // 15: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	5,  // 16: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	4,  // 17: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	9,  // 18: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	10, // 19: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	12, // 20: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	13, // 21: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	14, // 22: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	18, // 23: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	20, // 24: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	22, // 25: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	26, // 26: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	28, // 27: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	39, // 28: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	9,  // 29: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	4,  // 30: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	25, // 31: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	31, // 32: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	33, // 33: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	35, // 34: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	20, // 35: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	18, // 36: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	1,  // 37: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	3,  // 38: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	17, // 39: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	17, // 40: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	7,  // 41: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	17, // 42: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	17, // 43: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	17, // 44: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	8,  // 45: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	40, // 46: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	11, // 47: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	11, // 48: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	11, // 49: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	11, // 50: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	19, // 51: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	21, // 52: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	24, // 53: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	27, // 54: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	29, // 55: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	30, // 56: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	40, // 57: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	7,  // 58: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	8,  // 59: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	32, // 60: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	34, // 61: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	21, // 62: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	21, // 63: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	19, // 64: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	37, // [37:65] is the sub-list for method output_type
-	9,  // [9:37] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	38, // 6: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
+	23, // 7: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	39, // 8: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	39, // 9: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	0,  // 10: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	2,  // 11: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	4,  // 12: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	4,  // 13: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	6,  // 14: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	4,  // 15: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	5,  // 16: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	5,  // 17: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	4,  // 18: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	9,  // 19: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	10, // 20: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	12, // 21: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	13, // 22: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	14, // 23: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	18, // 24: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	20, // 25: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	22, // 26: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	26, // 27: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	28, // 28: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	40, // 29: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	9,  // 30: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	4,  // 31: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	25, // 32: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	31, // 33: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	33, // 34: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	35, // 35: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	20, // 36: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	18, // 37: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	1,  // 38: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	3,  // 39: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	17, // 40: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	17, // 41: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	7,  // 42: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	17, // 43: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	17, // 44: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	17, // 45: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	8,  // 46: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	41, // 47: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	11, // 48: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	11, // 49: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	11, // 50: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	11, // 51: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	19, // 52: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	21, // 53: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	24, // 54: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	27, // 55: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	29, // 56: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	30, // 57: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	41, // 58: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	7,  // 59: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	8,  // 60: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	32, // 61: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	34, // 62: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	21, // 63: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	21, // 64: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	19, // 65: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	38, // [38:66] is the sub-list for method output_type
+	10, // [10:38] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }

@@ -368,8 +368,9 @@ type JobSubmit struct {
 	CheckpointEvery uint64                 `protobuf:"varint,6,opt,name=checkpoint_every,json=checkpointEvery,proto3" json:"checkpoint_every,omitempty"` // in training steps; 0 means at the end of each epoch
 	CheckpointKeep  uint32                 `protobuf:"varint,7,opt,name=checkpoint_keep,json=checkpointKeep,proto3" json:"checkpoint_keep,omitempty"`
 	WorkersMin      uint32                 `protobuf:"varint,8,opt,name=workers_min,json=workersMin,proto3" json:"workers_min,omitempty"`
-	WorkersMax      uint32                 `protobuf:"varint,9,opt,name=workers_max,json=workersMax,proto3" json:"workers_max,omitempty"` // 0 means no limit
-	Audit           float32                `protobuf:"fixed32,10,opt,name=audit,proto3" json:"audit,omitempty"`                           // share of the blocks that a second worker computes too, 0 to 1
+	WorkersMax      uint32                 `protobuf:"varint,9,opt,name=workers_max,json=workersMax,proto3" json:"workers_max,omitempty"`             // 0 means no limit
+	Audit           float32                `protobuf:"fixed32,10,opt,name=audit,proto3" json:"audit,omitempty"`                                       // share of the blocks that a second worker computes too, 0 to 1
+	CheckpointBest  string                 `protobuf:"bytes,11,opt,name=checkpoint_best,json=checkpointBest,proto3" json:"checkpoint_best,omitempty"` // "accuracy" or "loss": what the best checkpoint is chosen by; empty: none is kept
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -472,6 +473,13 @@ func (x *JobSubmit) GetAudit() float32 {
 		return x.Audit
 	}
 	return 0
+}
+
+func (x *JobSubmit) GetCheckpointBest() string {
+	if x != nil {
+		return x.CheckpointBest
+	}
+	return ""
 }
 
 // DataCommit records that a majority has all shards of a data set on disk.
@@ -846,6 +854,8 @@ func (x *Share) GetHigh() uint32 {
 }
 
 // CheckpointRecord records that a majority has this file on disk, after fsync.
+// If a later checkpoint is recorded already, it records the file of the best
+// state, which at least one replica has. The others fetch it.
 type CheckpointRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -1428,6 +1438,9 @@ type JobRecord struct {
 	TestTop5           float64                `protobuf:"fixed64,20,opt,name=test_top5,json=testTop5,proto3" json:"test_top5,omitempty"` // in the last committed evaluation
 	Turn               uint64                 `protobuf:"varint,21,opt,name=turn,proto3" json:"turn,omitempty"`                          // how often the job was paused or resumed
 	RestStep           uint64                 `protobuf:"varint,22,opt,name=rest_step,json=restStep,proto3" json:"rest_step,omitempty"`  // the step at which a pausing job stops, 0 while unknown
+	Standing           *Standing              `protobuf:"bytes,23,opt,name=standing,proto3" json:"standing,omitempty"`                   // after the committed evaluations
+	Best               *Evaluated             `protobuf:"bytes,24,opt,name=best,proto3" json:"best,omitempty"`                           // the best state whose checkpoint is recorded
+	BestCheckpoint     *CheckpointRecord      `protobuf:"bytes,25,opt,name=best_checkpoint,json=bestCheckpoint,proto3" json:"best_checkpoint,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1616,6 +1629,157 @@ func (x *JobRecord) GetRestStep() uint64 {
 	return 0
 }
 
+func (x *JobRecord) GetStanding() *Standing {
+	if x != nil {
+		return x.Standing
+	}
+	return nil
+}
+
+func (x *JobRecord) GetBest() *Evaluated {
+	if x != nil {
+		return x.Best
+	}
+	return nil
+}
+
+func (x *JobRecord) GetBestCheckpoint() *CheckpointRecord {
+	if x != nil {
+		return x.BestCheckpoint
+	}
+	return nil
+}
+
+// Standing is what a job's evaluations so far decide.
+type Standing struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Best          *Evaluated             `protobuf:"bytes,1,opt,name=best,proto3" json:"best,omitempty"`                          // by JobSubmit.checkpoint_best; the first of equal ones
+	Improved      *Evaluated             `protobuf:"bytes,2,opt,name=improved,proto3" json:"improved,omitempty"`                  // the last improvement that counts for the recipe's early_stop
+	StopStep      uint64                 `protobuf:"varint,3,opt,name=stop_step,json=stopStep,proto3" json:"stop_step,omitempty"` // the job's last state if it stops early, else 0
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Standing) Reset() {
+	*x = Standing{}
+	mi := &file_log_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Standing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Standing) ProtoMessage() {}
+
+func (x *Standing) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Standing.ProtoReflect.Descriptor instead.
+func (*Standing) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Standing) GetBest() *Evaluated {
+	if x != nil {
+		return x.Best
+	}
+	return nil
+}
+
+func (x *Standing) GetImproved() *Evaluated {
+	if x != nil {
+		return x.Improved
+	}
+	return nil
+}
+
+func (x *Standing) GetStopStep() uint64 {
+	if x != nil {
+		return x.StopStep
+	}
+	return 0
+}
+
+// Evaluated is the state after an evaluation.
+type Evaluated struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          uint64                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`
+	Epoch         uint32                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // from 1
+	TestLoss      float64                `protobuf:"fixed64,3,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"`
+	TestAccuracy  float64                `protobuf:"fixed64,4,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"` // 0 to 1
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Evaluated) Reset() {
+	*x = Evaluated{}
+	mi := &file_log_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Evaluated) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Evaluated) ProtoMessage() {}
+
+func (x *Evaluated) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
+func (*Evaluated) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Evaluated) GetStep() uint64 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *Evaluated) GetEpoch() uint32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Evaluated) GetTestLoss() float64 {
+	if x != nil {
+		return x.TestLoss
+	}
+	return 0
+}
+
+func (x *Evaluated) GetTestAccuracy() float64 {
+	if x != nil {
+		return x.TestAccuracy
+	}
+	return 0
+}
+
 // StepRow closes the gradient of one step. With the row, a replica can apply
 // the gradient element by element.
 type StepRow struct {
@@ -1642,7 +1806,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1654,7 +1818,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1667,7 +1831,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{18}
+	return file_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -1795,13 +1959,14 @@ type Ack struct {
 	CheckpointStep   uint64                 `protobuf:"varint,7,opt,name=checkpoint_step,json=checkpointStep,proto3" json:"checkpoint_step,omitempty"`
 	CheckpointSha256 []byte                 `protobuf:"bytes,8,opt,name=checkpoint_sha256,json=checkpointSha256,proto3" json:"checkpoint_sha256,omitempty"` // digest of the newest checkpoint that the sender has on disk, after fsync
 	Problem          string                 `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`
+	Best             *CheckpointRecord      `protobuf:"bytes,10,opt,name=best,proto3" json:"best,omitempty"` // the sender's file of the best state, until one is recorded
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1813,7 +1978,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1826,7 +1991,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{19}
+	return file_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Ack) GetJob() string {
@@ -1892,6 +2057,13 @@ func (x *Ack) GetProblem() string {
 	return ""
 }
 
+func (x *Ack) GetBest() *CheckpointRecord {
+	if x != nil {
+		return x.Best
+	}
+	return nil
+}
+
 // LedgerRow is one step in the ledger.
 type LedgerRow struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -1917,7 +2089,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1929,7 +2101,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1942,7 +2114,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20}
+	return file_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -2087,7 +2259,7 @@ const file_log_proto_rawDesc = "" +
 	"\vjob_suspect\x18\x0f \x01(\v2\x15.convoy.v1.JobSuspectH\x00R\n" +
 	"jobSuspect\x12>\n" +
 	"\rcluster_begin\x18\x14 \x01(\v2\x17.convoy.v1.ClusterBeginH\x00R\fclusterBeginB\x06\n" +
-	"\x04body\"\xaf\x02\n" +
+	"\x04body\"\xd8\x02\n" +
 	"\tJobSubmit\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x10\n" +
@@ -2102,7 +2274,8 @@ const file_log_proto_rawDesc = "" +
 	"\vworkers_max\x18\t \x01(\rR\n" +
 	"workersMax\x12\x14\n" +
 	"\x05audit\x18\n" +
-	" \x01(\x02R\x05audit\"5\n" +
+	" \x01(\x02R\x05audit\x12'\n" +
+	"\x0fcheckpoint_best\x18\v \x01(\tR\x0echeckpointBest\"5\n" +
 	"\n" +
 	"DataCommit\x12'\n" +
 	"\x0fmanifest_digest\x18\x01 \x01(\fR\x0emanifestDigest\"\xa5\x01\n" +
@@ -2167,7 +2340,7 @@ const file_log_proto_rawDesc = "" +
 	"\aControl\x12(\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x14.convoy.v1.JobRecordR\x04jobs\x12\x1c\n" +
 	"\tmanifests\x18\x02 \x03(\fR\tmanifests\x12\x10\n" +
-	"\x03uid\x18\x03 \x01(\tR\x03uid\"\x87\a\n" +
+	"\x03uid\x18\x03 \x01(\tR\x03uid\"\xa8\b\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -2195,10 +2368,22 @@ const file_log_proto_rawDesc = "" +
 	"\x0ehas_train_loss\x18\x13 \x01(\bR\fhasTrainLoss\x12\x1b\n" +
 	"\ttest_top5\x18\x14 \x01(\x01R\btestTop5\x12\x12\n" +
 	"\x04turn\x18\x15 \x01(\x04R\x04turn\x12\x1b\n" +
-	"\trest_step\x18\x16 \x01(\x04R\brestStep\x1a>\n" +
+	"\trest_step\x18\x16 \x01(\x04R\brestStep\x12/\n" +
+	"\bstanding\x18\x17 \x01(\v2\x13.convoy.v1.StandingR\bstanding\x12(\n" +
+	"\x04best\x18\x18 \x01(\v2\x14.convoy.v1.EvaluatedR\x04best\x12D\n" +
+	"\x0fbest_checkpoint\x18\x19 \x01(\v2\x1b.convoy.v1.CheckpointRecordR\x0ebestCheckpoint\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xe0\x03\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
+	"\bStanding\x12(\n" +
+	"\x04best\x18\x01 \x01(\v2\x14.convoy.v1.EvaluatedR\x04best\x120\n" +
+	"\bimproved\x18\x02 \x01(\v2\x14.convoy.v1.EvaluatedR\bimproved\x12\x1b\n" +
+	"\tstop_step\x18\x03 \x01(\x04R\bstopStep\"w\n" +
+	"\tEvaluated\x12\x12\n" +
+	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\rR\x05epoch\x12\x1b\n" +
+	"\ttest_loss\x18\x03 \x01(\x01R\btestLoss\x12#\n" +
+	"\rtest_accuracy\x18\x04 \x01(\x01R\ftestAccuracy\"\xe0\x03\n" +
 	"\aStepRow\x12\x1f\n" +
 	"\vrecipe_hash\x18\x01 \x01(\fR\n" +
 	"recipeHash\x12\x12\n" +
@@ -2219,7 +2404,7 @@ const file_log_proto_rawDesc = "" +
 	"\aworkers\x18\r \x03(\tR\aworkers\x12(\n" +
 	"\x06shares\x18\x0e \x03(\v2\x10.convoy.v1.ShareR\x06shares\x12\x12\n" +
 	"\x04top5\x18\x0f \x01(\rR\x04top5\x12\x18\n" +
-	"\aaudited\x18\x10 \x01(\rR\aaudited\"\x83\x02\n" +
+	"\aaudited\x18\x10 \x01(\rR\aaudited\"\xb4\x02\n" +
 	"\x03Ack\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\tR\areplica\x12\x12\n" +
@@ -2229,7 +2414,9 @@ const file_log_proto_rawDesc = "" +
 	"\x06digest\x18\x06 \x01(\fR\x06digest\x12'\n" +
 	"\x0fcheckpoint_step\x18\a \x01(\x04R\x0echeckpointStep\x12+\n" +
 	"\x11checkpoint_sha256\x18\b \x01(\fR\x10checkpointSha256\x12\x18\n" +
-	"\aproblem\x18\t \x01(\tR\aproblem\"\xdf\x03\n" +
+	"\aproblem\x18\t \x01(\tR\aproblem\x12/\n" +
+	"\x04best\x18\n" +
+	" \x01(\v2\x1b.convoy.v1.CheckpointRecordR\x04best\"\xdf\x03\n" +
 	"\tLedgerRow\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x1e\n" +
 	"\n" +
@@ -2275,7 +2462,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_log_proto_goTypes = []any{
 	(Phase)(0),               // 0: convoy.v1.Phase
 	(*Entry)(nil),            // 1: convoy.v1.Entry
@@ -2296,10 +2483,12 @@ var file_log_proto_goTypes = []any{
 	(*ClusterBegin)(nil),     // 16: convoy.v1.ClusterBegin
 	(*Control)(nil),          // 17: convoy.v1.Control
 	(*JobRecord)(nil),        // 18: convoy.v1.JobRecord
-	(*StepRow)(nil),          // 19: convoy.v1.StepRow
-	(*Ack)(nil),              // 20: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 21: convoy.v1.LedgerRow
-	nil,                      // 22: convoy.v1.JobRecord.WorkersUsedEntry
+	(*Standing)(nil),         // 19: convoy.v1.Standing
+	(*Evaluated)(nil),        // 20: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 21: convoy.v1.StepRow
+	(*Ack)(nil),              // 22: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 23: convoy.v1.LedgerRow
+	nil,                      // 24: convoy.v1.JobRecord.WorkersUsedEntry
 }
 var file_log_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -2322,14 +2511,20 @@ var file_log_proto_depIdxs = []int32{
 	0,  // 17: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
 	4,  // 18: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
 	8,  // 19: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	22, // 20: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	7,  // 21: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	7,  // 22: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	24, // 20: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	19, // 21: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	20, // 22: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	8,  // 23: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	20, // 24: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	20, // 25: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	7,  // 26: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	8,  // 27: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	7,  // 28: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -2358,7 +2553,7 @@ func file_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

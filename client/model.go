@@ -24,6 +24,15 @@ import (
 // Model writes a job's newest recorded checkpoint to path, and returns the status that it
 // belongs to. It checks the SHA-256, and leaves no file if it fails.
 func (c *Client) Model(ctx context.Context, job, path string) (*api.JobStatus, error) {
+	return c.model(ctx, job, path, false)
+}
+
+// BestModel is Model for the checkpoint of the best epoch so far.
+func (c *Client) BestModel(ctx context.Context, job, path string) (*api.JobStatus, error) {
+	return c.model(ctx, job, path, true)
+}
+
+func (c *Client) model(ctx context.Context, job, path string, best bool) (*api.JobStatus, error) {
 	// A newer checkpoint may be recorded between the status and the download.
 	var mismatch error
 	for range 3 {
@@ -31,10 +40,14 @@ func (c *Client) Model(ctx context.Context, job, path string) (*api.JobStatus, e
 		if err != nil {
 			return nil, err
 		}
-		if s.GetCheckpointSha256() == "" {
+		_, sum := s.Checkpoint(best)
+		switch {
+		case sum == "" && best:
+			return nil, &Error{codes.NotFound, fmt.Sprintf("job %s has no best checkpoint: it has not ended an epoch, or keeps none (checkpoint.best); ask for its newest checkpoint", job)}
+		case sum == "":
 			return nil, &Error{codes.NotFound, fmt.Sprintf("job %s has no checkpoint yet: see `coordinator job status %s`", job, job)}
 		}
-		mismatch, err = c.download(ctx, s.GetJob(), path, s.GetCheckpointSha256())
+		mismatch, err = c.download(ctx, &api.JobRequest{Job: s.GetJob(), Best: best}, path, sum)
 		if err != nil || mismatch == nil {
 			return s, err
 		}
@@ -43,17 +56,17 @@ func (c *Client) Model(ctx context.Context, job, path string) (*api.JobStatus, e
 }
 
 // download writes the model to path if its SHA-256 is want. Otherwise it returns mismatch.
-func (c *Client) download(ctx context.Context, job, path, want string) (mismatch, err error) {
+func (c *Client) download(ctx context.Context, req *api.JobRequest, path, want string) (mismatch, err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return nil, fmt.Errorf("%w: choose a folder that exists and can be written", err)
 	}
-	sum, err := c.receive(ctx, job, f)
+	sum, err := c.receive(ctx, req, f)
 	err = errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close())
 	switch {
 	case err != nil:
 	case sum != want:
-		mismatch = fmt.Errorf("the model of job %s arrived with SHA-256 %s, its status says %s: try again, and check the coordinator's disk if it stays", job, sum, want)
+		mismatch = fmt.Errorf("the model of job %s arrived with SHA-256 %s, its status says %s: try again, and check the coordinator's disk if it stays", req.Job, sum, want)
 	default:
 		if err = robustio.Rename(f.Name(), path); err == nil {
 			return nil, nil
@@ -64,7 +77,7 @@ func (c *Client) download(ctx context.Context, job, path, want string) (mismatch
 
 // receive writes the model to f and returns its SHA-256 in hex. If the connection breaks, it
 // starts the file again.
-func (c *Client) receive(ctx context.Context, job string, f *os.File) (string, error) {
+func (c *Client) receive(ctx context.Context, req *api.JobRequest, f *os.File) (string, error) {
 	h := sha256.New()
 	open := func(ctx context.Context, jobs api.JobsClient) (grpc.ServerStreamingClient[api.Piece], error) {
 		h.Reset()
@@ -74,7 +87,7 @@ func (c *Client) receive(ctx context.Context, job string, f *os.File) (string, e
 		if err := f.Truncate(0); err != nil {
 			return nil, err
 		}
-		return jobs.Model(ctx, &api.JobRequest{Job: job})
+		return jobs.Model(ctx, req)
 	}
 	take := func(p *api.Piece) error {
 		_, err := io.MultiWriter(f, h).Write(p.GetData())

@@ -379,3 +379,5 @@ func steps(rows ...uint64) iter.Seq2[*api.LedgerRow, error] {
 		}
 	}
 }
+
+func (f *fake) BestCheckpoint(string) (string, *api.CheckpointRecord, bool) { return "", nil, false }

@@ -43,4 +43,6 @@ type replica interface {
 	Rows(job string, from uint64) iter.Seq2[*api.LedgerRow, error]
 	// Checkpoint returns the newest recorded checkpoint whose file is here.
 	Checkpoint(job string) (path string, record *api.CheckpointRecord, ok bool)
+	// BestCheckpoint is Checkpoint for the best one.
+	BestCheckpoint(job string) (path string, record *api.CheckpointRecord, ok bool)
 }

@@ -195,32 +195,37 @@ func (c *collector) Send(line *api.LogLine) error {
 	return nil
 }
 
-// Model sends the newest recorded checkpoint, from this disk or from another coordinator. It
+// Model sends the newest or best checkpoint, from this disk or from another coordinator. It
 // compares the file with the recorded digest on the way.
 func (s *jobService) Model(req *api.JobRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
 	j, err := s.job(req.GetJob())
 	if err != nil {
 		return err
 	}
-	path, record, here := s.replica.Checkpoint(j.GetJob())
-	if here && (record.GetStep() >= j.GetCheckpointStep() || marked(ss.Context(), localKey)) {
+	find := s.replica.Checkpoint
+	if req.GetBest() {
+		find = s.replica.BestCheckpoint
+	}
+	step, sum := j.Checkpoint(req.GetBest())
+	path, record, here := find(j.GetJob())
+	if here && (record.GetStep() >= step || marked(ss.Context(), localKey)) {
 		return s.sendFile(path, record.GetSha256(), ss)
 	}
-	if j.GetCheckpointSha256() == "" && !here {
+	if sum == "" && !here {
 		return status.Errorf(codes.FailedPrecondition, "job %s has no checkpoint yet: try again after its first epoch", j.GetJob())
 	}
 	if marked(ss.Context(), localKey) {
 		return status.Errorf(codes.NotFound, "coordinator %s has no checkpoint of job %s", s.cfg.ID, j.GetJob())
 	}
 	for _, m := range s.others() {
-		if sent, err := s.modelFrom(m, req, j.GetCheckpointSha256(), ss); sent {
+		if sent, err := s.modelFrom(m, req, sum, ss); sent {
 			return err
 		}
 	}
 	if here { // an older one is better than none
 		return s.sendFile(path, record.GetSha256(), ss)
 	}
-	return status.Errorf(codes.FailedPrecondition, "no coordinator in reach has the checkpoint of job %s at step %d: start the others and ask again", j.GetJob(), j.GetCheckpointStep())
+	return status.Errorf(codes.FailedPrecondition, "no coordinator in reach has the checkpoint of job %s at step %d: start the others and ask again", j.GetJob(), step)
 }
 
 // modelFrom sends another coordinator's file. If sent is true, the client has got a part of
@@ -242,7 +247,7 @@ func (s *jobService) modelFrom(m raftnode.Member, req *api.JobRequest, want stri
 		switch {
 		case errors.Is(err, io.EOF) && sent:
 			if hex.EncodeToString(sum.Sum(nil)) != want {
-				return true, status.Errorf(codes.DataLoss, "coordinator %s sent another checkpoint than the newest recorded one: ask again", m.ID)
+				return true, status.Errorf(codes.DataLoss, "coordinator %s sent another checkpoint than the recorded one: ask again", m.ID)
 			}
 			return true, nil
 		case err != nil:

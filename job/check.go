@@ -55,13 +55,16 @@ func (f File) checkTraining() (key string, err error) {
 	case f.Evaluation == Evaluation{Views: ViewsLast}:
 		return "evaluation.views", errors.New("evaluation.views last needs views: give evaluation.flip or evaluation.shift, or leave it out")
 	}
+	if key, err := f.EarlyStop.check(f.Evaluation); err != nil {
+		return key, err
+	}
 	return f.Optimizer.check()
 }
 
 // checkTraining checks the same keys of a recipe, which may come from another process.
 func (r Recipe) checkTraining() error {
 	f := FileOf(r)
-	for _, prefix := range []string{"label_smoothing", "evaluation.", "optimizer.", "average."} {
+	for _, prefix := range []string{"label_smoothing", "evaluation.", "early_stop.", "optimizer.", "average."} {
 		if err := f.checkKeys(prefix); err != nil {
 			return err
 		}

@@ -35,6 +35,7 @@ type File struct {
 	// LabelSmoothing is the share of the target that cross-entropy spreads over all classes.
 	LabelSmoothing float32
 	Evaluation     Evaluation // default: one view
+	EarlyStop      EarlyStop  // default: never
 	// SimulateComputeMS makes workers sleep for this many milliseconds instead
 	// of computing their part of a step. Their gradients are zeros. It serves
 	// to measure clusters.
@@ -84,8 +85,9 @@ type Workers struct {
 // Checkpoint says how often checkpoints are written. It cannot change the
 // model.
 type Checkpoint struct {
-	Every int // training steps between checkpoints; 0, the default, means at the end of each epoch
-	Keep  int // number of files to keep, default 2
+	Every int    // training steps between checkpoints; 0, the default, means at the end of each epoch
+	Keep  int    // number of files to keep, default 2
+	Best  string // a metric or BestNone; see File.BestBy for the default
 }
 
 // origin records where the values of a File were written.
@@ -238,7 +240,7 @@ func (f File) Recipe(d Data) Recipe {
 	return Recipe{
 		Model: f.Model, Auxiliary: f.Auxiliary, Layers: f.Layers, Init: f.init(), Weights: f.Weights, Data: d, Window: f.Data.Window, Input: f.Input, Augment: f.Augment,
 		Epochs: f.Epochs, Batch: f.Batch, MicroBatches: f.MicroBatches, Seed: f.Seed, Algorithm: f.Algorithm, Loss: f.Loss,
-		LabelSmoothing: f.LabelSmoothing, Evaluation: f.Evaluation.canonical(),
+		LabelSmoothing: f.LabelSmoothing, Evaluation: f.Evaluation.canonical(), EarlyStop: f.EarlyStop.canonical(),
 		Optimizer: f.Optimizer.canonical(), Schedule: f.Schedule, Wire: f.Wire.Format, WireUnit: f.Wire.unit(), SimulateComputeMS: f.SimulateComputeMS, ArithmeticVersion: ArithmeticVersion,
 	}
 }

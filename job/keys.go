@@ -60,6 +60,9 @@ var keys = []key{
 	boolKey("evaluation.flip", func(f *File) *bool { return &f.Evaluation.Flip }),
 	wholeKey("evaluation.shift", func(f *File) *int { return &f.Evaluation.Shift }, 0, maxPad),
 	textKey("evaluation.views", func(f *File) *string { return &f.Evaluation.Views }, checkViews),
+	wholeKey("early_stop.patience", func(f *File) *int { return &f.EarlyStop.Patience }, 0, maxCount),
+	floatKey("early_stop.min_delta", func(f *File) *float32 { return &f.EarlyStop.MinDelta }, notNegative, "0 or more"),
+	textKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, checkStopMetric),
 	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, func(*File) error { return nil }), // optim.Check knows the types
 	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "above 0"),
 	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "from 0 to below 1"),
@@ -94,6 +97,7 @@ var keys = []key{
 	wholeKey("workers.max", func(f *File) *int { return &f.Workers.Max }, 0, maxWorkers),
 	wholeKey("checkpoint.every", func(f *File) *int { return &f.Checkpoint.Every }, 0, maxCount),
 	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16),
+	textKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, checkBest),
 	floatKey("audit", func(f *File) *float32 { return &f.Audit }, func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1: the share of the blocks that a second worker computes too"),
 }
 

@@ -54,7 +54,7 @@ func TestAirbench(t *testing.T) {
 }
 
 func TestTrainingKeysAreWritten(t *testing.T) {
-	for _, lines := range []string{airbench, "optimizer: adamw", "optimizer: {type: adamw, beta1: 0, beta2: 0.9, epsilon: 1e-5, weight_decay: 0}"} {
+	for _, lines := range []string{airbench, "early_stop: {patience: 2, min_delta: 0.1}", "early_stop: {patience: 1, metric: loss}", "optimizer: adamw", "optimizer: {type: adamw, beta1: 0, beta2: 0.9, epsilon: 1e-5, weight_decay: 0}"} {
 		f, r := mustTrain(t, lines)
 		for _, text := range [][]byte{f.YAML(), FileOf(r).YAML()} {
 			if again, err := Parse(text, "again"); err != nil || again.Recipe(r.Data).Hash() != r.Hash() {
@@ -91,6 +91,11 @@ func TestTrainingErrors(t *testing.T) {
 		"label_smoothing: 1":                      "to below 1",
 		"label_smoothing: 0.1\nloss: rbf":         "is for loss cross-entropy",
 		"schedule: {warmup_from: 0}":              "needs a warm-up",
+		"early_stop: {metric: loss}":              "needs a patience",
+		"early_stop: {metric: val_loss}":          "want accuracy or loss",
+		"early_stop: {patience: 1, min_delta: 1}": "one percentage point",
+		airbench + "early_stop: {patience: 1}":    "may not reach",
+		"checkpoint: {best: top5}":                "or none",
 		"augment: {cutout: 32}":                   "give less than 32",
 		"evaluation: {shift: 32}":                 "out of sight",
 		"evaluation: {views: last}":               "needs views",

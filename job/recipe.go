@@ -37,6 +37,7 @@ type Recipe struct {
 	Loss              string     `json:"loss"`      // "auto" means the model's own
 	LabelSmoothing    float32    `json:"label_smoothing,omitempty"`
 	Evaluation        Evaluation `json:"evaluation,omitzero"`
+	EarlyStop         EarlyStop  `json:"early_stop,omitzero"`
 	Optimizer         Optimizer  `json:"optimizer"`
 	Schedule          Schedule   `json:"schedule"`
 	Wire              string     `json:"wire"`                          // format of the gradients on the wire: "fp32" or "bf16"

@@ -14,6 +14,6 @@ func FileOf(r Recipe) File {
 	f.Epochs, f.Batch, f.MicroBatches, f.Seed = r.Epochs, r.Batch, r.MicroBatches, r.Seed
 	f.Algorithm, f.Loss, f.Optimizer, f.Schedule = r.Algorithm, r.Loss, r.Optimizer, r.Schedule
 	f.Wire, f.SimulateComputeMS = Wire{Format: r.Wire, Unit: r.WireUnit}, r.SimulateComputeMS
-	f.LabelSmoothing, f.Evaluation = r.LabelSmoothing, r.Evaluation
+	f.LabelSmoothing, f.Evaluation, f.EarlyStop = r.LabelSmoothing, r.Evaluation, r.EarlyStop
 	return f
 }

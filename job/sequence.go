@@ -80,6 +80,9 @@ func (s Sequence) Cuts(cuts []int, t, low, high int) []int {
 	return append(cuts, end-first)
 }
 
+// EndsEpoch reports whether state t follows an evaluation.
+func (s Sequence) EndsEpoch(t int) bool { return t > 0 && t%s.PerEpoch() == 0 }
+
 // DigestDue reports whether the run's record contains the digest of state t. It
 // contains states 0 to 4, every 16th state, and the states before and after
 // each evaluation, which are equal. The last state is one of these.
@@ -98,7 +101,7 @@ func (s Sequence) CheckpointDue(every, t int) bool {
 	case t >= s.Len():
 		return true
 	case every == 0:
-		return t%s.PerEpoch() == 0
+		return s.EndsEpoch(t)
 	}
 	// An evaluation does not change the state, so only the state right after a
 	// training step counts.

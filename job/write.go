@@ -30,6 +30,7 @@ func (f File) YAML() []byte {
 		line("label_smoothing: %s", short(f.LabelSmoothing))
 	}
 	f.Evaluation.write(line)
+	f.EarlyStop.write(line)
 	f.Optimizer.write(line)
 	f.Schedule.write(line)
 	if f.Wire != (Wire{Format: WireFloat32}) {
@@ -40,6 +41,9 @@ func (f File) YAML() []byte {
 	}
 	line("workers:\n  min: %d\n  max: %d", f.Workers.Min, f.Workers.Max)
 	line("checkpoint:\n  every: %d\n  keep: %d", f.Checkpoint.Every, f.Checkpoint.Keep)
+	if f.Checkpoint.Best != "" {
+		line("  best: %s", f.Checkpoint.Best)
+	}
 	if f.Audit != 0 { // rarely used
 		line("audit: %s", short(f.Audit))
 	}

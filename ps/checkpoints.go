@@ -39,34 +39,41 @@ type checkpoints struct {
 // Checkpoint returns the newest recorded checkpoint of a job. ok is false unless its file
 // is here, byte for byte as it was recorded.
 func (c *checkpoints) Checkpoint(job string) (path string, record *api.CheckpointRecord, ok bool) {
-	j := c.control.Job(job)
-	want, recorded := digest.FromBytes(j.GetCheckpoint().GetSha256())
+	return c.find(job, c.control.Job(job).GetCheckpoint())
+}
+
+// BestCheckpoint is Checkpoint for the best recorded checkpoint.
+func (c *checkpoints) BestCheckpoint(job string) (path string, record *api.CheckpointRecord, ok bool) {
+	return c.find(job, c.control.Job(job).GetBestCheckpoint())
+}
+
+func (c *checkpoints) find(job string, record *api.CheckpointRecord) (path string, _ *api.CheckpointRecord, ok bool) {
+	want, recorded := digest.FromBytes(record.GetSha256())
 	if !recorded {
 		return "", nil, false
 	}
-	path = c.path(job, j.Checkpoint.Step)
+	path = c.path(job, record.Step)
 	err := checkpoint.Verify(path, want)
 	if errors.Is(err, checkpoint.ErrDamaged) {
 		c.log.Warn("a checkpoint is not what was recorded", zap.String("job", job), zap.Error(err))
 		c.damaged(job)
 	}
-	return path, j.Checkpoint, err == nil
+	return path, record, err == nil
 }
 
 func (c *checkpoints) path(job string, step uint64) string {
 	return rundir.CheckpointAt(rundir.Job(c.dir, job), int(step))
 }
 
-// fetch gets the newest recorded checkpoint of a job from another replica, unless it is
-// here.
-func (c *checkpoints) fetch(ctx context.Context, j *api.JobRecord) error {
-	if j.Checkpoint == nil {
+// fetch gets a recorded checkpoint of a job from another replica, unless it is here.
+func (c *checkpoints) fetch(ctx context.Context, id string, record *api.CheckpointRecord) error {
+	if record == nil {
 		return nil // none has been recorded
 	}
-	id, step := j.Submit.Job, j.Checkpoint.Step
-	sum, ok := digest.FromBytes(j.Checkpoint.Sha256)
+	step := record.Step
+	sum, ok := digest.FromBytes(record.Sha256)
 	if !ok {
-		return fmt.Errorf("the log has a SHA-256 of %d bytes for the checkpoint at step %d", len(j.Checkpoint.Sha256), step)
+		return fmt.Errorf("the log has a SHA-256 of %d bytes for the checkpoint at step %d", len(record.Sha256), step)
 	}
 	if err := os.MkdirAll(rundir.Checkpoints(rundir.Job(c.dir, id)), 0o755); err != nil {
 		return err

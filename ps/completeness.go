@@ -15,7 +15,7 @@ import (
 )
 
 // completeness fetches what a voter must have and this replica lacks: the rows of the
-// ledgers, and each job's newest recorded checkpoint. They are missing if the replica
+// ledgers, and each job's newest and best checkpoint. They are missing if the replica
 // joined late, if it got a snapshot in place of entries, or if its disk damaged them.
 type completeness struct {
 	node        *raftnode.Node
@@ -38,6 +38,7 @@ type completeness struct {
 // completed is what is known to be here of one job.
 type completed struct {
 	rows       uint64    // steps whose rows are here
+	best       uint64    // step of the best recorded checkpoint that is here
 	checkpoint uint64    // step of a recorded checkpoint that is here
 	missing    time.Time // since when a newer one is recorded and not here
 }
@@ -81,7 +82,7 @@ func (c *completeness) run(ctx context.Context) {
 	logged := ""
 	for {
 		changed := c.news.Changed()
-		missing := c.complete(ctx)
+		missing, again := c.complete(ctx)
 		if c.missing.Store(&missing); missing != "" && missing != logged {
 			c.log.Info("this replica is not complete yet", zap.String("lacks", missing))
 		}
@@ -91,7 +92,7 @@ func (c *completeness) run(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		if missing == "" {
+		if missing == "" && !again {
 			select {
 			case <-ctx.Done():
 				return
@@ -108,15 +109,16 @@ func (c *completeness) run(ctx context.Context) {
 	}
 }
 
-// complete fetches what is missing of all jobs, and says what still is.
-func (c *completeness) complete(ctx context.Context) (missing string) {
+// complete fetches what is missing of all jobs, and says what still is. A best checkpoint
+// may have had only one copy, so its lack prevents no vote: it only sets again.
+func (c *completeness) complete(ctx context.Context) (missing string, again bool) {
 	if err := c.identify(); err != nil {
-		return err.Error()
+		return err.Error(), true
 	}
 	if joined, err := c.node.HasJoined(); err != nil {
-		return err.Error()
+		return err.Error(), true
 	} else if !joined {
-		return raftnode.LacksLog
+		return raftnode.LacksLog, true
 	}
 	for _, j := range c.control.State().Jobs {
 		job := j.Submit.Job
@@ -127,11 +129,14 @@ func (c *completeness) complete(ctx context.Context) (missing string) {
 		if err == nil {
 			err = c.completeCheckpoint(ctx, j, c.found[job])
 		}
+		if err == nil && c.completeBest(ctx, j, c.found[job]) != nil {
+			again = true
+		}
 		if err != nil && missing == "" {
 			missing = fmt.Sprintf("job %s: %v", job, err)
 		}
 	}
-	return missing
+	return missing, again
 }
 
 func (c *completeness) completeRows(j *api.JobRecord, found *completed) error {
@@ -159,5 +164,16 @@ func (c *completeness) completeCheckpoint(ctx context.Context, j *api.JobRecord,
 	if !j.Phase.Ended() && time.Since(found.missing) < ownWriteLimit {
 		return fmt.Errorf("the checkpoint at step %d is not here yet", j.Checkpoint.Step)
 	}
-	return c.checkpoints.fetch(ctx, j)
+	return c.checkpoints.fetch(ctx, j.Submit.Job, j.Checkpoint)
+}
+
+// completeBest fetches the best checkpoint once the newest is here.
+func (c *completeness) completeBest(ctx context.Context, j *api.JobRecord, found *completed) error {
+	if step := j.Best.GetStep(); step != found.best && step != j.Checkpoint.GetStep() {
+		if err := c.checkpoints.fetch(ctx, j.Submit.Job, j.BestCheckpoint); err != nil {
+			return err
+		}
+	}
+	found.best = j.Best.GetStep()
+	return nil
 }

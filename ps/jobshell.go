@@ -20,6 +20,7 @@ import (
 	"convoy/internal/state"
 	"convoy/job"
 	"convoy/optim"
+	"convoy/ps/control"
 	"convoy/ps/protocol"
 	"convoy/ps/raftnode"
 )
@@ -278,12 +279,12 @@ func (s *jobShell) send(a protocol.Send) {
 }
 
 // takeRecord takes what the log has of the job, and removes the checkpoints that newer
-// recorded ones replace.
+// recorded ones replace, except the best.
 func (s *jobShell) takeRecord(record *api.JobRecord) {
-	before := s.record.Checkpoint.GetStep()
+	before := s.record
 	s.record = record
 	recorded := record.Checkpoint.GetStep()
-	if recorded == before {
+	if recorded == before.Checkpoint.GetStep() && record.Best.GetStep() == before.Best.GetStep() {
 		return
 	}
 	keep := max(int(record.Submit.CheckpointKeep), 1)
@@ -292,9 +293,10 @@ func (s *jobShell) takeRecord(record *api.JobRecord) {
 		if uint64(files[i].Step) > recorded {
 			continue
 		}
-		if keep > 0 {
-			keep--
-		} else if err := os.Remove(files[i].Path); err != nil {
+		if keep--; keep >= 0 || control.KeptAsBest(record, files[i].Step) {
+			continue
+		}
+		if err := os.Remove(files[i].Path); err != nil {
 			s.log.Warn("old checkpoint not removed", zap.Error(err))
 		}
 	}

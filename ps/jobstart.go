@@ -25,7 +25,7 @@ import (
 // saves.
 func (s *jobShell) prepare(record *api.JobRecord) {
 	s.repairCheckpoint(record)
-	keeper, saved := s.fromCheckpoint()
+	keeper, saved := s.fromCheckpoint(record)
 	if keeper == nil {
 		var err error
 		if keeper, err = s.fromStart(record); err != nil {
@@ -44,8 +44,8 @@ func (s *jobShell) prepare(record *api.JobRecord) {
 			return
 		}
 		s.known = known
-		if saved != nil {
-			s.step(*saved)
+		for _, file := range saved {
+			s.step(file)
 		}
 		s.step(protocol.Prepared{Keeper: keeper})
 	})
@@ -57,16 +57,19 @@ func (s *jobShell) repairCheckpoint(record *api.JobRecord) {
 	if _, recorded, here := s.checkpoints.Checkpoint(s.id()); recorded == nil || here {
 		return
 	}
-	if err := s.checkpoints.fetch(s.ctx, record); err != nil {
+	if err := s.checkpoints.fetch(s.ctx, s.id(), record.Checkpoint); err != nil {
 		s.journal.write(s.id(), fmt.Sprintf("going on without the recorded checkpoint: %v", err))
 	}
 }
 
 // fromCheckpoint returns the state of the newest checkpoint that is not damaged, nil
-// without one.
-func (s *jobShell) fromCheckpoint() (*state.Keeper, *protocol.CheckpointWritten) {
+// without one. saved has its file, and older ones that may yet be recorded as the best.
+func (s *jobShell) fromCheckpoint(record *api.JobRecord) (keeper *state.Keeper, saved []protocol.CheckpointWritten) {
 	files := rundir.ListCheckpoints(s.dir)
 	for i := len(files) - 1; i >= 0; i-- {
+		if keeper != nil && !control.MayBecomeBest(record, files[i].Step) {
+			continue
+		}
 		from, meta, err := s.load(files[i].Path)
 		if err == nil && meta.Recipe.Hash() != s.job.Hash {
 			err = fmt.Errorf("%s is of another recipe", files[i].Path)
@@ -79,10 +82,13 @@ func (s *jobShell) fromCheckpoint() (*state.Keeper, *protocol.CheckpointWritten)
 			s.journal.write(s.id(), fmt.Sprintf("checkpoint passed over: %v", err))
 			continue
 		}
-		s.journal.write(s.id(), fmt.Sprintf("going on from the checkpoint at step %d", meta.Step))
-		return state.NewKeeper(s.job, from, meta.Step, meta.Chain), &protocol.CheckpointWritten{Step: meta.Step, SHA256: sha}
+		saved = append(saved, protocol.CheckpointWritten{Step: meta.Step, SHA256: sha})
+		if keeper == nil {
+			s.journal.write(s.id(), fmt.Sprintf("going on from the checkpoint at step %d", meta.Step))
+			keeper = state.NewKeeper(s.job, from, meta.Step, meta.Chain)
+		}
 	}
-	return nil, nil
+	return keeper, saved
 }
 
 // load reads a checkpoint of the job.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,6 +67,7 @@ func (s *clusterStatus) job(record *api.JobRecord, active string) *api.JobStatus
 		SubmittedUnixNanos: record.SubmittedUnixNanos, StartedUnixNanos: record.StartedUnixNanos, EndedUnixNanos: record.EndedUnixNanos,
 		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hexOf(record.Checkpoint.GetSha256()),
 		Digest: hexOf(record.LastDigest), Turn: record.Turn,
+		Best: record.Best, BestSha256: hexOf(record.BestCheckpoint.GetSha256()), StoppedEarly: record.Standing.GetStopStep() > 0,
 	}
 	recipe, err := job.ParseRecipe(record.Submit.Recipe)
 	if err != nil {
@@ -74,9 +76,11 @@ func (s *clusterStatus) job(record *api.JobRecord, active string) *api.JobStatus
 	}
 	seq := recipe.Sequence()
 	j.RecipeHash = recipe.Hash().String()
-	j.Steps, j.Epochs = uint64(seq.Len()), uint32(seq.Epochs)
-	j.TrainingStepsTotal = uint64(seq.Epochs * seq.TrainingPerEpoch())
+	j.Steps, j.Epochs = control.End(record, seq), uint32(seq.Epochs)
+	j.TrainingStepsTotal = uint64(seq.TrainingBefore(int(j.Steps)))
 	switch now := s.progress.Load(); {
+	case record.Phase == api.Phase_PHASE_FINISHED:
+		j.Reason = remarks(record, recipe.EarlyStop)
 	case record.Phase == api.Phase_PHASE_PAUSED:
 		j.Reason = fmt.Sprintf("paused: `coordinator job resume %s` lets it go on", j.Job)
 	case record.Phase == api.Phase_PHASE_QUEUED && j.Job != active:
@@ -93,6 +97,22 @@ func (s *clusterStatus) job(record *api.JobRecord, active string) *api.JobStatus
 		j.ImagesPerSecond = float64(imagesBefore(seq, int(j.Step))) / took.Seconds()
 	}
 	return j
+}
+
+// remarks says what is unusual about a finished job, "" for nothing.
+func remarks(r *api.JobRecord, stop job.EarlyStop) string {
+	var all []string
+	if r.Standing.GetStopStep() > 0 {
+		by := ""
+		if stop.MinDelta > 0 {
+			by = fmt.Sprint(" by more than ", stop.MinDelta)
+		}
+		all = append(all, fmt.Sprintf("stopped early: the test %s has not improved%s since epoch %d", stop.Metric, by, r.Standing.Improved.GetEpoch()))
+	}
+	if control.UnrecordedBest(r) > 0 {
+		all = append(all, fmt.Sprintf("epoch %d was the best, but the coordinators that held it failed: submit the job again for its checkpoint", r.Standing.Best.Epoch))
+	}
+	return strings.Join(all, "; ")
 }
 
 func hexOf(b []byte) string {

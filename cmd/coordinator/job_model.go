@@ -6,28 +6,40 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
+	"convoy/internal/rundir"
 )
 
 func jobModelCommand(r *remote) *cobra.Command {
 	var out string
+	var best bool
 	c := &cobra.Command{
 		Use:   "model JOB",
-		Short: "Download a job's newest checkpoint",
+		Short: "Download a job's newest or best checkpoint",
 		Long: `Downloads the newest recorded checkpoint of a job to a safetensors file. The
-file appears only once it is complete and its SHA-256 is right.`,
+file appears only once it is complete and its SHA-256 is right. With --best it
+is the checkpoint of the best epoch so far.`,
 		Example: "  coordinator job model lenet-relu-k3v9qa --out model.safetensors",
 		Args:    one(aJob),
 		RunE: func(c *cobra.Command, args []string) error {
 			return r.with(func(cl *client.Client) error {
-				s, err := cl.Model(c.Context(), args[0], out)
+				download := cl.Model
+				if best {
+					download = cl.BestModel
+					if !c.Flags().Changed("out") {
+						out = rundir.Best
+					}
+				}
+				s, err := download(c.Context(), args[0], out)
 				if err != nil {
 					return err
 				}
-				_, err = fmt.Fprintf(c.OutOrStdout(), "%s: step %d of %d, SHA-256 %s\n", out, s.GetCheckpointStep(), s.GetSteps(), s.GetCheckpointSha256())
+				step, sum := s.Checkpoint(best)
+				_, err = fmt.Fprintf(c.OutOrStdout(), "%s: step %d of %d, SHA-256 %s\n", out, step, s.GetSteps(), sum)
 				return err
 			})
 		},
 	}
 	c.Flags().StringVar(&out, "out", "model.safetensors", "file to write")
+	c.Flags().BoolVar(&best, "best", false, "the best epoch's checkpoint, by default to "+rundir.Best)
 	return c
 }

@@ -90,8 +90,8 @@ func printStatus(w io.Writer, s *api.JobStatus, about dataJSON) error {
 		{"started", text.Local(s.GetStartedUnixNanos())},
 		{"ended", text.Local(s.GetEndedUnixNanos())},
 	}
-	for _, row := range [][]string{{"sums", s.GetSums()}, {"scaling", s.GetScaling()}} {
-		if row[1] != "" { // only while the job runs
+	for _, row := range [][]string{{"best", bestOf(s).String()}, {"sums", s.GetSums()}, {"scaling", s.GetScaling()}} {
+		if row[1] != "" {
 			rows = append(rows, row)
 		}
 	}
@@ -143,8 +143,36 @@ type statusJSON struct {
 	Ended              string            `json:"ended,omitempty"`
 	CheckpointSHA256   string            `json:"checkpoint_sha256,omitempty"`
 	CheckpointStep     uint64            `json:"checkpoint_step"`
+	Best               *bestJSON         `json:"best,omitempty"`
+	StoppedEarly       bool              `json:"stopped_early,omitempty"`
 	JobFile            string            `json:"job_file"`
 	Advice             string            `json:"advice,omitempty"` // if the network did not learn
+}
+
+// bestJSON describes the best checkpoint.
+type bestJSON struct {
+	Epoch        uint32  `json:"epoch"`
+	Step         uint64  `json:"step"`
+	TestAccuracy float64 `json:"test_accuracy"` // 0 to 1
+	TestLoss     float64 `json:"test_loss"`
+	SHA256       string  `json:"sha256"`
+	File         string  `json:"file,omitempty"` // in the folder of a run
+}
+
+// bestOf returns nil for a job without a best checkpoint.
+func bestOf(s *api.JobStatus) *bestJSON {
+	b := s.GetBest()
+	if b == nil {
+		return nil
+	}
+	return &bestJSON{Epoch: b.Epoch, Step: b.Step, TestAccuracy: b.TestAccuracy, TestLoss: b.TestLoss, SHA256: s.GetBestSha256()}
+}
+
+func (b *bestJSON) String() string {
+	if b == nil {
+		return ""
+	}
+	return fmt.Sprintf("epoch %d, test accuracy %.2f %%, test loss %.4f", b.Epoch, 100*b.TestAccuracy, b.TestLoss)
 }
 
 func statusOf(s *api.JobStatus) statusJSON {
@@ -159,7 +187,7 @@ func statusOf(s *api.JobStatus) statusJSON {
 		Workers: s.GetWorkers(), WorkersUsed: used(s), Sums: s.GetSums(), Scaling: s.GetScaling(),
 		Submitted: text.Instant(s.GetSubmittedUnixNanos()), Started: text.Instant(s.GetStartedUnixNanos()), Ended: text.Instant(s.GetEndedUnixNanos()),
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
-		JobFile: s.GetJobFile(),
+		Best: bestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
 	}
 	if json.Valid([]byte(s.GetRecipe())) {
 		j.Recipe = json.RawMessage(s.GetRecipe())

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -161,7 +162,7 @@ func (r *remote) jobRun(c *cobra.Command, name string, do func(verify.Run) error
 }
 
 // keptSteps returns the steps whose checkpoints the coordinators keep: the newest ones, as
-// many as the job file says.
+// many as the job file says, and the best.
 func keptSteps(s *api.JobStatus, seq job.Sequence) (steps []int) {
 	newest := int(s.GetCheckpointStep())
 	file, err := job.Parse([]byte(s.GetJobFile()), "job file")
@@ -172,6 +173,9 @@ func keptSteps(s *api.JobStatus, seq job.Sequence) (steps []int) {
 		if t == newest || seq.CheckpointDue(file.Checkpoint.Every, t) {
 			steps = append(steps, t)
 		}
+	}
+	if best := int(s.GetBest().GetStep()); best > 0 && !slices.Contains(steps, best) {
+		steps = append(steps, best)
 	}
 	return steps
 }

@@ -7,6 +7,7 @@ import (
 	"image"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -45,6 +46,7 @@ func TestScript(t *testing.T) {
 			"pictures": pictures,
 			"digit":    digit,
 			"forge":    forge,
+			"same":     sameMatch,
 		},
 	})
 }
@@ -65,6 +67,15 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	if (code == want) == neg {
 		ts.Fatalf("exit code %d, want %d", code, want)
+	}
+}
+
+// sameMatch compares what a pattern, or its group, finds first in two files: same PATTERN A B.
+func sameMatch(ts *testscript.TestScript, _ bool, args []string) {
+	pattern := regexp.MustCompile(args[0])
+	a, b := pattern.FindStringSubmatch(ts.ReadFile(args[1])), pattern.FindStringSubmatch(ts.ReadFile(args[2]))
+	if a == nil || b == nil || a[len(a)-1] != b[len(b)-1] {
+		ts.Fatalf("%q and %q", a, b)
 	}
 }
 

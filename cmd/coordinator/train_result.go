@@ -37,6 +37,9 @@ type result struct {
 	TestTop5        *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
 	Digest          string            `json:"digest"`    // of the last state
 	ModelFile       string            `json:"model_file"`
+	Best            *bestJSON         `json:"best,omitempty"`
+	StoppedEarly    bool              `json:"stopped_early,omitempty"`
+	Reason          string            `json:"reason,omitempty"` // as in a job's status
 	Advice          string            `json:"advice,omitempty"` // if the network did not learn
 	History         []epochJSON       `json:"history"`
 }
@@ -51,15 +54,24 @@ func resultOf(r *trainRun, s *api.JobStatus, p *progress.Pace, h history) result
 		Job: s.GetJob(), Model: r.file.Model, dataJSON: r.about,
 		Recipe: json.RawMessage(s.GetRecipe()), RecipeHash: s.GetRecipeHash(),
 		Workers: r.workers, WorkersUsed: used(s),
-		Epochs: s.GetEpochs(), Steps: s.GetTrainingSteps(), ImagesPerSecond: speed,
+		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: speed,
 		TrainLoss: s.GetTrainLoss(), TestAccuracy: s.GetTestAccuracy(), TestLoss: s.GetTestLoss(), Digest: s.GetDigest(),
-		ModelFile: filepath.Join(r.dir, rundir.Model), History: h.json(),
+		Best: bestOf(s), StoppedEarly: s.GetStoppedEarly(), Reason: s.GetReason(), History: h.json(),
 	}
+	res.locate(r.dir)
 	if s.GetHasTestTop5() {
 		res.TestTop5 = &s.TestTop5
 	}
 	res.Advice = h.advice(commandLine("train", "--job", filepath.Join(r.dir, rundir.JobFile)))
 	return res
+}
+
+// locate sets the paths of the models in a run's folder.
+func (res *result) locate(dir string) {
+	res.ModelFile = filepath.Join(dir, rundir.Model)
+	if res.Best != nil {
+		res.Best.File = filepath.Join(dir, rundir.Best)
+	}
 }
 
 // printFinished prints the result of a run if it has finished, and reports whether it has.
@@ -76,8 +88,8 @@ func printFinished(c *cobra.Command, r *trainRun) (finished bool, err error) {
 	if err := json.Unmarshal(b, &res); err != nil {
 		return false, cli.Usagef("%s: %w: remove the file and resume again, which writes a new one", path, err)
 	}
-	res.ModelFile = filepath.Join(r.dir, rundir.Model) // the folder may have moved
-	if res.Classes == 0 {                              // of an earlier release
+	res.locate(r.dir)     // the folder may have moved
+	if res.Classes == 0 { // of an earlier release
 		res.dataJSON = dataOf(res.Recipe)
 	}
 	if err := r.unedited(res.Recipe); err != nil {
@@ -103,14 +115,21 @@ func printResult(w io.Writer, r *trainRun, res result) error {
 	if n := len(res.History); n > 0 {
 		trainLoss = res.History[n-1].TrainLoss // as in the table above
 	}
-	err := table(w, [][]string{
+	rows := [][]string{
 		{"data", res.dataJSON.String()},
 		{"test accuracy", fmt.Sprintf("%.2f %%", 100*res.TestAccuracy)},
 		{"train loss", fmt.Sprintf("%.4f", trainLoss)},
 		{"images/s", text.Rate(res.ImagesPerSecond)},
 		{"digest", res.Digest},
 		{"model", data.Printable(res.ModelFile)},
-	})
+	}
+	if b := res.Best; b != nil && b.Epoch != res.Epochs {
+		rows = append(rows, []string{"best", data.Printable(b.File) + ": " + b.String()})
+	}
+	if res.Reason != "" {
+		rows = append(rows, []string{"finished", res.Reason})
+	}
+	err := table(w, rows)
 	if err != nil {
 		return err
 	}

@@ -1,11 +1,12 @@
 // Package rundir knows which file is where in the folder of a run. `coordinator train`
 // makes such a folder, and the data folder of `coordinator serve` has the same layout
-// without the first six entries:
+// without the first seven entries:
 //
 //	job.yaml                     the resolved job file; it makes a folder a run
 //	data.json                    what the job is trained and tested on
 //	result.json                  what `train -o json` prints
 //	model.safetensors            the last checkpoint of a finished job
+//	best.safetensors             the checkpoint of its best epoch
 //	log.jsonl                    the log of the process
 //	cache/                       the workers' shards
 //	lock, identity.json          the process that owns the folder, and its cluster
@@ -31,6 +32,7 @@ const (
 	About     = "data.json"
 	Result    = "result.json"
 	Model     = "model.safetensors"
+	Best      = "best.safetensors"
 	Log       = "log.jsonl"
 	Cache     = "cache"
 	Lock      = "lock"

@@ -102,11 +102,7 @@ func (c *FSM) carryOut(e *api.Entry) Change {
 	case *api.Entry_StepCommit:
 		return c.commit(b.StepCommit, e.UnixNanos)
 	case *api.Entry_CheckpointRecord:
-		if r := c.running(b.CheckpointRecord.Job); r != nil && b.CheckpointRecord.Step > r.Checkpoint.GetStep() {
-			r.Checkpoint = b.CheckpointRecord
-			c.settlePause(r)
-			return Change{Job: r}
-		}
+		return Change{Job: c.checkpoint(b.CheckpointRecord)}
 	case *api.Entry_JobCancel:
 		return Change{Job: c.end(b.JobCancel.Job, api.Phase_PHASE_CANCELLED, "cancelled by a user", e.UnixNanos)}
 	case *api.Entry_JobFinished:
@@ -293,7 +289,7 @@ func (c *FSM) commit(s *api.StepCommit, now int64) Change {
 		return Change{}
 	}
 	recipe, err := job.ParseRecipe(r.Submit.Recipe)
-	if err != nil || int(s.First)+len(s.Rows) > recipe.Sequence().Len() || slices.ContainsFunc(s.Rows, malformed) {
+	if err != nil || int(s.First)+len(s.Rows) > int(End(r, recipe.Sequence())) || slices.ContainsFunc(s.Rows, malformed) {
 		return Change{}
 	}
 	seq := recipe.Sequence()
@@ -301,6 +297,7 @@ func (c *FSM) commit(s *api.StepCommit, now int64) Change {
 	rows := ledger.FromCommit(seq, s, now, r.RecordChain)
 	for _, row := range rows {
 		c.row(r, row)
+		r.Standing = After(r.Standing, row, &recipe, r.Submit.CheckpointBest)
 	}
 	r.Committed += uint64(len(rows))
 	r.Chain = rows[len(rows)-1].Chain

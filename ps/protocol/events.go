@@ -50,7 +50,8 @@ type (
 		*state.Copy
 		Err error
 	}
-	// CheckpointWritten answers WriteCheckpoint: the file is synced to disk.
+	// CheckpointWritten answers WriteCheckpoint: the file is synced to disk. Before Prepared it
+	// names a file that was found there.
 	CheckpointWritten struct {
 		Step   int
 		SHA256 digest.Sum

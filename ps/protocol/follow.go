@@ -93,6 +93,7 @@ func (m *Machine) acknowledgeReceived(received int) {
 		Job: m.job.ID, Replica: m.cfg.Self, Term: m.out.Term,
 		Received: uint64(received), Applied: uint64(m.keeper.Step()),
 		CheckpointStep: m.saves.newest.CheckpointStep, CheckpointSha256: m.saves.newest.CheckpointSha256,
+		Best: m.saves.best(m.record),
 	}
 	if m.keeper.Step() == 0 {
 		d := m.keeper.Digest()

@@ -130,7 +130,7 @@ func (l *leader) advance() {
 		l.m.apply(g)
 		l.m.acknowledge()
 	}
-	if l.m.running() && !l.resting() && l.m.keeper.Step() < l.m.job.Sequence.Len() {
+	if l.m.running() && !l.resting() && l.m.goesOn() {
 		l.step()
 	}
 	l.log.propose(l.m.keeper, l.m.record)

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -13,6 +14,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/state"
 	"convoy/job"
+	"convoy/ps/control"
 	"convoy/ps/wire"
 )
 
@@ -121,7 +123,7 @@ func (p *proposals) propose(k *state.Keeper, r *api.JobRecord) {
 	default:
 		if c := p.commit(k, r); c != nil {
 			p.append(&api.Entry{Body: &api.Entry_StepCommit{StepCommit: c}})
-		} else if c := p.checkpoint(r); c != nil {
+		} else if c := cmp.Or(p.best(r), p.checkpoint(r)); c != nil {
 			p.append(&api.Entry{Body: &api.Entry_CheckpointRecord{CheckpointRecord: c}})
 		} else if f := p.finish(k, r); f != nil {
 			p.append(&api.Entry{Body: &api.Entry_JobFinished{JobFinished: f}})
@@ -267,7 +269,7 @@ func (p *proposals) checkpoint(r *api.JobRecord) *api.CheckpointRecord {
 
 // finish ends the job once its last state is committed and on disk.
 func (p *proposals) finish(k *state.Keeper, r *api.JobRecord) *api.JobFinished {
-	end := uint64(p.job.Sequence.Len())
+	end := control.End(r, p.job.Sequence)
 	if r.Committed < end || r.Checkpoint.GetStep() < end || k.Step() < int(end) {
 		return nil
 	}
@@ -279,7 +281,7 @@ func (p *proposals) finish(k *state.Keeper, r *api.JobRecord) *api.JobFinished {
 // the last step there is nothing to pause.
 func (p *proposals) rest(k *state.Keeper, r *api.JobRecord) *api.JobPaused {
 	at := r.Committed
-	if r.Phase != api.Phase_PHASE_PAUSING || uint64(k.Step()) != at || at >= uint64(p.job.Sequence.Len()) || (at > 0 && r.RestStep == at) {
+	if r.Phase != api.Phase_PHASE_PAUSING || uint64(k.Step()) != at || at >= control.End(r, p.job.Sequence) || (at > 0 && r.RestStep == at) {
 		return nil
 	}
 	return &api.JobPaused{Job: p.job.ID, Step: at}

@@ -28,6 +28,9 @@ type rules struct {
 	keepParts    bool // the leader keeps the parts of earlier plans
 	noQueues     bool // timeouts do not depend on what the links carry
 	noRetry      bool // an exchange that has stalled is not repeated
+	lateStanding bool // evaluations count only once they are committed
+	newestOnly   bool // the best checkpoint is recorded only while it is the newest
+	dropBest     bool // a newer state replaces the best one while it waits for the disk
 
 	// chunk sees each chunk of a gradient that a follower takes off the bus.
 	chunk func(*Machine, *api.Gradient, []float32)

@@ -1,8 +1,11 @@
 package protocol
 
 import (
+	"slices"
+
 	"convoy/api"
 	"convoy/internal/state"
+	"convoy/ps/control"
 	"convoy/ps/wire"
 )
 
@@ -13,22 +16,27 @@ const savesWaiting = 2
 // is committed: a replica that restarts from a checkpoint has no rows of the steps before
 // it, and so could never commit them. A state that cannot be written stops the replica.
 type saves struct {
-	waiting []WriteCheckpoint // oldest first
-	writing bool              // the first of them
-	newest  api.Ack           // the step and SHA-256 of the newest file, as acknowledged
+	waiting []WriteCheckpoint   // oldest first
+	writing bool                // the first of them
+	newest  api.Ack             // the step and SHA-256 of the newest file, as acknowledged
+	files   []CheckpointWritten // that may be recorded as the best
 }
 
 // add takes a snapshot of the keeper's state, unless there is one already. If the disk is
 // slower than the steps, the newest state replaces the one before it. So the last state of a
-// job is always written.
-func (s *saves) add(out *wire.Outbox, k *state.Keeper) {
+// job is always written, and so is state best, which is not replaced.
+func (s *saves) add(out *wire.Outbox, k *state.Keeper, best int) {
 	t := k.Step()
 	if n := len(s.waiting); uint64(t) <= s.newest.CheckpointStep || n > 0 && s.waiting[n-1].Step >= t {
 		return
 	}
 	if len(s.waiting) > savesWaiting {
-		s.waiting[savesWaiting].State.Drop()
-		s.waiting = s.waiting[:savesWaiting]
+		i := savesWaiting
+		if s.waiting[i].Step == best {
+			i--
+		}
+		s.waiting[i].State.Drop()
+		s.waiting = slices.Delete(s.waiting, i, i+1)
 	}
 	now := k.State().Snapshot()
 	s.waiting = append(s.waiting, WriteCheckpoint{State: now, Step: t, Chain: k.Chain()})
@@ -45,6 +53,7 @@ func (s *saves) write(out *wire.Outbox, committed uint64) {
 
 // written notes that a file is on disk.
 func (s *saves) written(c CheckpointWritten) {
+	s.files = append(s.files, c)
 	if s.writing && s.waiting[0].Step == c.Step {
 		s.writing = false
 		s.waiting = s.waiting[1:]
@@ -54,12 +63,28 @@ func (s *saves) written(c CheckpointWritten) {
 	}
 }
 
-// checkpoint saves the state if a checkpoint is due, or if a pausing job rests here, so that
-// resuming the job computes nothing again.
+// best returns the file of the best state if it is here and not recorded. It forgets the files
+// that cannot become the best.
+func (s *saves) best(r *api.JobRecord) *api.CheckpointRecord {
+	s.files = slices.DeleteFunc(s.files, func(c CheckpointWritten) bool { return !control.MayBecomeBest(r, c.Step) })
+	for _, c := range s.files {
+		if uint64(c.Step) == control.UnrecordedBest(r) {
+			return &api.CheckpointRecord{Step: uint64(c.Step), Sha256: c.SHA256[:]}
+		}
+	}
+	return nil
+}
+
+// checkpoint saves the state if a checkpoint is due, if it is the best or the last one, or if a
+// pausing job rests here, so that resuming the job computes nothing again.
 func (m *Machine) checkpoint() {
 	t := m.keeper.Step()
 	rests := m.pausing() && t > 0 && uint64(t) == m.record.RestStep
-	if rests || m.job.Sequence.CheckpointDue(int(m.record.Submit.CheckpointEvery), t) {
-		m.saves.add(&m.out, m.keeper)
+	if rests || m.bestOrLast() || m.job.Sequence.CheckpointDue(int(m.record.Submit.CheckpointEvery), t) {
+		s, _ := m.standing()
+		if m.cfg.rules.dropBest {
+			s = nil
+		}
+		m.saves.add(&m.out, m.keeper, int(s.GetBest().GetStep()))
 	}
 }

@@ -62,6 +62,7 @@ func (sim *simulation) crashSoon(p *process, back time.Duration) {
 func (sim *simulation) forget(r *simReplica, back time.Duration) {
 	sim.trace("%v: %s loses its checkpoints", sim.now, r.id)
 	clear(r.disk)
+	r.mayLackBest = true
 	r.crash(back)
 }
 
@@ -130,6 +131,7 @@ func (sim *simulation) diskTrouble(r *simReplica, d time.Duration) {
 	if newest >= 0 {
 		sim.trace("%v: checkpoint %d of %s is damaged", sim.now, newest, r.id)
 		r.disk[newest].damaged = true
+		r.mayLackBest = r.mayLackBest || newest == sim.bestStep()
 	}
 	r.crash(d)
 }

@@ -26,6 +26,7 @@ import (
 //	I5  each example is used once an epoch
 //	I6  once faults are repaired there is progress, after at most one repeated step
 //	I7  the final digest is that of the run without faults
+//	I8  the best state's checkpoint is recorded, unless a majority passed over it or lost files
 //
 // The memory of every machine is bounded too.
 type invariants struct {
@@ -39,6 +40,7 @@ type invariants struct {
 	publishedBy [][]string          // the voters of that moment
 	voters      map[int][]simMember // when a step was proposed
 	redone      int                 // steps computed again after their gradient was published
+	lostBest    bool                // the job ended without its best checkpoint
 	looks       int                 // at the memory of machines
 	movedAt     time.Duration       // of the last progress
 	longest     time.Duration       // time without progress and faults
@@ -53,6 +55,10 @@ const stall = 8 * time.Second
 func (v *invariants) state(r *simReplica) {
 	k := r.machine.Keeper()
 	if k == nil {
+		return
+	}
+	if k.Step() >= len(v.sim.truth) {
+		v.sim.violated("I7: %s holds state %d, after the job's end", r.id, k.Step())
 		return
 	}
 	r.held = max(r.held, k.Step())

@@ -311,7 +311,10 @@ func (v *invariants) proposal(r *simReplica, e *api.Entry) {
 			v.voters[t] = r.members
 		}
 	}
-	if c := e.GetCheckpointRecord(); c != nil {
+	if e.GetJobFinished() != nil {
+		v.best(r)
+	}
+	if c := e.GetCheckpointRecord(); c.GetStep() > r.record.Checkpoint.GetStep() {
 		v.majority(r, fmt.Sprintf("the checkpoint at step %d", c.Step), func(o *simReplica) bool { return o.written[int(c.Step)] })
 	}
 }

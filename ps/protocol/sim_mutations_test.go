@@ -73,6 +73,18 @@ var mutations = map[string]mutation{
 		"all replicas lose power",
 		func(p *scenario) { p.rules.eagerSaves = true }, "I4: ",
 	},
+	"evaluations count once they are committed": {
+		"all replicas lose power in a job that stops early",
+		func(p *scenario) { p.rules.lateStanding = true }, "I7: ",
+	},
+	"the best state replaced on its way to the disk": {
+		"disks are slower than epochs, and the leader dies",
+		func(p *scenario) { p.rules.dropBest = true }, "I8: ",
+	},
+	"only the newest checkpoint recorded": {
+		"leader dies before it records the best checkpoint",
+		func(p *scenario) { p.rules.newestOnly = true }, "I8: ",
+	},
 	"no terms": {
 		"leader dies and is back with nothing before the election",
 		func(p *scenario) { p.rules.noTerms = true }, "I6: nothing has moved",

@@ -52,12 +52,13 @@ type simReplica struct {
 	role        leadership
 	ledSince,
 	connectedAt, handedAt time.Duration
-	disk     map[int]*simFile // checkpoints survive
-	diskFull bool
-	rows     []*api.LedgerRow // applied since the last start
-	held     int              // most gradients that it ever held
-	written  map[int]bool     // checkpoints that it has ever written
-	plans    uint64           // version of the newest plan
+	disk        map[int]*simFile // checkpoints survive
+	diskFull    bool
+	mayLackBest bool             // it has lost files, or passed over the best state
+	rows        []*api.LedgerRow // applied since the last start
+	held        int              // most gradients that it ever held
+	written     map[int]bool     // checkpoints that it has ever written
+	plans       uint64           // version of the newest plan
 
 	digested   *optim.State // that the invariants have last checked as a whole
 	digestedAt int
@@ -198,7 +199,7 @@ func (r *simReplica) refresh() {
 // prune removes the checkpoints that a recorded one replaces, as package ps does.
 func (r *simReplica) prune() {
 	for t := range r.disk {
-		if uint64(t) < r.record.Checkpoint.GetStep() && r.disk[int(r.record.Checkpoint.Step)] != nil {
+		if uint64(t) < r.record.Checkpoint.GetStep() && r.disk[int(r.record.Checkpoint.Step)] != nil && !control.KeptAsBest(r.record, t) {
 			delete(r.disk, t)
 		}
 	}
@@ -243,7 +244,11 @@ func (r *simReplica) prepare() {
 		}
 		c := r.disk[at]
 		r.sim.trace("%v: %s goes on from its checkpoint at step %d", r.sim.now, r.id, at)
-		r.step(CheckpointWritten{Step: at, SHA256: c.state.Digest()})
+		for t := at; t > 0; t-- {
+			if f := r.disk[t]; t == at || f != nil && !f.damaged && control.MayBecomeBest(r.record, t) {
+				r.step(CheckpointWritten{Step: t, SHA256: f.state.Digest()})
+			}
+		}
 		r.step(Prepared{state.NewKeeper(j, c.state.Snapshot().State(), at, c.chain)})
 	})
 }
@@ -334,7 +339,7 @@ func (r *simReplica) carryOut(a Action) {
 	case CopyState: // WriteCheckpoint copies it
 	case WriteCheckpoint:
 		sim.invariants.checkpoint(r, a.Step)
-		r.later(sim.between(time.Millisecond, 200*time.Millisecond), func() {
+		r.later(sim.scenario.diskTime+sim.between(time.Millisecond, 200*time.Millisecond), func() {
 			if r.diskFull {
 				sim.trace("%v: the full disk of %s stops it", sim.now, r.id)
 				r.crash(sim.between(10*time.Millisecond, 2*time.Second))
@@ -400,6 +405,9 @@ func (r *simReplica) fetchState(a FetchState) {
 	give := func(c *state.Copy, err error) func() {
 		return func() {
 			if r.runner == runner {
+				if best := r.sim.bestStep(); err == nil && int(r.status().Step) < best && best < c.Step {
+					r.mayLackBest = true
+				}
 				r.step(FetchedState{c, err})
 			}
 		}

@@ -37,6 +37,8 @@ const (
 // scenario sets up a run. The seed decides what is zero.
 type scenario struct {
 	replicas, workers, microBatches, chunk int
+	stopsEarly                             bool
+	diskTime                               time.Duration // that a checkpoint takes longer
 	noClip                                 bool
 	calm                                   bool          // no faults but the script's, and no message lost by chance
 	bitFlips                               bool          // fetched gradients may have a bit flipped
@@ -79,7 +81,10 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 		sim.recipe.Model = toyjob.Wide
 		sim.chunk *= 128 // since its gradients are longer
 	}
-	sim.truth = simTruth(sim.recipe)
+	if p.stopsEarly || !p.calm && p.script == nil && !p.bitFlips && seed%3 == 0 {
+		sim.recipe.EarlyStop = simStops[seed/3%uint64(len(simStops))].rule
+	}
+	sim.truth = simTruth(sim.recipe)[:sim.epochs()*sim.recipe.Sequence().PerEpoch()+1]
 	var members []simMember
 	for i := range pick(p.replicas, 1, 2, 3, 3, 3, 5) {
 		members = append(members, simMember{newSimReplica(sim, fmt.Sprintf("r%d", i+1)).id, true})
@@ -96,6 +101,7 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	}
 	submit, err := proto.Marshal(&api.Entry{Body: &api.Entry_JobSubmit{JobSubmit: &api.JobSubmit{
 		Job: toyjob.ID, Recipe: sim.recipe.Canonical(), CheckpointEvery: uint64(sim.rng.IntN(4)), WorkersMin: uint32(least), Audit: p.audit,
+		CheckpointBest: job.MetricLoss,
 	}}})
 	if err != nil {
 		panic(err)
@@ -205,7 +211,7 @@ func simulate(t *testing.T, first, count uint64) {
 	var mu sync.Mutex
 	var longest time.Duration
 	var slowest uint64
-	redone := 0
+	redone, lostBest := 0, 0
 	var group sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		group.Go(func() {
@@ -218,6 +224,9 @@ func simulate(t *testing.T, first, count uint64) {
 				failure := sim.run()
 				mu.Lock()
 				redone += sim.invariants.redone
+				if sim.invariants.lostBest {
+					lostBest++
+				}
 				if sim.invariants.longest > longest {
 					longest, slowest = sim.invariants.longest, seed
 				}
@@ -234,6 +243,7 @@ func simulate(t *testing.T, first, count uint64) {
 		})
 	}
 	group.Wait()
+	t.Logf("%d jobs ended without their best checkpoint", lostBest)
 	t.Logf("%d steps were done again; once all was well the longest wait for the next step was %v, in seed %d", redone, longest, slowest)
 }
 

@@ -115,6 +115,27 @@ var scenarios = map[string]scenario{
 			})
 		},
 	},
+	"all replicas lose power in a job that stops early": {
+		replicas: 3, calm: true, stopsEarly: true, script: func(sim *simulation) {
+			sim.atLeader(func(*simReplica) { sim.powerLoss(300 * time.Millisecond) })
+		},
+	},
+	"disks are slower than epochs, and the leader dies": {
+		replicas: 3, calm: true, diskTime: 700 * time.Millisecond, script: func(sim *simulation) {
+			sim.atLeader(func(l *simReplica) { l.crash(time.Second) })
+		},
+	},
+	"leader dies before it records the best checkpoint": {
+		replicas: 3, calm: true, script: func(sim *simulation) {
+			sim.inject = func(p *process, a any) bool {
+				if e, _ := a.(Propose); int(e.Entry.GetCheckpointRecord().GetStep()) != sim.bestStep() {
+					return false
+				}
+				sim.occurred, sim.inject, p.downtime = 1, nil, time.Second
+				return true
+			}
+		},
+	},
 	"every disk is full for a while": {
 		replicas: 3, calm: true, script: func(sim *simulation) {
 			for _, r := range sim.replicas {

@@ -27,6 +27,9 @@ func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 	switch {
 	case guesses(last, r.Data) && last.TestLoss > 1.2*cmp.Or(guessingLoss(r), first.TestLoss):
 		return fmt.Sprintf("The training diverged: the loss is %.3g, and %s. %s", last.TestLoss, by, Diverged(r, again))
+	case lags(last, r):
+		return fmt.Sprintf("The average of the weights is still close to the initial ones: %s, and training reached %s. Let it follow faster at first: %s",
+			by, text.Percent(last.TrainAccuracy), with(again, "average.ramp=3"))
 	case guesses(last, r.Data):
 		return fmt.Sprintf("The network has learned next to nothing: %s. %s", by, remedy(r, again))
 	case stuck(history, r.Data):
@@ -90,6 +93,14 @@ func memorised(e ledger.Epoch, d job.Data) bool {
 	noise := deviations * math.Sqrt(share*(1-share)/n)
 	learned := e.TrainAccuracy - guess(d)
 	return e.TrainAccuracy > 0.5 && learned > 0.2 && share+noise < guess(d)+learned/2
+}
+
+// lags reports whether a network evaluates badly while the initial weights make up more than
+// a tenth of its average.
+func lags(e ledger.Epoch, r job.Recipe) bool {
+	a := r.Optimizer.Average
+	updates := e.Epoch * r.Sequence().TrainingPerEpoch() / max(1, a.Every)
+	return a.Decay > 0 && a.Ramp == 0 && !a.Lookahead && math.Pow(float64(a.Decay), float64(updates)) > 0.1 && memorised(e, r.Data)
 }
 
 // fewSteps is how many training steps most networks need to learn something.

@@ -59,6 +59,9 @@ func factors(t, position int, params []float32) []float32 {
 	return row
 }
 
+// TestLoss is the mean loss in the evaluation of an epoch, from 0. It falls and rises.
+func TestLoss(epoch int) float64 { return [...]float64{9, 7, 8, 6.5, 6.5, 8, 5, 6}[epoch%8] }
+
 // Partial returns what a worker computes for the micro-batches of n at step t: the sum
 // of their gradients, nil for an evaluation, and their figures.
 func Partial(j *state.Job, t int, n tree.Node, params []float32) (data []float32, sums digest.Sums) {
@@ -70,6 +73,7 @@ func Partial(j *state.Job, t int, n tree.Node, params []float32) (data []float32
 		sums.Top5 += examples/2 + m%2*(examples-examples/2)
 	}
 	if j.Sequence.At(t).Evaluation {
+		sums.Loss = float64(sums.Examples) * TestLoss(j.Sequence.At(t).Epoch)
 		return nil, sums
 	}
 	data = make([]float32, Floats)

@@ -1,0 +1,77 @@
+package job
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+)
+
+// These are the figures of an evaluation by which epochs are compared.
+const (
+	MetricAccuracy = "accuracy" // top-1
+	MetricLoss     = "loss"
+)
+
+// BestNone is the Checkpoint.Best of a job that keeps no best checkpoint.
+const BestNone = "none"
+
+// EarlyStop ends a job after Patience evaluations in a row without an improvement. An
+// evaluation improves if it beats the last one that did by more than MinDelta. The job's first
+// one always does. The zero value never ends a job.
+type EarlyStop struct {
+	Metric   string  `json:"metric"` // a job file may leave out MetricAccuracy
+	Patience int     `json:"patience"`
+	MinDelta float32 `json:"min_delta"`
+}
+
+func (e EarlyStop) canonical() EarlyStop {
+	if e.Patience > 0 {
+		e.Metric = cmp.Or(e.Metric, MetricAccuracy)
+	}
+	return e
+}
+
+// check checks the keys against each other, and returns the one that is wrong.
+func (e EarlyStop) check(evaluation Evaluation) (key string, err error) {
+	switch {
+	case e == EarlyStop{}:
+	case e.Patience == 0:
+		return "early_stop", errors.New("early_stop needs a patience: set early_stop.patience to a number of epochs, for example 5, or leave early_stop out")
+	case e.Metric != MetricLoss && e.MinDelta >= 1:
+		return "early_stop.min_delta", fmt.Errorf("early_stop.min_delta %v: an accuracy goes from 0 to 1, so write 0.01 for one percentage point", e.MinDelta)
+	case evaluation.Views == ViewsLast:
+		return "evaluation.views", errors.New("evaluation.views last is for the last epoch, which a job with early_stop may not reach: leave one of them out")
+	}
+	return "", nil
+}
+
+func (e EarlyStop) write(line func(string, ...any)) {
+	if e != (EarlyStop{}) {
+		line("early_stop:\n  patience: %d\n  min_delta: %s", e.Patience, short(e.MinDelta))
+	}
+	if e.Metric != "" {
+		line("  metric: %s", e.Metric)
+	}
+}
+
+// BestBy returns the metric that chooses the best checkpoint, or "" if the job keeps none.
+func (f File) BestBy() string {
+	if f.Checkpoint.Best == BestNone {
+		return ""
+	}
+	return cmp.Or(f.Checkpoint.Best, f.EarlyStop.Metric, MetricAccuracy)
+}
+
+func checkStopMetric(f *File) error {
+	if m := f.EarlyStop.Metric; m != "" && m != MetricAccuracy && m != MetricLoss {
+		return fmt.Errorf("early_stop.metric %q: want %s or %s, both of the test examples", clip(m), MetricAccuracy, MetricLoss)
+	}
+	return nil
+}
+
+func checkBest(f *File) error {
+	if m := f.Checkpoint.Best; m != "" && m != MetricAccuracy && m != MetricLoss && m != BestNone {
+		return fmt.Errorf("checkpoint.best %q: want %s or %s, both of the test examples, or %s", clip(m), MetricAccuracy, MetricLoss, BestNone)
+	}
+	return nil
+}

@@ -1,0 +1,52 @@
+package protocol
+
+import (
+	"bytes"
+
+	"convoy/internal/test/toyjob"
+	"convoy/job"
+)
+
+// simStops are rules for early stopping, and the epoch after which they stop the toy job.
+var simStops = []struct {
+	rule  job.EarlyStop
+	after int
+}{
+	{job.EarlyStop{Metric: job.MetricLoss, Patience: 1}, 3},
+	{job.EarlyStop{Metric: job.MetricLoss, Patience: 2}, 6},
+	{job.EarlyStop{Metric: job.MetricLoss, Patience: 2, MinDelta: 0.5}, 4},
+	{job.EarlyStop{Metric: job.MetricAccuracy, Patience: 4}, 5},
+}
+
+// epochs is how many the job must run.
+func (sim *simulation) epochs() int {
+	for _, s := range simStops {
+		if s.rule == sim.recipe.EarlyStop {
+			return min(s.after, sim.recipe.Epochs)
+		}
+	}
+	return sim.recipe.Epochs
+}
+
+// bestStep is the first state with the least test loss.
+func (sim *simulation) bestStep() int {
+	best := 0
+	for e := range sim.epochs() {
+		if toyjob.TestLoss(e) < toyjob.TestLoss(best) {
+			best = e
+		}
+	}
+	return (best + 1) * sim.recipe.Sequence().PerEpoch()
+}
+
+// best is I8, when a leader finishes the job.
+func (v *invariants) best(r *simReplica) {
+	sim, file := v.sim, r.record.BestCheckpoint
+	if file != nil && !bytes.Equal(file.Sha256, sim.truth[file.Step].digest[:]) {
+		sim.violated("I8: the best checkpoint is not the file of state %d", file.Step)
+	}
+	v.lostBest = int(file.GetStep()) != sim.bestStep()
+	if v.lostBest && !majorityOf(r.members, func(id string) bool { return sim.replica(id).mayLackBest }) {
+		sim.violated("I8: the best checkpoint is of state %d, want %d", file.GetStep(), sim.bestStep())
+	}
+}

@@ -1,0 +1,58 @@
+package protocol
+
+import (
+	"convoy/api"
+	"convoy/ps/control"
+)
+
+// standing returns what the evaluations decide: those in the log, and those that only the
+// keeper's rows have. So no step waits for a commit. whole is false while rows between the two
+// are missing, because a fetched state is ahead of this replica's log.
+func (m *Machine) standing() (s *api.Standing, whole bool) {
+	s, next := m.record.Standing, m.record.Committed
+	if m.cfg.rules.lateStanding {
+		return s, true
+	}
+	for _, row := range m.keeper.Rows() {
+		if row.Step == next {
+			s, next = control.After(s, row, &m.job.Recipe, m.record.Submit.CheckpointBest), next+1
+		}
+	}
+	return s, next >= uint64(m.keeper.Step())
+}
+
+// goesOn reports whether a step is known to follow the keeper's state.
+func (m *Machine) goesOn() bool {
+	t := m.keeper.Step()
+	if m.job.Recipe.EarlyStop.Patience > 0 && m.job.Sequence.EndsEpoch(t) {
+		if s, whole := m.standing(); !whole || s.GetStopStep() == uint64(t) {
+			return false
+		}
+	}
+	return t < m.job.Sequence.Len()
+}
+
+// bestOrLast reports whether evaluations may make the keeper's state the best or the last one.
+func (m *Machine) bestOrLast() bool {
+	t := m.keeper.Step()
+	if !m.job.Sequence.EndsEpoch(t) {
+		return false
+	}
+	s, whole := m.standing()
+	return !whole || s.GetBest().GetStep() == uint64(t) || s.GetStopStep() == uint64(t)
+}
+
+// best returns a record of the best state's file if a later checkpoint was recorded first. One
+// copy is enough: replicas that passed over the state never write it, and fetch the file.
+func (p *proposals) best(r *api.JobRecord) *api.CheckpointRecord {
+	step := control.UnrecordedBest(r)
+	if step == 0 || step > r.Checkpoint.GetStep() || p.rules.newestOnly {
+		return nil
+	}
+	for id := range sorted(p.receipts.acks) {
+		if file := p.receipts.acks[id].Best; file.GetStep() == step && len(file.Sha256) == len(r.Checkpoint.Sha256) {
+			return &api.CheckpointRecord{Job: p.job.ID, Step: step, Sha256: file.Sha256}
+		}
+	}
+	return nil
+}
