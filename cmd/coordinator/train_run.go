@@ -194,6 +194,9 @@ func (r *trainRun) announce(c *cobra.Command, s *api.JobStatus) error {
 // finish writes the model and the result of a job that has finished.
 func (r *trainRun) finish(ctx context.Context, cl *client.Client, s *api.JobStatus, p *progress.Pace) (*result, error) {
 	s, err := cl.Model(ctx, s.GetJob(), filepath.Join(r.dir, rundir.Model))
+	if err == nil && s.GetBest() != nil {
+		_, err = cl.BestModel(ctx, s.GetJob(), filepath.Join(r.dir, rundir.Best))
+	}
 	if err != nil {
 		return nil, err
 	}
