@@ -375,7 +375,7 @@ func TestModelIsWholeOrNotThere(t *testing.T) {
 	if _, err := c.Model(t.Context(), "other", filepath.Join(folder, "other")); err == nil {
 		t.Error("a job that is not there has a model")
 	}
-	mismatch, err := c.download(t.Context(), "known", filepath.Join(folder, "third"), strings.Repeat("0", 64))
+	mismatch, err := c.download(t.Context(), &api.JobRequest{Job: "known"}, filepath.Join(folder, "third"), strings.Repeat("0", 64))
 	if err != nil || mismatch == nil {
 		t.Errorf("a model with another SHA-256: %v, %v", mismatch, err)
 	}

@@ -298,8 +298,10 @@ func TestExamples(t *testing.T) {
 
 func TestNewRowNamesTheState(t *testing.T) {
 	k := keeperAt(t, 0)
-	row := k.NewRow([]float32{1}, digest.Sums{Loss: 2, Correct: 1, Top5: 2, Examples: 3})
-	sum := digest.OfGradient([]float32{1}, digest.Sums{Loss: 2, Correct: 1, Top5: 2, Examples: 3})
+	data := make([]float32, k.GradientLen(0))
+	data[0] = 1
+	row := k.NewRow(data, digest.Sums{Loss: 2, Correct: 1, Top5: 2, Examples: 3})
+	sum := digest.OfGradient(data, digest.Sums{Loss: 2, Correct: 1, Top5: 2, Examples: 3})
 	next := digest.Next(k.Chain(), sum)
 	if string(row.GradientDigest) != string(sum[:]) || string(row.ChainNext) != string(next[:]) || len(row.StateDigest) != 32 {
 		t.Errorf("row %v", row)

@@ -85,7 +85,7 @@ func TestContinuedIsTheSame(t *testing.T) {
 			middle, _ := through(t, short, s, initial(t, short))
 			rest, pieces := continued(t, whole, 2, middle)
 			from := initial(t, rest)
-			if err := state.Start(rest.Schedule.Start, pieces, from); err != nil {
+			if err := state.Start(rest, pieces, from); err != nil {
 				t.Fatal(err)
 			}
 			got, later := through(t, rest, s, from)

@@ -81,7 +81,7 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 		sim.recipe.Model = toyjob.Wide
 		sim.chunk *= 128 // since its gradients are longer
 	}
-	if p.stopsEarly || !p.calm && p.script == nil && !p.bitFlips && seed%3 == 0 {
+	if p.stopsEarly || !p.calm && p.script == nil && seed%3 == 0 {
 		sim.recipe.EarlyStop = simStops[seed/3%uint64(len(simStops))].rule
 	}
 	sim.truth = simTruth(sim.recipe)[:sim.epochs()*sim.recipe.Sequence().PerEpoch()+1]

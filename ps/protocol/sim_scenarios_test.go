@@ -253,7 +253,7 @@ var scenarios = map[string]scenario{
 		replicas: 3, workers: 4, chunk: 7, calm: true, loss: 0.1, audit: 1, script: func(sim *simulation) { sim.occurred = 1 }, demand: briefWaits,
 	},
 	"replicas give gradients with a bit flipped": {
-		replicas: 3, workers: 2, bitFlips: true,
+		replicas: 3, workers: 2, bitFlips: true, script: func(sim *simulation) { sim.loss = 0.1 }, // lost ones are fetched
 	},
 }
 
