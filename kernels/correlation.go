@@ -133,7 +133,7 @@ func (c *correlation) run(p *Pool, n int, in, out Maps, bias []float32, low floa
 		clear(c.bias[copy(c.bias, bias):])
 		c.call.bias = c.bias
 	}
-	c.divide(p, n)
+	c.divide(p, n, 1)
 	p.reserve(c.scratch())
 	p.run(c.call.tasks.parts, (*correlationJob)(c))
 	c.call = correlationCall{}

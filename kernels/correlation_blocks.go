@@ -32,8 +32,9 @@ func (c *correlation) cached() bool { return len(c.panels) <= cacheFloats }
 // dense reports whether the correlation writes all pixels of the maps.
 func (c *correlation) dense() bool { return c.out == lattice{c.rows, c.width, 0, 0, 1, 1} }
 
-// divide cuts a call with n examples into blocks and tasks.
-func (c *correlation) divide(p *Pool, n int) {
+// divide cuts a call with n examples into blocks and tasks. A block leaves room in the cache
+// for the outputs of so many phases.
+func (c *correlation) divide(p *Pool, n, phases int) {
 	call := &c.call
 	inside := c.top >= 0 && c.left >= 0 && c.top+c.inRows(c.rows) <= c.inH && c.left+c.inWidth() <= c.inW
 	call.padded = !inside || c.kw > 1 && call.in.Pitch != c.channels || c.depthwise && c.channels%16 != 0
@@ -49,7 +50,7 @@ func (c *correlation) divide(p *Pool, n int) {
 	inputs := pixels * min(c.strideH, c.kh) * min(c.strideW, c.kw) * c.channels
 	limit := cacheFloats / inputs
 	if c.cached() {
-		limit = mapFloats / (inputs + pixels*c.outputs)
+		limit = mapFloats / (inputs + phases*pixels*c.outputs)
 	}
 	limit = min(max(limit, (4*maxRows+pixels-1)/pixels), maxLines)
 	call.blocks = partition{units, min(units, newPartition(units, limit*p.threads).parts*p.threads)}

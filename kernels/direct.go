@@ -24,8 +24,8 @@ package kernels
 type direct struct {
 	s       Conv
 	forth   correlation
-	back    []correlation // one for each phase of input pixels that the kernel reaches
-	reached bool          // whether back covers all input pixels
+	back    phases // one for each phase of input pixels that the kernel reaches
+	reached bool   // whether back covers all input pixels
 	filler  zeroJob
 	weights weightGradient
 }
@@ -49,48 +49,6 @@ func newDirect(s Conv) *direct {
 	d.reached = len(d.back) == min(s.StrideH, s.H)*min(s.StrideW, s.W)
 	d.weights = newWeightGradient(s)
 	return d
-}
-
-// phase returns backward-data for the input pixels (ih, iw) for which a = (ih+PadH) mod
-// StrideH and b = (iw+PadW) mod StrideW. Only the kernel's rows a, a+StrideH, … and columns b,
-// b+StrideW, … reach them. With these, from the last to the first, it is a correlation of
-// stride 1 over gy. ok is false if there are no such pixels, or no such rows or columns.
-func phase(s Conv, a, b int) (c correlation, ok bool) {
-	v, vOK := phaseLine(s.H, s.KH, s.StrideH, s.PadH, a)
-	h, hOK := phaseLine(s.W, s.KW, s.StrideW, s.PadW, b)
-	c = correlation{
-		depthwise: s.depthwise(), channels: s.O, outputs: s.C, kh: v.taps, kw: h.taps,
-		inH: s.OutH(), inW: s.OutW(), top: v.first, left: h.first, strideH: 1, strideW: 1,
-		rows: v.n, width: h.n, out: lattice{s.H, s.W, v.to, h.to, s.StrideH, s.StrideW},
-		weights: weightOrder{
-			v.lastTap*s.KW + h.lastTap, s.KH * s.KW, s.C * s.KH * s.KW, -s.StrideH * s.KW, -s.StrideW,
-		},
-	}
-	if !vOK || !hOK {
-		return c, false
-	}
-	c.plan()
-	return c, true
-}
-
-// A phaseOf is a phase along one axis.
-type phaseOf struct {
-	to, n         int // the first input position, and how many there are, a stride apart
-	first         int // the first output position that reaches to
-	taps, lastTap int // kernel positions, and the last of them
-}
-
-func phaseLine(size, kernel, stride, pad, a int) (l phaseOf, ok bool) {
-	q := (pad - a + stride - 1) / stride // the first input position is q·stride+a−pad
-	l.to = q*stride + a - pad
-	if a >= kernel || l.to >= size {
-		return l, false
-	}
-	l.n = (size-1-l.to)/stride + 1
-	l.taps = (kernel-1-a)/stride + 1
-	l.lastTap = a + (l.taps-1)*stride
-	l.first = q - (l.taps - 1)
-	return l, true
 }
 
 func (d *direct) name() string {
@@ -126,9 +84,7 @@ func (d *direct) backwardData(p *Pool, n int, gy, gx Maps, add bool) {
 		p.run(n, &d.filler)
 		d.filler = zeroJob{}
 	}
-	for i := range d.back {
-		d.back[i].run(p, n, gy, gx, nil, noLow, add)
-	}
+	d.back.run(p, n, gy, gx, add)
 }
 
 func (d *direct) backwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []float32) {

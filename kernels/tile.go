@@ -41,8 +41,9 @@ type tile struct {
 	segs    uintptr // at least 1
 	low     float32 // 0 for ReLU, noLow for none
 	_       float32
-	cEnd    uintptr // the micro-kernel's own
-	fetch   [2]prefetch
+	//lint:ignore U1000 Only the assembly uses it.
+	cEnd  uintptr // where the micro-kernel stops prefetching C
+	fetch [2]prefetch
 }
 
 // noLow is a low that changes nothing.

@@ -155,7 +155,12 @@ func (k *tileKernel) segment(count ptr) {
 	n := 8 / columns
 	k.groups(count, n, func() {
 		k.prefetches()
-		each(n, k.step)
+		for u := range n {
+			if k.form == ofColumns && !k.arm() { // each k of A is another cache line
+				k.prefetch(mem{base: k.rowPtrs[0], index: k.aStep, scale: 8, offset: 4 * (k.rows - 1)})
+			}
+			k.step(u)
+		}
 	}, k.advance)
 	k.rest(count, k.prefetches, k.step, k.advance)
 }
@@ -280,14 +285,29 @@ func (k *tileKernel) finish() {
 	k.jumpIfZero(p, store)
 	k.eachRow(p, row, func(v vec, m mem) { k.addMem(v, v, m, k.b[0]) })
 	k.place(store)
-	low := k.b[0]
-	k.broadcast(low, at(k.args, tileLow))
+	k.applyLow(p)
 	k.loadPointer(p, k.args, tileC)
 	k.loadPointer(row, k.args, tileCRow)
-	k.eachRow(p, row, func(v vec, m mem) {
+	k.eachRow(p, row, k.store)
+}
+
+// applyLow raises the sums to low, unless that is noLow: a maximum costs as much as a product.
+// It overwrites t.
+func (k *tileKernel) applyLow(t ptr) {
+	const noLow = -1 << 23 // the bits of −∞
+	low, skip := k.b[0], k.label()
+	if k.arm() {
+		k.line("MOVW %v, %s", at(k.args, tileLow), t)
+	} else {
+		k.line("MOVLQSX %v, %s", at(k.args, tileLow), t)
+	}
+	k.addConst(t, -noLow)
+	k.jumpIfZero(t, skip)
+	k.broadcast(low, at(k.args, tileLow))
+	for _, v := range k.sums {
 		k.atLeast(v, low, k.t[0])
-		k.store(v, m)
-	})
+	}
+	k.place(skip)
 }
 
 // eachRow emits f for each vector of the tile and its place, row by row from p on. It advances
