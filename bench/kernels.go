@@ -195,7 +195,7 @@ func convolutionCalls(pool *kernels.Pool, c *kernels.Convolution, l Layer) [dire
 	if s.NoBias {
 		b, gb = nil, nil
 	}
-	cuts := cuts(n, microBatches)
+	cuts := cuts(n, l.microBatches())
 	return [directions]func(){
 		pack:            func() { c.Pack(pool, w, true) },
 		forward:         func() { c.Forward(pool, n, x, b, false, y) },
@@ -211,7 +211,7 @@ func fullyConnectedCalls(pool *kernels.Pool, l Layer) [directions]func() {
 	gx, y := kernels.Floats(n*s.I), kernels.Floats(n*s.O)
 	w, b := noise(s.Weights()), noise(s.O)
 	gw, gb := kernels.Floats(s.Weights()), kernels.Floats(s.O)
-	cuts := cuts(n, microBatches)
+	cuts := cuts(n, l.microBatches())
 	return [directions]func(){
 		pack:            func() { c.Pack(pool, w) },
 		forward:         func() { c.Forward(pool, n, x, w, b, false, y) },
@@ -229,16 +229,13 @@ func laneCalls(pool *kernels.Pool, l Layer) [directions]func() {
 		weights, biases = append(weights, noise(s.Conv.Weights())), append(biases, noise(s.Conv.O))
 		gw, gb = append(gw, kernels.Floats(s.Conv.Weights())), append(gb, kernels.Floats(s.Conv.O))
 	}
-	cuts := cuts(n, microBatches)
+	cuts := cuts(n, l.microBatches())
 	return [directions]func(){
 		pack:            func() { plan.Pack(weights, true) },
 		forward:         func() { plan.Forward(pool, cuts, x, biases, y) },
 		backwardWeights: func() { plan.Backward(pool, gy, gw, gb) },
 	}
 }
-
-// microBatches is a job's default number of micro-batches.
-const microBatches = 8
 
 // cuts returns the boundaries of m micro-batches of n examples.
 func cuts(n, m int) []int {

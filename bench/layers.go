@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
 )
@@ -60,6 +61,11 @@ func (l Layer) flops(direction int) int {
 	return l.Batch * forward
 }
 
+// microBatches returns a job's default number of micro-batches for the layer's model and batch.
+func (l Layer) microBatches() int {
+	return job.MicroBatchesOf(l.Batch, job.SuitedTo(l.Model, job.Data{}).MicroBatch)
+}
+
 // Layers lists the layers of a model, or of all models for "", each geometry
 // once. A batch of 0 is each model's DefaultBatch.
 func Layers(model string, batch int) ([]Layer, error) {
@@ -110,6 +116,10 @@ func DefaultBatch(model string) int {
 		return 256
 	case strings.HasPrefix(model, "vgg") && !strings.Contains(model, "/"):
 		return 8
+	case model == "resnet20" || model == "resnet32" || model == "resnet56":
+		return 128
+	case model == "resnet50" || model == "densenet121":
+		return 16
 	}
 	return 32
 }
