@@ -46,6 +46,7 @@ func TestDecisionsOnTheCommandLine(t *testing.T) {
 		{"cancel ID", `^job ID is cancelled at step 0 of \d+\n$`},
 		{"pause ID", `^job ID has ended and cannot be paused: submit it again to train once more$`},
 		{"resume ID", `^job ID has ended and cannot be resumed: submit it again to train once more$`},
+		{"model ID --best", `^job ID has no best checkpoint: it has not ended an epoch`},
 		{"pause nobody", `^there is no job "nobody": there are ID$`},
 		{"pause", `^0 arguments: want one, the id that submit printed`},
 	} {

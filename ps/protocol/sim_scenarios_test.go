@@ -253,7 +253,11 @@ var scenarios = map[string]scenario{
 		replicas: 3, workers: 4, chunk: 7, calm: true, loss: 0.1, audit: 1, script: func(sim *simulation) { sim.occurred = 1 }, demand: briefWaits,
 	},
 	"replicas give gradients with a bit flipped": {
-		replicas: 3, workers: 2, bitFlips: true, script: func(sim *simulation) { sim.loss = 0.1 }, // lost ones are fetched
+		replicas: 2, workers: 2, calm: true, bitFlips: true, script: func(sim *simulation) {
+			sim.atLeader(func(l *simReplica) { // it waits for its follower, which fetches each gradient
+				sim.cutNATS(&sim.replicas[1-slices.Index(sim.replicas, l)].process, 3*time.Second, true, false)
+			})
+		},
 	},
 }
 
