@@ -116,7 +116,7 @@ func TestInexactMathIsSeen(t *testing.T) {
 
 // arithmetic are the packages that compute what enters a model.
 var arithmetic = []string{
-	"convoy/data", "convoy/gradient", "convoy/job", "convoy/kernels", "convoy/nn", "convoy/optim",
+	"convoy/data", "convoy/gradient", "convoy/job", "convoy/kernels", "convoy/nn", "convoy/optim", "convoy/weights",
 	"convoy/internal/compute", "convoy/internal/fmath", "convoy/internal/rng", "convoy/internal/state", "convoy/internal/tree",
 }
 
