@@ -22,7 +22,7 @@ const columnOperands = "xzgy"
 
 // columnsAhead is how many bytes ahead of a loop its maps are fetched. The processor's own
 // prefetcher stops at the end of each page.
-const columnsAhead = 2048
+const columnsAhead = 1024
 
 // columnLoops emits the loops of Channelwise and Normalisation.
 func columnLoops(w *writer) string {
@@ -82,7 +82,7 @@ func (k *columnKernel) emit(operands string, body func(k *columnKernel)) {
 				body(k)
 			}
 			for _, o := range operands {
-				k.prefetchSecond(at(k.maps[o], columnsAhead))
+				k.prefetch(at(k.maps[o], columnsAhead))
 				k.addConst(k.maps[o], 64)
 			}
 			k.addConst(k.coefficients, 64)
