@@ -146,7 +146,7 @@ accuracy-torch: build ## losses and accuracy on PHOTOGRAPHS beside PyTorch's
 .PHONY: interop
 interop: build ## weights and exported models against PyTorch, timm and onnxruntime
 	bench/torch/install.sh
-	bench/torch/python bench/torch/interop.py
+	bench/torch/python bench/torch/interop.py --coordinator "$(CURDIR)/bin/coordinator"
 
 .PHONY: reliability
 reliability: build ## bench/results: what faults and replication cost, beside PyTorch's DDP, an hour

@@ -38,6 +38,7 @@ var words = map[string]string{
 	"frozen": "model.freeze", "freezelayers": "model.freeze", "freezebackbone": "model.freeze", "frozenstages": "model.freeze",
 	"betas": "optimizer.beta1", "adambeta1": "optimizer.beta1", "adambeta2": "optimizer.beta2", "eps": "optimizer.epsilon", "adamepsilon": "optimizer.epsilon",
 	"ema": "average.decay", "emadecay": "average.decay", "modelema": "average.decay", "smoothing": "label_smoothing", "labelsmoothingfactor": "label_smoothing",
+	"earlystopping": "early_stop.patience", "earlystoppingpatience": "early_stop.patience", "savebestonly": "checkpoint.best", "metricforbestmodel": "checkpoint.best",
 	"tta": "evaluation.flip", "randomerasing": "augment.cutout",
 	"dataset": "data", "datasetname": "data", "datasets": "data",
 	"datapath": "data.dir", "dataroot": "data.dir", "datafolder": "data.dir", "datadirectory": "data.dir", "datasetdir": "data.dir", "datasetpath": "data.dir",

@@ -45,9 +45,9 @@ func TestDefaultsLearn(t *testing.T) {
 		{"resnet20", 16, 50},
 	}
 	large := []training{
-		{"vgg11-bn/8", 32, 60},
-		{"vgg13-bn/8", 32, 60},
-		{"vgg16-bn/8", 32, 80},
+		{"vgg11-bn/8", 32, 100},
+		{"vgg13-bn/8", 32, 100},
+		{"vgg16-bn/8", 32, 100},
 		{"vgg19-bn/8", 32, 100},
 		{"resnet32", 16, 60},
 		{"resnet56", 16, 100},
