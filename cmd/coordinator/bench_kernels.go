@@ -44,7 +44,7 @@ of the vectors share one row, with both gradients under WEIGHTS.`,
 		},
 	}
 	c.Flags().StringVar(&o.Model, "model", "", "network whose layers are measured (default all)")
-	c.Flags().IntVar(&o.Batch, "batch", 0, "examples (default 8 to 256, by model)")
+	c.Flags().IntVar(&o.Batch, "batch", 0, "examples (default 256, 128, 32, 16 or 8, by model)")
 	run.flags(c, 0.25)
 	return c
 }

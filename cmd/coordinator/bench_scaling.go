@@ -58,7 +58,7 @@ interfaces are not used.`,
 	}
 	flags := c.Flags()
 	flags.StringVar(&f.o.Model, "model", "lenet-relu", "network to train")
-	flags.IntVar(&f.o.Batch, "batch", 0, "examples of a step, in weak mode of each worker (default 8 to 256, by model)")
+	flags.IntVar(&f.o.Batch, "batch", 0, "examples of a step, in weak mode of each worker (default 256, 128, 32, 16 or 8, by model)")
 	flags.IntVar(&f.o.MicroBatches, "micro-batches", 0, "slices of the batch, a power of two (default 8, or more for more workers)")
 	flags.StringVar(&f.mode, "mode", string(scaling.Strong), "strong: all workers share one batch; weak: each worker adds a batch")
 	flags.IntSliceVar(&f.o.Workers, "workers", []int{1, 2}, "numbers of workers")

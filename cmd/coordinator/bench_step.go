@@ -55,7 +55,7 @@ result is the median of five measurements.`,
 		},
 	}
 	c.Flags().StringVar(&o.Model, "model", "lenet-relu", "network to measure")
-	c.Flags().IntVar(&o.Batch, "batch", 0, "examples of a step (default 8 to 256, by model)")
+	c.Flags().IntVar(&o.Batch, "batch", 0, "examples of a step (default 256, 128, 32, 16 or 8, by model)")
 	c.Flags().IntVar(&o.MicroBatches, "micro-batches", 8, "slices of the batch, a power of two; with batch normalisation fewer by default, as in a job")
 	c.Flags().StringVar(&profile, "cpu-profile", "", "write a profile to this file, for go tool pprof")
 	run.flags(c, 5)
