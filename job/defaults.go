@@ -66,9 +66,10 @@ func balanced(lr float32) Suited {
 	return Suited{LR: lr, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitBalanced, Normalize: NormalizeSet}
 }
 
-// normalised returns the settings for a network with batch normalisation.
-func normalised(lr float32) Suited {
-	return Suited{LR: lr, Momentum: 0.9, ClipNorm: 2, Schedule: ScheduleCosine, Init: InitAuto, Normalize: NormalizeSet, MicroBatch: 16}
+// normalised returns the settings for a network with batch normalisation. The
+// deepest ones start with large gradients, and hardly learn if these are clipped much.
+func normalised(lr, clip float32) Suited {
+	return Suited{LR: lr, Momentum: 0.9, ClipNorm: clip, Schedule: ScheduleCosine, Init: InitAuto, Normalize: NormalizeSet, MicroBatch: 16}
 }
 
 // penalties holds the settings for a network whose outputs are penalties, not
@@ -95,21 +96,21 @@ var suited = map[string]Suited{
 	"vgg19":        balanced(0.02),
 	"nin":          balanced(0.01),
 	"googlenet":    balanced(0.02),
-	"lenet-bn":     normalised(0.5),
-	"vgg11-bn":     normalised(0.1),
-	"vgg13-bn":     normalised(0.1),
-	"vgg16-bn":     normalised(0.1),
-	"vgg19-bn":     normalised(0.1),
-	"resnet18":     normalised(0.2),
-	"resnet34":     normalised(0.2),
-	"resnet50":     normalised(0.2),
-	"resnet20":     normalised(0.2),
-	"resnet32":     normalised(0.2),
-	"resnet56":     normalised(0.2),
-	"resnet18-d2l": normalised(0.2),
-	"densenet121":  normalised(0.2),
-	"densenet-d2l": normalised(0.2),
-	"mobilenet-v2": normalised(0.2),
+	"lenet-bn":     normalised(0.5, 2),
+	"vgg11-bn":     normalised(0.1, 2),
+	"vgg13-bn":     normalised(0.1, 2),
+	"vgg16-bn":     normalised(0.1, 2),
+	"vgg19-bn":     normalised(0.1, 2),
+	"resnet18":     normalised(0.2, 2),
+	"resnet34":     normalised(0.2, 2),
+	"resnet50":     normalised(0.05, 20),
+	"resnet20":     normalised(0.2, 2),
+	"resnet32":     normalised(0.2, 2),
+	"resnet56":     normalised(0.2, 2),
+	"resnet18-d2l": normalised(0.2, 2),
+	"densenet121":  normalised(0.1, 20),
+	"densenet-d2l": normalised(0.2, 2),
+	"mobilenet-v2": normalised(0.1, 20),
 }
 
 // SuitedTo returns the settings with which a named model learns a data set. It

@@ -1,9 +1,13 @@
 package models
 
-import "convoy/nn"
+import (
+	"math"
+
+	"convoy/nn"
+)
 
 // MobileNetV2 (Sandler, Howard, Zhu, Zhmoginov and Chen, "MobileNetV2: inverted residuals and
-// linear bottlenecks", 2018). Names are torchvision's.
+// linear bottlenecks", 2018). Names and initial weights are torchvision's.
 var mobileNetV2 = Model{
 	Name:  "mobilenet-v2",
 	Doc:   "MobileNetV2 (2018) with depthwise convolutions, as in torchvision; 224×224 images",
@@ -45,5 +49,6 @@ func inverted(in, expansion, out, stride int) nn.Chain {
 	}
 	depthwise := conv(in*expansion, 3, stride)
 	depthwise.Groups = depthwise.Out
+	depthwise.Init = nn.Gaussian(math.Sqrt(2/float64(9*depthwise.Out)), 0) // PyTorch's fan-out ignores groups
 	return nn.Chain{named("conv", block(expand, clipped(depthwise), conv(out, 1, 1), nn.BatchNorm{}))}
 }
