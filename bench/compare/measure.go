@@ -48,13 +48,14 @@ func (s settings) steps(ctx context.Context, m subject) error {
 			return err
 		}
 		tried = slices.DeleteFunc(tried, func(t torchSetting) bool {
-			return slices.Max(f.rates(t.name)) < hopeless*report.Median(f.best())
+			return t.name != "nhwc" && slices.Max(f.rates(t.name)) < hopeless*report.Median(f.best())
 		})
 	}
 	return report.WriteRaw(s.path("steps", m.model), f)
 }
 
 // hopeless is the share of the best setting's speed below which a setting is not measured again.
+// NHWC always is: it is usually the best, and one measurement can be unlucky.
 const hopeless = 0.8
 
 // alternation measures our step and each of PyTorch's settings once.
