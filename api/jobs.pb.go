@@ -26,6 +26,7 @@ type SubmitRequest struct {
 	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"` // 16 to 64 characters of [0-9a-z-]
 	JobFile       []byte                 `protobuf:"bytes,2,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`       // YAML, in the form that job.Parse reads
 	Manifest      []byte                 `protobuf:"bytes,3,opt,name=manifest,proto3" json:"manifest,omitempty"`                    // JSON of data.Manifest; empty for built-in data
+	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                          // the user's name, for fair shares of the workers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -79,6 +80,13 @@ func (x *SubmitRequest) GetManifest() []byte {
 		return x.Manifest
 	}
 	return nil
+}
+
+func (x *SubmitRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type SubmitResponse struct {
@@ -1096,6 +1104,9 @@ type JobStatus struct {
 	Best               *Evaluated             `protobuf:"bytes,35,opt,name=best,proto3" json:"best,omitempty"`                                      // the state in the best recorded checkpoint, if there is one
 	BestSha256         string                 `protobuf:"bytes,36,opt,name=best_sha256,json=bestSha256,proto3" json:"best_sha256,omitempty"`        // digest of that checkpoint
 	StoppedEarly       bool                   `protobuf:"varint,37,opt,name=stopped_early,json=stoppedEarly,proto3" json:"stopped_early,omitempty"` // by the recipe's early_stop; steps and training_steps_total then end there
+	Priority           int32                  `protobuf:"zigzag32,38,opt,name=priority,proto3" json:"priority,omitempty"`
+	Owner              string                 `protobuf:"bytes,39,opt,name=owner,proto3" json:"owner,omitempty"`
+	Sweep              string                 `protobuf:"bytes,40,opt,name=sweep,proto3" json:"sweep,omitempty"` // ID of the sweep whose trial it is, or empty
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1387,6 +1398,27 @@ func (x *JobStatus) GetStoppedEarly() bool {
 		return x.StoppedEarly
 	}
 	return false
+}
+
+func (x *JobStatus) GetPriority() int32 {
+	if x != nil {
+		return x.Priority
+	}
+	return 0
+}
+
+func (x *JobStatus) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *JobStatus) GetSweep() string {
+	if x != nil {
+		return x.Sweep
+	}
+	return ""
 }
 
 type MissingShardsRequest struct {
@@ -1728,15 +1760,17 @@ type HeldResponse struct {
 	Step          uint64                 `protobuf:"varint,6,opt,name=step,proto3" json:"step,omitempty"`   // the state that it holds
 	Chain         []byte                 `protobuf:"bytes,7,opt,name=chain,proto3" json:"chain,omitempty"`
 	Nats          bool                   `protobuf:"varint,8,opt,name=nats,proto3" json:"nats,omitempty"`
-	Members       []*Member              `protobuf:"bytes,9,rep,name=members,proto3" json:"members,omitempty"`     // the cluster's members, as far as this replica knows
-	Lacks         string                 `protobuf:"bytes,10,opt,name=lacks,proto3" json:"lacks,omitempty"`        // what the replica still needs to become a voter, empty if nothing
-	Applied       uint64                 `protobuf:"varint,11,opt,name=applied,proto3" json:"applied,omitempty"`   // index of the last applied entry of the log
-	Verified      bool                   `protobuf:"varint,12,opt,name=verified,proto3" json:"verified,omitempty"` // the replica leads, and a majority has confirmed it since the request
-	Cluster       string                 `protobuf:"bytes,13,opt,name=cluster,proto3" json:"cluster,omitempty"`    // the cluster's name
-	Uid           string                 `protobuf:"bytes,14,opt,name=uid,proto3" json:"uid,omitempty"`            // unique ID of this cluster, empty until its first leader has created it
-	Heard         bool                   `protobuf:"varint,15,opt,name=heard,proto3" json:"heard,omitempty"`       // whether this replica receives the asking worker's hellos over NATS
-	Problem       string                 `protobuf:"bytes,16,opt,name=problem,proto3" json:"problem,omitempty"`    // a problem of this replica or its environment, empty if there is none
-	Memory        uint64                 `protobuf:"varint,17,opt,name=memory,proto3" json:"memory,omitempty"`     // bytes of memory that its process may use; 0 if unknown
+	Members       []*Member              `protobuf:"bytes,9,rep,name=members,proto3" json:"members,omitempty"`                                                                         // the cluster's members, as far as this replica knows
+	Lacks         string                 `protobuf:"bytes,10,opt,name=lacks,proto3" json:"lacks,omitempty"`                                                                            // what the replica still needs to become a voter, empty if nothing
+	Applied       uint64                 `protobuf:"varint,11,opt,name=applied,proto3" json:"applied,omitempty"`                                                                       // index of the last applied entry of the log
+	Verified      bool                   `protobuf:"varint,12,opt,name=verified,proto3" json:"verified,omitempty"`                                                                     // the replica leads, and a majority has confirmed it since the request
+	Cluster       string                 `protobuf:"bytes,13,opt,name=cluster,proto3" json:"cluster,omitempty"`                                                                        // the cluster's name
+	Uid           string                 `protobuf:"bytes,14,opt,name=uid,proto3" json:"uid,omitempty"`                                                                                // unique ID of this cluster, empty until its first leader has created it
+	Heard         bool                   `protobuf:"varint,15,opt,name=heard,proto3" json:"heard,omitempty"`                                                                           // whether this replica receives the asking worker's hellos over NATS
+	Problem       string                 `protobuf:"bytes,16,opt,name=problem,proto3" json:"problem,omitempty"`                                                                        // a problem of this replica or its environment, empty if there is none
+	Memory        uint64                 `protobuf:"varint,17,opt,name=memory,proto3" json:"memory,omitempty"`                                                                         // bytes of memory that its process may use; 0 if unknown
+	LogVersion    uint32                 `protobuf:"varint,18,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`                                               // the newest that it understands; 0 means 1
+	Steps         map[string]uint64      `protobuf:"bytes,19,rep,name=steps,proto3" json:"steps,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // job → the state that it holds, for all active jobs; not for workers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1888,6 +1922,20 @@ func (x *HeldResponse) GetMemory() uint64 {
 		return x.Memory
 	}
 	return 0
+}
+
+func (x *HeldResponse) GetLogVersion() uint32 {
+	if x != nil {
+		return x.LogVersion
+	}
+	return 0
+}
+
+func (x *HeldResponse) GetSteps() map[string]uint64 {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
 }
 
 type FetchCheckpointRequest struct {
@@ -2451,12 +2499,13 @@ var File_jobs_proto protoreflect.FileDescriptor
 const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\"e\n" +
+	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\"{\n" +
 	"\rSubmitRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x19\n" +
 	"\bjob_file\x18\x02 \x01(\fR\ajobFile\x12\x1a\n" +
-	"\bmanifest\x18\x03 \x01(\fR\bmanifest\"8\n" +
+	"\bmanifest\x18\x03 \x01(\fR\bmanifest\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\"8\n" +
 	"\x0eSubmitResponse\x12&\n" +
 	"\x03job\x18\x01 \x01(\v2\x14.convoy.v1.JobStatusR\x03job\"9\n" +
 	"\vListRequest\x12\x14\n" +
@@ -2526,7 +2575,7 @@ const file_jobs_proto_rawDesc = "" +
 	"up_seconds\x18\b \x01(\x01R\tupSeconds\x12'\n" +
 	"\x0fcompute_seconds\x18\t \x01(\x01R\x0ecomputeSeconds\x12!\n" +
 	"\fwait_seconds\x18\n" +
-	" \x01(\x01R\vwaitSeconds\"\x92\n" +
+	" \x01(\x01R\vwaitSeconds\"\xda\n" +
 	"\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
@@ -2570,7 +2619,10 @@ const file_jobs_proto_rawDesc = "" +
 	"\x04best\x18# \x01(\v2\x14.convoy.v1.EvaluatedR\x04best\x12\x1f\n" +
 	"\vbest_sha256\x18$ \x01(\tR\n" +
 	"bestSha256\x12#\n" +
-	"\rstopped_early\x18% \x01(\bR\fstoppedEarly\x1a>\n" +
+	"\rstopped_early\x18% \x01(\bR\fstoppedEarly\x12\x1a\n" +
+	"\bpriority\x18& \x01(\x11R\bpriority\x12\x14\n" +
+	"\x05owner\x18' \x01(\tR\x05owner\x12\x14\n" +
+	"\x05sweep\x18( \x01(\tR\x05sweep\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"2\n" +
@@ -2593,7 +2645,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
 	"\fraft_address\x18\x03 \x01(\tR\vraftAddress\x12\x14\n" +
-	"\x05voter\x18\x04 \x01(\bR\x05voter\"\xbc\x03\n" +
+	"\x05voter\x18\x04 \x01(\bR\x05voter\"\xd1\x04\n" +
 	"\fHeldResponse\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12%\n" +
@@ -2612,7 +2664,14 @@ const file_jobs_proto_rawDesc = "" +
 	"\x03uid\x18\x0e \x01(\tR\x03uid\x12\x14\n" +
 	"\x05heard\x18\x0f \x01(\bR\x05heard\x12\x18\n" +
 	"\aproblem\x18\x10 \x01(\tR\aproblem\x12\x16\n" +
-	"\x06memory\x18\x11 \x01(\x04R\x06memory\">\n" +
+	"\x06memory\x18\x11 \x01(\x04R\x06memory\x12\x1f\n" +
+	"\vlog_version\x18\x12 \x01(\rR\n" +
+	"logVersion\x128\n" +
+	"\x05steps\x18\x13 \x03(\v2\".convoy.v1.HeldResponse.StepsEntryR\x05steps\x1a8\n" +
+	"\n" +
+	"StepsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\">\n" +
 	"\x16FetchCheckpointRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\x04R\x04step\"<\n" +
@@ -2693,7 +2752,7 @@ func file_jobs_proto_rawDescGZIP() []byte {
 	return file_jobs_proto_rawDescData
 }
 
-var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_jobs_proto_goTypes = []any{
 	(*SubmitRequest)(nil),          // 0: convoy.v1.SubmitRequest
 	(*SubmitResponse)(nil),         // 1: convoy.v1.SubmitResponse
@@ -2732,84 +2791,86 @@ var file_jobs_proto_goTypes = []any{
 	(*FetchShardResponse)(nil),     // 34: convoy.v1.FetchShardResponse
 	(*StoreManifestRequest)(nil),   // 35: convoy.v1.StoreManifestRequest
 	nil,                            // 36: convoy.v1.JobStatus.WorkersUsedEntry
-	(Phase)(0),                     // 37: convoy.v1.Phase
-	(*Evaluated)(nil),              // 38: convoy.v1.Evaluated
-	(*StepRow)(nil),                // 39: convoy.v1.StepRow
-	(*Ack)(nil),                    // 40: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 41: convoy.v1.LedgerRow
+	nil,                            // 37: convoy.v1.HeldResponse.StepsEntry
+	(Phase)(0),                     // 38: convoy.v1.Phase
+	(*Evaluated)(nil),              // 39: convoy.v1.Evaluated
+	(*StepRow)(nil),                // 40: convoy.v1.StepRow
+	(*Ack)(nil),                    // 41: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 42: convoy.v1.LedgerRow
 }
 var file_jobs_proto_depIdxs = []int32{
 	17, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
 	17, // 1: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
 	15, // 2: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
 	16, // 3: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
-	37, // 4: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
+	38, // 4: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
 	36, // 5: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
-	38, // 6: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
+	39, // 6: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
 	23, // 7: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	39, // 8: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	39, // 9: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	0,  // 10: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	2,  // 11: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	4,  // 12: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	4,  // 13: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	6,  // 14: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	4,  // 15: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	5,  // 16: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	5,  // 17: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	4,  // 18: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	9,  // 19: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	10, // 20: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	12, // 21: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	13, // 22: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	14, // 23: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	18, // 24: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	20, // 25: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	22, // 26: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	26, // 27: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	28, // 28: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	40, // 29: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	9,  // 30: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	4,  // 31: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	25, // 32: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	31, // 33: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	33, // 34: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	35, // 35: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	20, // 36: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	18, // 37: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	1,  // 38: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	3,  // 39: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	17, // 40: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	17, // 41: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	7,  // 42: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	17, // 43: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	17, // 44: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	17, // 45: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	8,  // 46: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	41, // 47: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	11, // 48: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	11, // 49: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	11, // 50: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	11, // 51: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	19, // 52: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	21, // 53: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	24, // 54: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	27, // 55: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	29, // 56: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	30, // 57: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	41, // 58: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	7,  // 59: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	8,  // 60: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	32, // 61: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	34, // 62: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	21, // 63: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	21, // 64: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	19, // 65: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	38, // [38:66] is the sub-list for method output_type
-	10, // [10:38] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	37, // 8: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	40, // 9: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	40, // 10: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	0,  // 11: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	2,  // 12: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	4,  // 13: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	4,  // 14: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	6,  // 15: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	4,  // 16: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	5,  // 17: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	5,  // 18: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	4,  // 19: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	9,  // 20: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	10, // 21: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	12, // 22: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	13, // 23: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	14, // 24: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	18, // 25: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	20, // 26: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	22, // 27: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	26, // 28: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	28, // 29: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	41, // 30: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	9,  // 31: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	4,  // 32: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	25, // 33: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	31, // 34: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	33, // 35: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	35, // 36: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	20, // 37: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	18, // 38: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	1,  // 39: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	3,  // 40: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	17, // 41: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	17, // 42: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	7,  // 43: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	17, // 44: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	17, // 45: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	17, // 46: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	8,  // 47: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	42, // 48: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	11, // 49: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	11, // 50: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	11, // 51: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	11, // 52: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	19, // 53: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	21, // 54: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	24, // 55: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	27, // 56: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	29, // 57: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	30, // 58: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	42, // 59: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	7,  // 60: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	8,  // 61: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	32, // 62: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	34, // 63: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	21, // 64: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	21, // 65: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	19, // 66: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	39, // [39:67] is the sub-list for method output_type
+	11, // [11:39] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }
@@ -2825,7 +2886,7 @@ func file_jobs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_jobs_proto_rawDesc), len(file_jobs_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -109,6 +109,10 @@ type Entry struct {
 	//	*Entry_JobResume
 	//	*Entry_JobSuspect
 	//	*Entry_ClusterBegin
+	//	*Entry_ClusterUpgrade
+	//	*Entry_JobAdmit
+	//	*Entry_JobYield
+	//	*Entry_JobDelete
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -275,6 +279,42 @@ func (x *Entry) GetClusterBegin() *ClusterBegin {
 	return nil
 }
 
+func (x *Entry) GetClusterUpgrade() *ClusterUpgrade {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_ClusterUpgrade); ok {
+			return x.ClusterUpgrade
+		}
+	}
+	return nil
+}
+
+func (x *Entry) GetJobAdmit() *JobAdmit {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_JobAdmit); ok {
+			return x.JobAdmit
+		}
+	}
+	return nil
+}
+
+func (x *Entry) GetJobYield() *JobYield {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_JobYield); ok {
+			return x.JobYield
+		}
+	}
+	return nil
+}
+
+func (x *Entry) GetJobDelete() *JobDelete {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_JobDelete); ok {
+			return x.JobDelete
+		}
+	}
+	return nil
+}
+
 type isEntry_Body interface {
 	isEntry_Body()
 }
@@ -331,6 +371,23 @@ type Entry_ClusterBegin struct {
 	ClusterBegin *ClusterBegin `protobuf:"bytes,20,opt,name=cluster_begin,json=clusterBegin,proto3,oneof"`
 }
 
+type Entry_ClusterUpgrade struct {
+	ClusterUpgrade *ClusterUpgrade `protobuf:"bytes,21,opt,name=cluster_upgrade,json=clusterUpgrade,proto3,oneof"`
+}
+
+type Entry_JobAdmit struct {
+	// The entries from here on need version 2 of the log.
+	JobAdmit *JobAdmit `protobuf:"bytes,22,opt,name=job_admit,json=jobAdmit,proto3,oneof"`
+}
+
+type Entry_JobYield struct {
+	JobYield *JobYield `protobuf:"bytes,23,opt,name=job_yield,json=jobYield,proto3,oneof"`
+}
+
+type Entry_JobDelete struct {
+	JobDelete *JobDelete `protobuf:"bytes,24,opt,name=job_delete,json=jobDelete,proto3,oneof"`
+}
+
 func (*Entry_JobSubmit) isEntry_Body() {}
 
 func (*Entry_DataCommit) isEntry_Body() {}
@@ -357,6 +414,14 @@ func (*Entry_JobSuspect) isEntry_Body() {}
 
 func (*Entry_ClusterBegin) isEntry_Body() {}
 
+func (*Entry_ClusterUpgrade) isEntry_Body() {}
+
+func (*Entry_JobAdmit) isEntry_Body() {}
+
+func (*Entry_JobYield) isEntry_Body() {}
+
+func (*Entry_JobDelete) isEntry_Body() {}
+
 // JobSubmit adds a job. Its ID follows from the name and request_id.
 type JobSubmit struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -371,6 +436,10 @@ type JobSubmit struct {
 	WorkersMax      uint32                 `protobuf:"varint,9,opt,name=workers_max,json=workersMax,proto3" json:"workers_max,omitempty"`             // 0 means no limit
 	Audit           float32                `protobuf:"fixed32,10,opt,name=audit,proto3" json:"audit,omitempty"`                                       // share of the blocks that a second worker computes too, 0 to 1
 	CheckpointBest  string                 `protobuf:"bytes,11,opt,name=checkpoint_best,json=checkpointBest,proto3" json:"checkpoint_best,omitempty"` // "accuracy" or "loss": what the best checkpoint is chosen by; empty: none is kept
+	Priority        int32                  `protobuf:"zigzag32,12,opt,name=priority,proto3" json:"priority,omitempty"`                                // jobs with a higher one get workers first
+	Owner           string                 `protobuf:"bytes,13,opt,name=owner,proto3" json:"owner,omitempty"`                                         // who submitted it; owners get equal shares of the workers
+	Needs           *Needs                 `protobuf:"bytes,14,opt,name=needs,proto3" json:"needs,omitempty"`                                         // unset in version 1 of the log
+	Sweep           string                 `protobuf:"bytes,15,opt,name=sweep,proto3" json:"sweep,omitempty"`                                         // ID of the sweep whose trial it is, or empty
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -482,6 +551,248 @@ func (x *JobSubmit) GetCheckpointBest() string {
 	return ""
 }
 
+func (x *JobSubmit) GetPriority() int32 {
+	if x != nil {
+		return x.Priority
+	}
+	return 0
+}
+
+func (x *JobSubmit) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *JobSubmit) GetNeeds() *Needs {
+	if x != nil {
+		return x.Needs
+	}
+	return nil
+}
+
+func (x *JobSubmit) GetSweep() string {
+	if x != nil {
+		return x.Sweep
+	}
+	return ""
+}
+
+// Needs is what a job takes of a cluster.
+type Needs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Coordinator   uint64                 `protobuf:"varint,1,opt,name=coordinator,proto3" json:"coordinator,omitempty"` // bytes of memory, on each of them
+	Worker        uint64                 `protobuf:"varint,2,opt,name=worker,proto3" json:"worker,omitempty"`           // bytes of memory, at least
+	Blocks        uint32                 `protobuf:"varint,3,opt,name=blocks,proto3" json:"blocks,omitempty"`           // most workers that can share a step
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Needs) Reset() {
+	*x = Needs{}
+	mi := &file_log_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Needs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Needs) ProtoMessage() {}
+
+func (x *Needs) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Needs.ProtoReflect.Descriptor instead.
+func (*Needs) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Needs) GetCoordinator() uint64 {
+	if x != nil {
+		return x.Coordinator
+	}
+	return 0
+}
+
+func (x *Needs) GetWorker() uint64 {
+	if x != nil {
+		return x.Worker
+	}
+	return 0
+}
+
+func (x *Needs) GetBlocks() uint32 {
+	if x != nil {
+		return x.Blocks
+	}
+	return 0
+}
+
+// JobAdmit makes a queued job active: each replica keeps its state in memory.
+// It applies only if the job was admitted so often before.
+type JobAdmit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Admissions    uint64                 `protobuf:"varint,2,opt,name=admissions,proto3" json:"admissions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobAdmit) Reset() {
+	*x = JobAdmit{}
+	mi := &file_log_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobAdmit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobAdmit) ProtoMessage() {}
+
+func (x *JobAdmit) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobAdmit.ProtoReflect.Descriptor instead.
+func (*JobAdmit) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *JobAdmit) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *JobAdmit) GetAdmissions() uint64 {
+	if x != nil {
+		return x.Admissions
+	}
+	return 0
+}
+
+// JobYield frees the memory of an active job. The job comes to rest like a
+// pausing one, and returns to the queue.
+type JobYield struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Admissions    uint64                 `protobuf:"varint,2,opt,name=admissions,proto3" json:"admissions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobYield) Reset() {
+	*x = JobYield{}
+	mi := &file_log_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobYield) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobYield) ProtoMessage() {}
+
+func (x *JobYield) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobYield.ProtoReflect.Descriptor instead.
+func (*JobYield) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *JobYield) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *JobYield) GetAdmissions() uint64 {
+	if x != nil {
+		return x.Admissions
+	}
+	return 0
+}
+
+// JobDelete removes those of the jobs that have ended.
+type JobDelete struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Jobs          []string               `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobDelete) Reset() {
+	*x = JobDelete{}
+	mi := &file_log_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobDelete) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobDelete) ProtoMessage() {}
+
+func (x *JobDelete) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobDelete.ProtoReflect.Descriptor instead.
+func (*JobDelete) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *JobDelete) GetJobs() []string {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
 // DataCommit records that a majority has all shards of a data set on disk.
 type DataCommit struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -492,7 +803,7 @@ type DataCommit struct {
 
 func (x *DataCommit) Reset() {
 	*x = DataCommit{}
-	mi := &file_log_proto_msgTypes[2]
+	mi := &file_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +815,7 @@ func (x *DataCommit) String() string {
 func (*DataCommit) ProtoMessage() {}
 
 func (x *DataCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[2]
+	mi := &file_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,7 +828,7 @@ func (x *DataCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataCommit.ProtoReflect.Descriptor instead.
 func (*DataCommit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{2}
+	return file_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DataCommit) GetManifestDigest() []byte {
@@ -542,7 +853,7 @@ type JobStart struct {
 
 func (x *JobStart) Reset() {
 	*x = JobStart{}
-	mi := &file_log_proto_msgTypes[3]
+	mi := &file_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -554,7 +865,7 @@ func (x *JobStart) String() string {
 func (*JobStart) ProtoMessage() {}
 
 func (x *JobStart) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[3]
+	mi := &file_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -567,7 +878,7 @@ func (x *JobStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStart.ProtoReflect.Descriptor instead.
 func (*JobStart) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{3}
+	return file_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *JobStart) GetJob() string {
@@ -620,7 +931,7 @@ type StepCommit struct {
 
 func (x *StepCommit) Reset() {
 	*x = StepCommit{}
-	mi := &file_log_proto_msgTypes[4]
+	mi := &file_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -632,7 +943,7 @@ func (x *StepCommit) String() string {
 func (*StepCommit) ProtoMessage() {}
 
 func (x *StepCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[4]
+	mi := &file_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -645,7 +956,7 @@ func (x *StepCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepCommit.ProtoReflect.Descriptor instead.
 func (*StepCommit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{4}
+	return file_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StepCommit) GetJob() string {
@@ -700,7 +1011,7 @@ type CommittedRow struct {
 
 func (x *CommittedRow) Reset() {
 	*x = CommittedRow{}
-	mi := &file_log_proto_msgTypes[5]
+	mi := &file_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -712,7 +1023,7 @@ func (x *CommittedRow) String() string {
 func (*CommittedRow) ProtoMessage() {}
 
 func (x *CommittedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[5]
+	mi := &file_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -725,7 +1036,7 @@ func (x *CommittedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRow.ProtoReflect.Descriptor instead.
 func (*CommittedRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{5}
+	return file_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CommittedRow) GetGradientDigest() []byte {
@@ -804,7 +1115,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_log_proto_msgTypes[6]
+	mi := &file_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -816,7 +1127,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[6]
+	mi := &file_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -829,7 +1140,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{6}
+	return file_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Share) GetWorker() uint32 {
@@ -867,7 +1178,7 @@ type CheckpointRecord struct {
 
 func (x *CheckpointRecord) Reset() {
 	*x = CheckpointRecord{}
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -879,7 +1190,7 @@ func (x *CheckpointRecord) String() string {
 func (*CheckpointRecord) ProtoMessage() {}
 
 func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -892,7 +1203,7 @@ func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRecord.ProtoReflect.Descriptor instead.
 func (*CheckpointRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{7}
+	return file_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckpointRecord) GetJob() string {
@@ -925,7 +1236,7 @@ type JobCancel struct {
 
 func (x *JobCancel) Reset() {
 	*x = JobCancel{}
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1248,7 @@ func (x *JobCancel) String() string {
 func (*JobCancel) ProtoMessage() {}
 
 func (x *JobCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1261,7 @@ func (x *JobCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancel.ProtoReflect.Descriptor instead.
 func (*JobCancel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{8}
+	return file_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *JobCancel) GetJob() string {
@@ -971,7 +1282,7 @@ type JobFinished struct {
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -983,7 +1294,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -996,7 +1307,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{9}
+	return file_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *JobFinished) GetJob() string {
@@ -1030,7 +1341,7 @@ type JobFailed struct {
 
 func (x *JobFailed) Reset() {
 	*x = JobFailed{}
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1042,7 +1353,7 @@ func (x *JobFailed) String() string {
 func (*JobFailed) ProtoMessage() {}
 
 func (x *JobFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1055,7 +1366,7 @@ func (x *JobFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFailed.ProtoReflect.Descriptor instead.
 func (*JobFailed) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{10}
+	return file_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *JobFailed) GetJob() string {
@@ -1085,7 +1396,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1408,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1421,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{11}
+	return file_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -1147,7 +1458,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1159,7 +1470,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1172,7 +1483,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{12}
+	return file_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *JobPause) GetJob() string {
@@ -1196,13 +1507,14 @@ type JobPaused struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Step          uint64                 `protobuf:"varint,2,opt,name=step,proto3" json:"step,omitempty"`
+	StateDigest   []byte                 `protobuf:"bytes,3,opt,name=state_digest,json=stateDigest,proto3" json:"state_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1214,7 +1526,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1227,7 +1539,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{13}
+	return file_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -1244,6 +1556,13 @@ func (x *JobPaused) GetStep() uint64 {
 	return 0
 }
 
+func (x *JobPaused) GetStateDigest() []byte {
+	if x != nil {
+		return x.StateDigest
+	}
+	return nil
+}
+
 // JobResume puts a paused job back into the queue and keeps its progress. A job
 // that is still pausing continues.
 type JobResume struct {
@@ -1256,7 +1575,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1268,7 +1587,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1281,7 +1600,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{14}
+	return file_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JobResume) GetJob() string {
@@ -1304,13 +1623,14 @@ type ClusterBegin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Uid           string                 `protobuf:"bytes,1,opt,name=uid,proto3" json:"uid,omitempty"`
 	Recovered     bool                   `protobuf:"varint,2,opt,name=recovered,proto3" json:"recovered,omitempty"`
+	Version       uint32                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // of the log of a cluster without jobs; 0 means 1
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1322,7 +1642,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1335,7 +1655,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{15}
+	return file_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -1352,20 +1672,74 @@ func (x *ClusterBegin) GetRecovered() bool {
 	return false
 }
 
+func (x *ClusterBegin) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+// ClusterUpgrade raises the version of the log, once all members understand it.
+type ClusterUpgrade struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterUpgrade) Reset() {
+	*x = ClusterUpgrade{}
+	mi := &file_log_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterUpgrade) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterUpgrade) ProtoMessage() {}
+
+func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
+func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ClusterUpgrade) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 // Control is the complete state of the control FSM, which a Raft snapshot
 // contains.
 type Control struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Jobs          []*JobRecord           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`           // in the order of submission
-	Manifests     [][]byte               `protobuf:"bytes,2,rep,name=manifests,proto3" json:"manifests,omitempty"` // digests of committed data sets
-	Uid           string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`             // see ClusterBegin
+	Jobs          []*JobRecord           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`            // in the order of submission
+	Manifests     [][]byte               `protobuf:"bytes,2,rep,name=manifests,proto3" json:"manifests,omitempty"`  // digests of committed data sets
+	Uid           string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`              // see ClusterBegin
+	Version       uint32                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`     // of the log; 0 means 1
+	Submitted     uint64                 `protobuf:"varint,5,opt,name=submitted,proto3" json:"submitted,omitempty"` // jobs so far, with the deleted ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1377,7 +1751,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1390,7 +1764,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{16}
+	return file_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Control) GetJobs() []*JobRecord {
@@ -1412,6 +1786,20 @@ func (x *Control) GetUid() string {
 		return x.Uid
 	}
 	return ""
+}
+
+func (x *Control) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Control) GetSubmitted() uint64 {
+	if x != nil {
+		return x.Submitted
+	}
+	return 0
 }
 
 type JobRecord struct {
@@ -1441,13 +1829,18 @@ type JobRecord struct {
 	Standing           *Standing              `protobuf:"bytes,23,opt,name=standing,proto3" json:"standing,omitempty"`                   // after the committed evaluations
 	Best               *Evaluated             `protobuf:"bytes,24,opt,name=best,proto3" json:"best,omitempty"`                           // the best state whose checkpoint is recorded
 	BestCheckpoint     *CheckpointRecord      `protobuf:"bytes,25,opt,name=best_checkpoint,json=bestCheckpoint,proto3" json:"best_checkpoint,omitempty"`
+	Number             uint64                 `protobuf:"varint,26,opt,name=number,proto3" json:"number,omitempty"` // in the order of submission, from 1
+	Active             bool                   `protobuf:"varint,27,opt,name=active,proto3" json:"active,omitempty"` // see JobAdmit
+	Admissions         uint64                 `protobuf:"varint,28,opt,name=admissions,proto3" json:"admissions,omitempty"`
+	Yielding           bool                   `protobuf:"varint,29,opt,name=yielding,proto3" json:"yielding,omitempty"`                 // see JobYield
+	HoldStep           uint64                 `protobuf:"varint,30,opt,name=hold_step,json=holdStep,proto3" json:"hold_step,omitempty"` // the job rests in the queue at this state until its sweep decides; 0: nowhere
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1852,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1865,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{17}
+	return file_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -1650,6 +2043,41 @@ func (x *JobRecord) GetBestCheckpoint() *CheckpointRecord {
 	return nil
 }
 
+func (x *JobRecord) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *JobRecord) GetActive() bool {
+	if x != nil {
+		return x.Active
+	}
+	return false
+}
+
+func (x *JobRecord) GetAdmissions() uint64 {
+	if x != nil {
+		return x.Admissions
+	}
+	return 0
+}
+
+func (x *JobRecord) GetYielding() bool {
+	if x != nil {
+		return x.Yielding
+	}
+	return false
+}
+
+func (x *JobRecord) GetHoldStep() uint64 {
+	if x != nil {
+		return x.HoldStep
+	}
+	return 0
+}
+
 // Standing is what a job's evaluations so far decide.
 type Standing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1662,7 +2090,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1674,7 +2102,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1687,7 +2115,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{18}
+	return file_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -1724,7 +2152,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +2164,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +2177,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{19}
+	return file_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -1806,7 +2234,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1818,7 +2246,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1831,7 +2259,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -1966,7 +2394,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1978,7 +2406,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1991,7 +2419,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{21}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Ack) GetJob() string {
@@ -2089,7 +2517,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2529,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2542,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -2233,7 +2661,7 @@ var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\"\xa0\x06\n" +
+	"\tlog.proto\x12\tconvoy.v1\"\x85\b\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x125\n" +
@@ -2258,8 +2686,13 @@ const file_log_proto_rawDesc = "" +
 	"job_resume\x18\f \x01(\v2\x14.convoy.v1.JobResumeH\x00R\tjobResume\x128\n" +
 	"\vjob_suspect\x18\x0f \x01(\v2\x15.convoy.v1.JobSuspectH\x00R\n" +
 	"jobSuspect\x12>\n" +
-	"\rcluster_begin\x18\x14 \x01(\v2\x17.convoy.v1.ClusterBeginH\x00R\fclusterBeginB\x06\n" +
-	"\x04body\"\xd8\x02\n" +
+	"\rcluster_begin\x18\x14 \x01(\v2\x17.convoy.v1.ClusterBeginH\x00R\fclusterBegin\x12D\n" +
+	"\x0fcluster_upgrade\x18\x15 \x01(\v2\x19.convoy.v1.ClusterUpgradeH\x00R\x0eclusterUpgrade\x122\n" +
+	"\tjob_admit\x18\x16 \x01(\v2\x13.convoy.v1.JobAdmitH\x00R\bjobAdmit\x122\n" +
+	"\tjob_yield\x18\x17 \x01(\v2\x13.convoy.v1.JobYieldH\x00R\bjobYield\x125\n" +
+	"\n" +
+	"job_delete\x18\x18 \x01(\v2\x14.convoy.v1.JobDeleteH\x00R\tjobDeleteB\x06\n" +
+	"\x04body\"\xc8\x03\n" +
 	"\tJobSubmit\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x10\n" +
@@ -2275,7 +2708,27 @@ const file_log_proto_rawDesc = "" +
 	"workersMax\x12\x14\n" +
 	"\x05audit\x18\n" +
 	" \x01(\x02R\x05audit\x12'\n" +
-	"\x0fcheckpoint_best\x18\v \x01(\tR\x0echeckpointBest\"5\n" +
+	"\x0fcheckpoint_best\x18\v \x01(\tR\x0echeckpointBest\x12\x1a\n" +
+	"\bpriority\x18\f \x01(\x11R\bpriority\x12\x14\n" +
+	"\x05owner\x18\r \x01(\tR\x05owner\x12&\n" +
+	"\x05needs\x18\x0e \x01(\v2\x10.convoy.v1.NeedsR\x05needs\x12\x14\n" +
+	"\x05sweep\x18\x0f \x01(\tR\x05sweep\"Y\n" +
+	"\x05Needs\x12 \n" +
+	"\vcoordinator\x18\x01 \x01(\x04R\vcoordinator\x12\x16\n" +
+	"\x06worker\x18\x02 \x01(\x04R\x06worker\x12\x16\n" +
+	"\x06blocks\x18\x03 \x01(\rR\x06blocks\"<\n" +
+	"\bJobAdmit\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1e\n" +
+	"\n" +
+	"admissions\x18\x02 \x01(\x04R\n" +
+	"admissions\"<\n" +
+	"\bJobYield\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1e\n" +
+	"\n" +
+	"admissions\x18\x02 \x01(\x04R\n" +
+	"admissions\"\x1f\n" +
+	"\tJobDelete\x12\x12\n" +
+	"\x04jobs\x18\x01 \x03(\tR\x04jobs\"5\n" +
 	"\n" +
 	"DataCommit\x12'\n" +
 	"\x0fmanifest_digest\x18\x01 \x01(\fR\x0emanifestDigest\"\xa5\x01\n" +
@@ -2327,20 +2780,26 @@ const file_log_proto_rawDesc = "" +
 	"\bevidence\x18\x03 \x01(\tR\bevidence\"0\n" +
 	"\bJobPause\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
-	"\x04turn\x18\x02 \x01(\x04R\x04turn\"1\n" +
+	"\x04turn\x18\x02 \x01(\x04R\x04turn\"T\n" +
 	"\tJobPaused\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
-	"\x04step\x18\x02 \x01(\x04R\x04step\"1\n" +
+	"\x04step\x18\x02 \x01(\x04R\x04step\x12!\n" +
+	"\fstate_digest\x18\x03 \x01(\fR\vstateDigest\"1\n" +
 	"\tJobResume\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
-	"\x04turn\x18\x02 \x01(\x04R\x04turn\">\n" +
+	"\x04turn\x18\x02 \x01(\x04R\x04turn\"X\n" +
 	"\fClusterBegin\x12\x10\n" +
 	"\x03uid\x18\x01 \x01(\tR\x03uid\x12\x1c\n" +
-	"\trecovered\x18\x02 \x01(\bR\trecovered\"c\n" +
+	"\trecovered\x18\x02 \x01(\bR\trecovered\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\rR\aversion\"*\n" +
+	"\x0eClusterUpgrade\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"\x9b\x01\n" +
 	"\aControl\x12(\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x14.convoy.v1.JobRecordR\x04jobs\x12\x1c\n" +
 	"\tmanifests\x18\x02 \x03(\fR\tmanifests\x12\x10\n" +
-	"\x03uid\x18\x03 \x01(\tR\x03uid\"\xa8\b\n" +
+	"\x03uid\x18\x03 \x01(\tR\x03uid\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\rR\aversion\x12\x1c\n" +
+	"\tsubmitted\x18\x05 \x01(\x04R\tsubmitted\"\xb1\t\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -2371,7 +2830,14 @@ const file_log_proto_rawDesc = "" +
 	"\trest_step\x18\x16 \x01(\x04R\brestStep\x12/\n" +
 	"\bstanding\x18\x17 \x01(\v2\x13.convoy.v1.StandingR\bstanding\x12(\n" +
 	"\x04best\x18\x18 \x01(\v2\x14.convoy.v1.EvaluatedR\x04best\x12D\n" +
-	"\x0fbest_checkpoint\x18\x19 \x01(\v2\x1b.convoy.v1.CheckpointRecordR\x0ebestCheckpoint\x1a>\n" +
+	"\x0fbest_checkpoint\x18\x19 \x01(\v2\x1b.convoy.v1.CheckpointRecordR\x0ebestCheckpoint\x12\x16\n" +
+	"\x06number\x18\x1a \x01(\x04R\x06number\x12\x16\n" +
+	"\x06active\x18\x1b \x01(\bR\x06active\x12\x1e\n" +
+	"\n" +
+	"admissions\x18\x1c \x01(\x04R\n" +
+	"admissions\x12\x1a\n" +
+	"\byielding\x18\x1d \x01(\bR\byielding\x12\x1b\n" +
+	"\thold_step\x18\x1e \x01(\x04R\bholdStep\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
@@ -2462,69 +2928,79 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_log_proto_goTypes = []any{
 	(Phase)(0),               // 0: convoy.v1.Phase
 	(*Entry)(nil),            // 1: convoy.v1.Entry
 	(*JobSubmit)(nil),        // 2: convoy.v1.JobSubmit
-	(*DataCommit)(nil),       // 3: convoy.v1.DataCommit
-	(*JobStart)(nil),         // 4: convoy.v1.JobStart
-	(*StepCommit)(nil),       // 5: convoy.v1.StepCommit
-	(*CommittedRow)(nil),     // 6: convoy.v1.CommittedRow
-	(*Share)(nil),            // 7: convoy.v1.Share
-	(*CheckpointRecord)(nil), // 8: convoy.v1.CheckpointRecord
-	(*JobCancel)(nil),        // 9: convoy.v1.JobCancel
-	(*JobFinished)(nil),      // 10: convoy.v1.JobFinished
-	(*JobFailed)(nil),        // 11: convoy.v1.JobFailed
-	(*JobSuspect)(nil),       // 12: convoy.v1.JobSuspect
-	(*JobPause)(nil),         // 13: convoy.v1.JobPause
-	(*JobPaused)(nil),        // 14: convoy.v1.JobPaused
-	(*JobResume)(nil),        // 15: convoy.v1.JobResume
-	(*ClusterBegin)(nil),     // 16: convoy.v1.ClusterBegin
-	(*Control)(nil),          // 17: convoy.v1.Control
-	(*JobRecord)(nil),        // 18: convoy.v1.JobRecord
-	(*Standing)(nil),         // 19: convoy.v1.Standing
-	(*Evaluated)(nil),        // 20: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 21: convoy.v1.StepRow
-	(*Ack)(nil),              // 22: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 23: convoy.v1.LedgerRow
-	nil,                      // 24: convoy.v1.JobRecord.WorkersUsedEntry
+	(*Needs)(nil),            // 3: convoy.v1.Needs
+	(*JobAdmit)(nil),         // 4: convoy.v1.JobAdmit
+	(*JobYield)(nil),         // 5: convoy.v1.JobYield
+	(*JobDelete)(nil),        // 6: convoy.v1.JobDelete
+	(*DataCommit)(nil),       // 7: convoy.v1.DataCommit
+	(*JobStart)(nil),         // 8: convoy.v1.JobStart
+	(*StepCommit)(nil),       // 9: convoy.v1.StepCommit
+	(*CommittedRow)(nil),     // 10: convoy.v1.CommittedRow
+	(*Share)(nil),            // 11: convoy.v1.Share
+	(*CheckpointRecord)(nil), // 12: convoy.v1.CheckpointRecord
+	(*JobCancel)(nil),        // 13: convoy.v1.JobCancel
+	(*JobFinished)(nil),      // 14: convoy.v1.JobFinished
+	(*JobFailed)(nil),        // 15: convoy.v1.JobFailed
+	(*JobSuspect)(nil),       // 16: convoy.v1.JobSuspect
+	(*JobPause)(nil),         // 17: convoy.v1.JobPause
+	(*JobPaused)(nil),        // 18: convoy.v1.JobPaused
+	(*JobResume)(nil),        // 19: convoy.v1.JobResume
+	(*ClusterBegin)(nil),     // 20: convoy.v1.ClusterBegin
+	(*ClusterUpgrade)(nil),   // 21: convoy.v1.ClusterUpgrade
+	(*Control)(nil),          // 22: convoy.v1.Control
+	(*JobRecord)(nil),        // 23: convoy.v1.JobRecord
+	(*Standing)(nil),         // 24: convoy.v1.Standing
+	(*Evaluated)(nil),        // 25: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 26: convoy.v1.StepRow
+	(*Ack)(nil),              // 27: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 28: convoy.v1.LedgerRow
+	nil,                      // 29: convoy.v1.JobRecord.WorkersUsedEntry
 }
 var file_log_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
-	3,  // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
-	4,  // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
-	5,  // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
-	8,  // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
-	9,  // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
-	10, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
-	11, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	13, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	14, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	15, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	12, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	16, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	6,  // 13: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	7,  // 14: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	18, // 15: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	2,  // 16: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	0,  // 17: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	4,  // 18: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	8,  // 19: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	24, // 20: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	19, // 21: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	20, // 22: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	8,  // 23: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	20, // 24: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	20, // 25: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	7,  // 26: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	8,  // 27: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	7,  // 28: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	29, // [29:29] is the sub-list for method output_type
-	29, // [29:29] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	7,  // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
+	8,  // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
+	9,  // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
+	12, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
+	13, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
+	14, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
+	15, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
+	17, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	18, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	19, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	16, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	20, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	21, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	4,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
+	5,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
+	6,  // 16: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
+	3,  // 17: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	10, // 18: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	11, // 19: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	23, // 20: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	2,  // 21: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	0,  // 22: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	8,  // 23: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	12, // 24: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	29, // 25: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	24, // 26: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	25, // 27: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	12, // 28: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	25, // 29: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	25, // 30: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	11, // 31: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	12, // 32: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	11, // 33: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -2546,6 +3022,10 @@ func file_log_proto_init() {
 		(*Entry_JobResume)(nil),
 		(*Entry_JobSuspect)(nil),
 		(*Entry_ClusterBegin)(nil),
+		(*Entry_ClusterUpgrade)(nil),
+		(*Entry_JobAdmit)(nil),
+		(*Entry_JobYield)(nil),
+		(*Entry_JobDelete)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2553,7 +3033,7 @@ func file_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -61,13 +61,15 @@ func (r *Replica) nameCluster(ctx context.Context) {
 // the loop's inbox is full.
 func (r *Replica) applied(c control.Change) {
 	if len(c.Rows) > 0 {
-		r.ledgers.append(c.Job, c.Rows)
+		r.ledgers.append(c.Jobs[0], c.Rows)
 	}
 	r.loop.post(func() {
 		r.news.note()
 		r.jobs.applied = max(r.jobs.applied, c.Index)
-		if text := turning(c.Job); text != "" && r.leadership.role.Leading {
-			r.journal.write(c.Job.Submit.Job, text)
+		for _, record := range c.Jobs {
+			if text := turning(record); text != "" && r.leadership.role.Leading {
+				r.journal.write(record.Submit.Job, text)
+			}
 		}
 		r.jobs.follow()
 	})

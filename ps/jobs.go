@@ -37,7 +37,7 @@ func (j *jobs) follow() {
 	if j.replays(j.applied) {
 		return
 	}
-	record := j.control.Active()
+	record := firstActive(j.control)
 	if j.shell != nil && (record == nil || j.shell.id() != record.Submit.Job) {
 		j.set(nil)
 	}
@@ -247,7 +247,7 @@ func (j *jobs) tooLarge(record *api.JobRecord, reason error) {
 
 // problem says why this replica takes no part in the active job, "" if it does.
 func (j *jobs) problem() string {
-	if active := j.control.Active(); active != nil && active.Submit.Job == j.noRoom.job {
+	if active := firstActive(j.control); active != nil && active.Submit.Job == j.noRoom.job {
 		return j.noRoom.why
 	}
 	return ""
@@ -273,4 +273,11 @@ func turning(r *api.JobRecord) string {
 		}
 	}
 	return ""
+}
+
+func firstActive(c *control.FSM) *api.JobRecord {
+	if active := c.Active(); len(active) > 0 {
+		return active[0]
+	}
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"convoy/api"
 	"convoy/checkpoint"
 	"convoy/internal/bus"
 	"convoy/internal/bus/mesh"
@@ -135,7 +136,7 @@ func (r *Replica) assemble() {
 	clock := func() time.Duration { return time.Since(started) }
 	cfg := r.cfg
 	r.leadership = &leadership{
-		loop: r.loop, node: r.node, members: r.members, news: r.news, active: r.control.Active, nats: cfg.Carrier.Connected, metrics: cfg.Metrics, log: cfg.Log,
+		loop: r.loop, node: r.node, members: r.members, news: r.news, active: func() *api.JobRecord { return firstActive(r.control) }, nats: cfg.Carrier.Connected, metrics: cfg.Metrics, log: cfg.Log,
 	}
 	r.leadership.known.Store(&raftnode.Role{})
 	r.membership = &membership{

@@ -38,25 +38,24 @@ func (s *clusterStatus) Control() *api.Control { return s.control.State() }
 
 // Jobs returns all jobs in the order of their submission.
 func (s *clusterStatus) Jobs() []*api.JobStatus {
-	jobs, active := s.control.Jobs()
+	jobs := s.control.Jobs()
 	all := make([]*api.JobStatus, len(jobs))
 	for i, record := range jobs {
-		all[i] = s.job(record, active)
+		all[i] = s.StatusOf(record)
 	}
 	return all
 }
 
 // Job returns one job.
 func (s *clusterStatus) Job(id string) (*api.JobStatus, bool) {
-	if record, active := s.control.JobAndActive(id); record != nil {
-		return s.job(record, active), true
+	if record := s.control.Job(id); record != nil {
+		return s.StatusOf(record), true
 	}
 	return nil, false
 }
 
-// job combines what the log has of a job with its progress since. active is the job that
-// the cluster works on.
-func (s *clusterStatus) job(record *api.JobRecord, active string) *api.JobStatus {
+// StatusOf combines what the log has of a job with its progress since.
+func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	j := &api.JobStatus{
 		Job: record.Submit.Job, Name: record.Submit.Name, Phase: record.Phase, Reason: record.Reason,
 		Recipe: string(record.Submit.Recipe), JobFile: string(record.Submit.JobFile),
@@ -67,6 +66,7 @@ func (s *clusterStatus) job(record *api.JobRecord, active string) *api.JobStatus
 		SubmittedUnixNanos: record.SubmittedUnixNanos, StartedUnixNanos: record.StartedUnixNanos, EndedUnixNanos: record.EndedUnixNanos,
 		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hexOf(record.Checkpoint.GetSha256()),
 		Digest: hexOf(record.LastDigest), Turn: record.Turn,
+		Priority: record.Submit.Priority, Owner: record.Submit.Owner, Sweep: record.Submit.Sweep,
 		Best: record.Best, BestSha256: hexOf(record.BestCheckpoint.GetSha256()), StoppedEarly: record.Standing.GetStopStep() > 0,
 	}
 	recipe, err := job.ParseRecipe(record.Submit.Recipe)
@@ -83,8 +83,8 @@ func (s *clusterStatus) job(record *api.JobRecord, active string) *api.JobStatus
 		j.Reason = remarks(record, recipe.EarlyStop)
 	case record.Phase == api.Phase_PHASE_PAUSED:
 		j.Reason = fmt.Sprintf("paused: `coordinator job resume %s` lets it go on", j.Job)
-	case record.Phase == api.Phase_PHASE_QUEUED && j.Job != active:
-		j.Reason = fmt.Sprintf("waiting for job %s, which runs before it", active)
+	case record.Phase == api.Phase_PHASE_QUEUED && !record.Active:
+		j.Reason = fmt.Sprintf("waiting for job %s, which runs before it", firstActive(s.control).GetSubmit().GetJob())
 	case now.job == j.Job && !record.Phase.Ended():
 		now.addTo(j)
 	}

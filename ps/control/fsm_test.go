@@ -131,10 +131,10 @@ func TestEntriesCountOnce(t *testing.T) {
 			if !proto.Equal(once.State(), twice.State()) {
 				t.Fatalf("%v again makes a difference:\n%v\n%v", e, once.State(), twice.State())
 			}
-			for _, r := range once.state.Jobs {
+			for _, r := range once.Jobs() {
 				checkRecord(t, r)
 			}
-			checkQueue(t, once.state.Jobs)
+			checkQueue(t, once.Jobs())
 		}
 		s, err := once.Snapshot()
 		if err != nil {
@@ -248,7 +248,7 @@ func TestEntriesOutOfTurnAreNoOps(t *testing.T) {
 		give(c, submitEntry("done"), startEntry("done"), cancelEntry("done"), submitEntry("a"), startEntry("a"), commitEntry("a", 0, 2), checkpointEntry("a", 1))
 		before := c.State()
 		told := false
-		c.watch = func(made Change) { told = made.Job != nil || len(made.Rows) > 0 }
+		c.watch = func(made Change) { told = len(made.Jobs) > 0 || len(made.Rows) > 0 }
 		give(c, e)
 		if !proto.Equal(before, c.State()) || told {
 			t.Errorf("%s: told %v, %v", name, told, c.State())
@@ -379,10 +379,10 @@ func TestQueueOfPausedJobs(t *testing.T) {
 		t.Helper()
 		give(c, entries...)
 		got := ""
-		for _, r := range c.state.Jobs {
+		for _, r := range c.Jobs() {
 			got += r.Submit.Job + " " + strings.ToLower(strings.TrimPrefix(r.Phase.String(), "PHASE_")) + ", "
 		}
-		if r := c.Active(); r != nil {
+		for _, r := range c.Active() {
 			got += r.Submit.Job
 		}
 		if got != want {
@@ -450,7 +450,7 @@ func TestSuspectJobsHaveEnded(t *testing.T) {
 	c := newFSM()
 	give(c, submitEntry("a"), startEntry("a"), suspectEntry("a"))
 	r := c.Job("a")
-	if r.Phase != api.Phase_PHASE_SUSPECT || r.Reason != "w1 and w2 differ" || !r.Phase.Ended() || c.Active() != nil {
+	if r.Phase != api.Phase_PHASE_SUSPECT || r.Reason != "w1 and w2 differ" || !r.Phase.Ended() || len(c.Active()) > 0 {
 		t.Errorf("the job is %v: %s", r.Phase, r.Reason)
 	}
 }

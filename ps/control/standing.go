@@ -78,17 +78,18 @@ func KeptAsBest(r *api.JobRecord, t int) bool {
 }
 
 // checkpoint records a file as the newest one, the best one, or both.
-func (c *FSM) checkpoint(file *api.CheckpointRecord) (changed *api.JobRecord) {
+func (c *FSM) checkpoint(file *api.CheckpointRecord) {
 	r := c.running(file.Job)
 	if r == nil {
-		return nil
+		return
 	}
 	if file.Step > 0 && file.Step == UnrecordedBest(r) {
-		r.Best, r.BestCheckpoint, changed = r.Standing.Best, file, r
+		r.Best, r.BestCheckpoint = r.Standing.Best, file
+		c.jobs.put(r)
 	}
 	if file.Step > r.Checkpoint.GetStep() {
-		r.Checkpoint, changed = file, r
-		c.settlePause(r)
+		r.Checkpoint = file
+		settleRest(r)
+		c.jobs.put(r)
 	}
-	return changed
 }

@@ -10,6 +10,7 @@ import (
 	"convoy/internal/bus"
 	"convoy/internal/bus/mesh"
 	"convoy/internal/state"
+	"convoy/ps/control"
 	"convoy/ps/wire"
 )
 
@@ -181,7 +182,7 @@ func (m *Machine) Figures() Figures { return m.figures }
 // running reports whether steps are under way. Those of a pausing job are.
 func (m *Machine) running() bool { return m.record.Phase.Running() }
 
-func (m *Machine) pausing() bool { return m.record.Phase == api.Phase_PHASE_PAUSING }
+func (m *Machine) pausing() bool { return control.Resting(m.record) }
 
 func (m *Machine) advance() {
 	switch {

@@ -172,8 +172,8 @@ func (p *proposals) commit(k *state.Keeper, r *api.JobRecord) *api.StepCommit {
 	if n == 0 || rows[0].Step != r.Committed {
 		return nil
 	}
-	last := int(rows[n-1].Step)+1 == p.job.Sequence.Len()
-	if n < commitRows && p.lag() < commitEvery && len(p.times) > 0 && !last && r.Phase != api.Phase_PHASE_PAUSING {
+	last := int(rows[n-1].Step)+1 == p.job.Sequence.Len() || rows[n-1].Step+1 == r.HoldStep
+	if n < commitRows && p.lag() < commitEvery && len(p.times) > 0 && !last && !control.Resting(r) {
 		return nil
 	}
 	c := newCommit(p.job.ID, rows[:n])
@@ -281,10 +281,11 @@ func (p *proposals) finish(k *state.Keeper, r *api.JobRecord) *api.JobFinished {
 // the last step there is nothing to pause.
 func (p *proposals) rest(k *state.Keeper, r *api.JobRecord) *api.JobPaused {
 	at := r.Committed
-	if r.Phase != api.Phase_PHASE_PAUSING || uint64(k.Step()) != at || at >= control.End(r, p.job.Sequence) || (at > 0 && r.RestStep == at) {
+	if !control.Resting(r) || uint64(k.Step()) != at || at >= control.End(r, p.job.Sequence) || (at > 0 && r.RestStep == at) {
 		return nil
 	}
-	return &api.JobPaused{Job: p.job.ID, Step: at}
+	d := k.Digest()
+	return &api.JobPaused{Job: p.job.ID, Step: at, StateDigest: d[:]}
 }
 
 // waitingToRest says what a pausing job waits for.

@@ -127,7 +127,7 @@ func (r *simReplica) pump() {
 func (r *simReplica) watch(c control.Change) {
 	r.sim.invariants.recorded(r, c.Rows)
 	r.sim.invariants.decided(r, c)
-	r.rows, r.ended = append(r.rows, c.Rows...), r.ended || c.Job.GetPhase().Ended()
+	r.rows, r.ended = append(r.rows, c.Rows...), r.ended || r.fsm.Job(toyjob.ID).GetPhase().Ended()
 	r.later(100*time.Microsecond, r.refresh)
 }
 
@@ -183,9 +183,9 @@ func (r *simReplica) applyRole() {
 }
 
 func (r *simReplica) refresh() {
-	record := r.fsm.Active()
+	record := r.fsm.Job(toyjob.ID)
 	switch {
-	case record == nil:
+	case !record.GetActive():
 		r.machine, r.peers = nil, nil
 	case r.machine == nil:
 		r.open(record)

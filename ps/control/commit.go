@@ -1,0 +1,67 @@
+package control
+
+import (
+	"bytes"
+	"slices"
+
+	"convoy/api"
+	"convoy/digest"
+	"convoy/internal/ledger"
+	"convoy/job"
+)
+
+// commit moves a job's head over a range of steps, which must start at the head.
+func (c *FSM) commit(s *api.StepCommit, now int64) []*api.LedgerRow {
+	r := c.running(s.Job)
+	if r == nil || s.First != r.Committed || !bytes.Equal(s.ChainBefore, r.Chain) || len(s.Rows) == 0 {
+		return nil
+	}
+	recipe, err := job.ParseRecipe(r.Submit.Recipe)
+	if err != nil || int(s.First)+len(s.Rows) > int(End(r, recipe.Sequence())) || slices.ContainsFunc(s.Rows, malformed) {
+		return nil
+	}
+	seq := recipe.Sequence()
+	r.RecordChain = ledger.RecordChain(r.RecordChain, s, now)
+	rows := ledger.FromCommit(seq, s, now, r.RecordChain)
+	for _, row := range rows {
+		c.row(r, row)
+		r.Standing = After(r.Standing, row, &recipe, r.Submit.CheckpointBest)
+	}
+	r.Committed += uint64(len(rows))
+	r.Chain = rows[len(rows)-1].Chain
+	c.jobs.put(r)
+	return rows
+}
+
+// malformed reports whether the ledger would refuse a row.
+func malformed(r *api.CommittedRow) bool {
+	return len(r.GradientDigest) != len(digest.Gradient{}) || r.Examples == 0 || r.Correct > r.Top5 || r.Top5 > r.Examples ||
+		(len(r.StateDigest) != 0 && len(r.StateDigest) != len(digest.Sum{}))
+}
+
+// row updates the record's figures with those of a committed step.
+func (c *FSM) row(r *api.JobRecord, row *api.LedgerRow) {
+	mean := row.LossSum / float64(row.Examples)
+	if len(row.StateDigest) > 0 {
+		r.LastDigest, r.LastDigestStep = row.StateDigest, row.Step
+	}
+	if row.Evaluation {
+		r.HasTest, r.TestLoss = true, mean
+		r.TestAccuracy, r.TestTop5 = float64(row.Correct)/float64(row.Examples), float64(row.Top5)/float64(row.Examples)
+		return
+	}
+	r.HasTrainLoss, r.TrainLoss = true, mean
+	if r.WorkersUsed == nil {
+		r.WorkersUsed = map[string]uint64{}
+	}
+	for _, s := range row.Shares {
+		if int(s.Worker) < len(row.Workers) {
+			r.WorkersUsed[row.Workers[s.Worker]]++
+		}
+	}
+}
+
+// InitialChain returns c(0) of a job. ok is false if the job has not started.
+func InitialChain(r *api.JobRecord) (c digest.Sum, ok bool) {
+	return digest.FromBytes(r.GetStart().GetChain())
+}

@@ -1,0 +1,154 @@
+package control
+
+import (
+	"convoy/api"
+)
+
+// Held reports whether a job has reached the step at which it waits for its sweep.
+func Held(r *api.JobRecord) bool { return r.HoldStep > 0 && r.Committed >= r.HoldStep }
+
+// Resting reports whether a running job is to take no more steps and leave the replicas'
+// memory: because a user pauses it, because it yields, or because it is held.
+func Resting(r *api.JobRecord) bool {
+	return r.Phase == api.Phase_PHASE_PAUSING || r.Phase == api.Phase_PHASE_RUNNING && (r.Yielding || Held(r))
+}
+
+func admissible(r *api.JobRecord) bool {
+	return r.Phase == api.Phase_PHASE_QUEUED && !r.Active && !Held(r)
+}
+
+// running returns a draft of a job whose steps are under way, or nil.
+func (c *FSM) running(id string) *api.JobRecord {
+	if !c.jobs.find(id).GetPhase().Running() {
+		return nil
+	}
+	return c.jobs.draft(id)
+}
+
+func (c *FSM) submit(s *api.JobSubmit, now int64) {
+	if c.jobs.find(s.Job) == nil {
+		c.state.Submitted++
+		c.jobs.put(&api.JobRecord{Submit: s, Number: c.state.Submitted, Phase: api.Phase_PHASE_QUEUED, SubmittedUnixNanos: now})
+	}
+}
+
+func (c *FSM) admit(a *api.JobAdmit) {
+	if r := c.jobs.draft(a.Job); r != nil && admissible(r) && r.Admissions == a.Admissions {
+		r.Admissions++
+		activate(r)
+		c.jobs.put(r)
+	}
+}
+
+// activate lets a job continue. A new one stays QUEUED until its JobStart.
+func activate(r *api.JobRecord) {
+	r.Active, r.RestStep = true, 0
+	if r.Start != nil {
+		r.Phase = api.Phase_PHASE_RUNNING
+	}
+}
+
+func deactivate(r *api.JobRecord, phase api.Phase) {
+	r.Phase, r.Active, r.Yielding = phase, false, false
+}
+
+func (c *FSM) yield(y *api.JobYield) {
+	r := c.jobs.draft(y.Job)
+	if !r.GetActive() || r.Admissions != y.Admissions || Resting(r) {
+		return
+	}
+	if r.Start == nil {
+		deactivate(r, api.Phase_PHASE_QUEUED)
+	} else {
+		r.Yielding = true
+	}
+	c.jobs.put(r)
+}
+
+func (c *FSM) start(s *api.JobStart, now int64) {
+	if r := c.jobs.draft(s.Job); r.GetActive() && r.Phase == api.Phase_PHASE_QUEUED {
+		r.Phase, r.Start, r.Chain, r.StartedUnixNanos = api.Phase_PHASE_RUNNING, s, s.Chain, now
+		r.LastDigest = s.StateDigest
+		c.jobs.put(r)
+	}
+}
+
+func (c *FSM) finish(f *api.JobFinished, now int64) {
+	if r := c.running(f.Job); r != nil && r.Committed == f.Step {
+		r.LastDigest, r.LastDigestStep = f.StateDigest, f.Step
+		c.jobs.put(r)
+		c.end(f.Job, api.Phase_PHASE_FINISHED, "", now)
+	}
+}
+
+func (c *FSM) end(id string, phase api.Phase, reason string, now int64) {
+	if r := c.jobs.draft(id); r != nil && !r.Phase.Ended() {
+		deactivate(r, phase)
+		r.Reason, r.EndedUnixNanos = reason, now
+		c.jobs.put(r)
+	}
+}
+
+// pause pauses a job, unless its turn has changed since the user decided that. A job with
+// steps under way is first PAUSING.
+func (c *FSM) pause(p *api.JobPause) {
+	r := c.jobs.draft(p.Job)
+	switch {
+	case r == nil || r.Turn != p.Turn:
+		return
+	case r.Phase == api.Phase_PHASE_QUEUED:
+		deactivate(r, api.Phase_PHASE_PAUSED)
+	case r.Phase == api.Phase_PHASE_RUNNING:
+		r.Phase, r.RestStep = api.Phase_PHASE_PAUSING, 0
+	default:
+		return
+	}
+	r.Turn++
+	c.jobs.put(r)
+}
+
+// paused notes the step at which a resting job stops. If a replica that was out of reach
+// holds a later step, that is committed, and the job stops there.
+func (c *FSM) paused(p *api.JobPaused) {
+	r := c.running(p.Job)
+	if r == nil || !Resting(r) || r.Committed != p.Step {
+		return
+	}
+	r.RestStep = p.Step
+	if len(p.StateDigest) > 0 {
+		r.LastDigest, r.LastDigestStep = p.StateDigest, p.Step
+	}
+	settleRest(r)
+	c.jobs.put(r)
+}
+
+// settleRest takes a resting job out of memory once a majority has written the state where
+// it stops. A job without steps stops at its initial state, which nobody writes.
+func settleRest(r *api.JobRecord) {
+	switch {
+	case !Resting(r) || r.RestStep != r.Committed || r.Checkpoint.GetStep() != r.Committed:
+	case r.Phase == api.Phase_PHASE_PAUSING:
+		deactivate(r, api.Phase_PHASE_PAUSED)
+	default:
+		deactivate(r, api.Phase_PHASE_QUEUED)
+	}
+}
+
+// resume lets a job continue, unless its turn has changed since the user decided that. A
+// paused job goes back into the queue. One that is still pausing continues at once.
+func (c *FSM) resume(p *api.JobResume) {
+	r := c.jobs.draft(p.Job)
+	switch {
+	case r == nil || r.Turn != p.Turn:
+		return
+	case r.Phase == api.Phase_PHASE_PAUSED:
+		r.Phase = api.Phase_PHASE_QUEUED
+	case r.Phase == api.Phase_PHASE_PAUSING:
+		r.Phase = api.Phase_PHASE_RUNNING
+	default:
+		return
+	}
+	r.RestStep = 0
+	r.Turn++
+	c.jobs.put(r)
+}

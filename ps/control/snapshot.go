@@ -1,0 +1,72 @@
+package control
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+)
+
+// Snapshot copies the state, so that Raft can write it while entries go on.
+func (c *FSM) Snapshot() (raft.FSMSnapshot, error) {
+	return &snapshot{c.State(), c.settle}, nil
+}
+
+// Restore replaces the state with that of a snapshot.
+func (c *FSM) Restore(from io.ReadCloser) error {
+	defer func() { _ = from.Close() }() // only read
+	b, err := io.ReadAll(from)
+	if err != nil {
+		return fmt.Errorf("read a Raft snapshot: %w", err)
+	}
+	restored := &api.Control{}
+	if err := proto.Unmarshal(b, restored); err != nil {
+		return fmt.Errorf("parse a Raft snapshot: %w", err)
+	}
+	jobs := newTable()
+	var last uint64
+	for i, j := range restored.Jobs {
+		if j.GetSubmit() == nil || jobs.find(j.Submit.Job) != nil {
+			return fmt.Errorf("parse a Raft snapshot: job %d of %d has no submission of its own", i+1, len(restored.Jobs))
+		}
+		// Snapshots of version 1 have neither field.
+		j.Number, j.Active = max(j.Number, last+1), j.Active || j.Phase.Running()
+		last = j.Number
+		jobs.index(j)
+	}
+	restored.Jobs, restored.Submitted = nil, max(restored.Submitted, last)
+	c.mu.Lock()
+	jobs.queueChanges += c.jobs.queueChanges + 1
+	c.state, c.jobs = restored, jobs
+	c.admitOne()
+	c.jobs.takeChanged()
+	c.mu.Unlock()
+	c.watch(Change{})
+	return nil
+}
+
+type snapshot struct {
+	state  *api.Control
+	settle func() error
+}
+
+// Persist writes the state. Before that, the ledgers' rows become durable.
+func (s *snapshot) Persist(sink raft.SnapshotSink) error {
+	err := s.settle()
+	if err == nil {
+		var b []byte
+		if b, err = (proto.MarshalOptions{Deterministic: true}).Marshal(s.state); err == nil {
+			_, err = sink.Write(b)
+		}
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("write a Raft snapshot: %w", err), sink.Cancel())
+	}
+	return sink.Close()
+}
+
+func (s *snapshot) Release() {}

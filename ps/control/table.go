@@ -1,0 +1,75 @@
+package control
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+)
+
+// table has the records of the jobs. An entry replaces a record with a changed copy, so lists
+// and snapshots copy only pointers, and readers need no lock.
+type table struct {
+	byID               map[string]*api.JobRecord
+	all, active, queue list
+	queueChanges       uint64
+	changed            []*api.JobRecord // by the entry that is being applied
+}
+
+func newTable() table { return table{byID: map[string]*api.JobRecord{}} }
+
+// find returns a record to read, or nil.
+func (t *table) find(id string) *api.JobRecord { return t.byID[id] }
+
+// draft returns a copy of a record to change and put, or nil.
+func (t *table) draft(id string) *api.JobRecord { return proto.CloneOf(t.byID[id]) }
+
+// put adds or replaces a record.
+func (t *table) put(r *api.JobRecord) {
+	if i := slices.Index(t.changed, t.byID[r.Submit.Job]); i >= 0 {
+		t.changed[i] = r
+	} else {
+		t.changed = append(t.changed, r)
+	}
+	t.index(r)
+}
+
+func (t *table) index(r *api.JobRecord) {
+	t.byID[r.Submit.Job] = r
+	t.all.set(r, true)
+	t.active.set(r, r.Active)
+	if t.queue.set(r, admissible(r)) {
+		t.queueChanges++
+	}
+}
+
+// remove drops a job that has ended.
+func (t *table) remove(r *api.JobRecord) {
+	delete(t.byID, r.Submit.Job)
+	t.all.set(r, false)
+}
+
+// takeChanged returns the records that were put since the last call.
+func (t *table) takeChanged() (changed []*api.JobRecord) {
+	changed, t.changed = t.changed, nil
+	return changed
+}
+
+// list has records in the order of their numbers.
+type list []*api.JobRecord
+
+// set puts a record into the list or takes it out, and reports whether that changed the list.
+func (l *list) set(r *api.JobRecord, belongs bool) bool {
+	i, found := slices.BinarySearchFunc(*l, r.Number, func(r *api.JobRecord, n uint64) int { return cmp.Compare(r.Number, n) })
+	switch {
+	case found && belongs:
+		(*l)[i] = r
+	case found:
+		*l = slices.Delete(*l, i, i+1)
+	case belongs:
+		*l = slices.Insert(*l, i, r)
+	}
+	return found || belongs
+}

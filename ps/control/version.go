@@ -1,0 +1,45 @@
+package control
+
+import (
+	"convoy/api"
+)
+
+// Version is the newest version of the log. In version 1, one job is active at a time, and no
+// entry says which. A replica passes over entries that it does not know, and its state would
+// differ from then on. So a cluster keeps its version until all members know the next one.
+const Version = 2
+
+// Upgraded reports whether the log has the newest version.
+func (c *FSM) Upgraded() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state.Version >= Version
+}
+
+func (c *FSM) begin(b *api.ClusterBegin) {
+	if c.state.Uid == "" && c.state.Submitted == 0 {
+		c.state.Version = max(c.state.Version, b.Version)
+	}
+	if c.state.Uid == "" || b.Recovered {
+		c.state.Uid = b.Uid
+	}
+}
+
+// admitOne is the rule of version 1: the job that runs is active, or else the oldest queued one.
+func (c *FSM) admitOne() {
+	if c.state.Version > 1 || len(c.jobs.queue) == 0 {
+		return
+	}
+	next := c.jobs.queue[0]
+	if len(c.jobs.active) > 0 {
+		r := c.jobs.draft(c.jobs.active[0].Submit.Job)
+		if r.Phase.Running() || r.Number < next.Number {
+			return
+		}
+		deactivate(r, api.Phase_PHASE_QUEUED)
+		c.jobs.put(r)
+	}
+	next = c.jobs.draft(next.Submit.Job)
+	activate(next)
+	c.jobs.put(next)
+}
