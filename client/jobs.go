@@ -29,12 +29,14 @@ type Submission struct {
 	Data *data.Set
 	// Start has the values that the job starts from (see weights.Load); nil if there are none.
 	Start *data.Set
+	// Owner is the user's name. Owners get equal shares of the workers.
+	Owner string
 }
 
 // Submit uploads the shards of the data set that the cluster does not have, and submits the
 // job.
 func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, error) {
-	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File}
+	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner}
 	if s.Data != nil {
 		request.Manifest = s.Data.Manifest.Canonical()
 		if err := c.upload(ctx, s.Data, request.Manifest); err != nil {

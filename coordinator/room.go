@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"convoy/api"
 	"convoy/internal/host"
 	"convoy/job"
 	"convoy/models"
@@ -31,6 +32,20 @@ func (c Config) fits(r job.Recipe, id string, memory int64) error {
 		return models.Fits("this machine", need.Together(1), memory)
 	}
 	return models.Fits("coordinator "+id, need.Coordinator, memory)
+}
+
+// needs returns what a job takes, beyond what a coordinator needs without any.
+func (c Config) needs(r job.Recipe) (*api.Needs, error) {
+	need, err := models.NeedOf(r)
+	if err != nil {
+		return nil, err
+	}
+	if c.InProcess {
+		need.Coordinator = need.Together(1)
+	}
+	return &api.Needs{
+		Coordinator: uint64(need.Coordinator - models.ProcessBytes), Worker: uint64(need.Worker), Blocks: uint32(r.MicroBatches / r.Unit()),
+	}, nil
 }
 
 // hasRoom returns an error if a coordinator, or too many of the present workers, have no

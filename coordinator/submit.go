@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"strings"
+	"unicode"
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc/codes"
@@ -27,6 +29,8 @@ var requestIDPattern = regexp.MustCompile(`^[0-9a-z-]{16,64}$`)
 // entries list a network layer by layer, once in the job file and once in the recipe.
 const maxEntry = 64 << 10
 
+const maxOwner = 128 // bytes
+
 // Submit checks the whole job first. Then it makes sure that a majority of the replicas has the
 // data, and writes the job to the log. A client can safely repeat a request: the same request
 // id gives the same job.
@@ -48,7 +52,7 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 	if err != nil {
 		return nil, invalid(err)
 	}
-	entry, err := submitEntry(req.GetRequestId(), file, recipe)
+	entry, err := s.submitEntry(req.GetRequestId(), req.GetOwner(), file, recipe)
 	if err != nil {
 		return nil, err
 	}
@@ -123,12 +127,20 @@ func builtinManifest(file job.File, given []byte) (data.Manifest, error) {
 }
 
 // submitEntry returns the log entry that submits a job.
-func submitEntry(requestID string, file job.File, recipe job.Recipe) (*api.Entry, error) {
+func (s *Server) submitEntry(requestID, owner string, file job.File, recipe job.Recipe) (*api.Entry, error) {
+	if len(owner) > maxOwner || strings.ContainsFunc(owner, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return nil, status.Errorf(codes.InvalidArgument, "owner %.80q: want at most %d bytes of printable text: set CONVOY_USER to such a name", owner, maxOwner)
+	}
+	needs, err := s.cfg.needs(recipe)
+	if err != nil {
+		return nil, invalid(err)
+	}
 	entry := &api.Entry{Body: &api.Entry_JobSubmit{JobSubmit: &api.JobSubmit{
 		RequestId: requestID, Job: job.ID(file.Name, requestID), Name: file.Name,
 		Recipe: recipe.Canonical(), JobFile: file.YAML(),
 		CheckpointEvery: uint64(file.Checkpoint.Every), CheckpointKeep: uint32(file.Checkpoint.Keep), CheckpointBest: file.BestBy(),
 		WorkersMin: uint32(file.Workers.Min), WorkersMax: uint32(file.Workers.Max), Audit: file.Audit,
+		Priority: int32(file.Priority), Owner: owner, Needs: needs,
 	}}}
 	if n := proto.Size(entry); n > maxEntry {
 		return nil, status.Errorf(codes.InvalidArgument, "the job takes %d bytes of the log, at most %d: shorten model.layers", n, maxEntry)

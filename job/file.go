@@ -43,6 +43,8 @@ type File struct {
 	// 1, default 0. With 1, every step waits until two workers agree. Audit
 	// cannot change the model.
 	Audit float32
+	// Priority is from -100 to 100, default 0. Jobs with a higher one get workers first.
+	Priority int
 
 	origin *origin
 	suited bool // the file gives no learning rate: SuitData chooses it

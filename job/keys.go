@@ -98,6 +98,7 @@ var keys = []key{
 	wholeKey("checkpoint.every", func(f *File) *int { return &f.Checkpoint.Every }, 0, maxCount),
 	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16),
 	textKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, checkBest),
+	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100),
 	floatKey("audit", func(f *File) *float32 { return &f.Audit }, func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1: the share of the blocks that a second worker computes too"),
 }
 

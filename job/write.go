@@ -44,6 +44,9 @@ func (f File) YAML() []byte {
 	if f.Checkpoint.Best != "" {
 		line("  best: %s", f.Checkpoint.Best)
 	}
+	if f.Priority != 0 {
+		line("priority: %d", f.Priority)
+	}
 	if f.Audit != 0 { // rarely used
 		line("audit: %s", short(f.Audit))
 	}

@@ -15,10 +15,10 @@ type Need struct {
 	Worker      int64 // the minimum; with more memory it computes more at once, see Widest
 }
 
-const (
-	processBytes = 48 << 20 // of a coordinator or worker without a job
-	floatBytes   = 4
-)
+// ProcessBytes is what a coordinator or worker needs without a job. Need includes it.
+const ProcessBytes = 48 << 20
+
+const floatBytes = 4
 
 // NeedOf estimates what a recipe needs: about what the processes hold when memory is
 // short.
@@ -31,7 +31,7 @@ func NeedOf(r job.Recipe) (Need, error) {
 	return Need{
 		// The state, a copy that is being written to disk, and part of the next copy. A
 		// gradient that arrives, one that is applied, and one that is kept for others.
-		Coordinator: processBytes + state*9/4 + 3*gradientBytes(net, r, r.Batch),
+		Coordinator: ProcessBytes + state*9/4 + 3*gradientBytes(net, r, r.Batch),
 		Worker:      workerBytes(net, r, r.Unit()),
 	}, nil
 }
@@ -55,14 +55,14 @@ func FitsCopy(net *nn.Net, r job.Recipe, microBatches int, memory int64) bool {
 // workerBytes is what a worker needs to compute a number of micro-batches at once.
 func workerBytes(net *nn.Net, r job.Recipe, microBatches int) int64 {
 	if r.Simulated() > 0 {
-		return processBytes + stateBytes(net, r) + 2*gradientBytes(net, r, r.Batch)
+		return ProcessBytes + stateBytes(net, r) + 2*gradientBytes(net, r, r.Batch)
 	}
 	examples := max(1, r.Batch*microBatches/max(1, r.MicroBatches))
 	m := net.Memory(examples, microBatches)
 	m.Gradient = int(gradientBytes(net, r, examples))
 	slots := stateBytes(net, r) - int64(m.Parameters)
 	// A fifth more covers the threads' work space, the examples, and garbage.
-	return processBytes + (slots+gradientBytes(net, r, r.Batch)+int64(m.Total()))/5*6
+	return ProcessBytes + (slots+gradientBytes(net, r, r.Batch)+int64(m.Total()))/5*6
 }
 
 func stateBytes(net *nn.Net, r job.Recipe) int64 {
@@ -75,13 +75,13 @@ func gradientBytes(net *nn.Net, r job.Recipe, examples int) int64 {
 
 // Together is what one process needs for a coordinator and its workers.
 func (n Need) Together(workers int) int64 {
-	return n.Coordinator + int64(workers)*(n.Worker-processBytes)
+	return n.Coordinator + int64(workers)*(n.Worker-ProcessBytes)
 }
 
 // Share is the memory for each of the workers in a process that is also the
 // coordinator.
 func (n Need) Share(memory int64, workers int) int64 {
-	return (memory-n.Coordinator)/int64(workers) + processBytes
+	return (memory-n.Coordinator)/int64(workers) + ProcessBytes
 }
 
 // Fits returns an error with the figures and the remedies if a process, called who, has too

@@ -59,7 +59,7 @@ names a job of the cluster.`,
 
 func submit(c *cobra.Command, cl *client.Client, in resolved, o output, watching bool) error {
 	s, err := cl.Submit(c.Context(), client.Submission{
-		RequestID: strings.ToLower(rand.Text()), File: in.file.YAML(), Data: in.upload(), Start: in.start,
+		RequestID: strings.ToLower(rand.Text()), File: in.file.YAML(), Data: in.upload(), Start: in.start, Owner: userName(),
 	})
 	if err != nil {
 		return err
