@@ -2499,7 +2499,7 @@ var File_jobs_proto protoreflect.FileDescriptor
 const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\"{\n" +
+	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\vsweep.proto\"{\n" +
 	"\rSubmitRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x19\n" +
@@ -2703,7 +2703,8 @@ const file_jobs_proto_rawDesc = "" +
 	"\x12FetchShardResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"2\n" +
 	"\x14StoreManifestRequest\x12\x1a\n" +
-	"\bmanifest\x18\x01 \x01(\fR\bmanifest2\xee\a\n" +
+	"\bmanifest\x18\x01 \x01(\fR\bmanifest2\xba\n" +
+	"\n" +
 	"\x04Jobs\x12=\n" +
 	"\x06Submit\x12\x18.convoy.v1.SubmitRequest\x1a\x19.convoy.v1.SubmitResponse\x127\n" +
 	"\x04List\x12\x16.convoy.v1.ListRequest\x1a\x17.convoy.v1.ListResponse\x125\n" +
@@ -2714,7 +2715,14 @@ const file_jobs_proto_rawDesc = "" +
 	"\x05Pause\x12\x16.convoy.v1.TurnRequest\x1a\x14.convoy.v1.JobStatus\x126\n" +
 	"\x06Resume\x12\x16.convoy.v1.TurnRequest\x1a\x14.convoy.v1.JobStatus\x122\n" +
 	"\x05Model\x12\x15.convoy.v1.JobRequest\x1a\x10.convoy.v1.Piece0\x01\x126\n" +
-	"\x04Rows\x12\x16.convoy.v1.RowsRequest\x1a\x14.convoy.v1.LedgerRow0\x01\x12>\n" +
+	"\x04Rows\x12\x16.convoy.v1.RowsRequest\x1a\x14.convoy.v1.LedgerRow0\x01\x12D\n" +
+	"\vSubmitSweep\x12\x1d.convoy.v1.SubmitSweepRequest\x1a\x16.convoy.v1.SweepRecord\x128\n" +
+	"\x05Sweep\x12\x17.convoy.v1.SweepRequest\x1a\x16.convoy.v1.SweepRecord\x12?\n" +
+	"\n" +
+	"WatchSweep\x12\x17.convoy.v1.SweepRequest\x1a\x16.convoy.v1.SweepRecord0\x01\x12I\n" +
+	"\n" +
+	"ListSweeps\x12\x1c.convoy.v1.ListSweepsRequest\x1a\x1d.convoy.v1.ListSweepsResponse\x12>\n" +
+	"\vCancelSweep\x12\x17.convoy.v1.SweepRequest\x1a\x16.convoy.v1.SweepRecord\x12>\n" +
 	"\aCluster\x12\x19.convoy.v1.ClusterRequest\x1a\x18.convoy.v1.ClusterStatus\x12D\n" +
 	"\n" +
 	"AddReplica\x12\x1c.convoy.v1.AddReplicaRequest\x1a\x18.convoy.v1.ClusterStatus\x12J\n" +
@@ -2795,8 +2803,13 @@ var file_jobs_proto_goTypes = []any{
 	(Phase)(0),                     // 38: convoy.v1.Phase
 	(*Evaluated)(nil),              // 39: convoy.v1.Evaluated
 	(*StepRow)(nil),                // 40: convoy.v1.StepRow
-	(*Ack)(nil),                    // 41: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 42: convoy.v1.LedgerRow
+	(*SubmitSweepRequest)(nil),     // 41: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 42: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 43: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 44: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 45: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 46: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 47: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
 	17, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
@@ -2820,54 +2833,64 @@ var file_jobs_proto_depIdxs = []int32{
 	5,  // 18: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
 	4,  // 19: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
 	9,  // 20: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	10, // 21: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	12, // 22: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	13, // 23: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	14, // 24: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	18, // 25: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	20, // 26: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	22, // 27: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	26, // 28: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	28, // 29: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	41, // 30: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	9,  // 31: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	4,  // 32: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	25, // 33: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	31, // 34: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	33, // 35: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	35, // 36: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	20, // 37: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	18, // 38: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	1,  // 39: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	3,  // 40: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	17, // 41: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	17, // 42: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	7,  // 43: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	17, // 44: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	17, // 45: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	17, // 46: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	8,  // 47: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	42, // 48: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	11, // 49: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	11, // 50: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	11, // 51: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	11, // 52: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	19, // 53: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	21, // 54: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	24, // 55: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	27, // 56: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	29, // 57: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	30, // 58: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	42, // 59: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	7,  // 60: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	8,  // 61: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	32, // 62: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	34, // 63: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	21, // 64: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	21, // 65: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	19, // 66: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	39, // [39:67] is the sub-list for method output_type
-	11, // [11:39] is the sub-list for method input_type
+	41, // 21: convoy.v1.Jobs.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	42, // 22: convoy.v1.Jobs.Sweep:input_type -> convoy.v1.SweepRequest
+	42, // 23: convoy.v1.Jobs.WatchSweep:input_type -> convoy.v1.SweepRequest
+	43, // 24: convoy.v1.Jobs.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	42, // 25: convoy.v1.Jobs.CancelSweep:input_type -> convoy.v1.SweepRequest
+	10, // 26: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	12, // 27: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	13, // 28: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	14, // 29: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	18, // 30: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	20, // 31: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	22, // 32: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	26, // 33: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	28, // 34: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	44, // 35: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	9,  // 36: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	4,  // 37: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	25, // 38: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	31, // 39: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	33, // 40: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	35, // 41: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	20, // 42: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	18, // 43: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	1,  // 44: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	3,  // 45: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	17, // 46: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	17, // 47: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	7,  // 48: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	17, // 49: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	17, // 50: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	17, // 51: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	8,  // 52: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	45, // 53: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	46, // 54: convoy.v1.Jobs.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	46, // 55: convoy.v1.Jobs.Sweep:output_type -> convoy.v1.SweepRecord
+	46, // 56: convoy.v1.Jobs.WatchSweep:output_type -> convoy.v1.SweepRecord
+	47, // 57: convoy.v1.Jobs.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	46, // 58: convoy.v1.Jobs.CancelSweep:output_type -> convoy.v1.SweepRecord
+	11, // 59: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	11, // 60: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	11, // 61: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	11, // 62: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	19, // 63: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	21, // 64: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	24, // 65: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	27, // 66: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	29, // 67: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	30, // 68: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	45, // 69: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	7,  // 70: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	8,  // 71: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	32, // 72: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	34, // 73: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	21, // 74: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	21, // 75: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	19, // 76: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	44, // [44:77] is the sub-list for method output_type
+	11, // [11:44] is the sub-list for method input_type
 	11, // [11:11] is the sub-list for extension type_name
 	11, // [11:11] is the sub-list for extension extendee
 	0,  // [0:11] is the sub-list for field type_name
@@ -2879,6 +2902,7 @@ func file_jobs_proto_init() {
 		return
 	}
 	file_log_proto_init()
+	file_sweep_proto_init()
 	file_jobs_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -29,6 +29,11 @@ const (
 	Jobs_Resume_FullMethodName         = "/convoy.v1.Jobs/Resume"
 	Jobs_Model_FullMethodName          = "/convoy.v1.Jobs/Model"
 	Jobs_Rows_FullMethodName           = "/convoy.v1.Jobs/Rows"
+	Jobs_SubmitSweep_FullMethodName    = "/convoy.v1.Jobs/SubmitSweep"
+	Jobs_Sweep_FullMethodName          = "/convoy.v1.Jobs/Sweep"
+	Jobs_WatchSweep_FullMethodName     = "/convoy.v1.Jobs/WatchSweep"
+	Jobs_ListSweeps_FullMethodName     = "/convoy.v1.Jobs/ListSweeps"
+	Jobs_CancelSweep_FullMethodName    = "/convoy.v1.Jobs/CancelSweep"
 	Jobs_Cluster_FullMethodName        = "/convoy.v1.Jobs/Cluster"
 	Jobs_AddReplica_FullMethodName     = "/convoy.v1.Jobs/AddReplica"
 	Jobs_RemoveReplica_FullMethodName  = "/convoy.v1.Jobs/RemoveReplica"
@@ -70,6 +75,14 @@ type JobsClient interface {
 	Model(ctx context.Context, in *JobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error)
 	// Rows sends the ledger's rows, oldest first.
 	Rows(ctx context.Context, in *RowsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LedgerRow], error)
+	// SubmitSweep submits all trials of a sweep, or none. A retry with the same
+	// request_id returns the same sweep.
+	SubmitSweep(ctx context.Context, in *SubmitSweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
+	Sweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
+	// WatchSweep sends a sweep's record when it changes, until it has ended.
+	WatchSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SweepRecord], error)
+	ListSweeps(ctx context.Context, in *ListSweepsRequest, opts ...grpc.CallOption) (*ListSweepsResponse, error)
+	CancelSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
 	Cluster(ctx context.Context, in *ClusterRequest, opts ...grpc.CallOption) (*ClusterStatus, error)
 	// AddReplica adds a replica as a member without a vote. The leader gives it a
 	// vote after it has received everything that a voter must hold. Adding a
@@ -232,6 +245,65 @@ func (c *jobsClient) Rows(ctx context.Context, in *RowsRequest, opts ...grpc.Cal
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Jobs_RowsClient = grpc.ServerStreamingClient[LedgerRow]
 
+func (c *jobsClient) SubmitSweep(ctx context.Context, in *SubmitSweepRequest, opts ...grpc.CallOption) (*SweepRecord, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SweepRecord)
+	err := c.cc.Invoke(ctx, Jobs_SubmitSweep_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *jobsClient) Sweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SweepRecord)
+	err := c.cc.Invoke(ctx, Jobs_Sweep_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *jobsClient) WatchSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SweepRecord], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Jobs_ServiceDesc.Streams[4], Jobs_WatchSweep_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[SweepRequest, SweepRecord]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Jobs_WatchSweepClient = grpc.ServerStreamingClient[SweepRecord]
+
+func (c *jobsClient) ListSweeps(ctx context.Context, in *ListSweepsRequest, opts ...grpc.CallOption) (*ListSweepsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListSweepsResponse)
+	err := c.cc.Invoke(ctx, Jobs_ListSweeps_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *jobsClient) CancelSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SweepRecord)
+	err := c.cc.Invoke(ctx, Jobs_CancelSweep_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *jobsClient) Cluster(ctx context.Context, in *ClusterRequest, opts ...grpc.CallOption) (*ClusterStatus, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ClusterStatus)
@@ -325,6 +397,14 @@ type JobsServer interface {
 	Model(*JobRequest, grpc.ServerStreamingServer[Piece]) error
 	// Rows sends the ledger's rows, oldest first.
 	Rows(*RowsRequest, grpc.ServerStreamingServer[LedgerRow]) error
+	// SubmitSweep submits all trials of a sweep, or none. A retry with the same
+	// request_id returns the same sweep.
+	SubmitSweep(context.Context, *SubmitSweepRequest) (*SweepRecord, error)
+	Sweep(context.Context, *SweepRequest) (*SweepRecord, error)
+	// WatchSweep sends a sweep's record when it changes, until it has ended.
+	WatchSweep(*SweepRequest, grpc.ServerStreamingServer[SweepRecord]) error
+	ListSweeps(context.Context, *ListSweepsRequest) (*ListSweepsResponse, error)
+	CancelSweep(context.Context, *SweepRequest) (*SweepRecord, error)
 	Cluster(context.Context, *ClusterRequest) (*ClusterStatus, error)
 	// AddReplica adds a replica as a member without a vote. The leader gives it a
 	// vote after it has received everything that a voter must hold. Adding a
@@ -380,6 +460,21 @@ func (UnimplementedJobsServer) Model(*JobRequest, grpc.ServerStreamingServer[Pie
 }
 func (UnimplementedJobsServer) Rows(*RowsRequest, grpc.ServerStreamingServer[LedgerRow]) error {
 	return status.Error(codes.Unimplemented, "method Rows not implemented")
+}
+func (UnimplementedJobsServer) SubmitSweep(context.Context, *SubmitSweepRequest) (*SweepRecord, error) {
+	return nil, status.Error(codes.Unimplemented, "method SubmitSweep not implemented")
+}
+func (UnimplementedJobsServer) Sweep(context.Context, *SweepRequest) (*SweepRecord, error) {
+	return nil, status.Error(codes.Unimplemented, "method Sweep not implemented")
+}
+func (UnimplementedJobsServer) WatchSweep(*SweepRequest, grpc.ServerStreamingServer[SweepRecord]) error {
+	return status.Error(codes.Unimplemented, "method WatchSweep not implemented")
+}
+func (UnimplementedJobsServer) ListSweeps(context.Context, *ListSweepsRequest) (*ListSweepsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListSweeps not implemented")
+}
+func (UnimplementedJobsServer) CancelSweep(context.Context, *SweepRequest) (*SweepRecord, error) {
+	return nil, status.Error(codes.Unimplemented, "method CancelSweep not implemented")
 }
 func (UnimplementedJobsServer) Cluster(context.Context, *ClusterRequest) (*ClusterStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method Cluster not implemented")
@@ -572,6 +667,89 @@ func _Jobs_Rows_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Jobs_RowsServer = grpc.ServerStreamingServer[LedgerRow]
 
+func _Jobs_SubmitSweep_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SubmitSweepRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(JobsServer).SubmitSweep(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Jobs_SubmitSweep_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(JobsServer).SubmitSweep(ctx, req.(*SubmitSweepRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Jobs_Sweep_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SweepRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(JobsServer).Sweep(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Jobs_Sweep_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(JobsServer).Sweep(ctx, req.(*SweepRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Jobs_WatchSweep_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(SweepRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(JobsServer).WatchSweep(m, &grpc.GenericServerStream[SweepRequest, SweepRecord]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Jobs_WatchSweepServer = grpc.ServerStreamingServer[SweepRecord]
+
+func _Jobs_ListSweeps_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListSweepsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(JobsServer).ListSweeps(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Jobs_ListSweeps_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(JobsServer).ListSweeps(ctx, req.(*ListSweepsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Jobs_CancelSweep_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SweepRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(JobsServer).CancelSweep(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Jobs_CancelSweep_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(JobsServer).CancelSweep(ctx, req.(*SweepRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Jobs_Cluster_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ClusterRequest)
 	if err := dec(in); err != nil {
@@ -712,6 +890,22 @@ var Jobs_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Jobs_Resume_Handler,
 		},
 		{
+			MethodName: "SubmitSweep",
+			Handler:    _Jobs_SubmitSweep_Handler,
+		},
+		{
+			MethodName: "Sweep",
+			Handler:    _Jobs_Sweep_Handler,
+		},
+		{
+			MethodName: "ListSweeps",
+			Handler:    _Jobs_ListSweeps_Handler,
+		},
+		{
+			MethodName: "CancelSweep",
+			Handler:    _Jobs_CancelSweep_Handler,
+		},
+		{
 			MethodName: "Cluster",
 			Handler:    _Jobs_Cluster_Handler,
 		},
@@ -755,6 +949,11 @@ var Jobs_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Rows",
 			Handler:       _Jobs_Rows_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "WatchSweep",
+			Handler:       _Jobs_WatchSweep_Handler,
 			ServerStreams: true,
 		},
 	},

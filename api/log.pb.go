@@ -112,6 +112,8 @@ type Entry struct {
 	//	*Entry_ClusterUpgrade
 	//	*Entry_JobAdmit
 	//	*Entry_JobYield
+	//	*Entry_SweepPart
+	//	*Entry_SweepCancel
 	//	*Entry_JobDelete
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
@@ -306,6 +308,24 @@ func (x *Entry) GetJobYield() *JobYield {
 	return nil
 }
 
+func (x *Entry) GetSweepPart() *SweepPart {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_SweepPart); ok {
+			return x.SweepPart
+		}
+	}
+	return nil
+}
+
+func (x *Entry) GetSweepCancel() *SweepCancel {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_SweepCancel); ok {
+			return x.SweepCancel
+		}
+	}
+	return nil
+}
+
 func (x *Entry) GetJobDelete() *JobDelete {
 	if x != nil {
 		if x, ok := x.Body.(*Entry_JobDelete); ok {
@@ -384,6 +404,14 @@ type Entry_JobYield struct {
 	JobYield *JobYield `protobuf:"bytes,23,opt,name=job_yield,json=jobYield,proto3,oneof"`
 }
 
+type Entry_SweepPart struct {
+	SweepPart *SweepPart `protobuf:"bytes,50,opt,name=sweep_part,json=sweepPart,proto3,oneof"`
+}
+
+type Entry_SweepCancel struct {
+	SweepCancel *SweepCancel `protobuf:"bytes,51,opt,name=sweep_cancel,json=sweepCancel,proto3,oneof"`
+}
+
 type Entry_JobDelete struct {
 	JobDelete *JobDelete `protobuf:"bytes,24,opt,name=job_delete,json=jobDelete,proto3,oneof"`
 }
@@ -419,6 +447,10 @@ func (*Entry_ClusterUpgrade) isEntry_Body() {}
 func (*Entry_JobAdmit) isEntry_Body() {}
 
 func (*Entry_JobYield) isEntry_Body() {}
+
+func (*Entry_SweepPart) isEntry_Body() {}
+
+func (*Entry_SweepCancel) isEntry_Body() {}
 
 func (*Entry_JobDelete) isEntry_Body() {}
 
@@ -579,6 +611,77 @@ func (x *JobSubmit) GetSweep() string {
 	return ""
 }
 
+// SweepPart has trials [first, first+len(jobs)) of a new sweep. The log collects
+// the parts of one sweep at a time: a part with first 0 discards earlier ones.
+// The sweep and all its jobs appear with the last part.
+type SweepPart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sweep         *SweepRecord           `protobuf:"bytes,1,opt,name=sweep,proto3" json:"sweep,omitempty"` // ID, request, owner, plan, and the values of these trials
+	Jobs          []*JobSubmit           `protobuf:"bytes,2,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	First         uint32                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`
+	Last          bool                   `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SweepPart) Reset() {
+	*x = SweepPart{}
+	mi := &file_log_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SweepPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SweepPart) ProtoMessage() {}
+
+func (x *SweepPart) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SweepPart.ProtoReflect.Descriptor instead.
+func (*SweepPart) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SweepPart) GetSweep() *SweepRecord {
+	if x != nil {
+		return x.Sweep
+	}
+	return nil
+}
+
+func (x *SweepPart) GetJobs() []*JobSubmit {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+func (x *SweepPart) GetFirst() uint32 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *SweepPart) GetLast() bool {
+	if x != nil {
+		return x.Last
+	}
+	return false
+}
+
 // Needs is what a job takes of a cluster.
 type Needs struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -591,7 +694,7 @@ type Needs struct {
 
 func (x *Needs) Reset() {
 	*x = Needs{}
-	mi := &file_log_proto_msgTypes[2]
+	mi := &file_log_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -603,7 +706,7 @@ func (x *Needs) String() string {
 func (*Needs) ProtoMessage() {}
 
 func (x *Needs) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[2]
+	mi := &file_log_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -616,7 +719,7 @@ func (x *Needs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Needs.ProtoReflect.Descriptor instead.
 func (*Needs) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{2}
+	return file_log_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Needs) GetCoordinator() uint64 {
@@ -652,7 +755,7 @@ type JobAdmit struct {
 
 func (x *JobAdmit) Reset() {
 	*x = JobAdmit{}
-	mi := &file_log_proto_msgTypes[3]
+	mi := &file_log_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -664,7 +767,7 @@ func (x *JobAdmit) String() string {
 func (*JobAdmit) ProtoMessage() {}
 
 func (x *JobAdmit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[3]
+	mi := &file_log_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -677,7 +780,7 @@ func (x *JobAdmit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobAdmit.ProtoReflect.Descriptor instead.
 func (*JobAdmit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{3}
+	return file_log_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *JobAdmit) GetJob() string {
@@ -706,7 +809,7 @@ type JobYield struct {
 
 func (x *JobYield) Reset() {
 	*x = JobYield{}
-	mi := &file_log_proto_msgTypes[4]
+	mi := &file_log_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -718,7 +821,7 @@ func (x *JobYield) String() string {
 func (*JobYield) ProtoMessage() {}
 
 func (x *JobYield) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[4]
+	mi := &file_log_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -731,7 +834,7 @@ func (x *JobYield) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobYield.ProtoReflect.Descriptor instead.
 func (*JobYield) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{4}
+	return file_log_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *JobYield) GetJob() string {
@@ -758,7 +861,7 @@ type JobDelete struct {
 
 func (x *JobDelete) Reset() {
 	*x = JobDelete{}
-	mi := &file_log_proto_msgTypes[5]
+	mi := &file_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -770,7 +873,7 @@ func (x *JobDelete) String() string {
 func (*JobDelete) ProtoMessage() {}
 
 func (x *JobDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[5]
+	mi := &file_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -783,7 +886,7 @@ func (x *JobDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDelete.ProtoReflect.Descriptor instead.
 func (*JobDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{5}
+	return file_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *JobDelete) GetJobs() []string {
@@ -803,7 +906,7 @@ type DataCommit struct {
 
 func (x *DataCommit) Reset() {
 	*x = DataCommit{}
-	mi := &file_log_proto_msgTypes[6]
+	mi := &file_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +918,7 @@ func (x *DataCommit) String() string {
 func (*DataCommit) ProtoMessage() {}
 
 func (x *DataCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[6]
+	mi := &file_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +931,7 @@ func (x *DataCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataCommit.ProtoReflect.Descriptor instead.
 func (*DataCommit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{6}
+	return file_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DataCommit) GetManifestDigest() []byte {
@@ -853,7 +956,7 @@ type JobStart struct {
 
 func (x *JobStart) Reset() {
 	*x = JobStart{}
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -865,7 +968,7 @@ func (x *JobStart) String() string {
 func (*JobStart) ProtoMessage() {}
 
 func (x *JobStart) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -878,7 +981,7 @@ func (x *JobStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStart.ProtoReflect.Descriptor instead.
 func (*JobStart) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{7}
+	return file_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *JobStart) GetJob() string {
@@ -931,7 +1034,7 @@ type StepCommit struct {
 
 func (x *StepCommit) Reset() {
 	*x = StepCommit{}
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1046,7 @@ func (x *StepCommit) String() string {
 func (*StepCommit) ProtoMessage() {}
 
 func (x *StepCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1059,7 @@ func (x *StepCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepCommit.ProtoReflect.Descriptor instead.
 func (*StepCommit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{8}
+	return file_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StepCommit) GetJob() string {
@@ -1011,7 +1114,7 @@ type CommittedRow struct {
 
 func (x *CommittedRow) Reset() {
 	*x = CommittedRow{}
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1023,7 +1126,7 @@ func (x *CommittedRow) String() string {
 func (*CommittedRow) ProtoMessage() {}
 
 func (x *CommittedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1036,7 +1139,7 @@ func (x *CommittedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRow.ProtoReflect.Descriptor instead.
 func (*CommittedRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{9}
+	return file_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CommittedRow) GetGradientDigest() []byte {
@@ -1115,7 +1218,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1230,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1243,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{10}
+	return file_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Share) GetWorker() uint32 {
@@ -1178,7 +1281,7 @@ type CheckpointRecord struct {
 
 func (x *CheckpointRecord) Reset() {
 	*x = CheckpointRecord{}
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1293,7 @@ func (x *CheckpointRecord) String() string {
 func (*CheckpointRecord) ProtoMessage() {}
 
 func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1306,7 @@ func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRecord.ProtoReflect.Descriptor instead.
 func (*CheckpointRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{11}
+	return file_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CheckpointRecord) GetJob() string {
@@ -1236,7 +1339,7 @@ type JobCancel struct {
 
 func (x *JobCancel) Reset() {
 	*x = JobCancel{}
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1351,7 @@ func (x *JobCancel) String() string {
 func (*JobCancel) ProtoMessage() {}
 
 func (x *JobCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1364,7 @@ func (x *JobCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancel.ProtoReflect.Descriptor instead.
 func (*JobCancel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{12}
+	return file_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *JobCancel) GetJob() string {
@@ -1282,7 +1385,7 @@ type JobFinished struct {
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1294,7 +1397,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1307,7 +1410,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{13}
+	return file_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *JobFinished) GetJob() string {
@@ -1341,7 +1444,7 @@ type JobFailed struct {
 
 func (x *JobFailed) Reset() {
 	*x = JobFailed{}
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1353,7 +1456,7 @@ func (x *JobFailed) String() string {
 func (*JobFailed) ProtoMessage() {}
 
 func (x *JobFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1469,7 @@ func (x *JobFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFailed.ProtoReflect.Descriptor instead.
 func (*JobFailed) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{14}
+	return file_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *JobFailed) GetJob() string {
@@ -1396,7 +1499,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1408,7 +1511,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1421,7 +1524,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{15}
+	return file_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -1458,7 +1561,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1573,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1586,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{16}
+	return file_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *JobPause) GetJob() string {
@@ -1514,7 +1617,7 @@ type JobPaused struct {
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1526,7 +1629,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1539,7 +1642,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{17}
+	return file_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -1575,7 +1678,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1587,7 +1690,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1600,7 +1703,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{18}
+	return file_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *JobResume) GetJob() string {
@@ -1630,7 +1733,7 @@ type ClusterBegin struct {
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1642,7 +1745,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1655,7 +1758,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{19}
+	return file_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -1689,7 +1792,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +1804,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +1817,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20}
+	return file_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -1728,18 +1831,20 @@ func (x *ClusterUpgrade) GetVersion() uint32 {
 // contains.
 type Control struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Jobs          []*JobRecord           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`            // in the order of submission
-	Manifests     [][]byte               `protobuf:"bytes,2,rep,name=manifests,proto3" json:"manifests,omitempty"`  // digests of committed data sets
-	Uid           string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`              // see ClusterBegin
-	Version       uint32                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`     // of the log; 0 means 1
-	Submitted     uint64                 `protobuf:"varint,5,opt,name=submitted,proto3" json:"submitted,omitempty"` // jobs so far, with the deleted ones
+	Sweeps        []*SweepRecord         `protobuf:"bytes,50,rep,name=sweeps,proto3" json:"sweeps,omitempty"`                           // in the order of submission
+	SweepParts    []*SweepPart           `protobuf:"bytes,51,rep,name=sweep_parts,json=sweepParts,proto3" json:"sweep_parts,omitempty"` // of a sweep whose last part has not come
+	Jobs          []*JobRecord           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                                // in the order of submission
+	Manifests     [][]byte               `protobuf:"bytes,2,rep,name=manifests,proto3" json:"manifests,omitempty"`                      // digests of committed data sets
+	Uid           string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`                                  // see ClusterBegin
+	Version       uint32                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`                         // of the log; 0 means 1
+	Submitted     uint64                 `protobuf:"varint,5,opt,name=submitted,proto3" json:"submitted,omitempty"`                     // jobs so far, with the deleted ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1751,7 +1856,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1764,7 +1869,21 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{21}
+	return file_log_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Control) GetSweeps() []*SweepRecord {
+	if x != nil {
+		return x.Sweeps
+	}
+	return nil
+}
+
+func (x *Control) GetSweepParts() []*SweepPart {
+	if x != nil {
+		return x.SweepParts
+	}
+	return nil
 }
 
 func (x *Control) GetJobs() []*JobRecord {
@@ -1840,7 +1959,7 @@ type JobRecord struct {
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1852,7 +1971,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1865,7 +1984,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22}
+	return file_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -2090,7 +2209,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2102,7 +2221,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2115,7 +2234,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23}
+	return file_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -2152,7 +2271,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2164,7 +2283,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2177,7 +2296,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{24}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -2234,7 +2353,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2246,7 +2365,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2259,7 +2378,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -2394,7 +2513,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2406,7 +2525,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2419,7 +2538,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Ack) GetJob() string {
@@ -2517,7 +2636,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2529,7 +2648,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2542,7 +2661,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -2661,7 +2780,7 @@ var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\"\x85\b\n" +
+	"\tlog.proto\x12\tconvoy.v1\x1a\vsweep.proto\"\xf9\b\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x125\n" +
@@ -2691,6 +2810,9 @@ const file_log_proto_rawDesc = "" +
 	"\tjob_admit\x18\x16 \x01(\v2\x13.convoy.v1.JobAdmitH\x00R\bjobAdmit\x122\n" +
 	"\tjob_yield\x18\x17 \x01(\v2\x13.convoy.v1.JobYieldH\x00R\bjobYield\x125\n" +
 	"\n" +
+	"sweep_part\x182 \x01(\v2\x14.convoy.v1.SweepPartH\x00R\tsweepPart\x12;\n" +
+	"\fsweep_cancel\x183 \x01(\v2\x16.convoy.v1.SweepCancelH\x00R\vsweepCancel\x125\n" +
+	"\n" +
 	"job_delete\x18\x18 \x01(\v2\x14.convoy.v1.JobDeleteH\x00R\tjobDeleteB\x06\n" +
 	"\x04body\"\xc8\x03\n" +
 	"\tJobSubmit\x12\x1d\n" +
@@ -2712,7 +2834,12 @@ const file_log_proto_rawDesc = "" +
 	"\bpriority\x18\f \x01(\x11R\bpriority\x12\x14\n" +
 	"\x05owner\x18\r \x01(\tR\x05owner\x12&\n" +
 	"\x05needs\x18\x0e \x01(\v2\x10.convoy.v1.NeedsR\x05needs\x12\x14\n" +
-	"\x05sweep\x18\x0f \x01(\tR\x05sweep\"Y\n" +
+	"\x05sweep\x18\x0f \x01(\tR\x05sweep\"\x8d\x01\n" +
+	"\tSweepPart\x12,\n" +
+	"\x05sweep\x18\x01 \x01(\v2\x16.convoy.v1.SweepRecordR\x05sweep\x12(\n" +
+	"\x04jobs\x18\x02 \x03(\v2\x14.convoy.v1.JobSubmitR\x04jobs\x12\x14\n" +
+	"\x05first\x18\x03 \x01(\rR\x05first\x12\x12\n" +
+	"\x04last\x18\x04 \x01(\bR\x04last\"Y\n" +
 	"\x05Needs\x12 \n" +
 	"\vcoordinator\x18\x01 \x01(\x04R\vcoordinator\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\x04R\x06worker\x12\x16\n" +
@@ -2793,8 +2920,11 @@ const file_log_proto_rawDesc = "" +
 	"\trecovered\x18\x02 \x01(\bR\trecovered\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\rR\aversion\"*\n" +
 	"\x0eClusterUpgrade\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\rR\aversion\"\x9b\x01\n" +
-	"\aControl\x12(\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"\x82\x02\n" +
+	"\aControl\x12.\n" +
+	"\x06sweeps\x182 \x03(\v2\x16.convoy.v1.SweepRecordR\x06sweeps\x125\n" +
+	"\vsweep_parts\x183 \x03(\v2\x14.convoy.v1.SweepPartR\n" +
+	"sweepParts\x12(\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x14.convoy.v1.JobRecordR\x04jobs\x12\x1c\n" +
 	"\tmanifests\x18\x02 \x03(\fR\tmanifests\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\tR\x03uid\x12\x18\n" +
@@ -2928,79 +3058,88 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_log_proto_goTypes = []any{
 	(Phase)(0),               // 0: convoy.v1.Phase
 	(*Entry)(nil),            // 1: convoy.v1.Entry
 	(*JobSubmit)(nil),        // 2: convoy.v1.JobSubmit
-	(*Needs)(nil),            // 3: convoy.v1.Needs
-	(*JobAdmit)(nil),         // 4: convoy.v1.JobAdmit
-	(*JobYield)(nil),         // 5: convoy.v1.JobYield
-	(*JobDelete)(nil),        // 6: convoy.v1.JobDelete
-	(*DataCommit)(nil),       // 7: convoy.v1.DataCommit
-	(*JobStart)(nil),         // 8: convoy.v1.JobStart
-	(*StepCommit)(nil),       // 9: convoy.v1.StepCommit
-	(*CommittedRow)(nil),     // 10: convoy.v1.CommittedRow
-	(*Share)(nil),            // 11: convoy.v1.Share
-	(*CheckpointRecord)(nil), // 12: convoy.v1.CheckpointRecord
-	(*JobCancel)(nil),        // 13: convoy.v1.JobCancel
-	(*JobFinished)(nil),      // 14: convoy.v1.JobFinished
-	(*JobFailed)(nil),        // 15: convoy.v1.JobFailed
-	(*JobSuspect)(nil),       // 16: convoy.v1.JobSuspect
-	(*JobPause)(nil),         // 17: convoy.v1.JobPause
-	(*JobPaused)(nil),        // 18: convoy.v1.JobPaused
-	(*JobResume)(nil),        // 19: convoy.v1.JobResume
-	(*ClusterBegin)(nil),     // 20: convoy.v1.ClusterBegin
-	(*ClusterUpgrade)(nil),   // 21: convoy.v1.ClusterUpgrade
-	(*Control)(nil),          // 22: convoy.v1.Control
-	(*JobRecord)(nil),        // 23: convoy.v1.JobRecord
-	(*Standing)(nil),         // 24: convoy.v1.Standing
-	(*Evaluated)(nil),        // 25: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 26: convoy.v1.StepRow
-	(*Ack)(nil),              // 27: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 28: convoy.v1.LedgerRow
-	nil,                      // 29: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepPart)(nil),        // 3: convoy.v1.SweepPart
+	(*Needs)(nil),            // 4: convoy.v1.Needs
+	(*JobAdmit)(nil),         // 5: convoy.v1.JobAdmit
+	(*JobYield)(nil),         // 6: convoy.v1.JobYield
+	(*JobDelete)(nil),        // 7: convoy.v1.JobDelete
+	(*DataCommit)(nil),       // 8: convoy.v1.DataCommit
+	(*JobStart)(nil),         // 9: convoy.v1.JobStart
+	(*StepCommit)(nil),       // 10: convoy.v1.StepCommit
+	(*CommittedRow)(nil),     // 11: convoy.v1.CommittedRow
+	(*Share)(nil),            // 12: convoy.v1.Share
+	(*CheckpointRecord)(nil), // 13: convoy.v1.CheckpointRecord
+	(*JobCancel)(nil),        // 14: convoy.v1.JobCancel
+	(*JobFinished)(nil),      // 15: convoy.v1.JobFinished
+	(*JobFailed)(nil),        // 16: convoy.v1.JobFailed
+	(*JobSuspect)(nil),       // 17: convoy.v1.JobSuspect
+	(*JobPause)(nil),         // 18: convoy.v1.JobPause
+	(*JobPaused)(nil),        // 19: convoy.v1.JobPaused
+	(*JobResume)(nil),        // 20: convoy.v1.JobResume
+	(*ClusterBegin)(nil),     // 21: convoy.v1.ClusterBegin
+	(*ClusterUpgrade)(nil),   // 22: convoy.v1.ClusterUpgrade
+	(*Control)(nil),          // 23: convoy.v1.Control
+	(*JobRecord)(nil),        // 24: convoy.v1.JobRecord
+	(*Standing)(nil),         // 25: convoy.v1.Standing
+	(*Evaluated)(nil),        // 26: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 27: convoy.v1.StepRow
+	(*Ack)(nil),              // 28: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 29: convoy.v1.LedgerRow
+	nil,                      // 30: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),      // 31: convoy.v1.SweepCancel
+	(*SweepRecord)(nil),      // 32: convoy.v1.SweepRecord
 }
 var file_log_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
-	7,  // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
-	8,  // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
-	9,  // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
-	12, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
-	13, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
-	14, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
-	15, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	17, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	18, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	19, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	16, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	20, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	21, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
-	4,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
-	5,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
-	6,  // 16: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	3,  // 17: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	10, // 18: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	11, // 19: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	23, // 20: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	2,  // 21: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	0,  // 22: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	8,  // 23: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	12, // 24: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	29, // 25: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	24, // 26: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	25, // 27: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	12, // 28: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	25, // 29: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	25, // 30: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	11, // 31: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	12, // 32: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	11, // 33: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	8,  // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
+	9,  // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
+	10, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
+	13, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
+	14, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
+	15, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
+	16, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
+	18, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	19, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	20, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	17, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	21, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	22, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	5,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
+	6,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
+	3,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
+	31, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	7,  // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
+	4,  // 19: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	32, // 20: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	2,  // 21: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	11, // 22: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	12, // 23: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	32, // 24: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	3,  // 25: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	24, // 26: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	2,  // 27: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	0,  // 28: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	9,  // 29: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	13, // 30: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	30, // 31: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	25, // 32: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	26, // 33: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	13, // 34: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	26, // 35: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	26, // 36: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	12, // 37: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	13, // 38: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	12, // 39: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -3008,6 +3147,7 @@ func file_log_proto_init() {
 	if File_log_proto != nil {
 		return
 	}
+	file_sweep_proto_init()
 	file_log_proto_msgTypes[0].OneofWrappers = []any{
 		(*Entry_JobSubmit)(nil),
 		(*Entry_DataCommit)(nil),
@@ -3025,6 +3165,8 @@ func file_log_proto_init() {
 		(*Entry_ClusterUpgrade)(nil),
 		(*Entry_JobAdmit)(nil),
 		(*Entry_JobYield)(nil),
+		(*Entry_SweepPart)(nil),
+		(*Entry_SweepCancel)(nil),
 		(*Entry_JobDelete)(nil),
 	}
 	type x struct{}
@@ -3033,7 +3175,7 @@ func file_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -8,3 +8,6 @@ func (p Phase) Running() bool { return p == Phase_PHASE_RUNNING || p == Phase_PH
 func (p Phase) Ended() bool {
 	return p == Phase_PHASE_FINISHED || p == Phase_PHASE_FAILED || p == Phase_PHASE_CANCELLED || p == Phase_PHASE_SUSPECT
 }
+
+// Ended reports whether a trial with this outcome will never run another step.
+func (o Outcome) Ended() bool { return o != Outcome_OUTCOME_PENDING && o != Outcome_OUTCOME_WAITING }

@@ -83,6 +83,8 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		j.Reason = remarks(record, recipe.EarlyStop)
 	case record.Phase == api.Phase_PHASE_PAUSED:
 		j.Reason = fmt.Sprintf("paused: `coordinator job resume %s` lets it go on", j.Job)
+	case record.Phase == api.Phase_PHASE_QUEUED && control.Held(record):
+		j.Reason = s.control.HeldFor(record)
 	case record.Phase == api.Phase_PHASE_QUEUED && !record.Active:
 		j.Reason = fmt.Sprintf("waiting for job %s, which runs before it", firstActive(s.control).GetSubmit().GetJob())
 	case now.job == j.Job && !record.Phase.Ended():
@@ -102,7 +104,9 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 // remarks says what is unusual about a finished job, "" for nothing.
 func remarks(r *api.JobRecord, stop job.EarlyStop) string {
 	var all []string
-	if r.Standing.GetStopStep() > 0 {
+	if r.Reason != "" { // its sweep stopped it
+		all = append(all, r.Reason)
+	} else if r.Standing.GetStopStep() > 0 {
 		by := ""
 		if stop.MinDelta > 0 {
 			by = fmt.Sprint(" by more than ", stop.MinDelta)

@@ -23,10 +23,11 @@ import (
 // FSM is the Raft FSM. Its methods may be called from any goroutine. Callers must not change
 // the records that it returns, and it does not change them either: see table.
 type FSM struct {
-	mu    sync.Mutex
-	state *api.Control // without the jobs
-	jobs  table
-	watch func(Change) // told of every entry; must not block
+	mu     sync.Mutex
+	state  *api.Control // without jobs and sweeps
+	jobs   table
+	sweeps sweeps
+	watch  func(Change) // told of every entry; must not block
 	// settle returns once all rows that watch was given are durable. A snapshot
 	// waits for it, because Raft then deletes the entries that the rows came from.
 	settle func() error
@@ -51,6 +52,7 @@ func (c *FSM) State() *api.Control {
 	defer c.mu.Unlock()
 	state := proto.CloneOf(c.state)
 	state.Jobs = slices.Clone(c.jobs.all)
+	state.Sweeps, state.SweepParts = slices.Clone(c.sweeps.all), slices.Clone(c.sweeps.parts)
 	return state
 }
 
@@ -99,6 +101,7 @@ func (c *FSM) Apply(l *raft.Log) any {
 	failpoint.Pass(failpoint.BeforeCommit)
 	c.mu.Lock()
 	made := c.carryOut(entry)
+	c.followTrials(entry.UnixNanos)
 	c.admitOne()
 	made.Index, made.Jobs = l.Index, c.jobs.takeChanged()
 	c.mu.Unlock()
@@ -119,6 +122,10 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 		}
 	case *api.Entry_JobSubmit:
 		c.submit(b.JobSubmit, e.UnixNanos)
+	case *api.Entry_SweepPart:
+		c.collect(b.SweepPart, e.UnixNanos)
+	case *api.Entry_SweepCancel:
+		c.cancelSweep(b.SweepCancel.Sweep, e.UnixNanos)
 	case *api.Entry_JobAdmit:
 		c.admit(b.JobAdmit)
 	case *api.Entry_JobYield:

@@ -42,6 +42,7 @@ func (c *FSM) Restore(from io.ReadCloser) error {
 	c.mu.Lock()
 	jobs.queueChanges += c.jobs.queueChanges + 1
 	c.state, c.jobs = restored, jobs
+	c.sweeps = takeSweeps(restored)
 	c.admitOne()
 	c.jobs.takeChanged()
 	c.mu.Unlock()

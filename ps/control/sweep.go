@@ -1,0 +1,170 @@
+package control
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+	"convoy/job"
+)
+
+// A sweep looks at a trial only where the trial stands still: at a rung, or at its end. It
+// decides only when all trials do. So the order in which they arrive changes nothing. This is
+// synchronous successive halving; a sweep without rungs only chooses the winner.
+
+// followTrials updates the sweeps of the jobs that the current entry changed.
+func (c *FSM) followTrials(now int64) {
+	for _, r := range c.jobs.changed {
+		if !c.sweepNeeds(r) {
+			continue
+		}
+		s := c.sweeps.byID[r.Submit.Sweep]
+		i := r.Number - s.Number
+		if i >= uint64(len(s.Trials)) || s.Trials[i].Outcome.Ended() || s.Trials[i].Outcome == outcome(r) {
+			continue
+		}
+		s = proto.CloneOf(s)
+		note(s.Trials[i], r)
+		c.decide(s, now)
+		c.sweeps.put(s)
+	}
+}
+
+func outcome(r *api.JobRecord) api.Outcome {
+	switch {
+	case r.Phase == api.Phase_PHASE_FINISHED:
+		return api.Outcome_OUTCOME_FINISHED
+	case r.Phase == api.Phase_PHASE_CANCELLED:
+		return api.Outcome_OUTCOME_CANCELLED
+	case r.Phase.Ended():
+		return api.Outcome_OUTCOME_FAILED
+	case Held(r) && !r.Active: // paused or not, its checkpoint is recorded
+		return api.Outcome_OUTCOME_WAITING
+	}
+	return api.Outcome_OUTCOME_PENDING
+}
+
+// note copies a job's result into its trial. A failed job keeps the figures of its last rung,
+// because timing decides how many of its later steps were committed.
+func note(t *api.Trial, r *api.JobRecord) {
+	switch t.Outcome = outcome(r); t.Outcome {
+	case api.Outcome_OUTCOME_FAILED:
+		t.Reason = r.Reason
+	case api.Outcome_OUTCOME_WAITING, api.Outcome_OUTCOME_FINISHED:
+		perEpoch, _ := steps(r)
+		t.Epochs, t.TestLoss, t.TestAccuracy, t.Digest = uint32(r.Committed/perEpoch), r.TestLoss, r.TestAccuracy, r.LastDigest
+	}
+}
+
+// steps returns the number of steps in an epoch of a job, and in all of them.
+func steps(r *api.JobRecord) (perEpoch, all uint64) {
+	recipe, err := job.ParseRecipe(r.Submit.Recipe)
+	if err != nil { // such a job takes no step
+		return 1, 0
+	}
+	return uint64(recipe.Sequence().PerEpoch()), uint64(recipe.Sequence().Len())
+}
+
+// decide decides the next rung, or chooses the winner, if no trial is on its way.
+func (c *FSM) decide(s *api.SweepRecord, now int64) {
+	if len(having(s, api.Outcome_OUTCOME_PENDING)) > 0 {
+		return
+	}
+	waiting := ranked(s, api.Outcome_OUTCOME_WAITING)
+	if len(waiting) == 0 {
+		s.Ended, s.EndedUnixNanos = true, now
+		if finished := ranked(s, api.Outcome_OUTCOME_FINISHED); len(finished) > 0 {
+			s.Winner = uint32(slices.Index(s.Trials, finished[0]) + 1)
+		}
+		return
+	}
+	keep := max(1, int(nextRung(s).GetKeep()))
+	s.Decided++
+	for place, t := range waiting {
+		if place < keep {
+			c.release(s, t)
+			continue
+		}
+		c.stop(t, now, fmt.Sprintf("stopped by its sweep after epoch %d: place %d of %d by test %s, and the best %d continued",
+			t.Epochs, place+1, len(waiting), s.Plan.GetMetric(), keep))
+	}
+}
+
+func having(s *api.SweepRecord, o api.Outcome) []*api.Trial {
+	return slices.DeleteFunc(slices.Clone(s.Trials), func(t *api.Trial) bool { return t.Outcome != o })
+}
+
+// ranked returns the trials with an outcome, the best first. Of equal ones, the earlier is better.
+func ranked(s *api.SweepRecord, o api.Outcome) []*api.Trial {
+	trials := having(s, o)
+	slices.SortStableFunc(trials, func(a, b *api.Trial) int {
+		if s.Plan.GetMetric() == job.MetricLoss {
+			return cmp.Compare(a.TestLoss, b.TestLoss)
+		}
+		return cmp.Compare(b.TestAccuracy, a.TestAccuracy)
+	})
+	return trials
+}
+
+// nextRung returns the first rung that is not decided, or nil.
+func nextRung(s *api.SweepRecord) *api.Rung {
+	if rungs := s.GetPlan().GetRungs(); int(s.GetDecided()) < len(rungs) {
+		return rungs[s.Decided]
+	}
+	return nil
+}
+
+// release lets a trial run to the next rung, or to its end if that comes first.
+func (c *FSM) release(s *api.SweepRecord, t *api.Trial) {
+	r := c.jobs.draft(t.Job)
+	perEpoch, all := steps(r)
+	if r.HoldStep = uint64(nextRung(s).GetEpochs()) * perEpoch; r.HoldStep >= all || Held(r) {
+		r.HoldStep = 0
+	}
+	t.Outcome = api.Outcome_OUTCOME_PENDING
+	c.jobs.put(r)
+}
+
+// stop finishes a trial at the state where it waits.
+func (c *FSM) stop(t *api.Trial, now int64, reason string) {
+	r := c.jobs.draft(t.Job)
+	r.Standing = &api.Standing{Best: r.Standing.GetBest(), Improved: r.Standing.GetImproved(), StopStep: r.Committed}
+	t.Outcome = api.Outcome_OUTCOME_STOPPED
+	c.jobs.put(r)
+	c.end(t.Job, api.Phase_PHASE_FINISHED, reason, now)
+}
+
+func (c *FSM) cancelSweep(id string, now int64) {
+	s := proto.CloneOf(c.sweeps.byID[id])
+	if s == nil || s.Ended {
+		return
+	}
+	s.Ended, s.Cancelled, s.EndedUnixNanos = true, true, now
+	for _, t := range s.Trials {
+		if !t.Outcome.Ended() {
+			t.Outcome = api.Outcome_OUTCOME_CANCELLED
+			c.end(t.Job, api.Phase_PHASE_CANCELLED, "cancelled with its sweep", now)
+		}
+	}
+	c.sweeps.put(s)
+}
+
+// HeldFor says what a held trial waits for.
+func (c *FSM) HeldFor(r *api.JobRecord) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.sweeps.byID[r.Submit.Sweep]
+	pending, paused := 0, ""
+	for _, t := range s.GetTrials() {
+		if t.Outcome != api.Outcome_OUTCOME_PENDING {
+			continue
+		}
+		if pending++; paused == "" && c.jobs.find(t.Job).GetPhase() == api.Phase_PHASE_PAUSED {
+			paused = "; job " + t.Job + " is paused"
+		}
+	}
+	return fmt.Sprintf("waiting for %d of the trials of sweep %s to finish epoch %d%s", pending, r.Submit.Sweep, nextRung(s).GetEpochs(), paused)
+}
