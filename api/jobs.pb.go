@@ -135,8 +135,10 @@ func (x *SubmitResponse) GetJob() *JobStatus {
 
 type ListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Paged         bool                   `protobuf:"varint,1,opt,name=paged,proto3" json:"paged,omitempty"` // the caller requests further pages
-	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`  // a job's ID; only jobs submitted later are returned
+	Paged         bool                   `protobuf:"varint,1,opt,name=paged,proto3" json:"paged,omitempty"`                          // the caller requests further pages
+	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`                           // a job's ID; only jobs submitted later are returned
+	Query         *JobQuery              `protobuf:"bytes,60,opt,name=query,proto3" json:"query,omitempty"`                          // if it is set, paged and after are ignored
+	PageToken     string                 `protobuf:"bytes,61,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"` // next_page_token of the last answer to this query
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -185,20 +187,98 @@ func (x *ListRequest) GetAfter() string {
 	return ""
 }
 
+func (x *ListRequest) GetQuery() *JobQuery {
+	if x != nil {
+		return x.Query
+	}
+	return nil
+}
+
+func (x *ListRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// JobQuery chooses jobs and their order. docs/compare.md has the syntax.
+type JobQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Where         []string               `protobuf:"bytes,1,rep,name=where,proto3" json:"where,omitempty"`                        // conditions that must all hold: "optimizer.lr>=0.05"
+	Sort          []string               `protobuf:"bytes,2,rep,name=sort,proto3" json:"sort,omitempty"`                          // keys, "-accuracy" for descending; then by submission
+	PageSize      uint32                 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"` // most jobs in an answer; 0 leaves it to the server
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobQuery) Reset() {
+	*x = JobQuery{}
+	mi := &file_jobs_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobQuery) ProtoMessage() {}
+
+func (x *JobQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_jobs_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobQuery.ProtoReflect.Descriptor instead.
+func (*JobQuery) Descriptor() ([]byte, []int) {
+	return file_jobs_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *JobQuery) GetWhere() []string {
+	if x != nil {
+		return x.Where
+	}
+	return nil
+}
+
+func (x *JobQuery) GetSort() []string {
+	if x != nil {
+		return x.Sort
+	}
+	return nil
+}
+
+func (x *JobQuery) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
 // ListResponse holds jobs in the order of submission. If the caller does not
 // page and the response would be too large, the oldest jobs lack recipe and job
 // file.
 type ListResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Jobs          []*JobStatus           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
-	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"` // to get the next page, set after to the last job's ID
+	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`                                          // to get the next page, set after to the last job's ID
+	Queried       bool                   `protobuf:"varint,60,opt,name=queried,proto3" json:"queried,omitempty"`                                   // the query chose and sorted the jobs; earlier releases ignore it
+	NextPageToken string                 `protobuf:"bytes,61,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"` // empty on the last page; valid after deletions and at any leader
+	Total         uint64                 `protobuf:"varint,62,opt,name=total,proto3" json:"total,omitempty"`                                       // jobs that match the query; only on the first page
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_jobs_proto_msgTypes[3]
+	mi := &file_jobs_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -210,7 +290,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[3]
+	mi := &file_jobs_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -223,7 +303,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{3}
+	return file_jobs_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListResponse) GetJobs() []*JobStatus {
@@ -240,6 +320,27 @@ func (x *ListResponse) GetMore() bool {
 	return false
 }
 
+func (x *ListResponse) GetQueried() bool {
+	if x != nil {
+		return x.Queried
+	}
+	return false
+}
+
+func (x *ListResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *ListResponse) GetTotal() uint64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
 type JobRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -250,7 +351,7 @@ type JobRequest struct {
 
 func (x *JobRequest) Reset() {
 	*x = JobRequest{}
-	mi := &file_jobs_proto_msgTypes[4]
+	mi := &file_jobs_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -262,7 +363,7 @@ func (x *JobRequest) String() string {
 func (*JobRequest) ProtoMessage() {}
 
 func (x *JobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[4]
+	mi := &file_jobs_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -275,7 +376,7 @@ func (x *JobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRequest.ProtoReflect.Descriptor instead.
 func (*JobRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{4}
+	return file_jobs_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *JobRequest) GetJob() string {
@@ -305,7 +406,7 @@ type TurnRequest struct {
 
 func (x *TurnRequest) Reset() {
 	*x = TurnRequest{}
-	mi := &file_jobs_proto_msgTypes[5]
+	mi := &file_jobs_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -317,7 +418,7 @@ func (x *TurnRequest) String() string {
 func (*TurnRequest) ProtoMessage() {}
 
 func (x *TurnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[5]
+	mi := &file_jobs_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -330,7 +431,7 @@ func (x *TurnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TurnRequest.ProtoReflect.Descriptor instead.
 func (*TurnRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{5}
+	return file_jobs_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TurnRequest) GetJob() string {
@@ -357,7 +458,7 @@ type LogsRequest struct {
 
 func (x *LogsRequest) Reset() {
 	*x = LogsRequest{}
-	mi := &file_jobs_proto_msgTypes[6]
+	mi := &file_jobs_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -369,7 +470,7 @@ func (x *LogsRequest) String() string {
 func (*LogsRequest) ProtoMessage() {}
 
 func (x *LogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[6]
+	mi := &file_jobs_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -382,7 +483,7 @@ func (x *LogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
 func (*LogsRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{6}
+	return file_jobs_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LogsRequest) GetJob() string {
@@ -410,7 +511,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_jobs_proto_msgTypes[7]
+	mi := &file_jobs_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -422,7 +523,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[7]
+	mi := &file_jobs_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -435,7 +536,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{7}
+	return file_jobs_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LogLine) GetUnixNanos() int64 {
@@ -468,7 +569,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_jobs_proto_msgTypes[8]
+	mi := &file_jobs_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -480,7 +581,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[8]
+	mi := &file_jobs_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -493,7 +594,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{8}
+	return file_jobs_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Piece) GetData() []byte {
@@ -513,7 +614,7 @@ type RowsRequest struct {
 
 func (x *RowsRequest) Reset() {
 	*x = RowsRequest{}
-	mi := &file_jobs_proto_msgTypes[9]
+	mi := &file_jobs_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -525,7 +626,7 @@ func (x *RowsRequest) String() string {
 func (*RowsRequest) ProtoMessage() {}
 
 func (x *RowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[9]
+	mi := &file_jobs_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -538,7 +639,7 @@ func (x *RowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowsRequest.ProtoReflect.Descriptor instead.
 func (*RowsRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{9}
+	return file_jobs_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RowsRequest) GetJob() string {
@@ -563,7 +664,7 @@ type ClusterRequest struct {
 
 func (x *ClusterRequest) Reset() {
 	*x = ClusterRequest{}
-	mi := &file_jobs_proto_msgTypes[10]
+	mi := &file_jobs_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +676,7 @@ func (x *ClusterRequest) String() string {
 func (*ClusterRequest) ProtoMessage() {}
 
 func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[10]
+	mi := &file_jobs_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +689,7 @@ func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{10}
+	return file_jobs_proto_rawDescGZIP(), []int{11}
 }
 
 type ClusterStatus struct {
@@ -606,7 +707,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_jobs_proto_msgTypes[11]
+	mi := &file_jobs_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -618,7 +719,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[11]
+	mi := &file_jobs_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -631,7 +732,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{11}
+	return file_jobs_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ClusterStatus) GetCluster() string {
@@ -694,7 +795,7 @@ type AddReplicaRequest struct {
 
 func (x *AddReplicaRequest) Reset() {
 	*x = AddReplicaRequest{}
-	mi := &file_jobs_proto_msgTypes[12]
+	mi := &file_jobs_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -706,7 +807,7 @@ func (x *AddReplicaRequest) String() string {
 func (*AddReplicaRequest) ProtoMessage() {}
 
 func (x *AddReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[12]
+	mi := &file_jobs_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -719,7 +820,7 @@ func (x *AddReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddReplicaRequest.ProtoReflect.Descriptor instead.
 func (*AddReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{12}
+	return file_jobs_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AddReplicaRequest) GetId() string {
@@ -752,7 +853,7 @@ type RemoveReplicaRequest struct {
 
 func (x *RemoveReplicaRequest) Reset() {
 	*x = RemoveReplicaRequest{}
-	mi := &file_jobs_proto_msgTypes[13]
+	mi := &file_jobs_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +865,7 @@ func (x *RemoveReplicaRequest) String() string {
 func (*RemoveReplicaRequest) ProtoMessage() {}
 
 func (x *RemoveReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[13]
+	mi := &file_jobs_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +878,7 @@ func (x *RemoveReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveReplicaRequest.ProtoReflect.Descriptor instead.
 func (*RemoveReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{13}
+	return file_jobs_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemoveReplicaRequest) GetId() string {
@@ -797,7 +898,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_jobs_proto_msgTypes[14]
+	mi := &file_jobs_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +910,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[14]
+	mi := &file_jobs_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +923,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{14}
+	return file_jobs_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TransferLeaderRequest) GetId() string {
@@ -856,7 +957,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_jobs_proto_msgTypes[15]
+	mi := &file_jobs_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -868,7 +969,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[15]
+	mi := &file_jobs_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -881,7 +982,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{15}
+	return file_jobs_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReplicaStatus) GetId() string {
@@ -965,7 +1066,7 @@ type WorkerStatus struct {
 
 func (x *WorkerStatus) Reset() {
 	*x = WorkerStatus{}
-	mi := &file_jobs_proto_msgTypes[16]
+	mi := &file_jobs_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -977,7 +1078,7 @@ func (x *WorkerStatus) String() string {
 func (*WorkerStatus) ProtoMessage() {}
 
 func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[16]
+	mi := &file_jobs_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -990,7 +1091,7 @@ func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerStatus.ProtoReflect.Descriptor instead.
 func (*WorkerStatus) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{16}
+	return file_jobs_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WorkerStatus) GetId() string {
@@ -1107,13 +1208,15 @@ type JobStatus struct {
 	Priority           int32                  `protobuf:"zigzag32,38,opt,name=priority,proto3" json:"priority,omitempty"`
 	Owner              string                 `protobuf:"bytes,39,opt,name=owner,proto3" json:"owner,omitempty"`
 	Sweep              string                 `protobuf:"bytes,40,opt,name=sweep,proto3" json:"sweep,omitempty"` // ID of the sweep whose trial it is, or empty
+	Tags               []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`   // sorted
+	Notes              string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_jobs_proto_msgTypes[17]
+	mi := &file_jobs_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1228,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[17]
+	mi := &file_jobs_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1241,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{17}
+	return file_jobs_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JobStatus) GetJob() string {
@@ -1421,6 +1524,20 @@ func (x *JobStatus) GetSweep() string {
 	return ""
 }
 
+func (x *JobStatus) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *JobStatus) GetNotes() string {
+	if x != nil {
+		return x.Notes
+	}
+	return ""
+}
+
 type MissingShardsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Manifest      []byte                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"`
@@ -1430,7 +1547,7 @@ type MissingShardsRequest struct {
 
 func (x *MissingShardsRequest) Reset() {
 	*x = MissingShardsRequest{}
-	mi := &file_jobs_proto_msgTypes[18]
+	mi := &file_jobs_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1442,7 +1559,7 @@ func (x *MissingShardsRequest) String() string {
 func (*MissingShardsRequest) ProtoMessage() {}
 
 func (x *MissingShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[18]
+	mi := &file_jobs_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1455,7 +1572,7 @@ func (x *MissingShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingShardsRequest.ProtoReflect.Descriptor instead.
 func (*MissingShardsRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{18}
+	return file_jobs_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MissingShardsRequest) GetManifest() []byte {
@@ -1474,7 +1591,7 @@ type MissingShardsResponse struct {
 
 func (x *MissingShardsResponse) Reset() {
 	*x = MissingShardsResponse{}
-	mi := &file_jobs_proto_msgTypes[19]
+	mi := &file_jobs_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1486,7 +1603,7 @@ func (x *MissingShardsResponse) String() string {
 func (*MissingShardsResponse) ProtoMessage() {}
 
 func (x *MissingShardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[19]
+	mi := &file_jobs_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1499,7 +1616,7 @@ func (x *MissingShardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingShardsResponse.ProtoReflect.Descriptor instead.
 func (*MissingShardsResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{19}
+	return file_jobs_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *MissingShardsResponse) GetSha256() [][]byte {
@@ -1519,7 +1636,7 @@ type PutShardRequest struct {
 
 func (x *PutShardRequest) Reset() {
 	*x = PutShardRequest{}
-	mi := &file_jobs_proto_msgTypes[20]
+	mi := &file_jobs_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1531,7 +1648,7 @@ func (x *PutShardRequest) String() string {
 func (*PutShardRequest) ProtoMessage() {}
 
 func (x *PutShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[20]
+	mi := &file_jobs_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1544,7 +1661,7 @@ func (x *PutShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutShardRequest.ProtoReflect.Descriptor instead.
 func (*PutShardRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{20}
+	return file_jobs_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PutShardRequest) GetSha256() []byte {
@@ -1569,7 +1686,7 @@ type PutShardResponse struct {
 
 func (x *PutShardResponse) Reset() {
 	*x = PutShardResponse{}
-	mi := &file_jobs_proto_msgTypes[21]
+	mi := &file_jobs_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1581,7 +1698,7 @@ func (x *PutShardResponse) String() string {
 func (*PutShardResponse) ProtoMessage() {}
 
 func (x *PutShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[21]
+	mi := &file_jobs_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1594,7 +1711,7 @@ func (x *PutShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutShardResponse.ProtoReflect.Descriptor instead.
 func (*PutShardResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{21}
+	return file_jobs_proto_rawDescGZIP(), []int{22}
 }
 
 type HeldRequest struct {
@@ -1611,7 +1728,7 @@ type HeldRequest struct {
 
 func (x *HeldRequest) Reset() {
 	*x = HeldRequest{}
-	mi := &file_jobs_proto_msgTypes[22]
+	mi := &file_jobs_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1740,7 @@ func (x *HeldRequest) String() string {
 func (*HeldRequest) ProtoMessage() {}
 
 func (x *HeldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[22]
+	mi := &file_jobs_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1753,7 @@ func (x *HeldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldRequest.ProtoReflect.Descriptor instead.
 func (*HeldRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{22}
+	return file_jobs_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *HeldRequest) GetJob() string {
@@ -1694,7 +1811,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_jobs_proto_msgTypes[23]
+	mi := &file_jobs_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1706,7 +1823,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[23]
+	mi := &file_jobs_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1719,7 +1836,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{23}
+	return file_jobs_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Member) GetId() string {
@@ -1777,7 +1894,7 @@ type HeldResponse struct {
 
 func (x *HeldResponse) Reset() {
 	*x = HeldResponse{}
-	mi := &file_jobs_proto_msgTypes[24]
+	mi := &file_jobs_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +1906,7 @@ func (x *HeldResponse) String() string {
 func (*HeldResponse) ProtoMessage() {}
 
 func (x *HeldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[24]
+	mi := &file_jobs_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +1919,7 @@ func (x *HeldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldResponse.ProtoReflect.Descriptor instead.
 func (*HeldResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{24}
+	return file_jobs_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HeldResponse) GetReplica() string {
@@ -1948,7 +2065,7 @@ type FetchCheckpointRequest struct {
 
 func (x *FetchCheckpointRequest) Reset() {
 	*x = FetchCheckpointRequest{}
-	mi := &file_jobs_proto_msgTypes[25]
+	mi := &file_jobs_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2077,7 @@ func (x *FetchCheckpointRequest) String() string {
 func (*FetchCheckpointRequest) ProtoMessage() {}
 
 func (x *FetchCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[25]
+	mi := &file_jobs_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2090,7 @@ func (x *FetchCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*FetchCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{25}
+	return file_jobs_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FetchCheckpointRequest) GetJob() string {
@@ -2000,7 +2117,7 @@ type FetchGradientRequest struct {
 
 func (x *FetchGradientRequest) Reset() {
 	*x = FetchGradientRequest{}
-	mi := &file_jobs_proto_msgTypes[26]
+	mi := &file_jobs_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2012,7 +2129,7 @@ func (x *FetchGradientRequest) String() string {
 func (*FetchGradientRequest) ProtoMessage() {}
 
 func (x *FetchGradientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[26]
+	mi := &file_jobs_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2025,7 +2142,7 @@ func (x *FetchGradientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchGradientRequest.ProtoReflect.Descriptor instead.
 func (*FetchGradientRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{26}
+	return file_jobs_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FetchGradientRequest) GetJob() string {
@@ -2053,7 +2170,7 @@ type GradientPiece struct {
 
 func (x *GradientPiece) Reset() {
 	*x = GradientPiece{}
-	mi := &file_jobs_proto_msgTypes[27]
+	mi := &file_jobs_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2182,7 @@ func (x *GradientPiece) String() string {
 func (*GradientPiece) ProtoMessage() {}
 
 func (x *GradientPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[27]
+	mi := &file_jobs_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2195,7 @@ func (x *GradientPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GradientPiece.ProtoReflect.Descriptor instead.
 func (*GradientPiece) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{27}
+	return file_jobs_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GradientPiece) GetRow() *StepRow {
@@ -2111,7 +2228,7 @@ type FetchStateRequest struct {
 
 func (x *FetchStateRequest) Reset() {
 	*x = FetchStateRequest{}
-	mi := &file_jobs_proto_msgTypes[28]
+	mi := &file_jobs_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2240,7 @@ func (x *FetchStateRequest) String() string {
 func (*FetchStateRequest) ProtoMessage() {}
 
 func (x *FetchStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[28]
+	mi := &file_jobs_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2136,7 +2253,7 @@ func (x *FetchStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchStateRequest.ProtoReflect.Descriptor instead.
 func (*FetchStateRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{28}
+	return file_jobs_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FetchStateRequest) GetJob() string {
@@ -2161,7 +2278,7 @@ type StatePiece struct {
 
 func (x *StatePiece) Reset() {
 	*x = StatePiece{}
-	mi := &file_jobs_proto_msgTypes[29]
+	mi := &file_jobs_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2173,7 +2290,7 @@ func (x *StatePiece) String() string {
 func (*StatePiece) ProtoMessage() {}
 
 func (x *StatePiece) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[29]
+	mi := &file_jobs_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2186,7 +2303,7 @@ func (x *StatePiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatePiece.ProtoReflect.Descriptor instead.
 func (*StatePiece) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{29}
+	return file_jobs_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StatePiece) GetStep() uint64 {
@@ -2246,7 +2363,7 @@ type AckResponse struct {
 
 func (x *AckResponse) Reset() {
 	*x = AckResponse{}
-	mi := &file_jobs_proto_msgTypes[30]
+	mi := &file_jobs_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2258,7 +2375,7 @@ func (x *AckResponse) String() string {
 func (*AckResponse) ProtoMessage() {}
 
 func (x *AckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[30]
+	mi := &file_jobs_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2271,7 +2388,7 @@ func (x *AckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckResponse.ProtoReflect.Descriptor instead.
 func (*AckResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{30}
+	return file_jobs_proto_rawDescGZIP(), []int{31}
 }
 
 type FetchManifestRequest struct {
@@ -2283,7 +2400,7 @@ type FetchManifestRequest struct {
 
 func (x *FetchManifestRequest) Reset() {
 	*x = FetchManifestRequest{}
-	mi := &file_jobs_proto_msgTypes[31]
+	mi := &file_jobs_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2295,7 +2412,7 @@ func (x *FetchManifestRequest) String() string {
 func (*FetchManifestRequest) ProtoMessage() {}
 
 func (x *FetchManifestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[31]
+	mi := &file_jobs_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2308,7 +2425,7 @@ func (x *FetchManifestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchManifestRequest.ProtoReflect.Descriptor instead.
 func (*FetchManifestRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{31}
+	return file_jobs_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FetchManifestRequest) GetDigest() []byte {
@@ -2327,7 +2444,7 @@ type FetchManifestResponse struct {
 
 func (x *FetchManifestResponse) Reset() {
 	*x = FetchManifestResponse{}
-	mi := &file_jobs_proto_msgTypes[32]
+	mi := &file_jobs_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2456,7 @@ func (x *FetchManifestResponse) String() string {
 func (*FetchManifestResponse) ProtoMessage() {}
 
 func (x *FetchManifestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[32]
+	mi := &file_jobs_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2469,7 @@ func (x *FetchManifestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchManifestResponse.ProtoReflect.Descriptor instead.
 func (*FetchManifestResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{32}
+	return file_jobs_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FetchManifestResponse) GetManifest() []byte {
@@ -2371,7 +2488,7 @@ type FetchShardRequest struct {
 
 func (x *FetchShardRequest) Reset() {
 	*x = FetchShardRequest{}
-	mi := &file_jobs_proto_msgTypes[33]
+	mi := &file_jobs_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2383,7 +2500,7 @@ func (x *FetchShardRequest) String() string {
 func (*FetchShardRequest) ProtoMessage() {}
 
 func (x *FetchShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[33]
+	mi := &file_jobs_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2396,7 +2513,7 @@ func (x *FetchShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchShardRequest.ProtoReflect.Descriptor instead.
 func (*FetchShardRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{33}
+	return file_jobs_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *FetchShardRequest) GetSha256() []byte {
@@ -2415,7 +2532,7 @@ type FetchShardResponse struct {
 
 func (x *FetchShardResponse) Reset() {
 	*x = FetchShardResponse{}
-	mi := &file_jobs_proto_msgTypes[34]
+	mi := &file_jobs_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2427,7 +2544,7 @@ func (x *FetchShardResponse) String() string {
 func (*FetchShardResponse) ProtoMessage() {}
 
 func (x *FetchShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[34]
+	mi := &file_jobs_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2440,7 +2557,7 @@ func (x *FetchShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchShardResponse.ProtoReflect.Descriptor instead.
 func (*FetchShardResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{34}
+	return file_jobs_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *FetchShardResponse) GetData() []byte {
@@ -2459,7 +2576,7 @@ type StoreManifestRequest struct {
 
 func (x *StoreManifestRequest) Reset() {
 	*x = StoreManifestRequest{}
-	mi := &file_jobs_proto_msgTypes[35]
+	mi := &file_jobs_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2471,7 +2588,7 @@ func (x *StoreManifestRequest) String() string {
 func (*StoreManifestRequest) ProtoMessage() {}
 
 func (x *StoreManifestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[35]
+	mi := &file_jobs_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2484,7 +2601,7 @@ func (x *StoreManifestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreManifestRequest.ProtoReflect.Descriptor instead.
 func (*StoreManifestRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{35}
+	return file_jobs_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StoreManifestRequest) GetManifest() []byte {
@@ -2507,13 +2624,23 @@ const file_jobs_proto_rawDesc = "" +
 	"\bmanifest\x18\x03 \x01(\fR\bmanifest\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\"8\n" +
 	"\x0eSubmitResponse\x12&\n" +
-	"\x03job\x18\x01 \x01(\v2\x14.convoy.v1.JobStatusR\x03job\"9\n" +
+	"\x03job\x18\x01 \x01(\v2\x14.convoy.v1.JobStatusR\x03job\"\x83\x01\n" +
 	"\vListRequest\x12\x14\n" +
 	"\x05paged\x18\x01 \x01(\bR\x05paged\x12\x14\n" +
-	"\x05after\x18\x02 \x01(\tR\x05after\"L\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\x12)\n" +
+	"\x05query\x18< \x01(\v2\x13.convoy.v1.JobQueryR\x05query\x12\x1d\n" +
+	"\n" +
+	"page_token\x18= \x01(\tR\tpageToken\"Q\n" +
+	"\bJobQuery\x12\x14\n" +
+	"\x05where\x18\x01 \x03(\tR\x05where\x12\x12\n" +
+	"\x04sort\x18\x02 \x03(\tR\x04sort\x12\x1b\n" +
+	"\tpage_size\x18\x03 \x01(\rR\bpageSize\"\xa4\x01\n" +
 	"\fListResponse\x12(\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x14.convoy.v1.JobStatusR\x04jobs\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"2\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12\x18\n" +
+	"\aqueried\x18< \x01(\bR\aqueried\x12&\n" +
+	"\x0fnext_page_token\x18= \x01(\tR\rnextPageToken\x12\x14\n" +
+	"\x05total\x18> \x01(\x04R\x05total\"2\n" +
 	"\n" +
 	"JobRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
@@ -2575,8 +2702,7 @@ const file_jobs_proto_rawDesc = "" +
 	"up_seconds\x18\b \x01(\x01R\tupSeconds\x12'\n" +
 	"\x0fcompute_seconds\x18\t \x01(\x01R\x0ecomputeSeconds\x12!\n" +
 	"\fwait_seconds\x18\n" +
-	" \x01(\x01R\vwaitSeconds\"\xda\n" +
-	"\n" +
+	" \x01(\x01R\vwaitSeconds\"\x84\v\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -2622,7 +2748,9 @@ const file_jobs_proto_rawDesc = "" +
 	"\rstopped_early\x18% \x01(\bR\fstoppedEarly\x12\x1a\n" +
 	"\bpriority\x18& \x01(\x11R\bpriority\x12\x14\n" +
 	"\x05owner\x18' \x01(\tR\x05owner\x12\x14\n" +
-	"\x05sweep\x18( \x01(\tR\x05sweep\x1a>\n" +
+	"\x05sweep\x18( \x01(\tR\x05sweep\x12\x12\n" +
+	"\x04tags\x18< \x03(\tR\x04tags\x12\x14\n" +
+	"\x05notes\x18= \x01(\tR\x05notes\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"2\n" +
@@ -2703,7 +2831,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x12FetchShardResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"2\n" +
 	"\x14StoreManifestRequest\x12\x1a\n" +
-	"\bmanifest\x18\x01 \x01(\fR\bmanifest2\xba\n" +
+	"\bmanifest\x18\x01 \x01(\fR\bmanifest2\xee\n" +
 	"\n" +
 	"\x04Jobs\x12=\n" +
 	"\x06Submit\x12\x18.convoy.v1.SubmitRequest\x1a\x19.convoy.v1.SubmitResponse\x127\n" +
@@ -2714,6 +2842,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x06Cancel\x12\x15.convoy.v1.JobRequest\x1a\x14.convoy.v1.JobStatus\x125\n" +
 	"\x05Pause\x12\x16.convoy.v1.TurnRequest\x1a\x14.convoy.v1.JobStatus\x126\n" +
 	"\x06Resume\x12\x16.convoy.v1.TurnRequest\x1a\x14.convoy.v1.JobStatus\x122\n" +
+	"\x05Label\x12\x13.convoy.v1.JobLabel\x1a\x14.convoy.v1.JobStatus\x122\n" +
 	"\x05Model\x12\x15.convoy.v1.JobRequest\x1a\x10.convoy.v1.Piece0\x01\x126\n" +
 	"\x04Rows\x12\x16.convoy.v1.RowsRequest\x1a\x14.convoy.v1.LedgerRow0\x01\x12D\n" +
 	"\vSubmitSweep\x12\x1d.convoy.v1.SubmitSweepRequest\x1a\x16.convoy.v1.SweepRecord\x128\n" +
@@ -2760,140 +2889,145 @@ func file_jobs_proto_rawDescGZIP() []byte {
 	return file_jobs_proto_rawDescData
 }
 
-var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_jobs_proto_goTypes = []any{
 	(*SubmitRequest)(nil),          // 0: convoy.v1.SubmitRequest
 	(*SubmitResponse)(nil),         // 1: convoy.v1.SubmitResponse
 	(*ListRequest)(nil),            // 2: convoy.v1.ListRequest
-	(*ListResponse)(nil),           // 3: convoy.v1.ListResponse
-	(*JobRequest)(nil),             // 4: convoy.v1.JobRequest
-	(*TurnRequest)(nil),            // 5: convoy.v1.TurnRequest
-	(*LogsRequest)(nil),            // 6: convoy.v1.LogsRequest
-	(*LogLine)(nil),                // 7: convoy.v1.LogLine
-	(*Piece)(nil),                  // 8: convoy.v1.Piece
-	(*RowsRequest)(nil),            // 9: convoy.v1.RowsRequest
-	(*ClusterRequest)(nil),         // 10: convoy.v1.ClusterRequest
-	(*ClusterStatus)(nil),          // 11: convoy.v1.ClusterStatus
-	(*AddReplicaRequest)(nil),      // 12: convoy.v1.AddReplicaRequest
-	(*RemoveReplicaRequest)(nil),   // 13: convoy.v1.RemoveReplicaRequest
-	(*TransferLeaderRequest)(nil),  // 14: convoy.v1.TransferLeaderRequest
-	(*ReplicaStatus)(nil),          // 15: convoy.v1.ReplicaStatus
-	(*WorkerStatus)(nil),           // 16: convoy.v1.WorkerStatus
-	(*JobStatus)(nil),              // 17: convoy.v1.JobStatus
-	(*MissingShardsRequest)(nil),   // 18: convoy.v1.MissingShardsRequest
-	(*MissingShardsResponse)(nil),  // 19: convoy.v1.MissingShardsResponse
-	(*PutShardRequest)(nil),        // 20: convoy.v1.PutShardRequest
-	(*PutShardResponse)(nil),       // 21: convoy.v1.PutShardResponse
-	(*HeldRequest)(nil),            // 22: convoy.v1.HeldRequest
-	(*Member)(nil),                 // 23: convoy.v1.Member
-	(*HeldResponse)(nil),           // 24: convoy.v1.HeldResponse
-	(*FetchCheckpointRequest)(nil), // 25: convoy.v1.FetchCheckpointRequest
-	(*FetchGradientRequest)(nil),   // 26: convoy.v1.FetchGradientRequest
-	(*GradientPiece)(nil),          // 27: convoy.v1.GradientPiece
-	(*FetchStateRequest)(nil),      // 28: convoy.v1.FetchStateRequest
-	(*StatePiece)(nil),             // 29: convoy.v1.StatePiece
-	(*AckResponse)(nil),            // 30: convoy.v1.AckResponse
-	(*FetchManifestRequest)(nil),   // 31: convoy.v1.FetchManifestRequest
-	(*FetchManifestResponse)(nil),  // 32: convoy.v1.FetchManifestResponse
-	(*FetchShardRequest)(nil),      // 33: convoy.v1.FetchShardRequest
-	(*FetchShardResponse)(nil),     // 34: convoy.v1.FetchShardResponse
-	(*StoreManifestRequest)(nil),   // 35: convoy.v1.StoreManifestRequest
-	nil,                            // 36: convoy.v1.JobStatus.WorkersUsedEntry
-	nil,                            // 37: convoy.v1.HeldResponse.StepsEntry
-	(Phase)(0),                     // 38: convoy.v1.Phase
-	(*Evaluated)(nil),              // 39: convoy.v1.Evaluated
-	(*StepRow)(nil),                // 40: convoy.v1.StepRow
-	(*SubmitSweepRequest)(nil),     // 41: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 42: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 43: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 44: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 45: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 46: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 47: convoy.v1.ListSweepsResponse
+	(*JobQuery)(nil),               // 3: convoy.v1.JobQuery
+	(*ListResponse)(nil),           // 4: convoy.v1.ListResponse
+	(*JobRequest)(nil),             // 5: convoy.v1.JobRequest
+	(*TurnRequest)(nil),            // 6: convoy.v1.TurnRequest
+	(*LogsRequest)(nil),            // 7: convoy.v1.LogsRequest
+	(*LogLine)(nil),                // 8: convoy.v1.LogLine
+	(*Piece)(nil),                  // 9: convoy.v1.Piece
+	(*RowsRequest)(nil),            // 10: convoy.v1.RowsRequest
+	(*ClusterRequest)(nil),         // 11: convoy.v1.ClusterRequest
+	(*ClusterStatus)(nil),          // 12: convoy.v1.ClusterStatus
+	(*AddReplicaRequest)(nil),      // 13: convoy.v1.AddReplicaRequest
+	(*RemoveReplicaRequest)(nil),   // 14: convoy.v1.RemoveReplicaRequest
+	(*TransferLeaderRequest)(nil),  // 15: convoy.v1.TransferLeaderRequest
+	(*ReplicaStatus)(nil),          // 16: convoy.v1.ReplicaStatus
+	(*WorkerStatus)(nil),           // 17: convoy.v1.WorkerStatus
+	(*JobStatus)(nil),              // 18: convoy.v1.JobStatus
+	(*MissingShardsRequest)(nil),   // 19: convoy.v1.MissingShardsRequest
+	(*MissingShardsResponse)(nil),  // 20: convoy.v1.MissingShardsResponse
+	(*PutShardRequest)(nil),        // 21: convoy.v1.PutShardRequest
+	(*PutShardResponse)(nil),       // 22: convoy.v1.PutShardResponse
+	(*HeldRequest)(nil),            // 23: convoy.v1.HeldRequest
+	(*Member)(nil),                 // 24: convoy.v1.Member
+	(*HeldResponse)(nil),           // 25: convoy.v1.HeldResponse
+	(*FetchCheckpointRequest)(nil), // 26: convoy.v1.FetchCheckpointRequest
+	(*FetchGradientRequest)(nil),   // 27: convoy.v1.FetchGradientRequest
+	(*GradientPiece)(nil),          // 28: convoy.v1.GradientPiece
+	(*FetchStateRequest)(nil),      // 29: convoy.v1.FetchStateRequest
+	(*StatePiece)(nil),             // 30: convoy.v1.StatePiece
+	(*AckResponse)(nil),            // 31: convoy.v1.AckResponse
+	(*FetchManifestRequest)(nil),   // 32: convoy.v1.FetchManifestRequest
+	(*FetchManifestResponse)(nil),  // 33: convoy.v1.FetchManifestResponse
+	(*FetchShardRequest)(nil),      // 34: convoy.v1.FetchShardRequest
+	(*FetchShardResponse)(nil),     // 35: convoy.v1.FetchShardResponse
+	(*StoreManifestRequest)(nil),   // 36: convoy.v1.StoreManifestRequest
+	nil,                            // 37: convoy.v1.JobStatus.WorkersUsedEntry
+	nil,                            // 38: convoy.v1.HeldResponse.StepsEntry
+	(Phase)(0),                     // 39: convoy.v1.Phase
+	(*Evaluated)(nil),              // 40: convoy.v1.Evaluated
+	(*StepRow)(nil),                // 41: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 42: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 43: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 44: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 45: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 46: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 47: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 48: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 49: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
-	17, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
-	17, // 1: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
-	15, // 2: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
-	16, // 3: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
-	38, // 4: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
-	36, // 5: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
-	39, // 6: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
-	23, // 7: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	37, // 8: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	40, // 9: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	40, // 10: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	0,  // 11: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	2,  // 12: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	4,  // 13: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	4,  // 14: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	6,  // 15: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	4,  // 16: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	5,  // 17: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	5,  // 18: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	4,  // 19: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	9,  // 20: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	41, // 21: convoy.v1.Jobs.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	42, // 22: convoy.v1.Jobs.Sweep:input_type -> convoy.v1.SweepRequest
-	42, // 23: convoy.v1.Jobs.WatchSweep:input_type -> convoy.v1.SweepRequest
-	43, // 24: convoy.v1.Jobs.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	42, // 25: convoy.v1.Jobs.CancelSweep:input_type -> convoy.v1.SweepRequest
-	10, // 26: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	12, // 27: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	13, // 28: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	14, // 29: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	18, // 30: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	20, // 31: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	22, // 32: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	26, // 33: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	28, // 34: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	44, // 35: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	9,  // 36: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	4,  // 37: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	25, // 38: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	31, // 39: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	33, // 40: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	35, // 41: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	20, // 42: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	18, // 43: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	1,  // 44: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	3,  // 45: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	17, // 46: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	17, // 47: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	7,  // 48: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	17, // 49: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	17, // 50: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	17, // 51: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	8,  // 52: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	45, // 53: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	46, // 54: convoy.v1.Jobs.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	46, // 55: convoy.v1.Jobs.Sweep:output_type -> convoy.v1.SweepRecord
-	46, // 56: convoy.v1.Jobs.WatchSweep:output_type -> convoy.v1.SweepRecord
-	47, // 57: convoy.v1.Jobs.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	46, // 58: convoy.v1.Jobs.CancelSweep:output_type -> convoy.v1.SweepRecord
-	11, // 59: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	11, // 60: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	11, // 61: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	11, // 62: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	19, // 63: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	21, // 64: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	24, // 65: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	27, // 66: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	29, // 67: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	30, // 68: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	45, // 69: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	7,  // 70: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	8,  // 71: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	32, // 72: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	34, // 73: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	21, // 74: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	21, // 75: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	19, // 76: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	44, // [44:77] is the sub-list for method output_type
-	11, // [11:44] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	18, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
+	3,  // 1: convoy.v1.ListRequest.query:type_name -> convoy.v1.JobQuery
+	18, // 2: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
+	16, // 3: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
+	17, // 4: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
+	39, // 5: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
+	37, // 6: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
+	40, // 7: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
+	24, // 8: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	38, // 9: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	41, // 10: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	41, // 11: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	0,  // 12: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	2,  // 13: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	5,  // 14: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	5,  // 15: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	7,  // 16: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	5,  // 17: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	6,  // 18: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	6,  // 19: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	42, // 20: convoy.v1.Jobs.Label:input_type -> convoy.v1.JobLabel
+	5,  // 21: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	10, // 22: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	43, // 23: convoy.v1.Jobs.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	44, // 24: convoy.v1.Jobs.Sweep:input_type -> convoy.v1.SweepRequest
+	44, // 25: convoy.v1.Jobs.WatchSweep:input_type -> convoy.v1.SweepRequest
+	45, // 26: convoy.v1.Jobs.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	44, // 27: convoy.v1.Jobs.CancelSweep:input_type -> convoy.v1.SweepRequest
+	11, // 28: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	13, // 29: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	14, // 30: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	15, // 31: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	19, // 32: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	21, // 33: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	23, // 34: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	27, // 35: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	29, // 36: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	46, // 37: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	10, // 38: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	5,  // 39: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	26, // 40: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	32, // 41: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	34, // 42: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	36, // 43: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	21, // 44: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	19, // 45: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	1,  // 46: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	4,  // 47: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	18, // 48: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	18, // 49: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	8,  // 50: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	18, // 51: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	18, // 52: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	18, // 53: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	18, // 54: convoy.v1.Jobs.Label:output_type -> convoy.v1.JobStatus
+	9,  // 55: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	47, // 56: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	48, // 57: convoy.v1.Jobs.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	48, // 58: convoy.v1.Jobs.Sweep:output_type -> convoy.v1.SweepRecord
+	48, // 59: convoy.v1.Jobs.WatchSweep:output_type -> convoy.v1.SweepRecord
+	49, // 60: convoy.v1.Jobs.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	48, // 61: convoy.v1.Jobs.CancelSweep:output_type -> convoy.v1.SweepRecord
+	12, // 62: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	12, // 63: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	12, // 64: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	12, // 65: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	20, // 66: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	22, // 67: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	25, // 68: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	28, // 69: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	30, // 70: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	31, // 71: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	47, // 72: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	8,  // 73: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	9,  // 74: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	33, // 75: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	35, // 76: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	22, // 77: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	22, // 78: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	20, // 79: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	46, // [46:80] is the sub-list for method output_type
+	12, // [12:46] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }
@@ -2903,14 +3037,14 @@ func file_jobs_proto_init() {
 	}
 	file_log_proto_init()
 	file_sweep_proto_init()
-	file_jobs_proto_msgTypes[5].OneofWrappers = []any{}
+	file_jobs_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_jobs_proto_rawDesc), len(file_jobs_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -27,6 +27,7 @@ const (
 	Jobs_Cancel_FullMethodName         = "/convoy.v1.Jobs/Cancel"
 	Jobs_Pause_FullMethodName          = "/convoy.v1.Jobs/Pause"
 	Jobs_Resume_FullMethodName         = "/convoy.v1.Jobs/Resume"
+	Jobs_Label_FullMethodName          = "/convoy.v1.Jobs/Label"
 	Jobs_Model_FullMethodName          = "/convoy.v1.Jobs/Model"
 	Jobs_Rows_FullMethodName           = "/convoy.v1.Jobs/Rows"
 	Jobs_SubmitSweep_FullMethodName    = "/convoy.v1.Jobs/SubmitSweep"
@@ -70,6 +71,8 @@ type JobsClient interface {
 	// When its turn comes, it continues from the step at which it was paused.
 	// Resuming a job that is not paused changes nothing.
 	Resume(ctx context.Context, in *TurnRequest, opts ...grpc.CallOption) (*JobStatus, error)
+	// Label changes a job's tags and notes. Repeating it changes nothing.
+	Label(ctx context.Context, in *JobLabel, opts ...grpc.CallOption) (*JobStatus, error)
 	// Model sends the newest checkpoint that the cluster has recorded, as the
 	// bytes of a safetensors file.
 	Model(ctx context.Context, in *JobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error)
@@ -201,6 +204,16 @@ func (c *jobsClient) Resume(ctx context.Context, in *TurnRequest, opts ...grpc.C
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(JobStatus)
 	err := c.cc.Invoke(ctx, Jobs_Resume_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *jobsClient) Label(ctx context.Context, in *JobLabel, opts ...grpc.CallOption) (*JobStatus, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(JobStatus)
+	err := c.cc.Invoke(ctx, Jobs_Label_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -392,6 +405,8 @@ type JobsServer interface {
 	// When its turn comes, it continues from the step at which it was paused.
 	// Resuming a job that is not paused changes nothing.
 	Resume(context.Context, *TurnRequest) (*JobStatus, error)
+	// Label changes a job's tags and notes. Repeating it changes nothing.
+	Label(context.Context, *JobLabel) (*JobStatus, error)
 	// Model sends the newest checkpoint that the cluster has recorded, as the
 	// bytes of a safetensors file.
 	Model(*JobRequest, grpc.ServerStreamingServer[Piece]) error
@@ -454,6 +469,9 @@ func (UnimplementedJobsServer) Pause(context.Context, *TurnRequest) (*JobStatus,
 }
 func (UnimplementedJobsServer) Resume(context.Context, *TurnRequest) (*JobStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method Resume not implemented")
+}
+func (UnimplementedJobsServer) Label(context.Context, *JobLabel) (*JobStatus, error) {
+	return nil, status.Error(codes.Unimplemented, "method Label not implemented")
 }
 func (UnimplementedJobsServer) Model(*JobRequest, grpc.ServerStreamingServer[Piece]) error {
 	return status.Error(codes.Unimplemented, "method Model not implemented")
@@ -641,6 +659,24 @@ func _Jobs_Resume_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(JobsServer).Resume(ctx, req.(*TurnRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Jobs_Label_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(JobLabel)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(JobsServer).Label(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Jobs_Label_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(JobsServer).Label(ctx, req.(*JobLabel))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -888,6 +924,10 @@ var Jobs_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Resume",
 			Handler:    _Jobs_Resume_Handler,
+		},
+		{
+			MethodName: "Label",
+			Handler:    _Jobs_Label_Handler,
 		},
 		{
 			MethodName: "SubmitSweep",

@@ -115,6 +115,7 @@ type Entry struct {
 	//	*Entry_SweepPart
 	//	*Entry_SweepCancel
 	//	*Entry_JobDelete
+	//	*Entry_JobLabel
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -335,6 +336,15 @@ func (x *Entry) GetJobDelete() *JobDelete {
 	return nil
 }
 
+func (x *Entry) GetJobLabel() *JobLabel {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_JobLabel); ok {
+			return x.JobLabel
+		}
+	}
+	return nil
+}
+
 type isEntry_Body interface {
 	isEntry_Body()
 }
@@ -416,6 +426,10 @@ type Entry_JobDelete struct {
 	JobDelete *JobDelete `protobuf:"bytes,24,opt,name=job_delete,json=jobDelete,proto3,oneof"`
 }
 
+type Entry_JobLabel struct {
+	JobLabel *JobLabel `protobuf:"bytes,60,opt,name=job_label,json=jobLabel,proto3,oneof"`
+}
+
 func (*Entry_JobSubmit) isEntry_Body() {}
 
 func (*Entry_DataCommit) isEntry_Body() {}
@@ -454,6 +468,8 @@ func (*Entry_SweepCancel) isEntry_Body() {}
 
 func (*Entry_JobDelete) isEntry_Body() {}
 
+func (*Entry_JobLabel) isEntry_Body() {}
+
 // JobSubmit adds a job. Its ID follows from the name and request_id.
 type JobSubmit struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -472,6 +488,8 @@ type JobSubmit struct {
 	Owner           string                 `protobuf:"bytes,13,opt,name=owner,proto3" json:"owner,omitempty"`                                         // who submitted it; owners get equal shares of the workers
 	Needs           *Needs                 `protobuf:"bytes,14,opt,name=needs,proto3" json:"needs,omitempty"`                                         // unset in version 1 of the log
 	Sweep           string                 `protobuf:"bytes,15,opt,name=sweep,proto3" json:"sweep,omitempty"`                                         // ID of the sweep whose trial it is, or empty
+	Tags            []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`                                           // of the job file; JobRecord has the current ones
+	Notes           string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -607,6 +625,20 @@ func (x *JobSubmit) GetNeeds() *Needs {
 func (x *JobSubmit) GetSweep() string {
 	if x != nil {
 		return x.Sweep
+	}
+	return ""
+}
+
+func (x *JobSubmit) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *JobSubmit) GetNotes() string {
+	if x != nil {
+		return x.Notes
 	}
 	return ""
 }
@@ -1486,6 +1518,76 @@ func (x *JobFailed) GetReason() string {
 	return ""
 }
 
+// JobLabel changes a job's tags and notes, in any phase. It does not apply if
+// the job would have too many tags.
+type JobLabel struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Add           []string               `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
+	Remove        []string               `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
+	Notes         *string                `protobuf:"bytes,4,opt,name=notes,proto3,oneof" json:"notes,omitempty"` // replaces the notes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobLabel) Reset() {
+	*x = JobLabel{}
+	mi := &file_log_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobLabel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobLabel) ProtoMessage() {}
+
+func (x *JobLabel) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobLabel.ProtoReflect.Descriptor instead.
+func (*JobLabel) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *JobLabel) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *JobLabel) GetAdd() []string {
+	if x != nil {
+		return x.Add
+	}
+	return nil
+}
+
+func (x *JobLabel) GetRemove() []string {
+	if x != nil {
+		return x.Remove
+	}
+	return nil
+}
+
+func (x *JobLabel) GetNotes() string {
+	if x != nil && x.Notes != nil {
+		return *x.Notes
+	}
+	return ""
+}
+
 // JobSuspect ends a job because machines disagree and it is unclear which one
 // computes wrong results.
 type JobSuspect struct {
@@ -1499,7 +1601,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1613,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1626,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{16}
+	return file_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -1561,7 +1663,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1573,7 +1675,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1586,7 +1688,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{17}
+	return file_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JobPause) GetJob() string {
@@ -1617,7 +1719,7 @@ type JobPaused struct {
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1629,7 +1731,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1642,7 +1744,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{18}
+	return file_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -1678,7 +1780,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +1792,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +1805,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{19}
+	return file_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JobResume) GetJob() string {
@@ -1733,7 +1835,7 @@ type ClusterBegin struct {
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1745,7 +1847,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1758,7 +1860,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20}
+	return file_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -1792,7 +1894,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1804,7 +1906,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1817,7 +1919,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{21}
+	return file_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -1844,7 +1946,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +1958,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +1971,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22}
+	return file_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -1953,13 +2055,15 @@ type JobRecord struct {
 	Admissions         uint64                 `protobuf:"varint,28,opt,name=admissions,proto3" json:"admissions,omitempty"`
 	Yielding           bool                   `protobuf:"varint,29,opt,name=yielding,proto3" json:"yielding,omitempty"`                 // see JobYield
 	HoldStep           uint64                 `protobuf:"varint,30,opt,name=hold_step,json=holdStep,proto3" json:"hold_step,omitempty"` // the job rests in the queue at this state until its sweep decides; 0: nowhere
+	Tags               []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`                          // sorted
+	Notes              string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2075,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2088,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23}
+	return file_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -2197,6 +2301,20 @@ func (x *JobRecord) GetHoldStep() uint64 {
 	return 0
 }
 
+func (x *JobRecord) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *JobRecord) GetNotes() string {
+	if x != nil {
+		return x.Notes
+	}
+	return ""
+}
+
 // Standing is what a job's evaluations so far decide.
 type Standing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2209,7 +2327,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2339,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2352,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{24}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -2271,7 +2389,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2283,7 +2401,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2296,7 +2414,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -2353,7 +2471,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2365,7 +2483,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2378,7 +2496,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -2513,7 +2631,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2643,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,7 +2656,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Ack) GetJob() string {
@@ -2636,7 +2754,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2648,7 +2766,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2661,7 +2779,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -2780,7 +2898,7 @@ var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\x1a\vsweep.proto\"\xf9\b\n" +
+	"\tlog.proto\x12\tconvoy.v1\x1a\vsweep.proto\"\xad\t\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x125\n" +
@@ -2813,8 +2931,9 @@ const file_log_proto_rawDesc = "" +
 	"sweep_part\x182 \x01(\v2\x14.convoy.v1.SweepPartH\x00R\tsweepPart\x12;\n" +
 	"\fsweep_cancel\x183 \x01(\v2\x16.convoy.v1.SweepCancelH\x00R\vsweepCancel\x125\n" +
 	"\n" +
-	"job_delete\x18\x18 \x01(\v2\x14.convoy.v1.JobDeleteH\x00R\tjobDeleteB\x06\n" +
-	"\x04body\"\xc8\x03\n" +
+	"job_delete\x18\x18 \x01(\v2\x14.convoy.v1.JobDeleteH\x00R\tjobDelete\x122\n" +
+	"\tjob_label\x18< \x01(\v2\x13.convoy.v1.JobLabelH\x00R\bjobLabelB\x06\n" +
+	"\x04body\"\xf2\x03\n" +
 	"\tJobSubmit\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x10\n" +
@@ -2834,7 +2953,9 @@ const file_log_proto_rawDesc = "" +
 	"\bpriority\x18\f \x01(\x11R\bpriority\x12\x14\n" +
 	"\x05owner\x18\r \x01(\tR\x05owner\x12&\n" +
 	"\x05needs\x18\x0e \x01(\v2\x10.convoy.v1.NeedsR\x05needs\x12\x14\n" +
-	"\x05sweep\x18\x0f \x01(\tR\x05sweep\"\x8d\x01\n" +
+	"\x05sweep\x18\x0f \x01(\tR\x05sweep\x12\x12\n" +
+	"\x04tags\x18< \x03(\tR\x04tags\x12\x14\n" +
+	"\x05notes\x18= \x01(\tR\x05notes\"\x8d\x01\n" +
 	"\tSweepPart\x12,\n" +
 	"\x05sweep\x18\x01 \x01(\v2\x16.convoy.v1.SweepRecordR\x05sweep\x12(\n" +
 	"\x04jobs\x18\x02 \x03(\v2\x14.convoy.v1.JobSubmitR\x04jobs\x12\x14\n" +
@@ -2899,7 +3020,13 @@ const file_log_proto_rawDesc = "" +
 	"\fstate_digest\x18\x03 \x01(\fR\vstateDigest\"5\n" +
 	"\tJobFailed\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"N\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"k\n" +
+	"\bJobLabel\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x10\n" +
+	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
+	"\x06remove\x18\x03 \x03(\tR\x06remove\x12\x19\n" +
+	"\x05notes\x18\x04 \x01(\tH\x00R\x05notes\x88\x01\x01B\b\n" +
+	"\x06_notes\"N\n" +
 	"\n" +
 	"JobSuspect\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
@@ -2929,7 +3056,7 @@ const file_log_proto_rawDesc = "" +
 	"\tmanifests\x18\x02 \x03(\fR\tmanifests\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\tR\x03uid\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\rR\aversion\x12\x1c\n" +
-	"\tsubmitted\x18\x05 \x01(\x04R\tsubmitted\"\xb1\t\n" +
+	"\tsubmitted\x18\x05 \x01(\x04R\tsubmitted\"\xdb\t\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -2967,7 +3094,9 @@ const file_log_proto_rawDesc = "" +
 	"admissions\x18\x1c \x01(\x04R\n" +
 	"admissions\x12\x1a\n" +
 	"\byielding\x18\x1d \x01(\bR\byielding\x12\x1b\n" +
-	"\thold_step\x18\x1e \x01(\x04R\bholdStep\x1a>\n" +
+	"\thold_step\x18\x1e \x01(\x04R\bholdStep\x12\x12\n" +
+	"\x04tags\x18< \x03(\tR\x04tags\x12\x14\n" +
+	"\x05notes\x18= \x01(\tR\x05notes\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
@@ -3058,7 +3187,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_log_proto_goTypes = []any{
 	(Phase)(0),               // 0: convoy.v1.Phase
 	(*Entry)(nil),            // 1: convoy.v1.Entry
@@ -3077,22 +3206,23 @@ var file_log_proto_goTypes = []any{
 	(*JobCancel)(nil),        // 14: convoy.v1.JobCancel
 	(*JobFinished)(nil),      // 15: convoy.v1.JobFinished
 	(*JobFailed)(nil),        // 16: convoy.v1.JobFailed
-	(*JobSuspect)(nil),       // 17: convoy.v1.JobSuspect
-	(*JobPause)(nil),         // 18: convoy.v1.JobPause
-	(*JobPaused)(nil),        // 19: convoy.v1.JobPaused
-	(*JobResume)(nil),        // 20: convoy.v1.JobResume
-	(*ClusterBegin)(nil),     // 21: convoy.v1.ClusterBegin
-	(*ClusterUpgrade)(nil),   // 22: convoy.v1.ClusterUpgrade
-	(*Control)(nil),          // 23: convoy.v1.Control
-	(*JobRecord)(nil),        // 24: convoy.v1.JobRecord
-	(*Standing)(nil),         // 25: convoy.v1.Standing
-	(*Evaluated)(nil),        // 26: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 27: convoy.v1.StepRow
-	(*Ack)(nil),              // 28: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 29: convoy.v1.LedgerRow
-	nil,                      // 30: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),      // 31: convoy.v1.SweepCancel
-	(*SweepRecord)(nil),      // 32: convoy.v1.SweepRecord
+	(*JobLabel)(nil),         // 17: convoy.v1.JobLabel
+	(*JobSuspect)(nil),       // 18: convoy.v1.JobSuspect
+	(*JobPause)(nil),         // 19: convoy.v1.JobPause
+	(*JobPaused)(nil),        // 20: convoy.v1.JobPaused
+	(*JobResume)(nil),        // 21: convoy.v1.JobResume
+	(*ClusterBegin)(nil),     // 22: convoy.v1.ClusterBegin
+	(*ClusterUpgrade)(nil),   // 23: convoy.v1.ClusterUpgrade
+	(*Control)(nil),          // 24: convoy.v1.Control
+	(*JobRecord)(nil),        // 25: convoy.v1.JobRecord
+	(*Standing)(nil),         // 26: convoy.v1.Standing
+	(*Evaluated)(nil),        // 27: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 28: convoy.v1.StepRow
+	(*Ack)(nil),              // 29: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 30: convoy.v1.LedgerRow
+	nil,                      // 31: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),      // 32: convoy.v1.SweepCancel
+	(*SweepRecord)(nil),      // 33: convoy.v1.SweepRecord
 }
 var file_log_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -3103,43 +3233,44 @@ var file_log_proto_depIdxs = []int32{
 	14, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
 	15, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
 	16, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	18, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	19, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	20, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	17, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	21, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	22, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	19, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	20, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	21, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	18, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	22, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	23, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
 	5,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
 	6,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
 	3,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	31, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	32, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
 	7,  // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	4,  // 19: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	32, // 20: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	2,  // 21: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	11, // 22: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	12, // 23: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	32, // 24: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	3,  // 25: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	24, // 26: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	2,  // 27: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	0,  // 28: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	9,  // 29: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	13, // 30: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	30, // 31: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	25, // 32: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	26, // 33: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	13, // 34: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	26, // 35: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	26, // 36: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	12, // 37: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	13, // 38: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	12, // 39: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	17, // 19: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	4,  // 20: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	33, // 21: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	2,  // 22: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	11, // 23: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	12, // 24: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	33, // 25: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	3,  // 26: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	25, // 27: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	2,  // 28: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	0,  // 29: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	9,  // 30: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	13, // 31: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	31, // 32: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	26, // 33: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	27, // 34: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	13, // 35: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	27, // 36: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	27, // 37: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	12, // 38: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	13, // 39: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	12, // 40: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	41, // [41:41] is the sub-list for method output_type
+	41, // [41:41] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -3168,14 +3299,16 @@ func file_log_proto_init() {
 		(*Entry_SweepPart)(nil),
 		(*Entry_SweepCancel)(nil),
 		(*Entry_JobDelete)(nil),
+		(*Entry_JobLabel)(nil),
 	}
+	file_log_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -4,67 +4,68 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
+	"convoy/internal/query"
 	"convoy/internal/suggest"
 )
 
-// mostNamed is how many jobs an error lists.
-const mostNamed = 8
+const (
+	mostNamed    = 8   // jobs that an error lists
+	mostCompared = 500 // newest jobs among which an error suggests one
+)
 
 // Find returns the id of a job. name is the id, the beginning of only one id, or a name that
 // only one job has. All calls of a Client that take a job accept such a name.
 func (c *Client) Find(ctx context.Context, name string) (string, error) {
-	jobs, err := c.List(ctx)
+	return find(name, func(q Query) ([]*api.JobStatus, int, error) { return c.Search(ctx, q) })
+}
+
+func find(name string, search func(Query) ([]*api.JobStatus, int, error)) (string, error) {
+	newestFirst := []string{query.NewestFirst}
+	var ways []string
+	if query.Literal(name) {
+		ways = []string{"job=" + name, "name=" + name, "job=" + strings.ToLower(name) + "*"}
+	}
+	for _, condition := range ways {
+		switch fits, total, err := search(Query{Where: []string{condition}, Sort: newestFirst, Limit: mostNamed}); {
+		case err != nil:
+			return "", err
+		case len(fits) == 1:
+			return fits[0].GetJob(), nil
+		case len(fits) > 1:
+			return "", &Error{codes.NotFound, fmt.Sprintf("%q matches %d jobs: %s: type more of the id", name, total, newest(fits, total))}
+		}
+	}
+	jobs, total, err := search(Query{Sort: newestFirst, Limit: mostCompared})
 	if err != nil {
 		return "", err
 	}
-	return find(name, jobs)
-}
-
-func find(name string, jobs []*api.JobStatus) (string, error) {
-	var ids, words, called, begun []string
+	var words []string
 	for _, j := range jobs {
-		id := j.GetJob()
-		if id == name {
-			return id, nil
-		}
-		ids, words = append(ids, id), append(words, id, j.GetName())
-		if j.GetName() == name {
-			called = append(called, id)
-		}
-		if name != "" && strings.HasPrefix(id, strings.ToLower(name)) {
-			begun = append(begun, id)
-		}
-	}
-	fits := called
-	if len(fits) == 0 {
-		fits = begun
+		words = append(words, j.GetJob(), j.GetName())
 	}
 	switch near := suggest.Closest(name, words); {
-	case len(fits) == 1:
-		return fits[0], nil
-	case len(fits) > 1:
-		return "", &Error{codes.NotFound, fmt.Sprintf("%q matches %d jobs: %s: type more of the id", name, len(fits), newest(fits))}
 	case near != "":
 		return "", &Error{codes.NotFound, fmt.Sprintf("there is no job %q: did you mean %q?", name, near)}
-	case len(ids) == 0:
+	case total == 0:
 		return "", &Error{codes.NotFound, fmt.Sprintf("there is no job %q, and no other: submit one with `coordinator job submit FILE`", name)}
 	}
-	return "", &Error{codes.NotFound, fmt.Sprintf("there is no job %q: there are %s", name, newest(ids))}
+	return "", &Error{codes.NotFound, fmt.Sprintf("there is no job %q: there are %s", name, newest(jobs, total))}
 }
 
-// newest lists the jobs that were submitted last, the last one first.
-func newest(ids []string) string {
-	list := slices.Clone(ids)
-	slices.Reverse(list)
+// newest names the first of jobs, which are the newest of a total.
+func newest(jobs []*api.JobStatus, total int) string {
+	var list []string
+	for _, j := range jobs[:min(len(jobs), mostNamed)] {
+		list = append(list, j.GetJob())
+	}
 	more := ""
-	if n := len(list) - mostNamed; n > 0 {
-		list, more = list[:mostNamed], fmt.Sprintf(" and %d older ones", n)
+	if n := total - len(list); n > 0 {
+		more = fmt.Sprintf(" and %d older ones", n)
 	}
 	return strings.Join(list, ", ") + more
 }

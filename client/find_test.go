@@ -11,6 +11,10 @@ import (
 	"convoy/api"
 )
 
+func among(jobs []*api.JobStatus) func(Query) ([]*api.JobStatus, int, error) {
+	return func(q Query) ([]*api.JobStatus, int, error) { return q.Among(jobs) }
+}
+
 func TestFind(t *testing.T) {
 	var jobs []*api.JobStatus
 	for id, name := range map[string]string{"lr-01-aza8px": "lr-01", "lr-02-b7cccc": "lr-02", "lr-02-b9dddd": "lr-02", "lr-01-long-q3v9qa": "lr-01-long", "lr": "lr"} {
@@ -23,25 +27,26 @@ func TestFind(t *testing.T) {
 		"lr-01-l":      "lr-01-long-q3v9qa",
 		"LR-02-b9":     "lr-02-b9dddd",
 	} {
-		if got, err := find(name, jobs); err != nil || got != want {
+		if got, err := find(name, among(jobs)); err != nil || got != want {
 			t.Errorf("%q: %q, %v; want %q", name, got, err, want)
 		}
 	}
 	for name, want := range map[string][]string{
 		"lr-02":   {"2 jobs", "lr-02-b7cccc", "lr-02-b9dddd", "type more"},
+		"*long":   {"there is no job"},
 		"lr-0":    {"4 jobs"},
 		"lr-03":   {"did you mean"},
 		"lenet-5": {"there are", "lr-01-aza8px"},
 		"":        {"there is no job"},
 	} {
-		got, err := find(name, jobs)
+		got, err := find(name, among(jobs))
 		for _, w := range want {
 			if err == nil || !strings.Contains(err.Error(), w) {
 				t.Errorf("%q: %q, %v; want an error with %q", name, got, err, w)
 			}
 		}
 	}
-	if _, err := find("x", nil); err == nil || !strings.Contains(err.Error(), "job submit") {
+	if _, err := find("x", among(nil)); err == nil || !strings.Contains(err.Error(), "job submit") {
 		t.Errorf("without jobs: %v", err)
 	}
 }

@@ -97,22 +97,6 @@ func (c *Client) upload(ctx context.Context, set *data.Set, manifest []byte) err
 	return nil
 }
 
-// List returns all jobs in the order in which they were submitted.
-func (c *Client) List(ctx context.Context) ([]*api.JobStatus, error) {
-	var all []*api.JobStatus
-	for request := (&api.ListRequest{Paged: true}); ; request.After = all[len(all)-1].GetJob() {
-		var page *api.ListResponse
-		err := c.call(ctx, c.timeout, func(ctx context.Context, jobs api.JobsClient) (err error) {
-			page, err = jobs.List(ctx, request)
-			return err
-		})
-		all = append(all, page.GetJobs()...)
-		if err != nil || !page.GetMore() || len(page.GetJobs()) == 0 {
-			return all, err
-		}
-	}
-}
-
 // Status returns a job's status.
 func (c *Client) Status(ctx context.Context, job string) (*api.JobStatus, error) {
 	return c.about(ctx, job, api.JobsClient.Status)
@@ -121,6 +105,13 @@ func (c *Client) Status(ctx context.Context, job string) (*api.JobStatus, error)
 // Cancel cancels a job. It does nothing if the job has ended.
 func (c *Client) Cancel(ctx context.Context, job string) (*api.JobStatus, error) {
 	return c.about(ctx, job, api.JobsClient.Cancel)
+}
+
+// Label adds and removes tags of a job, and replaces its notes unless notes is nil.
+func (c *Client) Label(ctx context.Context, job string, add, remove []string, notes *string) (*api.JobStatus, error) {
+	return c.about(ctx, job, func(jobs api.JobsClient, ctx context.Context, r *api.JobRequest, _ ...grpc.CallOption) (*api.JobStatus, error) {
+		return jobs.Label(ctx, &api.JobLabel{Job: r.Job, Add: add, Remove: remove, Notes: notes})
+	})
 }
 
 // about makes a call about a job that returns its status.

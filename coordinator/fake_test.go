@@ -160,13 +160,11 @@ func (f *fake) Job(id string) (*api.JobStatus, bool) {
 	return proto.CloneOf(j), ok
 }
 
-func (f *fake) Jobs() (jobs []*api.JobStatus) {
-	for _, r := range f.Control().GetJobs() {
-		if j, ok := f.Job(r.GetSubmit().GetJob()); ok {
-			jobs = append(jobs, j)
-		}
-	}
-	return jobs
+func (f *fake) Jobs() []*api.JobRecord { return f.Control().GetJobs() }
+
+func (f *fake) StatusOf(r *api.JobRecord) *api.JobStatus {
+	j, _ := f.Job(r.Submit.Job)
+	return j
 }
 
 func (f *fake) Changed() <-chan struct{} {

@@ -41,7 +41,7 @@ const retryPause = 50 * time.Millisecond
 //
 // The forwarder may make a call twice, so each must allow that. Submit has a request id. A
 // second Cancel finds the job cancelled, and a second Pause or Resume finds another turn. A
-// second AddReplica or RemoveReplica finds nothing to do. TransferLeader says from whom. The
+// second Label, AddReplica or RemoveReplica finds nothing to do. TransferLeader says from whom. The
 // others only read.
 var leaderCalls = map[string]struct{ alone, fresh bool }{
 	api.Jobs_Submit_FullMethodName:  {fresh: true},
@@ -52,6 +52,7 @@ var leaderCalls = map[string]struct{ alone, fresh bool }{
 	api.Jobs_Cancel_FullMethodName:  {fresh: true},
 	api.Jobs_Pause_FullMethodName:   {fresh: true},
 	api.Jobs_Resume_FullMethodName:  {fresh: true},
+	api.Jobs_Label_FullMethodName:   {fresh: true},
 	api.Jobs_Model_FullMethodName:   {alone: true},
 	api.Jobs_Rows_FullMethodName:    {},
 	api.Jobs_Cluster_FullMethodName: {alone: true},

@@ -17,11 +17,15 @@ type full struct {
 	files []int // length of each job's file
 }
 
-func (f full) Jobs() (all []*api.JobStatus) {
-	for i, n := range f.files {
-		all = append(all, &api.JobStatus{Job: fmt.Sprintf("job-%d", i), JobFile: strings.Repeat("a", n), Recipe: "{}"})
+func (f full) Jobs() (all []*api.JobRecord) {
+	for i := range f.files {
+		all = append(all, &api.JobRecord{Number: uint64(i + 1), Submit: &api.JobSubmit{Job: fmt.Sprintf("job-%d", i)}})
 	}
 	return all
+}
+
+func (f full) StatusOf(r *api.JobRecord) *api.JobStatus {
+	return &api.JobStatus{Job: r.Submit.Job, JobFile: strings.Repeat("a", f.files[r.Number-1]), Recipe: "{}"}
 }
 
 // TestListOfManyJobs: whatever jobs there are, a list has them all, each answer is one

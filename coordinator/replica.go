@@ -26,7 +26,8 @@ type replica interface {
 	// Control returns a copy of what Raft holds, as applied here.
 	Control() *api.Control
 	Job(id string) (*api.JobStatus, bool)
-	Jobs() []*api.JobStatus
+	Jobs() []*api.JobRecord
+	StatusOf(*api.JobRecord) *api.JobStatus
 	// Changed is closed at the next change of any job or of leadership.
 	Changed() <-chan struct{}
 	Status(ctx context.Context) *api.ClusterStatus

@@ -140,7 +140,7 @@ func (s *Server) submitEntry(requestID, owner string, file job.File, recipe job.
 		Recipe: recipe.Canonical(), JobFile: file.YAML(),
 		CheckpointEvery: uint64(file.Checkpoint.Every), CheckpointKeep: uint32(file.Checkpoint.Keep), CheckpointBest: file.BestBy(),
 		WorkersMin: uint32(file.Workers.Min), WorkersMax: uint32(file.Workers.Max), Audit: file.Audit,
-		Priority: int32(file.Priority), Owner: owner, Needs: needs,
+		Priority: int32(file.Priority), Owner: owner, Needs: needs, Tags: file.Labels.Tags, Notes: file.Labels.Notes,
 	}}}
 	if n := proto.Size(entry); n > maxEntry {
 		return nil, status.Errorf(codes.InvalidArgument, "the job takes %d bytes of the log, at most %d: shorten model.layers", n, maxEntry)

@@ -61,28 +61,18 @@ func flatten(into map[string]string, path string, object []byte) error {
 
 // FileDifferences compares two job files key by key, in the order in which YAML
 // writes them. Values are written as in YAML. A key that a file leaves out has
-// "".
+// "". Tags and notes are not compared.
 func FileDifferences(a, b File) []KeyDifference {
 	var order []string
 	values := [2]map[string]string{{}, {}}
 	for i, f := range []File{a, b} {
-		var groups []string // that the line is in
-		for line := range strings.Lines(string(f.YAML())) {
-			body := strings.TrimLeft(line, " ")
-			key, value, _ := strings.Cut(strings.TrimSpace(body), ": ")
-			if depth := min(len(groups), (len(line)-len(body))/2); depth >= 2 && groups[1] == "layers" {
-				key, value = "model.layers", values[i]["model.layers"]+strings.TrimSpace(body)
-			} else {
-				groups = append(groups[:depth], strings.TrimSuffix(key, ":"))
-				if value == "" {
-					continue
-				}
-				key = strings.Join(groups, ".")
-			}
+		f.Labels = Labels{}
+		for path, value := range valuesIn(f.YAML()) {
+			key := string(path)
 			if !slices.Contains(order, key) {
 				order = append(order, key)
 			}
-			values[i][key] = value
+			values[i][key] = string(value)
 		}
 	}
 	var list []KeyDifference

@@ -45,6 +45,7 @@ type File struct {
 	Audit float32
 	// Priority is from -100 to 100, default 0. Jobs with a higher one get workers first.
 	Priority int
+	Labels   Labels // default: none
 
 	origin *origin
 	suited bool // the file gives no learning rate: SuitData chooses it

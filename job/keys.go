@@ -21,6 +21,7 @@ import (
 type key struct {
 	path  string
 	text  func(f *File) *string // the field of a text key, else nil
+	get   func(f *File) any     // the value; nil for a list
 	set   func(f *File, n ast.Node) error
 	check func(f *File) error // checks the key's own range; errors have no position
 }
@@ -36,12 +37,12 @@ var keys = []key{
 	textKey("data.dir", func(f *File) *string { return &f.Data.Dir }, checkDataDir),
 	wholeKey("data.window", func(f *File) *int { return &f.Data.Window }, 0, maxDataWindow),
 	textKey("data.test_split", func(f *File) *string { return &f.Data.TestSplit }, checkTestSplit),
-	{path: "input.resize", set: setResize, check: checkResize},
+	{path: "input.resize", get: func(f *File) any { return f.Input.resize() }, set: setResize, check: checkResize},
 	wholeKey("input.pad", func(f *File) *int { return &f.Input.Pad }, 0, maxPad),
 	textKey("input.normalize", func(f *File) *string { return &f.Input.Normalize }, func(f *File) error { return checkNormalize(f.Input.Normalize) }),
 	floatKey("input.low", func(f *File) *float32 { return &f.Input.Low }, finite, "such as 0"),
 	floatKey("input.high", func(f *File) *float32 { return &f.Input.High }, finite, "such as 1"),
-	{path: "augment.flip", set: setFlip, check: checkFlip},
+	{path: "augment.flip", get: func(f *File) any { return f.Augment.flip() }, set: setFlip, check: checkFlip},
 	wholeKey("augment.crop", func(f *File) *int { return &f.Augment.Crop }, 0, maxPad),
 	wholeKey("augment.shift", func(f *File) *int { return &f.Augment.Shift }, 0, maxPad),
 	jitterKey("augment.brightness", func(f *File) *float32 { return &f.Augment.Brightness }),
@@ -50,10 +51,10 @@ var keys = []key{
 	wholeKey("augment.cutout", func(f *File) *int { return &f.Augment.Cutout }, 0, maxInputSide),
 	wholeKey("epochs", func(f *File) *int { return &f.Epochs }, 1, maxCount),
 	wholeKey("batch", func(f *File) *int { return &f.Batch }, 1, maxCount),
-	{path: "micro_batches", set: setWhole("micro_batches", func(f *File) *int { return &f.MicroBatches }), check: func(f *File) error {
+	{path: "micro_batches", get: func(f *File) any { return f.MicroBatches }, set: setWhole("micro_batches", func(f *File) *int { return &f.MicroBatches }), check: func(f *File) error {
 		return checkMicroBatches(f.MicroBatches)
 	}},
-	{path: "seed", set: setSeed, check: func(*File) error { return nil }},
+	{path: "seed", get: func(f *File) any { return f.Seed }, set: setSeed, check: func(*File) error { return nil }},
 	textKey("algorithm", func(f *File) *string { return &f.Algorithm }, func(f *File) error { return checkAlgorithm(f.Algorithm) }),
 	textKey("loss", func(f *File) *string { return &f.Loss }, func(f *File) error { return checkLoss(f.Loss) }),
 	floatKey("label_smoothing", func(f *File) *float32 { return &f.LabelSmoothing }, fraction, "from 0 to below 1"),
@@ -100,6 +101,8 @@ var keys = []key{
 	textKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, checkBest),
 	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100),
 	floatKey("audit", func(f *File) *float32 { return &f.Audit }, func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1: the share of the blocks that a second worker computes too"),
+	{path: "tags", set: setTags, check: func(f *File) error { return Labels{Tags: f.Labels.Tags}.Check() }},
+	{path: "notes", text: func(f *File) *string { return &f.Labels.Notes }, set: setNotes, check: func(f *File) error { return Labels{Notes: f.Labels.Notes}.Check() }},
 }
 
 // setText sets the value of a text key.
@@ -121,7 +124,7 @@ func (f *File) setModel(name string, layers []Layer) {
 }
 
 func textKey(path string, field func(*File) *string, check func(*File) error) key {
-	k := key{path: path, text: field, check: check}
+	k := key{path: path, text: field, get: getter(field), check: check}
 	k.set = func(f *File, n ast.Node) error {
 		s, ok := n.(*ast.StringNode)
 		if !ok {
@@ -134,7 +137,7 @@ func textKey(path string, field func(*File) *string, check func(*File) error) ke
 }
 
 func wholeKey(path string, field func(*File) *int, low, high int) key {
-	return key{path: path, set: setWhole(path, field), check: func(f *File) error {
+	return key{path: path, get: getter(field), set: setWhole(path, field), check: func(f *File) error {
 		if v := *field(f); v < low || v > high {
 			return fmt.Errorf("%s %d: want %d to %d", path, v, low, high)
 		}
@@ -160,7 +163,7 @@ func floatKey(path string, field func(*File) *float32, fine func(float32) bool, 
 		}
 		return err
 	}
-	return key{path: path, set: set, check: func(f *File) error {
+	return key{path: path, get: getter(field), set: set, check: func(f *File) error {
 		v := *field(f)
 		if !fine(v) || !finite(v) {
 			return fmt.Errorf("%s %v: want a finite number %s", path, v, want)
@@ -170,7 +173,7 @@ func floatKey(path string, field func(*File) *float32, fine func(float32) bool, 
 }
 
 func boolKey(path string, field func(*File) *bool) key {
-	return key{path: path, check: func(*File) error { return nil }, set: func(f *File, n ast.Node) error {
+	return key{path: path, get: getter(field), check: func(*File) error { return nil }, set: func(f *File, n ast.Node) error {
 		v, err := truth(path, n)
 		if err == nil {
 			*field(f) = v

@@ -46,7 +46,7 @@ func optionalKey(path string, field func(*File) *Optional, fine func(float32) bo
 		field(f).given = true
 		return number.set(f, n)
 	}
-	return key{path: path, set: set, check: func(f *File) error {
+	return key{path: path, get: getter(field), set: set, check: func(f *File) error {
 		if !field(f).given {
 			return nil
 		}

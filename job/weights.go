@@ -83,13 +83,13 @@ func checkWeightsFrom(f *File) error {
 	return nil
 }
 
-// setFreeze reads a list of names, or one text with commas. A name may look like a number.
-func setFreeze(f *File, n ast.Node) error {
+// namesOf reads a list of names, or one text with commas. A name may look like a number.
+// wrong is the first node that is no name.
+func namesOf(n ast.Node) (names []string, wrong ast.Node) {
 	nodes := []ast.Node{n}
 	if list, ok := n.(*ast.SequenceNode); ok {
 		nodes = list.Values
 	}
-	var names []string
 	for _, n := range nodes {
 		switch n.(type) {
 		case *ast.StringNode, *ast.IntegerNode, *ast.FloatNode:
@@ -97,8 +97,16 @@ func setFreeze(f *File, n ast.Node) error {
 				names = append(names, strings.TrimSpace(name))
 			}
 		default:
-			return fmt.Errorf("%s: want backbone, names of layers such as [conv1, layer1], or none", describe("model.freeze", n))
+			return nil, n
 		}
+	}
+	return names, nil
+}
+
+func setFreeze(f *File, n ast.Node) error {
+	names, wrong := namesOf(n)
+	if wrong != nil {
+		return fmt.Errorf("%s: want backbone, names of layers such as [conv1, layer1], or none", describe("model.freeze", wrong))
 	}
 	if len(names) == 1 && names[0] == "none" {
 		names = nil
@@ -131,12 +139,8 @@ func (w Weights) write(line func(format string, args ...any)) {
 	if w.From != "" {
 		line("  weights: %s", quoted(w.From))
 	}
-	var names []string
-	for _, name := range w.Freeze {
-		names = append(names, quoted(name))
-	}
-	if names != nil {
-		line("  freeze: [%s]", strings.Join(names, ", "))
+	if len(w.Freeze) > 0 {
+		line("  freeze: %s", quotedList(w.Freeze))
 	}
 	if l := w.Loaded; l != (Loaded{}) {
 		line("  loaded: {digest: %q, manifest: %q, for: %q}", l.Digest, l.Manifest, l.For)

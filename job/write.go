@@ -50,6 +50,7 @@ func (f File) YAML() []byte {
 	if f.Audit != 0 { // rarely used
 		line("audit: %s", short(f.Audit))
 	}
+	f.Labels.write(line)
 	return b.Bytes()
 }
 
@@ -136,4 +137,13 @@ func quoted(s string) string {
 		panic(err) // a string always encodes
 	}
 	return strings.TrimSuffix(b.String(), "\n")
+}
+
+// quotedList writes texts as a list in one line.
+func quotedList(texts []string) string {
+	list := make([]string, len(texts))
+	for i, text := range texts {
+		list[i] = quoted(text)
+	}
+	return "[" + strings.Join(list, ", ") + "]"
 }

@@ -36,15 +36,8 @@ type clusterStatus struct {
 // Control returns a copy of what the log amounts to.
 func (s *clusterStatus) Control() *api.Control { return s.control.State() }
 
-// Jobs returns all jobs in the order of their submission.
-func (s *clusterStatus) Jobs() []*api.JobStatus {
-	jobs := s.control.Jobs()
-	all := make([]*api.JobStatus, len(jobs))
-	for i, record := range jobs {
-		all[i] = s.StatusOf(record)
-	}
-	return all
-}
+// Jobs returns the records of all jobs in the order of their submission.
+func (s *clusterStatus) Jobs() []*api.JobRecord { return s.control.Jobs() }
 
 // Job returns one job.
 func (s *clusterStatus) Job(id string) (*api.JobStatus, bool) {
@@ -65,7 +58,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		WorkersUsed: maps.Clone(record.WorkersUsed), DigestStep: record.LastDigestStep,
 		SubmittedUnixNanos: record.SubmittedUnixNanos, StartedUnixNanos: record.StartedUnixNanos, EndedUnixNanos: record.EndedUnixNanos,
 		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hexOf(record.Checkpoint.GetSha256()),
-		Digest: hexOf(record.LastDigest), Turn: record.Turn,
+		Digest: hexOf(record.LastDigest), Turn: record.Turn, Tags: record.Tags, Notes: record.Notes,
 		Priority: record.Submit.Priority, Owner: record.Submit.Owner, Sweep: record.Submit.Sweep,
 		Best: record.Best, BestSha256: hexOf(record.BestCheckpoint.GetSha256()), StoppedEarly: record.Standing.GetStopStep() > 0,
 	}

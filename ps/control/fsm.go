@@ -142,6 +142,8 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 		c.paused(b.JobPaused)
 	case *api.Entry_JobResume:
 		c.resume(b.JobResume)
+	case *api.Entry_JobLabel:
+		c.label(b.JobLabel)
 	case *api.Entry_JobFinished:
 		c.finish(b.JobFinished, e.UnixNanos)
 	case *api.Entry_JobCancel:

@@ -1,0 +1,100 @@
+package client
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"convoy/api"
+	"convoy/internal/query"
+)
+
+// Query chooses jobs and their order. The zero value is all jobs in the order of submission.
+// docs/compare.md has the keys and the syntax.
+type Query struct {
+	Where []string // conditions that must all hold: "optimizer.lr>=0.05", "tag=baseline"
+	Sort  []string // keys; "-accuracy" puts the highest first
+	Limit int      // most jobs to return; 0 means all
+}
+
+func (q Query) parse() (*query.Query, error) {
+	parsed, err := query.Parse(q.Where, q.Sort, time.Now())
+	if err != nil {
+		return nil, &Error{codes.InvalidArgument, err.Error()}
+	}
+	return parsed, nil
+}
+
+// Among is Search for jobs that the caller has, in the order of submission.
+func (q Query) Among(all []*api.JobStatus) (jobs []*api.JobStatus, total int, err error) {
+	parsed, err := q.parse()
+	if err != nil {
+		return nil, 0, err
+	}
+	jobs = parsed.Select(all)
+	if total = len(jobs); q.Limit > 0 {
+		jobs = jobs[:min(total, q.Limit)]
+	}
+	return jobs, total, nil
+}
+
+// List returns all jobs in the order in which they were submitted.
+func (c *Client) List(ctx context.Context) ([]*api.JobStatus, error) {
+	jobs, _, err := c.Search(ctx, Query{})
+	return jobs, err
+}
+
+// Search returns the jobs that a query chooses, and their number without its limit. The leader
+// filters and sorts. If it is of a release that cannot, Search fetches all jobs and does it.
+func (c *Client) Search(ctx context.Context, q Query) (jobs []*api.JobStatus, total int, err error) {
+	parsed, err := q.parse()
+	if err != nil {
+		return nil, 0, err
+	}
+	request := &api.ListRequest{Paged: true, Query: &api.JobQuery{Where: parsed.Where(), Sort: q.Sort}}
+	seen := map[string]bool{} // a running job may move to a later page
+	for {
+		request.Query.PageSize = uint32(min(max(0, q.Limit-len(jobs)), math.MaxInt32))
+		page, err := c.listPage(ctx, request)
+		if err != nil {
+			return nil, 0, err
+		}
+		if !page.GetQueried() {
+			return c.searchHere(ctx, q, page)
+		}
+		for _, j := range page.GetJobs() {
+			if !seen[j.GetJob()] {
+				jobs, seen[j.GetJob()] = append(jobs, j), true
+			}
+		}
+		total = max(total, int(page.GetTotal()), len(jobs))
+		switch request.PageToken = page.GetNextPageToken(); {
+		case request.PageToken == "":
+			return jobs, len(jobs), nil
+		case q.Limit > 0 && len(jobs) >= q.Limit:
+			return jobs, total, nil
+		}
+	}
+}
+
+// searchHere continues after a leader has ignored a query and sent the first page of all jobs.
+func (c *Client) searchHere(ctx context.Context, q Query, page *api.ListResponse) (jobs []*api.JobStatus, total int, err error) {
+	all := page.GetJobs()
+	for page.GetMore() && len(page.GetJobs()) > 0 {
+		if page, err = c.listPage(ctx, &api.ListRequest{Paged: true, After: all[len(all)-1].GetJob()}); err != nil {
+			return nil, 0, err
+		}
+		all = append(all, page.GetJobs()...)
+	}
+	return q.Among(all)
+}
+
+func (c *Client) listPage(ctx context.Context, request *api.ListRequest) (page *api.ListResponse, err error) {
+	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs api.JobsClient) (err error) {
+		page, err = jobs.List(ctx, request)
+		return err
+	})
+	return page, err
+}

@@ -1,0 +1,111 @@
+package query
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"convoy/api"
+)
+
+// Page is a part of a query's result.
+type Page struct {
+	Records []*api.JobRecord
+	Total   int // jobs that meet the conditions; only the first page has it
+
+	places []place // of Records, and of the next job if there is one
+}
+
+// Page returns up to size records that follow a token, or the first ones if it is empty.
+// records are in the order of their numbers. The memory that it takes depends only on size.
+func (q *Query) Page(records []*api.JobRecord, statusOf func(*api.JobRecord) *api.JobStatus, token string, size int) (Page, error) {
+	if token == "" {
+		return q.pageAfter(records, statusOf, nil, size), nil
+	}
+	var after place
+	b, err := base64.RawURLEncoding.DecodeString(token)
+	if err != nil || json.Unmarshal(b, &after) != nil || len(after.Values) != len(q.order) {
+		return Page{}, errors.New("the page token is not of this query: start again without one")
+	}
+	return q.pageAfter(q.remaining(records, after), statusOf, &after, size), nil
+}
+
+// remaining drops the records of earlier pages, if their numbers tell which those are.
+func (q *Query) remaining(records []*api.JobRecord, after place) []*api.JobRecord {
+	if len(q.order) > 0 {
+		return records
+	}
+	i, _ := slices.BinarySearchFunc(records, after.Number, func(r *api.JobRecord, n uint64) int { return cmp.Compare(r.Number, n) })
+	if q.backward {
+		return records[:i]
+	}
+	return records[i:]
+}
+
+func (q *Query) pageAfter(records []*api.JobRecord, statusOf func(*api.JobRecord) *api.JobStatus, after *place, size int) (page Page) {
+	walk := slices.All(records)
+	if q.backward {
+		walk = slices.Backward(records)
+	}
+	counting := after == nil && len(q.where) > 0
+	if after == nil && !counting {
+		page.Total = len(records)
+	}
+	first := shortlist{compare: q.compare, size: size + 1}
+	for _, r := range walk {
+		p, ok := q.placeOf(subject{r, statusOf})
+		if !ok || after != nil && q.compare(p, *after) <= 0 {
+			continue
+		}
+		if first.offer(p); counting {
+			page.Total++
+		} else if len(q.order) == 0 && len(first.places) > size {
+			break
+		}
+	}
+	first.trim()
+	page.places = first.places
+	for _, p := range page.places[:min(size, len(page.places))] {
+		page.Records = append(page.Records, p.record)
+	}
+	return page
+}
+
+// TokenAfter returns the token of the page that follows the first n records, "" if no job
+// follows. n is at least 1 unless the page is empty.
+func (p Page) TokenAfter(n int) string {
+	if n >= len(p.places) {
+		return ""
+	}
+	b, err := json.Marshal(p.places[n-1])
+	if err != nil {
+		panic(err) // values are finite
+	}
+	return base64.RawURLEncoding.EncodeToString(b)
+}
+
+// shortlist keeps the first of the places that it is offered, and at most as many others.
+type shortlist struct {
+	compare func(a, b place) int
+	size    int
+	places  []place
+	full    bool // the first size places are sorted
+}
+
+func (s *shortlist) offer(p place) {
+	if s.full && s.compare(p, s.places[s.size-1]) > 0 {
+		return
+	}
+	if s.places = append(s.places, p); len(s.places) == 2*s.size {
+		s.trim()
+	}
+}
+
+func (s *shortlist) trim() {
+	slices.SortFunc(s.places, s.compare)
+	if len(s.places) >= s.size {
+		s.places, s.full = s.places[:s.size], true
+	}
+}

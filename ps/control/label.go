@@ -1,0 +1,20 @@
+package control
+
+import (
+	"convoy/api"
+	"convoy/job"
+)
+
+// label changes a job's tags and notes. The leader has checked them, but two entries may
+// together exceed the number of tags.
+func (c *FSM) label(l *api.JobLabel) {
+	r := c.jobs.draft(l.Job)
+	if r == nil {
+		return
+	}
+	labels := job.Labels{Tags: r.Tags, Notes: r.Notes}.With(l.Add, l.Remove, l.Notes)
+	if len(labels.Tags) <= job.MaxTags {
+		r.Tags, r.Notes = labels.Tags, labels.Notes
+		c.jobs.put(r)
+	}
+}
