@@ -776,11 +776,13 @@ func (x *Needs) GetBlocks() uint32 {
 }
 
 // JobAdmit makes a queued job active: each replica keeps its state in memory.
-// It applies only if the job was admitted so often before.
+// It applies only if the job was admitted so often before, and if all active
+// jobs then fit into room, which is in bytes.
 type JobAdmit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Admissions    uint64                 `protobuf:"varint,2,opt,name=admissions,proto3" json:"admissions,omitempty"`
+	Room          uint64                 `protobuf:"varint,3,opt,name=room,proto3" json:"room,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -825,6 +827,13 @@ func (x *JobAdmit) GetJob() string {
 func (x *JobAdmit) GetAdmissions() uint64 {
 	if x != nil {
 		return x.Admissions
+	}
+	return 0
+}
+
+func (x *JobAdmit) GetRoom() uint64 {
+	if x != nil {
+		return x.Room
 	}
 	return 0
 }
@@ -2964,12 +2973,13 @@ const file_log_proto_rawDesc = "" +
 	"\x05Needs\x12 \n" +
 	"\vcoordinator\x18\x01 \x01(\x04R\vcoordinator\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\x04R\x06worker\x12\x16\n" +
-	"\x06blocks\x18\x03 \x01(\rR\x06blocks\"<\n" +
+	"\x06blocks\x18\x03 \x01(\rR\x06blocks\"P\n" +
 	"\bJobAdmit\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1e\n" +
 	"\n" +
 	"admissions\x18\x02 \x01(\x04R\n" +
-	"admissions\"<\n" +
+	"admissions\x12\x12\n" +
+	"\x04room\x18\x03 \x01(\x04R\x04room\"<\n" +
 	"\bJobYield\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1e\n" +
 	"\n" +

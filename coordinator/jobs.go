@@ -150,6 +150,8 @@ func (s *Server) propose(ctx context.Context, e *api.Entry) error {
 		return nil
 	case ctx.Err() != nil:
 		return status.FromContextError(ctx.Err()).Err()
+	case status.Code(err) == codes.FailedPrecondition:
+		return err
 	case errors.Is(err, raftnode.ErrNotLeader), !s.replica.IsLeader():
 		return errLeaderMoved
 	}

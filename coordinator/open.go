@@ -29,6 +29,7 @@ func openReplica(cfg Config, raftListener net.Listener, p *connections) (replica
 		Zeros:       models.ZerosFor,
 		Fits:        cfg.fits,
 		Memory:      host.Memory(),
+		IdleMemory:  models.ProcessBytes,
 		OneJob:      cfg.InProcess,
 		Metrics:     cfg.Metrics,
 		Log:         cfg.Log,

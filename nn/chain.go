@@ -250,6 +250,9 @@ func (c *chain) traits() traits {
 func (c *chain) forward(r *run, x, y kernels.Maps) {
 	last := len(c.links) - 1
 	for i := range c.links {
+		if c.depth == 0 && r.abandoned() {
+			return
+		}
 		l := &c.links[i]
 		l.x = x
 		switch {
@@ -281,6 +284,9 @@ func (c *chain) backward(r *run, _, _, gy, gx kernels.Maps, add bool) {
 		kernels.CopyMaps(r.pool, r.n*out.pixels(), out.C, window, gy)
 	}
 	for i := len(c.links) - 1; i >= c.first; i-- {
+		if c.depth == 0 && r.abandoned() {
+			return
+		}
 		l := &c.links[i]
 		to, adds := kernels.Maps{}, false
 		switch {

@@ -80,6 +80,7 @@ type run struct {
 	labels      []int32                                     // in training
 	losses      []float64                                   // in training, of the examples
 	observe     func(layer string, s Shape, y kernels.Maps) // sees every output, or nil
+	done        <-chan struct{}                             // see AbandonWhen
 
 	packers   []packer
 	gradients [][2][]float32 // by depth of the chain and side
@@ -94,6 +95,15 @@ func (r *run) microBatches() []int {
 	}
 	r.whole[1] = r.n
 	return r.whole[:]
+}
+
+func (r *run) abandoned() bool {
+	select {
+	case <-r.done:
+		return true
+	default:
+		return false
+	}
 }
 
 // pack packs the weights of all operators.
@@ -150,6 +160,10 @@ func (n *Net) NewPass(pool *kernels.Pool) *Pass {
 	piece := max(1, min(evaluationPiece, evaluationBytes/max(1, activations)))
 	return &Pass{net: n, op: op, piece: piece, run: run{pool: pool, packers: b.packers, gradients: make([][2][]float32, len(b.sides))}}
 }
+
+// AbandonWhen makes p skip all further layers once done is closed. From then on its results
+// mean nothing. Call it before p computes.
+func (p *Pass) AbandonWhen(done <-chan struct{}) { p.run.done = done }
 
 // Gradient returns the sums over the node's examples and overwrites grad with the sum of
 // their gradients, not divided by their number. It adds up each micro-batch, then adds

@@ -48,6 +48,9 @@ func (p *Pass) small() bool { return p.net.params <= splitParams }
 func (p *Pass) parts() *split {
 	if p.split == nil {
 		p.split = newSplit(p.net, p.run.pool.Threads())
+		for _, part := range p.split.passes {
+			part.AbandonWhen(p.run.done)
+		}
 	}
 	return p.split
 }

@@ -51,7 +51,7 @@ func (r *Replica) nameCluster(ctx context.Context) {
 	if r.control.UID() != "" {
 		return
 	}
-	entry := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: rand.Text()}}}
+	entry := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: rand.Text(), Version: control.Version}}}
 	if err := r.leadership.Propose(ctx, entry); err != nil && ctx.Err() == nil {
 		r.cfg.Log.Debug("the next leader names the cluster", zap.Error(err))
 	}
@@ -89,27 +89,10 @@ func (r *Replica) receive(m bus.Message) {
 			r.takeForeign(m)
 			return
 		}
-		err := error(bus.OtherJob)
-		if h := m.GetHello(); h != nil {
-			err = r.takeHello(m, h)
-		} else if m.GetPartial() != nil {
-			r.fleet.heard(m.From)
-		}
-		if !r.jobs.receive(m) && err != nil {
+		if err := r.jobs.receive(m); err != nil {
 			r.messenger.refused(m.Refuse(err))
 		}
 	})
-}
-
-// takeHello keeps the fleet, and releases workers whose job has ended.
-func (r *Replica) takeHello(m bus.Message, h *api.Hello) error {
-	if err := r.fleet.hello(m, h); err != nil {
-		return err
-	}
-	if role := r.leadership.role; role.Leading && r.jobs.running() == "" && m.Job != "" && !h.Leaving {
-		r.fleet.release(m.From, h, role.Term)
-	}
-	return nil
 }
 
 // takeForeign notes a message that is not from this cluster.
@@ -127,18 +110,13 @@ func (r *Replica) takeForeign(m bus.Message) {
 func (r *Replica) tick() {
 	r.jobs.tick()
 	r.leadership.handOverWithoutNATS()
-	r.jobs.promote(r.membership)
-	if r.jobs.running() == "" {
-		r.jobs.follow()
-	}
+	r.membership.promote(r.jobs)
 	r.fleet.watch(r.jobs.handedOver)
 	if r.leadership.role.Leading {
 		r.fleet.logLost(r.jobs.logLost)
 	}
 	if r.news.unread {
-		now := r.jobs.progress()
-		r.cfg.Metrics.Planned.Set(float64(now.workers))
-		r.clusterStatus.progress.Store(now)
+		r.clusterStatus.activity.Store(r.jobs.activity())
 		r.news.publish()
 	}
 }

@@ -19,11 +19,9 @@ import (
 // fleet knows the workers: those that NATS brings hellos of, those that fell silent, and
 // those that can only report a problem over gRPC. The loop owns it.
 type fleet struct {
-	replica, cluster string
-	clock            func() time.Duration
-	messenger        *messenger
-	news             *news
-	log              *zap.Logger
+	clock func() time.Duration
+	news  *news
+	log   *zap.Logger
 
 	workers     protocol.Workers    // by name
 	quarantined protocol.Quarantine // workers that compute wrongly, by name
@@ -55,9 +53,9 @@ const (
 	maxShown  = 256              // of the reports and of the lost: anybody can send some
 )
 
-func newFleet(replica, cluster string, clock func() time.Duration, m *messenger, n *news, log *zap.Logger) *fleet {
+func newFleet(clock func() time.Duration, n *news, log *zap.Logger) *fleet {
 	return &fleet{
-		replica: replica, cluster: cluster, clock: clock, messenger: m, news: n, log: log,
+		clock: clock, news: n, log: log,
 		workers: protocol.Workers{}, quarantined: protocol.Quarantine{},
 		reports: map[string]*report{}, lost: map[string]*lost{},
 	}
@@ -88,15 +86,6 @@ func (f *fleet) heard(worker string) {
 	if w := f.workers[worker]; w != nil {
 		w.At = f.clock()
 	}
-}
-
-// release tells a worker that its job has ended.
-func (f *fleet) release(worker string, h *api.Hello, term uint64) {
-	f.plans++
-	f.messenger.publish(bus.WorkerIn(f.cluster, worker), bus.Message{Envelope: &api.Envelope{
-		Term: term, From: f.replica,
-		Body: &api.Envelope_Plan{Plan: &api.Plan{Version: f.plans, Leader: f.replica, Incarnation: h.Incarnation}},
-	}})
 }
 
 // report notes a problem of a worker that its hellos do not show.
@@ -162,12 +151,12 @@ func (f *fleet) watch(blocks func(worker string) string) {
 
 // logLost writes down the losses that no log has yet. A new leader also writes down those
 // that it noticed before it led.
-func (f *fleet) logLost(log func(text string)) {
+func (f *fleet) logLost(log func(worker, text string)) {
 	now := f.clock()
 	for _, name := range slices.Sorted(maps.Keys(f.lost)) {
 		if l := f.lost[name]; !l.logged {
 			l.logged = true
-			log(fmt.Sprintf("worker %s is lost: last heard %v ago; %s", name, (now - l.at).Round(100*time.Millisecond), l.blocks))
+			log(name, fmt.Sprintf("worker %s is lost: last heard %v ago; %s", name, (now-l.at).Round(100*time.Millisecond), l.blocks))
 		}
 	}
 }

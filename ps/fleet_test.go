@@ -17,7 +17,7 @@ import (
 // logged once, with who has its micro-batches, until it is heard again.
 func TestAWorkerIsLostAndComesBack(t *testing.T) {
 	now := time.Duration(0)
-	f := newFleet("r1", "toy", func() time.Duration { return now }, nil, newNews(), zap.NewNop())
+	f := newFleet(func() time.Duration { return now }, newNews(), zap.NewNop())
 	hello := func() {
 		t.Helper()
 		if err := f.hello(bus.Message{Envelope: &api.Envelope{From: "w1"}}, &api.Hello{ArithmeticVersion: job.ArithmeticVersion}); err != nil {
@@ -36,7 +36,7 @@ func TestAWorkerIsLostAndComesBack(t *testing.T) {
 	pass := func(d time.Duration) {
 		for end := now + d; now < end; now += 100 * time.Millisecond {
 			f.watch(func(string) string { return "w2 has its share" })
-			f.logLost(func(text string) { logged = append(logged, text) })
+			f.logLost(func(_, text string) { logged = append(logged, text) })
 		}
 	}
 	hello()
@@ -59,7 +59,7 @@ func TestAWorkerIsLostAndComesBack(t *testing.T) {
 
 // TestReportsAreLimited: callers can neither fill the memory nor the status with workers.
 func TestReportsAreLimited(t *testing.T) {
-	f := newFleet("r1", "toy", func() time.Duration { return 0 }, nil, newNews(), zap.NewNop())
+	f := newFleet(func() time.Duration { return 0 }, newNews(), zap.NewNop())
 	for i := range 2 * maxShown {
 		f.report(fmt.Sprint("w", i), "one", "NATS is silent")
 	}

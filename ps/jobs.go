@@ -3,50 +3,66 @@ package ps
 import (
 	"context"
 	"fmt"
-	"math"
+	"maps"
+	"slices"
 	"time"
-
-	"go.uber.org/zap"
 
 	"convoy/api"
 	"convoy/internal/bus"
-	"convoy/job"
 	"convoy/ps/control"
 	"convoy/ps/protocol"
-	"convoy/ps/wire"
 )
 
-// jobs runs the shell of the job that the cluster works on, if this replica can take part
-// in it. The loop owns it.
+// jobs runs a shell for each active job in which this replica can take part, and the
+// dispatcher that gives them workers. The loop owns it.
 type jobs struct {
 	shellConfig
 	control    *control.FSM
 	leadership *leadership
 	replays    func(applied uint64) bool // whether the log had later commands at the start
 
-	shell   *jobShell // nil without an active job
-	applied uint64    // the last entry that the control FSM has applied
-	retryAt time.Time // a job that could not be started is not tried before
-	noRoom  struct{ job, why string }
+	dispatcher *protocol.Dispatcher
+	shells     map[string]*jobShell
+	setbacks   map[string]setback // of active jobs that could not be started here
+	applied    uint64             // the last entry that the control FSM has applied
+	survey     survey
 }
 
-// follow starts the active job's shell, tells it what the log has of the job, or stops it.
+func newJobs(cfg shellConfig, fsm *control.FSM, l *leadership, replays func(uint64) bool) *jobs {
+	j := &jobs{shellConfig: cfg, control: fsm, leadership: l, replays: replays, shells: map[string]*jobShell{}, setbacks: map[string]setback{}}
+	j.dispatcher = protocol.NewDispatcher(protocol.DispatcherConfig{
+		Cluster: j.cfg.Cluster, Self: j.cfg.ID, Quarantined: j.fleet.quarantined, Plans: &j.fleet.plans, Log: fsm, Machine: j.machine,
+	})
+	j.setRoom(nil)
+	return j
+}
+
+// follow starts the shells of active jobs, tells them what the log has, and stops the others.
 // A replica that was restarted first applies its whole log. Until then the jobs are as they
 // once were, and files that they name may have been removed.
 func (j *jobs) follow() {
 	if j.replays(j.applied) {
 		return
 	}
-	record := firstActive(j.control)
-	if j.shell != nil && (record == nil || j.shell.id() != record.Submit.Job) {
-		j.set(nil)
+	changed := false
+	for id := range j.shells {
+		if !j.control.Job(id).GetActive() {
+			j.stop(id)
+			changed = true
+		}
 	}
-	switch {
-	case record == nil || time.Now().Before(j.retryAt):
-	case j.shell == nil:
-		j.start(record)
-	default:
-		j.shell.step(protocol.Recorded{Job: record})
+	maps.DeleteFunc(j.setbacks, func(id string, _ setback) bool { return !j.control.Job(id).GetActive() })
+	for _, record := range j.control.Active() {
+		switch s := j.shells[record.Submit.Job]; {
+		case s == nil && time.Now().After(j.setbacks[record.Submit.Job].retryAt):
+			j.start(record)
+			changed = true
+		case s != nil && s.record != record:
+			s.step(protocol.Recorded{Job: record})
+		}
+	}
+	if changed {
+		j.dispatch(protocol.JobsChanged{})
 	}
 }
 
@@ -60,197 +76,142 @@ func (j *jobs) start(record *api.JobRecord) {
 		j.unable(record.Submit.Job, err)
 		return
 	}
-	j.set(s)
+	j.shells[s.id()] = s
+	s.lead(j.leadership.role)
 }
 
-// set replaces the shell; nil only stops the one that runs.
-func (j *jobs) set(s *jobShell) {
-	if j.shell != nil {
-		j.shell.close()
+func (j *jobs) stop(id string) {
+	if s := j.shells[id]; s != nil {
+		s.close()
+		delete(j.shells, id)
+		j.news.note()
 	}
-	j.shell = s
-	j.news.note()
-	if s != nil {
-		s.lead(j.leadership.role)
+}
+
+func (j *jobs) stopAll() {
+	for id := range j.shells {
+		j.stop(id)
 	}
 }
 
 // find returns the shell of a job, nil if it does not run here.
-func (j *jobs) find(id string) *jobShell {
-	if j.shell == nil || j.shell.id() != id {
-		return nil
+func (j *jobs) find(id string) *jobShell { return j.shells[id] }
+
+func (j *jobs) machine(id string) *protocol.Machine {
+	if s := j.shells[id]; s != nil {
+		return s.machine
 	}
-	return j.shell
+	return nil
 }
 
-// running returns the id of the job that runs here, "" for none.
-func (j *jobs) running() string {
-	if j.shell == nil {
-		return ""
+// dispatch gives the dispatcher an event and carries out its actions.
+func (j *jobs) dispatch(ev protocol.Event) {
+	for _, a := range j.dispatcher.Step(j.clock(), ev) {
+		switch a := a.(type) {
+		case protocol.Tell:
+			if s := j.shells[a.Job]; s != nil {
+				s.step(a.Event)
+			}
+		case protocol.Send:
+			j.messenger.publish(a.Subject, a.Message)
+		case protocol.Propose:
+			j.loop.task(func(ctx context.Context) { _ = j.propose(ctx, a.Entry) }) // it is repeated until it applies
+		default:
+			panic(fmt.Sprintf("ps: unknown action %T", a))
+		}
 	}
-	return j.shell.id()
 }
 
 // lead tells the jobs who leads.
 func (j *jobs) lead() {
-	if j.shell != nil {
-		j.shell.lead(j.leadership.role)
+	for _, s := range j.shells {
+		s.lead(j.leadership.role)
 	}
+	j.dispatch(roleEvent(j.leadership.role))
 }
 
 // membersChanged tells the jobs by whom they count.
 func (j *jobs) membersChanged() {
-	if j.shell != nil {
-		voters, joining := j.members.byVote()
-		j.shell.step(protocol.Membership{Voters: voters, Joining: joining})
+	voters, joining := j.members.byVote()
+	for _, s := range j.shells {
+		s.step(protocol.Membership{Voters: voters, Joining: joining})
 	}
 }
 
-// receive hands a message to the jobs, which refuse what is not for them. It returns false
-// if none runs.
-func (j *jobs) receive(m bus.Message) bool {
-	if j.shell == nil {
-		return false
+// receive hands a message to its job, or says why it is of no use.
+func (j *jobs) receive(m bus.Message) error {
+	if h := m.GetHello(); h != nil {
+		err := j.fleet.hello(m, h)
+		if err == nil {
+			j.dispatch(protocol.Received{Message: m})
+		}
+		return err
 	}
-	j.shell.step(protocol.Received{Message: m})
-	return true
+	if m.GetPartial() != nil {
+		j.fleet.heard(m.From)
+	}
+	s := j.shells[m.Job]
+	if s == nil {
+		return bus.OtherJob
+	}
+	s.step(protocol.Received{Message: m})
+	return nil
 }
 
 func (j *jobs) tick() {
-	if j.shell != nil {
-		j.shell.step(protocol.Tick{Received: j.messenger.mesh.Stats().ReceivedBytes})
+	for id, s := range j.shells {
+		s.step(protocol.Tick{Received: j.messenger.received(id)})
 	}
+	j.follow()
+	j.dispatch(protocol.Tick{})
+	j.surveyMembers()
 }
 
-// progress returns how far the job is that runs here.
-func (j *jobs) progress() *progress {
-	if j.shell == nil {
-		return &progress{}
+// held returns the states that are here, by job.
+func (j *jobs) held() map[string]uint64 {
+	steps := map[string]uint64{}
+	for id, s := range j.shells {
+		if k := s.keeper(); k != nil {
+			steps[id] = uint64(k.Step())
+		}
 	}
-	return j.shell.progress()
+	return steps
 }
 
 // lacks says which state this replica must still get before it may vote, "" for none.
 func (j *jobs) lacks() string {
-	if j.shell == nil || j.shell.keeper() != nil {
-		return ""
+	for _, id := range slices.Sorted(maps.Keys(j.shells)) {
+		if j.shells[id].keeper() == nil {
+			return "a state of job " + id
+		}
 	}
-	return "a state of job " + j.shell.id()
-}
-
-// promote gives joining replicas a vote once they are as far as this leader.
-func (j *jobs) promote(m *membership) {
-	switch {
-	case j.shell == nil:
-		m.promote("", 0)
-	case j.shell.keeper() != nil:
-		m.promote(j.shell.id(), j.shell.held())
-	}
+	return ""
 }
 
 // assigned returns the micro-batches [low, high) of a worker, and how long its results have
 // waited for those of others.
 func (j *jobs) assigned(worker string) (low, high int, waited time.Duration) {
-	if j.shell == nil {
-		return 0, 0, 0
+	if m := j.machine(j.dispatcher.JobOf(worker)); m != nil {
+		return m.Assigned(worker)
 	}
-	return j.shell.machine.Assigned(worker)
+	return 0, 0, 0
 }
 
 // handedOver says who has the micro-batches of a lost worker.
 func (j *jobs) handedOver(worker string) string {
-	if j.shell == nil {
-		return "it had no share of a job"
+	if m := j.machine(j.dispatcher.JobOf(worker)); m != nil {
+		return m.ReassignedTo(worker)
 	}
-	return j.shell.machine.ReassignedTo(worker)
+	return "it had no share of a job"
 }
 
-// logLost writes a worker's loss into the job's log, or without a job into the process's.
-func (j *jobs) logLost(text string) {
-	if j.shell == nil {
+// logLost writes a worker's loss into its job's log, or without a job into the process's.
+func (j *jobs) logLost(worker, text string) {
+	if id := j.dispatcher.JobOf(worker); id != "" {
+		j.journal.write(id, text)
+	} else {
 		j.log.Warn(text)
-		return
 	}
-	j.journal.write(j.shell.id(), text)
-}
-
-// unable stops a job that this replica cannot run, and schedules a retry. Another replica
-// then leads the job. If there is none, the job fails.
-func (j *jobs) unable(id string, err error) {
-	if j.find(id) != nil {
-		j.set(nil)
-	}
-	j.journal.write(id, fmt.Sprintf("replica %s cannot take part: %v", j.cfg.ID, err))
-	j.retryAt = time.Now().Add(handOverPause)
-	switch {
-	case !j.leadership.role.Leading:
-	case len(j.members.otherVoters()) > 0:
-		j.loop.task(func(context.Context) { j.leadership.handOver() })
-	default:
-		j.loop.task(func(ctx context.Context) { j.recordFailure(ctx, id, err) })
-	}
-}
-
-func (j *jobs) recordFailure(ctx context.Context, id string, reason error) {
-	failed := &api.Entry{Body: &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: id, Reason: reason.Error()}}}
-	if err := j.leadership.Propose(ctx, failed); err != nil {
-		j.log.Error("failure not recorded", zap.String("job", id), zap.Error(err))
-	}
-}
-
-// fits returns an error if this process has no memory for the job's state. The need is an
-// estimate, and the job may have run here under another one. So fits only refuses a job
-// that is far too large.
-func (j *jobs) fits(record *api.JobRecord) error {
-	recipe, err := job.ParseRecipe(record.Submit.Recipe)
-	if err != nil || j.cfg.Fits == nil || j.cfg.Fits(recipe, j.cfg.ID, generous(j.cfg.Memory)) == nil {
-		return nil // newJobShell says what is wrong with a recipe
-	}
-	return j.cfg.Fits(recipe, j.cfg.ID, j.cfg.Memory)
-}
-
-func generous(memory int64) int64 { return min(memory, math.MaxInt64/2) / 4 * 5 }
-
-// tooLarge handles a job that does not fit into this process. A replica for one job ends. A
-// leader hands over if a majority has room for the job. Otherwise the job fails, and the
-// next one gets its turn.
-func (j *jobs) tooLarge(record *api.JobRecord, reason error) {
-	id := record.Submit.Job
-	if j.cfg.OneJob {
-		j.failed(fmt.Errorf("job %s: %w", id, reason))
-		return
-	}
-	if j.noRoom.job != id {
-		j.noRoom.job, j.noRoom.why = id, "takes no part in the job: "+reason.Error()
-		j.journal.write(id, "replica "+j.cfg.ID+" cannot take part: "+reason.Error())
-	}
-	if !j.leadership.role.Leading {
-		j.retryAt = time.Now().Add(wire.TickEvery) // it may lead at any time
-		return
-	}
-	j.retryAt = time.Now().Add(handOverPause)
-	j.loop.task(func(ctx context.Context) {
-		recipe, err := job.ParseRecipe(record.Submit.Recipe)
-		voters, room := j.members.otherVoters(), 0
-		for i, answer := range j.members.askAll(ctx, voters, &api.HeldRequest{}) {
-			if err == nil && answer != nil && j.cfg.Fits(recipe, voters[i].ID, generous(int64(answer.Memory))) == nil {
-				room++
-			}
-		}
-		if room > (len(voters)+1)/2 {
-			j.leadership.handOver()
-			return
-		}
-		j.recordFailure(ctx, id, reason)
-	})
-}
-
-// problem says why this replica takes no part in the active job, "" if it does.
-func (j *jobs) problem() string {
-	if active := firstActive(j.control); active != nil && active.Submit.Job == j.noRoom.job {
-		return j.noRoom.why
-	}
-	return ""
 }
 
 // turning is the line of a job's log about the end of its work, for good or for a while. It
@@ -268,16 +229,12 @@ func turning(r *api.JobRecord) string {
 	case api.Phase_PHASE_PAUSED:
 		return fmt.Sprintf("paused after %d committed steps", r.Committed)
 	case api.Phase_PHASE_QUEUED:
-		if r.Turn > 0 {
+		if r.RestStep > 0 {
+			return fmt.Sprintf("back in the queue after %d committed steps", r.Committed)
+		}
+		if r.Turn > 0 && !r.Active {
 			return "resumed: it goes on when its turn comes"
 		}
 	}
 	return ""
-}
-
-func firstActive(c *control.FSM) *api.JobRecord {
-	if active := c.Active(); len(active) > 0 {
-		return active[0]
-	}
-	return nil
 }

@@ -85,7 +85,7 @@ func newJobShell(cfg shellConfig, record *api.JobRecord, unable func(job string,
 	s.machine = protocol.NewMachine(protocol.MachineConfig{
 		Cluster: s.cfg.Cluster, Self: s.cfg.ID, Voters: voters, Joining: joining,
 		ChunkFloats: s.cfg.ChunkFloats, Silence: s.cfg.Silence,
-		Quarantined: s.fleet.quarantined, Plans: &s.fleet.plans, Workers: s.fleet.workers,
+		Quarantined: s.fleet.quarantined, Plans: &s.fleet.plans,
 		Recorded: func(t int) (digest.Sum, bool) { c, ok := s.known[t]; return c, ok },
 	}, s.job, record)
 	s.leave, err = s.cfg.Carrier.Subscribe(bus.Gradients(s.cfg.Cluster, s.job.ID), s.receive)
@@ -106,7 +106,7 @@ func (s *jobShell) close() {
 	s.closed = true
 	s.stop()
 	s.drop()
-	s.messenger.connect(nil)
+	s.messenger.connect(s.id(), nil)
 	s.loop.task(func(context.Context) { s.leave() })
 }
 
@@ -127,11 +127,14 @@ func (s *jobShell) lead(role raftnode.Role) {
 		record := s.record
 		s.loop.task(func(context.Context) { s.prepare(record) })
 	}
+	s.step(roleEvent(role))
+}
+
+func roleEvent(role raftnode.Role) protocol.Event {
 	if role.Leading {
-		s.step(protocol.Leading{Term: role.Term})
-	} else {
-		s.step(protocol.Following{Term: role.Term, Leader: role.Leader})
+		return protocol.Leading{Term: role.Term}
 	}
+	return protocol.Following{Term: role.Term, Leader: role.Leader}
 }
 
 // step gives the machine an event and carries out its actions.
@@ -193,7 +196,7 @@ func (s *jobShell) carryOut(a protocol.Action) {
 	case protocol.Send:
 		s.send(a)
 	case protocol.Connect:
-		s.messenger.connect(a.Peers)
+		s.messenger.connect(s.id(), a.Peers)
 	case protocol.Note:
 		s.journal.write(s.id(), a.Text)
 	case bus.Refused:

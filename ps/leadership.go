@@ -15,6 +15,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/metrics"
+	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )
 
@@ -25,8 +26,8 @@ type leadership struct {
 	node    *raftnode.Node
 	members *members
 	news    *news
-	active  func() *api.JobRecord // the job that the cluster works on, nil without one
-	nats    func() bool           // whether NATS is connected
+	control *control.FSM
+	nats    func() bool // whether NATS is connected
 	metrics *metrics.Replica
 	log     *zap.Logger
 
@@ -71,6 +72,11 @@ func (l *leadership) IsLeader() bool { return l.known.Load().Leading }
 func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 	if !l.IsLeader() {
 		return raftnode.ErrNotLeader
+	}
+	if control.NeedsUpgrade(e) {
+		if err := l.awaitUpgrade(ctx); err != nil {
+			return err
+		}
 	}
 	e.UnixNanos = time.Now().UnixNano()
 	b, err := proto.Marshal(e)
@@ -178,8 +184,8 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 }
 
 // successor returns the voter id if it can lead at once, or with "" the one that is
-// furthest. Such a voter answers, is connected to NATS, and holds a state of the active
-// job.
+// furthest. Such a voter answers, is connected to NATS, and holds a state of the oldest
+// active job.
 func (l *leadership) successor(ctx context.Context, id string) (raftnode.Member, error) {
 	candidates := l.members.otherVoters()
 	if id != "" {
@@ -192,7 +198,7 @@ func (l *leadership) successor(ctx context.Context, id string) (raftnode.Member,
 		}
 		candidates = []raftnode.Member{m}
 	}
-	req := &api.HeldRequest{Job: l.active().GetSubmit().GetJob()}
+	req := &api.HeldRequest{Job: oldestActive(l.control)}
 	best, bestStep := raftnode.Member{}, int64(-1)
 	var why []string
 	for i, answer := range l.members.askAll(ctx, candidates, req) {

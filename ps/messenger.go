@@ -2,6 +2,8 @@ package ps
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -22,7 +24,8 @@ type messenger struct {
 	metrics          *metrics.Replica
 	log              *zap.Logger
 
-	foreignAt time.Duration // when another cluster of this name was last heard, 0 for never; the loop's own
+	peers     map[string][]mesh.Peer // by job; the loop's own
+	foreignAt time.Duration          // when another cluster of this name was last heard, 0 for never; the loop's own
 }
 
 // subscribe listens to messages to this replica, and to the hellos of workers. Each job's
@@ -47,7 +50,17 @@ func (m *messenger) publish(subject string, msg bus.Message) {
 	}
 }
 
-func (m *messenger) connect(peers []mesh.Peer) { m.mesh.Connect(m.uid(), peers) }
+// connect replaces the direct connections of one job.
+func (m *messenger) connect(job string, peers []mesh.Peer) {
+	if m.peers[job] = peers; len(peers) == 0 {
+		delete(m.peers, job)
+	}
+	m.mesh.Connect(m.uid(), slices.Concat(slices.Collect(maps.Values(m.peers))...))
+}
+
+// received counts the bytes from a job's direct connections. Those of other jobs must not make
+// a stalled job look busy.
+func (m *messenger) received(job string) uint64 { return m.mesh.ReceivedFrom(m.peers[job]) }
 
 // refused counts a message that is of no use.
 func (m *messenger) refused(r bus.Refused) {

@@ -1,6 +1,7 @@
 package ps
 
 import (
+	"cmp"
 	"time"
 
 	"convoy/api"
@@ -8,9 +9,30 @@ import (
 	"convoy/ps/protocol"
 )
 
+// activity is what this replica knows of its jobs beyond the log.
+type activity struct {
+	jobs  map[string]*progress
+	waits map[string]string // why jobs get no workers
+}
+
+// activity also sets the metrics of the jobs.
+func (j *jobs) activity() *activity {
+	a := &activity{jobs: map[string]*progress{}, waits: j.dispatcher.Waits()}
+	planned, lag := 0, 0
+	for id, s := range j.shells {
+		p := s.progress()
+		a.jobs[id], p.waiting = p, cmp.Or(a.waits[id], p.waiting)
+		planned, lag = planned+p.workers, max(lag, p.step-int(s.record.Committed))
+	}
+	j.metrics.Planned.Set(float64(planned))
+	j.metrics.Lag.Set(float64(lag))
+	j.metrics.Active.Set(float64(len(j.shells)))
+	j.metrics.Queued.Set(float64(j.control.Queued()))
+	return a
+}
+
 // progress is how far a job is on this replica. The log follows behind it.
 type progress struct {
-	job             string
 	step            int
 	figures         protocol.Figures
 	workers         int    // in the plan
@@ -21,7 +43,7 @@ type progress struct {
 
 // progress returns how far the job is. It runs in the loop.
 func (s *jobShell) progress() *progress {
-	p := &progress{job: s.id(), sums: s.machine.Sums(), scaling: s.machine.Scaling()}
+	p := &progress{sums: s.machine.Sums(), scaling: s.machine.Scaling()}
 	if k := s.keeper(); k != nil {
 		p.step, p.figures = k.Step(), s.machine.Figures()
 		p.imagesPerSecond = s.speed.add(time.Now(), imagesBefore(s.job.Sequence, k.Step()))
@@ -29,7 +51,6 @@ func (s *jobShell) progress() *progress {
 	if p.workers, p.waiting = s.machine.Planned(); p.workers == 0 && p.waiting != "" {
 		p.waiting += s.fleet.unable()
 	}
-	s.metrics.Lag.Set(float64(max(0, p.step-int(s.record.Committed))))
 	return p
 }
 

@@ -32,15 +32,14 @@ type promotion struct {
 }
 
 // promote asks the joining replicas whether they are ready, and gives those a vote that
-// are. job and step are those of the state that this leader holds, "" without an active
-// job. It runs in the loop, at each tick.
-func (c *membership) promote(job string, step int) {
+// are. It runs in the loop, at each tick.
+func (c *membership) promote(jobs *jobs) {
 	p, now := &c.promotion, time.Now()
 	_, joining := c.members.byVote()
-	if !c.leadership.role.Leading || len(joining) == 0 || p.asking || now.Sub(p.askedAt) < promoteEvery {
+	if !c.leadership.role.Leading || len(joining) == 0 || p.asking || now.Sub(p.askedAt) < promoteEvery || jobs.lacks() != "" {
 		return
 	}
-	want := protocol.Readiness{Applied: p.index, Job: job, Step: uint64(step)}
+	want := protocol.Readiness{Applied: p.index, Steps: jobs.held()}
 	p.askedAt, p.index = now, c.node.Committed()
 	if want.Applied == 0 {
 		return // the next time it is known which entries they must have applied
@@ -54,7 +53,7 @@ func (c *membership) promote(job string, step int) {
 
 func (c *membership) promoteReady(ctx context.Context, want protocol.Readiness) {
 	joining := slices.DeleteFunc(c.members.others(), func(m raftnode.Member) bool { return m.Voter })
-	for i, answer := range c.members.askAll(ctx, joining, &api.HeldRequest{Job: want.Job, Complete: true}) {
+	for i, answer := range c.members.askAll(ctx, joining, &api.HeldRequest{Complete: true}) {
 		if !want.Met(answer) {
 			continue
 		}

@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
-	"convoy/api"
 	"convoy/checkpoint"
 	"convoy/internal/bus"
 	"convoy/internal/bus/mesh"
@@ -44,7 +43,9 @@ type Config struct {
 	// room for a recipe's job. A memory of 0 is unknown. Nil means that every job fits.
 	Fits   func(r job.Recipe, id string, memory int64) error
 	Memory int64 // bytes that this process may use; 0 means unknown
-	OneJob bool  // the replica exists for one job, and ends if that does not fit
+	// IdleMemory is how many bytes a coordinator needs without jobs.
+	IdleMemory int64
+	OneJob     bool // the replica exists for one job, and ends if that does not fit
 	// ChunkFloats is the size of a chunk on the wire; 0 means the default.
 	ChunkFloats int
 	// Pool shares out the arithmetic on whole states and gradients; nil means one thread.
@@ -136,7 +137,7 @@ func (r *Replica) assemble() {
 	clock := func() time.Duration { return time.Since(started) }
 	cfg := r.cfg
 	r.leadership = &leadership{
-		loop: r.loop, node: r.node, members: r.members, news: r.news, active: func() *api.JobRecord { return firstActive(r.control) }, nats: cfg.Carrier.Connected, metrics: cfg.Metrics, log: cfg.Log,
+		loop: r.loop, node: r.node, members: r.members, news: r.news, control: r.control, nats: cfg.Carrier.Connected, metrics: cfg.Metrics, log: cfg.Log,
 	}
 	r.leadership.known.Store(&raftnode.Role{})
 	r.membership = &membership{
@@ -144,8 +145,9 @@ func (r *Replica) assemble() {
 	}
 	r.messenger = &messenger{
 		replica: cfg.ID, cluster: cfg.Cluster, carrier: cfg.Carrier, mesh: r.mesh, uid: r.control.UID, clock: clock, metrics: cfg.Metrics, log: cfg.Log,
+		peers: map[string][]mesh.Peer{},
 	}
-	r.fleet = newFleet(cfg.ID, cfg.Cluster, clock, r.messenger, r.news, cfg.Log)
+	r.fleet = newFleet(clock, r.news, cfg.Log)
 	r.journal = &journal{dir: cfg.Dir, replica: cfg.ID, later: r.ledgers.later, log: cfg.Log}
 	r.checkpoints = &checkpoints{
 		dir: cfg.Dir, control: r.control, members: r.members, journal: r.journal, metrics: cfg.Metrics, log: cfg.Log,
@@ -155,15 +157,15 @@ func (r *Replica) assemble() {
 		identify: r.writeIdentity, more: cfg.Lacks, log: cfg.Log, look: make(chan struct{}, 1),
 	}
 	r.checkpoints.damaged = r.completeness.repairFiles
-	r.jobs = &jobs{control: r.control, leadership: r.leadership, replays: r.node.Replays, shellConfig: shellConfig{
+	r.jobs = newJobs(shellConfig{
 		cfg: cfg, loop: r.loop, clock: clock, members: r.members, messenger: r.messenger, receive: r.receive,
 		propose: r.leadership.Propose, fleet: r.fleet, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal,
 		news: r.news, failed: r.fail, metrics: cfg.Metrics, log: cfg.Log,
-	}}
+	}, r.control, r.leadership, r.node.Replays)
 	r.clusterStatus = &clusterStatus{
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.members, leadership: r.leadership, fleet: r.fleet, jobs: r.jobs,
 	}
-	r.clusterStatus.progress.Store(&progress{})
+	r.clusterStatus.activity.Store(&activity{})
 	r.service = &service{
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, uid: r.uid, members: r.members, leadership: r.leadership, messenger: r.messenger,
 		fleet: r.fleet, jobs: r.jobs, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal, completeness: r.completeness,
@@ -237,7 +239,7 @@ func (r *Replica) takePart(ctx context.Context) (broken, err error) {
 	var group errgroup.Group
 	loopCtx, stopLoop := context.WithCancel(context.Background())
 	r.jobs.follow()
-	group.Go(func() error { r.loop.run(loopCtx, r.tick, func() { r.jobs.set(nil) }); return nil })
+	group.Go(func() error { r.loop.run(loopCtx, r.tick, r.jobs.stopAll); return nil })
 	group.Go(func() error { r.followRaft(loopCtx); return nil })
 	watch := &removalWatch{members: r.members, leader: r.leadership.Leader, joins: r.cfg.Raft.Join, removed: r.removed}
 	r.loop.task(watch.run)

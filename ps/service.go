@@ -40,6 +40,7 @@ type service struct {
 func (s *service) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResponse, error) {
 	answer := &api.HeldResponse{
 		Replica: s.cfg.ID, Cluster: s.cfg.Cluster, Uid: s.uid(), Nats: s.cfg.Carrier.Connected(), Memory: uint64(s.cfg.Memory),
+		LogVersion: control.Version,
 	}
 	if req.Verify {
 		answer.Verified = s.leadership.Fresh(ctx) == nil
@@ -52,7 +53,7 @@ func (s *service) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResp
 		role := s.leadership.role
 		answer.Leader, answer.Term, answer.LeaderAddress = role.Leader, role.Term, s.members.address(role.Leader)
 		if req.Worker == "" {
-			answer.Problem = cmp.Or(s.messenger.problem(), s.jobs.problem())
+			answer.Problem, answer.Steps = cmp.Or(s.messenger.problem(), s.jobs.problem()), s.jobs.held()
 		} else {
 			s.fleet.answer(req, answer)
 		}

@@ -30,7 +30,7 @@ type clusterStatus struct {
 	fleet      *fleet
 	jobs       *jobs
 
-	progress atomic.Pointer[progress] // of the job that runs here, as the loop published it last
+	activity atomic.Pointer[activity] // as the loop published it last
 }
 
 // Control returns a copy of what the log amounts to.
@@ -71,7 +71,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	j.RecipeHash = recipe.Hash().String()
 	j.Steps, j.Epochs = control.End(record, seq), uint32(seq.Epochs)
 	j.TrainingStepsTotal = uint64(seq.TrainingBefore(int(j.Steps)))
-	switch now := s.progress.Load(); {
+	switch now := s.activity.Load(); {
 	case record.Phase == api.Phase_PHASE_FINISHED:
 		j.Reason = remarks(record, recipe.EarlyStop)
 	case record.Phase == api.Phase_PHASE_PAUSED:
@@ -79,9 +79,9 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	case record.Phase == api.Phase_PHASE_QUEUED && control.Held(record):
 		j.Reason = s.control.HeldFor(record)
 	case record.Phase == api.Phase_PHASE_QUEUED && !record.Active:
-		j.Reason = fmt.Sprintf("waiting for job %s, which runs before it", firstActive(s.control).GetSubmit().GetJob())
-	case now.job == j.Job && !record.Phase.Ended():
-		now.addTo(j)
+		j.Reason = cmp.Or(now.waits[j.Job], s.queueReason())
+	case now.jobs[j.Job] != nil && !record.Phase.Ended():
+		now.jobs[j.Job].addTo(j)
 	}
 	j.HasTestTop5 = j.HasTest && recipe.Data.Classes > 5
 	if j.Step > 0 {
@@ -92,6 +92,18 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		j.ImagesPerSecond = float64(imagesBefore(seq, int(j.Step))) / took.Seconds()
 	}
 	return j
+}
+
+// queueReason is for a queued job that the allocator has not looked at.
+func (s *clusterStatus) queueReason() string {
+	switch active := oldestActive(s.control); {
+	case active == "":
+		return "waiting for its turn"
+	case !s.control.Upgraded():
+		return fmt.Sprintf("waiting for job %s: jobs run one at a time, because %s", active, notUpgraded)
+	default:
+		return fmt.Sprintf("waiting for its turn while job %s runs", active)
+	}
 }
 
 // remarks says what is unusual about a finished job, "" for nothing.
@@ -125,10 +137,9 @@ func (s *clusterStatus) Status(ctx context.Context) *api.ClusterStatus {
 	if !s.node.Alone() { // else no other coordinator can join it
 		c.Uid = s.control.UID()
 	}
-	running := ""
+	running := oldestActive(s.control)
 	_ = s.loop.call(ctx, func() { // a replica that stops shows what it still knows
 		c.Leader, c.Term = s.leadership.role.Leader, s.leadership.role.Term
-		running = s.jobs.running()
 		c.Workers = s.fleet.status(s.jobs.assigned)
 	})
 	members := s.members.Members()
@@ -192,4 +203,13 @@ func (s *clusterStatus) Room(ctx context.Context) []Room {
 	}
 	_ = s.loop.call(ctx, func() { all = append(all, s.fleet.room()...) }) // a replica that stops knows no workers
 	return all
+}
+
+// oldestActive returns the ID of the first active job, "" without one. Replicas are compared by
+// their states of that job.
+func oldestActive(c *control.FSM) string {
+	if active := c.Active(); len(active) > 0 {
+		return active[0].Submit.Job
+	}
+	return ""
 }

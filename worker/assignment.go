@@ -101,6 +101,7 @@ func (w *Worker) prepare(ctx context.Context, id string) (a *assignment, err err
 		return nil, err
 	}
 	a.ctx, a.cancel, a.widest = life, end, widest
+	a.computer.AbandonWhen(life.Done()) // the next job waits for the cores
 	if a.unsubscribe, err = w.cfg.Carrier.Subscribe(bus.Gradients(w.cfg.Cluster, id), w.receive); err != nil {
 		return nil, fmt.Errorf("subscribe to the gradients: %w", err)
 	}

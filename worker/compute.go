@@ -89,7 +89,7 @@ func (a *assignment) compute(ctx context.Context, c Compute, post func(Event)) {
 		}
 		done.Sums = a.computer.Node(a.computer.Params(c.State, c.Step), c.Step, n, done.Data, early(ctx, c, done, post))
 		if ctx.Err() != nil {
-			return // the data set may have stopped loading
+			return // the result is invalid
 		}
 		post(done)
 	}

@@ -57,9 +57,6 @@ func (m *Machine) planned(term uint64, jobID string, p *api.Plan) error {
 		return bus.OldTerm
 	}
 	m.heardAt = m.out.Now
-	if jobID != m.out.Job && len(m.computing) > 0 {
-		return nil // the state is in use; the leader sends the plan again
-	}
 	m.out.Term = term
 	m.plan = plan{p.Version, p.Leader, int(p.Low), int(p.High), int(p.Step), p.Exchange}
 	if now := peers(m.cfg.Cluster, p.Exchange); !slices.Equal(now, m.peers) {
@@ -81,6 +78,7 @@ func (m *Machine) planned(term uint64, jobID string, p *api.Plan) error {
 	return nil
 }
 
+// drop leaves the job. A computation may still be ending: no state is taken before it is Idle.
 func (m *Machine) drop() {
 	if m.out.Job != "" {
 		m.out.Do(Drop{})

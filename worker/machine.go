@@ -224,7 +224,9 @@ func (m *Machine) take(msg bus.Message) error {
 
 func (m *Machine) advance() {
 	if len(m.computing) > 0 {
-		m.sendResults()
+		if m.keeper != nil {
+			m.sendResults()
+		}
 		return
 	}
 	if m.out.Job != "" && m.keeper == nil && !m.joining && m.out.Now >= m.retryAt {

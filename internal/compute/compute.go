@@ -58,6 +58,10 @@ func assemble(j *state.Job, net *nn.Net, set *data.Set, inputs *data.Preparation
 	return &Computer{job: j, form: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), feed: newFeed(j.Recipe, set, inputs, pool)}
 }
 
+// AbandonWhen makes Node return after the current layer once done is closed, with an invalid
+// result. Call it before the first Node.
+func (c *Computer) AbandonWhen(done <-chan struct{}) { c.pass.AbandonWhen(done) }
+
 // Plan sets the nodes of step t that come next. All of them must have examples.
 // The caller then calls Node for each, in this order. Examples prepared for an
 // earlier plan are discarded unless this plan starts with them.

@@ -63,10 +63,12 @@ type Replica struct {
 	Process
 	calls *prometheus.CounterVec
 
-	// Lag is the number of steps held here that are not committed.
+	// Lag is the number of steps held here that are not committed, of the job with the most.
 	Lag prometheus.Gauge
-	// Planned is the number of workers in the standing plan, on the leader.
+	// Planned is the number of workers in the standing plans, on the leader.
 	Planned prometheus.Gauge
+	// Active and Queued count the jobs in memory, and those that wait to get there.
+	Active, Queued prometheus.Gauge
 	// Leads is 1 on the leader.
 	Leads prometheus.Gauge
 	// LeaderChanges counts the changes of the leader, from and to none included.
@@ -81,14 +83,16 @@ func NewReplica() *Replica {
 		Process:       newProcess(),
 		calls:         vector("convoy_refused_total", "Calls that were refused for what they say.", "method", "reason"),
 		Lag:           gauge("convoy_commit_lag_steps", "Steps held here that are not committed."),
-		Planned:       gauge("convoy_workers_planned", "Workers in the standing plan, on the leader."),
+		Planned:       gauge("convoy_workers_planned", "Workers in the standing plans, on the leader."),
+		Active:        gauge("convoy_jobs_active", "Jobs whose states are kept here."),
+		Queued:        gauge("convoy_jobs_queued", "Jobs that wait for their turn."),
 		Leads:         gauge("convoy_leader", "1 on the leader, else 0."),
 		LeaderChanges: counter("convoy_leader_changes_total", "Changes of the leader seen here."),
 		CheckpointSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "convoy_checkpoint_seconds", Help: "Time until a checkpoint is durable.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}),
 	}
-	r.registry.MustRegister(r.calls, r.Lag, r.Planned, r.Leads, r.LeaderChanges, r.CheckpointSeconds)
+	r.registry.MustRegister(r.calls, r.Lag, r.Planned, r.Active, r.Queued, r.Leads, r.LeaderChanges, r.CheckpointSeconds)
 	return r
 }
 

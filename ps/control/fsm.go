@@ -79,6 +79,13 @@ func (c *FSM) Active() []*api.JobRecord { return c.copyOf(&c.jobs.active) }
 // Queue returns the jobs that may be admitted, in that order.
 func (c *FSM) Queue() []*api.JobRecord { return c.copyOf(&c.jobs.queue) }
 
+// Queued is the length of Queue.
+func (c *FSM) Queued() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.jobs.queue)
+}
+
 // QueueChanges grows whenever Queue has another answer.
 func (c *FSM) QueueChanges() uint64 {
 	c.mu.Lock()

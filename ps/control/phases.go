@@ -32,8 +32,26 @@ func (c *FSM) submit(s *api.JobSubmit, now int64) {
 	}
 }
 
+// Memory returns how many of room bytes an active job takes on each replica. A job that does
+// not say, or needs more, takes all: it runs alone.
+func Memory(r *api.JobRecord, room uint64) uint64 {
+	if r.Submit.Needs == nil {
+		return room
+	}
+	return min(r.Submit.Needs.Coordinator, room)
+}
+
+// admit checks the memory again, because other admissions may have been on their way.
 func (c *FSM) admit(a *api.JobAdmit) {
-	if r := c.jobs.draft(a.Job); r != nil && admissible(r) && r.Admissions == a.Admissions {
+	r := c.jobs.draft(a.Job)
+	if r == nil || !admissible(r) || r.Admissions != a.Admissions {
+		return
+	}
+	taken := Memory(r, a.Room)
+	for _, other := range c.jobs.active {
+		taken += Memory(other, a.Room)
+	}
+	if taken <= a.Room {
 		r.Admissions++
 		activate(r)
 		c.jobs.put(r)

@@ -16,6 +16,13 @@ func (c *FSM) Upgraded() bool {
 	return c.state.Version >= Version
 }
 
+// NeedsUpgrade reports whether version 1 lacks an entry's kind.
+func NeedsUpgrade(e *api.Entry) bool {
+	m := e.ProtoReflect()
+	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
+	return kind != nil && kind.Number() > m.Descriptor().Fields().ByName("cluster_upgrade").Number()
+}
+
 func (c *FSM) begin(b *api.ClusterBegin) {
 	if c.state.Uid == "" && c.state.Submitted == 0 {
 		c.state.Version = max(c.state.Version, b.Version)

@@ -24,8 +24,10 @@
 //   - receipts: what the replicas hold, and so what a majority does.
 //   - proposals: the next entry for Raft's log.
 //
-// To change how blocks are scheduled, read scheduler.go, progress.go and speeds.go. The
-// scheduler asks one function, eligible, which workers it may use.
+// To change how blocks are scheduled, read scheduler.go, progress.go and speeds.go.
+//
+// A replica has one machine for each active job, and one Dispatcher, which gives each worker to
+// one of them.
 //
 // A whole cluster can run in one goroutine from one seed: see the README. Each rule of the
 // protocol can be switched off there (rules.go), and the tests then have to fail.

@@ -31,6 +31,8 @@ type (
 	}
 	// Membership has the replicas that take part from now on.
 	Membership struct{ Voters, Joining []string }
+	// Revoked takes a worker from the job. A hello gives it one.
+	Revoked struct{ Worker string }
 	// Recorded is the job as the log has it.
 	Recorded struct{ Job *api.JobRecord }
 	// Proposed answers a Propose: the entry has been applied, if only to change

@@ -61,7 +61,7 @@ func newLeader(m *Machine) *leader {
 	l.checks = crosscheck{
 		out: &m.out, schedule: &l.schedule, verdicts: l, auditShare: m.record.Submit.Audit, seed: m.job.Recipe.Seed,
 	}
-	*m.cfg.Plans++ // workers join by this version before the first plan is made
+	l.schedule.renumber()
 	m.out.Note("%s", api.Leads(m.cfg.Self, m.out.Term, m.before))
 	return l
 }
@@ -123,6 +123,7 @@ func (l *leader) advance() {
 		if !l.adopt() {
 			return
 		}
+		l.invite()
 	}
 	if l.pending != nil {
 		g := l.pending
@@ -341,9 +342,17 @@ func (l *leader) hello(id string) {
 	if w := l.m.workers[id]; w != nil && w.At == l.m.out.Now {
 		l.live.hello(w)
 	}
-	if l.m.keeper != nil && l.adoption.done && l.m.running() {
-		l.schedule.greet(id, l.m.keeper.Step())
+	if l.m.keeper == nil || !l.adoption.done || !l.m.running() {
+		return
 	}
+	switch {
+	case !l.schedule.outdated(id) || l.m.cfg.rules.oldVersions:
+	case l.schedule.plan.version == 0:
+		l.schedule.renumber()
+	default:
+		l.rearrange()
+	}
+	l.schedule.greet(id, l.m.keeper.Step())
 }
 
 // invite has the workers join a job that begins, instead of waiting for their next hellos.

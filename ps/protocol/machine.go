@@ -42,8 +42,6 @@ type MachineConfig struct {
 	// Plans is the version of the newest plan that this replica has made, for any job: a plan
 	// is replaced by one with a higher version. Nil begins at 0.
 	Plans *uint64
-	// Workers are those that this replica has heard of before the job.
-	Workers Workers
 	// Recorded returns c(t+1) as the log has it. It is for steps that were committed and whose
 	// state was then lost.
 	Recorded func(t int) (digest.Sum, bool)
@@ -99,16 +97,11 @@ type Machine struct {
 // NewMachine returns the machine of a job whose record is in the log.
 func NewMachine(cfg MachineConfig, j *state.Job, record *api.JobRecord) *Machine {
 	cfg.setDefaults()
-	m := &Machine{
+	return &Machine{
 		cfg: cfg, job: j, record: record, workers: Workers{},
 		members: members{self: cfg.Self, voters: cfg.Voters, joining: cfg.Joining},
 		out:     wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self, Job: j.ID},
 	}
-	for id, w := range cfg.Workers {
-		own := *w
-		m.workers[id] = &own
-	}
-	return m
 }
 
 // Step takes one event. now is the time since any fixed start.
@@ -147,6 +140,8 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		if m.lead != nil {
 			m.lead.membersChanged()
 		}
+	case Revoked:
+		delete(m.workers, ev.Worker)
 	case Recorded:
 		m.recorded(ev.Job)
 	case Proposed:
@@ -315,6 +310,8 @@ func (m *Machine) recorded(r *api.JobRecord) {
 // notePhase logs a change of the job's phase.
 func (m *Machine) notePhase(r *api.JobRecord) {
 	switch before := m.record.Phase; {
+	case r.Yielding && !m.record.Yielding:
+		m.out.Note("another job needs the coordinators' memory: saving the state and returning to the queue")
 	case r.Phase == before:
 	case r.Phase == api.Phase_PHASE_PAUSING:
 		m.out.Note("pausing after the %d committed steps and those already published", r.Committed)

@@ -8,9 +8,9 @@ import (
 )
 
 func TestReadiness(t *testing.T) {
-	want := Readiness{Applied: 10, Job: "j", Step: 20}
+	want := Readiness{Applied: 10, Steps: map[string]uint64{"i": 0, "j": 20}}
 	ready := func(change func(*api.HeldResponse)) *api.HeldResponse {
-		a := &api.HeldResponse{Applied: 10, Ready: true, Step: 20}
+		a := &api.HeldResponse{Applied: 10, Steps: map[string]uint64{"i": 0, "j": 20}}
 		change(a)
 		return a
 	}
@@ -19,9 +19,9 @@ func TestReadiness(t *testing.T) {
 		met    bool
 	}{
 		"all there":          {ready(func(*api.HeldResponse) {}), true},
-		"a few steps behind": {ready(func(a *api.HeldResponse) { a.Step = 20 - state.MaxAhead }), true},
-		"far behind":         {ready(func(a *api.HeldResponse) { a.Step = 19 - state.MaxAhead }), false},
-		"no state":           {ready(func(a *api.HeldResponse) { a.Ready = false }), false},
+		"a few steps behind": {ready(func(a *api.HeldResponse) { a.Steps["j"] = 20 - state.MaxAhead }), true},
+		"far behind":         {ready(func(a *api.HeldResponse) { a.Steps["j"] = 19 - state.MaxAhead }), false},
+		"no state":           {ready(func(a *api.HeldResponse) { delete(a.Steps, "i") }), false},
 		"log behind":         {ready(func(a *api.HeldResponse) { a.Applied = 9 }), false},
 		"shards missing":     {ready(func(a *api.HeldResponse) { a.Lacks = "shards" }), false},
 		"no answer":          {nil, false},

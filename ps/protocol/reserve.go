@@ -3,6 +3,7 @@ package protocol
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"convoy/api"
 	"convoy/job"
@@ -11,20 +12,36 @@ import (
 // auditors is how many workers a job with audits keeps: the third one decides.
 const auditors = 3
 
-// reserve are the healthy workers that get no blocks, because they would not help. They still
-// follow the job, so they can replace a lost worker immediately.
+// reserve are the healthy workers that get no blocks, because they would not help. Unless
+// another job needs them, they follow this one, and can replace a lost worker immediately.
 type reserve struct {
 	sizing  sizing
 	fleet   []string // the workers that it was measured for
 	resting []string // those in reserve
+
+	enough  int           // workers that were as fast as more, 0 if unknown
+	foundAt time.Duration // when that last held
 }
 
 func newReserve(r job.Recipe, submit *api.JobSubmit) reserve {
-	z := sizing{batch: r.Batch, least: max(1, int(submit.WorkersMin)), most: r.MicroBatches / r.Unit()}
+	return reserve{sizing: sizing{batch: r.Batch, least: leastKept(submit), most: r.MicroBatches / r.Unit()}}
+}
+
+// leastKept is how many workers a job keeps even if fewer would be as fast.
+func leastKept(submit *api.JobSubmit) int {
 	if submit.Audit > 0 {
-		z.least = max(z.least, auditors)
+		return max(auditors, int(submit.WorkersMin))
 	}
-	return reserve{sizing: z}
+	return max(1, int(submit.WorkersMin))
+}
+
+// helps is how many workers make the job faster. Other jobs may take the rest, and the job does
+// not ask for them again until a new measurement is due.
+func (r *reserve) helps(now time.Duration) int {
+	if r.enough > 0 && now-r.foundAt < trialEvery*sizingTime {
+		return r.enough
+	}
+	return r.sizing.most
 }
 
 // active returns the workers of a fleet that get blocks. Another fleet is measured again.
@@ -47,6 +64,9 @@ func (s *scheduler) resize() (changed bool) {
 	before := z.limit
 	if z.add(cost{len(s.plan.assigned), s.out.Now - s.publishedAt, s.step.arithmetic}) {
 		s.out.Note("step %d: %s", s.collect.step, z)
+	}
+	if z.limit > 0 && !z.trying {
+		r.enough, r.foundAt = z.limit, s.out.Now
 	}
 	if z.limit == before {
 		return false

@@ -3,6 +3,7 @@ package protocol
 import (
 	"convoy/api"
 	"convoy/internal/state"
+	"convoy/ps/allocator"
 )
 
 // rules switches off rules of the protocol, one for each field. Only tests of this package
@@ -31,6 +32,15 @@ type rules struct {
 	lateStanding bool // evaluations count only once they are committed
 	newestOnly   bool // the best checkpoint is recorded only while it is the newest
 	dropBest     bool // a newer state replaces the best one while it waits for the disk
+	noHold       bool // a trial stops at its rung only once that is committed
+	noRevoke     bool // a job is not told that it has lost a worker
+	oldVersions  bool // a job's plan keeps its version when a worker comes from another job
+	forgetSeats  bool // a new leader does not know which job each worker has
+	countSilent  bool // a silent worker counts towards its job's share
+	noRefusals   bool // so does a worker that cannot join the job
+	anyRoom      bool // the log admits jobs whatever memory they need
+
+	allocator allocator.Rules
 
 	// chunk sees each chunk of a gradient that a follower takes off the bus.
 	chunk func(*Machine, *api.Gradient, []float32)

@@ -15,7 +15,6 @@ import (
 )
 
 const (
-	forgetAfter = time.Minute
 	retuneEvery = time.Second // between two looks at the workers' speeds
 	retuneGain  = 0.9         // a plan is replaced if steps get that much shorter
 )
@@ -32,6 +31,7 @@ type scheduler struct {
 	versions   *uint64              // of the newest plan of any job here
 	lastSent   func() time.Duration // when the last gradient was sent, which workers wait for
 
+	version     uint64 // of the plans that are sent; workers join by it before the first plan is made
 	plan        plan
 	reserve     reserve
 	collect     *collection // of the step, nil before the first one
@@ -97,7 +97,6 @@ func (s *scheduler) eligible() []string {
 // plan stands: they may only be silent for a moment. step is the next one to compute,
 // committed the number of steps that are.
 func (s *scheduler) replan(step, committed int) {
-	s.forget()
 	ids := s.eligible()
 	least := 1
 	if s.plan.version == 0 && committed == 0 && step == 0 { // a job that has begun goes on with the workers that are left
@@ -192,9 +191,22 @@ func (s *scheduler) setExchange(x *api.Exchange, step int) {
 // revise begins a new version of the plan, which announce sends.
 func (s *scheduler) revise(step int) {
 	if !s.plan.revised {
-		*s.versions++
+		s.renumber()
 	}
-	s.plan.version, s.plan.revised, s.plan.at, s.plan.step = *s.versions, true, s.out.Now, step
+	s.plan.version, s.plan.revised, s.plan.at, s.plan.step = s.version, true, s.out.Now, step
+}
+
+// renumber takes a version above those of all plans so far, of any job.
+func (s *scheduler) renumber() {
+	*s.versions++
+	s.version = *s.versions
+}
+
+// outdated reports whether a worker would refuse the plan, because it has a newer one of another
+// job.
+func (s *scheduler) outdated(id string) bool {
+	w := s.workers[id]
+	return w != nil && w.Term == s.out.Term && w.Hello.Plan > s.version && w.Hello.Plan <= *s.versions
 }
 
 // announce sends a revised plan to all workers.
@@ -257,15 +269,6 @@ func describe(assigned []assignment) string {
 	return b.String()
 }
 
-// forget drops workers that have been silent for long.
-func (s *scheduler) forget() {
-	for id, w := range s.workers {
-		if s.live.unheard(w, forgetAfter) {
-			delete(s.workers, id)
-		}
-	}
-}
-
 // greet sends the plan to a worker whose hello shows that it does not know the job or the
 // plan.
 func (s *scheduler) greet(id string, step int) {
@@ -276,7 +279,7 @@ func (s *scheduler) greet(id string, step int) {
 
 func (s *scheduler) sendPlan(id string, step int) {
 	p := &api.Plan{
-		Version: *s.versions, Leader: s.out.From, Exchange: s.plan.exchange,
+		Version: s.version, Leader: s.out.From, Exchange: s.plan.exchange,
 		RecipeHash: s.job.Hash[:], Step: uint64(max(s.plan.step, step)),
 	}
 	if w := s.workers[id]; w != nil {

@@ -11,7 +11,6 @@ import (
 	"convoy/digest"
 	"convoy/internal/state"
 	"convoy/internal/test/toyjob"
-	"convoy/job"
 	"convoy/ps/wire"
 )
 
@@ -41,8 +40,10 @@ func TestEvenPlansAreFair(t *testing.T) {
 func TestWorkersAreCalled(t *testing.T) {
 	j, record := state.NewJob(toyjob.ID, toyjob.Recipe(4)), toyRecord(toyjob.Recipe(4))
 	record.Phase = api.Phase_PHASE_QUEUED
-	idle := &Worker{Hello: &api.Hello{ArithmeticVersion: job.ArithmeticVersion}}
-	m := NewMachine(MachineConfig{Cluster: simCluster, Self: "r1", Voters: []string{"r1"}, Workers: map[string]*Worker{"w1": idle}}, j, record)
+	m := NewMachine(MachineConfig{Cluster: simCluster, Self: "r1", Voters: []string{"r1"}}, j, record)
+	idle := hello("w1", 0)
+	idle.Job = ""
+	m.Step(0, idle)
 	s := toyjob.Initial(j)
 	m.Step(0, Prepared{state.NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))})
 	m.Step(0, Leading{Term: 1})

@@ -8,8 +8,6 @@ import (
 
 	"convoy/api"
 	"convoy/internal/bus"
-	"convoy/internal/test/toyjob"
-	"convoy/job"
 )
 
 // simulation is a whole cluster in one goroutine, from one seed. It has the real machines
@@ -35,11 +33,11 @@ type simulation struct {
 	sameFault  bool                                      // all random faults are of one kind, since others might hide its effect
 	faultKind  int                                       // that kind
 	bitFlips   bool                                      // fetched gradients may have a bit flipped
-	cancelled  bool                                      // a user has cancelled the job
 
-	recipe     job.Recipe
+	*simJob    // the first one, at which scenarios aim
+	jobs       []*simJob
+	room       int64 // for the jobs on each replica; 0: any
 	chunk      int
-	truth      []truth
 	replicas   []*simReplica
 	byName     map[string]*simReplica // with those that were removed
 	byInbox    map[string]*process
@@ -279,14 +277,14 @@ func (p *process) publish(subject string, m bus.Message) {
 	if sim.natsDown || p.mute {
 		return
 	}
-	gradients := subject == bus.Gradients(simCluster, toyjob.ID)
+	gradients := subject == bus.Gradients(simCluster, m.Job)
 	for _, r := range sim.replicas {
-		if subject == r.inbox || m.GetHello() != nil || (gradients && r.machine != nil) {
+		if subject == r.inbox || m.GetHello() != nil || (gradients && r.machineOf(m.Job) != nil) {
 			sim.deliver(p, &r.process, subject, m, func() { r.received(m) })
 		}
 	}
 	for _, k := range sim.workers {
-		if subject == k.inbox || (gradients && k.job != nil) {
+		if subject == k.inbox || (gradients && k.job != nil && k.job.ID == m.Job) {
 			sim.deliver(p, &k.process, subject, m, func() { k.received(m) })
 		}
 	}

@@ -3,11 +3,6 @@ package protocol
 import (
 	"slices"
 	"time"
-
-	"google.golang.org/protobuf/proto"
-
-	"convoy/api"
-	"convoy/internal/test/toyjob"
 )
 
 // randomFault causes one fault, and repairs it within two seconds.
@@ -15,6 +10,7 @@ func (sim *simulation) randomFault() {
 	mended := sim.between(10*time.Millisecond, 2*time.Second)
 	r := sim.replicas[sim.rng.IntN(len(sim.replicas))]
 	k := sim.workers[sim.rng.IntN(len(sim.workers))]
+	j := sim.jobs[sim.rng.IntN(len(sim.jobs))]
 	p := &r.process
 	if sim.chance(0.4) {
 		p = &k.process
@@ -34,14 +30,14 @@ func (sim *simulation) randomFault() {
 		func() { r.freeze(mended); k.freeze(mended) },
 		func() { sim.transfer() },
 		func() { k.leave(mended) },
-		func() { sim.diskTrouble(r, mended) },
+		func() { sim.diskTrouble(r.shell(j.id), mended) },
 		func() { r.lag = mended / 8; sim.after(mended, func() { r.lag = 0 }) },
 		func() { sim.powerLoss(mended) },
 		func() { sim.rollingRestart(mended / 2) },
 		func() { k.joinsOther = true; k.crash(mended) },
 		func() { sim.publishUnheard(mended) },
 		func() { sim.electLaggard(mended) },
-		func() { sim.pauseJob(mended) },
+		func() { j.pauseJob(mended) },
 		func() { sim.changeMembers(r) },
 		func() { sim.changeMembers(r) },
 	}
@@ -61,8 +57,10 @@ func (sim *simulation) crashSoon(p *process, back time.Duration) {
 // forget crashes a replica and deletes its checkpoints. Raft's own disk survives.
 func (sim *simulation) forget(r *simReplica, back time.Duration) {
 	sim.trace("%v: %s loses its checkpoints", sim.now, r.id)
-	clear(r.disk)
-	r.mayLackBest = true
+	for _, s := range r.shells {
+		clear(s.disk)
+		s.mayLackBest = true
+	}
 	r.crash(back)
 }
 
@@ -117,7 +115,7 @@ func (sim *simulation) transfer() {
 
 // diskTrouble fills a replica's disk for a while, or damages its newest checkpoint, which
 // the digest shows at the next start.
-func (sim *simulation) diskTrouble(r *simReplica, d time.Duration) {
+func (sim *simulation) diskTrouble(r *simShell, d time.Duration) {
 	if sim.chance(0.5) {
 		sim.trace("%v: the disk of %s is full for %v", sim.now, r.id, d)
 		r.diskFull = true
@@ -131,7 +129,7 @@ func (sim *simulation) diskTrouble(r *simReplica, d time.Duration) {
 	if newest >= 0 {
 		sim.trace("%v: checkpoint %d of %s is damaged", sim.now, newest, r.id)
 		r.disk[newest].damaged = true
-		r.mayLackBest = r.mayLackBest || newest == sim.bestStep()
+		r.mayLackBest = r.mayLackBest || newest == r.job.bestStep()
 	}
 	r.crash(d)
 }
@@ -212,63 +210,4 @@ func (sim *simulation) mostAdvanced() int {
 		most = max(most, int(r.status().Step))
 	}
 	return most
-}
-
-// cancelJob has a user cancel the job.
-func (sim *simulation) cancelJob() {
-	sim.cancelled = true
-	sim.userDecides("cancels", func(*api.JobRecord) *api.Entry {
-		return &api.Entry{Body: &api.Entry_JobCancel{JobCancel: &api.JobCancel{Job: toyjob.ID}}}
-	})
-}
-
-// pauseJob has a user pause the job, and resume it after a while.
-func (sim *simulation) pauseJob(d time.Duration) {
-	sim.userDecides("pauses", func(r *api.JobRecord) *api.Entry {
-		return &api.Entry{Body: &api.Entry_JobPause{JobPause: &api.JobPause{Job: toyjob.ID, Turn: r.Turn}}}
-	})
-	sim.after(d, sim.resumeJob)
-}
-
-func (sim *simulation) resumeJob() {
-	if sim.ended() {
-		return
-	}
-	sim.userDecides("resumes", func(r *api.JobRecord) *api.Entry {
-		if r.Phase != api.Phase_PHASE_PAUSED && r.Phase != api.Phase_PHASE_PAUSING {
-			return nil
-		}
-		return &api.Entry{Body: &api.Entry_JobResume{JobResume: &api.JobResume{Job: toyjob.ID, Turn: r.Turn}}}
-	})
-	sim.after(500*time.Millisecond, sim.resumeJob) // a late retry of the pause may have come after it
-}
-
-// userDecides has the current leader append a user's entry, which depends on the job's
-// record. It tries again until that succeeds.
-func (sim *simulation) userDecides(does string, entry func(*api.JobRecord) *api.Entry) {
-	again := func() { sim.userDecides(does, entry) }
-	l := sim.leader()
-	if l == nil {
-		sim.after(50*time.Millisecond, again)
-		return
-	}
-	record := l.fsm.Job(toyjob.ID)
-	if record == nil || record.Phase.Ended() {
-		return
-	}
-	e := entry(record)
-	if e == nil {
-		return
-	}
-	sim.trace("%v: a user %s the job", sim.now, does)
-	e.UnixNanos = int64(sim.now)
-	b, err := proto.Marshal(e)
-	if err != nil {
-		panic(err)
-	}
-	l.raft.append(b, func(err error) {
-		if err != nil { // it may still be committed; the client tries again
-			sim.after(100*time.Millisecond, again)
-		}
-	})
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/test/toyjob"
 )
 
 // simMember is an entry of Raft's configuration.
@@ -90,7 +89,9 @@ func (r *simReplica) noteMembers() {
 	if now := r.raft.members; !slices.Equal(now, r.members) {
 		r.members = now
 		voters, joining := r.sides()
-		r.step(Membership{voters, joining})
+		for _, s := range r.shells {
+			s.step(Membership{voters, joining})
+		}
 	}
 }
 
@@ -129,17 +130,16 @@ func (r *simReplica) promoteReady() {
 	if !r.role.leading || want.Applied == 0 {
 		return
 	}
-	if r.machine != nil {
-		if r.machine.Keeper() == nil {
-			return
-		}
-		want.Job, want.Step = toyjob.ID, uint64(r.machine.Keeper().Step())
+	var all bool
+	if want.Steps, all = r.steps(); !all {
+		return
 	}
 	_, joining := r.sides()
 	for _, id := range joining {
 		to := r.sim.replica(id)
 		r.call(&to.process, time.Second, func() func() {
-			answer := to.status()
+			answer := to.about()
+			answer.Steps, _ = to.steps()
 			return func() {
 				if i := slices.Index(r.raft.members, simMember{id, false}); i >= 0 && want.Met(answer) {
 					now := slices.Clone(r.raft.members)
@@ -291,30 +291,30 @@ func overlap(a, b []string) bool {
 
 // majority is I3 of what a replica proposes: a majority has it, by the members that its
 // shell knows of. Those are in the newest configuration of its log, or in the one before.
-func (v *invariants) majority(r *simReplica, what string, have func(*simReplica) bool) {
+func (v *invariants) majority(r *simShell, what string, have func(*simShell) bool) {
 	now, before := r.raft.configurations()
 	if r.role.term == r.raft.term && !slices.Equal(r.members, now) && !slices.Equal(r.members, before) {
 		v.sim.violated("I3: %s counts by %v, its log has %v after %v", r.id, r.members, now, before)
 	}
-	if !majorityOf(r.members, func(id string) bool { return have(v.sim.replica(id)) }) {
+	if !majorityOf(r.members, func(id string) bool { return have(r.at(id)) }) {
 		v.sim.violated("I3: %s proposes %s, which no majority of %v has", r.id, what, r.members)
 	}
 }
 
 // proposal is I3. A replica that has held a gradient, or written a file, may have lost it
 // since.
-func (v *invariants) proposal(r *simReplica, e *api.Entry) {
+func (v *invariants) proposal(r *simShell, e *api.Entry) {
 	if c := e.GetStepCommit(); c != nil {
 		end := int(c.First) + len(c.Rows)
-		v.majority(r, fmt.Sprintf("steps up to %d", end), func(o *simReplica) bool { return o.held >= end })
+		v.majority(r, fmt.Sprintf("steps up to %d", end), func(o *simShell) bool { return o.held >= end })
 		for t := int(c.First); t < end; t++ {
-			v.voters[t] = r.members
+			r.job.voters[t] = r.members
 		}
 	}
 	if e.GetJobFinished() != nil {
 		v.best(r)
 	}
 	if c := e.GetCheckpointRecord(); c.GetStep() > r.record.Checkpoint.GetStep() {
-		v.majority(r, fmt.Sprintf("the checkpoint at step %d", c.Step), func(o *simReplica) bool { return o.written[int(c.Step)] })
+		v.majority(r, fmt.Sprintf("the checkpoint at step %d", c.Step), func(o *simShell) bool { return o.written[int(c.Step)] })
 	}
 }

@@ -8,11 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/digest"
 	"convoy/internal/bus"
-	"convoy/internal/state"
-	"convoy/internal/test/toyjob"
-	"convoy/optim"
+	"convoy/internal/bus/mesh"
 	"convoy/ps/control"
 	"convoy/ps/wire"
 )
@@ -35,33 +32,29 @@ type leadership struct {
 
 var errNotLeader = errors.New("this replica does not lead")
 
-// simReplica is a replica's shell around the machine under test.
+func (l leadership) event() Event {
+	if l.leading {
+		return Leading{l.term}
+	}
+	return Following{l.term, l.leader}
+}
+
+// simReplica is a replica's shell around the machines under test.
 type simReplica struct {
 	process
-	raft        simRaft
-	fsm         *control.FSM
-	applied     int // entries of the log
-	pumping     bool
-	ended       bool          // the job has, by the entries applied
-	memorySince time.Duration // when it last lost its memory of the job
-	lag         time.Duration // extra time to apply an entry
-	machine     *Machine
-	record      *api.JobRecord
-	begun       bool
-	runner      int // machines so far: answers for an earlier one are dropped
-	role        leadership
+	raft       simRaft
+	fsm        *control.FSM
+	applied    int // entries of the log
+	pumping    bool
+	lag        time.Duration // extra time to apply an entry
+	dispatcher *Dispatcher
+	shells     []*simShell // one for each of the simulation's jobs
+	role       leadership
 	ledSince,
 	connectedAt, handedAt time.Duration
-	disk        map[int]*simFile // checkpoints survive
 	diskFull    bool
-	mayLackBest bool             // it has lost files, or passed over the best state
-	rows        []*api.LedgerRow // applied since the last start
-	held        int              // most gradients that it ever held
-	written     map[int]bool     // checkpoints that it has ever written
-	plans       uint64           // version of the newest plan
-
-	digested   *optim.State // that the invariants have last checked as a whole
-	digestedAt int
+	plans       uint64 // version of the newest plan
+	quarantined Quarantine
 
 	members         []simMember // as the shell knows them
 	changing        bool        // a change is under way
@@ -69,18 +62,18 @@ type simReplica struct {
 	leaderlessSince time.Duration
 }
 
-// simFile is a checkpoint on disk.
-type simFile struct {
-	state   *optim.State
-	chain   digest.Sum
-	damaged bool
-}
-
 func newSimReplica(sim *simulation, id string) *simReplica {
-	r := &simReplica{process: process{sim: sim, id: id}, disk: map[int]*simFile{}, written: map[int]bool{}}
+	r := &simReplica{process: process{sim: sim, id: id}}
+	for _, j := range sim.jobs {
+		r.shells = append(r.shells, &simShell{simReplica: r, job: j, disk: map[int]*simFile{}, written: map[int]bool{}})
+	}
 	r.raft.r, r.inbox, r.receives = r, bus.ReplicaIn(simCluster, id), r.received
 	sim.byInbox[r.inbox] = &r.process
-	r.boot, r.die = r.start, func() { r.machine = nil }
+	r.boot, r.die = r.start, func() {
+		for _, s := range r.shells {
+			s.machine = nil
+		}
+	}
 	sim.replicas, sim.byName[id] = append(sim.replicas, r), r
 	return r
 }
@@ -88,10 +81,17 @@ func newSimReplica(sim *simulation, id string) *simReplica {
 func (r *simReplica) start() {
 	r.begin()
 	r.fsm = control.New(r.watch, func() error { return nil })
-	r.applied, r.pumping, r.machine, r.role, r.rows = 0, false, nil, leadership{}, nil
-	r.connectedAt, r.handedAt, r.memorySince = r.sim.now, 0, r.sim.now
-	r.every(wire.TickEvery, func() { r.step(Tick{Received: r.bytesIn}); r.handOverIfCutOff() })
-	r.changing, r.asked, r.leaderlessSince, r.ended = false, 0, 0, false
+	r.applied, r.pumping, r.role, r.quarantined = 0, false, leadership{}, Quarantine{}
+	r.connectedAt, r.handedAt = r.sim.now, 0
+	for _, s := range r.shells {
+		s.rows, s.final, s.wanted, s.partBytes, s.memorySince = nil, nil, nil, 0, r.sim.now
+	}
+	r.dispatcher = NewDispatcher(DispatcherConfig{
+		Cluster: simCluster, Self: r.id, Quarantined: r.quarantined, Plans: &r.plans, Log: r.fsm, Machine: r.machineOf, rules: r.sim.scenario.rules,
+	})
+	r.dispatch(Room{r.sim.room})
+	r.every(wire.TickEvery, r.tick)
+	r.changing, r.asked, r.leaderlessSince = false, 0, 0
 	r.raft.restart()
 	r.members = r.raft.members
 	r.every(100*time.Millisecond, r.noteMembers)
@@ -125,9 +125,21 @@ func (r *simReplica) pump() {
 }
 
 func (r *simReplica) watch(c control.Change) {
-	r.sim.invariants.recorded(r, c.Rows)
+	if len(c.Rows) > 0 {
+		s := r.shell(c.Jobs[0].Submit.Job)
+		r.sim.invariants.recorded(s, c.Rows)
+		s.rows = append(s.rows, c.Rows...)
+	}
+	for _, record := range c.Jobs {
+		s := r.shell(record.Submit.Job)
+		if s.job.inLog = true; record.Phase.Ended() {
+			s.final = record
+		}
+	}
 	r.sim.invariants.decided(r, c)
-	r.rows, r.ended = append(r.rows, c.Rows...), r.ended || r.fsm.Job(toyjob.ID).GetPhase().Ended()
+	for _, id := range c.Deleted {
+		clear(r.shell(id).disk)
+	}
 	r.later(100*time.Microsecond, r.refresh)
 }
 
@@ -137,7 +149,10 @@ func (r *simReplica) learnRole() {
 		if now := r.raft.seen(); now != r.role {
 			r.role = now
 			r.ledSince = r.sim.now
-			r.applyRole()
+			for _, s := range r.shells {
+				s.applyRole()
+			}
+			r.dispatch(now.event())
 		}
 	})
 }
@@ -161,270 +176,138 @@ func (r *simReplica) handOverIfCutOff() {
 // handOver gives leadership to the first replica that can take it.
 func (r *simReplica) handOver() {
 	for _, o := range r.sim.replicas {
-		if o != r && r.raft.votes(o.id) && o.up && !o.deaf && !o.mute && o.status().Ready {
+		if held, all := o.steps(); o != r && r.raft.votes(o.id) && o.up && !o.deaf && !o.mute && all && (len(held) > 0 || len(r.fsm.Active()) == 0) {
 			r.raft.transfer(o)
 			return
 		}
 	}
 }
 
-func (r *simReplica) applyRole() {
-	if r.machine == nil {
-		return
-	}
-	if r.role.leader != "" {
-		r.prepare()
-	}
-	if r.role.leading {
-		r.step(Leading{r.role.term})
-	} else {
-		r.step(Following{r.role.term, r.role.leader})
-	}
-}
-
+// refresh starts and stops the machines of the jobs.
 func (r *simReplica) refresh() {
-	record := r.fsm.Job(toyjob.ID)
-	switch {
-	case !record.GetActive():
-		r.machine, r.peers = nil, nil
-	case r.machine == nil:
-		r.open(record)
-	default:
-		r.record = record
-		r.prune()
-		r.step(Recorded{record})
+	changed := false
+	for _, s := range r.shells {
+		changed = r.up && s.refresh() || changed
+	}
+	if changed {
+		r.reconnect()
+		r.dispatch(JobsChanged{})
 	}
 }
 
-// prune removes the checkpoints that a recorded one replaces, as package ps does.
-func (r *simReplica) prune() {
-	for t := range r.disk {
-		if uint64(t) < r.record.Checkpoint.GetStep() && r.disk[int(r.record.Checkpoint.Step)] != nil && !control.KeptAsBest(r.record, t) {
-			delete(r.disk, t)
+func (r *simReplica) reconnect() {
+	var peers []mesh.Peer
+	for _, s := range r.shells {
+		peers = append(peers, s.wanted...)
+	}
+	r.connect(peers)
+}
+
+func (r *simReplica) tick() {
+	for _, s := range r.shells {
+		if s.machine != nil {
+			s.step(Tick{Received: s.partBytes})
 		}
 	}
+	r.dispatch(Tick{})
+	r.handOverIfCutOff()
 }
 
-func (r *simReplica) open(record *api.JobRecord) {
-	j := state.NewJob(toyjob.ID, r.sim.recipe)
-	voters, joining := r.sides()
-	r.runner++
-	r.machine = NewMachine(MachineConfig{
-		Cluster: simCluster, Self: r.id, Voters: voters, Joining: joining, ChunkFloats: r.sim.chunk, Plans: &r.plans,
-		Recorded: func(t int) (digest.Sum, bool) {
-			if t >= len(r.rows) {
-				return digest.Sum{}, false
-			}
-			return digest.FromBytes(r.rows[t].Chain)
-		},
-		rules: r.sim.scenario.rules, SpreadFrom: map[adders]int{workersAdd: 1}[r.sim.scenario.adders],
-	}, j, record)
-	r.begun, r.record, r.memorySince = false, record, r.sim.now
-	r.applyRole()
-}
-
-// prepare finds the first state once it is known who leads, as package ps does.
-func (r *simReplica) prepare() {
-	if r.begun {
+func (r *simReplica) dispatch(ev Event) {
+	if !r.up {
 		return
 	}
-	r.begun = true
-	j := r.machine.job
-	r.answer(r.sim.between(time.Millisecond, 50*time.Millisecond), func() {
-		at := -1
-		for t, f := range r.disk {
-			if !f.damaged {
-				at = max(at, t)
-			}
+	for _, a := range r.dispatcher.Step(r.clock(), ev) {
+		if tell, is := a.(Tell); is {
+			r.shell(tell.Job).step(tell.Event)
+			continue
 		}
-		if at < 0 {
-			s := toyjob.Initial(j)
-			r.step(Prepared{state.NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))})
+		if !r.up || r.crashes(a) {
 			return
 		}
-		c := r.disk[at]
-		r.sim.trace("%v: %s goes on from its checkpoint at step %d", r.sim.now, r.id, at)
-		for t := at; t > 0; t-- {
-			if f := r.disk[t]; t == at || f != nil && !f.damaged && control.MayBecomeBest(r.record, t) {
-				r.step(CheckpointWritten{Step: t, SHA256: f.state.Digest()})
-			}
+		switch a := a.(type) {
+		case Send:
+			r.publish(a.Subject, a.Message)
+		case Propose:
+			r.sim.trace("%v: %s proposes %+v", r.sim.now, r.id, a.Entry)
+			r.propose(a.Entry, func(error) {})
+		default:
+			panic(fmt.Sprintf("sim: unknown action %T", a))
 		}
-		r.step(Prepared{state.NewKeeper(j, c.state.Snapshot().State(), at, c.chain)})
-	})
+	}
 }
 
-// answer runs do after a while, unless the machine that asked is gone.
-func (r *simReplica) answer(d time.Duration, do func()) {
-	runner := r.runner
-	r.later(d, func() {
-		if r.machine != nil && r.runner == runner {
-			do()
+// shell returns what the replica has of a job, nil if no such job is simulated.
+func (r *simReplica) shell(job string) *simShell {
+	for _, s := range r.shells {
+		if s.job.id == job {
+			return s
 		}
-	})
+	}
+	return nil
+}
+
+func (r *simReplica) machineOf(job string) *Machine {
+	if s := r.shell(job); s != nil {
+		return s.machine
+	}
+	return nil
 }
 
 // publish adds the cluster's identity, as package ps does.
 func (r *simReplica) publish(subject string, m bus.Message) {
+	if r.sim.scenario.rules.noTerms {
+		m.Term = 0
+	}
 	m.Cluster = simUID
 	r.process.publish(subject, m)
 }
 
 func (r *simReplica) received(m bus.Message) {
-	if m.CheckCluster(simUID) != nil && !r.sim.scenario.rules.anyCluster {
-		return
-	}
-	if h := m.GetHello(); h != nil && !h.Leaving && r.machine == nil && r.role.leading && m.Job != "" {
-		r.plans++
-		r.publish(bus.WorkerIn(simCluster, m.From), bus.Message{Envelope: &api.Envelope{
-			Term: r.role.term, From: r.id, Body: &api.Envelope_Plan{Plan: &api.Plan{Version: r.plans, Leader: r.id}},
-		}})
-	}
-	r.step(Received{m})
-}
-
-func (r *simReplica) step(ev Event) {
-	for ev != nil && r.machine != nil {
-		m := r.machine
-		actions := m.Step(r.clock(), ev)
-		ev = nil
-		r.sim.invariants.state(r)
-		for _, a := range actions {
-			if _, counted := a.(bus.Refused); counted {
-				continue
-			}
-			if r.crashes(a) {
-				return
-			}
-			if _, again := a.(Again); again {
-				ev = a
-			} else {
-				r.carryOut(a)
-			}
+	switch s := r.shell(m.Job); {
+	case m.CheckCluster(simUID) != nil && !r.sim.scenario.rules.anyCluster:
+	case m.GetHello() != nil:
+		r.dispatch(Received{m})
+		r.sim.invariants.seated(r, m.From)
+	case s != nil:
+		if m.GetPart() != nil {
+			s.partBytes += uint64(4 * len(m.Data))
 		}
-		r.sim.invariants.memory(r)
+		s.step(Received{m})
 	}
 }
 
-func (r *simReplica) carryOut(a Action) {
-	sim := r.sim
-	switch a := a.(type) {
-	case Send:
-		sim.invariants.publication(r, a.Message)
-		sim.invariants.rests(r, a.Message)
-		if sim.scenario.rules.noTerms {
-			a.Message.Term = 0
-		}
-		r.publish(a.Subject, a.Message)
-	case Connect:
-		r.connect(a.Peers)
-	case Note:
-		sim.trace("%v: %s notes: %s", sim.now, r.id, a.Text)
-	case Propose:
-		r.propose(a.Entry)
-	case Acknowledge:
-		to := sim.replica(a.To)
-		r.call(&to.process, time.Second, func() func() { to.step(Receipt(a.Ack)); return func() {} }, func() {})
-	case AskHeld:
-		for _, id := range a.Replicas {
-			to := sim.replica(id)
-			r.call(&to.process, time.Second, func() func() {
-				h := to.status()
-				return func() { r.step(Held{h}) }
-			}, func() {})
-		}
-	case FetchGradient:
-		r.fetchGradient(a)
-	case FetchState:
-		r.fetchState(a)
-	case CopyState: // WriteCheckpoint copies it
-	case WriteCheckpoint:
-		sim.invariants.checkpoint(r, a.Step)
-		r.later(sim.scenario.diskTime+sim.between(time.Millisecond, 200*time.Millisecond), func() {
-			if r.diskFull {
-				sim.trace("%v: the full disk of %s stops it", sim.now, r.id)
-				r.crash(sim.between(10*time.Millisecond, 2*time.Second))
-				return
-			}
-			s := a.State.State()
-			r.disk[a.Step] = &simFile{state: s, chain: a.Chain}
-			r.written[a.Step] = true
-			r.later(0, func() { r.step(CheckpointWritten{Step: a.Step, SHA256: s.Digest()}) })
-		})
-	default:
-		panic(fmt.Sprintf("sim: unknown action %T", a))
-	}
-}
-
-func (r *simReplica) status() *api.HeldResponse {
+// about answers Held without a job.
+func (r *simReplica) about() *api.HeldResponse {
 	h := &api.HeldResponse{Cluster: simCluster, Uid: simUID, Heard: true, Replica: r.id, Leader: r.role.leader, Term: r.role.term, Applied: uint64(r.applied)}
 	if r.raft.young {
 		h.Lacks = "the log"
 	}
-	if r.machine != nil && r.machine.Keeper() != nil {
-		chain := r.machine.Keeper().Chain()
-		h.Ready, h.Step, h.Chain = true, uint64(r.machine.Keeper().Step()), chain[:]
-	}
 	return h
 }
 
-func (r *simReplica) fetchGradient(a FetchGradient) {
-	from, runner := r.sim.replica(a.From), r.runner
-	give := func(g *state.Gradient, err error) func() {
-		return func() {
-			if r.runner == runner {
-				r.step(FetchedGradient{g, err})
-			}
-		}
-	}
-	r.call(&from.process, 30*time.Second, func() func() {
-		if g := from.known(a.Step); g != nil {
-			return give(g, nil)
-		}
-		return give(nil, fmt.Errorf("%s has no gradient %d", from.id, a.Step))
-	}, give(nil, fmt.Errorf("%s does not answer", a.From)))
-}
+// status answers Held for the first job.
+func (r *simReplica) status() *api.HeldResponse { return r.shells[0].status() }
 
-// known returns a gradient for another process. Its memory may have failed.
-func (r *simReplica) known(t int) *state.Gradient {
-	if r.machine == nil {
-		return nil
-	}
-	g := r.machine.Gradient(t)
-	if g != nil && len(g.Data) > 0 && r.sim.bitFlips && r.sim.now < r.sim.repairedAt && r.sim.chance(0.5) {
-		r.sim.trace("%v: %s gives gradient %d with a bit flipped", r.sim.now, r.id, t)
-		r.sim.occurred++
-		data := append([]float32(nil), g.Data...)
-		data[r.sim.rng.IntN(len(data))] += 1
-		return &state.Gradient{Row: g.Row, Data: data}
-	}
-	return g
-}
-
-func (r *simReplica) fetchState(a FetchState) {
-	from, runner := r.sim.replica(a.From), r.runner
-	give := func(c *state.Copy, err error) func() {
-		return func() {
-			if r.runner == runner {
-				if best := r.sim.bestStep(); err == nil && int(r.status().Step) < best && best < c.Step {
-					r.mayLackBest = true
-				}
-				r.step(FetchedState{c, err})
-			}
+// steps returns the states that are here, and whether each active job has one.
+func (r *simReplica) steps() (held map[string]uint64, all bool) {
+	held, all = map[string]uint64{}, true
+	for _, s := range r.shells {
+		switch {
+		case s.machine == nil:
+		case s.machine.Keeper() == nil:
+			all = false
+		default:
+			held[s.job.id] = uint64(s.machine.Keeper().Step())
 		}
 	}
-	r.call(&from.process, 2*time.Minute, func() func() {
-		if from.machine == nil || from.machine.Keeper() == nil {
-			return give(nil, fmt.Errorf("%s has no state", from.id))
-		}
-		return give(from.machine.Keeper().Copy(), nil)
-	}, give(nil, fmt.Errorf("%s does not answer", a.From)))
+	return held, all
 }
 
 // propose appends an entry if this replica still leads when Raft gets to it. The answer
 // says that the entry was applied, or that it may have been.
-func (r *simReplica) propose(e *api.Entry) {
+func (r *simReplica) propose(e *api.Entry, answer func(error)) {
 	sim := r.sim
-	sim.invariants.proposal(r, e)
 	e.UnixNanos = int64(sim.now)
 	b, err := proto.Marshal(e)
 	if err != nil || len(b) > 4000 {
@@ -436,13 +319,7 @@ func (r *simReplica) propose(e *api.Entry) {
 			if sim.faulty && sim.chance(0.05) {
 				late, err = sim.between(0, time.Second), errors.New("no answer in time")
 			}
-			r.answer(late, func() {
-				if err != nil {
-					r.step(ProposalFailed{err})
-				} else {
-					r.step(Proposed{})
-				}
-			})
+			r.later(late, func() { answer(err) })
 		}
 		if !r.role.leading {
 			done(errNotLeader)

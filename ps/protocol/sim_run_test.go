@@ -7,17 +7,17 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"convoy/api"
 	"convoy/internal/test/toyjob"
 	"convoy/job"
+	"convoy/ps/control"
 	"convoy/worker"
 )
 
@@ -49,6 +49,7 @@ type scenario struct {
 	audit                                  float32
 	rules                                  rules
 	workerRules                            worker.Rules
+	jobs                                   func(*simulation)        // adds jobs to the first one
 	script                                 func(*simulation)        // plans the faults
 	demand                                 func(*simulation) string // more than the invariants; "" if it holds
 }
@@ -58,15 +59,14 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 		scenario: p, rng: rand.New(rand.NewPCG(seed, 1)), lastAt: map[route]time.Duration{}, cuts: map[link]bool{}, byName: map[string]*simReplica{},
 		trace: trace, faulty: true, loss: p.loss, byInbox: map[string]*process{}, traffic: traffic{floats: map[uint64]int{}},
 	}
-	sim.invariants = &invariants{sim: sim, voters: map[int][]simMember{}}
+	sim.invariants = &invariants{sim: sim}
 	pick := func(settled int, from ...int) int {
 		if drawn := from[sim.rng.IntN(len(from))]; settled == 0 {
 			return drawn
 		}
 		return settled
 	}
-	sim.recipe = toyjob.Recipe(pick(p.microBatches, 4, 8, 16))
-	sim.recipe.Epochs = 4 + sim.rng.IntN(5)
+	sim.simJob = sim.addJob(4+sim.rng.IntN(5), pick(p.microBatches, 4, 8, 16))
 	if p.adders == 0 && !p.calm && sim.chance(0.6) {
 		sim.scenario.adders = workersAdd
 	}
@@ -84,11 +84,6 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	if p.stopsEarly || !p.calm && p.script == nil && seed%3 == 0 {
 		sim.recipe.EarlyStop = simStops[seed/3%uint64(len(simStops))].rule
 	}
-	sim.truth = simTruth(sim.recipe)[:sim.epochs()*sim.recipe.Sequence().PerEpoch()+1]
-	var members []simMember
-	for i := range pick(p.replicas, 1, 2, 3, 3, 3, 5) {
-		members = append(members, simMember{newSimReplica(sim, fmt.Sprintf("r%d", i+1)).id, true})
-	}
 	for i := range pick(p.workers, 1, 2, 3, 4) {
 		sim.workers = append(sim.workers, newSimWorker(sim, fmt.Sprintf("w%d", i+1)))
 	}
@@ -99,17 +94,11 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	if p.together {
 		least = len(sim.workers)
 	}
-	submit, err := proto.Marshal(&api.Entry{Body: &api.Entry_JobSubmit{JobSubmit: &api.JobSubmit{
-		Job: toyjob.ID, Recipe: sim.recipe.Canonical(), CheckpointEvery: uint64(sim.rng.IntN(4)), WorkersMin: uint32(least), Audit: p.audit,
-		CheckpointBest: job.MetricLoss,
-	}}})
-	if err != nil {
-		panic(err)
+	sim.submit.WorkersMin, sim.submit.Audit = uint32(least), p.audit
+	if p.jobs != nil {
+		p.jobs(sim)
 	}
-	for _, r := range sim.replicas { // the job is in the log from the start
-		r.raft.log, r.raft.term = []simEntry{{term: 1, members: members}, {term: 1, data: submit}}, 1
-		r.start()
-	}
+	sim.startReplicas(pick(p.replicas, 1, 2, 3, 3, 3, 5))
 	for i, k := range sim.workers {
 		from := 300 * time.Millisecond
 		if i >= least && sim.chance(0.2) {
@@ -123,6 +112,22 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	sim.bitFlips = p.bitFlips || (!p.calm && sim.chance(0.1))
 	sim.planFaults()
 	return sim
+}
+
+// startReplicas starts a cluster that has the first job in its log.
+func (sim *simulation) startReplicas(n int) {
+	for _, j := range sim.jobs {
+		j.complete()
+	}
+	var members []simMember
+	for i := range n {
+		members = append(members, simMember{newSimReplica(sim, fmt.Sprintf("r%d", i+1)).id, true})
+	}
+	begin := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: simUID, Version: control.Version}}}
+	for _, r := range sim.replicas {
+		r.raft.log, r.raft.term = []simEntry{{term: 1, members: members}, {term: 1, data: encode(begin)}, {term: 1, data: encode(sim.entry())}}, 1
+		r.start()
+	}
 }
 
 // planFaults decides what goes wrong, and when all of it is repaired.
@@ -156,7 +161,7 @@ func (sim *simulation) planFaults() {
 	})
 }
 
-// run runs until the job has ended on all replicas. It returns what was wrong, or "".
+// run runs until all jobs have ended on all replicas. It returns what was wrong, or "".
 func (sim *simulation) run() string {
 	const perStep = 16 * toyjob.Floats // more than any link carries
 	patience := simPatience + time.Duration(len(sim.truth))*perStep*sim.scenario.floatTime
@@ -166,19 +171,23 @@ func (sim *simulation) run() string {
 		t.do()
 		sim.invariants.progress()
 		if sim.ended() {
-			sim.invariants.end()
+			for _, r := range sim.replicas {
+				for _, s := range r.shells {
+					sim.invariants.end(s)
+				}
+			}
 			return strings.Join(sim.invariants.violations, "\n")
 		}
 	}
 	if len(sim.invariants.violations) == 0 {
-		sim.violated("I6: the job has not ended")
+		sim.violated("I6: the jobs have not ended:\n%s", sim)
 	}
 	return strings.Join(sim.invariants.violations, "\n")
 }
 
 func (sim *simulation) ended() bool {
 	for _, r := range sim.replicas {
-		if !r.up || !r.ended {
+		if !r.up || slices.ContainsFunc(r.shells, func(s *simShell) bool { return s.final == nil }) {
 			return false
 		}
 	}
@@ -191,7 +200,7 @@ func silent(string, ...any) {}
 // with the state of the run without faults. `make sim SEEDS=n` runs more of them.
 func TestSimulatedFaults(t *testing.T) {
 	if *simSeed != 0 {
-		if failure := newSimulation(*simSeed, scenario{}, t.Logf).run(); failure != "" {
+		if failure := newSimulation(*simSeed, scenario{jobs: randomJobs}, t.Logf).run(); failure != "" {
 			t.Fatal(failure)
 		}
 		return
@@ -220,7 +229,7 @@ func simulate(t *testing.T, first, count uint64) {
 				if seed >= first+count {
 					return
 				}
-				sim := newSimulation(seed, scenario{}, silent)
+				sim := newSimulation(seed, scenario{jobs: randomJobs}, silent)
 				failure := sim.run()
 				mu.Lock()
 				redone += sim.invariants.redone
@@ -253,7 +262,7 @@ func TestSimulationReplays(t *testing.T) {
 	for seed := uint64(1); seed <= 15; seed++ {
 		var stories [2]strings.Builder
 		for i := range stories {
-			newSimulation(seed, scenario{}, func(format string, args ...any) { fmt.Fprintf(&stories[i], format+"\n", args...) }).run()
+			newSimulation(seed, scenario{jobs: randomJobs}, func(format string, args ...any) { fmt.Fprintf(&stories[i], format+"\n", args...) }).run()
 		}
 		if a, b := stories[0].String(), stories[1].String(); a != b {
 			t.Errorf("seed %d tells two stories:\n%s\n---\n%s", seed, a, b)

@@ -109,7 +109,7 @@ var scenarios = map[string]scenario{
 		replicas: 3, calm: true, script: func(sim *simulation) {
 			sim.atLeader(func(*simReplica) {
 				for _, r := range sim.replicas {
-					r.disk = map[int]*simFile{}
+					clear(r.shells[0].disk)
 				}
 				sim.powerLoss(300 * time.Millisecond)
 			})
@@ -290,7 +290,7 @@ func otherCluster(sim *simulation) {
 		if home := other("r1", &api.Envelope{Body: &api.Envelope_Plan{Plan: &api.Plan{Version: 1 << 40, Leader: "r1"}}}); k.up {
 			k.later(0, func() { k.received(home) })
 		}
-		hello := other(k.id, &api.Envelope{Job: "job-2", Body: &api.Envelope_Hello{Hello: &api.Hello{Ready: true}}})
+		hello := other(k.id, &api.Envelope{Job: "other", Body: &api.Envelope_Hello{Hello: &api.Hello{Ready: true}}})
 		for _, r := range sim.replicas {
 			r.later(0, func() { r.received(hello) })
 		}

@@ -19,34 +19,35 @@ var simStops = []struct {
 }
 
 // epochs is how many the job must run.
-func (sim *simulation) epochs() int {
+func (j *simJob) epochs() int {
 	for _, s := range simStops {
-		if s.rule == sim.recipe.EarlyStop {
-			return min(s.after, sim.recipe.Epochs)
+		if s.rule == j.recipe.EarlyStop {
+			return min(s.after, j.recipe.Epochs)
 		}
 	}
-	return sim.recipe.Epochs
+	return j.recipe.Epochs
 }
 
 // bestStep is the first state with the least test loss.
-func (sim *simulation) bestStep() int {
+func (j *simJob) bestStep() int {
 	best := 0
-	for e := range sim.epochs() {
+	for e := range j.epochs() {
 		if toyjob.TestLoss(e) < toyjob.TestLoss(best) {
 			best = e
 		}
 	}
-	return (best + 1) * sim.recipe.Sequence().PerEpoch()
+	return (best + 1) * j.recipe.Sequence().PerEpoch()
 }
 
 // best is I8, when a leader finishes the job.
-func (v *invariants) best(r *simReplica) {
-	sim, file := v.sim, r.record.BestCheckpoint
-	if file != nil && !bytes.Equal(file.Sha256, sim.truth[file.Step].digest[:]) {
+func (v *invariants) best(r *simShell) {
+	sim, j, file := v.sim, r.job, r.record.BestCheckpoint
+	if file != nil && !bytes.Equal(file.Sha256, j.truth[file.Step].digest[:]) {
 		sim.violated("I8: the best checkpoint is not the file of state %d", file.Step)
 	}
-	v.lostBest = int(file.GetStep()) != sim.bestStep()
-	if v.lostBest && !majorityOf(r.members, func(id string) bool { return sim.replica(id).mayLackBest }) {
-		sim.violated("I8: the best checkpoint is of state %d, want %d", file.GetStep(), sim.bestStep())
+	lost := int(file.GetStep()) != j.bestStep()
+	v.lostBest = v.lostBest || lost
+	if lost && !majorityOf(r.members, func(id string) bool { return r.at(id).mayLackBest }) {
+		sim.violated("I8: the best checkpoint is of state %d, want %d", file.GetStep(), j.bestStep())
 	}
 }

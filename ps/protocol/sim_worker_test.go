@@ -21,6 +21,11 @@ type simWorker struct {
 	machine     *worker.Machine
 	gate        *worker.Gate
 	job         *state.Job // nil without one
+	wants       string     // the job that it has joined, or is joining
+	joins       int
+	computes    *state.Job // of the last Compute
+	truth       []truth    // of that job
+	refuses     string     // a job that it cannot join
 	joinsOther  bool       // the next state that it fetches has another history
 	onOther     bool       // it continues from such a state
 	slow        int        // how many times slower than others; 0: not
@@ -75,7 +80,7 @@ func (k *simWorker) received(m bus.Message) {
 // locate asks a replica for its cluster and its leader.
 func (k *simWorker) locate() {
 	k.ask(func(r *simReplica) func() {
-		answer := r.status()
+		answer := r.about()
 		return func() {
 			k.gate.Located(k.clock(), answer)
 			k.step(worker.Located{Response: answer})
@@ -117,22 +122,14 @@ func (k *simWorker) carryOut(a worker.Action) {
 	case worker.Note:
 		sim.trace("%v: %s notes: %s", sim.now, k.id, a.Text)
 	case worker.Join:
-		k.ask(func(r *simReplica) func() {
-			if r.machine == nil {
-				return nil
-			}
-			return func() {
-				k.job = state.NewJob(a.Job, sim.recipe)
-				k.step(worker.Joined{ID: a.Job, Job: k.job, UpdateAhead: true})
-			}
-		}, func() { k.step(worker.Joined{ID: a.Job, Err: errNobody}) })
+		k.join(a.Job)
 	case worker.Drop:
-		k.job = nil
+		k.job, k.wants = nil, ""
 	case worker.FetchState:
 		k.fetchState(a)
 	case worker.FetchGradient:
 		k.ask(func(r *simReplica) func() {
-			g := r.known(a.Step)
+			g := r.shell(a.Job).known(a.Step)
 			if g == nil {
 				return nil
 			}
@@ -141,7 +138,8 @@ func (k *simWorker) carryOut(a worker.Action) {
 	case worker.Locate:
 		k.locate()
 	case worker.Compute:
-		same := a.State.Digest() == sim.truth[a.Step].digest
+		k.computes, k.truth = k.job, sim.replicas[0].shell(k.job.ID).job.truth
+		same := a.State.Digest() == k.truth[a.Step].digest
 		if k.onOther = k.onOther && !same; !same && !k.onOther {
 			sim.violated("I2: %s computes on another state %d", k.id, a.Step)
 		}
@@ -151,14 +149,32 @@ func (k *simWorker) carryOut(a worker.Action) {
 	}
 }
 
+func (k *simWorker) join(id string) {
+	k.wants = id
+	k.joins++
+	k.ask(func(r *simReplica) func() {
+		if r.fsm.Job(id) == nil || id == k.refuses {
+			return nil
+		}
+		return func() {
+			j := state.NewJob(id, r.shell(id).job.recipe)
+			if k.wants == id && k.job == nil {
+				k.job = j
+			}
+			k.step(worker.Joined{ID: id, Job: j, UpdateAhead: true})
+		}
+	}, func() { k.step(worker.Joined{ID: id, Err: errNobody}) })
+}
+
 // fetchState gets a state from a replica. It may be that of another history, from a
 // replica whose memory had failed: everything fits but the chain.
 func (k *simWorker) fetchState(a worker.FetchState) {
 	k.ask(func(r *simReplica) func() {
-		if r.machine == nil || r.machine.Keeper() == nil {
+		m := r.machineOf(a.Job)
+		if m == nil || m.Keeper() == nil {
 			return nil
 		}
-		c := r.machine.Keeper().Copy()
+		c := m.Keeper().Copy()
 		strange := false
 		if k.joinsOther && c.Step > 0 {
 			k.sim.trace("%v: %s joins at state %d of another history", k.sim.now, k.id, c.Step)
@@ -199,11 +215,11 @@ func (k *simWorker) askNext(at, left int, give func(*simReplica) func(), failed 
 
 // compute computes nodes one after the other.
 func (k *simWorker) compute(c worker.Compute, i int) {
-	if i == len(c.Nodes) {
+	if i == len(c.Nodes) || k.job != k.computes {
 		k.step(worker.Idle{})
 		return
 	}
-	j := k.job
+	j := k.computes
 	k.later(time.Duration(max(k.slow, 1))*k.sim.between(time.Millisecond, 40*time.Millisecond), func() {
 		data, sums := toyjob.Partial(j, c.Step, c.Nodes[i], c.State.Params)
 		if k.errorRate > 0 && k.sim.chance(k.errorRate) {
@@ -227,7 +243,7 @@ func (k *simWorker) compute(c worker.Compute, i int) {
 // Floats that are not computed yet are NaN, so sending them too early shows. So does a
 // change of the state before the end.
 func (k *simWorker) backward(c worker.Compute, i int, part worker.Computed, data []float32, sums digest.Sums) {
-	if c.State.Digest() != k.sim.truth[c.Step].digest && !k.onOther {
+	if c.State.Digest() != k.truth[c.Step].digest && !k.onOther {
 		k.sim.violated("%s: state %d changed while it was computed on", k.id, c.Step)
 	}
 	if part.From > 0 && k.sim.chance(0.7) {

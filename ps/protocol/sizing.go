@@ -43,6 +43,14 @@ type cost struct {
 	step, arithmetic time.Duration // the latter on the slowest worker
 }
 
+// share is the part of the step that is arithmetic, 1 if that is not measured.
+func (c cost) share() float64 {
+	if c.step == 0 {
+		return 1
+	}
+	return min(1, c.arithmetic.Seconds()/c.step.Seconds())
+}
+
 // reset forgets all measurements, and gives blocks to all workers.
 func (z *sizing) reset() { *z = sizing{batch: z.batch, least: z.least, most: z.most} }
 
@@ -94,7 +102,7 @@ func (z *sizing) String() string {
 	if c.workers == 0 {
 		return ""
 	}
-	share := min(1, c.arithmetic.Seconds()/c.step.Seconds())
+	share := c.share()
 	costs := fmt.Sprintf("a step takes %.1f ms, %.0f %% of it arithmetic", 1000*c.step.Seconds(), 100*share)
 	if c.workers < z.all.workers {
 		return fmt.Sprintf("%s as fast as %d: batch %d is small for this network; %s", workersAre(c.workers), z.all.workers, z.batch, costs)

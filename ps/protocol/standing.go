@@ -24,7 +24,7 @@ func (m *Machine) standing() (s *api.Standing, whole bool) {
 // goesOn reports whether a step is known to follow the keeper's state.
 func (m *Machine) goesOn() bool {
 	t := m.keeper.Step()
-	if hold := m.record.HoldStep; hold > 0 && uint64(t) >= hold {
+	if hold := m.record.HoldStep; hold > 0 && uint64(t) >= hold && !m.cfg.rules.noHold {
 		return false
 	}
 	if m.job.Recipe.EarlyStop.Patience > 0 && m.job.Sequence.EndsEpoch(t) {

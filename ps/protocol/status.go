@@ -17,7 +17,12 @@ func (m *Machine) Planned() (workers int, waiting string) {
 	if m.lead == nil {
 		return 0, ""
 	}
-	return len(m.lead.schedule.plan.assigned), m.lead.waiting()
+	for _, a := range m.lead.schedule.plan.assigned {
+		if m.workers[a.worker] != nil {
+			workers++
+		}
+	}
+	return workers, m.lead.waiting()
 }
 
 // Assigned returns the micro-batches [low, high) that the standing plan gives a worker, and

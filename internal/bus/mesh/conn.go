@@ -158,6 +158,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	if n > 0 {
 		c.heard.Store(true)
 		c.peer.mesh.moved(c.frameStart)
+		c.peer.receivedBytes.Add(uint64(n))
 		c.peer.mesh.receivedBytes.Add(uint64(n))
 	}
 	return n, err

@@ -201,6 +201,19 @@ func (m *Mesh) Stats() bus.Stats {
 	}
 }
 
+// ReceivedFrom is the part of Stats' ReceivedBytes that some peers have sent since Connect
+// added them.
+func (m *Mesh) ReceivedFrom(peers []Peer) (bytes uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, wanted := range peers {
+		if p := m.peers[wanted.Name]; p != nil {
+			bytes += p.receivedBytes.Load()
+		}
+	}
+	return bytes
+}
+
 // Close drops the queued messages and closes all connections. It waits for the mesh's
 // goroutines, including running calls of Receive.
 func (m *Mesh) Close() error {

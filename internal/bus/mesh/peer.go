@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"convoy/internal/bus"
@@ -38,10 +39,11 @@ func encode(step int, m bus.Message) (*outgoing, error) {
 // need the mesh's lock.
 type peer struct {
 	Peer
-	mesh         *Mesh
-	ours, theirs string          // the greetings
-	ctx          context.Context // ends when the peer leaves the set
-	cancel       context.CancelFunc
+	mesh          *Mesh
+	ours, theirs  string          // the greetings
+	ctx           context.Context // ends when the peer leaves the set
+	cancel        context.CancelFunc
+	receivedBytes atomic.Uint64
 
 	// The mesh's lock guards these.
 	conn  *conn

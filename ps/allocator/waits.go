@@ -1,0 +1,52 @@
+package allocator
+
+import (
+	"fmt"
+	"slices"
+
+	"convoy/internal/host"
+)
+
+// waits says what each job without workers waits for. If no job has any, the active ones know
+// more about it themselves.
+func (s *shares) waits() map[string]string {
+	all := map[string]string{}
+	for _, j := range s.claims {
+		if !j.Active || j.gets == 0 && j.Helps > 0 && len(s.chosen) > 0 {
+			all[j.ID] = s.obstacle(j)
+		}
+	}
+	return all
+}
+
+func (s *shares) obstacle(j *claim) string {
+	if j.gets > 0 {
+		return "starting"
+	}
+	if able := s.able(j); able < j.Least {
+		text := fmt.Sprintf("waiting for workers: it needs %d, and %d of %d can work on it", j.Least, able, len(s.Workers))
+		if slices.ContainsFunc(s.Workers, func(w Worker) bool { return j.exceeds(&w) }) {
+			text += fmt.Sprintf("; each needs %s of memory", host.Bytes(j.WorkerMemory))
+		}
+		return text
+	}
+	if j.lacksMemory {
+		return fmt.Sprintf("waiting for %s of memory on the coordinators%s", host.Bytes(j.Memory), s.users(j))
+	}
+	return "waiting for workers" + s.users(j)
+}
+
+// users names the jobs that run in place of j.
+func (s *shares) users(j *claim) string {
+	if len(s.chosen) == 0 {
+		return ""
+	}
+	text := ": in use by " + s.chosen[0].ID
+	if n := len(s.chosen) - 1; n > 0 {
+		text += fmt.Sprintf(" and %d more", n)
+	}
+	if s.chosen[len(s.chosen)-1].Priority > j.Priority {
+		text += ", with a higher priority"
+	}
+	return text
+}

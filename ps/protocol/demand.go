@@ -1,0 +1,74 @@
+package protocol
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"convoy/api"
+	"convoy/job"
+	"convoy/ps/allocator"
+	"convoy/ps/control"
+)
+
+// describe returns the workers and some jobs as the allocator sees them.
+func (d *Dispatcher) describe(records map[string]*api.JobRecord) allocator.Cluster {
+	c := allocator.Cluster{Room: d.room, Rules: d.cfg.rules.allocator}
+	for id := range sorted(d.workers) {
+		if d.silent(id, replaceAfter) && !d.cfg.rules.countSilent {
+			continue
+		}
+		w := d.workers[id]
+		_, quarantined := d.cfg.Quarantined.Has(id, w)
+		own := allocator.Worker{ID: id, Memory: int64(w.Hello.Memory), Unfit: quarantined || w.Hello.ArithmeticVersion != job.ArithmeticVersion}
+		if m := d.seats[id]; m != nil {
+			low, high, _ := m.Assigned(id)
+			own.Job, own.Spare = m.job.ID, low == high
+		}
+		c.Workers = append(c.Workers, own)
+	}
+	for id := range sorted(records) {
+		r := records[id]
+		j := demand(r, d.cfg.Machine(id))
+		j.Turn, j.Memory = d.line.turn(r), int64(control.Memory(r, uint64(d.room)))
+		j.Unable = slices.Sorted(maps.Keys(d.refusals[id]))
+		c.Jobs = append(c.Jobs, j)
+	}
+	return c
+}
+
+// demand says how many workers a job needs and can use. m is its machine, or nil.
+func demand(r *api.JobRecord, m *Machine) allocator.Job {
+	s := r.Submit
+	j := allocator.Job{
+		ID: s.Job, Owner: s.Owner, Sweep: s.Sweep, Priority: int(s.Priority), Active: r.Active, Leaving: control.Resting(r),
+		Least: 1, First: leastKept(s), Helps: cmp.Or(int(s.Needs.GetBlocks()), maxWorkers), Arithmetic: 1, WorkerMemory: int64(s.Needs.GetWorker()),
+	}
+	if r.Committed == 0 {
+		j.Least = max(j.Least, int(s.WorkersMin))
+	}
+	if s.Audit >= 1 {
+		j.Least = max(j.Least, 2)
+	}
+	if s.WorkersMax > 0 {
+		j.Most = max(j.First, int(s.WorkersMax))
+		j.Helps = min(j.Helps, j.Most)
+	}
+	switch {
+	case m == nil || m.lead == nil || !m.lead.adoption.done:
+		if j.Leaving {
+			j.Helps = 0
+		}
+	case m.lead.resting() || !m.goesOn():
+		j.Leaving, j.Helps = true, 0
+	default:
+		reserve := &m.lead.schedule.reserve
+		j.Helps, j.Arithmetic = min(j.Helps, reserve.helps(m.out.Now)), reserve.sizing.kept.share()
+	}
+	return j
+}
+
+// hears reports whether a machine, which may be nil, leads and still counts on a worker.
+func (m *Machine) hears(worker string) bool {
+	return m != nil && m.lead != nil && m.workers[worker] != nil && !m.lead.live.gone(m.workers[worker])
+}

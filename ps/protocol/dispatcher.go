@@ -1,0 +1,272 @@
+package protocol
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"time"
+
+	"convoy/api"
+	"convoy/internal/bus"
+	"convoy/ps/allocator"
+	"convoy/ps/control"
+	"convoy/ps/wire"
+)
+
+const (
+	decideEvery = 200 * time.Millisecond // and whenever jobs or workers come and go
+	// replaceAfter is how long a worker is silent before its job gets another one. That takes
+	// longer than a new plan, because another job may lose a worker for it.
+	replaceAfter = time.Second
+	forgetAfter  = time.Minute
+	refusalFor   = 10 * time.Second // a job does not claim a worker that could not join it
+	proposeAgain = 500 * time.Millisecond
+	anyRoom      = 1 << 50 // bytes
+)
+
+// What a Dispatcher is told, besides Tick, Leading, Following and hellos as Received.
+type (
+	// JobsChanged says that machines were added or removed.
+	JobsChanged struct{}
+	// Room is how many bytes each coordinator has for jobs; 0 if unknown.
+	Room struct{ Bytes int64 }
+)
+
+// Tell gives an event to the machine of a job. A Dispatcher asks for it, and for Send and
+// Propose. It needs no answer to Propose.
+type Tell struct {
+	Job   string
+	Event Event
+}
+
+// DispatcherConfig sets up a Dispatcher. It shares Quarantined and Plans with the machines.
+type DispatcherConfig struct {
+	Cluster, Self string
+	Quarantined   Quarantine
+	Plans         *uint64
+	Log           *control.FSM
+	Machine       func(job string) *Machine // nil if the job does not run here
+
+	rules rules
+}
+
+// Dispatcher connects a replica's workers with its jobs. A machine hears only the hellos of its
+// own workers, so it plans only with them. While the replica leads, package allocator chooses
+// them. Otherwise each worker's hello says, so a new leader finds the workers where they are.
+// It is as pure as a Machine.
+type Dispatcher struct {
+	cfg     DispatcherConfig
+	out     wire.Outbox
+	leading bool
+	room    int64
+
+	workers  Workers
+	seats    map[string]*Machine           // by worker
+	refusals map[string]map[string]refusal // by job and worker
+	line     line
+
+	decidedAt time.Duration
+	cluster   allocator.Cluster // of the last decision
+	decision  allocator.Decision
+	proposed  map[admission]time.Duration
+}
+
+// refusal is why a worker could not join a job.
+type refusal struct {
+	problem string
+	at      time.Duration
+}
+
+// admission names a JobAdmit or JobYield.
+type admission struct {
+	job    string
+	count  uint64
+	active bool
+}
+
+// NewDispatcher returns the dispatcher of a replica that does not lead.
+func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
+	return &Dispatcher{
+		cfg: cfg, out: wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self}, room: anyRoom, workers: Workers{},
+		seats: map[string]*Machine{}, refusals: map[string]map[string]refusal{}, proposed: map[admission]time.Duration{},
+		line: line{turns: map[string]allocator.Turn{}},
+	}
+}
+
+// Step takes one event. now is the clock of the machines.
+func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
+	d.out.Begin(now)
+	switch ev := ev.(type) {
+	case Tick:
+		if now-d.decidedAt >= decideEvery || d.leading && d.line.changes != d.cfg.Log.QueueChanges() {
+			d.forget()
+			d.decide()
+		}
+	case Received:
+		d.hello(ev.Message)
+	case JobsChanged:
+		d.decide()
+	case Leading:
+		d.leading, d.out.Term = true, ev.Term
+		d.decide()
+	case Following:
+		d.leading, d.cluster, d.decision = false, allocator.Cluster{}, allocator.Decision{}
+	case Room:
+		if d.room = ev.Bytes; d.room <= 0 || d.room > anyRoom {
+			d.room = anyRoom
+		}
+	default:
+		panic(fmt.Sprintf("protocol: unknown event %T", ev))
+	}
+	return d.out.Actions()
+}
+
+// JobOf returns the job that a worker has been given, or "".
+func (d *Dispatcher) JobOf(worker string) string {
+	if m := d.seats[worker]; m != nil {
+		return m.job.ID
+	}
+	return ""
+}
+
+// Waits says why jobs have no workers. It leaves out those far back in the queue.
+func (d *Dispatcher) Waits() map[string]string {
+	waits := maps.Clone(d.decision.Waits)
+	for job, workers := range d.refusals {
+		if waits[job] != "" {
+			for id := range sorted(workers) {
+				waits[job] += fmt.Sprintf("; %s cannot work on it: %s", id, workers[id].problem)
+				break
+			}
+		}
+	}
+	return waits
+}
+
+func (d *Dispatcher) hello(msg bus.Message) {
+	id, h, before := msg.From, msg.GetHello(), d.workers[msg.From]
+	if d.workers.hello(d.out.Now, msg, 0) != nil {
+		return // the fleet has refused it too
+	}
+	if h.Leaving {
+		d.move(id, nil)
+		d.decide()
+		return
+	}
+	d.noteRefusal(id, msg.Job, h)
+	seat := d.seats[id]
+	if (!d.leading || before == nil) && !d.cfg.rules.forgetSeats {
+		d.move(id, d.cfg.Machine(msg.Job))
+	}
+	if before == nil {
+		d.decide()
+	}
+	switch now := d.seats[id]; {
+	case now != nil && now == seat:
+		d.out.Do(Tell{now.job.ID, Received{msg}})
+	case now == nil && d.leading && msg.Job != "":
+		d.release(id, h)
+	}
+}
+
+func (d *Dispatcher) noteRefusal(worker, job string, h *api.Hello) {
+	switch {
+	case h.Problem != "" && d.cfg.Machine(job) != nil && !d.cfg.rules.noRefusals:
+		if d.refusals[job] == nil {
+			d.refusals[job] = map[string]refusal{}
+		}
+		d.refusals[job][worker] = refusal{h.Problem, d.out.Now}
+	case h.Ready:
+		delete(d.refusals[job], worker)
+	}
+}
+
+// release tells a worker that it has no job.
+func (d *Dispatcher) release(id string, h *api.Hello) {
+	*d.cfg.Plans++
+	d.out.Send(bus.WorkerIn(d.cfg.Cluster, id), &api.Envelope{Body: &api.Envelope_Plan{
+		Plan: &api.Plan{Version: *d.cfg.Plans, Leader: d.cfg.Self, Incarnation: h.Incarnation},
+	}})
+}
+
+// move gives a worker to a machine, or with nil to none.
+func (d *Dispatcher) move(id string, to *Machine) {
+	from := d.seats[id]
+	if from == to {
+		return
+	}
+	delete(d.seats, id)
+	if from != nil && !d.cfg.rules.noRevoke {
+		d.out.Do(Tell{from.job.ID, Revoked{id}})
+	}
+	if w := d.workers[id]; to != nil {
+		d.seats[id] = to
+		d.out.Do(Tell{to.job.ID, Received{bus.Message{Envelope: &api.Envelope{
+			From: id, Job: w.Job, Term: w.Term, Body: &api.Envelope_Hello{Hello: w.Hello},
+		}}}})
+	}
+}
+
+// forget drops what is too old to count.
+func (d *Dispatcher) forget() {
+	for id := range sorted(d.workers) {
+		if d.silent(id, forgetAfter) {
+			d.move(id, nil)
+			delete(d.workers, id)
+		}
+	}
+	for job, workers := range d.refusals {
+		maps.DeleteFunc(workers, func(_ string, r refusal) bool { return d.out.Now-r.at > refusalFor })
+		if len(workers) == 0 {
+			delete(d.refusals, job)
+		}
+	}
+	maps.DeleteFunc(d.proposed, func(_ admission, at time.Duration) bool { return d.out.Now-at > proposeAgain })
+}
+
+// silent reports whether a worker has not been heard for some time. Its job knows whether its
+// hellos only wait behind chunks.
+func (d *Dispatcher) silent(id string, limit time.Duration) bool {
+	return d.out.Now-d.workers[id].At > limit && !d.seats[id].hears(id)
+}
+
+// decide asks the allocator if anything has changed, and carries out its decision. A silent
+// worker stays with its job, but does not count.
+func (d *Dispatcher) decide() {
+	d.decidedAt = d.out.Now
+	maps.DeleteFunc(d.seats, func(_ string, m *Machine) bool { return d.cfg.Machine(m.job.ID) != m })
+	if !d.leading {
+		return
+	}
+	records := d.line.front(d.cfg.Log, len(d.workers))
+	if now := d.describe(records); !reflect.DeepEqual(now, d.cluster) {
+		d.cluster, d.decision = now, allocator.Decide(now)
+	}
+	for i, w := range d.cluster.Workers {
+		d.move(w.ID, d.cfg.Machine(d.decision.Jobs[i]))
+	}
+	for _, id := range d.decision.Yield {
+		d.propose(records[id])
+	}
+	for _, id := range d.decision.Admit {
+		d.propose(records[id])
+	}
+}
+
+// propose admits a queued job, or has an active one yield.
+func (d *Dispatcher) propose(r *api.JobRecord) {
+	key := admission{r.Submit.Job, r.Admissions, r.Active}
+	if _, is := d.proposed[key]; is || !d.cfg.Log.Upgraded() {
+		return
+	}
+	d.proposed[key] = d.out.Now
+	if r.Active {
+		d.out.Do(Propose{&api.Entry{Body: &api.Entry_JobYield{JobYield: &api.JobYield{Job: key.job, Admissions: key.count}}}})
+		return
+	}
+	admit := &api.JobAdmit{Job: key.job, Admissions: key.count, Room: uint64(d.room)}
+	if d.cfg.rules.anyRoom {
+		admit.Room = anyRoom
+	}
+	d.out.Do(Propose{&api.Entry{Body: &api.Entry_JobAdmit{JobAdmit: admit}}})
+}

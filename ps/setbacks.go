@@ -1,0 +1,99 @@
+package ps
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"convoy/api"
+	"convoy/job"
+	"convoy/ps/wire"
+)
+
+// setback is an active job that could not be started here.
+type setback struct {
+	retryAt time.Time
+	noRoom  string // why it does not fit into this process, or ""
+}
+
+// unable stops a job that this replica cannot run, and schedules a retry. Another replica
+// then leads the job. If there is none, the job fails.
+func (j *jobs) unable(id string, err error) {
+	j.stop(id)
+	j.journal.write(id, fmt.Sprintf("replica %s cannot take part: %v", j.cfg.ID, err))
+	j.setbacks[id] = setback{retryAt: time.Now().Add(handOverPause)}
+	switch {
+	case !j.leadership.role.Leading:
+	case len(j.members.otherVoters()) > 0:
+		j.loop.task(func(context.Context) { j.leadership.handOver() })
+	default:
+		j.loop.task(func(ctx context.Context) { j.recordFailure(ctx, id, err) })
+	}
+}
+
+func (j *jobs) recordFailure(ctx context.Context, id string, reason error) {
+	failed := &api.Entry{Body: &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: id, Reason: reason.Error()}}}
+	if err := j.leadership.Propose(ctx, failed); err != nil {
+		j.log.Error("failure not recorded", zap.String("job", id), zap.Error(err))
+	}
+}
+
+// fits returns an error if this process has no memory for the job's state. The need is an
+// estimate, and the job may have run here under another one. So fits only refuses a job
+// that is far too large.
+func (j *jobs) fits(record *api.JobRecord) error {
+	recipe, err := job.ParseRecipe(record.Submit.Recipe)
+	if err != nil || j.cfg.Fits == nil || j.cfg.Fits(recipe, j.cfg.ID, generous(j.cfg.Memory)) == nil {
+		return nil // newJobShell says what is wrong with a recipe
+	}
+	return j.cfg.Fits(recipe, j.cfg.ID, j.cfg.Memory)
+}
+
+func generous(memory int64) int64 { return min(memory, math.MaxInt64/2) / 4 * 5 }
+
+// tooLarge handles a job that does not fit into this process. A replica for one job ends. A
+// leader hands over if a majority has room for the job. Otherwise the job fails.
+func (j *jobs) tooLarge(record *api.JobRecord, reason error) {
+	id := record.Submit.Job
+	if j.cfg.OneJob {
+		j.failed(fmt.Errorf("job %s: %w", id, reason))
+		return
+	}
+	if j.setbacks[id].noRoom == "" {
+		j.journal.write(id, "replica "+j.cfg.ID+" cannot take part: "+reason.Error())
+	}
+	if !j.leadership.role.Leading {
+		j.setbacks[id] = setback{time.Now().Add(wire.TickEvery), reason.Error()} // it may lead at any time
+		return
+	}
+	j.setbacks[id] = setback{time.Now().Add(handOverPause), reason.Error()}
+	j.loop.task(func(ctx context.Context) {
+		recipe, err := job.ParseRecipe(record.Submit.Recipe)
+		voters, room := j.members.otherVoters(), 0
+		for i, answer := range j.members.askAll(ctx, voters, &api.HeldRequest{}) {
+			if err == nil && answer != nil && j.cfg.Fits(recipe, voters[i].ID, generous(int64(answer.Memory))) == nil {
+				room++
+			}
+		}
+		if room > (len(voters)+1)/2 {
+			j.leadership.handOver()
+			return
+		}
+		j.recordFailure(ctx, id, reason)
+	})
+}
+
+// problem says why this replica takes no part in an active job, "" if it does in all.
+func (j *jobs) problem() string {
+	for _, id := range slices.Sorted(maps.Keys(j.setbacks)) {
+		if why := j.setbacks[id].noRoom; why != "" {
+			return fmt.Sprintf("takes no part in the job %s: %s", id, why)
+		}
+	}
+	return ""
+}
