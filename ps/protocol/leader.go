@@ -319,6 +319,8 @@ func (l *leader) refuse(worker string, p *api.Partial) error {
 		return bus.OtherChain
 	case quarantined || w == nil || l.collect.spread && !l.owners.owns(worker):
 		return bus.OtherSender
+	case l.collect.spread && !l.expects(worker, tree.Node{Low: int(p.Low), High: int(p.High)}):
+		return bus.Duplicate
 	}
 	return nil
 }

@@ -56,6 +56,13 @@ func (l *leader) dropParts() {
 	}
 }
 
+// expects reports whether a worker was asked for any of a node. One whose new plan came after the
+// gradient has computed its old block. If that result won, the exchange would begin again.
+func (l *leader) expects(worker string, n tree.Node) bool {
+	low, high, _ := l.m.Assigned(worker)
+	return low < n.High && n.Low < high || slices.Contains(l.checks.due(worker), n)
+}
+
 // part takes a part of the gradient, or says why it is of no use.
 func (l *leader) part(msg bus.Message, p *api.Part) error {
 	switch {
