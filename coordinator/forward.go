@@ -57,6 +57,12 @@ var leaderCalls = map[string]struct{ alone, fresh bool }{
 	api.Jobs_Rows_FullMethodName:    {},
 	api.Jobs_Cluster_FullMethodName: {alone: true},
 
+	api.Jobs_SubmitSweep_FullMethodName: {fresh: true},
+	api.Jobs_Sweep_FullMethodName:       {fresh: true},
+	api.Jobs_ListSweeps_FullMethodName:  {fresh: true},
+	api.Jobs_CancelSweep_FullMethodName: {fresh: true},
+	api.Jobs_WatchSweep_FullMethodName:  {},
+
 	api.Jobs_AddReplica_FullMethodName:     {},
 	api.Jobs_RemoveReplica_FullMethodName:  {},
 	api.Jobs_TransferLeader_FullMethodName: {},

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -18,6 +19,7 @@ import (
 type jobService struct {
 	api.UnimplementedJobsServer
 	*Server
+	oneSweep sync.Mutex // the log collects the parts of one sweep at a time
 }
 
 func (s *jobService) Status(_ context.Context, req *api.JobRequest) (*api.JobStatus, error) {

@@ -33,23 +33,31 @@ const (
 // Watch sends a job's status after every change until the job has ended. If leadership
 // moves, the forwarder continues at the next leader.
 func (s *jobService) Watch(req *api.JobRequest, ss grpc.ServerStreamingServer[api.JobStatus]) error {
-	var last *api.JobStatus
+	return watch(s.Server, ss, func() (*api.JobStatus, bool, error) {
+		j, err := s.job(req.GetJob())
+		return j, j.GetPhase().Ended(), err
+	})
+}
+
+// watch sends what read returns whenever that has changed, until it has ended.
+func watch[M proto.Message](s *Server, ss grpc.ServerStream, read func() (m M, ended bool, err error)) error {
+	var last proto.Message
 	for {
 		changed := s.replica.Changed()
 		if last != nil && !s.replica.IsLeader() {
 			return errLeaderMoved
 		}
-		j, err := s.job(req.GetJob())
+		m, ended, err := read()
 		if err != nil {
 			return err
 		}
-		if last == nil || !proto.Equal(j, last) {
-			if err := ss.Send(j); err != nil {
+		if last == nil || !proto.Equal(m, last) {
+			if err := ss.SendMsg(m); err != nil {
 				return err
 			}
-			last = j
+			last = m
 		}
-		if j.GetPhase().Ended() {
+		if ended {
 			return nil
 		}
 		if err := s.pause(ss.Context(), watchPause); err != nil {

@@ -35,20 +35,21 @@ const maxOwner = 128 // bytes
 // data, and writes the job to the log. A client can safely repeat a request: the same request
 // id gives the same job.
 func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.SubmitResponse, error) {
-	if !requestIDPattern.MatchString(req.GetRequestId()) {
-		return nil, status.Errorf(codes.InvalidArgument, "request id %.80q: want 16 to 64 characters of 0-9, a-z and -", req.GetRequestId())
+	if err := checkRequestID(req.GetRequestId()); err != nil {
+		return nil, err
 	}
 	if j := s.submitted(req.GetRequestId()); j != nil {
 		return &api.SubmitResponse{Job: j}, nil
 	}
-	file, manifest, err := parseJob(req.GetJobFile(), req.GetManifest())
+	file, err := job.Parse(req.GetJobFile(), "job file")
 	if err != nil {
 		return nil, invalid(err)
 	}
-	file, recipe, err := resolve.Job(file, manifest)
-	if err == nil {
-		err = resolve.Loaded(file, recipe)
+	manifest, err := manifestOf(file, req.GetManifest())
+	if err != nil {
+		return nil, invalid(err)
 	}
+	file, recipe, err := resolveJob(file, manifest)
 	if err != nil {
 		return nil, invalid(err)
 	}
@@ -95,25 +96,36 @@ func (s *jobService) submitted(requestID string) *api.JobStatus {
 	return nil
 }
 
-// parseJob reads a job file and finds the manifest of its data set. given is the manifest that
-// the client sent with the job. It may be empty if the data set is built in.
-func parseJob(source, given []byte) (job.File, data.Manifest, error) {
-	file, err := job.Parse(source, "job file")
-	if err != nil {
-		return file, data.Manifest{}, err
+func checkRequestID(id string) error {
+	if !requestIDPattern.MatchString(id) {
+		return status.Errorf(codes.InvalidArgument, "request id %.80q: want 16 to 64 characters of 0-9, a-z and -", id)
 	}
+	return nil
+}
+
+// resolveJob completes a job file, and checks that the client has loaded its weights.
+func resolveJob(file job.File, m data.Manifest) (job.File, job.Recipe, error) {
+	file, recipe, err := resolve.Job(file, m)
+	if err == nil {
+		err = resolve.Loaded(file, recipe)
+	}
+	return file, recipe, err
+}
+
+// manifestOf finds the manifest of a job's data set. given is the manifest that the client sent
+// with the job. It may be empty if the data set is built in.
+func manifestOf(file job.File, given []byte) (data.Manifest, error) {
 	if data.Builtin(file.Data.Name) {
-		m, err := builtinManifest(file, given)
-		return file, m, err
+		return builtinManifest(file, given)
 	}
 	if len(given) == 0 {
-		return file, data.Manifest{}, file.Errorf("data.name", "%w; the job came without a manifest: `coordinator job submit` reads the folder and sends it", data.NeedsFolder(file.Data.Name))
+		return data.Manifest{}, file.Errorf("data.name", "%w; the job came without a manifest: `coordinator job submit` reads the folder and sends it", data.NeedsFolder(file.Data.Name))
 	}
 	m, err := parseManifest(given)
 	if err == nil && (m.Builtin() || m.Name != file.Data.Name) {
 		err = file.Errorf("data.name", "the manifest is of data set %q, the job's is %q: submit the job again with its own data", m.Name, file.Data.Name)
 	}
-	return file, m, err
+	return m, err
 }
 
 // builtinManifest returns the manifest of the built-in data set. If the client sent a different

@@ -128,7 +128,7 @@ func textKey(path string, field func(*File) *string, check func(*File) error) ke
 	k.set = func(f *File, n ast.Node) error {
 		s, ok := n.(*ast.StringNode)
 		if !ok {
-			return fmt.Errorf("%s: want text; if it is meant as text put it in quotes", describe(path, n))
+			return fmt.Errorf("%s: want text; if it is meant as text put it in quotes%s", describe(path, n), several(n))
 		}
 		k.setText(f, s.Value)
 		return nil

@@ -43,7 +43,7 @@ func notNumber(path string, n ast.Node, want string) error {
 	case underlined.MatchString(text):
 		return fmt.Errorf("%s: write %s", describe(path, n), strings.ReplaceAll(text, "_", ""))
 	}
-	return fmt.Errorf("%s: want %s", describe(path, n), want)
+	return fmt.Errorf("%s: want %s%s", describe(path, n), want, several(n))
 }
 
 // integer returns a node's value as a sign and a magnitude.

@@ -3,6 +3,7 @@ package job
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
@@ -15,9 +16,12 @@ func (f *File) read(prefix string, body, key ast.Node) error {
 	if !ok {
 		lines := "key: value lines (" + strings.Join(children(prefix), ", ") + ")"
 		if shorthands[strings.TrimSuffix(prefix, ".")] != "" {
-			return f.wrong(body, "%s: want text, or %s; if it is meant as text put it in quotes", describe(prefix, body), lines)
+			return f.wrong(body, "%s: want text, or %s; if it is meant as text put it in quotes%s", describe(prefix, body), lines, several(body))
 		}
 		return f.wrong(key, "%s: want %s", describe(prefix, body), lines)
+	}
+	if i := slices.IndexFunc(entries, isSweep); i >= 0 && prefix == "" {
+		return f.wrong(entries[i].Key, "this is a sweep of several jobs: run it with `coordinator job sweep FILE` or `coordinator train --sweep FILE`")
 	}
 	seen := map[string]ast.Node{}
 	for _, e := range entries {

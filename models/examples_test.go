@@ -23,6 +23,9 @@ func TestExamples(t *testing.T) {
 				t.Fatal(err)
 			}
 			f, err := job.Parse(source, file)
+			if sweep, unread := job.ParseSweep(source, file); unread == nil {
+				f, err = sweep.Trials[0].File, nil
+			}
 			if err != nil {
 				t.Fatal(err)
 			}

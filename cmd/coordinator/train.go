@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -20,7 +21,7 @@ const defaultJob = "model: lenet-relu\ndata: digits\n"
 
 // trainFlags are the flags of `train` that are not part of the job file.
 type trainFlags struct {
-	jobFile         string
+	jobFile, sweep  string
 	sets            []string
 	settings        []*setting
 	workers         int
@@ -46,12 +47,14 @@ nor --threads changes them.`,
   coordinator train --data photos --resize 64 --epochs 10
   coordinator train --model resnet18 --weights resnet18.pt --data photos
   coordinator train --workers 4 --out runs/four -o json
+  coordinator train --sweep examples/sweep.yaml
   coordinator train --resume runs/four`,
 		Args: noTrainArgument,
 		RunE: func(c *cobra.Command, _ []string) error { return train(c, f) },
 	}
 	addSettings(c.Flags(), f.settings)
 	c.Flags().StringVar(&f.jobFile, "job", "", "read a job file first; other flags override it")
+	c.Flags().StringVar(&f.sweep, "sweep", "", "run all trials of this sweep file, by default with a worker for each core")
 	c.Flags().StringArrayVar(&f.sets, "set", nil, "override a key of the job file, KEY=VALUE; may be given several times")
 	c.Flags().IntVar(&f.workers, "workers", 1, "workers in this process")
 	c.Flags().IntVar(&f.threads, "threads", 0, "threads of each worker (default: the cores divided by the workers)")
@@ -70,7 +73,7 @@ func noTrainArgument(_ *cobra.Command, args []string) error {
 	flag := "--data"
 	info, err := os.Stat(args[0])
 	switch {
-	case err == nil && rundir.IsRun(args[0]):
+	case err == nil && resumable(args[0]):
 		flag = "--resume"
 	case slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(args[0]))):
 		flag = "--job"
@@ -81,6 +84,15 @@ func noTrainArgument(_ *cobra.Command, args []string) error {
 }
 
 func train(c *cobra.Command, f trainFlags) error {
+	if f.workers < 1 || f.threads < 0 {
+		return cli.Usagef("--workers %d --threads %d: want at least 1 worker, and 0 threads (the default) or more", f.workers, f.threads)
+	}
+	if filepath.Base(f.resume) == rundir.JobFile { // it stands for its run
+		f.resume = filepath.Dir(f.resume)
+	}
+	if f.sweep != "" || f.resume != "" && rundir.IsSweep(f.resume) {
+		return f.trainSweep(c)
+	}
 	r, err := f.plan(c)
 	if err != nil {
 		return err
@@ -91,8 +103,11 @@ func train(c *cobra.Command, f trainFlags) error {
 			return err
 		}
 	}
-	return r.train(c)
+	return r.diskFull(r.run(c))
 }
+
+// threadsEach returns the threads of each worker.
+func (f trainFlags) threadsEach() int { return cmp.Or(f.threads, runtime.GOMAXPROCS(0)/f.workers, 1) }
 
 // trainRun is one training run in this process.
 type trainRun struct {
@@ -109,16 +124,7 @@ type trainRun struct {
 // plan checks the flags and finds the folder. It writes nothing, unless the job continues
 // another one.
 func (f trainFlags) plan(c *cobra.Command) (*trainRun, error) {
-	if f.workers < 1 || f.threads < 0 {
-		return nil, cli.Usagef("--workers %d --threads %d: want at least 1 worker, and 0 threads (the default) or more", f.workers, f.threads)
-	}
-	r := &trainRun{workers: f.workers, threads: f.threads, show: !f.withoutProgress, output: f.output}
-	if r.threads == 0 {
-		r.threads = max(1, runtime.GOMAXPROCS(0)/f.workers)
-	}
-	if filepath.Base(f.resume) == rundir.JobFile { // it stands for its run
-		f.resume = filepath.Dir(f.resume)
-	}
+	r := &trainRun{workers: f.workers, threads: f.threadsEach(), show: !f.withoutProgress, output: f.output}
 	given := f.given(c.Flags())
 	if continued, err := f.planContinued(c, r, given); continued || err != nil {
 		return r, err

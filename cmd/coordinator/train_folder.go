@@ -15,6 +15,8 @@ import (
 	"convoy/internal/rundir"
 )
 
+func resumable(dir string) bool { return rundir.IsRun(dir) || rundir.IsSweep(dir) }
+
 // checkFree returns an error if the folder out cannot take a new run.
 func checkFree(out string) error {
 	if out == "" {
@@ -28,7 +30,7 @@ func checkFree(out string) error {
 		return cli.Usagef("--out %s: %w: name a folder that is new or empty", cli.Quote(out), err)
 	case len(entries) == 0:
 		return nil
-	case rundir.IsRun(out):
+	case resumable(out):
 		return cli.Usagef("%s already has a run: resume it with `%s`, or name another folder", cli.Quote(out), commandLine("train", "--resume", out))
 	}
 	return cli.Usagef("--out %s: the folder is not empty: name one that is new or empty", cli.Quote(out))

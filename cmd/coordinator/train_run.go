@@ -28,13 +28,12 @@ import (
 // clusterName is the name of the cluster inside this process.
 const clusterName = "convoy"
 
-// train runs the job. If the disk is full, the error says how to continue.
-func (r *trainRun) train(c *cobra.Command) error {
-	err := r.run(c)
+// diskFull replaces the error of a full disk by one that says how to continue.
+func (r *trainRun) diskFull(err error) error {
 	if err == nil || r.dir == "" || !platform.Full(err) && !strings.Contains(err.Error(), syscall.ENOSPC.Error()) { // the second is how a coordinator's answer reports it
 		return err
 	}
-	if !rundir.IsRun(r.dir) {
+	if !resumable(r.dir) {
 		return fmt.Errorf("the disk of %s is full: free some space, remove the folder, and start the run again", cli.Quote(r.dir))
 	}
 	return fmt.Errorf("the disk of %s is full: free some space, and continue with `%s`", cli.Quote(r.dir), commandLine("train", "--resume", r.dir))
@@ -54,6 +53,20 @@ func (r *trainRun) run(c *cobra.Command) error {
 			return err
 		}
 	}
+	var result *result
+	err := r.withCluster(c, func(ctx context.Context, cl *client.Client) (err error) {
+		result, err = r.runJob(ctx, c, cl, job)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return printResult(c.OutOrStdout(), r, *result)
+}
+
+// withCluster runs a cluster in the run's folder until do returns. An interrupt does not end
+// do's context, so that do can still save the state of its jobs.
+func (r *trainRun) withCluster(c *cobra.Command, do func(context.Context, *client.Client) error) error {
 	log, closeLog, err := r.openLog()
 	if err != nil {
 		return err
@@ -62,16 +75,7 @@ func (r *trainRun) run(c *cobra.Command) error {
 	if err != nil {
 		return errors.Join(err, closeLog())
 	}
-	// Only runJob reacts to an interrupt: it saves the job's state while the server runs on.
-	var result *result
-	err = r.serve(context.WithoutCancel(c.Context()), server, log, func(ctx context.Context, cl *client.Client) (err error) {
-		result, err = r.runJob(ctx, c, cl, job)
-		return err
-	})
-	if err = errors.Join(err, closeLog()); err != nil {
-		return err
-	}
-	return printResult(c.OutOrStdout(), r, *result)
+	return errors.Join(r.serve(context.WithoutCancel(c.Context()), server, log, do), closeLog())
 }
 
 // prepare opens the data of a new run and makes its folder.

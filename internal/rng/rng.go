@@ -34,6 +34,7 @@ const (
 	ShuffleWindow Purpose = 9 // i: epoch, j: window
 
 	Audit Purpose = 10 // i: step, j: node; what it chooses is no part of the arithmetic
+	Sweep Purpose = 11 // i: draw, j: parameter
 )
 
 // Stream is a sequence of random numbers of its own: at most 2²⁶ words long. It

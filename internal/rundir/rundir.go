@@ -15,6 +15,12 @@
 //	jobs/ID/ledger               the record of the job's steps
 //	jobs/ID/events.log           what `job logs` prints
 //	jobs/ID/checkpoints/         step-000000120.safetensors and so on
+//
+// The folder of a sweep has job.yaml and model.safetensors of its winner, and also:
+//
+//	sweep-plan.json              the resolved trials; it makes a folder a sweep
+//	sweep.json                   what `train --sweep -o json` prints
+//	trial-01/                    each trial as the folder of a finished run
 package rundir
 
 import (
@@ -42,6 +48,8 @@ const (
 	Snapshots = "snapshots"
 	Data      = "data"
 	Jobs      = "jobs"
+	Plan      = "sweep-plan.json"
+	Table     = "sweep.json"
 )
 
 const (
@@ -53,6 +61,12 @@ const (
 // IsRun reports whether dir is the folder of a run that `coordinator train` made.
 func IsRun(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, JobFile))
+	return err == nil
+}
+
+// IsSweep reports whether dir is a folder that `coordinator train --sweep` made.
+func IsSweep(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, Plan))
 	return err == nil
 }
 

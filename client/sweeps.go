@@ -1,0 +1,123 @@
+package client
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/job"
+)
+
+// trialLimit is the time that a submission gets for each trial, beyond that of other calls.
+const trialLimit = 100 * time.Millisecond
+
+// SweepSubmission is a sweep to submit.
+type SweepSubmission struct {
+	RequestID, Owner string // as in Submission
+	Sweep            job.Sweep
+	// Data and Start have an element for each trial, as in Submission, or none if all would
+	// be nil. Trials with the same set should share the pointer.
+	Data, Start []*data.Set
+}
+
+// SubmitSweep uploads what the trials need, and submits all of them or none.
+func (c *Client) SubmitSweep(ctx context.Context, s SweepSubmission) (r *api.SweepRecord, err error) {
+	request := &api.SubmitSweepRequest{RequestId: s.RequestID, Owner: s.Owner, Plan: PlanOf(s.Sweep), Manifests: [][]byte{nil}}
+	limit := c.timeout + time.Duration(len(s.Sweep.Trials))*trialLimit
+	sent := map[*data.Set]uint32{nil: 0} // a data set's index into Manifests
+	for _, set := range s.Data {
+		if _, ok := sent[set]; !ok && err == nil {
+			manifest := set.Manifest.Canonical()
+			sent[set], request.Manifests = uint32(len(request.Manifests)), append(request.Manifests, manifest)
+			limit, err = ManifestLimit(limit, manifest), c.upload(ctx, set, manifest)
+		}
+	}
+	for _, set := range s.Start {
+		if _, ok := sent[set]; !ok && err == nil {
+			sent[set], err = 0, c.PutStart(ctx, set)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i, t := range s.Sweep.Trials {
+		trial := &api.TrialRequest{JobFile: t.File.YAML(), Values: t.Values}
+		if i < len(s.Data) {
+			trial.Manifest = sent[s.Data[i]]
+		}
+		request.Trials = append(request.Trials, trial)
+	}
+	err = c.call(ctx, limit, func(ctx context.Context, jobs api.JobsClient) (err error) {
+		r, err = jobs.SubmitSweep(ctx, request)
+		return err
+	})
+	return r, err
+}
+
+// PlanOf returns the plan that a sweep has in a cluster.
+func PlanOf(s job.Sweep) *api.SweepPlan {
+	plan := &api.SweepPlan{Name: s.Name, Metric: s.Metric, Keys: s.Keys}
+	for _, r := range s.Rungs {
+		plan.Rungs = append(plan.Rungs, &api.Rung{Epochs: uint32(r.Epochs), Keep: uint32(r.Keep)})
+	}
+	return plan
+}
+
+// Sweep returns a sweep's record. All calls that take a sweep accept its ID, or a name or the
+// beginning of an ID that only one sweep has.
+func (c *Client) Sweep(ctx context.Context, sweep string) (r *api.SweepRecord, err error) {
+	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs api.JobsClient) (err error) {
+		r, err = jobs.Sweep(ctx, &api.SweepRequest{Sweep: sweep})
+		return err
+	})
+	return r, err
+}
+
+// CancelSweep cancels a sweep and its trials. It does nothing if the sweep has ended.
+func (c *Client) CancelSweep(ctx context.Context, sweep string) (r *api.SweepRecord, err error) {
+	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs api.JobsClient) (err error) {
+		r, err = jobs.CancelSweep(ctx, &api.SweepRequest{Sweep: sweep})
+		return err
+	})
+	return r, err
+}
+
+// WatchSweep is Watch for a sweep.
+func (c *Client) WatchSweep(ctx context.Context, sweep string, see func(*api.SweepRecord) error) error {
+	open := func(ctx context.Context, jobs api.JobsClient) (grpc.ServerStreamingClient[api.SweepRecord], error) {
+		return jobs.WatchSweep(ctx, &api.SweepRequest{Sweep: sweep})
+	}
+	ended := false
+	take := func(r *api.SweepRecord) error {
+		sweep, ended = r.GetSweep(), r.GetEnded()
+		return see(r)
+	}
+	return follow(ctx, c, stream[api.SweepRecord]{open, take, func() bool { return ended }, patience{first: c.timeout}})
+}
+
+// Sweeps returns the sweeps, the newest first. It fetches them page by page, and ends after an
+// error.
+func (c *Client) Sweeps(ctx context.Context) iter.Seq2[*api.SweepSummary, error] {
+	return func(yield func(*api.SweepSummary, error) bool) {
+		request := &api.ListSweepsRequest{}
+		for page := (&api.ListSweepsResponse{More: true}); page.GetMore(); {
+			err := c.call(ctx, c.timeout, func(ctx context.Context, jobs api.JobsClient) (err error) {
+				page, err = jobs.ListSweeps(ctx, request)
+				return err
+			})
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, s := range page.GetSweeps() {
+				if request.Before = s.GetRecord().GetNumber(); !yield(s, nil) {
+					return
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/text"
+	"convoy/data"
+)
+
+func jobSweepListCommand(r *remote) *cobra.Command {
+	var o output
+	var limit int
+	c := &cobra.Command{
+		Use:     "list",
+		Short:   "List the sweeps",
+		Long:    "Lists the sweeps of the cluster, the newest first.",
+		Example: "  coordinator job sweep list --limit 5",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if limit < 0 {
+				return cli.Usagef("--limit %d: want a number of sweeps, or 0 for all", limit)
+			}
+			return r.with(func(cl *client.Client) error {
+				var sweeps []*api.SweepSummary
+				for s, err := range cl.Sweeps(c.Context()) {
+					if err != nil {
+						return err
+					}
+					if sweeps = append(sweeps, s); len(sweeps) == limit {
+						break
+					}
+				}
+				if o == jsonOutput {
+					return writeJSON(c.OutOrStdout(), sweepSummaries(sweeps))
+				}
+				return printSweeps(c.OutOrStdout(), sweeps)
+			})
+		},
+	}
+	c.Flags().IntVar(&limit, "limit", 0, "show only so many (default all)")
+	o.flag(c)
+	return c
+}
+
+type sweepSummaryJSON struct {
+	sweepJSON
+	Owner       string `json:"owner"`
+	TrialsTotal uint32 `json:"trials_total"`
+	TrialsEnded uint32 `json:"trials_ended"`
+	Submitted   string `json:"submitted"`
+}
+
+func sweepSummaries(sweeps []*api.SweepSummary) []sweepSummaryJSON {
+	all := make([]sweepSummaryJSON, len(sweeps))
+	for i, s := range sweeps {
+		r := s.GetRecord()
+		all[i] = sweepSummaryJSON{sweepOf(r), r.GetOwner(), s.GetTrials(), s.GetEndedTrials(), text.Instant(r.GetSubmittedUnixNanos())}
+		if s.GetWinner() != nil {
+			winner := trialOf(int(r.GetWinner()), all[i].Keys, s.GetWinner())
+			all[i].Winner = &winner
+		}
+	}
+	return all
+}
+
+func printSweeps(w io.Writer, sweeps []*api.SweepSummary) error {
+	if len(sweeps) == 0 {
+		_, err := fmt.Fprintln(w, "no sweeps yet: submit one with `coordinator job sweep FILE`")
+		return err
+	}
+	rows := [][]string{{"SWEEP", "OWNER", "PHASE", "ENDED", "WINNER", "ACCURACY", "LOSS", "SUBMITTED"}}
+	for _, s := range sweeps {
+		r := s.GetRecord()
+		accuracy, loss := trialFigures(s.GetWinner())
+		rows = append(rows, []string{
+			r.GetSweep(), data.Printable(r.GetOwner()), sweepPhase(r), text.Of(s.GetEndedTrials(), s.GetTrials()),
+			s.GetWinner().GetJob(), accuracy, loss, text.Local(r.GetSubmittedUnixNanos()),
+		})
+	}
+	return table(w, rows)
+}

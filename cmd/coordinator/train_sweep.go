@@ -1,0 +1,200 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"runtime"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/data"
+	"convoy/internal/host"
+	"convoy/internal/rundir"
+	"convoy/models"
+)
+
+// sweepRun is a sweep in this process. Of trainRun it uses the folder and the cluster.
+type sweepRun struct {
+	trainRun
+	plan   sweepPlan
+	opened resolvedSweep // without jobs if the sweep is resumed
+}
+
+// trainSweep starts or resumes a sweep.
+func (f trainFlags) trainSweep(c *cobra.Command) error {
+	s := &sweepRun{trainRun: trainRun{dir: cmp.Or(f.resume, f.out), resumed: f.resume != "", show: !f.withoutProgress, output: f.output}}
+	if err := f.planSweep(c, s); err != nil {
+		return err
+	}
+	if !c.Flags().Changed("workers") {
+		f.workers = s.plan.workers(runtime.GOMAXPROCS(0), f.threads, host.Memory())
+	}
+	if f.workers < s.plan.MinWorkers {
+		return cli.Usagef("--workers %d: a trial needs at least %d (workers.min or audit)", f.workers, s.plan.MinWorkers)
+	}
+	if err := models.Fits("this machine", s.plan.Need.Together(f.workers), host.Memory()); err != nil {
+		return err
+	}
+	s.workers, s.threads = f.workers, f.threadsEach()
+	return s.diskFull(s.runSweep(c))
+}
+
+// planSweep checks the flags and all trials. It writes nothing.
+func (f trainFlags) planSweep(c *cobra.Command, s *sweepRun) (err error) {
+	given := f.given(c.Flags())
+	switch {
+	case s.resumed && (f.sweep != "" || f.jobFile != "" || f.out != "" || len(given) > 0):
+		return cli.Usagef("--resume continues a sweep with its own settings: leave out --sweep, --job, --out and all settings; to train a trial further, name the trial's folder")
+	case s.resumed:
+		s.plan, err = readSweepPlan(s.dir)
+		return err
+	case f.jobFile != "":
+		return cli.Usagef("the file of --sweep has the job's settings too: leave out --job")
+	}
+	file, err := readSweepFile(f.sweep, given)
+	if err = cmp.Or(err, checkFree(f.out)); err != nil {
+		return err
+	}
+	if s.opened, err = defaultRemote().openSweep(c, file); err != nil {
+		return err
+	}
+	s.plan, err = newSweepPlan(s.opened)
+	return err
+}
+
+func (s *sweepRun) runSweep(c *cobra.Command) error {
+	if !s.resumed {
+		if err := s.makeFolder(); err != nil {
+			return err
+		}
+	}
+	var record *api.SweepRecord
+	var trials []endedTrial
+	err := s.withCluster(c, func(ctx context.Context, cl *client.Client) (err error) {
+		if record, err = s.runTrials(ctx, c, cl); err == nil {
+			trials, err = s.results(ctx, cl, record)
+		}
+		return err
+	})
+	if err == nil {
+		err = s.writeResults(record, trials) // the ledgers are complete and closed
+	}
+	if err != nil {
+		return err
+	}
+	var files [][]string
+	if record.GetWinner() > 0 {
+		files = [][]string{
+			{"model", data.Printable(filepath.Join(s.dir, rundir.Model))},
+			{"job file", data.Printable(filepath.Join(s.dir, rundir.JobFile))},
+		}
+	}
+	return errors.Join(printSweep(c.OutOrStdout(), s.output, record, files...), sweepEnding(record))
+}
+
+// runTrials follows the sweep until it ends. If c is interrupted, it saves the trials that run.
+func (s *sweepRun) runTrials(ctx context.Context, c *cobra.Command, cl *client.Client) (*api.SweepRecord, error) {
+	watching, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.Context(), cancel)()
+	record, err := s.begin(watching, c, cl)
+	if err == nil {
+		_, err = fmt.Fprintf(c.ErrOrStderr(), "folder %s, --workers %d --threads %d\n", data.Printable(s.dir), s.workers, s.threads)
+	}
+	if err == nil {
+		err = announceSweep(c.ErrOrStderr(), record)
+	}
+	if err == nil {
+		shown := io.Discard
+		if s.show {
+			shown = c.ErrOrStderr()
+		}
+		record, err = followSweep(watching, cl, record, shown)
+	}
+	if err == nil || c.Context().Err() == nil {
+		return record, err
+	}
+	saved := "the trials are saved"
+	if pauseTrials(ctx, cl, record) != nil {
+		saved = "the trials keep their newest checkpoints"
+	}
+	return nil, cli.Interruptedf("interrupted; %s: continue with `%s`", saved, commandLine("train", "--resume", s.dir))
+}
+
+// begin resumes the folder's sweep, or submits it if the folder has none yet.
+func (s *sweepRun) begin(ctx context.Context, c *cobra.Command, cl *client.Client) (*api.SweepRecord, error) {
+	if s.resumed {
+		record, err := cl.Sweep(ctx, s.plan.id())
+		if err == nil {
+			return record, resumeTrials(ctx, cl, record)
+		}
+		if answer := (*client.Error)(nil); !errors.As(err, &answer) || answer.Code != codes.NotFound {
+			return nil, err
+		}
+		file, err := s.plan.sweep(s.dir)
+		if err == nil {
+			s.opened, err = defaultRemote().openSweep(c, file)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	submission := s.opened.submission(s.plan.RequestID, "")
+	s.opened = resolvedSweep{} // the workers have their own copies of the data
+	return cl.SubmitSweep(ctx, submission)
+}
+
+// eachOpenTrial calls do with the status of each trial that has not ended.
+func eachOpenTrial(ctx context.Context, cl *client.Client, r *api.SweepRecord, do func(*api.JobStatus) error) error {
+	for _, t := range r.GetTrials() {
+		if t.GetOutcome().Ended() {
+			continue
+		}
+		s, err := cl.Status(ctx, t.GetJob())
+		if err == nil {
+			err = do(s)
+		}
+		if err != nil {
+			if now, _ := cl.Status(ctx, t.GetJob()); !now.GetPhase().Ended() { // it may just have ended
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// pauseTrials pauses the trials that run, and waits until their states are saved.
+func pauseTrials(ctx context.Context, cl *client.Client, r *api.SweepRecord) error {
+	ctx, cancel := context.WithTimeout(ctx, pauseLimit)
+	defer cancel()
+	var pausing []string
+	err := eachOpenTrial(ctx, cl, r, func(s *api.JobStatus) (err error) {
+		if s.GetPhase().Running() {
+			pausing = append(pausing, s.GetJob())
+			_, err = cl.Pause(ctx, s.GetJob())
+		}
+		return err
+	})
+	for _, id := range pausing {
+		_, failed := rest(ctx, cl, id)
+		err = cmp.Or(err, failed)
+	}
+	return err
+}
+
+func resumeTrials(ctx context.Context, cl *client.Client, r *api.SweepRecord) error {
+	return eachOpenTrial(ctx, cl, r, func(s *api.JobStatus) (err error) {
+		if s.GetPhase() == api.Phase_PHASE_PAUSED || s.GetPhase() == api.Phase_PHASE_PAUSING {
+			_, err = cl.Resume(ctx, s.GetJob())
+		}
+		return err
+	})
+}

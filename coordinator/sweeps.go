@@ -1,0 +1,87 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+)
+
+// sweepsInPage is the most sweeps in one answer to ListSweeps.
+const sweepsInPage = 100
+
+func (s *jobService) Sweep(_ context.Context, req *api.SweepRequest) (*api.SweepRecord, error) {
+	return s.sweep(req.GetSweep())
+}
+
+// sweep finds a sweep by its ID, or by a name or the beginning of an ID that no other one has.
+func (s *Server) sweep(name string) (*api.SweepRecord, error) {
+	if r := s.replica.Sweep(name); r != nil {
+		return r, nil
+	}
+	fits := slices.DeleteFunc(s.replica.Sweeps(), func(r *api.SweepRecord) bool {
+		return name == "" || r.Plan.GetName() != name && !strings.HasPrefix(r.Sweep, name)
+	})
+	switch len(fits) {
+	case 0:
+		return nil, status.Errorf(codes.NotFound, "there is no sweep %.80q: `coordinator job sweep list` shows the sweeps", name)
+	case 1:
+		return fits[0], nil
+	}
+	return nil, status.Errorf(codes.NotFound, "%q matches %d sweeps, of which %s is the newest: type more of the id", name, len(fits), fits[len(fits)-1].Sweep)
+}
+
+func (s *jobService) CancelSweep(ctx context.Context, req *api.SweepRequest) (*api.SweepRecord, error) {
+	r, err := s.sweep(req.GetSweep())
+	if err != nil || r.Ended {
+		return r, err
+	}
+	if err := s.propose(ctx, &api.Entry{Body: &api.Entry_SweepCancel{SweepCancel: &api.SweepCancel{Sweep: r.Sweep}}}); err != nil {
+		return nil, err
+	}
+	return s.sweep(r.Sweep)
+}
+
+// WatchSweep is Watch for a sweep.
+func (s *jobService) WatchSweep(req *api.SweepRequest, ss grpc.ServerStreamingServer[api.SweepRecord]) error {
+	name := req.GetSweep()
+	return watch(s.Server, ss, func() (*api.SweepRecord, bool, error) {
+		r, err := s.sweep(name)
+		name = r.GetSweep() // a later sweep may get the same name
+		return r, r.GetEnded(), err
+	})
+}
+
+func (s *jobService) ListSweeps(_ context.Context, req *api.ListSweepsRequest) (*api.ListSweepsResponse, error) {
+	page := &api.ListSweepsResponse{}
+	for _, r := range slices.Backward(s.replica.Sweeps()) {
+		if req.GetBefore() > 0 && r.Number >= req.GetBefore() {
+			continue
+		}
+		if page.More = len(page.Sweeps) == sweepsInPage; page.More {
+			break
+		}
+		page.Sweeps = append(page.Sweeps, summaryOf(r))
+	}
+	return page, nil
+}
+
+func summaryOf(r *api.SweepRecord) *api.SweepSummary {
+	s := &api.SweepSummary{Record: proto.CloneOf(r), Trials: uint32(len(r.Trials))}
+	s.Record.Trials = nil
+	for _, t := range r.Trials {
+		if t.Outcome.Ended() {
+			s.EndedTrials++
+		}
+	}
+	if r.Winner > 0 {
+		s.Winner = r.Trials[r.Winner-1]
+	}
+	return s
+}
