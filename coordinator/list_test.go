@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -66,5 +67,26 @@ func TestListOfManyJobs(t *testing.T) {
 				t.Errorf("the newest job has a file of %d bytes, want %d", len(whole.Jobs[n-1].JobFile), c.file)
 			}
 		})
+	}
+}
+
+func TestListOfAQueryInPages(t *testing.T) {
+	s := &jobService{Server: &Server{replica: full{files: slices.Repeat([]int{64 << 10}, 200)}}}
+	request, next := &api.ListRequest{Query: &api.JobQuery{Where: []string{"job!=job-199"}, Sort: []string{"-submitted"}}}, 198
+	for more := true; more; more = request.PageToken != "" {
+		page, err := s.List(t.Context(), request)
+		if err != nil || !page.Queried || proto.Size(page) > listBytes {
+			t.Fatalf("%v, an answer of %d bytes", err, proto.Size(page))
+		}
+		for _, j := range page.Jobs {
+			if j.Job != fmt.Sprint("job-", next) {
+				t.Fatalf("%s, want job-%d", j.Job, next)
+			}
+			next--
+		}
+		request.PageToken = page.NextPageToken
+	}
+	if next >= 0 {
+		t.Errorf("job-%d is missing", next)
 	}
 }

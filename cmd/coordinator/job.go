@@ -18,6 +18,7 @@ func jobCommand() *cobra.Command {
 		`These commands talk to the coordinators of a cluster (see `+"`coordinator serve`"+`).
 Name any of them: the others forward calls to the leader.`,
 		jobSubmitCommand(&r), jobListCommand(&r), jobStatusCommand(&r), jobWatchCommand(&r), jobLogsCommand(&r),
+		jobCompareCommand(&r), jobTagCommand(&r), jobNoteCommand(&r),
 		jobPauseCommand(&r), jobResumeCommand(&r), jobCancelCommand(&r), jobModelCommand(&r), jobHistoryCommand(&r), jobLedgerCommand(&r), jobVerifyCommand(&r), jobDiffCommand(&r), jobPlotCommand(&r))
 	c.AddCommand(jobSweepCommand(&r))
 	r.flags(c, client.DefaultTimeout)

@@ -1,60 +1,156 @@
 package main
 
 import (
+	"bufio"
+	"bytes"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/text"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/progress"
+	"convoy/internal/query"
 )
 
+// terminalJobs is how many jobs a terminal gets without --limit.
+const terminalJobs = 50
+
+type listFlags struct {
+	query         client.Query
+	tags, columns []string
+	output        output
+}
+
 func jobListCommand(r *remote) *cobra.Command {
-	var o output
+	var f listFlags
 	c := &cobra.Command{
-		Use:     "list",
-		Short:   "List all jobs",
-		Long:    "Lists all jobs of the cluster in the order in which they were submitted.",
-		Example: "  coordinator job list --addr 10.0.0.5:7070",
-		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return r.with(func(cl *client.Client) error {
-				jobs, err := cl.List(c.Context())
-				if err != nil {
-					return err
-				}
-				if o == jsonOutput {
-					return writeJSON(c.OutOrStdout(), statusesOf(jobs))
-				}
-				return printJobs(c.OutOrStdout(), jobs)
-			})
-		},
+		Use:   "list [FOLDER...]",
+		Short: "List, filter and sort jobs or runs",
+		Long: `Lists the jobs of the cluster, or the runs in folders, in the order in which they
+were submitted, with the settings that differ between them.
+
+A condition is a key, one of = != < <= > >= ~ (contains), and a value. * stands
+for any text, and | separates alternatives. A key is one of the job file, such
+as optimizer.lr, or one of: job, owner, sweep, tag, phase, step, epoch, accuracy,
+top5, train_loss, test_loss, best_accuracy, best_loss, best_epoch, submitted,
+started, ended, age, duration, images_per_second, digest, recipe_hash.`,
+		Example: `  coordinator job list --addr 10.0.0.5:7070
+  coordinator job list --where "optimizer.lr>=0.05" --sort -accuracy --limit 10
+  coordinator job list runs --tag baseline --where "age<7d"`,
+		RunE: func(c *cobra.Command, folders []string) error { return f.list(c, r, folders) },
 	}
-	o.flag(c)
+	c.Flags().StringArrayVar(&f.query.Where, "where", nil, "only jobs that meet this `condition`; may be repeated")
+	c.Flags().StringSliceVar(&f.tags, "tag", nil, "only jobs with all of these `tags`")
+	c.Flags().StringSliceVar(&f.query.Sort, "sort", nil, "sort by these `keys`; -accuracy puts the highest first")
+	c.Flags().IntVar(&f.query.Limit, "limit", 0, fmt.Sprintf("only the first `n` jobs of --sort, or else the newest; 0 means all (default all, but %d as text on a terminal)", terminalJobs))
+	c.Flags().StringSliceVar(&f.columns, "columns", nil, "show these `keys` instead of the settings that differ")
+	f.output.flag(c)
 	return c
 }
 
-func printJobs(w io.Writer, jobs []*api.JobStatus) error {
-	if len(jobs) == 0 {
-		_, err := fmt.Fprintln(w, "no jobs yet: hand one in with `coordinator job submit FILE`")
-		return err
+func (f listFlags) list(c *cobra.Command, r *remote, folders []string) error {
+	q, w := f.query, c.OutOrStdout()
+	if q.Limit < 0 {
+		return cli.Usagef("--limit %d: want a number of jobs, or 0 for all", q.Limit)
 	}
-	rows := [][]string{{"JOB", "PHASE", "EPOCH", "STEP", "LOSS", "ACCURACY", "SUBMITTED"}}
-	for _, s := range jobs {
-		rows = append(rows, []string{
-			s.GetJob(), text.Phase(s.GetPhase()), text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()),
-			text.Loss(s), text.Accuracy(s), text.Local(s.GetSubmittedUnixNanos()),
-		})
+	for _, tag := range f.tags {
+		q.Where = append(q.Where, "tag="+tag)
 	}
-	return table(w, rows)
+	named, err := namedKeys(q, f.columns)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	if f.output == textOutput && !c.Flags().Changed("limit") && progress.IsTerminal(w) {
+		q.Limit = terminalJobs
+	}
+	newest := q.Limit > 0 && len(q.Sort) == 0
+	if newest {
+		q.Sort = []string{query.NewestFirst}
+	}
+	jobs, total, err := searchJobs(c, r, folders, q)
+	if newest {
+		slices.Reverse(jobs)
+	}
+	switch {
+	case err != nil:
+	case f.output == jsonOutput:
+		err = writeStatuses(w, jobs)
+	case len(jobs) > 0:
+		err = printJobs(c, jobs, named, len(f.columns) == 0)
+		if total > len(jobs) {
+			note(c, fmt.Sprintf("these are %d of %d jobs: --limit N shows more, --limit 0 all", len(jobs), total))
+		}
+	case len(q.Where) > 0:
+		_, err = fmt.Fprintln(w, "no job meets the conditions")
+	case len(folders) > 0:
+		_, err = fmt.Fprintln(w, "no runs there: `coordinator train` makes one")
+	default:
+		_, err = fmt.Fprintln(w, "no jobs yet: hand one in with `coordinator job submit FILE`")
+	}
+	return err
 }
 
-func statusesOf(jobs []*api.JobStatus) []statusJSON {
-	list := make([]statusJSON, len(jobs))
-	for i, s := range jobs {
-		list[i] = statusOf(s)
+// namedKeys checks a query and returns the keys that it and --columns name.
+func namedKeys(q client.Query, columns []string) (keys []query.Key, err error) {
+	parsed, err := query.Parse(q.Where, q.Sort, time.Now())
+	if err != nil {
+		return nil, err
 	}
-	return list
+	for _, name := range columns {
+		key, err := query.Lookup(name)
+		if err != nil {
+			return nil, fmt.Errorf("--columns: %w", err)
+		}
+		keys = append(keys, key)
+	}
+	return append(keys, parsed.Keys()...), nil
+}
+
+// searchJobs searches the runs in folders or, without folders, the cluster's jobs.
+func searchJobs(c *cobra.Command, r *remote, folders []string, q client.Query) (jobs []*api.JobStatus, total int, err error) {
+	if len(folders) > 0 {
+		runs, err := readRuns(c, folders...)
+		if err != nil {
+			return nil, 0, err
+		}
+		return q.Among(statusesIn(runs))
+	}
+	err = r.with(func(cl *client.Client) (err error) {
+		jobs, total, err = cl.Search(c.Context(), q)
+		return err
+	})
+	if _, unreachable := errors.AsType[*client.UnreachableError](err); unreachable && onDisk("runs") {
+		err = fmt.Errorf("%w; `%s` lists the runs of `train` here", err, commandLine("job", "list", "runs"))
+	}
+	return jobs, total, err
+}
+
+// writeStatuses prints what writeJSON would for a list, but encodes one job at a time.
+func writeStatuses(w io.Writer, jobs []*api.JobStatus) error {
+	if len(jobs) == 0 {
+		return writeJSON(w, []statusJSON{})
+	}
+	out, before := bufio.NewWriter(w), "["
+	var one bytes.Buffer
+	for _, s := range jobs {
+		one.Reset()
+		if err := writeJSON(&one, statusOf(s)); err != nil {
+			return err
+		}
+		indented := bytes.ReplaceAll(bytes.TrimSpace(one.Bytes()), []byte("\n"), []byte("\n  "))
+		if _, err := fmt.Fprintf(out, "%s\n  %s", before, indented); err != nil {
+			return err
+		}
+		before = ","
+	}
+	if _, err := out.WriteString("\n]\n"); err != nil {
+		return err
+	}
+	return out.Flush()
 }

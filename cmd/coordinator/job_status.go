@@ -14,6 +14,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/text"
+	"convoy/data"
 )
 
 func jobStatusCommand(r *remote) *cobra.Command {
@@ -90,24 +91,37 @@ func printStatus(w io.Writer, s *api.JobStatus, about dataJSON) error {
 		{"started", text.Local(s.GetStartedUnixNanos())},
 		{"ended", text.Local(s.GetEndedUnixNanos())},
 	}
-	for _, row := range [][]string{{"best", bestOf(s).String()}, {"sums", s.GetSums()}, {"scaling", s.GetScaling()}} {
+	for _, row := range [][]string{
+		{"best", bestOf(s).String()},
+		{"sums", s.GetSums()},
+		{"scaling", s.GetScaling()},
+		{"owner", s.GetOwner()},
+		{"priority", fmt.Sprint(s.GetPriority())},
+		{"sweep", s.GetSweep()},
+		{"tags", tagsOf(s)},
+	} {
 		if row[1] != "" {
-			rows = append(rows, row)
+			rows = append(rows, []string{row[0], data.Printable(row[1])})
 		}
 	}
-	return table(w, rows)
+	return table(w, append(rows, notesRows(s.GetNotes())...))
 }
 
-// workers returns how many workers compute, and what each has contributed so far.
+// workers returns how many workers compute, or took part in a job that has ended, and what
+// each has contributed.
 func workers(s *api.JobStatus) string {
 	parts := []string{}
 	for _, id := range slices.Sorted(maps.Keys(s.GetWorkersUsed())) {
 		parts = append(parts, fmt.Sprintf("%s %d", id, s.GetWorkersUsed()[id]))
 	}
-	if len(parts) == 0 {
-		return fmt.Sprint(s.GetWorkers())
+	count := fmt.Sprint(s.GetWorkers())
+	if s.GetPhase().Ended() {
+		count = text.Grouped(len(parts))
 	}
-	return fmt.Sprintf("%d (partials: %s)", s.GetWorkers(), strings.Join(parts, ", "))
+	if len(parts) == 0 {
+		return count
+	}
+	return fmt.Sprintf("%s (partials: %s)", count, strings.Join(parts, ", "))
 }
 
 // statusJSON is what -o json prints. Programs rely on its names and types. A value that does
@@ -145,6 +159,11 @@ type statusJSON struct {
 	CheckpointStep     uint64            `json:"checkpoint_step"`
 	Best               *bestJSON         `json:"best,omitempty"`
 	StoppedEarly       bool              `json:"stopped_early,omitempty"`
+	Owner              string            `json:"owner,omitempty"`
+	Priority           int32             `json:"priority"`
+	Sweep              string            `json:"sweep,omitempty"`
+	Tags               []string          `json:"tags"`
+	Notes              string            `json:"notes,omitempty"`
 	JobFile            string            `json:"job_file"`
 	Advice             string            `json:"advice,omitempty"` // if the network did not learn
 }
@@ -155,7 +174,7 @@ type bestJSON struct {
 	Step         uint64  `json:"step"`
 	TestAccuracy float64 `json:"test_accuracy"` // 0 to 1
 	TestLoss     float64 `json:"test_loss"`
-	SHA256       string  `json:"sha256"`
+	SHA256       string  `json:"sha256,omitempty"`
 	File         string  `json:"file,omitempty"` // in the folder of a run
 }
 
@@ -188,6 +207,7 @@ func statusOf(s *api.JobStatus) statusJSON {
 		Submitted: text.Instant(s.GetSubmittedUnixNanos()), Started: text.Instant(s.GetStartedUnixNanos()), Ended: text.Instant(s.GetEndedUnixNanos()),
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
 		Best: bestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
+		Owner: s.GetOwner(), Priority: s.GetPriority(), Sweep: s.GetSweep(), Tags: append([]string{}, s.GetTags()...), Notes: s.GetNotes(),
 	}
 	if json.Valid([]byte(s.GetRecipe())) {
 		j.Recipe = json.RawMessage(s.GetRecipe())

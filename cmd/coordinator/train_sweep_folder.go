@@ -28,6 +28,10 @@ func (s *sweepRun) makeFolder() (err error) {
 	return writeJSONFile(filepath.Join(s.dir, rundir.Plan), s.plan)
 }
 
+func trialFolder(sweep string, number, trials int) string {
+	return filepath.Join(sweep, job.TrialID("trial", number, trials))
+}
+
 // endedTrial is what goes into a trial's folder.
 type endedTrial struct {
 	dir    string
@@ -41,7 +45,7 @@ func (s *sweepRun) results(ctx context.Context, cl *client.Client, r *api.SweepR
 		return nil, nil
 	}
 	for i, trial := range r.GetTrials() {
-		t := endedTrial{dir: filepath.Join(s.dir, job.TrialID("trial", i+1, len(r.GetTrials())))}
+		t := endedTrial{dir: trialFolder(s.dir, i+1, len(r.GetTrials()))}
 		if t.status, err = cl.Status(ctx, trial.GetJob()); err != nil {
 			return nil, err
 		}

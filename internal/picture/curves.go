@@ -48,30 +48,31 @@ func Curves(runs []Run, format string) ([]byte, error) {
 	loss, accuracy := panel("training loss", "training step"), panel("test accuracy, %", "epoch")
 	accuracy.X.Tick.Marker = ticks{whole: true}
 	loss.X.Tick.Marker = ticks{whole: true}
+	names := []string{"run"}
 	for i, r := range runs {
-		c := colours[i%len(colours)]
-		if err := addLoss(loss, r, c); err != nil {
+		names = append(names, r.Name)
+		if err := addLoss(loss, r, i); err != nil {
 			return nil, fmt.Errorf("run %s: %w", r.Name, err)
 		}
-		if err := addAccuracy(accuracy, r, c); err != nil {
+		if err := addAccuracy(accuracy, r, i); err != nil {
 			return nil, fmt.Errorf("run %s: %w", r.Name, err)
 		}
 	}
-	accuracy.Legend.Left, accuracy.Legend.Top = false, false
 	loss.Y.Min = 0
-	return row(format, loss, accuracy)
+	return row(format, legend{names}, loss, accuracy)
 }
 
-// row draws panels beside each other.
-func row(format string, panels ...*plot.Plot) ([]byte, error) {
-	canvas, encode, err := canvasOf(format)
+// row draws panels beside each other, above a legend that may be nil.
+func row(format string, below legend, panels ...*plot.Plot) ([]byte, error) {
+	canvas, encode, err := canvasOf(format, curvesHeight+below.height())
 	if err != nil {
 		return nil, err
 	}
 	page := draw.New(canvas)
 	page.SetColor(color.White)
 	page.Fill(page.Rectangle.Path())
-	page = draw.Crop(page, vg.Points(12), -vg.Points(16), vg.Points(12), -vg.Points(12))
+	below.draw(page)
+	page = draw.Crop(page, vg.Points(12), -vg.Points(16), below.height()+vg.Points(12), -vg.Points(12))
 	tiles := draw.Tiles{Rows: 1, Cols: len(panels), PadX: vg.Points(28)}
 	for i, c := range plot.Align([][]*plot.Plot{panels}, tiles, page)[0] {
 		panels[i].Draw(c)
@@ -80,14 +81,14 @@ func row(format string, panels ...*plot.Plot) ([]byte, error) {
 }
 
 // canvasOf returns a canvas for a format, and its encoder.
-func canvasOf(format string) (vg.CanvasSizer, func() ([]byte, error), error) {
+func canvasOf(format string, height vg.Length) (vg.CanvasSizer, func() ([]byte, error), error) {
 	var b bytes.Buffer
 	switch format {
 	case "svg":
-		c := vgsvg.New(curvesWidth, curvesHeight)
+		c := vgsvg.New(curvesWidth, height)
 		return c, func() ([]byte, error) { _, err := c.WriteTo(&b); return b.Bytes(), err }, nil
 	case "png":
-		c := vgimg.NewWith(vgimg.UseWH(curvesWidth, curvesHeight), vgimg.UseDPI(curvesDPI))
+		c := vgimg.NewWith(vgimg.UseWH(curvesWidth, height), vgimg.UseDPI(curvesDPI))
 		return c, func() ([]byte, error) { return PNG(c.Image()) }, nil
 	}
 	return nil, nil, fmt.Errorf("no picture is written as %q: want %s", format, strings.Join(Formats, " or "))
@@ -118,7 +119,7 @@ func panel(title, x string) *plot.Plot {
 // smoothed is the number of windows for the moving average of a loss.
 const smoothed = 60
 
-func addLoss(p *plot.Plot, r Run, c color.RGBA) error {
+func addLoss(p *plot.Plot, r Run, run int) error {
 	if len(r.Loss) == 0 {
 		return nil
 	}
@@ -126,6 +127,7 @@ func addLoss(p *plot.Plot, r Run, c color.RGBA) error {
 	if err != nil {
 		return err
 	}
+	c := colours[run%len(colours)]
 	pale := c
 	mix := func(v uint8) uint8 { return uint8((int(v) + 3*255) / 4) }
 	pale.R, pale.G, pale.B = mix(c.R), mix(c.G), mix(c.B)
@@ -134,27 +136,32 @@ func addLoss(p *plot.Plot, r Run, c color.RGBA) error {
 	if err != nil {
 		return err
 	}
-	mean.Color, mean.Width = c, vg.Points(1.6)
+	mean.LineStyle = strokeOf(run)
 	p.Add(raw, mean)
-	p.Legend.Add(r.Name, mean)
 	return nil
 }
 
-func addAccuracy(p *plot.Plot, r Run, c color.RGBA) error {
-	if len(r.Accuracy) == 0 {
-		return nil
-	}
+func addAccuracy(p *plot.Plot, r Run, run int) error {
 	percent := slices.Clone(r.Accuracy)
 	for i := range percent {
 		percent[i].Y *= 100
 	}
-	line, points, err := plotter.NewLinePoints(xys(percent))
-	if err != nil {
+	return addEpochs(p, percent, run)
+}
+
+// dotted is the most epochs that get a dot each. More dots would hide the line.
+const dotted = 20
+
+func addEpochs(p *plot.Plot, curve []Point, run int) error {
+	line, points, err := plotter.NewLinePoints(xys(curve))
+	if err != nil || len(curve) == 0 {
 		return err
 	}
-	style(line, points, c)
-	p.Add(line, points)
-	p.Legend.Add(r.Name, line, points)
+	line.LineStyle = strokeOf(run)
+	points.GlyphStyle = draw.GlyphStyle{Color: line.Color, Radius: 2.5, Shape: draw.CircleGlyph{}}
+	if p.Add(line); len(curve) <= dotted {
+		p.Add(points)
+	}
 	return nil
 }
 

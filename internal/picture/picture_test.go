@@ -218,7 +218,7 @@ func TestCurves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if size := img.Bounds().Size(); size != (image.Point{1100, 450}) {
+	if size := img.Bounds().Size(); size != (image.Point{1100, 539}) {
 		t.Errorf("a picture of %v", size)
 	}
 	if _, err := Curves(runs, "gif"); err == nil || !strings.Contains(err.Error(), "want png or svg") {

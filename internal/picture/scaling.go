@@ -55,7 +55,7 @@ func Scaling(panels []Panel, format string) ([]byte, error) {
 		}
 		plots = append(plots, p)
 	}
-	return row(format, plots...)
+	return row(format, nil, plots...)
 }
 
 // logarithmic gives each doubling of an axis's positive values the same length.

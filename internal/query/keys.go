@@ -122,7 +122,12 @@ var results = []Key{
 		return numeric(float64(j.EndedUnixNanos-j.StartedUnixNanos)/1e9, j.StartedUnixNanos != 0 && j.EndedUnixNanos != 0)
 	}},
 	{"digest", words, func(j subject) value { return text(hex.EncodeToString(j.LastDigest)) }},
-	{"recipe_hash", words, func(j subject) value { return text(digest.Of(j.Submit.Recipe).String()) }},
+	{"recipe_hash", words, func(j subject) value {
+		if len(j.Submit.Recipe) == 0 {
+			return value{}
+		}
+		return text(digest.Of(j.Submit.Recipe).String())
+	}},
 }
 
 // aliases has other names of results, mostly those in a status as JSON.
@@ -208,6 +213,10 @@ func (k Key) Show(s *api.JobStatus) string {
 	return strings.TrimSuffix(fmt.Sprintf("%.4f", v.Number), ".0000")
 }
 
+// dependent lists settings that a job has only with some models or optimizers. That a job lacks
+// one says nothing new.
+var dependent = map[string]bool{"model.layers": true, "optimizer.beta1": true, "optimizer.beta2": true, "optimizer.epsilon": true}
+
 // Differing returns the settings, other than the name, in which jobs differ. Those with the
 // most values come first, because they tell the most jobs apart.
 func Differing(jobs []*api.JobStatus) (keys []Key) {
@@ -215,7 +224,7 @@ func Differing(jobs []*api.JobStatus) (keys []Key) {
 	seen := make([][]string, len(job.Settings()))
 	for _, j := range jobs {
 		for i, v := range job.SettingsIn([]byte(j.JobFile)) {
-			if len(seen[i]) < enough && !slices.Contains(seen[i], v) {
+			if len(seen[i]) < enough && !slices.Contains(seen[i], v) && (v != "" || !dependent[job.Settings()[i].Key]) {
 				seen[i] = append(seen[i], v)
 			}
 		}

@@ -1,9 +1,10 @@
 // Package rundir knows which file is where in the folder of a run. `coordinator train`
 // makes such a folder, and the data folder of `coordinator serve` has the same layout
-// without the first seven entries:
+// without the first eight entries:
 //
 //	job.yaml                     the resolved job file; it makes a folder a run
 //	data.json                    what the job is trained and tested on
+//	labels.json                  tags and notes, once they were changed after the start
 //	result.json                  what `train -o json` prints
 //	model.safetensors            the last checkpoint of a finished job
 //	best.safetensors             the checkpoint of its best epoch
@@ -36,6 +37,7 @@ import (
 const (
 	JobFile   = "job.yaml"
 	About     = "data.json"
+	Labels    = "labels.json"
 	Result    = "result.json"
 	Model     = "model.safetensors"
 	Best      = "best.safetensors"

@@ -15,6 +15,6 @@ func (c *FSM) label(l *api.JobLabel) {
 	labels := job.Labels{Tags: r.Tags, Notes: r.Notes}.With(l.Add, l.Remove, l.Notes)
 	if len(labels.Tags) <= job.MaxTags {
 		r.Tags, r.Notes = labels.Tags, labels.Notes
-		c.jobs.put(r)
+		c.jobs.index(r) // not a Change: the replica would log the job's end again
 	}
 }

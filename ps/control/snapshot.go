@@ -33,6 +33,9 @@ func (c *FSM) Restore(from io.ReadCloser) error {
 		if j.GetSubmit() == nil || jobs.find(j.Submit.Job) != nil {
 			return fmt.Errorf("parse a Raft snapshot: job %d of %d has no submission of its own", i+1, len(restored.Jobs))
 		}
+		if j.Number == 0 { // an earlier release keeps these only as unknown fields of the submission
+			j.Tags, j.Notes = j.Submit.Tags, j.Submit.Notes
+		}
 		// Snapshots of version 1 have neither field.
 		j.Number, j.Active = max(j.Number, last+1), j.Active || j.Phase.Running()
 		last = j.Number

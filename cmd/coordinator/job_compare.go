@@ -1,0 +1,200 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/text"
+	"convoy/data"
+	"convoy/internal/picture"
+	"convoy/internal/query"
+	"convoy/job"
+)
+
+// compareWidth is the number of characters after which more jobs get another table.
+const compareWidth = 120
+
+func jobCompareCommand(r *remote) *cobra.Command {
+	var o output
+	var out string
+	c := &cobra.Command{
+		Use:   "compare JOB|RUN...",
+		Short: "Compare the settings, results and curves of jobs or runs",
+		Long: `Prints the settings that differ between jobs, their best epochs and the results
+of their last ones. --out also draws them, with the curves by epoch, in one
+picture. JOB is a cluster's job. RUN is the folder of a run, or one with several
+runs in it. They may be mixed, and may still be training.`,
+		Example: "  coordinator job compare runs/lenet-1 runs/lenet-2 lenet-relu-k3v9qa\n  coordinator job compare runs --out runs.png",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			format, err := pictureFormat(out, picture.Formats...)
+			if out != "" && err != nil {
+				return err
+			}
+			jobs, err := readComparison(c, r, args)
+			if err == nil && out != "" {
+				err = jobs.draw(c, out, format)
+			}
+			switch {
+			case err != nil:
+				return err
+			case o == jsonOutput:
+				return writeJSON(c.OutOrStdout(), jobs.json())
+			}
+			return jobs.print(c.OutOrStdout())
+		},
+	}
+	c.Flags().StringVar(&out, "out", "", "`file` to draw into, SVG or PNG")
+	o.flag(c)
+	return c
+}
+
+// comparison has at least one job.
+type comparison []outcome
+
+func readComparison(c *cobra.Command, r *remote, names []string) (jobs comparison, err error) {
+	for _, name := range names {
+		found, err := outcomesOf(c, r, name)
+		if err != nil {
+			return nil, err
+		}
+		if len(found) == 0 {
+			return nil, cli.Usagef("%s has no runs: name a folder that `coordinator train` made", cli.Quote(name))
+		}
+		jobs = append(jobs, found...)
+	}
+	sets := map[string]bool{}
+	for _, o := range jobs {
+		if o.status.Best == nil { // it keeps no best checkpoint
+			o.status.Best = o.bestBy(job.MetricAccuracy)
+		}
+		if recipe, err := job.ParseRecipe([]byte(o.status.Recipe)); err == nil {
+			sets[recipe.Data.Manifest] = true
+		}
+	}
+	if len(sets) > 1 {
+		note(c, "the data sets of these jobs differ, so their results may not be comparable")
+	}
+	return jobs, nil
+}
+
+// outcomesOf reads the runs in a folder, or a cluster's job if there is no such folder.
+func outcomesOf(c *cobra.Command, r *remote, name string) (found []outcome, err error) {
+	if onDisk(name) {
+		return readRuns(c, name)
+	}
+	err = r.with(func(cl *client.Client) error {
+		s, err := cl.Status(c.Context(), name)
+		if err != nil {
+			return err
+		}
+		h, err := historyOf(c.Context(), cl, s)
+		found = []outcome{{s, h.json()}}
+		return err
+	})
+	return found, err
+}
+
+func (jobs comparison) settings() (columns []column) {
+	all := statusesIn(jobs)
+	for _, k := range query.Differing(all) {
+		columns = append(columns, columnOf(k.Name, all, k.Show).abridged())
+	}
+	return columns
+}
+
+// result returns a column that is empty for jobs without a whole epoch.
+func (jobs comparison) result(heading string, cell func(outcome) string) column {
+	return columnOf(heading, jobs, func(o outcome) string {
+		if len(o.epochs) == 0 {
+			return ""
+		}
+		return cell(o)
+	})
+}
+
+// headline returns the results that both the table and the picture have.
+func (jobs comparison) headline() []column {
+	return []column{
+		jobs.result("best epoch", func(o outcome) string { return fmt.Sprint(o.status.Best.Epoch) }),
+		jobs.result("best accuracy", func(o outcome) string { return text.Percent(o.status.Best.TestAccuracy) }),
+		jobs.result("its test loss", func(o outcome) string { return fmt.Sprintf("%.4f", o.status.Best.TestLoss) }),
+		jobs.result("last epoch", func(o outcome) string { return text.Of(uint32(o.last().Epoch), o.status.Epochs) }),
+		jobs.result("last accuracy", func(o outcome) string { return text.Percent(o.last().TestAccuracy) }),
+	}
+}
+
+// print prints the jobs side by side, so each of the columns becomes a line.
+func (jobs comparison) print(w io.Writer) error {
+	all := statusesIn(jobs)
+	lines := slices.Concat([]column{columnOf("job", all, (*api.JobStatus).GetJob)}, jobs.settings(), jobs.headline(), []column{
+		jobs.result("last test loss", func(o outcome) string { return fmt.Sprintf("%.4f", o.last().TestLoss) }),
+		jobs.result("last train loss", func(o outcome) string { return fmt.Sprintf("%.4f", o.last().TrainLoss) }),
+		jobs.result("seconds", func(o outcome) string { return fmt.Sprintf("%.1f", o.seconds()) }),
+		columnOf("phase", all, func(s *api.JobStatus) string { return text.Phase(s.Phase) }),
+		columnOf("tags", all, tagsOf).abridged(),
+		columnOf("notes", all, (*api.JobStatus).GetNotes).abridged(),
+	})
+	lines = slices.DeleteFunc(lines, func(line column) bool { return !line.hasOther("") })
+	width := func(i int) int { return columnOf("", lines, func(line column) string { return line[i] }).width() }
+	var rows [][]string
+	for from, to := 1, 2; from <= len(jobs); from, to = to, to+1 {
+		for used := width(0) + width(from); to <= len(jobs) && used+width(to) <= compareWidth; to++ {
+			used += width(to)
+		}
+		rows = append(rows, nil) // an empty line
+		for _, line := range lines {
+			rows = append(rows, slices.Concat(line[:1], line[from:to]))
+		}
+	}
+	return table(w, rows[1:])
+}
+
+func (jobs comparison) draw(c *cobra.Command, path, format string) error {
+	names := columnOf("", statusesIn(jobs), (*api.JobStatus).GetJob).abridged()
+	runs := make([]picture.Compared, len(jobs))
+	for i, o := range jobs {
+		runs[i] = picture.Compared{Name: names[i+1], Best: int(o.status.Best.GetEpoch())}
+		for _, e := range o.epochs {
+			runs[i].Epochs = append(runs[i].Epochs, picture.Epoch{Number: e.Epoch, TrainLoss: e.TrainLoss, TestLoss: e.TestLoss, Accuracy: e.TestAccuracy})
+		}
+	}
+	var columns [][]string
+	for _, more := range append(jobs.headline(), jobs.settings()...) {
+		columns = append(columns, more)
+	}
+	content, err := picture.Comparison(runs, columns, format)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	if err := writePicture(path, content); err != nil {
+		return err
+	}
+	note(c, "drawn into "+data.Printable(path))
+	return nil
+}
+
+// comparedJSON is one job as `job compare -o json` prints it.
+type comparedJSON struct {
+	statusJSON
+	Settings map[string]string `json:"settings"` // those that differ; "" if the job has none
+	History  []epochJSON       `json:"history"`
+}
+
+func (jobs comparison) json() (list []comparedJSON) {
+	keys := query.Differing(statusesIn(jobs))
+	for _, o := range jobs {
+		j := comparedJSON{statusOf(o.status), map[string]string{}, append([]epochJSON{}, o.epochs...)}
+		for _, k := range keys {
+			j.Settings[k.Name] = k.Show(o.status)
+		}
+		list = append(list, j)
+	}
+	return list
+}

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/data"
+	"convoy/job"
+)
+
+func jobTagCommand(r *remote) *cobra.Command {
+	var o output
+	var remove []string
+	c := &cobra.Command{
+		Use:   "tag JOB|RUN [TAG...]",
+		Short: "Add or remove tags of a job or run",
+		Long: `Adds tags to a cluster's job or the folder of a run, at any time, and prints its
+tags and notes. ` + "`coordinator job list --tag TAG`" + ` finds it again.`,
+		Example: "  coordinator job tag lenet-relu-k3v9qa baseline keep\n  coordinator job tag runs/lenet-relu-1 --remove baseline",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			change := &api.JobLabel{Job: args[0], Remove: remove}
+			for _, tags := range args[1:] {
+				if madeByTrain(tags) && strings.ContainsAny(tags, `/\`) { // as after `job tag runs/* TAG`
+					return cli.Usagef("%s is a run, not a tag: tag one run at a time", cli.Quote(tags))
+				}
+				change.Add = append(change.Add, strings.Split(tags, ",")...)
+			}
+			return changeLabels(c, r, o, change)
+		},
+	}
+	c.Flags().StringSliceVar(&remove, "remove", nil, "`tags` to remove, with commas between them")
+	o.flag(c)
+	return c
+}
+
+// changeLabels changes the tags and notes of a run or a cluster's job, and prints them.
+func changeLabels(c *cobra.Command, r *remote, o output, change *api.JobLabel) (err error) {
+	if err := cmp.Or(job.Labels{Tags: change.Add, Notes: change.GetNotes()}.Check(), job.Labels{Tags: change.Remove}.Check()); err != nil {
+		return cli.Usage(err)
+	}
+	var now struct {
+		Job string `json:"job"`
+		job.Labels
+	}
+	if now.Job = change.Job; onDisk(change.Job) {
+		now.Labels, err = labelRun(c.Context(), change)
+	} else {
+		err = r.with(func(cl *client.Client) error {
+			s, err := cl.Label(c.Context(), change.Job, change.Add, change.Remove, change.Notes)
+			now.Job, now.Tags, now.Notes = s.GetJob(), s.GetTags(), s.GetNotes()
+			return err
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("tags and notes of %s: %w", cli.Quote(change.Job), err)
+	}
+	if o == jsonOutput {
+		now.Tags = append([]string{}, now.Tags...) // not null
+		return writeJSON(c.OutOrStdout(), now)
+	}
+	rows := [][]string{{"job", data.Printable(now.Job)}, {"tags", data.Printable(strings.Join(now.Tags, ","))}}
+	return table(c.OutOrStdout(), append(rows, notesRows(now.Notes)...))
+}
