@@ -2,7 +2,6 @@ package picture
 
 import (
 	"fmt"
-	"math"
 
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/plotter"
@@ -59,8 +58,7 @@ func fitAxes(p *plot.Plot, loss bool) {
 	p.X.Tick.Marker = ticks{whole: true}
 	switch y := &p.Y; {
 	case loss && y.Min > 0 && y.Max > 200*y.Min:
-		room := math.Pow(y.Max/y.Min, 0.04)
-		y.Min, y.Max, y.Scale, y.Tick.Marker = y.Min/room, y.Max*room, plot.LogScale{}, plot.LogTicks{Prec: -1}
+		y.Min, y.Max, y.Scale, y.Tick.Marker = y.Min/1.5, y.Max*1.5, plot.LogScale{}, plot.LogTicks{Prec: -1}
 	case y.Max > y.Min:
 		room := 0.04 * (y.Max - y.Min)
 		y.Min, y.Max = y.Min-room, y.Max+room
