@@ -2569,7 +2569,8 @@ func (x *FetchShardResponse) GetData() []byte {
 
 type StoreManifestRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Manifest      []byte                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	Manifest      []byte                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"`     // JSON of data.Manifest
+	Deletions     uint64                 `protobuf:"varint,70,opt,name=deletions,proto3" json:"deletions,omitempty"` // see DataRecord; only a later deletion removes this copy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2611,12 +2612,19 @@ func (x *StoreManifestRequest) GetManifest() []byte {
 	return nil
 }
 
+func (x *StoreManifestRequest) GetDeletions() uint64 {
+	if x != nil {
+		return x.Deletions
+	}
+	return 0
+}
+
 var File_jobs_proto protoreflect.FileDescriptor
 
 const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\vsweep.proto\"{\n" +
+	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\rstorage.proto\x1a\vsweep.proto\"{\n" +
 	"\rSubmitRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x19\n" +
@@ -2829,9 +2837,10 @@ const file_jobs_proto_rawDesc = "" +
 	"\x11FetchShardRequest\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\"(\n" +
 	"\x12FetchShardResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"2\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"P\n" +
 	"\x14StoreManifestRequest\x12\x1a\n" +
-	"\bmanifest\x18\x01 \x01(\fR\bmanifest2\xee\n" +
+	"\bmanifest\x18\x01 \x01(\fR\bmanifest\x12\x1c\n" +
+	"\tdeletions\x18F \x01(\x04R\tdeletions2\xee\n" +
 	"\n" +
 	"\x04Jobs\x12=\n" +
 	"\x06Submit\x12\x18.convoy.v1.SubmitRequest\x1a\x19.convoy.v1.SubmitResponse\x127\n" +
@@ -2867,7 +2876,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\vAcknowledge\x12\x0e.convoy.v1.Ack\x1a\x16.convoy.v1.AckResponse\x12;\n" +
 	"\tFetchRows\x12\x16.convoy.v1.RowsRequest\x1a\x14.convoy.v1.LedgerRow0\x01\x127\n" +
 	"\bFetchLog\x12\x15.convoy.v1.JobRequest\x1a\x12.convoy.v1.LogLine0\x01\x12H\n" +
-	"\x0fFetchCheckpoint\x12!.convoy.v1.FetchCheckpointRequest\x1a\x10.convoy.v1.Piece0\x012\x8b\x03\n" +
+	"\x0fFetchCheckpoint\x12!.convoy.v1.FetchCheckpointRequest\x1a\x10.convoy.v1.Piece0\x012\x85\x04\n" +
 	"\x06Shards\x12R\n" +
 	"\rFetchManifest\x12\x1f.convoy.v1.FetchManifestRequest\x1a .convoy.v1.FetchManifestResponse\x12I\n" +
 	"\n" +
@@ -2875,7 +2884,9 @@ const file_jobs_proto_rawDesc = "" +
 	"\rStoreManifest\x12\x1f.convoy.v1.StoreManifestRequest\x1a\x1b.convoy.v1.PutShardResponse\x12E\n" +
 	"\n" +
 	"StoreShard\x12\x1a.convoy.v1.PutShardRequest\x1a\x1b.convoy.v1.PutShardResponse\x12L\n" +
-	"\aLacking\x12\x1f.convoy.v1.MissingShardsRequest\x1a .convoy.v1.MissingShardsResponseB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\aLacking\x12\x1f.convoy.v1.MissingShardsRequest\x1a .convoy.v1.MissingShardsResponse\x126\n" +
+	"\x05Space\x12\x17.convoy.v1.SpaceRequest\x1a\x14.convoy.v1.DiskSpace\x12@\n" +
+	"\aCollect\x12\x19.convoy.v1.CollectRequest\x1a\x1a.convoy.v1.CollectResponseB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_jobs_proto_rawDescOnce sync.Once
@@ -2938,9 +2949,13 @@ var file_jobs_proto_goTypes = []any{
 	(*SweepRequest)(nil),           // 44: convoy.v1.SweepRequest
 	(*ListSweepsRequest)(nil),      // 45: convoy.v1.ListSweepsRequest
 	(*Ack)(nil),                    // 46: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 47: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 48: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 49: convoy.v1.ListSweepsResponse
+	(*SpaceRequest)(nil),           // 47: convoy.v1.SpaceRequest
+	(*CollectRequest)(nil),         // 48: convoy.v1.CollectRequest
+	(*LedgerRow)(nil),              // 49: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 50: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 51: convoy.v1.ListSweepsResponse
+	(*DiskSpace)(nil),              // 52: convoy.v1.DiskSpace
+	(*CollectResponse)(nil),        // 53: convoy.v1.CollectResponse
 }
 var file_jobs_proto_depIdxs = []int32{
 	18, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
@@ -2989,42 +3004,46 @@ var file_jobs_proto_depIdxs = []int32{
 	36, // 43: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
 	21, // 44: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
 	19, // 45: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	1,  // 46: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	4,  // 47: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	18, // 48: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	18, // 49: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	8,  // 50: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	18, // 51: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	18, // 52: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	18, // 53: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	18, // 54: convoy.v1.Jobs.Label:output_type -> convoy.v1.JobStatus
-	9,  // 55: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	47, // 56: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	48, // 57: convoy.v1.Jobs.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	48, // 58: convoy.v1.Jobs.Sweep:output_type -> convoy.v1.SweepRecord
-	48, // 59: convoy.v1.Jobs.WatchSweep:output_type -> convoy.v1.SweepRecord
-	49, // 60: convoy.v1.Jobs.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	48, // 61: convoy.v1.Jobs.CancelSweep:output_type -> convoy.v1.SweepRecord
-	12, // 62: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	12, // 63: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	12, // 64: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	12, // 65: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	20, // 66: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	22, // 67: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	25, // 68: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	28, // 69: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	30, // 70: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	31, // 71: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	47, // 72: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	8,  // 73: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	9,  // 74: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	33, // 75: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	35, // 76: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	22, // 77: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	22, // 78: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	20, // 79: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	46, // [46:80] is the sub-list for method output_type
-	12, // [12:46] is the sub-list for method input_type
+	47, // 46: convoy.v1.Shards.Space:input_type -> convoy.v1.SpaceRequest
+	48, // 47: convoy.v1.Shards.Collect:input_type -> convoy.v1.CollectRequest
+	1,  // 48: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	4,  // 49: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	18, // 50: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	18, // 51: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	8,  // 52: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	18, // 53: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	18, // 54: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	18, // 55: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	18, // 56: convoy.v1.Jobs.Label:output_type -> convoy.v1.JobStatus
+	9,  // 57: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	49, // 58: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	50, // 59: convoy.v1.Jobs.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	50, // 60: convoy.v1.Jobs.Sweep:output_type -> convoy.v1.SweepRecord
+	50, // 61: convoy.v1.Jobs.WatchSweep:output_type -> convoy.v1.SweepRecord
+	51, // 62: convoy.v1.Jobs.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	50, // 63: convoy.v1.Jobs.CancelSweep:output_type -> convoy.v1.SweepRecord
+	12, // 64: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	12, // 65: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	12, // 66: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	12, // 67: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	20, // 68: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	22, // 69: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	25, // 70: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	28, // 71: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	30, // 72: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	31, // 73: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	49, // 74: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	8,  // 75: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	9,  // 76: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	33, // 77: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	35, // 78: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	22, // 79: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	22, // 80: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	20, // 81: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	52, // 82: convoy.v1.Shards.Space:output_type -> convoy.v1.DiskSpace
+	53, // 83: convoy.v1.Shards.Collect:output_type -> convoy.v1.CollectResponse
+	48, // [48:84] is the sub-list for method output_type
+	12, // [12:48] is the sub-list for method input_type
 	12, // [12:12] is the sub-list for extension type_name
 	12, // [12:12] is the sub-list for extension extendee
 	0,  // [0:12] is the sub-list for field type_name
@@ -3036,6 +3055,7 @@ func file_jobs_proto_init() {
 		return
 	}
 	file_log_proto_init()
+	file_storage_proto_init()
 	file_sweep_proto_init()
 	file_jobs_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}

@@ -1382,6 +1382,8 @@ const (
 	Shards_StoreManifest_FullMethodName = "/convoy.v1.Shards/StoreManifest"
 	Shards_StoreShard_FullMethodName    = "/convoy.v1.Shards/StoreShard"
 	Shards_Lacking_FullMethodName       = "/convoy.v1.Shards/Lacking"
+	Shards_Space_FullMethodName         = "/convoy.v1.Shards/Space"
+	Shards_Collect_FullMethodName       = "/convoy.v1.Shards/Collect"
 )
 
 // ShardsClient is the client API for Shards service.
@@ -1397,6 +1399,10 @@ type ShardsClient interface {
 	StoreShard(ctx context.Context, in *PutShardRequest, opts ...grpc.CallOption) (*PutShardResponse, error)
 	// Lacking returns the shards of a manifest that this replica lacks.
 	Lacking(ctx context.Context, in *MissingShardsRequest, opts ...grpc.CallOption) (*MissingShardsResponse, error)
+	// Space measures this replica's disk.
+	Space(ctx context.Context, in *SpaceRequest, opts ...grpc.CallOption) (*DiskSpace, error)
+	// Collect removes what abandoned uploads left on this replica's disk.
+	Collect(ctx context.Context, in *CollectRequest, opts ...grpc.CallOption) (*CollectResponse, error)
 }
 
 type shardsClient struct {
@@ -1457,6 +1463,26 @@ func (c *shardsClient) Lacking(ctx context.Context, in *MissingShardsRequest, op
 	return out, nil
 }
 
+func (c *shardsClient) Space(ctx context.Context, in *SpaceRequest, opts ...grpc.CallOption) (*DiskSpace, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DiskSpace)
+	err := c.cc.Invoke(ctx, Shards_Space_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *shardsClient) Collect(ctx context.Context, in *CollectRequest, opts ...grpc.CallOption) (*CollectResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CollectResponse)
+	err := c.cc.Invoke(ctx, Shards_Collect_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ShardsServer is the server API for Shards service.
 // All implementations must embed UnimplementedShardsServer
 // for forward compatibility.
@@ -1470,6 +1496,10 @@ type ShardsServer interface {
 	StoreShard(context.Context, *PutShardRequest) (*PutShardResponse, error)
 	// Lacking returns the shards of a manifest that this replica lacks.
 	Lacking(context.Context, *MissingShardsRequest) (*MissingShardsResponse, error)
+	// Space measures this replica's disk.
+	Space(context.Context, *SpaceRequest) (*DiskSpace, error)
+	// Collect removes what abandoned uploads left on this replica's disk.
+	Collect(context.Context, *CollectRequest) (*CollectResponse, error)
 	mustEmbedUnimplementedShardsServer()
 }
 
@@ -1494,6 +1524,12 @@ func (UnimplementedShardsServer) StoreShard(context.Context, *PutShardRequest) (
 }
 func (UnimplementedShardsServer) Lacking(context.Context, *MissingShardsRequest) (*MissingShardsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Lacking not implemented")
+}
+func (UnimplementedShardsServer) Space(context.Context, *SpaceRequest) (*DiskSpace, error) {
+	return nil, status.Error(codes.Unimplemented, "method Space not implemented")
+}
+func (UnimplementedShardsServer) Collect(context.Context, *CollectRequest) (*CollectResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Collect not implemented")
 }
 func (UnimplementedShardsServer) mustEmbedUnimplementedShardsServer() {}
 func (UnimplementedShardsServer) testEmbeddedByValue()                {}
@@ -1606,6 +1642,42 @@ func _Shards_Lacking_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Shards_Space_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SpaceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ShardsServer).Space(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Shards_Space_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ShardsServer).Space(ctx, req.(*SpaceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Shards_Collect_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CollectRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ShardsServer).Collect(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Shards_Collect_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ShardsServer).Collect(ctx, req.(*CollectRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Shards_ServiceDesc is the grpc.ServiceDesc for Shards service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1632,6 +1704,14 @@ var Shards_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Lacking",
 			Handler:    _Shards_Lacking_Handler,
+		},
+		{
+			MethodName: "Space",
+			Handler:    _Shards_Space_Handler,
+		},
+		{
+			MethodName: "Collect",
+			Handler:    _Shards_Collect_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -116,6 +116,8 @@ type Entry struct {
 	//	*Entry_SweepCancel
 	//	*Entry_JobDelete
 	//	*Entry_JobLabel
+	//	*Entry_DataDelete
+	//	*Entry_Retention
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -345,6 +347,24 @@ func (x *Entry) GetJobLabel() *JobLabel {
 	return nil
 }
 
+func (x *Entry) GetDataDelete() *DataDelete {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_DataDelete); ok {
+			return x.DataDelete
+		}
+	}
+	return nil
+}
+
+func (x *Entry) GetRetention() *Retention {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_Retention); ok {
+			return x.Retention
+		}
+	}
+	return nil
+}
+
 type isEntry_Body interface {
 	isEntry_Body()
 }
@@ -430,6 +450,14 @@ type Entry_JobLabel struct {
 	JobLabel *JobLabel `protobuf:"bytes,60,opt,name=job_label,json=jobLabel,proto3,oneof"`
 }
 
+type Entry_DataDelete struct {
+	DataDelete *DataDelete `protobuf:"bytes,70,opt,name=data_delete,json=dataDelete,proto3,oneof"`
+}
+
+type Entry_Retention struct {
+	Retention *Retention `protobuf:"bytes,71,opt,name=retention,proto3,oneof"`
+}
+
 func (*Entry_JobSubmit) isEntry_Body() {}
 
 func (*Entry_DataCommit) isEntry_Body() {}
@@ -469,6 +497,10 @@ func (*Entry_SweepCancel) isEntry_Body() {}
 func (*Entry_JobDelete) isEntry_Body() {}
 
 func (*Entry_JobLabel) isEntry_Body() {}
+
+func (*Entry_DataDelete) isEntry_Body() {}
+
+func (*Entry_Retention) isEntry_Body() {}
 
 // JobSubmit adds a job. Its ID follows from the name and request_id.
 type JobSubmit struct {
@@ -896,6 +928,7 @@ func (x *JobYield) GetAdmissions() uint64 {
 type JobDelete struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Jobs          []string               `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	Policy        *Retention             `protobuf:"bytes,70,opt,name=policy,proto3" json:"policy,omitempty"` // if set, it must still be the policy, and jobs with the tag "keep" stay
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -937,17 +970,86 @@ func (x *JobDelete) GetJobs() []string {
 	return nil
 }
 
+func (x *JobDelete) GetPolicy() *Retention {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+// Retention sets the limits beyond which the leader deletes. 0 means no limit.
+type Retention struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	MaxAgeSeconds int64                  `protobuf:"varint,1,opt,name=max_age_seconds,json=maxAgeSeconds,proto3" json:"max_age_seconds,omitempty"`
+	MaxJobs       int64                  `protobuf:"varint,2,opt,name=max_jobs,json=maxJobs,proto3" json:"max_jobs,omitempty"`    // that retention may delete
+	MaxBytes      int64                  `protobuf:"varint,3,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"` // of all jobs and data sets
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Retention) Reset() {
+	*x = Retention{}
+	mi := &file_log_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Retention) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Retention) ProtoMessage() {}
+
+func (x *Retention) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Retention.ProtoReflect.Descriptor instead.
+func (*Retention) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Retention) GetMaxAgeSeconds() int64 {
+	if x != nil {
+		return x.MaxAgeSeconds
+	}
+	return 0
+}
+
+func (x *Retention) GetMaxJobs() int64 {
+	if x != nil {
+		return x.MaxJobs
+	}
+	return 0
+}
+
+func (x *Retention) GetMaxBytes() int64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
 // DataCommit records that a majority has all shards of a data set on disk.
 type DataCommit struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	ManifestDigest []byte                 `protobuf:"bytes,1,opt,name=manifest_digest,json=manifestDigest,proto3" json:"manifest_digest,omitempty"`
+	Deletions      uint64                 `protobuf:"varint,70,opt,name=deletions,proto3" json:"deletions,omitempty"` // see DataRecord
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DataCommit) Reset() {
 	*x = DataCommit{}
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1061,7 @@ func (x *DataCommit) String() string {
 func (*DataCommit) ProtoMessage() {}
 
 func (x *DataCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1074,7 @@ func (x *DataCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataCommit.ProtoReflect.Descriptor instead.
 func (*DataCommit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{7}
+	return file_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DataCommit) GetManifestDigest() []byte {
@@ -980,6 +1082,144 @@ func (x *DataCommit) GetManifestDigest() []byte {
 		return x.ManifestDigest
 	}
 	return nil
+}
+
+func (x *DataCommit) GetDeletions() uint64 {
+	if x != nil {
+		return x.Deletions
+	}
+	return 0
+}
+
+// DataDelete removes a set, unless an unfinished job or sweep needs it.
+type DataDelete struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Manifest      string                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"`    // 64 hex digits
+	Deletions     uint64                 `protobuf:"varint,2,opt,name=deletions,proto3" json:"deletions,omitempty"` // see DataRecord
+	Policy        *Retention             `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"`        // if set, it must still be the policy, and no job at all may use the set
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DataDelete) Reset() {
+	*x = DataDelete{}
+	mi := &file_log_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DataDelete) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DataDelete) ProtoMessage() {}
+
+func (x *DataDelete) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DataDelete.ProtoReflect.Descriptor instead.
+func (*DataDelete) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *DataDelete) GetManifest() string {
+	if x != nil {
+		return x.Manifest
+	}
+	return ""
+}
+
+func (x *DataDelete) GetDeletions() uint64 {
+	if x != nil {
+		return x.Deletions
+	}
+	return 0
+}
+
+func (x *DataDelete) GetPolicy() *Retention {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+// DataRecord is the history of a set. A deleted set can be uploaded again, so
+// entries about it apply only if they name the current number of deletions.
+type DataRecord struct {
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Deletions          uint64                 `protobuf:"varint,1,opt,name=deletions,proto3" json:"deletions,omitempty"`
+	Deleted            bool                   `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	CommittedUnixNanos int64                  `protobuf:"varint,3,opt,name=committed_unix_nanos,json=committedUnixNanos,proto3" json:"committed_unix_nanos,omitempty"`
+	UsedUnixNanos      int64                  `protobuf:"varint,4,opt,name=used_unix_nanos,json=usedUnixNanos,proto3" json:"used_unix_nanos,omitempty"` // the latest end of a deleted job that used it
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *DataRecord) Reset() {
+	*x = DataRecord{}
+	mi := &file_log_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DataRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DataRecord) ProtoMessage() {}
+
+func (x *DataRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DataRecord.ProtoReflect.Descriptor instead.
+func (*DataRecord) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DataRecord) GetDeletions() uint64 {
+	if x != nil {
+		return x.Deletions
+	}
+	return 0
+}
+
+func (x *DataRecord) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+func (x *DataRecord) GetCommittedUnixNanos() int64 {
+	if x != nil {
+		return x.CommittedUnixNanos
+	}
+	return 0
+}
+
+func (x *DataRecord) GetUsedUnixNanos() int64 {
+	if x != nil {
+		return x.UsedUnixNanos
+	}
+	return 0
 }
 
 // JobStart records the start of the chain, after a majority has computed the
@@ -997,7 +1237,7 @@ type JobStart struct {
 
 func (x *JobStart) Reset() {
 	*x = JobStart{}
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1249,7 @@ func (x *JobStart) String() string {
 func (*JobStart) ProtoMessage() {}
 
 func (x *JobStart) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1262,7 @@ func (x *JobStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStart.ProtoReflect.Descriptor instead.
 func (*JobStart) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{8}
+	return file_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *JobStart) GetJob() string {
@@ -1075,7 +1315,7 @@ type StepCommit struct {
 
 func (x *StepCommit) Reset() {
 	*x = StepCommit{}
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1087,7 +1327,7 @@ func (x *StepCommit) String() string {
 func (*StepCommit) ProtoMessage() {}
 
 func (x *StepCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1100,7 +1340,7 @@ func (x *StepCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepCommit.ProtoReflect.Descriptor instead.
 func (*StepCommit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{9}
+	return file_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StepCommit) GetJob() string {
@@ -1155,7 +1395,7 @@ type CommittedRow struct {
 
 func (x *CommittedRow) Reset() {
 	*x = CommittedRow{}
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1167,7 +1407,7 @@ func (x *CommittedRow) String() string {
 func (*CommittedRow) ProtoMessage() {}
 
 func (x *CommittedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,7 +1420,7 @@ func (x *CommittedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRow.ProtoReflect.Descriptor instead.
 func (*CommittedRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{10}
+	return file_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CommittedRow) GetGradientDigest() []byte {
@@ -1259,7 +1499,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1511,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1524,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{11}
+	return file_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Share) GetWorker() uint32 {
@@ -1322,7 +1562,7 @@ type CheckpointRecord struct {
 
 func (x *CheckpointRecord) Reset() {
 	*x = CheckpointRecord{}
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1334,7 +1574,7 @@ func (x *CheckpointRecord) String() string {
 func (*CheckpointRecord) ProtoMessage() {}
 
 func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1347,7 +1587,7 @@ func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRecord.ProtoReflect.Descriptor instead.
 func (*CheckpointRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{12}
+	return file_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CheckpointRecord) GetJob() string {
@@ -1380,7 +1620,7 @@ type JobCancel struct {
 
 func (x *JobCancel) Reset() {
 	*x = JobCancel{}
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1392,7 +1632,7 @@ func (x *JobCancel) String() string {
 func (*JobCancel) ProtoMessage() {}
 
 func (x *JobCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1405,7 +1645,7 @@ func (x *JobCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancel.ProtoReflect.Descriptor instead.
 func (*JobCancel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{13}
+	return file_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *JobCancel) GetJob() string {
@@ -1426,7 +1666,7 @@ type JobFinished struct {
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1438,7 +1678,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1451,7 +1691,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{14}
+	return file_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *JobFinished) GetJob() string {
@@ -1485,7 +1725,7 @@ type JobFailed struct {
 
 func (x *JobFailed) Reset() {
 	*x = JobFailed{}
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1737,7 @@ func (x *JobFailed) String() string {
 func (*JobFailed) ProtoMessage() {}
 
 func (x *JobFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1750,7 @@ func (x *JobFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFailed.ProtoReflect.Descriptor instead.
 func (*JobFailed) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{15}
+	return file_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JobFailed) GetJob() string {
@@ -1541,7 +1781,7 @@ type JobLabel struct {
 
 func (x *JobLabel) Reset() {
 	*x = JobLabel{}
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +1793,7 @@ func (x *JobLabel) String() string {
 func (*JobLabel) ProtoMessage() {}
 
 func (x *JobLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1806,7 @@ func (x *JobLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLabel.ProtoReflect.Descriptor instead.
 func (*JobLabel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{16}
+	return file_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *JobLabel) GetJob() string {
@@ -1610,7 +1850,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1862,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1635,7 +1875,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{17}
+	return file_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -1672,7 +1912,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1684,7 +1924,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1697,7 +1937,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{18}
+	return file_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *JobPause) GetJob() string {
@@ -1728,7 +1968,7 @@ type JobPaused struct {
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1740,7 +1980,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1753,7 +1993,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{19}
+	return file_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -1789,7 +2029,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +2041,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1814,7 +2054,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20}
+	return file_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JobResume) GetJob() string {
@@ -1844,7 +2084,7 @@ type ClusterBegin struct {
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +2096,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +2109,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{21}
+	return file_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -1903,7 +2143,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1915,7 +2155,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1928,7 +2168,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -1942,20 +2182,23 @@ func (x *ClusterUpgrade) GetVersion() uint32 {
 // contains.
 type Control struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sweeps        []*SweepRecord         `protobuf:"bytes,50,rep,name=sweeps,proto3" json:"sweeps,omitempty"`                           // in the order of submission
-	SweepParts    []*SweepPart           `protobuf:"bytes,51,rep,name=sweep_parts,json=sweepParts,proto3" json:"sweep_parts,omitempty"` // of a sweep whose last part has not come
-	Jobs          []*JobRecord           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                                // in the order of submission
-	Manifests     [][]byte               `protobuf:"bytes,2,rep,name=manifests,proto3" json:"manifests,omitempty"`                      // digests of committed data sets
-	Uid           string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`                                  // see ClusterBegin
-	Version       uint32                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`                         // of the log; 0 means 1
-	Submitted     uint64                 `protobuf:"varint,5,opt,name=submitted,proto3" json:"submitted,omitempty"`                     // jobs so far, with the deleted ones
+	Sweeps        []*SweepRecord         `protobuf:"bytes,50,rep,name=sweeps,proto3" json:"sweeps,omitempty"`                                                                       // in the order of submission
+	SweepParts    []*SweepPart           `protobuf:"bytes,51,rep,name=sweep_parts,json=sweepParts,proto3" json:"sweep_parts,omitempty"`                                             // of a sweep whose last part has not come
+	Jobs          []*JobRecord           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                                                                            // in the order of submission
+	Manifests     [][]byte               `protobuf:"bytes,2,rep,name=manifests,proto3" json:"manifests,omitempty"`                                                                  // digests of committed data sets
+	Uid           string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`                                                                              // see ClusterBegin
+	Version       uint32                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`                                                                     // of the log; 0 means 1
+	Submitted     uint64                 `protobuf:"varint,5,opt,name=submitted,proto3" json:"submitted,omitempty"`                                                                 // jobs so far, with the deleted ones
+	Tombstones    []byte                 `protobuf:"bytes,70,opt,name=tombstones,proto3" json:"tombstones,omitempty"`                                                               // 8 bytes for each ID and request ID of a deleted job
+	Sets          map[string]*DataRecord `protobuf:"bytes,71,rep,name=sets,proto3" json:"sets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the manifest's digest in hex
+	Retention     *Retention             `protobuf:"bytes,72,opt,name=retention,proto3" json:"retention,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1967,7 +2210,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1980,7 +2223,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -2032,6 +2275,27 @@ func (x *Control) GetSubmitted() uint64 {
 	return 0
 }
 
+func (x *Control) GetTombstones() []byte {
+	if x != nil {
+		return x.Tombstones
+	}
+	return nil
+}
+
+func (x *Control) GetSets() map[string]*DataRecord {
+	if x != nil {
+		return x.Sets
+	}
+	return nil
+}
+
+func (x *Control) GetRetention() *Retention {
+	if x != nil {
+		return x.Retention
+	}
+	return nil
+}
+
 type JobRecord struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Submit             *JobSubmit             `protobuf:"bytes,1,opt,name=submit,proto3" json:"submit,omitempty"`
@@ -2066,13 +2330,15 @@ type JobRecord struct {
 	HoldStep           uint64                 `protobuf:"varint,30,opt,name=hold_step,json=holdStep,proto3" json:"hold_step,omitempty"` // the job rests in the queue at this state until its sweep decides; 0: nowhere
 	Tags               []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`                          // sorted
 	Notes              string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
+	DataSet            string                 `protobuf:"bytes,70,opt,name=data_set,json=dataSet,proto3" json:"data_set,omitempty"`    // from the recipe: the manifest of the data
+	StartSet           string                 `protobuf:"bytes,71,opt,name=start_set,json=startSet,proto3" json:"start_set,omitempty"` // and that of given weights or a start state, or empty
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2084,7 +2350,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2097,7 +2363,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{24}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -2324,6 +2590,20 @@ func (x *JobRecord) GetNotes() string {
 	return ""
 }
 
+func (x *JobRecord) GetDataSet() string {
+	if x != nil {
+		return x.DataSet
+	}
+	return ""
+}
+
+func (x *JobRecord) GetStartSet() string {
+	if x != nil {
+		return x.StartSet
+	}
+	return ""
+}
+
 // Standing is what a job's evaluations so far decide.
 type Standing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2336,7 +2616,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2348,7 +2628,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2361,7 +2641,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -2398,7 +2678,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2410,7 +2690,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2423,7 +2703,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -2480,7 +2760,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2492,7 +2772,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2505,7 +2785,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -2640,7 +2920,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2652,7 +2932,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2665,7 +2945,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Ack) GetJob() string {
@@ -2763,7 +3043,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2775,7 +3055,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2788,7 +3068,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -2907,7 +3187,8 @@ var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\x1a\vsweep.proto\"\xad\t\n" +
+	"\tlog.proto\x12\tconvoy.v1\x1a\vsweep.proto\"\x9d\n" +
+	"\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x125\n" +
@@ -2941,7 +3222,10 @@ const file_log_proto_rawDesc = "" +
 	"\fsweep_cancel\x183 \x01(\v2\x16.convoy.v1.SweepCancelH\x00R\vsweepCancel\x125\n" +
 	"\n" +
 	"job_delete\x18\x18 \x01(\v2\x14.convoy.v1.JobDeleteH\x00R\tjobDelete\x122\n" +
-	"\tjob_label\x18< \x01(\v2\x13.convoy.v1.JobLabelH\x00R\bjobLabelB\x06\n" +
+	"\tjob_label\x18< \x01(\v2\x13.convoy.v1.JobLabelH\x00R\bjobLabel\x128\n" +
+	"\vdata_delete\x18F \x01(\v2\x15.convoy.v1.DataDeleteH\x00R\n" +
+	"dataDelete\x124\n" +
+	"\tretention\x18G \x01(\v2\x14.convoy.v1.RetentionH\x00R\tretentionB\x06\n" +
 	"\x04body\"\xf2\x03\n" +
 	"\tJobSubmit\x12\x1d\n" +
 	"\n" +
@@ -2984,12 +3268,29 @@ const file_log_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1e\n" +
 	"\n" +
 	"admissions\x18\x02 \x01(\x04R\n" +
-	"admissions\"\x1f\n" +
+	"admissions\"M\n" +
 	"\tJobDelete\x12\x12\n" +
-	"\x04jobs\x18\x01 \x03(\tR\x04jobs\"5\n" +
+	"\x04jobs\x18\x01 \x03(\tR\x04jobs\x12,\n" +
+	"\x06policy\x18F \x01(\v2\x14.convoy.v1.RetentionR\x06policy\"k\n" +
+	"\tRetention\x12&\n" +
+	"\x0fmax_age_seconds\x18\x01 \x01(\x03R\rmaxAgeSeconds\x12\x19\n" +
+	"\bmax_jobs\x18\x02 \x01(\x03R\amaxJobs\x12\x1b\n" +
+	"\tmax_bytes\x18\x03 \x01(\x03R\bmaxBytes\"S\n" +
 	"\n" +
 	"DataCommit\x12'\n" +
-	"\x0fmanifest_digest\x18\x01 \x01(\fR\x0emanifestDigest\"\xa5\x01\n" +
+	"\x0fmanifest_digest\x18\x01 \x01(\fR\x0emanifestDigest\x12\x1c\n" +
+	"\tdeletions\x18F \x01(\x04R\tdeletions\"t\n" +
+	"\n" +
+	"DataDelete\x12\x1a\n" +
+	"\bmanifest\x18\x01 \x01(\tR\bmanifest\x12\x1c\n" +
+	"\tdeletions\x18\x02 \x01(\x04R\tdeletions\x12,\n" +
+	"\x06policy\x18\x03 \x01(\v2\x14.convoy.v1.RetentionR\x06policy\"\x9e\x01\n" +
+	"\n" +
+	"DataRecord\x12\x1c\n" +
+	"\tdeletions\x18\x01 \x01(\x04R\tdeletions\x12\x18\n" +
+	"\adeleted\x18\x02 \x01(\bR\adeleted\x120\n" +
+	"\x14committed_unix_nanos\x18\x03 \x01(\x03R\x12committedUnixNanos\x12&\n" +
+	"\x0fused_unix_nanos\x18\x04 \x01(\x03R\rusedUnixNanos\"\xa5\x01\n" +
 	"\bJobStart\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1f\n" +
 	"\vrecipe_hash\x18\x02 \x01(\fR\n" +
@@ -3057,7 +3358,7 @@ const file_log_proto_rawDesc = "" +
 	"\trecovered\x18\x02 \x01(\bR\trecovered\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\rR\aversion\"*\n" +
 	"\x0eClusterUpgrade\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\rR\aversion\"\x82\x02\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"\xd8\x03\n" +
 	"\aControl\x12.\n" +
 	"\x06sweeps\x182 \x03(\v2\x16.convoy.v1.SweepRecordR\x06sweeps\x125\n" +
 	"\vsweep_parts\x183 \x03(\v2\x14.convoy.v1.SweepPartR\n" +
@@ -3066,7 +3367,16 @@ const file_log_proto_rawDesc = "" +
 	"\tmanifests\x18\x02 \x03(\fR\tmanifests\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\tR\x03uid\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\rR\aversion\x12\x1c\n" +
-	"\tsubmitted\x18\x05 \x01(\x04R\tsubmitted\"\xdb\t\n" +
+	"\tsubmitted\x18\x05 \x01(\x04R\tsubmitted\x12\x1e\n" +
+	"\n" +
+	"tombstones\x18F \x01(\fR\n" +
+	"tombstones\x120\n" +
+	"\x04sets\x18G \x03(\v2\x1c.convoy.v1.Control.SetsEntryR\x04sets\x122\n" +
+	"\tretention\x18H \x01(\v2\x14.convoy.v1.RetentionR\tretention\x1aN\n" +
+	"\tSetsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\x93\n" +
+	"\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -3106,7 +3416,9 @@ const file_log_proto_rawDesc = "" +
 	"\byielding\x18\x1d \x01(\bR\byielding\x12\x1b\n" +
 	"\thold_step\x18\x1e \x01(\x04R\bholdStep\x12\x12\n" +
 	"\x04tags\x18< \x03(\tR\x04tags\x12\x14\n" +
-	"\x05notes\x18= \x01(\tR\x05notes\x1a>\n" +
+	"\x05notes\x18= \x01(\tR\x05notes\x12\x19\n" +
+	"\bdata_set\x18F \x01(\tR\adataSet\x12\x1b\n" +
+	"\tstart_set\x18G \x01(\tR\bstartSet\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
@@ -3197,7 +3509,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_log_proto_goTypes = []any{
 	(Phase)(0),               // 0: convoy.v1.Phase
 	(*Entry)(nil),            // 1: convoy.v1.Entry
@@ -3207,80 +3519,91 @@ var file_log_proto_goTypes = []any{
 	(*JobAdmit)(nil),         // 5: convoy.v1.JobAdmit
 	(*JobYield)(nil),         // 6: convoy.v1.JobYield
 	(*JobDelete)(nil),        // 7: convoy.v1.JobDelete
-	(*DataCommit)(nil),       // 8: convoy.v1.DataCommit
-	(*JobStart)(nil),         // 9: convoy.v1.JobStart
-	(*StepCommit)(nil),       // 10: convoy.v1.StepCommit
-	(*CommittedRow)(nil),     // 11: convoy.v1.CommittedRow
-	(*Share)(nil),            // 12: convoy.v1.Share
-	(*CheckpointRecord)(nil), // 13: convoy.v1.CheckpointRecord
-	(*JobCancel)(nil),        // 14: convoy.v1.JobCancel
-	(*JobFinished)(nil),      // 15: convoy.v1.JobFinished
-	(*JobFailed)(nil),        // 16: convoy.v1.JobFailed
-	(*JobLabel)(nil),         // 17: convoy.v1.JobLabel
-	(*JobSuspect)(nil),       // 18: convoy.v1.JobSuspect
-	(*JobPause)(nil),         // 19: convoy.v1.JobPause
-	(*JobPaused)(nil),        // 20: convoy.v1.JobPaused
-	(*JobResume)(nil),        // 21: convoy.v1.JobResume
-	(*ClusterBegin)(nil),     // 22: convoy.v1.ClusterBegin
-	(*ClusterUpgrade)(nil),   // 23: convoy.v1.ClusterUpgrade
-	(*Control)(nil),          // 24: convoy.v1.Control
-	(*JobRecord)(nil),        // 25: convoy.v1.JobRecord
-	(*Standing)(nil),         // 26: convoy.v1.Standing
-	(*Evaluated)(nil),        // 27: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 28: convoy.v1.StepRow
-	(*Ack)(nil),              // 29: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 30: convoy.v1.LedgerRow
-	nil,                      // 31: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),      // 32: convoy.v1.SweepCancel
-	(*SweepRecord)(nil),      // 33: convoy.v1.SweepRecord
+	(*Retention)(nil),        // 8: convoy.v1.Retention
+	(*DataCommit)(nil),       // 9: convoy.v1.DataCommit
+	(*DataDelete)(nil),       // 10: convoy.v1.DataDelete
+	(*DataRecord)(nil),       // 11: convoy.v1.DataRecord
+	(*JobStart)(nil),         // 12: convoy.v1.JobStart
+	(*StepCommit)(nil),       // 13: convoy.v1.StepCommit
+	(*CommittedRow)(nil),     // 14: convoy.v1.CommittedRow
+	(*Share)(nil),            // 15: convoy.v1.Share
+	(*CheckpointRecord)(nil), // 16: convoy.v1.CheckpointRecord
+	(*JobCancel)(nil),        // 17: convoy.v1.JobCancel
+	(*JobFinished)(nil),      // 18: convoy.v1.JobFinished
+	(*JobFailed)(nil),        // 19: convoy.v1.JobFailed
+	(*JobLabel)(nil),         // 20: convoy.v1.JobLabel
+	(*JobSuspect)(nil),       // 21: convoy.v1.JobSuspect
+	(*JobPause)(nil),         // 22: convoy.v1.JobPause
+	(*JobPaused)(nil),        // 23: convoy.v1.JobPaused
+	(*JobResume)(nil),        // 24: convoy.v1.JobResume
+	(*ClusterBegin)(nil),     // 25: convoy.v1.ClusterBegin
+	(*ClusterUpgrade)(nil),   // 26: convoy.v1.ClusterUpgrade
+	(*Control)(nil),          // 27: convoy.v1.Control
+	(*JobRecord)(nil),        // 28: convoy.v1.JobRecord
+	(*Standing)(nil),         // 29: convoy.v1.Standing
+	(*Evaluated)(nil),        // 30: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 31: convoy.v1.StepRow
+	(*Ack)(nil),              // 32: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 33: convoy.v1.LedgerRow
+	nil,                      // 34: convoy.v1.Control.SetsEntry
+	nil,                      // 35: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),      // 36: convoy.v1.SweepCancel
+	(*SweepRecord)(nil),      // 37: convoy.v1.SweepRecord
 }
 var file_log_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
-	8,  // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
-	9,  // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
-	10, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
-	13, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
-	14, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
-	15, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
-	16, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	19, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	20, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	21, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	18, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	22, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	23, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	9,  // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
+	12, // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
+	13, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
+	16, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
+	17, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
+	18, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
+	19, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
+	22, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	23, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	24, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	21, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	25, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	26, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
 	5,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
 	6,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
 	3,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	32, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	36, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
 	7,  // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	17, // 19: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
-	4,  // 20: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	33, // 21: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	2,  // 22: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	11, // 23: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	12, // 24: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	33, // 25: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	3,  // 26: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	25, // 27: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	2,  // 28: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	0,  // 29: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	9,  // 30: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	13, // 31: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	31, // 32: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	26, // 33: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	27, // 34: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	13, // 35: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	27, // 36: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	27, // 37: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	12, // 38: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	13, // 39: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	12, // 40: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	41, // [41:41] is the sub-list for method output_type
-	41, // [41:41] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	20, // 19: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	10, // 20: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
+	8,  // 21: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
+	4,  // 22: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	37, // 23: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	2,  // 24: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	8,  // 25: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	8,  // 26: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	14, // 27: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	15, // 28: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	37, // 29: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	3,  // 30: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	28, // 31: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	34, // 32: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	8,  // 33: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	2,  // 34: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	0,  // 35: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	12, // 36: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	16, // 37: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	35, // 38: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	29, // 39: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	30, // 40: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	16, // 41: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	30, // 42: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	30, // 43: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	15, // 44: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	16, // 45: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	15, // 46: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	11, // 47: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -3310,15 +3633,17 @@ func file_log_proto_init() {
 		(*Entry_SweepCancel)(nil),
 		(*Entry_JobDelete)(nil),
 		(*Entry_JobLabel)(nil),
+		(*Entry_DataDelete)(nil),
+		(*Entry_Retention)(nil),
 	}
-	file_log_proto_msgTypes[16].OneofWrappers = []any{}
+	file_log_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   31,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

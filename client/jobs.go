@@ -36,6 +36,10 @@ type Submission struct {
 // Submit uploads the shards of the data set that the cluster does not have, and submits the
 // job.
 func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, error) {
+	return reuploading(func() (*api.JobStatus, error) { return c.submit(ctx, s) })
+}
+
+func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, error) {
 	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner}
 	if s.Data != nil {
 		request.Manifest = s.Data.Manifest.Canonical()

@@ -55,6 +55,9 @@ type Config struct {
 
 	Metrics *metrics.Replica // nil means none
 
+	MinFree int64 // bytes of the disk that new jobs and data must leave free; 0 means the default of package disk
+	Reserve bool  // keep a file that is released when the disk is full
+
 	named   bool                                                                         // Advertise was configured
 	pool    optim.Runner                                                                 // shares out the replica's arithmetic
 	lacks   func() string                                                                // what the replica lacks besides ps's own files

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -21,6 +22,7 @@ import (
 	"convoy/internal/bus"
 	"convoy/internal/test/patience"
 	"convoy/ps"
+	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )
 
@@ -35,6 +37,7 @@ type fakeGroup struct {
 	jobs    map[string]*api.JobStatus
 	changed chan struct{}
 	entries []*api.Entry
+	fsm     *control.FSM
 }
 
 // fake is one replica's view of the group.
@@ -119,6 +122,9 @@ func (f *fake) Propose(_ context.Context, e *api.Entry) error {
 
 func (g *fakeGroup) apply(e *api.Entry) {
 	g.entries = append(g.entries, e)
+	if b, err := proto.Marshal(e); err == nil {
+		g.fsm.Apply(&raft.Log{Data: b})
+	}
 	switch {
 	case e.GetJobSubmit() != nil:
 		s := e.GetJobSubmit()
@@ -146,6 +152,8 @@ func (g *fakeGroup) turn(job string, turn uint64, phase api.Phase) {
 		g.jobs[job] = j
 	}
 }
+
+func (f *fake) FSM() *control.FSM { return f.group.fsm }
 
 func (f *fake) Control() *api.Control {
 	f.group.mu.Lock()
@@ -284,7 +292,7 @@ func startClusterWaiting(t *testing.T, replicas int, wait time.Duration) *cluste
 	t.Helper()
 	c := &cluster{
 		t:       t,
-		group:   &fakeGroup{leader: "r1", control: &api.Control{}, jobs: map[string]*api.JobStatus{}, changed: make(chan struct{})},
+		group:   &fakeGroup{fsm: newFSM(), leader: "r1", control: &api.Control{}, jobs: map[string]*api.JobStatus{}, changed: make(chan struct{})},
 		network: &network{listeners: map[string]*bufconn.Listener{}},
 		servers: map[string]*Server{}, fakes: map[string]*fake{}, stops: map[string]func(){},
 	}
@@ -379,3 +387,5 @@ func steps(rows ...uint64) iter.Seq2[*api.LedgerRow, error] {
 }
 
 func (f *fake) BestCheckpoint(string) (string, *api.CheckpointRecord, bool) { return "", nil, false }
+
+func newFSM() *control.FSM { return control.New(func(control.Change) {}, nil) }

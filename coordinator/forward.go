@@ -41,8 +41,8 @@ const retryPause = 50 * time.Millisecond
 //
 // The forwarder may make a call twice, so each must allow that. Submit has a request id. A
 // second Cancel finds the job cancelled, and a second Pause or Resume finds another turn. A
-// second Label, AddReplica or RemoveReplica finds nothing to do. TransferLeader says from whom. The
-// others only read.
+// second Label, AddReplica or RemoveReplica finds nothing to do. TransferLeader says from whom. A
+// second deletion finds a tombstone. The others only read.
 var leaderCalls = map[string]struct{ alone, fresh bool }{
 	api.Jobs_Submit_FullMethodName:  {fresh: true},
 	api.Jobs_List_FullMethodName:    {fresh: true},
@@ -66,6 +66,11 @@ var leaderCalls = map[string]struct{ alone, fresh bool }{
 	api.Jobs_AddReplica_FullMethodName:     {},
 	api.Jobs_RemoveReplica_FullMethodName:  {},
 	api.Jobs_TransferLeader_FullMethodName: {},
+
+	api.Storage_Usage_FullMethodName:      {fresh: true},
+	api.Storage_DeleteJobs_FullMethodName: {fresh: true},
+	api.Storage_DeleteData_FullMethodName: {fresh: true},
+	api.Storage_Retain_FullMethodName:     {fresh: true},
 }
 
 // forwarder makes calls at the leader.

@@ -108,13 +108,15 @@ func (s *jobService) MissingShards(ctx context.Context, req *api.MissingShardsRe
 	}
 	reply := &api.MissingShardsResponse{}
 	need := s.majority()
+	var missing int64 // bytes
 	for _, shard := range m.Shards {
 		if sum := shard.Digest(); holders[sum] < need {
 			holders[sum] = need // listed once
+			missing += int64(shard.Bytes)
 			reply.Sha256 = append(reply.Sha256, sum[:])
 		}
 	}
-	return reply, nil
+	return reply, s.hasSpaceFor(ctx, m, missing)
 }
 
 func (s *jobService) PutShard(ctx context.Context, req *api.PutShardRequest) (*api.PutShardResponse, error) {
@@ -136,6 +138,9 @@ func (s *jobService) PutShard(ctx context.Context, req *api.PutShardRequest) (*a
 func (s *Server) job(id string) (*api.JobStatus, error) {
 	if j, ok := s.replica.Job(id); ok {
 		return j, nil
+	}
+	if s.replica.FSM().Deleted(id) {
+		return nil, status.Errorf(codes.FailedPrecondition, "job %s was deleted, by a user or by retention: submit it again to train once more", id)
 	}
 	if id == "" {
 		return nil, status.Error(codes.InvalidArgument, "no job is named: give the id that submit printed, or see `job list`")

@@ -6,6 +6,7 @@ import (
 
 	"convoy/api"
 	"convoy/ps"
+	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )
 
@@ -23,8 +24,8 @@ type replica interface {
 	Fresh(ctx context.Context) error
 	// Propose returns once e is applied here; only the leader may call it.
 	Propose(ctx context.Context, e *api.Entry) error
-	// Control returns a copy of what Raft holds, as applied here.
-	Control() *api.Control
+	// FSM returns what Raft holds, as applied here.
+	FSM() *control.FSM
 	Job(id string) (*api.JobStatus, bool)
 	Jobs() []*api.JobRecord
 	StatusOf(*api.JobRecord) *api.JobStatus

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
@@ -28,6 +29,8 @@ import (
 	"convoy/digest"
 	"convoy/internal/bus"
 	"convoy/internal/bus/embedded"
+	"convoy/internal/disk"
+	"convoy/internal/platform"
 	"convoy/internal/rundir"
 	"convoy/kernels"
 	"convoy/ps"
@@ -45,6 +48,7 @@ type Server struct {
 	nats     *embedded.Server // nil unless embedded
 	store    *data.Store
 	shards   *shardService
+	sizes    jobSizes
 	conns    *connections
 	replica  replica
 	grpc     *grpc.Server
@@ -70,6 +74,10 @@ func Open(cfg Config) (_ *Server, err error) {
 			err = errors.Join(err, s.releaseAll())
 		}
 	}()
+	s.sizes.bytes = map[uint64]int64{}
+	if cfg.Reserve && disk.Release(cfg.reservePath()) {
+		s.log.Warn("the disk is full, so its reserve is released: " + disk.Advice)
+	}
 	unlock, err := lockFolder(cfg.Dir)
 	if err != nil {
 		return nil, err
@@ -114,7 +122,7 @@ func (s *Server) openStore() (err error) {
 	if s.store, err = data.OpenStore(dir); err != nil {
 		return err
 	}
-	s.shards = &shardService{id: s.cfg.ID, store: s.store, missed: s.recheckShards}
+	s.shards = &shardService{id: s.cfg.ID, store: s.store, missed: s.recheckShards, space: s.cfg.space, committed: s.committedSets, deleted: s.deletedSet}
 	return s.store.Sweep() // safe because this process has locked the folder
 }
 
@@ -185,6 +193,7 @@ func (s *Server) newGRPC() {
 	)
 	api.RegisterJobsServer(s.grpc, &jobService{Server: s})
 	api.RegisterReplicasServer(s.grpc, s.replica)
+	api.RegisterStorageServer(s.grpc, &storageService{Server: s})
 	api.RegisterShardsServer(s.grpc, s.shards)
 	s.health = health.NewServer()
 	s.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
@@ -247,6 +256,8 @@ func (s *Server) Run(ctx context.Context) error {
 	group.Go(func() error { s.watchHealth(ctx); return nil })
 	if !s.cfg.InProcess {
 		group.Go(func() error { s.watchVoters(ctx); return nil })
+		group.Go(func() error { s.watchSpace(ctx); return nil })
+		group.Go(func() error { s.cleanUp(ctx); return nil })
 	}
 	group.Go(func() error {
 		<-ctx.Done()
@@ -255,6 +266,9 @@ func (s *Server) Run(ctx context.Context) error {
 	})
 	s.log.Info("serving", zap.String("address", s.Addr()), zap.String("folder", s.cfg.Dir))
 	err := group.Wait()
+	if _, absent := os.Stat(s.cfg.reservePath()); platform.Full(err) && absent == nil {
+		err = fmt.Errorf("%w; it has a reserve and can start on the full disk; then %s", err, disk.Advice)
+	}
 	return errors.Join(err, s.releaseAll())
 }
 

@@ -35,7 +35,7 @@ func wantError(t *testing.T, err error, parts ...string) {
 
 func openFake(cfg Config) (*Server, error) {
 	cfg.open = func(Config, net.Listener, *connections) (replica, error) {
-		return &fake{id: cfg.ID, group: &fakeGroup{leader: "r1", control: &api.Control{}, changed: make(chan struct{})}}, nil
+		return &fake{id: cfg.ID, group: &fakeGroup{fsm: newFSM(), leader: "r1", control: &api.Control{}, changed: make(chan struct{})}}, nil
 	}
 	if cfg.ID == "" {
 		cfg.ID = "r1"

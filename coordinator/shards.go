@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -14,7 +17,9 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/disk"
 	"convoy/internal/metrics"
+	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )
 
@@ -27,7 +32,12 @@ type shardService struct {
 	id    string
 	store *data.Store
 	// missed is called when a shard or manifest that was asked for is missing or damaged.
-	missed func()
+	missed    func()
+	space     func() *api.DiskSpace
+	committed func() []digest.Sum
+	deleted   func(manifest digest.Sum) bool
+
+	removing sync.RWMutex // held for reading while a manifest is stored
 }
 
 func (s *shardService) FetchManifest(_ context.Context, req *api.FetchManifestRequest) (*api.FetchManifestResponse, error) {
@@ -36,6 +46,9 @@ func (s *shardService) FetchManifest(_ context.Context, req *api.FetchManifestRe
 		return nil, err
 	}
 	m, err := s.store.Manifest(sum)
+	if err != nil && s.deleted(sum) {
+		return nil, status.Errorf(codes.NotFound, "data set %.12s was deleted from the cluster: a job that is submitted with it uploads it again", sum)
+	}
 	if err != nil {
 		return nil, s.missing(err)
 	}
@@ -59,7 +72,7 @@ func (s *shardService) StoreManifest(_ context.Context, req *api.StoreManifestRe
 	if err != nil {
 		return nil, err
 	}
-	if err := s.store.PutManifest(m); err != nil {
+	if err := s.keepManifest(m, req.GetDeletions()); err != nil {
 		return nil, s.unwritable(err)
 	}
 	return &api.PutShardResponse{}, nil
@@ -69,6 +82,9 @@ func (s *shardService) StoreShard(_ context.Context, req *api.PutShardRequest) (
 	sum, err := checkShard(req)
 	if err != nil {
 		return nil, err
+	}
+	if d := s.space(); short(d, int64(len(req.GetData()))) && !s.store.Has(sum) {
+		return nil, status.Errorf(codes.ResourceExhausted, "%s: %s", shortage(d), disk.Advice)
 	}
 	if err := s.store.Put(sum, req.GetData()); err != nil {
 		return nil, s.unwritable(err)
@@ -195,12 +211,13 @@ func (s *Server) recheckShards() {
 // completeShards copies shards of committed data sets that are missing here from other
 // coordinators, until ctx ends. A majority has them; with this, all do. It also reads each
 // data set once, to find damaged shards before a worker needs them. Later damage is found
-// when a shard is read.
+// when a shard is read. And it removes the files of deleted sets.
 func (s *Server) completeShards(ctx context.Context) error {
 	pause := time.NewTimer(0)
 	defer pause.Stop()
 	told := "" // the problem that was logged last
 	read := map[digest.Sum]bool{}
+	var tidied map[digest.Sum]control.Set // the sets when files were last removed
 	for {
 		select {
 		case <-pause.C:
@@ -209,9 +226,17 @@ func (s *Server) completeShards(ctx context.Context) error {
 		}
 		changed := s.replica.Changed()
 		complete, lacks := true, ""
-		for _, b := range s.replica.Control().GetManifests() {
-			sum, ok := digest.FromBytes(b)
-			if !ok || s.builtin(sum) {
+		sets := s.replica.FSM().Sets()
+		if !maps.Equal(sets, tidied) {
+			if err := s.shards.removeDeleted(sets); err == nil {
+				tidied = sets
+			} else if complete = false; told != err.Error() {
+				told = err.Error()
+				s.log.Warn("files of a deleted data set not removed, trying again", zap.Error(err))
+			}
+		}
+		for _, sum := range slices.SortedFunc(maps.Keys(sets), func(a, b digest.Sum) int { return slices.Compare(a[:], b[:]) }) {
+			if !sets[sum].Present || s.builtin(sum) {
 				continue
 			}
 			err := s.completeSet(ctx, sum)
@@ -274,6 +299,9 @@ func (s *Server) completeSet(ctx context.Context, sum digest.Sum) error {
 		return err
 	}
 	for _, shard := range s.store.Lacking(m) {
+		if err := disk.Room(s.cfg.Dir, int64(shard.Bytes)); err != nil {
+			return err
+		}
 		if err := s.fetchShard(ctx, shard.Digest()); err != nil {
 			return err
 		}
@@ -282,8 +310,8 @@ func (s *Server) completeSet(ctx context.Context, sum digest.Sum) error {
 }
 
 // gather stores a manifest and fetches its missing shards.
-func (s *Server) gather(ctx context.Context, m data.Manifest) error {
-	if err := s.store.PutManifest(m); err != nil {
+func (s *Server) gather(ctx context.Context, m data.Manifest, deletions uint64) error {
+	if err := s.shards.keepManifest(m, deletions); err != nil {
 		return err
 	}
 	return s.completeSet(ctx, m.Digest())

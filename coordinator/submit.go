@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"regexp"
@@ -58,12 +57,6 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 		return nil, err
 	}
 	id := entry.GetJobSubmit().GetJob()
-	if _, ok := s.replica.Job(id); ok {
-		if j := s.submitted(req.GetRequestId()); j != nil { // a retry submitted it since the first check
-			return &api.SubmitResponse{Job: j}, nil
-		}
-		return nil, status.Errorf(codes.AlreadyExists, "job %s already exists from another request: submit again with a new request id", id)
-	}
 	if err := s.hasRoom(ctx, recipe, file.Workers.Min); err != nil {
 		return nil, err
 	}
@@ -86,14 +79,9 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 
 // submitted returns the job that an earlier call with this request id submitted, or nil.
 func (s *jobService) submitted(requestID string) *api.JobStatus {
-	for _, r := range s.replica.Control().GetJobs() {
-		if r.GetSubmit().GetRequestId() == requestID {
-			if j, ok := s.replica.Job(r.GetSubmit().GetJob()); ok {
-				return j
-			}
-		}
-	}
-	return nil
+	id, _ := s.replica.FSM().Requested(requestID)
+	j, _ := s.replica.Job(id)
+	return j
 }
 
 func checkRequestID(id string) error {
@@ -143,12 +131,15 @@ func (s *Server) submitEntry(requestID, owner string, file job.File, recipe job.
 	if len(owner) > maxOwner || strings.ContainsFunc(owner, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return nil, status.Errorf(codes.InvalidArgument, "owner %.80q: want at most %d bytes of printable text: set CONVOY_USER to such a name", owner, maxOwner)
 	}
+	if _, deleted := s.replica.FSM().Requested(requestID); deleted {
+		return nil, status.Error(codes.AlreadyExists, "the job of this request has ended and was deleted: submit again with a new request id")
+	}
 	needs, err := s.cfg.needs(recipe)
 	if err != nil {
 		return nil, invalid(err)
 	}
 	entry := &api.Entry{Body: &api.Entry_JobSubmit{JobSubmit: &api.JobSubmit{
-		RequestId: requestID, Job: job.ID(file.Name, requestID), Name: file.Name,
+		RequestId: requestID, Job: s.freeID(file.Name, requestID), Name: file.Name,
 		Recipe: recipe.Canonical(), JobFile: file.YAML(),
 		CheckpointEvery: uint64(file.Checkpoint.Every), CheckpointKeep: uint32(file.Checkpoint.Keep), CheckpointBest: file.BestBy(),
 		WorkersMin: uint32(file.Workers.Min), WorkersMax: uint32(file.Workers.Max), Audit: file.Audit,
@@ -161,23 +152,25 @@ func (s *Server) submitEntry(requestID, owner string, file job.File, recipe job.
 }
 
 // commitData makes sure that a majority of the replicas has a data set, and records that in the
-// log.
+// log. It refuses any job while the disks are full.
 func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 	sum := m.Digest()
-	for _, b := range s.replica.Control().GetManifests() {
-		if bytes.Equal(b, sum[:]) {
-			return nil
-		}
+	if err := s.hasSpace(ctx, "a new job", 0); err != nil {
+		return err
+	}
+	set := s.replica.FSM().Sets()[sum]
+	if set.Present {
+		return nil
 	}
 	if !m.Builtin() {
 		manifest := m.Canonical()
 		// Each shard is on a majority of the replicas, but not always on the same
 		// majority. So this replica gathers all shards and sends the others those that
 		// they lack. The error below reports shards that this replica could not get.
-		gathered := s.gather(ctx, m)
+		gathered := s.gather(ctx, m, set.Deletions)
 		err := s.onMajority(ctx, client.ManifestLimit(askLimit, manifest), fmt.Sprintf("data set %s is complete", m.Name), "send the shards that MissingShards lists, and submit again",
 			func(ctx context.Context, c api.ShardsClient) error {
-				if _, err := c.StoreManifest(ctx, &api.StoreManifestRequest{Manifest: manifest}); err != nil {
+				if _, err := c.StoreManifest(ctx, &api.StoreManifestRequest{Manifest: manifest, Deletions: set.Deletions}); err != nil {
 					return err
 				}
 				reply, err := c.Lacking(ctx, &api.MissingShardsRequest{Manifest: manifest})
@@ -195,7 +188,7 @@ func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 			return err
 		}
 	}
-	return s.propose(ctx, &api.Entry{Body: &api.Entry_DataCommit{DataCommit: &api.DataCommit{ManifestDigest: sum[:]}}})
+	return s.propose(ctx, &api.Entry{Body: &api.Entry_DataCommit{DataCommit: &api.DataCommit{ManifestDigest: sum[:], Deletions: set.Deletions}}})
 }
 
 // commitStart makes sure that a majority of the replicas has the state that a job starts from,

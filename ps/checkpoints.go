@@ -16,6 +16,7 @@ import (
 	"convoy/api"
 	"convoy/checkpoint"
 	"convoy/digest"
+	"convoy/internal/disk"
 	"convoy/internal/metrics"
 	"convoy/internal/rundir"
 	"convoy/ps/control"
@@ -29,6 +30,7 @@ type checkpoints struct {
 	control *control.FSM
 	members *members
 	journal *journal
+	folders *folders
 	damaged func(job string) // told of a file that has to be repaired
 	metrics *metrics.Replica
 	log     *zap.Logger
@@ -70,6 +72,10 @@ func (c *checkpoints) fetch(ctx context.Context, id string, record *api.Checkpoi
 	if record == nil {
 		return nil // none has been recorded
 	}
+	return c.folders.write(id, func() error { return c.install(ctx, id, record) })
+}
+
+func (c *checkpoints) install(ctx context.Context, id string, record *api.CheckpointRecord) error {
 	step := record.Step
 	sum, ok := digest.FromBytes(record.Sha256)
 	if !ok {
@@ -116,6 +122,9 @@ func (c *checkpoints) fetchFrom(ctx context.Context, m raftnode.Member, req *api
 			return nil
 		}
 		if err != nil {
+			return err
+		}
+		if err := disk.Room(c.dir, int64(len(piece.Data))); err != nil {
 			return err
 		}
 		if _, err := to.Write(piece.Data); err != nil {

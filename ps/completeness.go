@@ -3,7 +3,8 @@ package ps
 import (
 	"context"
 	"fmt"
-	"sync"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -22,17 +23,18 @@ type completeness struct {
 	control     *control.FSM
 	ledgers     *ledgers
 	checkpoints *checkpoints
-	news        *news
+	unchecked   *unchecked
 	identify    func() error  // writes down whose folder this is
 	more        func() string // what else this replica lacks, "" for nothing; may be nil
 	log         *zap.Logger
 
 	missing atomic.Pointer[string] // what the last look found, "" for nothing; nil before the first
-	found   map[string]*completed  // by job; run's own
 
-	mu      sync.Mutex
-	suspect []string      // jobs whose files may be damaged
-	look    chan struct{} // has one element while there are some
+	// run's own.
+	found     map[string]*completed // of the jobs that are unfinished or lack something
+	lacking   map[string]string     // what jobs lack for a vote
+	backlog   []string              // jobs to look at when there is time
+	surveying int                   // so many at the front of backlog have not been looked at
 }
 
 // completed is what is known to be here of one job.
@@ -40,6 +42,7 @@ type completed struct {
 	rows       uint64    // steps whose rows are here
 	best       uint64    // step of the best recorded checkpoint that is here
 	checkpoint uint64    // step of a recorded checkpoint that is here
+	queued     bool      // it is in the backlog
 	missing    time.Time // since when a newer one is recorded and not here
 }
 
@@ -48,6 +51,9 @@ const (
 	// ownWriteLimit is how long a replica that runs a job may take to write a checkpoint
 	// that a majority already has. After that it fetches the file.
 	ownWriteLimit = 2 * time.Second
+	// A start reads the files of the newest jobs. Of older jobs that are not active it only
+	// checks that the files exist: damage is found and repaired when they are read.
+	newestJobs = 32
 )
 
 // lacks says what this replica lacks for a vote, "" for nothing.
@@ -62,27 +68,15 @@ func (c *completeness) lacks() string {
 	return *missing
 }
 
-// repairFiles makes run look at a job's files again.
-func (c *completeness) repairFiles(job string) {
-	c.mu.Lock()
-	c.suspect = append(c.suspect, job)
-	c.mu.Unlock()
-	select {
-	case c.look <- struct{}{}:
-	default: // it will look
-	}
-}
-
-// run looks after every change, and keeps trying while something is missing. It returns
-// when ctx ends.
+// run looks at the jobs that have changed, and keeps trying while something is missing. It
+// returns when ctx ends.
 func (c *completeness) run(ctx context.Context) {
 	ticker := time.NewTicker(completeEvery)
 	defer ticker.Stop()
-	c.found = map[string]*completed{}
+	c.found, c.lacking = map[string]*completed{}, map[string]string{}
 	logged := ""
 	for {
-		changed := c.news.Changed()
-		missing, again := c.complete(ctx)
+		missing := c.complete(ctx)
 		if c.missing.Store(&missing); missing != "" && missing != logged {
 			c.log.Info("this replica is not complete yet", zap.String("lacks", missing))
 		}
@@ -92,51 +86,113 @@ func (c *completeness) run(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		if missing == "" && !again {
-			select {
-			case <-ctx.Done():
-				return
-			case <-changed:
-			case <-c.look:
-			}
-		}
-		c.mu.Lock()
-		for _, job := range c.suspect {
-			delete(c.found, job)
-		}
-		c.suspect = nil
-		c.mu.Unlock()
 	}
 }
 
-// complete fetches what is missing of all jobs, and says what still is. A best checkpoint
-// may have had only one copy, so its lack prevents no vote: it only sets again.
-func (c *completeness) complete(ctx context.Context) (missing string, again bool) {
+// complete fetches what is missing, and says what still is. Jobs that have changed come first.
+// The backlog gets half of the time.
+func (c *completeness) complete(ctx context.Context) (missing string) {
 	if err := c.identify(); err != nil {
-		return err.Error(), true
+		return err.Error()
 	}
 	if joined, err := c.node.HasJoined(); err != nil {
-		return err.Error(), true
-	} else if !joined {
-		return raftnode.LacksLog, true
+		return err.Error()
+	} else if !joined || !c.ledgers.replayed.Load() && c.node.Replays(c.unchecked.applied.Load()) {
+		return raftnode.LacksLog
 	}
-	for _, j := range c.control.State().Jobs {
-		job := j.Submit.Job
-		if c.found[job] == nil {
-			c.found[job] = &completed{}
+	c.ledgers.replayed.Store(true)
+	changed, all := c.unchecked.take()
+	if all {
+		c.survey()
+	}
+	for id, damaged := range changed {
+		if damaged {
+			delete(c.found, id)
 		}
-		err := c.completeRows(j, c.found[job])
-		if err == nil {
-			err = c.completeCheckpoint(ctx, j, c.found[job])
-		}
-		if err == nil && c.completeBest(ctx, j, c.found[job]) != nil {
-			again = true
-		}
-		if err != nil && missing == "" {
-			missing = fmt.Sprintf("job %s: %v", job, err)
+		if damaged || !all {
+			c.look(ctx, id)
 		}
 	}
-	return missing, again
+	for n, begun := len(c.backlog), time.Now(); n > 0 && time.Since(begun) < completeEvery/2 && ctx.Err() == nil; n-- {
+		id := c.backlog[0]
+		c.backlog, c.surveying = c.backlog[1:], max(c.surveying-1, 0)
+		if found := c.found[id]; found != nil {
+			found.queued = false
+		} else {
+			c.found[id] = c.existing(c.control.Job(id))
+		}
+		c.look(ctx, id)
+	}
+	switch {
+	case len(c.lacking) > 0:
+		id := slices.Min(slices.Collect(maps.Keys(c.lacking)))
+		return fmt.Sprintf("job %s: %s", id, c.lacking[id])
+	case c.surveying > 0:
+		return "a check of the files of older jobs"
+	}
+	return ""
+}
+
+// survey puts all jobs into the backlog: the active and the newest ones first.
+func (c *completeness) survey() {
+	clear(c.found)
+	clear(c.lacking)
+	var first, rest []string
+	jobs := c.control.Jobs()
+	for i, j := range slices.Backward(jobs) {
+		if id := j.Submit.Job; j.Active || i >= len(jobs)-newestJobs {
+			first, c.found[id] = append(first, id), &completed{queued: true}
+		} else {
+			rest = append(rest, id)
+		}
+	}
+	c.backlog, c.surveying = append(first, rest...), len(jobs)
+}
+
+// existing takes a job's files for complete if they exist. Rows reach the disk before the
+// checkpoint of their step.
+func (c *completeness) existing(j *api.JobRecord) *completed {
+	found, id := &completed{}, j.GetSubmit().GetJob()
+	if step := j.GetCheckpoint().GetStep(); exists(c.checkpoints.path(id, step)) {
+		found.checkpoint = step
+		if exists(c.ledgers.path(id)) {
+			found.rows = step
+		}
+	}
+	if step := j.GetBest().GetStep(); step != 0 && exists(c.checkpoints.path(id, step)) {
+		found.best = step
+	}
+	return found
+}
+
+// look completes a job's files, or puts the job into the backlog. A best checkpoint may have
+// had only one copy, so its lack prevents no vote.
+func (c *completeness) look(ctx context.Context, id string) {
+	delete(c.lacking, id)
+	j := c.control.Job(id)
+	if j == nil || ctx.Err() != nil {
+		delete(c.found, id)
+		return
+	}
+	if c.found[id] == nil {
+		c.found[id] = &completed{}
+	}
+	found := c.found[id]
+	err := c.completeRows(j, found)
+	if err == nil {
+		err = c.completeCheckpoint(ctx, j, found)
+	}
+	if err != nil {
+		c.lacking[id] = err.Error()
+	} else {
+		err = c.completeBest(ctx, j, found)
+	}
+	switch {
+	case err != nil && !found.queued:
+		c.backlog, found.queued = append(c.backlog, id), true
+	case err == nil && j.Phase.Ended():
+		delete(c.found, id)
+	}
 }
 
 func (c *completeness) completeRows(j *api.JobRecord, found *completed) error {

@@ -63,6 +63,7 @@ func (r *Replica) applied(c control.Change) {
 	if len(c.Rows) > 0 {
 		r.ledgers.append(c.Jobs[0], c.Rows)
 	}
+	r.tendFiles(c)
 	r.loop.post(func() {
 		r.news.note()
 		r.jobs.applied = max(r.jobs.applied, c.Index)

@@ -21,6 +21,7 @@ import (
 type journal struct {
 	dir, replica string
 	later        func(func()) bool // runs a function in the ledgers' goroutine
+	deleted      func(job string) bool
 	log          *zap.Logger
 }
 
@@ -30,6 +31,9 @@ func (j *journal) write(job, text string) {
 	j.log.Info(text, zap.String("job", job))
 	l := &api.LogLine{UnixNanos: time.Now().UnixNano(), Replica: j.replica, Text: text}
 	j.later(func() {
+		if j.deleted(job) {
+			return
+		}
 		line, err := protojson.Marshal(l)
 		if err == nil {
 			err = appendLine(j.path(job), line)

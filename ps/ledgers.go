@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
+	"maps"
 	"os"
 	"path/filepath"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/rogpeppe/go-internal/robustio"
 	"go.uber.org/zap"
@@ -30,9 +30,12 @@ type ledgers struct {
 	ctx     context.Context // of calls to other replicas
 	dir     string
 	members *members
+	control *control.FSM
 	failed  func(error) // told when the disk fails; must not block
 	metrics *metrics.Replica
 	log     *zap.Logger
+
+	replayed atomic.Bool // the entries that the log had at the start are applied
 
 	work  chan func()
 	ended chan struct{}
@@ -41,14 +44,35 @@ type ledgers struct {
 	closed bool
 
 	// The goroutine's own.
-	open map[string]*ledger.Ledger
-	errs map[string]error // why a job's rows are not all there, by job
+	open map[string]*openLedger
+	held map[string][]*api.LedgerRow // see append
+	errs map[string]error            // why a job's rows are not all there, by job
+}
+
+// openLedger is the ledger of a job that is active or being read.
+type openLedger struct {
+	*ledger.Ledger
+	readers int
+	dirty   bool // rows may not be durable
+}
+
+func (o *openLedger) append(rows ...*api.LedgerRow) error {
+	o.dirty = true
+	return o.Append(rows...)
+}
+
+func (o *openLedger) sync() (err error) {
+	if o.dirty {
+		err = o.Sync()
+		o.dirty = err != nil
+	}
+	return err
 }
 
 func newLedgers(ctx context.Context, dir string, members *members, failed func(error), metrics *metrics.Replica, log *zap.Logger) *ledgers {
 	l := &ledgers{
 		ctx: ctx, dir: dir, members: members, failed: failed, metrics: metrics, log: log, work: make(chan func(), 1024), ended: make(chan struct{}),
-		open: map[string]*ledger.Ledger{}, errs: map[string]error{},
+		open: map[string]*openLedger{}, held: map[string][]*api.LedgerRow{}, errs: map[string]error{},
 	}
 	go func() {
 		defer close(l.ended)
@@ -80,25 +104,44 @@ func (l *ledgers) do(f func() error) error {
 
 func (l *ledgers) path(job string) string { return rundir.Ledger(rundir.Job(l.dir, job)) }
 
-// append writes rows that follow each other.
+// append writes rows that follow each other. While the log is replayed, it holds back the
+// rows of a job without a folder, because a later entry may have deleted that job.
 func (l *ledgers) append(job *api.JobRecord, rows []*api.LedgerRow) {
 	l.later(func() {
 		id := job.Submit.Job
-		err := l.write(job, rows)
-		l.note(err)
-		if err == nil {
-			delete(l.errs, id)
-			return
+		if held := l.held[id]; len(held) > 0 && held[len(held)-1].Step+1 != rows[0].Step {
+			l.flush(job) // a snapshot came between them
 		}
-		l.errs[id] = err
-		l.log.Error("ledger rows not written, trying again with the next ones",
-			zap.String("job", id), zap.Uint64("first step", rows[0].Step), zap.Error(err))
+		l.held[id] = append(l.held[id], rows...)
+		if l.replayed.Load() || exists(rundir.Job(l.dir, id)) {
+			l.flush(job)
+		}
 	})
 }
 
-// note reports an error of the disk. After one, a later success would prove nothing.
-func (l *ledgers) note(err error) {
-	if errors.Is(err, ledger.ErrDisk) {
+// flush writes the rows that are held for a job.
+func (l *ledgers) flush(job *api.JobRecord) {
+	id := job.GetSubmit().GetJob()
+	rows := l.held[id]
+	if len(rows) == 0 {
+		return
+	}
+	delete(l.held, id)
+	err := l.write(job, rows)
+	if err == nil || l.control.Deleted(id) {
+		delete(l.errs, id)
+		return
+	}
+	l.note(id, err)
+	l.errs[id] = err
+	l.log.Error("ledger rows not written, trying again with the next ones",
+		zap.String("job", id), zap.Uint64("first step", rows[0].Step), zap.Error(err))
+}
+
+// note reports an error of the disk. After one, a later success would prove nothing. The
+// folder of a deleted job may vanish during a write, which is no such error.
+func (l *ledgers) note(id string, err error) {
+	if errors.Is(err, ledger.ErrDisk) && !l.control.Deleted(id) {
 		l.failed(err)
 	}
 }
@@ -109,14 +152,14 @@ func (l *ledgers) write(job *api.JobRecord, rows []*api.LedgerRow) error {
 		err = l.fill(job, led, rows[0].Step)
 	}
 	if err == nil {
-		err = led.Append(rows...)
+		err = led.append(rows...)
 	}
 	return err
 }
 
 // fill fetches the rows before step that are missing here. They are missing if a Raft
 // snapshot replaced their entries, or if the file was damaged.
-func (l *ledgers) fill(job *api.JobRecord, led *ledger.Ledger, step uint64) error {
+func (l *ledgers) fill(job *api.JobRecord, led *openLedger, step uint64) error {
 	next := led.Next()
 	if next >= step {
 		return nil
@@ -126,7 +169,7 @@ func (l *ledgers) fill(job *api.JobRecord, led *ledger.Ledger, step uint64) erro
 		if step == job.Committed && (!bytes.Equal(last.Chain, job.Chain) || !bytes.Equal(last.RecordChain, job.RecordChain)) {
 			return fmt.Errorf("its rows end at step %d with other chains than the log's", last.Step)
 		}
-		if err := led.Append(rows...); err != nil {
+		if err := led.append(rows...); err != nil {
 			return err
 		}
 		l.metrics.Repaired(metrics.LedgerRow, len(rows))
@@ -134,8 +177,11 @@ func (l *ledgers) fill(job *api.JobRecord, led *ledger.Ledger, step uint64) erro
 	})
 }
 
-func (l *ledgers) ledger(job *api.JobRecord) (*ledger.Ledger, error) {
+func (l *ledgers) ledger(job *api.JobRecord) (*openLedger, error) {
 	id := job.Submit.Job
+	if l.control.Deleted(id) {
+		return nil, errDeleted
+	}
 	if led := l.open[id]; led != nil {
 		return led, nil
 	}
@@ -156,8 +202,8 @@ func (l *ledgers) ledger(job *api.JobRecord) (*ledger.Ledger, error) {
 	if torn := led.Torn(); torn > 0 {
 		l.log.Warn("the ledger ended in a torn row, which is cut off and written again", zap.String("job", id), zap.Int64("bytes", torn))
 	}
-	l.open[id] = led
-	return led, nil
+	l.open[id] = &openLedger{Ledger: led}
+	return l.open[id], nil
 }
 
 // replace renames a damaged ledger and starts an empty one. Its rows come from the log and
@@ -175,14 +221,19 @@ func (l *ledgers) replace(id string, chain digest.Sum, damage error) (*ledger.Le
 // settle returns once all rows so far are durable.
 func (l *ledgers) settle() error {
 	return l.do(func() error {
-		var err error
+		for id := range l.held {
+			l.flush(l.control.Job(id))
+			l.release(id)
+		}
+		err := l.forgetDeleted()
 		for _, e := range l.errs {
 			err = errors.Join(err, e)
 		}
-		for _, led := range l.open {
-			err = errors.Join(err, led.Sync())
+		for id, led := range l.open {
+			failed := led.sync()
+			l.note(id, failed)
+			err = errors.Join(err, failed)
 		}
-		l.note(err)
 		return err
 	})
 }
@@ -216,6 +267,7 @@ func (l *ledgers) rows(job *api.JobRecord, from uint64, whole bool) iter.Seq2[*a
 				yield(nil, err)
 				return
 			}
+			defer l.doneReading(job.Submit.Job, led)
 			again := false
 			for row, err := range led.Rows(from) {
 				if again = tries < 3 && (errors.Is(err, ledger.ErrDamaged) || errors.Is(err, os.ErrClosed)); again {
@@ -238,25 +290,33 @@ func (l *ledgers) rows(job *api.JobRecord, from uint64, whole bool) iter.Seq2[*a
 	}
 }
 
-// readable opens a job's ledger, and with whole fetches missing rows.
-func (l *ledgers) readable(job *api.JobRecord, whole bool) (led *ledger.Ledger, err error) {
+// readable opens a job's ledger, and with whole fetches missing rows. After it succeeds, call
+// doneReading.
+func (l *ledgers) readable(job *api.JobRecord, whole bool) (led *openLedger, err error) {
+	id := job.Submit.Job
 	err = l.do(func() (err error) {
+		l.flush(job)
 		if led, err = l.ledger(job); err == nil && whole {
 			err = l.fill(job, led, job.Committed)
 		}
-		l.note(err)
-		return err
+		if err != nil {
+			l.note(id, err)
+			l.release(id)
+			return err
+		}
+		led.readers++
+		return nil
 	})
 	return led, err
 }
 
 // shut closes a ledger, unless another one has replaced it.
-func (l *ledgers) shut(id string, led *ledger.Ledger) error {
+func (l *ledgers) shut(id string, led *openLedger) error {
 	if l.open[id] != led {
 		return nil
 	}
 	delete(l.open, id)
-	return led.Close()
+	return errors.Join(led.sync(), led.Close())
 }
 
 func (l *ledgers) close() error {
@@ -267,67 +327,46 @@ func (l *ledgers) close() error {
 	<-l.ended
 	var err error
 	for _, led := range l.open {
-		err = errors.Join(err, led.Sync(), led.Close())
+		err = errors.Join(err, led.sync(), led.Close())
 	}
 	return err
 }
 
-// complete fetches the committed rows of a job that are missing here. If the job has ended
-// and its ledger was not open before, complete closes it again.
+// complete fetches the committed rows of a job that are missing here.
 func (l *ledgers) complete(job *api.JobRecord) error {
-	return l.do(func() error {
-		id := job.Submit.Job
-		used := l.open[id] != nil
-		led, err := l.ledger(job)
-		if err != nil {
-			return err
-		}
-		err = l.fill(job, led, job.Committed)
-		if !used && job.Phase.Ended() {
-			delete(l.open, id)
-			err = errors.Join(err, led.Sync(), led.Close())
-		}
-		return err
+	led, err := l.readable(job, true)
+	if err == nil {
+		l.doneReading(job.Submit.Job, led)
+	}
+	return err
+}
+
+func (l *ledgers) doneReading(id string, led *openLedger) {
+	l.later(func() {
+		led.readers--
+		l.release(id)
 	})
 }
 
-// fetch gets rows [from, to) of a job from the first other replica whose rows take accepts.
-func (l *ledgers) fetch(job string, from, to uint64, take func([]*api.LedgerRow) error) error {
-	errs := []error{errors.New("no other replica has them")}
-	for _, m := range l.members.others() {
-		rows, err := l.fetchFrom(m.Address, job, from, to)
-		if err == nil {
-			err = take(rows)
+// release closes a job's ledger, unless the job is active or the ledger is being read.
+func (l *ledgers) release(id string) {
+	if led := l.open[id]; led != nil && led.readers == 0 && !l.control.Job(id).GetActive() {
+		if err := l.shut(id, led); err != nil {
+			l.errs[id] = err
+			l.note(id, err)
 		}
-		if err == nil || errors.Is(err, ledger.ErrDisk) {
-			return err
-		}
-		errs = append(errs, fmt.Errorf("%s: %w", m.ID, err))
 	}
-	return fmt.Errorf("fetch rows [%d,%d) of the ledger of job %s: %w", from, to, job, errors.Join(errs...))
 }
 
-func (l *ledgers) fetchFrom(address, job string, from, to uint64) ([]*api.LedgerRow, error) {
-	ctx, cancel := context.WithTimeout(l.ctx, 10*time.Second)
-	defer cancel()
-	client, err := l.members.client(address)
-	if err != nil {
-		return nil, err
-	}
-	stream, err := client.FetchRows(ctx, &api.RowsRequest{Job: job, From: from})
-	if err != nil {
-		return nil, err
-	}
-	var rows []*api.LedgerRow
-	for uint64(len(rows)) < to-from {
-		row, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil, fmt.Errorf("it has only %d of them", len(rows))
+// forgetDeleted closes the ledgers of deleted jobs, and drops their rows and errors.
+func (l *ledgers) forgetDeleted() (err error) {
+	maps.DeleteFunc(l.errs, func(id string, _ error) bool { return l.control.Deleted(id) })
+	maps.DeleteFunc(l.held, func(id string, _ []*api.LedgerRow) bool { return l.control.Deleted(id) })
+	for id, led := range l.open {
+		if l.control.Deleted(id) {
+			delete(l.open, id)
+			err = errors.Join(err, led.Close())
 		}
-		if err != nil {
-			return nil, err
-		}
-		rows = append(rows, row)
 	}
-	return rows, nil
+	return err
 }

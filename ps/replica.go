@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
-	"convoy/checkpoint"
 	"convoy/internal/bus"
 	"convoy/internal/bus/mesh"
 	"convoy/internal/metrics"
@@ -83,6 +81,8 @@ type Replica struct {
 	ledgers      *ledgers
 	journal      *journal
 	completeness *completeness
+	unchecked    unchecked
+	folders      *folders
 	mesh         *mesh.Mesh
 	messenger    *messenger
 	fleet        *fleet
@@ -96,7 +96,7 @@ func Open(cfg Config) (*Replica, error) {
 	if err := os.MkdirAll(filepath.Join(cfg.Dir, rundir.Jobs), 0o755); err != nil {
 		return nil, fmt.Errorf("data folder: %w; give a folder that this user may write", err)
 	}
-	if err := removeTemporary(cfg.Dir); err != nil {
+	if err := removeTemporaryIn(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("remove what a crash left behind: %w; give a folder that this user may write", err)
 	}
 	if cfg.Metrics == nil {
@@ -119,11 +119,16 @@ func Open(cfg Config) (*Replica, error) {
 	r.members.list.Store(&[]raftnode.Member{})
 	r.ledgers = newLedgers(r.loop.ctx, cfg.Dir, r.members, r.fail, cfg.Metrics, cfg.Log)
 	r.control = control.New(r.applied, r.ledgers.settle)
+	r.ledgers.control = r.control
+	r.folders = &folders{dir: cfg.Dir, control: r.control, loop: r.loop, ledgers: r.ledgers, log: cfg.Log}
 	r.node, err = raftnode.Open(cfg.Raft, raftnode.Host{
 		ID: cfg.ID, Dir: cfg.Dir, FSM: r.control, Log: cfg.Log, Failed: r.fail, Cluster: r.uid, Identify: r.members.identify,
 	})
 	if err != nil {
 		return nil, errors.Join(err, r.ledgers.close(), r.mesh.Close())
+	}
+	if err := r.ledgers.do(r.folders.removeTemporary); err != nil {
+		cfg.Log.Warn("temporary files not removed", zap.Error(err))
 	}
 	r.members.node = r.node
 	r.members.refresh()
@@ -148,15 +153,15 @@ func (r *Replica) assemble() {
 		peers: map[string][]mesh.Peer{},
 	}
 	r.fleet = newFleet(clock, r.news, cfg.Log)
-	r.journal = &journal{dir: cfg.Dir, replica: cfg.ID, later: r.ledgers.later, log: cfg.Log}
+	r.journal = &journal{dir: cfg.Dir, replica: cfg.ID, later: r.ledgers.later, deleted: r.control.Deleted, log: cfg.Log}
 	r.checkpoints = &checkpoints{
 		dir: cfg.Dir, control: r.control, members: r.members, journal: r.journal, metrics: cfg.Metrics, log: cfg.Log,
+		folders: r.folders, damaged: r.unchecked.damaged,
 	}
 	r.completeness = &completeness{
-		node: r.node, control: r.control, ledgers: r.ledgers, checkpoints: r.checkpoints, news: r.news,
-		identify: r.writeIdentity, more: cfg.Lacks, log: cfg.Log, look: make(chan struct{}, 1),
+		node: r.node, control: r.control, ledgers: r.ledgers, checkpoints: r.checkpoints, unchecked: &r.unchecked,
+		identify: r.writeIdentity, more: cfg.Lacks, log: cfg.Log,
 	}
-	r.checkpoints.damaged = r.completeness.repairFiles
 	r.jobs = newJobs(shellConfig{
 		cfg: cfg, loop: r.loop, clock: clock, members: r.members, messenger: r.messenger, receive: r.receive,
 		propose: r.leadership.Propose, fleet: r.fleet, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal,
@@ -171,19 +176,6 @@ func (r *Replica) assemble() {
 		fleet: r.fleet, jobs: r.jobs, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal, completeness: r.completeness,
 	}
 	r.members.held = r.service.Held
-}
-
-// removeTemporary removes the temporary files that a crash left behind.
-func removeTemporary(dir string) error {
-	var errs []error
-	for _, pattern := range []string{"*", "jobs/*/*", "jobs/*/checkpoints/*"} {
-		left, err := fs.Glob(os.DirFS(dir), pattern+checkpoint.TempSuffix) // dir itself may contain characters of patterns
-		errs = append(errs, err)
-		for _, name := range left {
-			errs = append(errs, os.Remove(filepath.Join(dir, name)))
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // uid identifies the cluster, "" while it has no identity. The data folder knows it before
@@ -244,6 +236,8 @@ func (r *Replica) takePart(ctx context.Context) (broken, err error) {
 	watch := &removalWatch{members: r.members, leader: r.leadership.Leader, joins: r.cfg.Raft.Join, removed: r.removed}
 	r.loop.task(watch.run)
 	r.loop.task(r.completeness.run)
+	r.loop.task(r.folders.run)
+	r.loop.task(r.node.PaceSnapshots)
 	r.loop.task(r.membership.correctAddresses)
 	select {
 	case <-ctx.Done():

@@ -13,11 +13,11 @@ import (
 )
 
 func dataCommand() *cobra.Command {
-	return cli.Group("data", "Fetch, import, check and show data sets",
+	return cli.Group("data", "Fetch, import, check, show and delete data sets",
 		`Training can read a data set from its own files. Importing the set decodes and
 checks all images once, and writes shards that are named by their SHA-256. The
 digest of the set's manifest is part of a job's recipe.`,
-		dataImportCommand(), dataFetchCommand(), dataVerifyCommand(), dataSampleCommand())
+		dataImportCommand(), dataFetchCommand(), dataVerifyCommand(), dataSampleCommand(), dataListCommand(), dataDeleteCommand())
 }
 
 // printManifest describes a set in a table, and adds more rows.

@@ -19,6 +19,7 @@ func jobCommand() *cobra.Command {
 Name any of them: the others forward calls to the leader.`,
 		jobSubmitCommand(&r), jobListCommand(&r), jobStatusCommand(&r), jobWatchCommand(&r), jobLogsCommand(&r),
 		jobCompareCommand(&r), jobTagCommand(&r), jobNoteCommand(&r),
+		jobUsageCommand(&r), jobDeleteCommand(&r),
 		jobPauseCommand(&r), jobResumeCommand(&r), jobCancelCommand(&r), jobModelCommand(&r), jobHistoryCommand(&r), jobLedgerCommand(&r), jobVerifyCommand(&r), jobDiffCommand(&r), jobPlotCommand(&r))
 	c.AddCommand(jobSweepCommand(&r))
 	r.flags(c, client.DefaultTimeout)

@@ -32,6 +32,7 @@ type serveFlags struct {
 	nats                          []string
 	natsListen, natsClusterListen string
 	natsRoutes                    []string
+	minFree                       int64 // bytes
 	metricsListen                 string
 	logFormat, logLevel           string
 }
@@ -86,6 +87,7 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 	flags := c.Flags()
 	flags.StringVar(&f.id, "id", "r1", "this coordinator's name, unique in the cluster")
 	flags.StringVar(&f.data, "data", "convoy-data", "folder for this coordinator's log, ledgers, checkpoints and data sets; share it with no other")
+	flags.Var(sizeFlag(&f.minFree), "min-free", "refuse new jobs and data that leave less free disk space, such as 20GB (default: a twentieth of the disk, at most 1GiB)")
 	flags.StringVar(&f.cluster, "cluster", "convoy", "name of the cluster, the same for all processes")
 	flags.StringVar(&f.listen, "listen", client.DefaultAddress, "address to serve gRPC on")
 	flags.StringVar(&f.advertise, "advertise", "", "host:port at which others reach gRPC (default: from --peers, else from --listen)")
@@ -114,7 +116,7 @@ func (f serveFlags) config() (coordinator.Config, error) {
 			return cfg, err
 		}
 	}
-	cfg.Listen = f.listen
+	cfg.Listen, cfg.MinFree, cfg.Reserve = f.listen, f.minFree, true
 	var err error
 	if cfg.Members, err = f.peerList(); err != nil {
 		return cfg, err

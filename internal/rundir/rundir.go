@@ -12,6 +12,7 @@
 //	cache/                       the workers' shards
 //	lock, identity.json          the process that owns the folder, and its cluster
 //	raft/, raft.seal, snapshots/ Raft's log and snapshots
+//	reserve                      space that `serve` releases when the disk is full
 //	data/                        the data sets, in a data.Store
 //	jobs/ID/ledger               the record of the job's steps
 //	jobs/ID/events.log           what `job logs` prints
@@ -48,6 +49,7 @@ const (
 	Raft      = "raft"
 	RaftSeal  = "raft.seal"
 	Snapshots = "snapshots"
+	Reserve   = "reserve"
 	Data      = "data"
 	Jobs      = "jobs"
 	Plan      = "sweep-plan.json"

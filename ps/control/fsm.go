@@ -8,7 +8,6 @@
 package control
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"sync"
@@ -124,13 +123,17 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 	case *api.Entry_ClusterUpgrade:
 		c.state.Version = max(c.state.Version, b.ClusterUpgrade.Version)
 	case *api.Entry_DataCommit:
-		if d := b.DataCommit.ManifestDigest; !slices.ContainsFunc(c.state.Manifests, func(m []byte) bool { return bytes.Equal(m, d) }) {
-			c.state.Manifests = append(c.state.Manifests, d)
-		}
+		c.commitSet(b.DataCommit, e.UnixNanos)
+	case *api.Entry_DataDelete:
+		c.deleteSet(b.DataDelete)
+	case *api.Entry_Retention:
+		c.state.Retention = b.Retention
 	case *api.Entry_JobSubmit:
 		c.submit(b.JobSubmit, e.UnixNanos)
 	case *api.Entry_SweepPart:
-		c.collect(b.SweepPart, e.UnixNanos)
+		if c.acceptableSweep(b.SweepPart) {
+			c.collect(b.SweepPart, e.UnixNanos)
+		}
 	case *api.Entry_SweepCancel:
 		c.cancelSweep(b.SweepCancel.Sweep, e.UnixNanos)
 	case *api.Entry_JobAdmit:

@@ -26,7 +26,7 @@ func (c *FSM) running(id string) *api.JobRecord {
 }
 
 func (c *FSM) submit(s *api.JobSubmit, now int64) {
-	if c.jobs.find(s.Job) == nil {
+	if c.acceptable(s) {
 		c.state.Submitted++
 		c.jobs.put(&api.JobRecord{Submit: s, Number: c.state.Submitted, Phase: api.Phase_PHASE_QUEUED, SubmittedUnixNanos: now, Tags: s.Tags, Notes: s.Notes})
 	}

@@ -6,7 +6,6 @@ import (
 	"io"
 
 	"github.com/hashicorp/raft"
-	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
 )
@@ -19,15 +18,14 @@ func (c *FSM) Snapshot() (raft.FSMSnapshot, error) {
 // Restore replaces the state with that of a snapshot.
 func (c *FSM) Restore(from io.ReadCloser) error {
 	defer func() { _ = from.Close() }() // only read
-	b, err := io.ReadAll(from)
+	restored, err := readState(from)
 	if err != nil {
-		return fmt.Errorf("read a Raft snapshot: %w", err)
-	}
-	restored := &api.Control{}
-	if err := proto.Unmarshal(b, restored); err != nil {
 		return fmt.Errorf("parse a Raft snapshot: %w", err)
 	}
 	jobs := newTable()
+	for b := restored.Tombstones; len(b) >= len(tombstone{}); b = b[len(tombstone{}):] {
+		jobs.buried[tombstone(b)] = true
+	}
 	var last uint64
 	for i, j := range restored.Jobs {
 		if j.GetSubmit() == nil || jobs.find(j.Submit.Job) != nil {
@@ -62,10 +60,7 @@ type snapshot struct {
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	err := s.settle()
 	if err == nil {
-		var b []byte
-		if b, err = (proto.MarshalOptions{Deterministic: true}).Marshal(s.state); err == nil {
-			_, err = sink.Write(b)
-		}
+		err = writeState(sink, s.state)
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("write a Raft snapshot: %w", err), sink.Cancel())

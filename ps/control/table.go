@@ -13,12 +13,16 @@ import (
 // and snapshots copy only pointers, and readers need no lock.
 type table struct {
 	byID               map[string]*api.JobRecord
+	byRequest          map[string]string // IDs of jobs
+	buried             map[tombstone]bool
 	all, active, queue list
 	queueChanges       uint64
 	changed            []*api.JobRecord // by the entry that is being applied
 }
 
-func newTable() table { return table{byID: map[string]*api.JobRecord{}} }
+func newTable() table {
+	return table{byID: map[string]*api.JobRecord{}, byRequest: map[string]string{}, buried: map[tombstone]bool{}}
+}
 
 // find returns a record to read, or nil.
 func (t *table) find(id string) *api.JobRecord { return t.byID[id] }
@@ -37,7 +41,11 @@ func (t *table) put(r *api.JobRecord) {
 }
 
 func (t *table) index(r *api.JobRecord) {
+	if r.DataSet == "" { // it is new, or from a snapshot of version 1
+		r.DataSet, r.StartSet = setsOf(r.Submit)
+	}
 	t.byID[r.Submit.Job] = r
+	t.byRequest[r.Submit.RequestId] = r.Submit.Job
 	t.all.set(r, true)
 	t.active.set(r, r.Active)
 	if t.queue.set(r, admissible(r)) {
@@ -45,10 +53,15 @@ func (t *table) index(r *api.JobRecord) {
 	}
 }
 
-// remove drops a job that has ended.
-func (t *table) remove(r *api.JobRecord) {
-	delete(t.byID, r.Submit.Job)
-	t.all.set(r, false)
+// remove drops jobs that have ended, in one pass over the list.
+func (t *table) remove(records []*api.JobRecord) {
+	gone := make(map[*api.JobRecord]bool, len(records))
+	for _, r := range records {
+		gone[r] = true
+		delete(t.byID, r.Submit.Job)
+		delete(t.byRequest, r.Submit.RequestId)
+	}
+	t.all = slices.DeleteFunc(t.all, func(r *api.JobRecord) bool { return gone[r] })
 }
 
 // takeChanged returns the records that were put since the last call.

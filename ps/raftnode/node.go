@@ -70,6 +70,7 @@ type Node struct {
 	host      Host
 	raft      *raft.Raft
 	store     *logStore
+	snapshots *snapshotStore
 	transport interface{ Close() error }
 	voice     raft.Transport // reaches the others; nil for a node alone
 	newcomer  *newcomer      // nil for a node that may vote from the start
@@ -95,6 +96,9 @@ func Open(cfg Config, host Host) (*Node, error) {
 		return nil, damaged(host.Dir, host.ID, fmt.Errorf("open the Raft log in %s: %w", wal, err))
 	}
 	files, err := raft.NewFileSnapshotStoreWithLogger(host.Dir, 2, logger.Named("snapshot"))
+	if err == nil {
+		err = removeUnfinished(host.Dir)
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open the Raft snapshots in %s: %w", host.Dir, err), store.Close())
 	}
@@ -103,7 +107,7 @@ func Open(cfg Config, host Host) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(damaged(host.Dir, host.ID, err), store.Close())
 	}
-	n := &Node{cfg: cfg, host: host, store: store, restored: restored, opened: opened}
+	n := &Node{cfg: cfg, host: host, store: store, snapshots: snapshots, restored: restored, opened: opened}
 	n.addresses = newAddressBook(n.Self(), cfg.Members, host)
 	transport := n.openTransport(logger)
 	if err := n.start(transport, snapshots, logger); err != nil {
@@ -156,8 +160,7 @@ func (n *Node) settings(logger *hcLog) *raft.Config {
 	// on a busy host steps down again and again, though all the others would follow it.
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = election, election, election
 	c.CommitTimeout = 20 * time.Millisecond
-	// A snapshot is a few records, and every start reads the entries after it.
-	c.SnapshotInterval, c.SnapshotThreshold = 10*time.Second, 512
+	c.SnapshotInterval, c.SnapshotThreshold = snapshotInterval, leastEntries
 	c.Logger = logger
 	c.NoLegacyTelemetry = true
 	c.ShutdownOnRemove = false // the owner of a removed node stops it

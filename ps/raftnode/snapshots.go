@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/hashicorp/raft"
 
@@ -106,16 +107,28 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	if err != nil {
 		return nil, nil, s.damaged(id, err)
 	}
-	b, err := io.ReadAll(in)
-	if err = errors.Join(err, in.Close()); err != nil {
-		return nil, nil, s.damaged(id, err)
+	head := make([]byte, headBytes)
+	info, err := os.Stat(filepath.Join(s.dir, rundir.Snapshots, id, "state.bin"))
+	if err == nil {
+		_, err = io.ReadFull(in, head)
 	}
-	head := snapshotHead(meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex)
-	if int64(len(b)) != meta.Size || !bytes.HasPrefix(b, head) {
-		return nil, nil, s.damaged(id, errors.New("what it says of itself does not have the digest it was written with"))
+	if err == nil && (info.Size() != meta.Size || !bytes.Equal(head, snapshotHead(meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex))) {
+		err = errors.New("what it says of itself does not have the digest it was written with")
+	}
+	if err != nil {
+		return nil, nil, s.damaged(id, errors.Join(err, in.Close()))
 	}
 	meta.Size -= int64(headBytes)
-	return meta, io.NopCloser(bytes.NewReader(b[headBytes:])), nil
+	return meta, in, nil
+}
+
+// removeUnfinished removes the snapshots in dir that a crash interrupted.
+func removeUnfinished(dir string) error {
+	left, err := fs.Glob(os.DirFS(dir), rundir.Snapshots+"/*.tmp")
+	for _, name := range left {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
+	}
+	return err
 }
 
 func (s *snapshotStore) damaged(id string, err error) error {

@@ -1,0 +1,102 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+
+	"convoy/api"
+)
+
+func storage[Request, Reply any](ctx context.Context, c *Client,
+	do func(api.StorageClient, context.Context, Request, ...grpc.CallOption) (Reply, error), request Request,
+) (reply Reply, err error) {
+	err = c.ask(ctx, c.timeout, func(ctx context.Context, r replica) (err error) {
+		reply, err = do(api.NewStorageClient(r.conn), ctx, request)
+		return err
+	})
+	return reply, err
+}
+
+// Usage returns a page of the jobs or data sets, largest first, and the coordinators' free space.
+func (c *Client) Usage(ctx context.Context, request *api.UsageRequest) (*api.UsageResponse, error) {
+	return storage(ctx, c, api.StorageClient.Usage, request)
+}
+
+// jobsInCall is the limit of Storage.DeleteJobs.
+const jobsInCall = 1000
+
+// PlanJobDeletion returns what deleting jobs would remove; Delete carries it out. A job is given
+// by its whole ID, or a name that only it has. One that cannot be deleted is an error. With
+// skipProtected it is left out instead, and so are jobs with the tag "keep".
+func (c *Client) PlanJobDeletion(ctx context.Context, jobs []string, skipProtected bool) (*api.Deletion, error) {
+	plan, seen := &api.Deletion{}, map[string]bool{}
+	for batch := range slices.Chunk(jobs, jobsInCall) {
+		part, err := storage(ctx, c, api.StorageClient.DeleteJobs, &api.DeleteJobsRequest{Jobs: batch, DryRun: true, SkipProtected: skipProtected})
+		if err != nil {
+			return nil, err
+		}
+		for _, j := range part.GetJobs() {
+			if !seen[j.Job] {
+				plan.Jobs, plan.Bytes, seen[j.Job] = append(plan.Jobs, j), plan.Bytes+j.Bytes, true
+			}
+		}
+	}
+	return plan, nil
+}
+
+// PlanDataDeletion is PlanJobDeletion for data sets. A set is given by a name that only it has,
+// or at least 8 digits of its manifest's digest.
+func (c *Client) PlanDataDeletion(ctx context.Context, sets []string) (*api.Deletion, error) {
+	plan := &api.Deletion{}
+	for _, name := range sets {
+		part, err := storage(ctx, c, api.StorageClient.DeleteData, &api.DeleteDataRequest{Set: name, DryRun: true})
+		if err != nil {
+			return nil, err
+		}
+		for _, set := range part.GetSets() {
+			if !slices.ContainsFunc(plan.Sets, func(s *api.SetUsage) bool { return s.Manifest == set.Manifest }) {
+				plan.Sets, plan.Bytes = append(plan.Sets, set), plan.Bytes+set.OwnBytes
+			}
+		}
+	}
+	return plan, nil
+}
+
+// Delete deletes the jobs and data sets of a plan for good. After an error, some may be deleted,
+// and calling it again deletes the rest.
+func (c *Client) Delete(ctx context.Context, plan *api.Deletion) error {
+	for batch := range slices.Chunk(plan.GetJobs(), jobsInCall) {
+		request := &api.DeleteJobsRequest{}
+		for _, j := range batch {
+			request.Jobs = append(request.Jobs, j.Job)
+		}
+		if _, err := storage(ctx, c, api.StorageClient.DeleteJobs, request); err != nil {
+			return err
+		}
+	}
+	for _, set := range plan.GetSets() {
+		if _, err := storage(ctx, c, api.StorageClient.DeleteData, &api.DeleteDataRequest{Set: set.Manifest, Deletions: set.Deletions}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Retain shows or sets the retention policy, and returns what it deletes next.
+func (c *Client) Retain(ctx context.Context, request *api.RetainRequest) (*api.RetainResponse, error) {
+	return storage(ctx, c, api.StorageClient.Retain, request)
+}
+
+// reuploading repeats an upload and its submission once if the cluster lacks a part. A deletion
+// may have removed shards that the cluster still had when the upload began.
+func reuploading[T any](submit func() (T, error)) (T, error) {
+	result, err := submit()
+	if e, ok := errors.AsType[*Error](err); ok && e.Code == codes.FailedPrecondition {
+		return submit()
+	}
+	return result, err
+}

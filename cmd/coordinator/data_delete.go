@@ -1,0 +1,41 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"convoy/client"
+)
+
+func dataDeleteCommand() *cobra.Command {
+	var r remote
+	var d deleting
+	c := &cobra.Command{
+		Use:   "delete SET...",
+		Short: "Delete data sets from a cluster",
+		Long: `Deletes data sets from all coordinators, unless an unfinished job or sweep needs
+them. Give a set's name, or at least 8 digits of its manifest. The command shows
+the sets and asks. Your own files stay, and the next job uploads them again.`,
+		Example: "  coordinator data delete cifar10",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			return r.with(func(cl *client.Client) error {
+				plan, err := cl.PlanDataDeletion(c.Context(), args)
+				if err != nil {
+					return err
+				}
+				for _, set := range plan.Sets {
+					if set.Jobs > 0 {
+						note(c, fmt.Sprintf("%s used %s: models and ledgers stay, but the cluster can no longer supply the set to verify, evaluate or continue them",
+							numberOf(int(set.Jobs), "ended job"), set.Name))
+					}
+				}
+				return d.carryOut(c, cl, plan, true)
+			})
+		},
+	}
+	r.flags(c, client.DefaultTimeout)
+	d.flags(c)
+	return c
+}

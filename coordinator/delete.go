@@ -1,0 +1,153 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"go.uber.org/zap"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/digest"
+	"convoy/job"
+	"convoy/ps/control"
+)
+
+func (s *storageService) DeleteJobs(ctx context.Context, req *api.DeleteJobsRequest) (*api.Deletion, error) {
+	if n := len(req.GetJobs()); n > mostListed {
+		return nil, status.Errorf(codes.InvalidArgument, "%d jobs in one call: want at most %d", n, mostListed)
+	}
+	log, reply := s.replica.FSM(), &api.Deletion{}
+	var ids []string
+	for _, name := range req.GetJobs() {
+		if log.Deleted(name) {
+			continue
+		}
+		r, err := jobToDelete(log, name, req.GetDryRun())
+		switch {
+		case err != nil:
+			return nil, err
+		case req.GetSkipProtected() && (!log.Deletable(r) || control.Kept(r)):
+			continue
+		case !r.Phase.Ended():
+			return nil, status.Errorf(codes.FailedPrecondition, "job %s has not ended: wait for it, or stop it with `coordinator job cancel %[1]s`", r.Submit.Job)
+		case !log.Deletable(r):
+			return nil, status.Errorf(codes.FailedPrecondition, "job %s is a trial of sweep %s, which has not ended: wait for it, or stop it with `coordinator job sweep cancel %[2]s`", r.Submit.Job, r.Submit.Sweep)
+		}
+		j := storedJob{JobRecord: r, bytes: s.sizes.of(s.cfg.Dir, r)}
+		ids, reply.Jobs, reply.Bytes = append(ids, r.Submit.Job), append(reply.Jobs, j.usage()), reply.Bytes+j.bytes
+	}
+	if req.GetDryRun() || len(ids) == 0 {
+		return reply, nil
+	}
+	return reply, s.deleteJobs(ctx, ids, nil)
+}
+
+// jobToDelete accepts no beginning of an ID: repeating a command must not delete another job.
+func jobToDelete(log *control.FSM, name string, byName bool) (*api.JobRecord, error) {
+	if r := log.Job(name); r != nil {
+		return r, nil
+	}
+	var called []*api.JobRecord
+	for _, r := range log.Jobs() {
+		if byName && r.Submit.Name == name {
+			called = append(called, r)
+		}
+	}
+	switch len(called) {
+	case 0:
+		return nil, status.Errorf(codes.NotFound, "there is no job %.80q: deleting needs the whole id or name; `coordinator job list` shows them", name)
+	case 1:
+		return called[0], nil
+	}
+	return nil, status.Errorf(codes.NotFound, "%d jobs have the name %q, such as %s and %s: give their ids, or choose them with --where", len(called), name, called[0].Submit.Job, called[1].Submit.Job)
+}
+
+// deleteJobs writes a deletion to the log. policy is nil if a user asked for it.
+func (s *Server) deleteJobs(ctx context.Context, ids []string, policy *api.Retention) error {
+	if err := s.propose(ctx, &api.Entry{Body: &api.Entry_JobDelete{JobDelete: &api.JobDelete{Jobs: ids, Policy: policy}}}); err != nil {
+		return err
+	}
+	var deleted []string
+	for _, id := range ids {
+		if s.replica.FSM().Deleted(id) {
+			deleted = append(deleted, id)
+		}
+	}
+	s.log.Info("jobs deleted", zap.Strings("jobs", deleted), zap.Bool("retention", policy != nil))
+	return nil
+}
+
+// freeID returns the ID for a request's job. If another job has or had the usual one, it tries
+// others in a fixed order, so that every retry arrives at the same.
+func (s *Server) freeID(name, requestID string) string {
+	log, id := s.replica.FSM(), job.ID(name, requestID)
+	for n := 1; ; n++ {
+		if r := log.Job(id); r == nil && !log.Deleted(id) || r.GetSubmit().GetRequestId() == requestID {
+			return id
+		}
+		id = job.ID(name, fmt.Sprint(requestID, " ", n))
+	}
+}
+
+func (s *storageService) DeleteData(ctx context.Context, req *api.DeleteDataRequest) (*api.Deletion, error) {
+	if !req.GetDryRun() {
+		sum, err := digest.Parse(req.GetSet())
+		if err != nil {
+			return nil, invalid(err)
+		}
+		if s.replica.FSM().Sets()[sum].Deletions != req.GetDeletions() { // a retry
+			return &api.Deletion{}, nil
+		}
+	}
+	set, err := s.inventory().setToDelete(req.GetSet())
+	if err != nil {
+		return nil, err
+	}
+	if set.NeededBy != "" {
+		return nil, status.Errorf(codes.FailedPrecondition, "job %s needs data set %s (%.12s): wait until it has ended, or stop it with `coordinator job cancel %[1]s`", set.NeededBy, set.Name, set.Manifest)
+	}
+	if !req.GetDryRun() {
+		set.Deletions = req.GetDeletions()
+		err = s.deleteSet(ctx, set, nil)
+	}
+	return &api.Deletion{Sets: []*api.SetUsage{set}, Bytes: set.OwnBytes}, err
+}
+
+func (v *inventory) setToDelete(name string) (set *api.SetUsage, err error) {
+	const leastDigits, mostNamed = 8, 8
+	var fits []string
+	for _, s := range v.largestSets() {
+		if name != "" && s.Name == name || len(name) >= leastDigits && strings.HasPrefix(s.Manifest, name) {
+			set, fits = s.SetUsage, append(fits, s.Manifest[:12])
+		}
+	}
+	switch {
+	case len(fits) == 1:
+		return set, nil
+	case len(fits) > 1:
+		return nil, status.Errorf(codes.NotFound, "%q matches %d data sets (%s): give the manifest that `coordinator data list` shows", name, len(fits), strings.Join(fits[:min(len(fits), mostNamed)], ", "))
+	case data.Builtin(name):
+		return nil, status.Errorf(codes.FailedPrecondition, "data set %s is built in and takes no space: `coordinator data list` shows the stored sets", name)
+	}
+	return nil, status.Errorf(codes.NotFound, "there is no data set %.80q: give a name or at least %d digits of a manifest from `coordinator data list`", name, leastDigits)
+}
+
+// deleteSet is deleteJobs for a set.
+func (s *Server) deleteSet(ctx context.Context, set *api.SetUsage, policy *api.Retention) error {
+	sum, err := digest.Parse(set.Manifest)
+	if err == nil {
+		err = s.propose(ctx, &api.Entry{Body: &api.Entry_DataDelete{DataDelete: &api.DataDelete{Manifest: set.Manifest, Deletions: set.Deletions, Policy: policy}}})
+	}
+	if err != nil {
+		return err
+	}
+	if s.replica.FSM().Sets()[sum].Deletions == set.Deletions {
+		return status.Errorf(codes.Aborted, "a new job needs data set %s: wait until it has ended", set.Name)
+	}
+	s.log.Info("data set deleted", zap.String("data", set.Name), zap.String("manifest", set.Manifest), zap.Bool("retention", policy != nil))
+	return nil
+}

@@ -1,0 +1,196 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/internal/disk"
+	"convoy/internal/rundir"
+	"convoy/ps/control"
+)
+
+// mostListed limits the jobs or sets in an answer, and the jobs in one JobDelete.
+const mostListed = 1000
+
+// storageService answers the calls of api.Storage.
+type storageService struct {
+	api.UnimplementedStorageServer
+	*Server
+}
+
+// storedJob is a job with its size on this coordinator's disk.
+type storedJob struct {
+	*api.JobRecord
+	bytes     int64
+	protected bool // from retention
+}
+
+func (j storedJob) usage() *api.JobUsage {
+	return &api.JobUsage{Job: j.Submit.Job, Phase: j.Phase, Owner: j.Submit.Owner, EndedUnixNanos: j.EndedUnixNanos, Bytes: j.bytes}
+}
+
+// storedSet is a committed set that is not built in.
+type storedSet struct {
+	*api.SetUsage
+	committed time.Time
+	shards    map[string]int64 // bytes by digest
+}
+
+// inventory is what a cluster stores.
+type inventory struct {
+	jobs     []storedJob // their bytes are 0 until they are measured
+	sets     map[string]storedSet
+	holders  map[string]int // number of sets, by shard
+	setBytes int64
+}
+
+func (s *Server) inventory() *inventory {
+	log := s.replica.FSM()
+	v := &inventory{sets: map[string]storedSet{}, holders: map[string]int{}}
+	for sum, set := range log.Sets() {
+		if set.Present && !s.builtin(sum) {
+			m, _ := s.store.Manifest(sum) // one that is still being fetched has no name and no bytes
+			v.addSet(sum.String(), set, m)
+		}
+	}
+	for _, set := range v.sets {
+		set.OwnBytes = v.own(set)
+	}
+	records := log.Jobs()
+	v.jobs = make([]storedJob, 0, len(records))
+	for _, r := range records {
+		v.addJob(r, log.Deletable(r))
+	}
+	return v
+}
+
+func (v *inventory) addSet(manifest string, set control.Set, m data.Manifest) {
+	stored := storedSet{
+		SetUsage:  &api.SetUsage{Manifest: manifest, Name: m.Name, Deletions: set.Deletions, UsedUnixNanos: max(set.Committed, set.Used)},
+		committed: time.Unix(0, set.Committed), shards: map[string]int64{},
+	}
+	for _, shard := range m.Shards {
+		stored.shards[shard.SHA256] = int64(shard.Bytes)
+	}
+	for shard, n := range stored.shards {
+		stored.Bytes += n
+		if v.holders[shard]++; v.holders[shard] == 1 {
+			v.setBytes += n
+		}
+	}
+	v.sets[manifest] = stored
+}
+
+func (v *inventory) addJob(r *api.JobRecord, deletable bool) {
+	v.jobs = append(v.jobs, storedJob{JobRecord: r, protected: !deletable || control.Kept(r)})
+	for _, name := range []string{r.DataSet, r.StartSet} {
+		if set, ok := v.sets[name]; ok {
+			set.Jobs++
+			set.UsedUnixNanos = max(set.UsedUnixNanos, r.SubmittedUnixNanos, r.EndedUnixNanos)
+			if !deletable && (set.NeededBy == "" || !r.Phase.Ended()) {
+				set.NeededBy = r.Submit.Job
+			}
+		}
+	}
+}
+
+// own returns the bytes that deleting a set frees.
+func (v *inventory) own(set storedSet) (bytes int64) {
+	for shard, n := range set.shards {
+		if v.holders[shard] == 1 {
+			bytes += n
+		}
+	}
+	return bytes
+}
+
+func (v *inventory) jobBytes() (n int64) {
+	for _, j := range v.jobs {
+		n += j.bytes
+	}
+	return n
+}
+
+func (v *inventory) largestJobs() []storedJob {
+	return slices.SortedFunc(slices.Values(v.jobs), func(a, b storedJob) int {
+		return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.Number, b.Number))
+	})
+}
+
+func (v *inventory) largestSets() []storedSet {
+	return slices.SortedFunc(maps.Values(v.sets), func(a, b storedSet) int {
+		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Manifest, b.Manifest))
+	})
+}
+
+// jobSizes remembers the sizes of folders that no longer change.
+type jobSizes struct {
+	mu    sync.Mutex
+	bytes map[uint64]int64 // by the job's number
+}
+
+// settledAfter is how long after its end a job's last files may still be written.
+const settledAfter = 10 * time.Second
+
+// measure sets the bytes of jobs. If ctx ends, the next call continues.
+func (s *Server) measure(ctx context.Context, jobs []storedJob) error {
+	for i, j := range jobs {
+		if err := ctx.Err(); err != nil {
+			return status.FromContextError(err).Err()
+		}
+		jobs[i].bytes = s.sizes.of(s.cfg.Dir, j.JobRecord)
+	}
+	return nil
+}
+
+func (z *jobSizes) of(dir string, j *api.JobRecord) int64 {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	n, known := z.bytes[j.Number]
+	if known {
+		return n
+	}
+	dir = rundir.Job(dir, j.Submit.Job)
+	settled := j.Phase.Ended() && time.Since(time.Unix(0, j.EndedUnixNanos)) > settledAfter
+	for _, file := range []*api.CheckpointRecord{j.Checkpoint, j.BestCheckpoint} { // they may yet be fetched
+		settled = settled && (file == nil || disk.Size(rundir.CheckpointAt(dir, int(file.Step))) > 0)
+	}
+	if n = disk.Size(dir); settled {
+		z.bytes[j.Number] = n
+	}
+	return n
+}
+
+func (s *storageService) Usage(ctx context.Context, req *api.UsageRequest) (*api.UsageResponse, error) {
+	v := s.inventory()
+	reply := &api.UsageResponse{Disks: s.disks(ctx)}
+	if req.GetSets() {
+		reply.Count, reply.Bytes = uint32(len(v.sets)), v.setBytes
+		for _, set := range usagePage(v.largestSets(), req) {
+			reply.Sets = append(reply.Sets, set.SetUsage)
+		}
+		return reply, nil
+	}
+	if err := s.measure(ctx, v.jobs); err != nil {
+		return nil, err
+	}
+	reply.Count, reply.Bytes = uint32(len(v.jobs)), v.jobBytes()
+	for _, j := range usagePage(v.largestJobs(), req) {
+		reply.Jobs = append(reply.Jobs, j.usage())
+	}
+	return reply, nil
+}
+
+func usagePage[T any](all []T, req *api.UsageRequest) []T {
+	all = all[min(uint32(len(all)), req.GetOffset()):]
+	return all[:min(uint32(len(all)), cmp.Or(req.GetLimit(), mostListed), mostListed)]
+}

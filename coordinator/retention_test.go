@@ -1,0 +1,108 @@
+package coordinator
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/job"
+	"convoy/ps/control"
+)
+
+// Jobs a to e have 10 bytes each. Sets X and Y have 100 of their own and share 1000.
+func TestRetentionChooses(t *testing.T) {
+	second := func(n int64) int64 { return n * int64(time.Second) }
+	for policy, want := range map[*api.Retention]string{
+		{MaxJobs: 3}: "", {MaxJobs: 2}: "b", {MaxJobs: 1}: "bc",
+		{MaxAgeSeconds: 801}: "", {MaxAgeSeconds: 799}: "bX", {MaxAgeSeconds: 1}: "bcX",
+		{MaxBytes: 1250}: "", {MaxBytes: 1240}: "b", {MaxBytes: 1140}: "bX", {MaxBytes: 1139}: "bcX", {MaxBytes: 1}: "bcX",
+	} {
+		v := &inventory{sets: map[string]storedSet{}, holders: map[string]int{}}
+		for _, name := range []string{"X", "Y"} {
+			v.addSet(name, control.Set{}, data.Manifest{Shards: []data.Shard{{SHA256: name, Bytes: 100}, {SHA256: "both", Bytes: 1000}}})
+		}
+		for i, r := range []*api.JobRecord{
+			{DataSet: "Y", EndedUnixNanos: second(100), Tags: []string{"keep"}},
+			{DataSet: "X", EndedUnixNanos: second(200)},
+			{DataSet: "Y", EndedUnixNanos: second(300)},
+			{EndedUnixNanos: second(990)},
+			{},
+		} {
+			r.Submit = &api.JobSubmit{Job: "abcde"[i : i+1]}
+			v.addJob(r, r.EndedUnixNanos > 0)
+			v.jobs[i].bytes = 10
+		}
+		plan := &retentionPlan{inventory: v, policy: policy, now: time.Unix(1000, 0), grace: time.Minute}
+		plan.choose()
+		got := ""
+		for _, j := range plan.dueJobs {
+			got += j.Submit.Job
+		}
+		for _, set := range plan.dueSets {
+			got += set.Manifest
+		}
+		if got != want {
+			t.Errorf("%v deletes %q, want %q", policy, got, want)
+		}
+	}
+}
+
+func (c *cluster) cancelled(request string) string {
+	c.t.Helper()
+	reply, err := c.jobs("r1").Submit(c.ctx(), &api.SubmitRequest{RequestId: request, JobFile: []byte(digitsJob)})
+	if err == nil {
+		_, err = c.jobs("r1").Cancel(c.ctx(), &api.JobRequest{Job: reply.Job.Job})
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return reply.Job.Job
+}
+
+func TestNextLeaderRetains(t *testing.T) {
+	c := startCluster(t, 3)
+	const first = "request-of-a-test-01"
+	older, newer := c.cancelled(first), c.cancelled("request-of-a-test-02")
+	for _, dry := range []bool{true, false} {
+		c.group.lead("r1")
+		reply, err := api.NewStorageClient(c.conn("r3")).Retain(c.ctx(), &api.RetainRequest{Policy: &api.Retention{MaxJobs: 1}, DryRun: dry})
+		if due := reply.GetDue().GetJobs(); len(due) != 1 || due[0].Job != older {
+			t.Fatalf("%v, %v: want %s due", reply, err, older)
+		}
+		c.group.lead("r2")
+		if err := c.servers["r2"].retain(c.ctx(), 0); err != nil || c.group.fsm.Deleted(older) == dry || c.group.fsm.Deleted(newer) {
+			t.Errorf("dry run %t: %v, %d jobs left", dry, err, len(c.group.fsm.Jobs()))
+		}
+	}
+	_, err := c.jobs("r1").Submit(c.ctx(), &api.SubmitRequest{RequestId: first, JobFile: []byte(digitsJob)})
+	wantCode(t, err, codes.AlreadyExists)
+}
+
+func TestCollidingIDs(t *testing.T) {
+	var first, second string
+	for seen := map[string]string{}; first == ""; {
+		second = fmt.Sprintf("request-%016d", len(seen))
+		id := job.ID("", second)
+		first, seen[id] = seen[id], second
+	}
+	c := startCluster(t, 1)
+	if a, b, retry := c.cancelled(first), c.cancelled(second), c.cancelled(second); a == b || b != retry {
+		t.Errorf("jobs %s and %s, and %s for the retry", a, b, retry)
+	}
+}
+
+func TestFullDisksRefuseJobs(t *testing.T) {
+	c := startCluster(t, 1)
+	old := c.cancelled("request-of-a-test-01")
+	c.servers["r1"].shards.space = func() *api.DiskSpace { return &api.DiskSpace{Free: 1, MinFree: 2} }
+	_, err := c.jobs("r1").Submit(c.ctx(), &api.SubmitRequest{RequestId: "request-of-a-test-02", JobFile: []byte(digitsJob)})
+	wantCode(t, err, codes.ResourceExhausted)
+	if !strings.Contains(fmt.Sprint(err), "job delete "+old) {
+		t.Errorf("%v: want the command that deletes %s", err, old)
+	}
+}

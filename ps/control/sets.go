@@ -1,0 +1,117 @@
+package control
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"slices"
+
+	"convoy/api"
+	"convoy/digest"
+	"convoy/job"
+)
+
+// A Set is a data set, or stored values that jobs start from. See api.DataRecord.
+type Set struct {
+	Present         bool // a majority has it on disk
+	Deletions       uint64
+	Committed, Used int64 // Unix nanoseconds; 0 if unknown
+}
+
+// Sets returns all sets that were ever committed, by the digests of their manifests.
+func (c *FSM) Sets() map[digest.Sum]Set {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	sets := map[digest.Sum]Set{}
+	for name, r := range c.state.Sets {
+		if sum, err := digest.Parse(name); err == nil {
+			sets[sum] = Set{Deletions: r.Deletions, Committed: r.CommittedUnixNanos, Used: r.UsedUnixNanos}
+		}
+	}
+	for _, b := range c.state.Manifests {
+		if sum, ok := digest.FromBytes(b); ok {
+			set := sets[sum]
+			set.Present = true
+			sets[sum] = set
+		}
+	}
+	return sets
+}
+
+// setsOf returns the manifests that a job's recipe names. start may be "".
+func setsOf(s *api.JobSubmit) (set, start string) {
+	var r job.Recipe
+	if json.Unmarshal(s.Recipe, &r) != nil {
+		return "", ""
+	}
+	return r.Data.Manifest, r.Stored().Manifest
+}
+
+// setRecord returns a set's record to change.
+func (c *FSM) setRecord(name string) *api.DataRecord {
+	if c.state.Sets == nil {
+		c.state.Sets = map[string]*api.DataRecord{}
+	}
+	if c.state.Sets[name] == nil {
+		c.state.Sets[name] = &api.DataRecord{}
+	}
+	return c.state.Sets[name]
+}
+
+func (c *FSM) manifestIndex(sum []byte) int {
+	return slices.IndexFunc(c.state.Manifests, func(m []byte) bool { return bytes.Equal(m, sum) })
+}
+
+func (c *FSM) commitSet(d *api.DataCommit, now int64) {
+	name := hex.EncodeToString(d.ManifestDigest)
+	if c.manifestIndex(d.ManifestDigest) >= 0 || c.state.Sets[name].GetDeletions() != d.Deletions {
+		return
+	}
+	c.state.Manifests = append(c.state.Manifests, d.ManifestDigest)
+	if c.state.Version > 1 {
+		r := c.setRecord(name)
+		r.Deleted, r.CommittedUnixNanos = false, now
+	}
+}
+
+func (c *FSM) deleteSet(d *api.DataDelete) {
+	needs := func(r *api.JobRecord) bool {
+		return (r.DataSet == d.Manifest || r.StartSet == d.Manifest) && (d.Policy != nil || !c.deletable(r))
+	}
+	if c.state.Sets[d.Manifest].GetDeletions() == d.Deletions && !c.revoked(d.Policy) && !slices.ContainsFunc(c.jobs.all, needs) {
+		c.dropSet(d.Manifest)
+	}
+}
+
+func (c *FSM) dropSet(name string) {
+	sum, err := hex.DecodeString(name)
+	if i := c.manifestIndex(sum); err == nil && i >= 0 {
+		c.state.Manifests = slices.Delete(c.state.Manifests, i, i+1)
+		r := c.setRecord(name)
+		r.Deleted = true
+		r.Deletions++
+	}
+}
+
+// releaseSets notes when deleted jobs last used their data, and drops the values that only
+// they started from.
+func (c *FSM) releaseSets(deleted []*api.JobRecord) {
+	unused := map[string]bool{}
+	for _, r := range deleted {
+		set := c.setRecord(r.DataSet)
+		set.UsedUnixNanos = max(set.UsedUnixNanos, r.EndedUnixNanos)
+		if r.StartSet != "" {
+			unused[r.StartSet] = true
+		}
+	}
+	for _, r := range c.jobs.all {
+		if len(unused) == 0 {
+			return
+		}
+		delete(unused, r.StartSet)
+		delete(unused, r.DataSet)
+	}
+	for name := range unused { // the result is the same in any order
+		c.dropSet(name)
+	}
+}

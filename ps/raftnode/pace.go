@@ -1,0 +1,47 @@
+package raftnode
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"go.uber.org/zap"
+
+	"convoy/internal/disk"
+)
+
+const (
+	snapshotInterval = 10 * time.Second
+	// A start replays the entries after the snapshot, so a small state is saved often. A
+	// large one is saved so rarely that it costs an entry bytesPerEntry.
+	leastEntries  = 512
+	bytesPerEntry = 16 << 10
+)
+
+// PaceSnapshots adapts the number of entries between snapshots to their size, and puts them
+// off while the disk has no room for one. It returns when ctx ends.
+func (n *Node) PaceSnapshots(ctx context.Context) {
+	for {
+		if err := n.pace(); err != nil {
+			n.host.Log.Warn("snapshots keep their pace", zap.Error(err))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(snapshotInterval / 2):
+		}
+	}
+}
+
+func (n *Node) pace() error {
+	list, err := n.snapshots.List()
+	if err != nil || len(list) == 0 {
+		return err
+	}
+	c := n.raft.ReloadableConfig()
+	c.SnapshotThreshold = uint64(max(leastEntries, list[0].Size/bytesPerEntry))
+	if space, err := disk.Measure(n.host.Dir); err == nil && space.Free < 2*(list[0].Size+segmentBytes) {
+		c.SnapshotThreshold = math.MaxUint64
+	}
+	return n.raft.ReloadConfig(c)
+}
