@@ -16,8 +16,6 @@ import (
 	"convoy/cmd/internal/text"
 )
 
-const aSweep = "a sweep's id from `coordinator job sweep list`"
-
 func jobSweepCommand(r *remote) *cobra.Command {
 	var o output
 	var sets []string
@@ -58,7 +56,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`.",
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "check and print the trials, and submit nothing")
 	c.Flags().BoolVar(&watching, "watch", false, "follow the sweep until it ends")
 	o.flag(c)
-	c.AddCommand(jobSweepListCommand(r), jobSweepStatusCommand(r), jobSweepCancelCommand(r))
+	c.AddCommand(append(sweepCommands(r), jobSweepListCommand(r))...)
 	return c
 }
 
@@ -75,7 +73,7 @@ func submitSweep(c *cobra.Command, cl *client.Client, sweep resolvedSweep, o out
 	if _, err := fmt.Fprintln(c.OutOrStdout(), s.GetSweep()); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.ErrOrStderr(), "follow it with `coordinator job sweep status %s --watch`\n", s.GetSweep())
+	_, err = fmt.Fprintf(c.ErrOrStderr(), "follow it with `coordinator job sweep watch %s`\n", s.GetSweep())
 	return err
 }
 
@@ -89,7 +87,7 @@ func watchSweep(c *cobra.Command, cl *client.Client, s *api.SweepRecord, o outpu
 	}
 	s, err := followSweep(c.Context(), cl, s, c.ErrOrStderr())
 	if errors.Is(err, context.Canceled) {
-		return cli.Interruptedf("interrupted: the sweep continues; see `coordinator job sweep status %s`", s.GetSweep())
+		return cli.Interruptedf("interrupted: the sweep continues; see `coordinator job sweep watch %s`", s.GetSweep())
 	}
 	if err != nil {
 		return err
@@ -120,52 +118,33 @@ func printTrials(w io.Writer, o output, s resolvedSweep) error {
 	return rows.print(w, []string{planText(plan, len(trials))})
 }
 
-func jobSweepStatusCommand(r *remote) *cobra.Command {
-	var o output
-	var watching bool
-	c := &cobra.Command{
-		Use:   "status SWEEP",
-		Short: "Show a sweep's table and winner",
-		Long: `Shows the settings and the result of each trial. With --watch, exit code 1 means
-that the sweep ended without a winner.`,
-		Example: "  coordinator job sweep status lenet-relu-k3v9qa --watch",
-		Args:    one(aSweep),
-		RunE: func(c *cobra.Command, args []string) error {
-			return r.with(func(cl *client.Client) error {
-				s, err := cl.Sweep(c.Context(), args[0])
-				if err != nil {
-					return err
-				}
-				if watching {
-					return watchSweep(c, cl, s, o)
-				}
-				return printSweep(c.OutOrStdout(), o, s)
-			})
-		},
+// sweepCommands returns the commands about one sweep.
+func sweepCommands(r *remote) []*cobra.Command {
+	command := func(name, short, long string, ask func(*client.Client, context.Context, string) (*api.SweepRecord, error), watching bool) *cobra.Command {
+		var o output
+		c := &cobra.Command{
+			Use: name + " SWEEP", Short: short, Long: long,
+			Example: "  coordinator job sweep " + name + " lenet-relu-k3v9qa",
+			Args:    one("a sweep's id from `coordinator job sweep list`"),
+			RunE: func(c *cobra.Command, args []string) error {
+				return r.with(func(cl *client.Client) error {
+					s, err := ask(cl, c.Context(), args[0])
+					if err != nil {
+						return err
+					}
+					if watching {
+						return watchSweep(c, cl, s, o)
+					}
+					return printSweep(c.OutOrStdout(), o, s)
+				})
+			},
+		}
+		o.flag(c)
+		return c
 	}
-	c.Flags().BoolVar(&watching, "watch", false, "follow the sweep until it ends")
-	o.flag(c)
-	return c
-}
-
-func jobSweepCancelCommand(r *remote) *cobra.Command {
-	var o output
-	c := &cobra.Command{
-		Use:     "cancel SWEEP",
-		Short:   "Cancel a sweep",
-		Long:    "Cancels the trials that have not ended, and shows the table. Checkpoints stay.",
-		Example: "  coordinator job sweep cancel lenet-relu-k3v9qa",
-		Args:    one(aSweep),
-		RunE: func(c *cobra.Command, args []string) error {
-			return r.with(func(cl *client.Client) error {
-				s, err := cl.CancelSweep(c.Context(), args[0])
-				if err != nil {
-					return err
-				}
-				return printSweep(c.OutOrStdout(), o, s)
-			})
-		},
+	return []*cobra.Command{
+		command("status", "Show a sweep's table and winner", "Shows the settings and the result of each trial.", (*client.Client).Sweep, false),
+		command("watch", "Follow a sweep until it ends", "Shows new results on stderr, then the table. Exit code 1 means no winner.", (*client.Client).Sweep, true),
+		command("cancel", "Cancel a sweep", "Cancels the trials that have not ended, and shows the table. Checkpoints stay.", (*client.Client).CancelSweep, false),
 	}
-	o.flag(c)
-	return c
 }
