@@ -31,9 +31,6 @@ type replica interface {
 	StatusOf(*api.JobRecord) *api.JobStatus
 	// Changed is closed at the next change of any job or of leadership.
 	Changed() <-chan struct{}
-	// Sweep returns nil if there is no such sweep.
-	Sweep(id string) *api.SweepRecord
-	Sweeps() []*api.SweepRecord
 	Status(ctx context.Context) *api.ClusterStatus
 	// Members lists the cluster's replicas by id. The list is empty until this one has
 	// been added to a cluster.

@@ -24,12 +24,12 @@ func (s *jobService) SubmitSweep(ctx context.Context, req *api.SubmitSweepReques
 		return nil, invalid(err)
 	}
 	id := job.SweepID(req.Plan.Name, req.RequestId)
-	if s.replica.Sweep(id) == nil {
+	if s.replica.FSM().Sweep(id) == nil {
 		if err := s.submitSweep(ctx, id, req); err != nil {
 			return nil, err
 		}
 	}
-	record := s.replica.Sweep(id)
+	record := s.replica.FSM().Sweep(id)
 	if record.GetRequestId() != req.RequestId {
 		return nil, status.Errorf(codes.Aborted, "sweep %s was not accepted: submit it again with a new request id", id)
 	}

@@ -22,10 +22,10 @@ func (s *jobService) Sweep(_ context.Context, req *api.SweepRequest) (*api.Sweep
 
 // sweep finds a sweep by its ID, or by a name or the beginning of an ID that no other one has.
 func (s *Server) sweep(name string) (*api.SweepRecord, error) {
-	if r := s.replica.Sweep(name); r != nil {
+	if r := s.replica.FSM().Sweep(name); r != nil {
 		return r, nil
 	}
-	fits := slices.DeleteFunc(s.replica.Sweeps(), func(r *api.SweepRecord) bool {
+	fits := slices.DeleteFunc(s.replica.FSM().Sweeps(), func(r *api.SweepRecord) bool {
 		return name == "" || r.Plan.GetName() != name && !strings.HasPrefix(r.Sweep, name)
 	})
 	switch len(fits) {
@@ -60,7 +60,7 @@ func (s *jobService) WatchSweep(req *api.SweepRequest, ss grpc.ServerStreamingSe
 
 func (s *jobService) ListSweeps(_ context.Context, req *api.ListSweepsRequest) (*api.ListSweepsResponse, error) {
 	page := &api.ListSweepsResponse{}
-	for _, r := range slices.Backward(s.replica.Sweeps()) {
+	for _, r := range slices.Backward(s.replica.FSM().Sweeps()) {
 		if req.GetBefore() > 0 && r.Number >= req.GetBefore() {
 			continue
 		}

@@ -11,21 +11,6 @@ import (
 	"convoy/api"
 )
 
-func (f *fake) Sweeps() []*api.SweepRecord {
-	f.group.mu.Lock()
-	defer f.group.mu.Unlock()
-	return slices.Clone(f.group.control.Sweeps)
-}
-
-func (f *fake) Sweep(id string) *api.SweepRecord {
-	for _, s := range f.Sweeps() {
-		if s.Sweep == id {
-			return s
-		}
-	}
-	return nil
-}
-
 func sweepRequest(trials int) *api.SubmitSweepRequest {
 	req := &api.SubmitSweepRequest{RequestId: "0123456789abcdef", Plan: &api.SweepPlan{Name: "s", Metric: "loss"}, Manifests: [][]byte{nil}}
 	for range trials {
@@ -71,17 +56,20 @@ func TestSweepPartsFitTheLog(t *testing.T) {
 
 func TestSweepsComeInPages(t *testing.T) {
 	c := startCluster(t, 1)
-	c.group.update(func() {
-		for i := range uint64(sweepsInPage + 5) {
-			c.group.control.Sweeps = append(c.group.control.Sweeps, &api.SweepRecord{Sweep: fmt.Sprint("s", i), Number: i + 1})
+	jobs := c.jobs("r1")
+	for i := range sweepsInPage + 5 {
+		req := sweepRequest(1)
+		req.RequestId += fmt.Sprint(i)
+		if _, err := jobs.SubmitSweep(c.ctx(), req); err != nil {
+			t.Fatal(err)
 		}
-	})
+	}
 	for before, want := range map[uint64]int{0: sweepsInPage, 6: 5} {
-		page, err := c.jobs("r1").ListSweeps(c.ctx(), &api.ListSweepsRequest{Before: before})
+		page, err := jobs.ListSweeps(c.ctx(), &api.ListSweepsRequest{Before: before})
 		if len(page.GetSweeps()) != want || page.GetMore() != (before == 0) {
 			t.Errorf("before %d: %d sweeps, more %t, %v", before, len(page.GetSweeps()), page.GetMore(), err)
 		}
 	}
-	_, err := c.jobs("r1").Sweep(c.ctx(), &api.SweepRequest{Sweep: "s"})
+	_, err := jobs.Sweep(c.ctx(), &api.SweepRequest{Sweep: "s"})
 	wantCode(t, err, codes.NotFound)
 }

@@ -56,14 +56,6 @@ func (c *FSM) acceptable(s *api.JobSubmit) bool {
 		!c.state.Sets[set].GetDeleted() && !c.state.Sets[start].GetDeleted()
 }
 
-// acceptableSweep is acceptable for all trials of the sweep that a part completes.
-func (c *FSM) acceptableSweep(last *api.SweepPart) bool {
-	refused := func(p *api.SweepPart) bool {
-		return slices.ContainsFunc(p.Jobs, func(s *api.JobSubmit) bool { return !c.acceptable(s) })
-	}
-	return !last.Last || !refused(last) && (last.First == 0 || !slices.ContainsFunc(c.sweeps.parts, refused))
-}
-
 // Deletable reports whether a job has ended, and its sweep too.
 func (c *FSM) Deletable(r *api.JobRecord) bool {
 	c.mu.Lock()

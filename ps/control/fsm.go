@@ -131,9 +131,7 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 	case *api.Entry_JobSubmit:
 		c.submit(b.JobSubmit, e.UnixNanos)
 	case *api.Entry_SweepPart:
-		if c.acceptableSweep(b.SweepPart) {
-			c.collect(b.SweepPart, e.UnixNanos)
-		}
+		c.collect(b.SweepPart, e.UnixNanos)
 	case *api.Entry_SweepCancel:
 		c.cancelSweep(b.SweepCancel.Sweep, e.UnixNanos)
 	case *api.Entry_JobAdmit:

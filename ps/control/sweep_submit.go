@@ -43,7 +43,7 @@ func (c *FSM) beginSweep(parts []*api.SweepPart, now int64) {
 	seen := map[string]bool{}
 	for _, p := range parts {
 		for i, j := range p.Jobs {
-			if seen[j.Job] || c.jobs.find(j.Job) != nil {
+			if seen[j.Job] || !c.acceptable(j) {
 				return
 			}
 			seen[j.Job] = true
