@@ -89,7 +89,7 @@ func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 	return &Dispatcher{
 		cfg: cfg, out: wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self}, room: anyRoom, workers: Workers{},
 		seats: map[string]*Machine{}, refusals: map[string]map[string]refusal{}, proposed: map[admission]time.Duration{},
-		line: line{turns: map[string]allocator.Turn{}},
+		line: line{turns: map[string]allocator.Turn{}, noTurns: cfg.rules.noTurns},
 	}
 }
 
@@ -238,7 +238,7 @@ func (d *Dispatcher) decide() {
 	if !d.leading {
 		return
 	}
-	records := d.line.front(d.cfg.Log, len(d.workers))
+	records := d.line.front(d.cfg.Log, len(d.workers), func(r *api.JobRecord) bool { return !demand(r, d.cfg.Machine(r.Submit.Job)).Leaving })
 	if now := d.describe(records); !reflect.DeepEqual(now, d.cluster) {
 		d.cluster, d.decision = now, allocator.Decide(now)
 	}

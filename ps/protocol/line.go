@@ -6,36 +6,39 @@ import (
 	"convoy/ps/control"
 )
 
-// line orders the jobs that wait. They go by submission, but whenever a job ends, the other jobs
-// of its owner go to the end. So owners take turns even on one worker. A new leader begins
-// again with the order of submission.
+// line orders the jobs that wait. They go by submission, but after a job's last step, the other
+// jobs of its owner go to the end. So owners take turns even on one worker. A new leader
+// begins again with the order of submission.
 type line struct {
 	changes uint64           // of the log's queue when it was read
 	depth   int              // jobs of one kind in queued
 	queued  []*api.JobRecord // those that could be next
-	active  []*api.JobRecord
+	working []*api.JobRecord // active jobs with steps to compute
 	end     allocator.Turn
 	turns   map[string]allocator.Turn // by owner
+	noTurns bool                      // see rules
 }
 
 // front returns the active jobs, and the queued ones that could get one of so many workers.
-func (l *line) front(log *control.FSM, workers int) map[string]*api.JobRecord {
+func (l *line) front(log *control.FSM, workers int, works func(*api.JobRecord) bool) map[string]*api.JobRecord {
 	if changes := log.QueueChanges(); changes != l.changes || workers >= l.depth {
 		l.changes, l.depth = changes, workers+1
 		l.read(log.Queue())
 	}
-	before, all := l.active, map[string]*api.JobRecord{}
+	before, all := l.working, map[string]*api.JobRecord{}
 	if log.Upgraded() {
 		for _, r := range l.queued {
 			all[r.Submit.Job] = r
 		}
 	}
-	l.active = log.Active()
-	for _, r := range l.active {
-		all[r.Submit.Job] = r
+	l.working = nil
+	for _, r := range log.Active() {
+		if all[r.Submit.Job] = r; works(r) {
+			l.working = append(l.working, r)
+		}
 	}
 	for _, r := range before {
-		if all[r.Submit.Job] == nil {
+		if now := all[r.Submit.Job]; (now == nil || !works(now)) && !l.noTurns {
 			l.end.Round++
 			l.turns[r.Submit.Owner] = l.end
 		}

@@ -38,6 +38,7 @@ type rules struct {
 	forgetSeats  bool // a new leader does not know which job each worker has
 	countSilent  bool // a silent worker counts towards its job's share
 	noRefusals   bool // so does a worker that cannot join the job
+	noTurns      bool // jobs go by submission, whoever owns them
 	anyRoom      bool // the log admits jobs whatever memory they need
 
 	allocator allocator.Rules

@@ -51,6 +51,15 @@ var shareScenarios = map[string]scenario{
 		sim.addJob(6, 4).submitAfter(0)
 		sim.addJob(1, 4).submitAfter(busyAt).submit.Owner = "ada"
 	}, lastStartsWithin(time.Second)),
+	"two owners have one worker": sharing(1, func(sim *simulation) {
+		sim.addJob(1, 4).submitAfter(0)
+		sim.addJob(1, 4).submitAfter(busyAt).submit.Owner = "ada"
+	}, func(sim *simulation) string {
+		if sim.jobs[2].publishedAt[0] > sim.jobs[1].publishedAt[0] {
+			return "late: one owner has two turns in a row"
+		}
+		return ""
+	}),
 	"the first job needs more workers than there are": sharing(2, func(sim *simulation) {
 		sim.submit.WorkersMin = 3
 		sim.after(3*busyAt, sim.cancelJob)
@@ -131,6 +140,9 @@ var shareMutations = map[string]mutation{
 	},
 	"no shares for owners": {
 		"a second owner comes", func(p *scenario) { p.rules.allocator.NoOwners = true }, "late: ",
+	},
+	"owners do not take turns": {
+		"two owners have one worker", func(p *scenario) { p.rules.noTurns = true }, "late: ",
 	},
 	"no job passes another": {
 		"the first job needs more workers than there are", func(p *scenario) { p.rules.allocator.NoPassing = true }, "late: ",

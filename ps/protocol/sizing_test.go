@@ -49,6 +49,25 @@ func TestJobsTakeTheWorkersThatHelp(t *testing.T) {
 	}
 }
 
+// A job gives its reserve to other jobs, and asks for it again only when a new measurement is due.
+func TestTheReserveIsForOtherJobs(t *testing.T) {
+	s := newStory(t, 4, nil)
+	s.runFor(25*time.Second, 50*time.Millisecond)
+	for _, id := range s.workers[1:] {
+		s.step(Revoked{id})
+	}
+	s.workers = s.workers[:1]
+	s.pass(time.Second)
+	if got := demand(s.m.record, s.m).Helps; got != 1 {
+		t.Errorf("the job asks for %d workers, but one is as fast", got)
+	}
+	s.now += trialEvery * sizingTime
+	s.pass(time.Second)
+	if got := demand(s.m.record, s.m).Helps; got != 4 {
+		t.Errorf("much later it asks for %d workers, want 4", got)
+	}
+}
+
 func TestTheReserveReplacesALostWorker(t *testing.T) {
 	s := newStory(t, 4, nil)
 	s.runFor(25*time.Second, 50*time.Millisecond)

@@ -109,7 +109,7 @@ func holders(c *clustertest.Cluster, job string, step uint64) (n int) {
 // so; a paused one can be cancelled, and keeps what it has done.
 func TestQueueAroundPausedJobs(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
 	first, second, third := c.Submit(clustertest.Job(1000, 1), clustertest.Small()), c.Submit(clustertest.Job(1000, 2), clustertest.Small()), c.Submit(clustertest.Job(1, 3), clustertest.Small())
 	c.WaitStep(first, 5)
 	if s := c.Pause(third); s.Phase != api.Phase_PHASE_PAUSED || s.Step != 0 {

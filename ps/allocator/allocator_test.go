@@ -1,0 +1,131 @@
+package allocator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// cluster has one worker for each letter, which names its job; "-" is none. Its jobs are active,
+// are called a, b, c and so on, and can use eight workers.
+func cluster(workers string, jobs int) Cluster {
+	c := Cluster{Room: 100}
+	for i, job := range strings.Split(workers, "") {
+		c.Workers = append(c.Workers, Worker{ID: fmt.Sprint("w", i), Job: strings.Trim(job, "-"), Memory: 1})
+	}
+	for i := range jobs {
+		c.Jobs = append(c.Jobs, Job{ID: string(rune('a' + i)), Turn: Turn{Number: uint64(i)}, Active: true, Least: 1, First: 1, Helps: 8, Arithmetic: 1, Memory: 1})
+	}
+	return c
+}
+
+func TestShares(t *testing.T) {
+	for name, test := range map[string]struct {
+		workers string
+		jobs    int
+		change  func(j []Job, w []Worker)
+		want    string
+	}{
+		"equal shares":      {"aaaa", 2, func([]Job, []Worker) {}, "aabb"},
+		"the oldest first":  {"--", 3, func([]Job, []Worker) {}, "ab"},
+		"no needless move":  {"cb", 3, func([]Job, []Worker) {}, "cb"},
+		"priority":          {"aab", 3, func(j []Job, _ []Worker) { j[2].Priority, j[2].Helps = 1, 2 }, "acc"},
+		"owners":            {"abca", 4, func(j []Job, _ []Worker) { j[3].Owner = "ada" }, "abdd"},
+		"a sweep is one":    {"abca", 4, func(j []Job, _ []Worker) { j[0].Sweep, j[1].Sweep, j[2].Sweep = "s", "s", "s" }, "abdd"},
+		"the greater gain":  {"ab-", 2, func(j []Job, _ []Worker) { j[0].Arithmetic = 0.3 }, "abb"},
+		"no gain":           {"aabb", 2, func(j []Job, w []Worker) { j[0].Helps, w[0].Spare = 1, true }, "babb"},
+		"a reserve":         {"a--", 1, func(j []Job, _ []Worker) { j[0].Helps, j[0].Most = 1, 2 }, "aa-"},
+		"a minimum is kept": {"aaab", 2, func(j []Job, _ []Worker) { j[0].First = 3 }, "aaab"},
+		"passing":           {"aa", 2, func(j []Job, _ []Worker) { j[0].Least, j[0].First = 3, 3 }, "bb"},
+		"the large worker":  {"a-", 2, func(j []Job, w []Worker) { j[1].WorkerMemory, w[0].Memory = 2, 2 }, "ba"},
+		"before admission":  {"aa", 2, func(j []Job, _ []Worker) { j[1].Active = false }, "aa"},
+	} {
+		c := cluster(test.workers, test.jobs)
+		test.change(c.Jobs, c.Workers)
+		got := ""
+		for _, job := range Decide(c).Jobs {
+			got += (job + "-")[:1]
+		}
+		if got != test.want {
+			t.Errorf("%s: %s become %s, want %s", name, test.workers, got, test.want)
+		}
+	}
+}
+
+func TestJobsSayWhatTheyWaitFor(t *testing.T) {
+	c := cluster("aa", 5)
+	c.Jobs[0].Priority, c.Jobs[0].Helps = 1, 1
+	c.Jobs[1].Memory, c.Jobs[1].Active = 100, false
+	c.Jobs[2].WorkerMemory = 2 << 30
+	for job, want := range map[string]string{
+		"b": "of memory on the coordinators: in use by a and 1 more",
+		"c": "it needs 1, and 0 of 2 can work on it; each needs 2",
+		"e": "waiting for workers: in use by a and 1 more",
+	} {
+		if got := Decide(c).Waits[job]; !strings.Contains(got, want) {
+			t.Errorf("%s is %q, want %q", job, got, want)
+		}
+	}
+}
+
+func drawCluster(t *rapid.T) Cluster {
+	draw := func(low, high int) int { return rapid.IntRange(low, high).Draw(t, "") }
+	c := cluster(strings.Repeat("-", draw(1, 7)), draw(1, 7))
+	c.Room = int64(draw(3, 9))
+	for i := range c.Workers {
+		c.Workers[i].Memory = int64(draw(1, 3))
+	}
+	for i := range c.Jobs {
+		j := &c.Jobs[i]
+		j.Active, j.Priority, j.Owner, j.Helps, j.First = false, draw(0, 1), fmt.Sprint(draw(0, 2)), draw(1, 4), draw(1, 3)
+		j.Least, j.Memory, j.WorkerMemory, j.Arithmetic = draw(1, j.First), int64(draw(1, 3)), int64(draw(1, 3)), 1/float64(draw(1, 3))
+	}
+	return c
+}
+
+// carryOut applies a decision, and reports whether that changed anything.
+func carryOut(c Cluster, d Decision) (changed bool) {
+	for i, j := range c.Jobs {
+		c.Jobs[i].Active = slices.Contains(d.Admit, j.ID) || j.Active && !slices.Contains(d.Yield, j.ID)
+	}
+	for i, job := range d.Jobs {
+		if slices.Contains(d.Yield, job) {
+			job = ""
+		}
+		changed, c.Workers[i].Job = changed || c.Workers[i].Job != job, job
+	}
+	return changed || len(d.Admit)+len(d.Yield) > 0
+}
+
+// Whenever a job comes, the decisions soon stop changing, and the active jobs fit into memory.
+func TestDecisionsSettle(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		c := drawCluster(t)
+		all := c.Jobs
+		for n := range all {
+			c.Jobs = all[:n+1]
+			for round := 0; carryOut(c, Decide(c)); round++ {
+				taken := int64(0)
+				for _, j := range c.Jobs {
+					if j.Active {
+						taken += j.Memory
+					}
+				}
+				if round > 8 || taken > c.Room {
+					t.Fatalf("round %d, with %d bytes taken: %+v\nthen %+v", round, taken, c, Decide(c))
+				}
+			}
+		}
+	})
+}
+
+func BenchmarkDecide(b *testing.B) {
+	c := cluster(strings.Repeat("-", 256), 512)
+	c.Room = 1000
+	for b.Loop() {
+		Decide(c)
+	}
+}

@@ -1,0 +1,23 @@
+package worker
+
+import (
+	"testing"
+)
+
+// A busy worker leaves for another job immediately, and sends nothing more of the old one.
+func TestAnotherJobInterruptsTheComputation(t *testing.T) {
+	k := leaderKeeper(2)
+	d := joined(t, k, 0, 0, 4)
+	next := planFor(1, 2, 0, 4)
+	next.Job = "job-2"
+	if d.step(next); len(asked[Drop](d.got)) != 1 || len(asked[Join](d.got)) != 1 {
+		t.Fatalf("a plan of another job: %v", d.got)
+	}
+	d.step(Joined{ID: next.Job, Job: k.Job()}, FetchedState{Job: next.Job, Copy: k.Copy()}, computed(2, 0, 4))
+	if len(partials(d.got))+len(asked[Compute](d.got)) > 0 {
+		t.Fatalf("before the old computation has ended: %v", d.got)
+	}
+	if d.step(Idle{}); len(asked[Compute](d.got)) != 1 || len(partials(d.got)) > 0 {
+		t.Errorf("after it: %v", d.got)
+	}
+}
