@@ -115,7 +115,11 @@ func (j *jobs) dispatch(ev protocol.Event) {
 		case protocol.Send:
 			j.messenger.publish(a.Subject, a.Message)
 		case protocol.Propose:
-			j.loop.task(func(ctx context.Context) { _ = j.propose(ctx, a.Entry) }) // it is repeated until it applies
+			j.loop.task(func(ctx context.Context) {
+				if j.propose(ctx, a.Entry) == nil { // else the dispatcher repeats it
+					_ = j.leadership.Fresh(ctx) // followers learn of a commit with the next entry
+				}
+			})
 		default:
 			panic(fmt.Sprintf("ps: unknown action %T", a))
 		}

@@ -70,9 +70,9 @@ func (b *bench) times() {
 		one, side, both := b.inTurn("workers: {max: 1}"), b.together(func([]string) {}), b.inTurn("")
 		seconds, byOne, byBoth = append(seconds, side), append(byOne, side/one), append(byBoth, side/both)
 	}
-	b.printf("side by side: %s s", report.Spread(seconds, 1))
-	b.printf("÷ one after another on one worker: %s", report.Spread(byOne, 2))
-	b.printf("÷ one after another on both workers: %s", report.Spread(byBoth, 2))
+	b.printf("side by side: %s s", report.Spread(seconds, 3))
+	b.printf("÷ one after another on one worker: %s", report.Spread(byOne, 3))
+	b.printf("÷ one after another on both workers: %s", report.Spread(byBoth, 3))
 }
 
 func (b *bench) priorities() {
@@ -87,7 +87,7 @@ func (b *bench) priorities() {
 			b.finish(urgent)
 		}
 	})
-	b.printf("from the submission of a job with a higher priority to its first step: %s s", report.Spread(seconds, 2))
+	b.printf("from the submission of a job with a higher priority to its first step: %s s", report.Spread(seconds, 3))
 }
 
 func (b *bench) faults() {

@@ -42,6 +42,9 @@ func (l *leader) askHeld() {
 func (l *leader) held(r *api.HeldResponse) {
 	if l.m.members.votes(r.Replica) && !l.adoption.done {
 		l.adoption.answers[r.Replica] = r
+		if !r.Ready && l.m.out.Now-l.adoption.since < retryAfter { // a job that has just been admitted
+			l.adoption.askedAt = l.m.out.Now - retryAfter
+		}
 	}
 }
 

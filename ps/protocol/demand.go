@@ -37,6 +37,11 @@ func (d *Dispatcher) describe(records map[string]*api.JobRecord) allocator.Clust
 	return c
 }
 
+// works reports whether an active job has new steps to compute.
+func (d *Dispatcher) works(r *api.JobRecord) bool {
+	return !demand(r, d.cfg.Machine(r.Submit.Job)).Leaving
+}
+
 // demand says how many workers a job needs and can use. m is its machine, or nil.
 func demand(r *api.JobRecord, m *Machine) allocator.Job {
 	s := r.Submit

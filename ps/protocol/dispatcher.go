@@ -98,7 +98,7 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 	d.out.Begin(now)
 	switch ev := ev.(type) {
 	case Tick:
-		if now-d.decidedAt >= decideEvery || d.leading && d.line.changes != d.cfg.Log.QueueChanges() {
+		if now-d.decidedAt >= decideEvery || d.leading && d.line.outdated(d.cfg.Log, d.works) {
 			d.forget()
 			d.decide()
 		}
@@ -238,7 +238,7 @@ func (d *Dispatcher) decide() {
 	if !d.leading {
 		return
 	}
-	records := d.line.front(d.cfg.Log, len(d.workers), func(r *api.JobRecord) bool { return !demand(r, d.cfg.Machine(r.Submit.Job)).Leaving })
+	records := d.line.front(d.cfg.Log, len(d.workers), d.works)
 	if now := d.describe(records); !reflect.DeepEqual(now, d.cluster) {
 		d.cluster, d.decision = now, allocator.Decide(now)
 	}

@@ -123,6 +123,7 @@ func (l *leader) advance() {
 		if !l.adopt() {
 			return
 		}
+		l.sendHead() // replicas answer with their receipts
 		l.invite()
 	}
 	if l.pending != nil {

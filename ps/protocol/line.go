@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"slices"
+
 	"convoy/api"
 	"convoy/ps/allocator"
 	"convoy/ps/control"
@@ -17,6 +19,11 @@ type line struct {
 	end     allocator.Turn
 	turns   map[string]allocator.Turn // by owner
 	noTurns bool                      // see rules
+}
+
+// outdated reports whether the queue has changed since front, or a job has taken its last step.
+func (l *line) outdated(log *control.FSM, works func(*api.JobRecord) bool) bool {
+	return l.changes != log.QueueChanges() || slices.ContainsFunc(l.working, func(r *api.JobRecord) bool { return !works(r) })
 }
 
 // front returns the active jobs, and the queued ones that could get one of so many workers.
