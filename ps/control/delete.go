@@ -63,7 +63,9 @@ func (c *FSM) Deletable(r *api.JobRecord) bool {
 	return c.deletable(r)
 }
 
-func (c *FSM) deletable(r *api.JobRecord) bool { return r.GetPhase().Ended() && !c.sweepNeeds(r) }
+func (c *FSM) deletable(r *api.JobRecord) bool {
+	return r != nil && (r.Phase.Ended() || c.Rules.DeleteRunning) && (!c.sweepNeeds(r) || c.Rules.DeleteTrials)
+}
 
 // Kept reports whether a job has KeepTag.
 func Kept(r *api.JobRecord) bool { return slices.Contains(r.GetTags(), KeepTag) }

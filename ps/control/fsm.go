@@ -22,6 +22,8 @@ import (
 // FSM is the Raft FSM. Its methods may be called from any goroutine. Callers must not change
 // the records that it returns, and it does not change them either: see table.
 type FSM struct {
+	Rules Rules
+
 	mu     sync.Mutex
 	state  *api.Control // without jobs and sweeps
 	jobs   table

@@ -70,7 +70,7 @@ func steps(r *api.JobRecord) (perEpoch, all uint64) {
 
 // decide decides the next rung, or chooses the winner, if no trial is on its way.
 func (c *FSM) decide(s *api.SweepRecord, now int64) {
-	if len(having(s, api.Outcome_OUTCOME_PENDING)) > 0 {
+	if len(having(s, api.Outcome_OUTCOME_PENDING)) > 0 && !c.Rules.DecideEarly {
 		return
 	}
 	waiting := ranked(s, api.Outcome_OUTCOME_WAITING)

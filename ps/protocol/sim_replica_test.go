@@ -81,6 +81,7 @@ func newSimReplica(sim *simulation, id string) *simReplica {
 func (r *simReplica) start() {
 	r.begin()
 	r.fsm = control.New(r.watch, func() error { return nil })
+	r.fsm.Rules = r.sim.scenario.logRules
 	r.applied, r.pumping, r.role, r.quarantined = 0, false, leadership{}, Quarantine{}
 	r.connectedAt, r.handedAt = r.sim.now, 0
 	for _, s := range r.shells {

@@ -48,6 +48,7 @@ type scenario struct {
 	floatTime                              time.Duration // that a link takes for a float; 0: none
 	audit                                  float32
 	rules                                  rules
+	logRules                               control.Rules
 	workerRules                            worker.Rules
 	jobs                                   func(*simulation)        // adds jobs to the first one
 	script                                 func(*simulation)        // plans the faults

@@ -162,6 +162,15 @@ var shareMutations = map[string]mutation{
 	"workers count that cannot join": {
 		"one worker cannot join a job", func(p *scenario) { p.rules.noRefusals = true }, "I6: nothing has moved",
 	},
+	"running jobs deleted": {
+		"a user deletes all jobs during a sweep", func(p *scenario) { p.logRules.DeleteRunning = true }, "I10: ",
+	},
+	"trials deleted during their sweep": {
+		"a user deletes all jobs during a sweep", func(p *scenario) { p.logRules.DeleteTrials = true }, "I10: ",
+	},
+	"rungs decided by the first trials": {
+		"a user deletes all jobs during a sweep", func(p *scenario) { p.logRules.DecideEarly = true }, "I7: ",
+	},
 	"trials stop once their rung is committed": {
 		"a user deletes all jobs during a sweep", func(p *scenario) { p.rules.noHold = true }, "I7: ",
 	},
