@@ -224,9 +224,7 @@ func (m *Machine) take(msg bus.Message) error {
 
 func (m *Machine) advance() {
 	if len(m.computing) > 0 {
-		if m.keeper != nil {
-			m.sendResults()
-		}
+		m.sendResults()
 		return
 	}
 	if m.out.Job != "" && m.keeper == nil && !m.joining && m.out.Now >= m.retryAt {

@@ -146,7 +146,11 @@ func (v *traffic) see(p *process, action any) {
 		if strings.Contains(a.Text, "were lost") {
 			v.stalled = fmt.Sprintf("%v: stalled: %s", p.sim.now, a.Text)
 		}
-	case FetchGradient, FetchState, worker.FetchGradient:
+	case worker.FetchGradient:
+		if a.Step > 0 { // a worker that seemed gone during the first step was not sent its gradient
+			v.wasted(p, "fetches what is on its way")
+		}
+	case FetchGradient, FetchState:
 		v.wasted(p, "fetches what is on its way")
 	}
 }

@@ -44,7 +44,7 @@ func newSimWorker(sim *simulation, id string) *simWorker {
 
 func (k *simWorker) start() {
 	k.begin()
-	k.job, k.onOther = nil, false
+	k.job, k.wants, k.onOther = nil, "", false
 	incarnation := fmt.Sprintf("%s %08d", k.id, k.lives)
 	k.address = incarnation
 	k.gate = &worker.Gate{Cluster: simCluster, Self: k.id, Incarnation: incarnation, Rules: k.sim.scenario.workerRules}
