@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"sync"
+	"time"
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -36,7 +37,12 @@ type checkpoints struct {
 	log     *zap.Logger
 
 	fetching sync.Mutex // held during a fetch: the copy's temporary name is the same for all
+	full     error      // why the last fetch found no room; fetching guards it
+	fullAt   time.Time
 }
+
+// fullPause is how long no fetch begins after one has filled the disk.
+const fullPause = 5 * time.Second
 
 // Checkpoint returns the newest recorded checkpoint of a job. ok is false unless its file
 // is here, byte for byte as it was recorded.
@@ -90,6 +96,9 @@ func (c *checkpoints) install(ctx context.Context, id string, record *api.Checkp
 	if checkpoint.Verify(path, sum) == nil {
 		return nil
 	}
+	if time.Since(c.fullAt) < fullPause {
+		return c.full
+	}
 	errs := []error{fmt.Errorf("the checkpoint at step %d is on no other replica in reach", step)}
 	for _, m := range c.members.others() {
 		err := checkpoint.Install(path, sum, func(to io.Writer) error {
@@ -125,6 +134,7 @@ func (c *checkpoints) fetchFrom(ctx context.Context, m raftnode.Member, req *api
 			return err
 		}
 		if err := disk.Room(c.dir, int64(len(piece.Data))); err != nil {
+			c.full, c.fullAt = err, time.Now()
 			return err
 		}
 		if _, err := to.Write(piece.Data); err != nil {

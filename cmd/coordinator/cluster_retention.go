@@ -90,5 +90,5 @@ func (d *deleting) printRetention(c *cobra.Command, answer *api.RetainResponse) 
 	if d.dryRun {
 		verb = "would delete"
 	}
-	return errors.Join(table(w, append(rows, nil)), printDeletion(w, verb, answer.Due))
+	return errors.Join(table(w, append(rows, nil)), d.printDeletion(w, verb, answer.Due))
 }

@@ -21,6 +21,7 @@ import (
 type deleting struct {
 	output
 	yes, dryRun bool
+	listed      bool // the user has seen the tables of the plan
 }
 
 func (d *deleting) flags(c *cobra.Command) {
@@ -46,7 +47,7 @@ func (d *deleting) carryOut(c *cobra.Command, cl *client.Client, plan *api.Delet
 	if d.output == jsonOutput {
 		return writeJSON(c.OutOrStdout(), d.deletionOf(plan))
 	}
-	return printDeletion(c.OutOrStdout(), verb, plan)
+	return d.printDeletion(c.OutOrStdout(), verb, plan)
 }
 
 // confirm shows a plan on stderr, and returns nil if the user agrees.
@@ -54,7 +55,7 @@ func (d *deleting) confirm(c *cobra.Command, plan *api.Deletion) error {
 	if d.yes || len(plan.GetJobs())+len(plan.GetSets()) == 0 {
 		return nil
 	}
-	if err := printDeletion(c.ErrOrStderr(), "would delete", plan); err != nil {
+	if err := d.printDeletion(c.ErrOrStderr(), "would delete", plan); err != nil {
 		return err
 	}
 	if f, ok := c.InOrStdin().(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
@@ -79,11 +80,14 @@ func (d *deleting) confirm(c *cobra.Command, plan *api.Deletion) error {
 	}
 }
 
-func printDeletion(w io.Writer, verb string, plan *api.Deletion) error {
+func (d *deleting) printDeletion(w io.Writer, verb string, plan *api.Deletion) error {
 	const shown = 50
 	jobs := plan.GetJobs()[:min(len(plan.GetJobs()), shown)]
-	if err := printStored(w, jobs, plan.GetSets()); err != nil {
-		return err
+	if !d.listed {
+		d.listed = true
+		if err := printStored(w, jobs, plan.GetSets()); err != nil {
+			return err
+		}
 	}
 	var parts []string
 	if n := len(plan.GetJobs()) + int(plan.GetMoreJobs()); n > shown {

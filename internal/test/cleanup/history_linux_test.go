@@ -42,14 +42,14 @@ func BenchmarkHistory(b *testing.B) {
 			c.StopReplica("r1")
 			h := &history{b: b, dir: filepath.Join(c.Dir, "r1"), program: program, figures: map[string][]float64{}}
 			h.grow(first, jobs)
-			for range repeats {
-				h.serve()
+			for i := range repeats {
+				h.serve(i == repeats-1)
 			}
 			for name, values := range h.figures {
 				slices.Sort(values)
 				b.ReportMetric(values[len(values)/2], name)
+				b.Logf("%s %.3f", name, values)
 			}
-			b.Logf("%.3f", h.figures)
 		})
 	}
 }
@@ -167,7 +167,7 @@ func (h *history) freeAddress() string {
 }
 
 // serve starts the coordinator, times commands, and kills it.
-func (h *history) serve() {
+func (h *history) serve(last bool) {
 	address := h.freeAddress()
 	command := func(words ...string) func() error {
 		return exec.Command(h.program, append(words, "--addr", address)...).Run
@@ -186,6 +186,9 @@ func (h *history) serve() {
 	_, err = fmt.Sscan(peak, &kibibytes)
 	must(h.b, err)
 	h.note("memory-MB", kibibytes*1024/1e6)
+	if last {
+		h.timed("delete", command("job", "delete", "--where", "phase=finished", "--yes"))
+	}
 	must(h.b, server.Process.Kill())
 	_ = server.Wait() // it reports the signal
 }

@@ -1,0 +1,70 @@
+package ps
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"go.uber.org/zap"
+
+	"convoy/api"
+	"convoy/internal/bus"
+	"convoy/internal/failpoint"
+	"convoy/internal/rundir"
+	"convoy/internal/test/toyjob"
+	"convoy/ps/raftnode"
+)
+
+// whileLeading runs the replica of dir, and calls do once it leads.
+func whileLeading(t *testing.T, dir string, do func(*Replica) error) {
+	t.Helper()
+	carrier := bus.NewLocal()
+	r, err := Open(Config{ID: "r1", Cluster: toyCluster, Dir: dir, Carrier: carrier, Log: zap.NewNop(), Raft: raftnode.Config{Members: []raftnode.Member{{ID: "r1"}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	stopped := make(chan error, 1)
+	go func() { stopped <- r.Run(ctx) }()
+	for changed := r.Changed(); !r.IsLeader() || !r.control.Upgraded(); changed = r.Changed() {
+		<-changed
+	}
+	err = errors.Join(do(r), r.folders.removeDeleted(ctx))
+	stop()
+	if err := errors.Join(err, <-stopped, carrier.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestDeletedFolderStaysAway(t *testing.T) {
+	dir := t.TempDir()
+	folder, unknown := rundir.Job(dir, toyjob.ID), rundir.Job(dir, "unknown")
+	if err := errors.Join(newToyJob().live(t, dir), os.RemoveAll(dir+"/"+rundir.Snapshots), os.Mkdir(unknown, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	whileLeading(t, dir, func(r *Replica) error {
+		err := r.folders.write(toyjob.ID, func() error {
+			return errors.Join(os.ErrNotExist, r.Propose(t.Context(), &api.Entry{Body: &api.Entry_JobDelete{JobDelete: &api.JobDelete{Jobs: []string{toyjob.ID}}}}))
+		})
+		if !errors.Is(err, errDeleted) {
+			t.Errorf("a write during the deletion: %v, want %v", err, errDeleted)
+		}
+		return nil
+	})
+	defer failpoint.FailDisk(func(do failpoint.Operation, path string) error {
+		if strings.HasPrefix(path, folder) {
+			t.Errorf("the replay does %s on %s", do, path)
+		}
+		return nil
+	})()
+	whileLeading(t, dir, func(r *Replica) error { return r.node.Snapshot() })
+	if err := os.Mkdir(folder, 0o700); err != nil { // as on a replica that learns of the deletion from a snapshot
+		t.Fatal(err)
+	}
+	whileLeading(t, dir, func(*Replica) error { return nil })
+	if exists(folder) || !exists(unknown) {
+		t.Errorf("the deleted job has a folder: %t, the unknown one: %t", exists(folder), exists(unknown))
+	}
+}
