@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 
 	"google.golang.org/grpc/codes"
@@ -137,6 +138,9 @@ func (s *jobService) PutShard(ctx context.Context, req *api.PutShardRequest) (*a
 // job returns a job's status or NOT_FOUND.
 func (s *Server) job(id string) (*api.JobStatus, error) {
 	if j, ok := s.replica.Job(id); ok {
+		if j.Phase.Running() && (j.Reason != "" || j.Step == j.Steps) && short(s.shards.space(), 0) {
+			j.Reason = strings.TrimSuffix("the disk is nearly full, so checkpoints may wait: see `coordinator job usage`; "+j.Reason, "; ")
+		}
 		return j, nil
 	}
 	if s.replica.FSM().Deleted(id) {

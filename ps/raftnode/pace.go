@@ -35,12 +35,16 @@ func (n *Node) PaceSnapshots(ctx context.Context) {
 
 func (n *Node) pace() error {
 	list, err := n.snapshots.List()
-	if err != nil || len(list) == 0 {
+	if err != nil {
 		return err
 	}
+	var size int64
+	if len(list) > 0 {
+		size = list[0].Size
+	}
 	c := n.raft.ReloadableConfig()
-	c.SnapshotThreshold = uint64(max(leastEntries, list[0].Size/bytesPerEntry))
-	if space, err := disk.Measure(n.host.Dir); err == nil && space.Free < 2*(list[0].Size+segmentBytes) {
+	c.SnapshotThreshold = uint64(max(leastEntries, size/bytesPerEntry))
+	if space, err := disk.Measure(n.host.Dir); err == nil && space.Free < 2*(size+segmentBytes) {
 		c.SnapshotThreshold = math.MaxUint64
 	}
 	return n.raft.ReloadConfig(c)
