@@ -9,4 +9,4 @@ for tool in google.golang.org/protobuf/cmd/protoc-gen-go google.golang.org/grpc/
 	go build -modfile=../tools/go.mod -o "$bin/" "$tool"
 done
 PATH="$bin:$PATH" protoc --go_out=.. --go_opt=module=convoy --go-grpc_out=.. --go-grpc_opt=module=convoy \
-	jobs.proto log.proto sweep.proto storage.proto wire.proto
+	./*.proto

@@ -94,6 +94,7 @@ func (Phase) EnumDescriptor() ([]byte, []int) {
 type Entry struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	UnixNanos int64                  `protobuf:"varint,1,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"` // the proposer's clock, only for people to read
+	By        string                 `protobuf:"bytes,13,opt,name=by,proto3" json:"by,omitempty"`                                // role and name of the caller who asked for it, if the cluster has keys
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Entry_JobSubmit
@@ -115,6 +116,7 @@ type Entry struct {
 	//	*Entry_SweepPart
 	//	*Entry_SweepCancel
 	//	*Entry_JobDelete
+	//	*Entry_KeysRevoke
 	//	*Entry_JobLabel
 	//	*Entry_DataDelete
 	//	*Entry_Retention
@@ -158,6 +160,13 @@ func (x *Entry) GetUnixNanos() int64 {
 		return x.UnixNanos
 	}
 	return 0
+}
+
+func (x *Entry) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
 }
 
 func (x *Entry) GetBody() isEntry_Body {
@@ -338,6 +347,15 @@ func (x *Entry) GetJobDelete() *JobDelete {
 	return nil
 }
 
+func (x *Entry) GetKeysRevoke() *KeysRevoke {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_KeysRevoke); ok {
+			return x.KeysRevoke
+		}
+	}
+	return nil
+}
+
 func (x *Entry) GetJobLabel() *JobLabel {
 	if x != nil {
 		if x, ok := x.Body.(*Entry_JobLabel); ok {
@@ -446,6 +464,10 @@ type Entry_JobDelete struct {
 	JobDelete *JobDelete `protobuf:"bytes,24,opt,name=job_delete,json=jobDelete,proto3,oneof"`
 }
 
+type Entry_KeysRevoke struct {
+	KeysRevoke *KeysRevoke `protobuf:"bytes,25,opt,name=keys_revoke,json=keysRevoke,proto3,oneof"`
+}
+
 type Entry_JobLabel struct {
 	JobLabel *JobLabel `protobuf:"bytes,60,opt,name=job_label,json=jobLabel,proto3,oneof"`
 }
@@ -495,6 +517,8 @@ func (*Entry_SweepPart) isEntry_Body() {}
 func (*Entry_SweepCancel) isEntry_Body() {}
 
 func (*Entry_JobDelete) isEntry_Body() {}
+
+func (*Entry_KeysRevoke) isEntry_Body() {}
 
 func (*Entry_JobLabel) isEntry_Body() {}
 
@@ -2133,6 +2157,51 @@ func (x *ClusterBegin) GetVersion() uint32 {
 	return 0
 }
 
+// KeysRevoke adds an X.509 revocation list of the cluster's authority, as DER.
+type KeysRevoke struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	List          []byte                 `protobuf:"bytes,1,opt,name=list,proto3" json:"list,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeysRevoke) Reset() {
+	*x = KeysRevoke{}
+	mi := &file_log_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeysRevoke) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeysRevoke) ProtoMessage() {}
+
+func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeysRevoke.ProtoReflect.Descriptor instead.
+func (*KeysRevoke) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *KeysRevoke) GetList() []byte {
+	if x != nil {
+		return x.List
+	}
+	return nil
+}
+
 // ClusterUpgrade raises the version of the log, once all members understand it.
 type ClusterUpgrade struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2143,7 +2212,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2155,7 +2224,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2168,7 +2237,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -2189,6 +2258,7 @@ type Control struct {
 	Uid           string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`                                                                              // see ClusterBegin
 	Version       uint32                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`                                                                     // of the log; 0 means 1
 	Submitted     uint64                 `protobuf:"varint,5,opt,name=submitted,proto3" json:"submitted,omitempty"`                                                                 // jobs so far, with the deleted ones
+	Revocations   [][]byte               `protobuf:"bytes,6,rep,name=revocations,proto3" json:"revocations,omitempty"`                                                              // see KeysRevoke
 	Tombstones    []byte                 `protobuf:"bytes,70,opt,name=tombstones,proto3" json:"tombstones,omitempty"`                                                               // 8 bytes for each ID and request ID of a deleted job
 	Sets          map[string]*DataRecord `protobuf:"bytes,71,rep,name=sets,proto3" json:"sets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the manifest's digest in hex
 	Retention     *Retention             `protobuf:"bytes,72,opt,name=retention,proto3" json:"retention,omitempty"`
@@ -2198,7 +2268,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2280,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2293,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -2273,6 +2343,13 @@ func (x *Control) GetSubmitted() uint64 {
 		return x.Submitted
 	}
 	return 0
+}
+
+func (x *Control) GetRevocations() [][]byte {
+	if x != nil {
+		return x.Revocations
+	}
+	return nil
 }
 
 func (x *Control) GetTombstones() []byte {
@@ -2338,7 +2415,7 @@ type JobRecord struct {
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2350,7 +2427,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2363,7 +2440,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -2616,7 +2693,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2628,7 +2705,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2641,7 +2718,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -2678,7 +2755,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2690,7 +2767,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2703,7 +2780,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -2760,7 +2837,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2772,7 +2849,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2785,7 +2862,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -2920,7 +2997,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2932,7 +3009,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2945,7 +3022,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Ack) GetJob() string {
@@ -3043,7 +3120,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3055,7 +3132,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3068,7 +3145,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -3187,11 +3264,12 @@ var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\x1a\vsweep.proto\"\x9d\n" +
+	"\tlog.proto\x12\tconvoy.v1\x1a\vsweep.proto\"\xe7\n" +
 	"\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
-	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x125\n" +
+	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x0e\n" +
+	"\x02by\x18\r \x01(\tR\x02by\x125\n" +
 	"\n" +
 	"job_submit\x18\x02 \x01(\v2\x14.convoy.v1.JobSubmitH\x00R\tjobSubmit\x128\n" +
 	"\vdata_commit\x18\x03 \x01(\v2\x15.convoy.v1.DataCommitH\x00R\n" +
@@ -3221,7 +3299,9 @@ const file_log_proto_rawDesc = "" +
 	"sweep_part\x182 \x01(\v2\x14.convoy.v1.SweepPartH\x00R\tsweepPart\x12;\n" +
 	"\fsweep_cancel\x183 \x01(\v2\x16.convoy.v1.SweepCancelH\x00R\vsweepCancel\x125\n" +
 	"\n" +
-	"job_delete\x18\x18 \x01(\v2\x14.convoy.v1.JobDeleteH\x00R\tjobDelete\x122\n" +
+	"job_delete\x18\x18 \x01(\v2\x14.convoy.v1.JobDeleteH\x00R\tjobDelete\x128\n" +
+	"\vkeys_revoke\x18\x19 \x01(\v2\x15.convoy.v1.KeysRevokeH\x00R\n" +
+	"keysRevoke\x122\n" +
 	"\tjob_label\x18< \x01(\v2\x13.convoy.v1.JobLabelH\x00R\bjobLabel\x128\n" +
 	"\vdata_delete\x18F \x01(\v2\x15.convoy.v1.DataDeleteH\x00R\n" +
 	"dataDelete\x124\n" +
@@ -3356,9 +3436,12 @@ const file_log_proto_rawDesc = "" +
 	"\fClusterBegin\x12\x10\n" +
 	"\x03uid\x18\x01 \x01(\tR\x03uid\x12\x1c\n" +
 	"\trecovered\x18\x02 \x01(\bR\trecovered\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\rR\aversion\"*\n" +
+	"\aversion\x18\x03 \x01(\rR\aversion\" \n" +
+	"\n" +
+	"KeysRevoke\x12\x12\n" +
+	"\x04list\x18\x01 \x01(\fR\x04list\"*\n" +
 	"\x0eClusterUpgrade\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\rR\aversion\"\xd8\x03\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"\xfa\x03\n" +
 	"\aControl\x12.\n" +
 	"\x06sweeps\x182 \x03(\v2\x16.convoy.v1.SweepRecordR\x06sweeps\x125\n" +
 	"\vsweep_parts\x183 \x03(\v2\x14.convoy.v1.SweepPartR\n" +
@@ -3367,7 +3450,8 @@ const file_log_proto_rawDesc = "" +
 	"\tmanifests\x18\x02 \x03(\fR\tmanifests\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\tR\x03uid\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\rR\aversion\x12\x1c\n" +
-	"\tsubmitted\x18\x05 \x01(\x04R\tsubmitted\x12\x1e\n" +
+	"\tsubmitted\x18\x05 \x01(\x04R\tsubmitted\x12 \n" +
+	"\vrevocations\x18\x06 \x03(\fR\vrevocations\x12\x1e\n" +
 	"\n" +
 	"tombstones\x18F \x01(\fR\n" +
 	"tombstones\x120\n" +
@@ -3509,7 +3593,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_log_proto_goTypes = []any{
 	(Phase)(0),               // 0: convoy.v1.Phase
 	(*Entry)(nil),            // 1: convoy.v1.Entry
@@ -3537,18 +3621,19 @@ var file_log_proto_goTypes = []any{
 	(*JobPaused)(nil),        // 23: convoy.v1.JobPaused
 	(*JobResume)(nil),        // 24: convoy.v1.JobResume
 	(*ClusterBegin)(nil),     // 25: convoy.v1.ClusterBegin
-	(*ClusterUpgrade)(nil),   // 26: convoy.v1.ClusterUpgrade
-	(*Control)(nil),          // 27: convoy.v1.Control
-	(*JobRecord)(nil),        // 28: convoy.v1.JobRecord
-	(*Standing)(nil),         // 29: convoy.v1.Standing
-	(*Evaluated)(nil),        // 30: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 31: convoy.v1.StepRow
-	(*Ack)(nil),              // 32: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 33: convoy.v1.LedgerRow
-	nil,                      // 34: convoy.v1.Control.SetsEntry
-	nil,                      // 35: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),      // 36: convoy.v1.SweepCancel
-	(*SweepRecord)(nil),      // 37: convoy.v1.SweepRecord
+	(*KeysRevoke)(nil),       // 26: convoy.v1.KeysRevoke
+	(*ClusterUpgrade)(nil),   // 27: convoy.v1.ClusterUpgrade
+	(*Control)(nil),          // 28: convoy.v1.Control
+	(*JobRecord)(nil),        // 29: convoy.v1.JobRecord
+	(*Standing)(nil),         // 30: convoy.v1.Standing
+	(*Evaluated)(nil),        // 31: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 32: convoy.v1.StepRow
+	(*Ack)(nil),              // 33: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 34: convoy.v1.LedgerRow
+	nil,                      // 35: convoy.v1.Control.SetsEntry
+	nil,                      // 36: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),      // 37: convoy.v1.SweepCancel
+	(*SweepRecord)(nil),      // 38: convoy.v1.SweepRecord
 }
 var file_log_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -3564,46 +3649,47 @@ var file_log_proto_depIdxs = []int32{
 	24, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
 	21, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
 	25, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	26, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	27, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
 	5,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
 	6,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
 	3,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	36, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	37, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
 	7,  // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	20, // 19: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
-	10, // 20: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
-	8,  // 21: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	4,  // 22: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	37, // 23: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	2,  // 24: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	8,  // 25: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	8,  // 26: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	14, // 27: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	15, // 28: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	37, // 29: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	3,  // 30: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	28, // 31: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	34, // 32: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	8,  // 33: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	2,  // 34: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	0,  // 35: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	12, // 36: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	16, // 37: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	35, // 38: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	29, // 39: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	30, // 40: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	16, // 41: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	30, // 42: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	30, // 43: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	15, // 44: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	16, // 45: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	15, // 46: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	11, // 47: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	26, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
+	20, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	10, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
+	8,  // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
+	4,  // 23: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	38, // 24: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	2,  // 25: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	8,  // 26: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	8,  // 27: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	14, // 28: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	15, // 29: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	38, // 30: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	3,  // 31: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	29, // 32: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	35, // 33: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	8,  // 34: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	2,  // 35: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	0,  // 36: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	12, // 37: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	16, // 38: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	36, // 39: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	30, // 40: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	31, // 41: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	16, // 42: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	31, // 43: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	31, // 44: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	15, // 45: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	16, // 46: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	15, // 47: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	11, // 48: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	49, // [49:49] is the sub-list for method output_type
+	49, // [49:49] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -3632,6 +3718,7 @@ func file_log_proto_init() {
 		(*Entry_SweepPart)(nil),
 		(*Entry_SweepCancel)(nil),
 		(*Entry_JobDelete)(nil),
+		(*Entry_KeysRevoke)(nil),
 		(*Entry_JobLabel)(nil),
 		(*Entry_DataDelete)(nil),
 		(*Entry_Retention)(nil),
@@ -3643,7 +3730,7 @@ func file_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

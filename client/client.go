@@ -10,6 +10,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,10 +24,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
 	"convoy/api"
+	"convoy/keys"
 )
 
 const (
@@ -65,12 +66,15 @@ type Options struct {
 	// instead of waiting for a coordinator to start. Once a cluster has answered, later
 	// calls wait as usual, since it may be restarting.
 	Prompt bool
+	// Keys is the caller's key for a cluster with TLS; nil means none.
+	Keys *keys.Ring
 }
 
 // Client is a connection to a cluster, safe for concurrent use.
 type Client struct {
 	timeout time.Duration
 	dialer  func(context.Context, string) (net.Conn, error)
+	keys    *keys.Ring
 	known   atomic.Pointer[[]replica]
 	current atomic.Pointer[string] // address of the replica that answered last
 	prompt  atomic.Bool            // until a replica has answered
@@ -96,7 +100,7 @@ func Dial(addresses string, o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{timeout: o.Timeout, dialer: o.Dialer, conns: map[string]replica{}, named: list}
+	c := &Client{timeout: o.Timeout, dialer: o.Dialer, keys: o.Keys, conns: map[string]replica{}, named: list}
 	if c.timeout == 0 {
 		c.timeout = DefaultTimeout
 	}
@@ -108,7 +112,7 @@ func Dial(addresses string, o Options) (*Client, error) {
 	return c, nil
 }
 
-func connect(address string, dialer func(context.Context, string) (net.Conn, error)) (*grpc.ClientConn, error) {
+func connect(address string, dialer func(context.Context, string) (net.Conn, error), ring *keys.Ring) (*grpc.ClientConn, error) {
 	if dialer == nil {
 		dialer = func(ctx context.Context, address string) (net.Conn, error) {
 			var d net.Dialer
@@ -117,7 +121,7 @@ func connect(address string, dialer func(context.Context, string) (net.Conn, err
 	}
 	// passthrough looks up the name at each attempt to connect.
 	conn, err := grpc.NewClient("passthrough:///"+address,
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithTransportCredentials(ring.Credentials(nil)),
 		grpc.WithContextDialer(dialer),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),
 		grpc.WithConnectParams(grpc.ConnectParams{
@@ -226,6 +230,7 @@ type attempts struct {
 	limit    time.Duration
 	deadline time.Time
 	reasons  []string // why each replica gave no answer, by replica
+	remedy   string   // see keyTrouble
 	refused  int      // how many of them take no connections
 }
 
@@ -266,8 +271,8 @@ func (a *attempts) answered() {
 // next moves to the next replica, after a pause if all were tried. It returns an error once
 // the time limit has passed or ctx has ended.
 func (a *attempts) next(ctx context.Context, reason error) error {
-	a.reasons[a.index] = text(reason)
-	if refused(reason) && a.replica().conn.GetState() != connectivity.Ready { // one that runs may say so of the leader
+	a.reasons[a.index], a.remedy = text(reason), cmp.Or(keyTrouble(reason), a.remedy)
+	if (refused(reason) || keyTrouble(reason) != "") && a.replica().conn.GetState() != connectivity.Ready { // one that runs may say so of the leader
 		a.refused++
 	}
 	a.index = (a.index + 1) % len(a.replicas)
@@ -296,7 +301,7 @@ func (a *attempts) next(ctx context.Context, reason error) error {
 }
 
 func (a *attempts) unreachable() error {
-	e := &UnreachableError{Limit: a.limit}
+	e := &UnreachableError{Limit: a.limit, remedy: a.remedy}
 	for i, r := range a.replicas {
 		e.Addresses = append(e.Addresses, r.address)
 		e.Reasons = append(e.Reasons, a.reasons[i])

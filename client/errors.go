@@ -39,10 +39,15 @@ type UnreachableError struct {
 	Addresses []string
 	Reasons   []string      // one for each address; "" if it was not tried
 	Limit     time.Duration // 0 if all addresses refused and the call did not wait
+
+	remedy string // if keys are the cause
 }
 
 func (e *UnreachableError) Error() string {
 	var b strings.Builder
+	if e.remedy != "" {
+		return fmt.Sprintf("connect to %s: %s", strings.Join(e.Addresses, ", "), e.remedy)
+	}
 	b.WriteString("no coordinator answered")
 	if e.Limit > 0 {
 		fmt.Fprintf(&b, " within %v", e.Limit)

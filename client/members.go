@@ -32,7 +32,7 @@ func (c *Client) use(addresses []string) error {
 			if c.closed || len(c.conns) >= mostReplicas {
 				continue
 			}
-			conn, err := connect(address, c.dialer)
+			conn, err := connect(address, c.dialer, c.keys)
 			if err != nil {
 				return err
 			}

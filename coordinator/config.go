@@ -17,6 +17,7 @@ import (
 	"convoy/internal/bus/embedded"
 	"convoy/internal/metrics"
 	"convoy/internal/platform"
+	"convoy/keys"
 	"convoy/optim"
 	"convoy/ps/raftnode"
 )
@@ -49,6 +50,8 @@ type Config struct {
 
 	NATS     []string          // URLs of NATS servers
 	Embedded *embedded.Options // run a NATS server in this process, instead of NATS
+
+	Keys *keys.Ring // of this coordinator; nil means no TLS, and that every caller may do everything
 
 	LeaderWait time.Duration // how long a call waits for a leader; 0 means 5 s
 	Log        *zap.Logger   // nil means no log

@@ -11,10 +11,10 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
 	"convoy/data"
+	"convoy/keys"
 	"convoy/ps/raftnode"
 )
 
@@ -24,6 +24,7 @@ const maxMessage = data.MaxManifestBytes + 1<<20
 // connections keeps one connection to each coordinator.
 type connections struct {
 	dial func(ctx context.Context, address string) (net.Conn, error)
+	keys *keys.Ring
 
 	mu     sync.Mutex
 	conns  map[string]*grpc.ClientConn
@@ -45,7 +46,7 @@ func (p *connections) to(address string) (grpc.ClientConnInterface, error) {
 	// restarts at another address is found at once. gRPC's own resolver asks again only
 	// after half a minute.
 	c, err := grpc.NewClient("passthrough:///"+address,
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithTransportCredentials(p.keys.Credentials(nil)),
 		grpc.WithContextDialer(p.dial),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)),
 		grpc.WithConnectParams(grpc.ConnectParams{

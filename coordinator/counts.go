@@ -43,6 +43,8 @@ func (r refusals) HandleRPC(ctx context.Context, s stats.RPCStats) {
 		reason = "too_long"
 	case codes.Unimplemented:
 		reason = "unexpected"
+	case codes.PermissionDenied:
+		reason = "forbidden"
 	case codes.NotFound:
 		reason = "unknown"
 	case codes.AlreadyExists:

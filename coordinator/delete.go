@@ -27,11 +27,14 @@ func (s *storageService) DeleteJobs(ctx context.Context, req *api.DeleteJobsRequ
 			continue
 		}
 		r, err := jobToDelete(log, name, req.GetDryRun())
+		denied := mayManage(ctx, "job "+r.GetSubmit().GetJob(), r.GetSubmit().GetOwner())
 		switch {
 		case err != nil:
 			return nil, err
-		case req.GetSkipProtected() && (!log.Deletable(r) || control.Kept(r)):
+		case req.GetSkipProtected() && (!log.Deletable(r) || control.Kept(r) || denied != nil):
 			continue
+		case denied != nil:
+			return nil, denied
 		case !r.Phase.Ended():
 			return nil, status.Errorf(codes.FailedPrecondition, "job %s has not ended: wait for it, or stop it with `coordinator job cancel %[1]s`", r.Submit.Job)
 		case !log.Deletable(r):

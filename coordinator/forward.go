@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"sync"
 	"time"
 
@@ -66,6 +65,8 @@ var leaderCalls = map[string]struct{ alone, fresh bool }{
 	api.Jobs_AddReplica_FullMethodName:     {},
 	api.Jobs_RemoveReplica_FullMethodName:  {},
 	api.Jobs_TransferLeader_FullMethodName: {},
+
+	api.Keys_Revoke_FullMethodName: {fresh: true},
 
 	api.Storage_Usage_FullMethodName:      {fresh: true},
 	api.Storage_DeleteJobs_FullMethodName: {fresh: true},
@@ -217,7 +218,7 @@ func (f *forwarder) remote(ctx context.Context, id, address string, call func(co
 			}
 		}
 	})
-	err = call(metadata.AppendToOutgoingContext(ctx, hopKey, strconv.Itoa(1)), conn)
+	err = call(metadata.AppendToOutgoingContext(ctx, hopKey, "1", callerKey, caller(ctx).String()), conn)
 	if err != nil && errors.Is(context.Cause(ctx), errLeaderMoved) {
 		err = errLeaderMoved
 	}

@@ -155,6 +155,7 @@ func (s *Server) job(id string) (*api.JobStatus, error) {
 // propose writes an entry to the log. errLeaderMoved makes the forwarder call the next
 // leader. The entry may have been committed, so all callers look before they propose.
 func (s *Server) propose(ctx context.Context, e *api.Entry) error {
+	e.By = caller(ctx).String()
 	err := s.replica.Propose(ctx, e)
 	switch {
 	case err == nil:

@@ -15,6 +15,7 @@ import (
 	"github.com/grpc-ecosystem/go-grpc-middleware/v2/interceptors/logging"
 	"github.com/grpc-ecosystem/go-grpc-middleware/v2/interceptors/recovery"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -43,6 +44,7 @@ const stopLimit = 3 * time.Second
 type Server struct {
 	cfg      Config
 	log      *zap.Logger
+	seldom   *zap.Logger // writes each message once in ten seconds, for what strangers can cause
 	listener net.Listener
 	carrier  bus.Carrier
 	nats     *embedded.Server // nil unless embedded
@@ -68,6 +70,7 @@ func Open(cfg Config) (_ *Server, err error) {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, log: cfg.Log.With(zap.String("replica", cfg.ID)), stopping: make(chan struct{}), recheck: make(chan struct{}, 1), builtins: builtins()}
+	s.seldom = s.log.WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core { return zapcore.NewSamplerWithOptions(c, 10*time.Second, 1, 0) }))
 	s.lacks.Store(&shardsNotLookedYet)
 	defer func() {
 		if err != nil {
@@ -86,6 +89,9 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err := cfg.closeFolder(); err != nil {
 		return nil, err
 	}
+	if err := s.openKeys(); err != nil {
+		return nil, err
+	}
 	if err := s.openStore(); err != nil {
 		return nil, err
 	}
@@ -93,7 +99,7 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s.conns = &connections{dial: s.cfg.dial}
+	s.conns = &connections{dial: s.cfg.dial, keys: s.cfg.Keys}
 	s.release = append(s.release, s.conns.close)
 	if err := s.prepareFolder(raft); err != nil {
 		return nil, err
@@ -185,15 +191,17 @@ func (s *Server) newGRPC() {
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
+		grpc.Creds(s.cfg.Keys.Credentials(s.refusedKey)), grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(s.admit),
 		grpc.StatsHandler(refusals{s.cfg.Metrics}),
 		grpc.ChainUnaryInterceptor(
-			logging.UnaryServerInterceptor(calls, finished...), recovery.UnaryServerInterceptor(panics), f.unary),
+			logging.UnaryServerInterceptor(calls, finished...), recovery.UnaryServerInterceptor(panics), f.unary, s.guardUnary),
 		grpc.ChainStreamInterceptor(
-			logging.StreamServerInterceptor(calls, finished...), recovery.StreamServerInterceptor(panics), f.stream),
+			logging.StreamServerInterceptor(calls, finished...), recovery.StreamServerInterceptor(panics), f.stream, s.guardStream),
 	)
 	api.RegisterJobsServer(s.grpc, &jobService{Server: s})
 	api.RegisterReplicasServer(s.grpc, s.replica)
 	api.RegisterStorageServer(s.grpc, &storageService{Server: s})
+	api.RegisterKeysServer(s.grpc, &keyService{Server: s})
 	api.RegisterShardsServer(s.grpc, s.shards)
 	s.health = health.NewServer()
 	s.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
@@ -254,6 +262,9 @@ func (s *Server) Run(ctx context.Context) error {
 	})
 	group.Go(func() error { return s.completeShards(ctx) })
 	group.Go(func() error { s.watchHealth(ctx); return nil })
+	if s.cfg.Keys != nil {
+		group.Go(func() error { return s.tendKeys(ctx) })
+	}
 	if !s.cfg.InProcess {
 		group.Go(func() error { s.watchVoters(ctx); return nil })
 		group.Go(func() error { s.watchSpace(ctx); return nil })

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -19,6 +20,7 @@ import (
 	"convoy/internal/resolve"
 	"convoy/internal/state"
 	"convoy/job"
+	"convoy/keys"
 	"convoy/models"
 )
 
@@ -34,6 +36,7 @@ const maxOwner = 128 // bytes
 // data, and writes the job to the log. A client can safely repeat a request: the same request
 // id gives the same job.
 func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.SubmitResponse, error) {
+	req.Owner = cmp.Or(caller(ctx).Name, req.Owner)
 	if err := checkRequestID(req.GetRequestId()); err != nil {
 		return nil, err
 	}
@@ -52,7 +55,7 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 	if err != nil {
 		return nil, invalid(err)
 	}
-	entry, err := s.submitEntry(req.GetRequestId(), req.GetOwner(), file, recipe)
+	entry, err := s.submitEntry(ctx, req.GetRequestId(), req.GetOwner(), file, recipe)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +130,10 @@ func builtinManifest(file job.File, given []byte) (data.Manifest, error) {
 }
 
 // submitEntry returns the log entry that submits a job.
-func (s *Server) submitEntry(requestID, owner string, file job.File, recipe job.Recipe) (*api.Entry, error) {
+func (s *Server) submitEntry(ctx context.Context, requestID, owner string, file job.File, recipe job.Recipe) (*api.Entry, error) {
+	if file.Priority > 0 && caller(ctx).Role == keys.User {
+		return nil, status.Errorf(codes.PermissionDenied, "priority %d would take workers from other users: give 0 or less, or ask an admin to submit the job", file.Priority)
+	}
 	if len(owner) > maxOwner || strings.ContainsFunc(owner, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return nil, status.Errorf(codes.InvalidArgument, "owner %.80q: want at most %d bytes of printable text: set CONVOY_USER to such a name", owner, maxOwner)
 	}

@@ -17,6 +17,7 @@ import (
 
 // SubmitSweep is Submit for all trials of a sweep. It checks all of them before it writes any.
 func (s *jobService) SubmitSweep(ctx context.Context, req *api.SubmitSweepRequest) (*api.SweepRecord, error) {
+	req.Owner = cmp.Or(caller(ctx).Name, req.Owner)
 	if err := checkRequestID(req.GetRequestId()); err != nil {
 		return nil, err
 	}
@@ -118,7 +119,7 @@ func (s *jobService) checkTrials(ctx context.Context, id string, req *api.Submit
 		if file, t.recipe, err = resolveJob(file, t.manifest); err != nil {
 			return t, err
 		}
-		entry, err := s.submitEntry("", req.Owner, file, t.recipe)
+		entry, err := s.submitEntry(ctx, "", req.Owner, file, t.recipe)
 		if err != nil {
 			return t, err
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,6 +16,7 @@ import (
 	"convoy/internal/failpoint"
 	"convoy/internal/host"
 	"convoy/internal/metrics"
+	"convoy/keys"
 	"convoy/ps"
 	"convoy/ps/raftnode"
 )
@@ -34,6 +36,7 @@ type serveFlags struct {
 	natsRoutes                    []string
 	minFree                       int64 // bytes
 	metricsListen                 string
+	security                      cli.Security
 	logFormat, logLevel           string
 }
 
@@ -51,10 +54,10 @@ survive the loss of any one. Environment variables can set all flags:
 CONVOY_RAFT_LISTEN sets --raft-listen.`,
 		Example: `  coordinator serve --data /var/lib/convoy
 
-  coordinator serve --id a --peers a=10.0.0.1,b=10.0.0.2,c=10.0.0.3
+  coordinator serve --id a --tls keys/a --peers a=10.0.0.1,b=10.0.0.2,c=10.0.0.3
 
   coordinator serve --id a --data a --listen 10.0.0.1:7070 --raft-listen 10.0.0.1:7071 \
-      --nats nats://10.0.0.9:4222 \
+      --tls keys/a --nats nats://10.0.0.9:4222 \
       --peers a=10.0.0.1:7070/10.0.0.1:7071,b=10.0.0.2:7070/10.0.0.2:7071,c=10.0.0.3:7070/10.0.0.3:7071`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -72,6 +75,9 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 			if err != nil {
 				return err
 			}
+			if cfg.Keys, err = f.security.Open(keys.Coordinator, f.addresses(cfg)...); err != nil {
+				return err
+			}
 			host.PrivateFiles()
 			server, err := coordinator.Open(cfg)
 			if err != nil {
@@ -85,6 +91,7 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 		},
 	}
 	flags := c.Flags()
+	f.security.Flags(flags)
 	flags.StringVar(&f.id, "id", "r1", "this coordinator's name, unique in the cluster")
 	flags.StringVar(&f.data, "data", "convoy-data", "folder for this coordinator's log, ledgers, checkpoints and data sets; share it with no other")
 	flags.Var(sizeFlag(&f.minFree), "min-free", "refuse new jobs and data that leave less free disk space, such as 20GB (default: a twentieth of the disk, at most 1GiB)")
@@ -140,6 +147,18 @@ func (f serveFlags) config() (coordinator.Config, error) {
 	}
 	cfg.Log, err = coordinator.NewLogger(f.logFormat, f.logLevel)
 	return cfg, cli.Usage(err)
+}
+
+// addresses returns all that the coordinator listens on or dials.
+func (f serveFlags) addresses(cfg coordinator.Config) []string {
+	all := slices.Concat([]string{cfg.Listen, cfg.RaftListen, f.metricsListen}, cfg.NATS, cfg.Join)
+	if cfg.Embedded != nil {
+		all = append(append(all, f.natsListen), f.natsRoutes...)
+	}
+	for _, m := range cfg.Members {
+		all = append(all, m.Address, m.RaftAddress)
+	}
+	return all
 }
 
 func (f serveFlags) embedded() (*embedded.Options, error) {

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -25,6 +26,7 @@ import (
 	"convoy/internal/bus"
 	"convoy/internal/failpoint"
 	"convoy/internal/metrics"
+	"convoy/keys"
 	"convoy/worker"
 )
 
@@ -51,6 +53,7 @@ type workerFlags struct {
 	logFormat, logLevel       string
 	metricsListen             string
 	peerListen, peerAdvertise string
+	security                  cli.Security
 }
 
 func root() *cobra.Command {
@@ -61,7 +64,7 @@ func root() *cobra.Command {
 		Long: `Joins a cluster and computes its share of each step. Start one on each machine,
 at any time. If a worker is interrupted, the others take over its share.
 Environment variables can set all flags: CONVOY_NATS sets --nats.`,
-		Example: "  worker --addr 10.0.0.1:7070,10.0.0.2:7070,10.0.0.3:7070 --nats nats://10.0.0.9:4222",
+		Example: "  worker --tls keys/lab --addr 10.0.0.1:7070,10.0.0.2:7070,10.0.0.3:7070 --nats nats://10.0.0.9:4222",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := cli.FromEnvironment(c.Flags()); err != nil {
@@ -73,6 +76,7 @@ Environment variables can set all flags: CONVOY_NATS sets --nats.`,
 	c.AddCommand(cli.Version("worker"))
 	c.Args = cobra.NoArgs
 	flags := c.Flags()
+	f.security.Flags(flags)
 	flags.StringVar(&f.addr, "addr", client.DefaultAddress, "addresses of all coordinators, host:port,…")
 	flags.Var(&f.nats, "nats", "URLs of the NATS servers that the coordinators use")
 	flags.StringVar(&f.cluster, "cluster", "convoy", "name of the cluster, the same for all processes")
@@ -96,9 +100,6 @@ func (f workerFlags) run(ctx context.Context) error {
 	if f.cacheSize < 0 || f.cacheSize > 1<<30 || f.memory < 1 || f.memory > data.MaxResidentBytes>>20 {
 		return cli.Usagef("--cache-size %d --data-memory %d: want 0 to %d and 1 to %d MiB", f.cacheSize, f.memory, 1<<30, data.MaxResidentBytes>>20)
 	}
-	if f.id == "" {
-		f.id = defaultID()
-	}
 	if err := cli.CheckAddress("--metrics-listen", f.metricsListen); err != nil {
 		return err
 	}
@@ -115,7 +116,11 @@ func (f workerFlags) run(ctx context.Context) error {
 	if err != nil {
 		return cli.Usage(err)
 	}
-	cl, err := client.Dial(f.addr, client.Options{})
+	ring, err := f.openKey()
+	if err != nil {
+		return err
+	}
+	cl, err := client.Dial(f.addr, client.Options{Keys: ring})
 	if err != nil {
 		return err
 	}
@@ -133,6 +138,7 @@ func (f workerFlags) run(ctx context.Context) error {
 		following, stop := context.WithCancel(ctx)
 		var keeping sync.WaitGroup
 		keeping.Go(func() { cl.KeepUp(following) })
+		keeping.Go(func() { cl.KeepKey(following, func(err error) { log.Warn("refresh the key: " + err.Error()) }) })
 		err = count.Beside(ctx, f.metricsListen, w.Run)
 		stop()
 		keeping.Wait()
@@ -140,16 +146,30 @@ func (f workerFlags) run(ctx context.Context) error {
 	return errors.Join(err, carrier.Close(), cl.Close())
 }
 
+// openKey returns the key or nil, and chooses a name that it allows.
+func (f *workerFlags) openKey() (*keys.Ring, error) {
+	ring, err := f.security.Open(keys.Worker, append([]string{f.addr, f.metricsListen, f.peerAddress("")}, f.nats.List...)...)
+	switch {
+	case ring == nil:
+		f.id = cmp.Or(f.id, defaultID(""))
+	case f.id == "":
+		f.id = defaultID(ring.Self().Name + "-")
+	case !ring.Self().Covers(f.id):
+		err = cli.Usagef("--id %s: the key allows only %s, and names that begin with %[2]s-", f.id, ring.Self().Name)
+	}
+	return ring, err
+}
+
 var notOfAName = regexp.MustCompile(`[^a-z0-9_-]+`)
 
 // defaultID returns the machine's name, the process id and random letters. Containers in the
 // host's network share its name, and all are process 1.
-func defaultID() string {
+func defaultID(prefix string) string {
 	host, err := os.Hostname()
 	if err != nil || host == "" {
 		host = "worker"
 	}
-	host = strings.Trim(notOfAName.ReplaceAllString(strings.ToLower(host), "-"), "-")
+	host = prefix + strings.Trim(notOfAName.ReplaceAllString(strings.ToLower(host), "-"), "-")
 	return host[:min(len(host), 40)] + "-" + strconv.Itoa(os.Getpid()) + "-" + strings.ToLower(rand.Text()[:4])
 }
 

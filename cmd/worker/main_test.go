@@ -18,7 +18,7 @@ func TestScript(t *testing.T) {
 }
 
 func TestDefaultIDIsAName(t *testing.T) {
-	if err := bus.CheckName(defaultID()); err != nil {
+	if err := bus.CheckName(defaultID("lab-")); err != nil {
 		t.Error(err)
 	}
 }

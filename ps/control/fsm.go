@@ -8,6 +8,7 @@
 package control
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -62,6 +63,13 @@ func (c *FSM) UID() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state.Uid
+}
+
+// Revocations returns the lists of revoked keys.
+func (c *FSM) Revocations() [][]byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clip(c.state.Revocations)
 }
 
 // Job returns a job's record, nil if there is no such job.
@@ -124,6 +132,8 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 		c.begin(b.ClusterBegin)
 	case *api.Entry_ClusterUpgrade:
 		c.state.Version = max(c.state.Version, b.ClusterUpgrade.Version)
+	case *api.Entry_KeysRevoke:
+		c.state.Revocations = append(c.state.Revocations, b.KeysRevoke.List)
 	case *api.Entry_DataCommit:
 		c.commitSet(b.DataCommit, e.UnixNanos)
 	case *api.Entry_DataDelete:
@@ -157,7 +167,7 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 	case *api.Entry_JobFinished:
 		c.finish(b.JobFinished, e.UnixNanos)
 	case *api.Entry_JobCancel:
-		c.end(b.JobCancel.Job, api.Phase_PHASE_CANCELLED, "cancelled by a user", e.UnixNanos)
+		c.end(b.JobCancel.Job, api.Phase_PHASE_CANCELLED, "cancelled by "+cmp.Or(e.By, "a user"), e.UnixNanos)
 	case *api.Entry_JobFailed:
 		c.end(b.JobFailed.Job, api.Phase_PHASE_FAILED, b.JobFailed.Reason, e.UnixNanos)
 	case *api.Entry_JobSuspect:

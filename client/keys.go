@@ -1,0 +1,86 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"convoy/api"
+	"convoy/keys"
+)
+
+// RefreshKey learns from each coordinator which keys are revoked, and renews the client's own if
+// that is due. Coordinators that do not answer are passed over.
+func (c *Client) RefreshKey(ctx context.Context) error {
+	if c.keys == nil {
+		return nil
+	}
+	errs := []error{c.keys.Refresh()}
+	for _, r := range c.replicas() {
+		one, cancel := context.WithTimeout(ctx, learnTimeout)
+		answer, err := api.NewKeysClient(r.conn).Refresh(one, &api.RefreshRequest{Renew: c.keys.Due()})
+		cancel()
+		if trouble := keyTrouble(err); trouble != "" {
+			errs = append(errs, fmt.Errorf("%s: %s", r.address, trouble))
+		}
+		errs = append(errs, c.keys.Revoke(answer.GetRevocations()...))
+		if len(answer.GetRenewal()) > 0 {
+			errs = append(errs, c.keys.Install(answer.Renewal))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+const keysEvery = 5 * time.Second
+
+// KeepKey calls RefreshKey every five seconds until ctx ends, and reports each new error.
+func (c *Client) KeepKey(ctx context.Context, report func(error)) {
+	pause := time.NewTicker(keysEvery)
+	defer pause.Stop()
+	for last := ""; c.keys != nil; {
+		err := c.RefreshKey(ctx)
+		if err != nil && err.Error() != last {
+			report(err)
+		}
+		last = fmt.Sprint(err)
+		select {
+		case <-pause.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Revoke makes the cluster refuse the keys on an authority's lists. It needs an admin's key.
+func (c *Client) Revoke(ctx context.Context, lists [][]byte) error {
+	for _, list := range lists {
+		err := c.ask(ctx, c.timeout, func(ctx context.Context, r replica) error {
+			_, err := api.NewKeysClient(r.conn).Revoke(ctx, &api.KeysRevoke{List: list})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keyTrouble explains an error that keys have caused, or returns "". gRPC keeps only its text.
+func keyTrouble(err error) string {
+	if err == nil {
+		return ""
+	}
+	reason := text(err)
+	_, own, _ := strings.Cut(reason, "authentication handshake failed: ")
+	switch {
+	case strings.Contains(own, " key"):
+		return own
+	case strings.Contains(reason, "tls: bad certificate"):
+		return "the cluster refuses this key, which is revoked or has expired: ask an admin for a new one"
+	case strings.Contains(reason, "frame too large"):
+		return "it needs a key, or is not a coordinator: name your key's folder with --tls or " + keys.Variable + ", and check the port"
+	}
+	return ""
+}

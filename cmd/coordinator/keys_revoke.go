@@ -1,0 +1,45 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+)
+
+func keysRevokeCommand() *cobra.Command {
+	var o output
+	var r remote
+	c := &cobra.Command{
+		Use:   "revoke DIR NAME...",
+		Short: "Revoke keys",
+		Long: `Revokes all keys with the names for good, and tells the cluster, which ends
+their connections. Their jobs continue. Remove a coordinator from the cluster
+before you revoke its key.`,
+		Example: "  coordinator keys revoke keys ada --addr 10.0.0.1",
+		Args:    atLeast(2, "the authority's folder, and one or more names"),
+		RunE: func(c *cobra.Command, args []string) error {
+			a, err := openAuthority(args[0])
+			if err != nil {
+				return err
+			}
+			if err := a.Revoke(args[1:]...); err != nil {
+				return cli.Usage(err)
+			}
+			ring, err := a.Ring()
+			if err != nil {
+				return err
+			}
+			if err := r.withKey(ring, func(cl *client.Client) error { return cl.Revoke(c.Context(), ring.Revocations()) }); err != nil {
+				return fmt.Errorf("the cluster still accepts the keys, until you repeat this command with success: %w", err)
+			}
+			return printKeys(c.OutOrStdout(), o, a, func(name string) bool { return slices.Contains(args[1:], name) })
+		},
+	}
+	r.addressFlags(c, client.DefaultTimeout)
+	o.flag(c)
+	return c
+}

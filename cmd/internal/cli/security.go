@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"context"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"convoy/keys"
+)
+
+// Security has the flags by which a server protects its connections.
+type Security struct {
+	dir      string
+	insecure bool
+}
+
+// Flags adds --tls and --insecure.
+func (s *Security) Flags(flags *pflag.FlagSet) {
+	flags.StringVar(&s.dir, "tls", "", "folder of this process's key, from coordinator keys add; all connections then use TLS")
+	flags.BoolVar(&s.insecure, "insecure", false, "use other addresses than loopback without --tls: anyone who reaches them may do everything")
+}
+
+// Open returns the key, or nil if the process may run without one. addresses are those that it
+// listens on or dials, as host:port or URLs.
+func (s Security) Open(role keys.Role, addresses ...string) (*keys.Ring, error) {
+	switch {
+	case s.dir != "" && s.insecure:
+		return nil, Usagef("--tls and --insecure contradict each other: give one, and see %s and %s", keys.Variable, Environment("insecure"))
+	case s.dir != "" || s.insecure:
+		return OpenKey(s.dir, role)
+	}
+	for _, list := range addresses {
+		for address := range strings.SplitSeq(list, ",") {
+			if host, shown := hostOf(strings.TrimSpace(address)); shown != "" && !loopback(host) {
+				return nil, Usagef("%s is not on this machine's loopback, so others could read and change everything: give --tls DIR (see `coordinator keys --help`), or --insecure in a network that you trust", shown)
+			}
+		}
+	}
+	return nil, nil
+}
+
+// OpenKey returns a valid key with one of the roles, or nil if dir is "".
+func OpenKey(dir string, roles ...keys.Role) (*keys.Ring, error) {
+	if dir == "" {
+		return nil, nil
+	}
+	ring, err := keys.Open(dir)
+	if err == nil {
+		_ = ring.Refresh() // a coordinator's key renews itself, even if it cannot be saved
+		err = ring.Valid(roles...)
+	}
+	if err != nil {
+		return nil, Usagef("--tls %s: %w", Quote(dir), err)
+	}
+	return ring, nil
+}
+
+// hostOf also returns the address without a password. A malformed one is reported where it is used.
+func hostOf(address string) (host, shown string) {
+	if host, _, err := net.SplitHostPort(address); err == nil && !strings.ContainsAny(address, "/@") {
+		return host, address
+	}
+	if net.ParseIP(address) != nil {
+		return address, address
+	}
+	if !strings.Contains(address, "://") {
+		address = "//" + address
+	}
+	u, err := url.Parse(address)
+	if err != nil {
+		return "", ""
+	}
+	return u.Hostname(), u.Host
+}
+
+func loopback(host string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	found, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	return err == nil && !slices.ContainsFunc(found, func(a net.IPAddr) bool { return !a.IP.IsLoopback() })
+}

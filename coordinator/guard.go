@@ -1,0 +1,145 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"path"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/tap"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+	"convoy/keys"
+	"convoy/ps/control"
+)
+
+// callerKey has the role and name of a forwarded call's caller. Only coordinators are believed.
+const callerKey = "convoy-caller"
+
+// caller returns who makes a call. In a cluster without keys it has no role.
+func caller(ctx context.Context) keys.Identity {
+	peer := keys.PeerOf(ctx).Identity
+	if said := metadata.ValueFromIncomingContext(ctx, callerKey); peer.Role == keys.Coordinator && len(said) > 0 {
+		role, name, _ := strings.Cut(said[0], " ")
+		return keys.Identity{Role: keys.Role(role), Name: name}
+	}
+	return peer
+}
+
+// admit checks a caller's role, before the request is read or forwarded.
+func (s *Server) admit(ctx context.Context, info *tap.Info) (context.Context, error) {
+	if s.cfg.Keys == nil {
+		return ctx, nil
+	}
+	who := caller(ctx)
+	p, known := permits[info.FullMethodName]
+	switch {
+	case !known:
+		return nil, status.Errorf(codes.Unimplemented, "unknown method %.80q", info.FullMethodName)
+	case who.Role == keys.Coordinator || slices.Contains(p.roles, who.Role):
+		return ctx, nil
+	}
+	s.cfg.Metrics.Refused(info.FullMethodName, "forbidden")
+	s.seldom.Warn("call refused", zap.Stringer("by", who), zap.String("call", path.Base(info.FullMethodName)))
+	needed := keys.Coordinator
+	if len(p.roles) > 0 {
+		needed = p.roles[0]
+	}
+	return nil, status.Errorf(codes.PermissionDenied, "%v may not call %s: give --tls a key with the role %s", who, path.Base(info.FullMethodName), needed)
+}
+
+// guardUnary checks and logs a call where it is answered, because only there its job is known.
+func (s *Server) guardUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (reply any, err error) {
+	if err = s.checkRequest(ctx, info.FullMethod, req); err == nil {
+		reply, err = handler(ctx, req)
+	}
+	s.logChange(ctx, info.FullMethod, req, reply, err)
+	return reply, err
+}
+
+func (s *Server) guardStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+	return handler(srv, guarded{ss, s, info.FullMethod})
+}
+
+type guarded struct {
+	grpc.ServerStream
+	server *Server
+	method string
+}
+
+func (g guarded) RecvMsg(req any) error {
+	if err := g.ServerStream.RecvMsg(req); err != nil {
+		return err
+	}
+	err := g.server.checkRequest(g.Context(), g.method, req)
+	g.server.logChange(g.Context(), g.method, req, nil, err)
+	return err
+}
+
+// checkRequest refuses a request for somebody else's things, or in another's name.
+func (s *Server) checkRequest(ctx context.Context, method string, req any) error {
+	who := caller(ctx)
+	if held, is := req.(*api.HeldRequest); is && held.Worker != "" && who.Role != "" && (who.Role != keys.Worker || !who.Covers(held.Worker)) {
+		return status.Errorf(codes.PermissionDenied, "the key of %v is not for worker %.80q", who, held.Worker)
+	}
+	if who.Role != keys.User || !permits[method].own {
+		return nil
+	}
+	log := s.replica.FSM()
+	switch req := req.(type) {
+	case *api.DeleteJobsRequest:
+		return nil // its handler finds the jobs, and calls mayManage
+	case *api.SweepRequest:
+		if sweep := log.Sweep(req.Sweep); sweep != nil {
+			return mayManage(ctx, "sweep "+req.Sweep, sweep.Owner)
+		}
+		return status.Errorf(codes.NotFound, "there is no sweep %.80q: `job sweep list` shows the sweeps", req.Sweep)
+	case *api.FetchManifestRequest:
+		set := hex.EncodeToString(req.Digest)
+		if slices.ContainsFunc(log.Jobs(), func(r *api.JobRecord) bool { return r.Submit.Owner == who.Name && control.Uses(r, set) }) {
+			return nil
+		}
+	case interface{ GetJob() string }:
+		j, err := s.job(req.GetJob())
+		return cmp.Or(err, mayManage(ctx, "job "+j.GetJob(), j.GetOwner()))
+	}
+	return status.Errorf(codes.PermissionDenied, "%v has no job with this data: ask its owner or an admin", who)
+}
+
+// mayManage refuses a user who is not the owner.
+func mayManage(ctx context.Context, what, owner string) error {
+	if who := caller(ctx); who.Role == keys.User && who.Name != owner {
+		return status.Errorf(codes.PermissionDenied, "%s belongs to %s, not to %s: ask its owner or an admin", what, cmp.Or(owner, "nobody"), who.Name)
+	}
+	return nil
+}
+
+// logChange writes down what a person did, or tried to do.
+func (s *Server) logChange(ctx context.Context, method string, req, reply any, err error) {
+	who := caller(ctx)
+	if dry, is := req.(interface{ GetDryRun() bool }); is && dry.GetDryRun() || !permits[method].logged || who.Role == "" {
+		return
+	}
+	var about string
+	switch req := req.(type) {
+	case *api.SubmitRequest:
+		submitted, _ := reply.(*api.SubmitResponse)
+		about = submitted.GetJob().GetJob()
+	case *api.SubmitSweepRequest:
+		submitted, _ := reply.(*api.SweepRecord)
+		about = submitted.GetSweep()
+	case proto.Message:
+		about = protojson.MarshalOptions{}.Format(req)
+	}
+	const most = 128 << 10 // bytes: enough for the IDs of one deletion
+	s.log.Named("audit").Info(path.Base(method), zap.Stringer("by", who), zap.String("about", about[:min(len(about), most)]), zap.Stringer("result", status.Code(err)))
+}

@@ -1,0 +1,114 @@
+package coordinator
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"convoy/api"
+	"convoy/keys"
+)
+
+// keysEvery is how often a coordinator looks at its key's folder, and renews the key if that is due.
+const keysEvery = time.Second
+
+// keyService answers the calls of api.Keys.
+type keyService struct {
+	api.UnimplementedKeysServer
+	*Server
+}
+
+var errNoKeys = status.Error(codes.FailedPrecondition, "this cluster has no keys: start its processes with --tls")
+
+func (s *keyService) Refresh(ctx context.Context, req *api.RefreshRequest) (reply *api.RefreshResponse, err error) {
+	if s.cfg.Keys == nil {
+		return nil, errNoKeys
+	}
+	reply = &api.RefreshResponse{Revocations: s.cfg.Keys.Revocations()}
+	if req.GetRenew() {
+		if reply.Renewal, err = s.cfg.Keys.Renewal(keys.PeerOf(ctx).State.PeerCertificates); err != nil {
+			return nil, status.Error(codes.Unauthenticated, err.Error())
+		}
+	}
+	return reply, nil
+}
+
+func (s *keyService) Revoke(ctx context.Context, req *api.KeysRevoke) (*api.RevokeResponse, error) {
+	if s.cfg.Keys == nil {
+		return nil, errNoKeys
+	}
+	if err := s.cfg.Keys.CheckRevocation(req.GetList()); err != nil {
+		return nil, invalid(err)
+	}
+	if slices.ContainsFunc(s.replica.FSM().Revocations(), func(known []byte) bool { return bytes.Equal(known, req.List) }) {
+		return &api.RevokeResponse{}, nil
+	}
+	err := s.propose(ctx, &api.Entry{Body: &api.Entry_KeysRevoke{KeysRevoke: req}})
+	if err == nil {
+		_ = s.replica.Fresh(ctx) // followers learn of a commit with the next entry
+	}
+	return &api.RevokeResponse{}, err
+}
+
+// openKeys makes sure that the key is this coordinator's. The data folder has a copy of the log's
+// revocations, because they must hold before Raft has said what is committed.
+func (s *Server) openKeys() error {
+	ring := s.cfg.Keys
+	if ring == nil {
+		return nil
+	}
+	if self := ring.Self(); self != (keys.Identity{Role: keys.Coordinator, Name: s.cfg.ID}) {
+		return fmt.Errorf("the key is that of %v, but this is coordinator %s: correct --id, or use the folder of `coordinator keys add DIR coordinator %[2]s`", self, s.cfg.ID)
+	}
+	if err := ring.LoadRevocations(s.cfg.Dir); err != nil {
+		return fmt.Errorf("%w: remove that file; the log has its lists too", err)
+	}
+	s.refreshKey()
+	return ring.Valid(keys.Coordinator)
+}
+
+func (s *Server) refreshKey() {
+	if err := s.cfg.Keys.Refresh(); err != nil {
+		s.seldom.Warn("refresh the key", zap.Error(err))
+	}
+}
+
+// tendKeys applies the log's revocations and renews the key, until ctx ends or the key is revoked.
+func (s *Server) tendKeys(ctx context.Context) error {
+	ticker := time.NewTicker(keysEvery)
+	defer ticker.Stop()
+	for applied := 0; ; {
+		changed := s.replica.Changed()
+		if lists := s.replica.FSM().Revocations(); len(lists) > applied {
+			for _, list := range lists[applied:] {
+				_ = s.cfg.Keys.Revoke(list) // the log may have lists of an earlier authority
+			}
+			applied = len(lists)
+			if err := s.cfg.Keys.SaveRevocations(s.cfg.Dir); err != nil {
+				s.log.Warn("revocations not saved", zap.Error(err))
+			}
+			if err := s.cfg.Keys.Valid(keys.Coordinator); err != nil {
+				return err
+			}
+		}
+		select {
+		case <-changed:
+		case <-ticker.C:
+			s.refreshKey()
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (s *Server) refusedKey(from net.Addr, err error) {
+	s.cfg.Metrics.Refused("unknown", "key")
+	s.seldom.Warn("connection refused", zap.Stringer("from", from), zap.Error(err))
+}

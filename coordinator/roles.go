@@ -1,0 +1,85 @@
+package coordinator
+
+import (
+	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/reflection/grpc_reflection_v1"
+	"google.golang.org/grpc/reflection/grpc_reflection_v1alpha"
+
+	"convoy/api"
+	"convoy/keys"
+)
+
+// permit says who may make a call in a cluster with keys. Coordinators may make all, since they
+// forward them.
+type permit struct {
+	roles  []keys.Role
+	own    bool // users only for their own job, sweep or data set
+	logged bool // with the caller's name
+}
+
+var (
+	everybody = []keys.Role{keys.Worker, keys.User, keys.Admin}
+	people    = []keys.Role{keys.User, keys.Admin}
+	admins    = []keys.Role{keys.Admin}
+	machines  = []keys.Role{keys.Worker}
+)
+
+// permits has all calls. One that is missing here is refused.
+var permits = map[string]permit{
+	api.Jobs_Status_FullMethodName:             {roles: everybody},
+	api.Replicas_Held_FullMethodName:           {roles: everybody},
+	api.Keys_Refresh_FullMethodName:            {roles: everybody},
+	grpc_health_v1.Health_Check_FullMethodName: {roles: everybody},
+	grpc_health_v1.Health_Watch_FullMethodName: {roles: everybody},
+	grpc_health_v1.Health_List_FullMethodName:  {roles: everybody},
+
+	api.Jobs_List_FullMethodName:          {roles: people},
+	api.Jobs_Watch_FullMethodName:         {roles: people},
+	api.Jobs_Logs_FullMethodName:          {roles: people},
+	api.Jobs_Rows_FullMethodName:          {roles: people},
+	api.Jobs_Sweep_FullMethodName:         {roles: people},
+	api.Jobs_WatchSweep_FullMethodName:    {roles: people},
+	api.Jobs_ListSweeps_FullMethodName:    {roles: people},
+	api.Jobs_Cluster_FullMethodName:       {roles: people},
+	api.Jobs_MissingShards_FullMethodName: {roles: people},
+	api.Jobs_PutShard_FullMethodName:      {roles: people},
+	api.Storage_Usage_FullMethodName:      {roles: people},
+
+	grpc_reflection_v1.ServerReflection_ServerReflectionInfo_FullMethodName:      {roles: people},
+	grpc_reflection_v1alpha.ServerReflection_ServerReflectionInfo_FullMethodName: {roles: people},
+
+	api.Jobs_Submit_FullMethodName:      {roles: people, logged: true},
+	api.Jobs_SubmitSweep_FullMethodName: {roles: people, logged: true},
+
+	api.Jobs_Cancel_FullMethodName:              {roles: people, own: true, logged: true},
+	api.Jobs_Pause_FullMethodName:               {roles: people, own: true, logged: true},
+	api.Jobs_Resume_FullMethodName:              {roles: people, own: true, logged: true},
+	api.Jobs_Label_FullMethodName:               {roles: people, own: true, logged: true},
+	api.Jobs_Model_FullMethodName:               {roles: people, own: true, logged: true},
+	api.Jobs_CancelSweep_FullMethodName:         {roles: people, own: true, logged: true},
+	api.Storage_DeleteJobs_FullMethodName:       {roles: people, own: true, logged: true},
+	api.Replicas_FetchCheckpoint_FullMethodName: {roles: people, own: true, logged: true},
+
+	api.Jobs_AddReplica_FullMethodName:     {roles: admins, logged: true},
+	api.Jobs_RemoveReplica_FullMethodName:  {roles: admins, logged: true},
+	api.Jobs_TransferLeader_FullMethodName: {roles: admins, logged: true},
+	api.Storage_DeleteData_FullMethodName:  {roles: admins, logged: true},
+	api.Storage_Retain_FullMethodName:      {roles: admins, logged: true},
+	api.Keys_Revoke_FullMethodName:         {roles: admins, logged: true},
+
+	api.Replicas_FetchGradient_FullMethodName: {roles: machines},
+	api.Replicas_FetchState_FullMethodName:    {roles: machines},
+
+	api.Replicas_Acknowledge_FullMethodName: {},
+	api.Replicas_FetchRows_FullMethodName:   {},
+	api.Replicas_FetchLog_FullMethodName:    {},
+	api.Shards_StoreManifest_FullMethodName: {},
+	api.Shards_StoreShard_FullMethodName:    {},
+	api.Shards_Lacking_FullMethodName:       {},
+	api.Shards_Space_FullMethodName:         {},
+	api.Shards_Collect_FullMethodName:       {},
+
+	// Only a set's manifest has the digests that name its shards.
+	api.Shards_FetchManifest_FullMethodName: {roles: everybody, own: true},
+	api.Shards_FetchShard_FullMethodName:    {roles: everybody},
+}

@@ -1,0 +1,209 @@
+package keys
+
+import (
+	"cmp"
+	"crypto"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/big"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// DefaultLifetime is how long a certificate is valid, and each of its renewals.
+	DefaultLifetime = 365 * 24 * time.Hour
+	// AuthorityLifetime is how long an authority is valid, and so the limit for all its keys.
+	AuthorityLifetime = 30 * DefaultLifetime
+)
+
+// Authority makes and revokes the keys of one cluster.
+type Authority struct {
+	dir           string
+	root, renewer *tls.Certificate
+}
+
+// Init creates an authority in a folder. If that has one, the error is fs.ErrExist.
+func Init(dir string) (*Authority, error) {
+	for _, name := range []string{authorityFile, keyFile} {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			return nil, fmt.Errorf("%s: %w: add keys to that authority, or name a new folder", filepath.Join(dir, name), fs.ErrExist)
+		}
+	}
+	signer := func(name string, below int) *x509.Certificate {
+		return &x509.Certificate{
+			Subject:   pkix.Name{CommonName: name + " " + rand.Text()[:8]},
+			NotBefore: time.Now().Add(-backdate), NotAfter: time.Now().Add(AuthorityLifetime),
+			IsCA: true, BasicConstraintsValid: true, MaxPathLen: below, MaxPathLenZero: below == 0, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		}
+	}
+	root, err := newPair(signer("Convoy authority", 1), nil)
+	if err != nil {
+		return nil, err
+	}
+	renewer, err := newPair(signer("Convoy renewer", 0), root)
+	if err == nil {
+		err = os.MkdirAll(filepath.Join(dir, issuedFolder), 0o700)
+	}
+	if err == nil {
+		err = writePair(filepath.Join(dir, renewerFile), renewer)
+	}
+	if err == nil { // last, so that an interrupted Init can be repeated
+		err = writePair(filepath.Join(dir, authorityFile), root)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("create an authority: %w: name a folder that this user may write", err)
+	}
+	return &Authority{dir, root, renewer}, nil
+}
+
+// OpenAuthority reads the folder that Init made.
+func OpenAuthority(dir string) (*Authority, error) {
+	root, err := readPair(filepath.Join(dir, authorityFile))
+	renewer, failed := readPair(filepath.Join(dir, renewerFile))
+	if err = cmp.Or(err, failed); err != nil {
+		return nil, fmt.Errorf("read the authority: %w: name the folder of `coordinator keys init`", err)
+	}
+	return &Authority{dir, root, renewer}, nil
+}
+
+// Issued is a key that an authority has made.
+type Issued struct {
+	Identity
+	Made    time.Time
+	Expires time.Time // unless it is renewed
+	Revoked bool
+	serial  *big.Int
+}
+
+// List returns all keys by name.
+func (a *Authority) List() ([]Issued, error) {
+	ring, err := a.Ring()
+	if err != nil {
+		return nil, err
+	}
+	files, err := os.ReadDir(filepath.Join(a.dir, issuedFolder))
+	if err != nil {
+		return nil, err
+	}
+	var all []Issued
+	for _, f := range files {
+		if strings.HasPrefix(f.Name(), ".") {
+			continue
+		}
+		c, err := readCertificate(filepath.Join(a.dir, issuedFolder, f.Name()))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, Issued{identityOf(c), c.NotBefore.Add(backdate), c.NotAfter, ring.isRevoked(c), c.SerialNumber})
+	}
+	slices.SortFunc(all, func(a, b Issued) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.Made.Compare(b.Made)) })
+	return all, nil
+}
+
+// Add makes a key, and returns its folder within the authority's. If that exists, the error is
+// fs.ErrExist.
+func (a *Authority) Add(id Identity, valid time.Duration) (string, error) {
+	dir := filepath.Join(a.dir, id.Name)
+	if err := a.CheckNew(id); err != nil {
+		return dir, err
+	}
+	pair, err := newPair(template(id, valid), a.root)
+	if err != nil {
+		return "", err
+	}
+	temp, err := os.MkdirTemp(a.dir, ".new-*")
+	if err != nil {
+		return "", err
+	}
+	if err = a.fill(temp, pair); err == nil { // the record comes first: every key must be revocable
+		err = write(filepath.Join(a.dir, issuedFolder, pair.Leaf.SerialNumber.Text(16)+".crt"), encode(certificateBlock, pair.Leaf.Raw))
+	}
+	if err == nil {
+		err = os.Rename(temp, dir)
+	}
+	return dir, errors.Join(err, os.RemoveAll(temp))
+}
+
+// CheckNew returns why Add would refuse a key. A name must mean one holder.
+func (a *Authority) CheckNew(id Identity) error {
+	if err := id.Check(); err != nil {
+		return err
+	}
+	dir := filepath.Join(a.dir, id.Name)
+	if _, err := os.Lstat(dir); err == nil {
+		return fmt.Errorf("%s: %w: choose another name, or remove that folder to make a second key", dir, fs.ErrExist)
+	}
+	all, err := a.List()
+	for _, o := range all {
+		switch {
+		case o.Revoked || o.Identity == id:
+		case o.Name == id.Name:
+			return fmt.Errorf("%v has that name: choose another one, or revoke that key", o.Identity)
+		case o.Role == Worker && id.Role == Worker && (o.Covers(id.Name) || id.Covers(o.Name)):
+			return fmt.Errorf("workers with the keys %s and %s could take each other's names: choose a name that begins differently", o.Name, id.Name)
+		}
+	}
+	return err
+}
+
+// fill writes the files of a key's folder.
+func (a *Authority) fill(dir string, pair *tls.Certificate) error {
+	ring, err := a.Ring()
+	if err != nil {
+		return err
+	}
+	if identityOf(pair.Leaf).Role == Coordinator {
+		err = writePair(filepath.Join(dir, renewerFile), a.renewer)
+	}
+	return errors.Join(err, writePair(filepath.Join(dir, keyFile), pair),
+		write(filepath.Join(dir, rootFile), encode(certificateBlock, a.root.Leaf.Raw)), ring.SaveRevocations(dir))
+}
+
+// Revoke revokes all keys with the names in the authority's folder. A cluster refuses them once
+// it has been given the Revocations of the authority's Ring. Revoking again changes nothing.
+func (a *Authority) Revoke(names ...string) error {
+	all, err := a.List()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(all, func(k Issued) bool { return k.Name == name }) {
+			return fmt.Errorf("there is no key %.40q: `coordinator keys list` shows the keys", name)
+		}
+	}
+	now := time.Now()
+	list := &x509.RevocationList{Number: big.NewInt(now.UnixNano()), ThisUpdate: now, NextUpdate: a.root.Leaf.NotAfter}
+	for _, k := range all {
+		if !k.Revoked && slices.Contains(names, k.Name) {
+			list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: k.serial, RevocationTime: now})
+		}
+	}
+	ring, err := a.Ring()
+	if err != nil || len(list.RevokedCertificateEntries) == 0 {
+		return err
+	}
+	der, err := x509.CreateRevocationList(rand.Reader, list, a.root.Leaf, a.root.PrivateKey.(crypto.Signer))
+	if err == nil {
+		err = ring.Revoke(der)
+	}
+	return errors.Join(err, ring.SaveRevocations(a.dir))
+}
+
+// Ring returns an admin's key that exists only in memory.
+func (a *Authority) Ring() (*Ring, error) {
+	pair, err := newPair(template(Identity{Admin, "authority"}, backdate), a.root)
+	if err != nil {
+		return nil, err
+	}
+	r := newRing("", a.root.Leaf, pair)
+	return r, r.LoadRevocations(a.dir)
+}

@@ -1,0 +1,164 @@
+package keys
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/rogpeppe/go-internal/robustio"
+
+	"convoy/internal/platform"
+)
+
+// The files of the folders. A key's name has no dot, so its folder cannot collide with them.
+const (
+	authorityFile = "authority.pem" // its private key and certificate; only in the authority's folder
+	issuedFolder  = "issued.d"      // the certificates that it has signed; only there too
+	rootFile      = "authority.crt"
+	keyFile       = "key.pem"     // a private key and its chain
+	renewerFile   = "renewer.pem" // only for coordinators
+
+	// RevokedFile is the file of SaveRevocations.
+	RevokedFile = "revoked.pem"
+)
+
+const (
+	maxFile = 4 << 20 // bytes
+	// backdate lets machines accept a new certificate although their clocks are behind.
+	backdate = 24 * time.Hour
+)
+
+// read returns the content of a small regular file.
+func read(path string) ([]byte, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() || info.Size() > maxFile {
+		return nil, fmt.Errorf("%s is not a file of at most %d MiB", path, maxFile>>20)
+	}
+	text, err := os.ReadFile(path)
+	return bytes.TrimPrefix(text, []byte("\ufeff")), err
+}
+
+// write replaces a file as a whole. Only this user can read it.
+func write(path string, content []byte) error {
+	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = robustio.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return platform.SyncFolder(filepath.Dir(path))
+}
+
+// The kinds of PEM blocks.
+const certificateBlock, listBlock = "CERTIFICATE", "X509 CRL"
+
+func encode(kind string, blocks ...[]byte) (text []byte) {
+	for _, b := range blocks {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: b})...)
+	}
+	return text
+}
+
+// decode returns all blocks of a text. pem.Decode passes over damaged ones, so they are counted.
+func decode(text []byte) (blocks [][]byte, err error) {
+	for b, rest := pem.Decode(text); b != nil; b, rest = pem.Decode(rest) {
+		blocks = append(blocks, b.Bytes)
+	}
+	if 4*len(blocks) != bytes.Count(text, []byte("-----")) || len(blocks) == 0 && len(bytes.TrimSpace(text)) > 0 {
+		return nil, errors.New("its PEM text is damaged")
+	}
+	return blocks, nil
+}
+
+func parseChain(chain [][]byte) ([]*x509.Certificate, error) {
+	if len(chain) == 0 {
+		return nil, errors.New("there is no certificate")
+	}
+	return x509.ParseCertificates(bytes.Join(chain, nil))
+}
+
+func readCertificate(path string) (*x509.Certificate, error) {
+	text, err := read(path)
+	if err != nil {
+		return nil, err
+	}
+	b, _ := pem.Decode(text)
+	if b == nil {
+		return nil, fmt.Errorf("%s has no certificate", path)
+	}
+	c, err := x509.ParseCertificate(b.Bytes)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return c, nil
+}
+
+func readPair(path string) (*tls.Certificate, error) {
+	text, err := read(path)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(text, text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return &pair, nil
+}
+
+func writePair(path string, pair *tls.Certificate) error {
+	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	if err != nil {
+		return err
+	}
+	return write(path, append(encode(certificateBlock, pair.Certificate...), encode("PRIVATE KEY", key)...))
+}
+
+// newPair makes a key and its certificate. Without a signer the key signs that itself.
+func newPair(template *x509.Certificate, signer *tls.Certificate) (*tls.Certificate, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader) // browsers do not take Ed25519
+	if err != nil {
+		return nil, err
+	}
+	if signer == nil {
+		signer = &tls.Certificate{Leaf: template, PrivateKey: key}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, signer.Leaf, key.Public(), signer.PrivateKey)
+	if err != nil {
+		return nil, err
+	}
+	leaf, err := x509.ParseCertificate(der)
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, err
+}
+
+// template describes a holder's certificate. Its host name is for programs that insist on one.
+func template(id Identity, valid time.Duration) *x509.Certificate {
+	now := time.Now()
+	return &x509.Certificate{
+		Subject:   pkix.Name{CommonName: id.Name, OrganizationalUnit: []string{string(id.Role)}},
+		DNSNames:  []string{string(id.Role) + ".convoy"},
+		NotBefore: now.Add(-backdate), NotAfter: now.Add(valid),
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
+	}
+}
+
+// lifetime is the valid of template.
+func lifetime(c *x509.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBefore) - backdate }

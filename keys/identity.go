@@ -1,0 +1,68 @@
+// Package keys says who is at the other end of a connection.
+//
+// A cluster has one Authority of its own, which signs a certificate for each coordinator, worker
+// and person. The certificate has a name and a role, but no address, so machines can move. A
+// process opens its folder as a Ring, and speaks TLS 1.3 with certificates on both sides.
+//
+// The authority can stay offline. Coordinators renew certificates with a second key, the
+// renewer. A renewal counts only together with the authority's original for the same name, role
+// and public key. So a stolen renewer creates no identity, and the revocation of an original
+// ends all its renewals.
+package keys
+
+import (
+	"crypto/x509"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Variable is the environment variable that names a key's folder.
+const Variable = "CONVOY_TLS"
+
+// Role says what a key may do. docs/security.md lists the calls of each.
+type Role string
+
+// The roles.
+const (
+	Coordinator Role = "coordinator"
+	Worker      Role = "worker"
+	User        Role = "user"
+	Admin       Role = "admin"
+)
+
+// Roles returns all roles.
+func Roles() []Role { return []Role{Coordinator, Worker, User, Admin} }
+
+// Identity is the holder of a key.
+type Identity struct {
+	Role Role
+	Name string
+}
+
+// String returns the role and the name, "" for nobody.
+func (id Identity) String() string { return strings.TrimSpace(string(id.Role) + " " + id.Name) }
+
+// Covers reports whether a worker with this key may call itself id: the key's name, or that
+// name with a hyphen and more. So many workers can share one key.
+func (id Identity) Covers(worker string) bool {
+	return worker == id.Name || strings.HasPrefix(worker, id.Name+"-")
+}
+
+var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,31}$`)
+
+// Check returns an error unless a key can be made for id.
+func (id Identity) Check() error {
+	if !slices.Contains(Roles(), id.Role) {
+		return fmt.Errorf("role %.40q: want coordinator, worker, user or admin", id.Role)
+	}
+	if !namePattern.MatchString(id.Name) {
+		return fmt.Errorf("name %.40q: want 1 to 32 lower-case letters, digits, - and _, with a letter or digit first", id.Name)
+	}
+	return nil
+}
+
+func identityOf(c *x509.Certificate) Identity {
+	return Identity{Role(strings.Join(c.Subject.OrganizationalUnit, " ")), c.Subject.CommonName}
+}

@@ -1,0 +1,129 @@
+package keys
+
+import (
+	"bytes"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Revoke adds lists of revoked keys, and ends the connections of those keys. A list counts
+// because the authority has signed it, whoever brings it. Lists only add up, so an old one never
+// brings a key back.
+func (r *Ring) Revoke(lists ...[]byte) (err error) {
+	var ended []*watch
+	r.mu.Lock()
+	for _, der := range lists {
+		if err = r.addList(der); err != nil {
+			break
+		}
+	}
+	for w := range r.watches {
+		if r.revoked[w.serial] {
+			ended = append(ended, w)
+			delete(r.watches, w)
+		}
+	}
+	r.mu.Unlock()
+	for _, w := range ended {
+		w.end()
+	}
+	return err
+}
+
+func (r *Ring) addList(der []byte) error {
+	i, known := slices.BinarySearchFunc(r.lists, der, bytes.Compare)
+	if known {
+		return nil
+	}
+	list, err := r.parseList(der)
+	if err != nil {
+		return err
+	}
+	r.lists = slices.Insert(r.lists, i, der)
+	for _, e := range list.RevokedCertificateEntries {
+		r.revoked[e.SerialNumber.String()] = true
+	}
+	return nil
+}
+
+// CheckRevocation returns the error that Revoke would.
+func (r *Ring) CheckRevocation(list []byte) error {
+	_, err := r.parseList(list)
+	return err
+}
+
+func (r *Ring) parseList(der []byte) (*x509.RevocationList, error) {
+	list, err := x509.ParseRevocationList(der)
+	if err != nil || list.CheckSignatureFrom(r.root) != nil {
+		return nil, errors.New("a list of revoked keys is not from this cluster's authority")
+	}
+	return list, nil
+}
+
+// Revocations returns all lists of revoked keys, in an order that depends only on them.
+func (r *Ring) Revocations() [][]byte {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.lists)
+}
+
+// SaveRevocations writes them into a folder.
+func (r *Ring) SaveRevocations(dir string) error {
+	return write(filepath.Join(dir, RevokedFile), encode(listBlock, r.Revocations()...))
+}
+
+// LoadRevocations adds those that a folder has, if any.
+func (r *Ring) LoadRevocations(dir string) error {
+	path := filepath.Join(dir, RevokedFile)
+	text, err := read(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	lists, err := decode(text)
+	if err == nil {
+		err = r.Revoke(lists...)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
+
+func (r *Ring) isRevoked(first *x509.Certificate) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.revoked[first.SerialNumber.String()]
+}
+
+type watch struct {
+	serial string
+	end    func()
+}
+
+// Watch calls end once when a chain that Check accepted is revoked or expires, unless stop is
+// called first. end must not block.
+func (r *Ring) Watch(chain []*x509.Certificate, end func()) (stop func()) {
+	w := &watch{original(chain).SerialNumber.String(), sync.OnceFunc(end)}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	left := time.Until(chain[0].NotAfter)
+	if r.revoked[w.serial] { // since Check
+		left = 0
+	}
+	timer := time.AfterFunc(left, w.end)
+	r.watches[w] = true
+	return func() {
+		timer.Stop()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.watches, w)
+	}
+}
