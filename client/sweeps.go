@@ -25,7 +25,11 @@ type SweepSubmission struct {
 }
 
 // SubmitSweep uploads what the trials need, and submits all of them or none.
-func (c *Client) SubmitSweep(ctx context.Context, s SweepSubmission) (r *api.SweepRecord, err error) {
+func (c *Client) SubmitSweep(ctx context.Context, s SweepSubmission) (*api.SweepRecord, error) {
+	return reuploading(func() (*api.SweepRecord, error) { return c.submitSweep(ctx, s) })
+}
+
+func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.SweepRecord, err error) {
 	request := &api.SubmitSweepRequest{RequestId: s.RequestID, Owner: s.Owner, Plan: PlanOf(s.Sweep), Manifests: [][]byte{nil}}
 	limit := c.timeout + time.Duration(len(s.Sweep.Trials))*trialLimit
 	sent := map[*data.Set]uint32{nil: 0} // a data set's index into Manifests

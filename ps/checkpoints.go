@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -20,6 +21,7 @@ import (
 	"convoy/internal/disk"
 	"convoy/internal/metrics"
 	"convoy/internal/rundir"
+	"convoy/optim"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )
@@ -33,12 +35,14 @@ type checkpoints struct {
 	journal *journal
 	folders *folders
 	damaged func(job string) // told of a file that has to be repaired
+	waits   bool             // a write waits for room on the disk, instead of failing
 	metrics *metrics.Replica
 	log     *zap.Logger
 
 	fetching sync.Mutex // held during a fetch: the copy's temporary name is the same for all
 	full     error      // why the last fetch found no room; fetching guards it
 	fullAt   time.Time
+	writing  atomic.Int64 // bytes of the files that are being written
 }
 
 // fullPause is how long no fetch begins after one has filled the disk.
@@ -71,6 +75,33 @@ func (c *checkpoints) find(job string, record *api.CheckpointRecord) (path strin
 
 func (c *checkpoints) path(job string, step uint64) string {
 	return rundir.CheckpointAt(rundir.Job(c.dir, job), int(step))
+}
+
+// write writes a job's checkpoint once the disk has room for it. A failed write would stop
+// all coordinators alike, and then no user could delete anything.
+func (c *checkpoints) write(ctx context.Context, job string, s *optim.State, meta checkpoint.Meta) (sha digest.Sum, err error) {
+	size := 4 * int64(len(s.Params)) * int64(1+len(s.Slots))
+	for told := false; ; told = true {
+		full := disk.Room(c.dir, c.writing.Add(size))
+		if full == nil || !c.waits {
+			break
+		}
+		c.writing.Add(-size)
+		if !told {
+			c.journal.write(job, fmt.Sprintf("the checkpoint at step %d waits: %v", meta.Step, full))
+		}
+		select {
+		case <-ctx.Done():
+			return sha, ctx.Err()
+		case <-time.After(completeEvery):
+		}
+	}
+	defer c.writing.Add(-size)
+	err = c.folders.write(job, func() (err error) {
+		sha, err = checkpoint.Write(c.path(job, uint64(meta.Step)), s, meta)
+		return err
+	})
+	return sha, err
 }
 
 // fetch gets a recorded checkpoint of a job from another replica, unless it is here.

@@ -2,6 +2,7 @@ package ps
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -315,7 +316,10 @@ func (s *jobShell) writeCheckpoints() {
 			now := w.State.State()
 			meta := checkpoint.Meta{Recipe: s.job.Recipe, Step: w.Step, Chain: w.Chain, Digest: now.Digest()}
 			begun := time.Now()
-			sha, err := checkpoint.Write(rundir.CheckpointAt(s.dir, w.Step), now, meta)
+			sha, err := s.checkpoints.write(s.ctx, s.id(), now, meta)
+			if errors.Is(err, errDeleted) || errors.Is(err, context.Canceled) {
+				return
+			}
 			if err != nil {
 				s.failed(fmt.Errorf("job %s: %w; free or repair the disk, and start this coordinator again", s.id(), err))
 				return

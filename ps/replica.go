@@ -156,7 +156,7 @@ func (r *Replica) assemble() {
 	r.journal = &journal{dir: cfg.Dir, replica: cfg.ID, later: r.ledgers.later, deleted: r.control.Deleted, log: cfg.Log}
 	r.checkpoints = &checkpoints{
 		dir: cfg.Dir, control: r.control, members: r.members, journal: r.journal, metrics: cfg.Metrics, log: cfg.Log,
-		folders: r.folders, damaged: r.unchecked.damaged,
+		folders: r.folders, damaged: r.unchecked.damaged, waits: !cfg.OneJob,
 	}
 	r.completeness = &completeness{
 		node: r.node, control: r.control, ledgers: r.ledgers, checkpoints: r.checkpoints, unchecked: &r.unchecked,

@@ -33,9 +33,6 @@ type clusterStatus struct {
 	activity atomic.Pointer[activity] // as the loop published it last
 }
 
-// Control returns a copy of what the log amounts to.
-func (s *clusterStatus) Control() *api.Control { return s.control.State() }
-
 // Jobs returns the records of all jobs in the order of their submission.
 func (s *clusterStatus) Jobs() []*api.JobRecord { return s.control.Jobs() }
 
