@@ -36,6 +36,8 @@ func find(name string, search func(Query) ([]*api.JobStatus, int, error)) (strin
 			return "", err
 		case len(fits) == 1:
 			return fits[0].GetJob(), nil
+		case len(fits) > 1 && fits[0].GetSweep() == name:
+			return "", &Error{codes.NotFound, fmt.Sprintf("%s is a sweep: name one of its trials, such as %s, or use `coordinator job sweep`", name, fits[0].GetJob())}
 		case len(fits) > 1:
 			return "", &Error{codes.NotFound, fmt.Sprintf("%q matches %d jobs: %s: type more of the id", name, total, newest(fits, total))}
 		}

@@ -233,6 +233,9 @@ func turning(r *api.JobRecord) string {
 	case api.Phase_PHASE_PAUSED:
 		return fmt.Sprintf("paused after %d committed steps", r.Committed)
 	case api.Phase_PHASE_QUEUED:
+		if control.Held(r) {
+			return fmt.Sprintf("waiting for its sweep after %d committed steps", r.Committed)
+		}
 		if r.RestStep > 0 {
 			return fmt.Sprintf("back in the queue after %d committed steps", r.Committed)
 		}

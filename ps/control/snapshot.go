@@ -34,8 +34,8 @@ func (c *FSM) Restore(from io.ReadCloser) error {
 		if j.Number == 0 { // an earlier release keeps these only as unknown fields of the submission
 			j.Tags, j.Notes = j.Submit.Tags, j.Submit.Notes
 		}
-		// Snapshots of version 1 have neither field.
-		j.Number, j.Active = max(j.Number, last+1), j.Active || j.Phase.Running()
+		// Snapshots of version 1 have neither field, or an earlier release has kept old values.
+		j.Number, j.Active = max(j.Number, last+1), j.Active && restored.Version > 1 || j.Phase.Running()
 		last = j.Number
 		jobs.index(j)
 	}

@@ -387,6 +387,8 @@ func (l *leader) waiting() string {
 		return "asking the other coordinators what they hold"
 	case l.resting():
 		return l.log.waitingToRest(l.m.keeper, l.m.record)
+	case !l.m.goesOn() && l.m.out.Now-l.movedAt >= long:
+		return "waiting for a majority of the coordinators to write the last checkpoint"
 	case l.schedule.plan.waiting != "" && l.m.out.Now-l.schedule.plan.lacking >= long: // workers fall silent for a moment on busy machines
 		return l.schedule.plan.waiting
 	case l.ready == nil:
