@@ -19,7 +19,6 @@ import (
 
 	"convoy/api"
 	"convoy/keys"
-	"convoy/ps/control"
 )
 
 // callerKey has the role and name of a forwarded call's caller. Only coordinators are believed.
@@ -105,7 +104,9 @@ func (s *Server) checkRequest(ctx context.Context, method string, req any) error
 		return status.Errorf(codes.NotFound, "there is no sweep %.80q: `job sweep list` shows the sweeps", req.Sweep)
 	case *api.FetchManifestRequest:
 		set := hex.EncodeToString(req.Digest)
-		if slices.ContainsFunc(log.Jobs(), func(r *api.JobRecord) bool { return r.Submit.Owner == who.Name && control.Uses(r, set) }) {
+		if slices.ContainsFunc(log.Jobs(), func(r *api.JobRecord) bool {
+			return r.Submit.Owner == who.Name && (r.DataSet == set || r.StartSet == set)
+		}) {
 			return nil
 		}
 	case interface{ GetJob() string }:
@@ -126,7 +127,7 @@ func mayManage(ctx context.Context, what, owner string) error {
 // logChange writes down what a person did, or tried to do.
 func (s *Server) logChange(ctx context.Context, method string, req, reply any, err error) {
 	who := caller(ctx)
-	if dry, is := req.(interface{ GetDryRun() bool }); is && dry.GetDryRun() || !permits[method].logged || who.Role == "" {
+	if dry, is := req.(interface{ GetDryRun() bool }); is && dry.GetDryRun() || !permits[method].logged || who.Role == "" || status.Code(err) == codes.NotFound {
 		return
 	}
 	var about string

@@ -47,12 +47,6 @@ func setsOf(s *api.JobSubmit) (set, start string) {
 	return r.Data.Manifest, r.Stored().Manifest
 }
 
-// Uses reports whether a job's recipe names a manifest, given in hex.
-func Uses(r *api.JobRecord, manifest string) bool {
-	set, start := setsOf(r.Submit)
-	return manifest == set || manifest == start
-}
-
 // setRecord returns a set's record to change.
 func (c *FSM) setRecord(name string) *api.DataRecord {
 	if c.state.Sets == nil {
