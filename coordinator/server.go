@@ -159,9 +159,10 @@ func (s *Server) openCarrier() error {
 	case s.cfg.InProcess:
 		s.carrier = bus.NewLocal()
 	default:
-		urls := s.cfg.NATS
+		dial := bus.Options{URLs: s.cfg.NATS, Name: s.cfg.Cluster + " replica " + s.cfg.ID, Keys: s.cfg.Keys, Log: s.log}
 		if s.cfg.Embedded != nil {
 			o := *s.cfg.Embedded
+			o.Keys = s.cfg.Keys
 			if o.Log == nil {
 				o.Log = s.log
 			}
@@ -170,9 +171,12 @@ func (s *Server) openCarrier() error {
 				return err
 			}
 			s.release = append(s.release, func() error { s.nats.Shutdown(); return nil })
-			urls = []string{s.nats.ClientURL()}
+			dial.URLs = []string{s.nats.ClientURL()}
+			if o.Keys != nil { // TLS within a process would protect nothing
+				dial.Pipe = s.nats.Pipe
+			}
 		}
-		carrier, err := bus.Dial(context.Background(), bus.Options{URLs: urls, Name: s.cfg.Cluster + " replica " + s.cfg.ID, Log: s.log})
+		carrier, err := bus.Dial(context.Background(), dial)
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ type Config struct {
 	Cluster string // its name
 	Dir     string // data folder, of this replica only: Raft log, ledgers, checkpoints
 	Carrier bus.Carrier
-	Raft    raftnode.Config
+	Raft    raftnode.Config // its Keys also secure the direct connections to workers
 	// Dial connects to another replica's gRPC API.
 	Dial func(address string) (grpc.ClientConnInterface, error)
 	// Initial returns state 0 of a recipe. It is a pure function.
@@ -110,7 +110,7 @@ func Open(cfg Config) (*Replica, error) {
 		cfg: cfg, loop: newLoop(), news: newNews(), identity: identityFile{dir: cfg.Dir, first: identity},
 		removed: make(chan struct{}), broken: make(chan error, 1),
 	}
-	r.mesh, err = mesh.Open(mesh.Options{Name: bus.ReplicaIn(cfg.Cluster, cfg.ID), Receive: r.receive, Log: cfg.Log})
+	r.mesh, err = mesh.Open(mesh.Options{Name: bus.ReplicaIn(cfg.Cluster, cfg.ID), Receive: r.receive, Keys: cfg.Raft.Keys, Log: cfg.Log})
 	if err != nil {
 		return nil, err
 	}

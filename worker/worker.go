@@ -31,6 +31,7 @@ import (
 	"convoy/internal/metrics"
 	"convoy/internal/state"
 	"convoy/kernels"
+	"convoy/keys"
 	"convoy/ps/wire"
 )
 
@@ -56,6 +57,7 @@ type Config struct {
 	// themselves. If it is empty, the leader adds them. Advertise is the host:port at which
 	// others reach it; empty: the listener's.
 	Listen, Advertise string
+	Keys              *keys.Ring // for direct connections; nil means no TLS
 	// Replicas returns connections to some or all replicas as they are known now;
 	// any that answers will do.
 	Replicas func() []grpc.ClientConnInterface
@@ -128,7 +130,7 @@ func New(cfg Config) (*Worker, error) {
 	w := &Worker{poolLock: newPoolLock(), counts: counts{metrics: cfg.Metrics}, cfg: cfg, inbox: make(chan func(), 1024), done: make(chan struct{}), started: time.Now()}
 	w.gate = &Gate{Cluster: cfg.Cluster, Self: cfg.ID, Incarnation: fmt.Sprintf("%016x-%s", w.started.UnixNano(), rand.Text())}
 	var err error
-	if w.mesh, err = mesh.Open(mesh.Options{Name: bus.WorkerIn(cfg.Cluster, cfg.ID), Listen: cfg.Listen, Receive: w.receive, Log: cfg.Log}); err != nil {
+	if w.mesh, err = mesh.Open(mesh.Options{Name: bus.WorkerIn(cfg.Cluster, cfg.ID), Listen: cfg.Listen, Receive: w.receive, Keys: cfg.Keys, Log: cfg.Log}); err != nil {
 		return nil, err
 	}
 	bus.Show(cfg.Carrier, &cfg.Metrics.Process, w.mesh)

@@ -124,14 +124,14 @@ func (f workerFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	carrier, err := bus.Dial(ctx, bus.Options{URLs: f.nats.List, Name: f.cluster + " worker " + f.id, Log: log})
+	carrier, err := bus.Dial(ctx, bus.Options{URLs: f.nats.List, Name: f.cluster + " worker " + f.id, Keys: ring, Worker: f.id, Log: log})
 	if err != nil {
 		return errors.Join(err, cl.Close())
 	}
 	count := metrics.NewWorker()
 	w, err := worker.New(worker.Config{
 		ID: f.id, Cluster: f.cluster, Threads: f.threads, Cache: f.cache, CacheBytes: f.cacheSize << 20, DataMemory: f.memory << 20,
-		Listen: f.peerAddress(carrier.LocalHost()), Advertise: f.peerAdvertise,
+		Listen: f.peerAddress(carrier.LocalHost()), Advertise: f.peerAdvertise, Keys: ring,
 		Carrier: carrier, Replicas: cl.Connections, Metrics: count, Log: log,
 	})
 	if err == nil {

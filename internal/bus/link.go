@@ -16,11 +16,14 @@ import (
 // link is one connection and the goroutine that writes to it. A write to a
 // socket blocks if the server has stopped reading, and Publish must not block.
 type link struct {
+	opts    Options
 	conn    *nats.Conn
 	up      atomic.Bool // conn's own IsConnected blocks during an attempt to connect
 	dialer  net.Dialer
 	socket  atomic.Pointer[socket] // the newest; nil before the first
 	refusal atomic.Pointer[error]  // why the last attempt to reconnect failed
+	denial  atomic.Pointer[error]  // the last failure that keys have caused
+	denials *seldom
 	queue   chan outgoing
 	quit    chan struct{} // closed to stop the goroutine
 	done    chan struct{} // closed by the goroutine when it ends
@@ -36,6 +39,7 @@ type outgoing struct {
 // after the first connection is established.
 func (n *NATS) newLink(kind string, first chan<- struct{}) (*link, error) {
 	l := &link{
+		opts: n.opts, denials: &n.denials,
 		queue: make(chan outgoing, sendQueue),
 		quit:  make(chan struct{}),
 		done:  make(chan struct{}),
@@ -47,6 +51,9 @@ func (n *NATS) newLink(kind string, first chan<- struct{}) (*link, error) {
 	o := nats.GetDefaultOptions()
 	o.Servers = n.opts.URLs
 	o.Name = n.opts.Name + " " + kind
+	if n.opts.Keys != nil {
+		o.User = n.opts.Worker
+	}
 	o.NoEcho = kind == bulkLink // the sender of floats has them already
 	o.RetryOnFailedConnect = true
 	o.MaxReconnect = -1
@@ -189,6 +196,9 @@ func (n *NATS) Subscribe(subject string, f func(Message)) (func(), error) {
 	if err := checkSubject(subject, true); err != nil {
 		return nil, err
 	}
+	if n.opts.Keys != nil {
+		subject += anySender
+	}
 	s, err := n.subscribe(subject, f)
 	if err != nil {
 		return nil, err
@@ -222,7 +232,7 @@ func (n *NATS) subscribe(subject string, f func(Message)) (*natsSub, error) {
 
 func (n *NATS) listen(l *link, subject string, s *natsSub, f func(Message), messages, bytes int) (*nats.Subscription, error) {
 	sub, err := l.conn.Subscribe(subject, func(raw *nats.Msg) {
-		m, err := Decode(raw.Data)
+		m, err := n.decode(l, raw)
 		if err != nil {
 			n.malformed.Add(1)
 			if events, now := n.badFrame.pass(); now {
@@ -245,6 +255,23 @@ func (n *NATS) listen(l *link, subject string, s *natsSub, f func(Message), mess
 		return nil, fmt.Errorf("subscribe to %s: %w", subject, err)
 	}
 	return sub, nil
+}
+
+// decode also checks the sender, if the cluster has keys.
+func (n *NATS) decode(l *link, raw *nats.Msg) (Message, error) {
+	m, err := Decode(raw.Data)
+	if err != nil || n.opts.Keys == nil {
+		return m, err
+	}
+	subject := raw.Subject
+	if l == n.bulk {
+		subject, _ = cutLast(subject)
+	}
+	if err := m.checkSender(subject); err != nil {
+		m.Buffer.Release()
+		return Message{}, err
+	}
+	return m, nil
 }
 
 func (n *NATS) unsubscribe(s *natsSub) {

@@ -13,6 +13,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"go.uber.org/zap"
+
+	"convoy/keys"
 )
 
 const (
@@ -55,6 +57,13 @@ type Options struct {
 	Timeout time.Duration // limit for the first connection; 0 means 10 s
 	Log     *zap.Logger   // nil means no log
 	OnEvent func(Event)   // calls do not overlap; it must not block; may be nil
+
+	// Keys, if not nil, demands TLS and a coordinator's key of the server, and binds each message
+	// to its sender. With a worker's key, Worker is its ID.
+	Keys   *keys.Ring
+	Worker string
+	// Pipe, if not nil, connects to a server in this process, in place of TCP and TLS.
+	Pipe func() (net.Conn, error)
 }
 
 // EventKind is the kind of an Event.
@@ -97,7 +106,7 @@ type NATS struct {
 
 	published, received, lost, dropped, malformed atomic.Uint64
 	sentBytes, receivedBytes                      atomic.Uint64
-	badFrame, badSend                             seldom
+	badFrame, badSend, denials                    seldom
 }
 
 var _ Carrier = (*NATS)(nil)
@@ -138,7 +147,7 @@ func Dial(ctx context.Context, o Options) (*NATS, error) {
 		case <-ctx.Done():
 			err = ctx.Err()
 		case <-timer.C:
-			err = fmt.Errorf("no connection within %v (%s): start nats-server there or give another address", o.Timeout, Redact(n.lastError().Error()))
+			err = n.unreached()
 		}
 		if err != nil {
 			break
@@ -179,6 +188,9 @@ func (n *NATS) Publish(subject string, m Message) error {
 	}
 	if err := m.Check(); err != nil {
 		return err
+	}
+	if n.opts.Keys != nil {
+		subject += sentBy(n.opts.Keys.Self().Role, m.From)
 	}
 	l := n.control
 	if m.Bulk() {
@@ -294,7 +306,7 @@ func (n *NATS) failed(_ *nats.Conn, sub *nats.Subscription, err error) {
 	}
 	n.eventMu.Lock()
 	defer n.eventMu.Unlock()
-	subject := strings.TrimSuffix(sub.Subject, bulkSuffix)
+	subject := strings.TrimSuffix(strings.TrimSuffix(sub.Subject, bulkSuffix), anySender)
 	n.opts.Log.Warn("a subscriber is too slow, messages were dropped", zap.String("subject", subject))
 	n.tell(Event{Kind: Slow, Subject: subject})
 }

@@ -34,9 +34,12 @@ type Refused struct {
 
 // Refuse returns m's description with the reason why it was rejected.
 func (m Message) Refuse(err error) Refused {
+	return Refused{Kind: m.kind(), From: m.From, Err: err}
+}
+
+func (m Message) kind() string {
 	head := m.ProtoReflect()
-	kind := head.WhichOneof(head.Descriptor().Oneofs().ByName("body"))
-	return Refused{Kind: string(kind.Name()), From: m.From, Err: err}
+	return string(head.WhichOneof(head.Descriptor().Oneofs().ByName("body")).Name())
 }
 
 // CheckCluster rejects a message from another cluster, which may have the same

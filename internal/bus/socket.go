@@ -10,7 +10,7 @@ import (
 // backlogPiece is the number of written bytes that count as progress.
 const backlogPiece = 128 << 10
 
-// socket is a TCP connection to a server. It records progress for the watchdog, and its
+// socket is a connection to a server. It records progress for the watchdog, and its
 // Write never blocks. nats.go holds its lock while it writes, and needs that
 // lock to read a pong. So a slow upload would otherwise stop the download too.
 type socket struct {
@@ -31,14 +31,32 @@ type socket struct {
 
 // Dial opens the link's next socket. nats.go calls it for each attempt to connect.
 func (l *link) Dial(network, address string) (net.Conn, error) {
+	if l.opts.Pipe != nil {
+		conn, err := l.opts.Pipe()
+		if err != nil {
+			return nil, err
+		}
+		return l.newSocket(conn, address), nil
+	}
 	conn, err := l.dialer.Dial(network, address)
 	if err != nil {
 		return nil, err
 	}
-	s := &socket{Conn: conn, server: conn.RemoteAddr().String()}
+	s := l.newSocket(conn, conn.RemoteAddr().String())
+	if l.opts.Keys == nil {
+		return s, nil
+	}
+	if conn, err = l.upgrade(s); err != nil {
+		s.abort()
+	}
+	return conn, err
+}
+
+func (l *link) newSocket(conn net.Conn, server string) *socket {
+	s := &socket{Conn: conn, server: server}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	l.socket.Store(s)
-	return s, nil
+	l.socket.Swap(s).abort()
+	return s
 }
 
 func (s *socket) Read(b []byte) (int, error) {

@@ -205,6 +205,9 @@ func (c *Cluster) AddWorker() (string, error) {
 		"--id", id, "--addr", strings.Join(replicas, ","), "--nats", nats,
 		"--threads", fmt.Sprint(c.o.Threads), "--cache", filepath.Join(c.o.Dir, id),
 	}
+	if c.network != nil {
+		flags = append(flags, "--insecure")
+	}
 	return id, c.run(id, c.o.Worker, append(flags, c.o.WorkerFlags...)...)
 }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"convoy/keys"
 )
 
 // addressBook finds members that are not where the log has them.
@@ -19,6 +21,7 @@ import (
 // cluster. Who votes does not change, and the first leader corrects the log.
 type addressBook struct {
 	self       Member
+	keys       *keys.Ring
 	configured map[string]Member // the other members, by id
 	cluster    func() string
 	identify   func(ctx context.Context, address string) (id, cluster string, err error) // nil: there are only the log's addresses
@@ -40,9 +43,9 @@ const (
 	lookGrace = 100 * time.Millisecond // for the other address, once one has answered
 )
 
-func newAddressBook(self Member, configured []Member, host Host) *addressBook {
-	b := &addressBook{self: self, configured: map[string]Member{}, found: map[string]found{}, cluster: host.Cluster, identify: host.Identify}
-	for _, m := range configured {
+func newAddressBook(self Member, cfg Config, host Host) *addressBook {
+	b := &addressBook{self: self, keys: cfg.Keys, configured: map[string]Member{}, found: map[string]found{}, cluster: host.Cluster, identify: host.Identify}
+	for _, m := range cfg.Members {
 		if m.ID != self.ID && m.Address != "" && m.RaftAddress != "" && host.Identify != nil {
 			b.configured[m.ID] = place(m)
 		}
@@ -86,7 +89,7 @@ func (b *addressBook) current(m Member) Member {
 func (b *addressBook) dial(to raft.ServerAddress, limit time.Duration) (net.Conn, error) {
 	at := memberOf(raft.Server{Address: to}).RaftAddress
 	if b.identify == nil {
-		return net.DialTimeout("tcp", at, limit)
+		return dialNode(context.Background(), b.keys, at, limit)
 	}
 	begun, m := time.Now(), b.loggedAt(to)
 	if places, sure := b.places(m); m.ID != "" && !sure {
@@ -98,7 +101,7 @@ func (b *addressBook) dial(to raft.ServerAddress, limit time.Duration) (net.Conn
 	} else if m.ID != b.self.ID && b.isAnother(m) {
 		return nil, fmt.Errorf("the coordinator at %s has another name or cluster than %s, which the cluster's log has there: stop the one that should not run", m.Address, m.ID)
 	}
-	conn, err := net.DialTimeout("tcp", at, limit-time.Since(begun))
+	conn, err := dialNode(context.Background(), b.keys, at, limit-time.Since(begun))
 	if err != nil {
 		return nil, err
 	}

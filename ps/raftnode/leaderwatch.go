@@ -2,8 +2,10 @@ package raftnode
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -51,11 +53,10 @@ func (n *Node) watchLeader(ctx context.Context, leader string, watches *sync.Wai
 
 // awaitEnd returns once the process that listens at an address has ended, or ctx ends.
 func (n *Node) awaitEnd(ctx context.Context, address string) {
-	dialer := net.Dialer{Timeout: time.Second}
 	for ctx.Err() == nil {
-		conn, err := dialer.DialContext(ctx, "tcp", address)
-		if err == nil {
-			untilClosed(ctx, conn)
+		conn, err := dialNode(ctx, n.cfg.Keys, address, time.Second)
+		if err == nil && !closedBefore(ctx, conn, replaceBy(conn, n.cfg.Keys)) {
+			continue
 		}
 		if err == nil || platform.Refused(err) { // refused: it ended before the call
 			return
@@ -67,12 +68,15 @@ func (n *Node) awaitEnd(ctx context.Context, address string) {
 	}
 }
 
-// untilClosed returns when the other side has closed the connection or ctx ends.
-func untilClosed(ctx context.Context, conn net.Conn) {
+// closedBefore waits until the other side closes the connection or ctx ends. It returns false
+// if the deadline comes first.
+func closedBefore(ctx context.Context, conn net.Conn, deadline time.Time) bool {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
-	_, _ = io.Copy(io.Discard, conn)
+	_ = conn.SetReadDeadline(deadline) // fails only if it is closed
+	_, err := io.Copy(io.Discard, conn)
 	_ = conn.Close()
+	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // standInTurn stands for election when it is this voter's turn and there is still no

@@ -24,6 +24,7 @@ import (
 
 	"convoy/internal/platform"
 	"convoy/internal/rundir"
+	"convoy/keys"
 )
 
 // Config says how a node takes part in its group.
@@ -40,6 +41,8 @@ type Config struct {
 	// Election is how long a follower waits for a leader before it stands for election.
 	// 0 means 500 ms, or 50 ms for a node without Listener.
 	Election time.Duration
+	// Keys, if not nil, turns TLS on and admits only coordinators.
+	Keys *keys.Ring
 }
 
 // Host is what a node needs of the process that it runs in.
@@ -108,7 +111,7 @@ func Open(cfg Config, host Host) (*Node, error) {
 		return nil, errors.Join(damaged(host.Dir, host.ID, err), store.Close())
 	}
 	n := &Node{cfg: cfg, host: host, store: store, snapshots: snapshots, restored: restored, opened: opened}
-	n.addresses = newAddressBook(n.Self(), cfg.Members, host)
+	n.addresses = newAddressBook(n.Self(), cfg, host)
 	transport := n.openTransport(logger)
 	if err := n.start(transport, snapshots, logger); err != nil {
 		return nil, errors.Join(fmt.Errorf("start Raft: %w", err), n.transport.Close(), store.Close())

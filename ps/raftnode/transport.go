@@ -21,7 +21,7 @@ func (n *Node) openTransport(logger *hcLog) raft.Transport {
 	}
 	incoming := &incoming{Listener: n.cfg.Listener, open: map[net.Conn]struct{}{}}
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:          stream{incoming, address(self), n.addresses},
+		Stream:          stream{guarded{incoming, n.cfg.Keys, logger}, address(self), n.addresses},
 		MaxPool:         keptConnections,
 		MaxRPCsInFlight: 1, // hashicorp/raft #612: a full pipeline can deadlock
 		Timeout:         2 * time.Second,

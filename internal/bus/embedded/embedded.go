@@ -9,17 +9,22 @@
 package embedded
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
 	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"go.uber.org/zap"
 
 	"convoy/internal/bus"
+	"convoy/keys"
 )
 
 const (
@@ -46,41 +51,89 @@ type Options struct {
 	ClusterName string      // the same on all servers of a NATS cluster; "" means no cluster
 	ClusterPort int         // port for other servers; 0 or -1 means any free port
 	Routes      []string    // nats://host:port of the other servers' cluster ports; may include this server's own
+	Keys        *keys.Ring  // a coordinator's; nil admits everybody, without TLS
 	Log         *zap.Logger // nil means no log
 }
 
 // Server is a running nats-server.
-type Server struct{ server *server.Server }
+type Server struct {
+	server   atomic.Pointer[server.Server]
+	guard    *guard // nil without keys
+	cancel   context.CancelFunc
+	watching sync.WaitGroup
+}
 
 // Start starts a server, which runs until Shutdown.
 func Start(o Options) (*Server, error) {
+	if o.Log == nil {
+		o.Log = zap.NewNop()
+	}
+	s := new(Server)
+	if err := s.start(&o); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	s.cancel = cancel
+	if o.Keys != nil {
+		s.watching.Go(func() { s.endStaleRoutes(ctx, o) })
+	}
+	return s, nil
+}
+
+// start starts a nats-server, and writes its ports into o.
+func (s *Server) start(o *Options) error {
 	opts, err := o.server()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	// If a port is taken, the server would only log it and continue without the
 	// port.
 	for _, port := range []int{opts.Port, opts.Cluster.Port} {
 		if err := free(opts.Host, port); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	s, err := server.NewServer(opts)
+	if o.Keys != nil {
+		s.guard = newGuard(o.Keys, opts)
+	}
+	next, err := server.NewServer(opts)
 	if err != nil {
-		return nil, fmt.Errorf("set up embedded NATS: %w", err)
+		return fmt.Errorf("set up embedded NATS: %w", err)
 	}
-	log := o.Log
-	if log == nil {
-		log = zap.NewNop()
+	if s.guard != nil {
+		s.guard.server = next
 	}
-	s.SetLoggerV2(&logger{log.Named("nats").WithOptions(zap.AddCallerSkip(1)).Sugar()}, false, false, false)
-	s.Start()
-	if !s.ReadyForConnections(startTimeout) {
-		s.Shutdown()
-		s.WaitForShutdown()
-		return nil, fmt.Errorf("embedded NATS does not listen on %s: is the port taken? choose another one", net.JoinHostPort(opts.Host, strconv.Itoa(opts.Port)))
+	s.server.Store(next)
+	next.SetLoggerV2(newLogger(o.Log), false, false, false)
+	next.Start()
+	if !next.ReadyForConnections(startTimeout) {
+		s.stop()
+		return fmt.Errorf("embedded NATS does not listen on %s: is the port taken? choose another one", net.JoinHostPort(opts.Host, strconv.Itoa(opts.Port)))
 	}
-	return &Server{server: s}, nil
+	o.Port, o.ClusterPort = opts.Port, opts.Cluster.Port
+	return nil
+}
+
+// endStaleRoutes restarts the server when the certificate of a route is revoked or expires,
+// because nats-server has no call that closes a route. Clients and the other routes reconnect.
+func (s *Server) endStaleRoutes(ctx context.Context, o Options) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.guard.stale:
+		}
+		o.Log.Info("restarting embedded NATS, because the certificate of a route is revoked or has expired")
+		s.stop()
+		for err := s.start(&o); err != nil; err = s.start(&o) {
+			o.Log.Error("restart embedded NATS", zap.Error(err))
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(startTimeout):
+			}
+		}
+	}
 }
 
 // server checks o and converts it to the options of nats-server.
@@ -146,12 +199,14 @@ func free(host string, port int) error {
 }
 
 // ClientURL returns the URL for clients that can reach Host.
-func (s *Server) ClientURL() string { return s.server.ClientURL() }
+func (s *Server) ClientURL() string {
+	return strings.Replace(s.server.Load().ClientURL(), "tls://", "nats://", 1) // a key turns TLS on, not the URL
+}
 
 // ClusterURL returns the URL that other servers use as a route, or "" without a
 // cluster.
 func (s *Server) ClusterURL() string {
-	if a := s.server.ClusterAddr(); a != nil {
+	if a := s.server.Load().ClusterAddr(); a != nil {
 		return "nats://" + a.String()
 	}
 	return ""
@@ -159,21 +214,22 @@ func (s *Server) ClusterURL() string {
 
 // Routes returns the number of connections to other servers. Two servers have
 // several.
-func (s *Server) Routes() int { return s.server.NumRoutes() }
+func (s *Server) Routes() int { return s.server.Load().NumRoutes() }
+
+// Pipe connects a client in this process. It needs no key, and may do everything.
+func (s *Server) Pipe() (net.Conn, error) { return s.server.Load().InProcessConn() }
 
 // Shutdown disconnects all clients and returns after the server has ended.
 func (s *Server) Shutdown() {
-	s.server.Shutdown()
-	s.server.WaitForShutdown()
+	s.cancel()
+	s.watching.Wait()
+	s.stop()
 }
 
-// logger forwards the server's warnings and errors to zap.
-type logger struct{ log *zap.SugaredLogger }
-
-func (l *logger) Noticef(string, ...any)        {}
-func (l *logger) Debugf(string, ...any)         {}
-func (l *logger) Tracef(string, ...any)         {}
-func (l *logger) Warnf(format string, v ...any) { l.log.Warn(bus.Redact(fmt.Sprintf(format, v...))) }
-
-func (l *logger) Errorf(format string, v ...any) { l.log.Error(bus.Redact(fmt.Sprintf(format, v...))) }
-func (l *logger) Fatalf(format string, v ...any) { l.Errorf(format, v...) } // do not end the process
+func (s *Server) stop() {
+	s.server.Load().Shutdown()
+	s.server.Load().WaitForShutdown()
+	if s.guard != nil {
+		s.guard.release()
+	}
+}

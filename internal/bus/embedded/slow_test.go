@@ -45,7 +45,7 @@ func throttled(t *testing.T, s *Server, d time.Duration) string {
 	}
 	t.Cleanup(func() { _ = l.Close() })
 	up, down := &cable{until: time.Now().Add(d)}, &cable{until: time.Now().Add(d)}
-	target := s.server.Addr().String()
+	target := s.server.Load().Addr().String()
 	go func() {
 		for {
 			near, err := l.Accept()

@@ -73,7 +73,7 @@ func (p *peer) serve(s socket) {
 	}
 	m.mu.Unlock()
 	level, err := zap.DebugLevel, context.Cause(ctx) // peers hang up after every job
-	if errors.Is(err, errSilent) || errors.Is(err, bus.ErrDamaged) {
+	if errors.Is(err, errSilent) || errors.Is(err, errForged) || errors.Is(err, bus.ErrDamaged) {
 		level = zap.WarnLevel
 	}
 	m.opts.Log.Log(level, "the connection to a peer has ended", zap.String("peer", p.Name), zap.Error(err))
@@ -144,6 +144,11 @@ func (c *conn) read(ctx context.Context) error {
 			}
 			return err
 		}
+		if c.forged(msg) {
+			msg.Buffer.Release()
+			m.malformed.Add(1)
+			return errForged
+		}
 		c.delivering.Store(true)
 		m.received.Add(1)
 		m.opts.Receive(msg)
@@ -199,7 +204,7 @@ func (c *conn) write(ctx context.Context) (err error) {
 	return err
 }
 
-// writeBatch writes frames with writev and releases them.
+// writeBatch writes frames and releases them.
 func (c *conn) writeBatch(batch []*outgoing) error {
 	m, start, size := c.peer.mesh, time.Now(), 0
 	parts := make(net.Buffers, 0, 4*len(batch))
@@ -207,7 +212,7 @@ func (c *conn) writeBatch(batch []*outgoing) error {
 		parts = append(append(parts, o.length[:]), o.Parts[:]...)
 		size += o.Len()
 	}
-	_, err := parts.WriteTo(c.tcp)
+	err := c.writeParts(parts)
 	for _, o := range batch {
 		o.Buffer.Release()
 	}

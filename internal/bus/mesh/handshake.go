@@ -3,6 +3,7 @@ package mesh
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"convoy/internal/bus"
 )
 
 // The handshake has three lines. The dialer greets. The listener greets once the dialer
@@ -35,7 +38,7 @@ func greeting(cluster, from, to string) string {
 	return fmt.Sprintf("%scluster %q from %q to %q\n", magic, cluster, from, to)
 }
 
-// socket is a TCP connection with its read buffer. Long reads bypass the buffer.
+// socket is a TCP or TLS connection with its read buffer. Long reads bypass the buffer.
 type socket struct {
 	tcp net.Conn
 	in  *bufio.Reader
@@ -58,12 +61,15 @@ func (s socket) expect(want string) error {
 
 // handshake runs one side's part. It closes tcp if that fails, takes too long or
 // outlasts ctx.
-func handshake(ctx context.Context, tcp net.Conn, part func(socket) error) (socket, error) {
+func (m *Mesh) handshake(ctx context.Context, tcp net.Conn, side bus.Side, part func(socket) error) (socket, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	s := socket{tcp, bufio.NewReaderSize(tcp, readAhead)}
+	s, err := m.newSocket(ctx, tcp, side)
+	if err != nil {
+		return socket{}, fmt.Errorf("handshake: %w", err)
+	}
 	stop := context.AfterFunc(ctx, s.close)
-	err := part(s)
+	err = part(s)
 	if !stop() {
 		err = ctx.Err()
 	}
@@ -96,7 +102,10 @@ func (p *peer) dial(last string) (socket, error) {
 	if err != nil {
 		return socket{}, err
 	}
-	return handshake(p.ctx, tcp, func(s socket) error {
+	return p.mesh.handshake(p.ctx, tcp, tls.Client, func(s socket) error {
+		if err := s.checkName(p.Name); err != nil {
+			return err
+		}
 		if err := s.say(p.ours); err != nil {
 			return err
 		}
@@ -132,14 +141,19 @@ func (m *Mesh) accept() {
 // admit serves a connection if it comes from a peer. ctx limits only the handshake.
 func (m *Mesh) admit(ctx context.Context, tcp net.Conn) {
 	var p *peer
-	s, err := handshake(ctx, tcp, func(s socket) error {
+	s, err := m.handshake(ctx, tcp, tls.Server, func(s socket) error {
 		line, err := s.in.ReadSlice('\n')
 		if err != nil {
 			return err
 		}
-		if p, err = m.await(ctx, string(line)); err != nil {
+		named, err := m.await(ctx, string(line))
+		if err != nil {
 			return err
 		}
+		if err := s.checkName(named.Name); err != nil {
+			return err
+		}
+		p = named
 		if err := s.say(p.ours); err != nil {
 			return err
 		}

@@ -3,8 +3,9 @@
 //
 // A process that does not listen dials. Of two that listen, the lower name dials. After
 // a handshake, both sides send each bus.Frame behind its length: 4 bytes, little-endian.
-// A length of 0 is a heartbeat. The handshake protects against mistakes, not attackers:
-// connections are neither authenticated nor encrypted.
+// A length of 0 is a heartbeat. Without keys, the handshake protects only against mistakes.
+// With keys, all of this runs inside TLS, and a peer can send only addends and parts, in a
+// name that its key allows.
 //
 // A connection neither loses nor reorders messages. If it breaks, the messages in transit
 // are lost without notice, and the queued ones wait for the next connection. Send says
@@ -25,6 +26,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"convoy/internal/bus"
+	"convoy/keys"
 )
 
 const (
@@ -54,6 +56,8 @@ type Options struct {
 	// connections overlap. If Receive blocks, the sender's messages wait.
 	Receive func(bus.Message)
 	Log     *zap.Logger // nil means no log
+	// Keys, if not nil, turns TLS on. All names must then be a bus.ReplicaIn or bus.WorkerIn.
+	Keys *keys.Ring
 }
 
 // Mesh has the connections of one process. It is safe for concurrent use.

@@ -30,6 +30,8 @@ import (
 	"convoy/internal/local/link"
 	"convoy/internal/metrics"
 	"convoy/internal/test/patience"
+	"convoy/internal/test/testkeys"
+	"convoy/keys"
 	"convoy/ps"
 	"convoy/ps/raftnode"
 	"convoy/worker"
@@ -41,6 +43,7 @@ type Config struct {
 	Workers     int
 	Beside      *Cluster // shares its name and its NATS server with this one, nothing else
 	Links       bool     // replicas reach NATS over links that CutNATS cuts
+	Keys        bool     // all processes have keys of Cluster.Authority under their names
 	Threads     int      // of each worker; 0 means 1
 	ChunkFloats int      // of a chunk on the wire; 0 means the default
 	DataMemory  int64    // bytes of shards that a worker holds, and keeps on disk; 0 means the default
@@ -60,10 +63,15 @@ type Cluster struct {
 	Replicas map[string]*Process
 	Workers  map[string]*Process
 	NATS     *embedded.Server
+	// Authority is nil without Config.Keys. Client has its key Admin.
+	Authority *testkeys.Authority
 
 	cfg      Config
 	log      *zap.Logger
 	natsPort int
+	natsKey  *keys.Ring
+	clients  []*client.Client
+	keepers  []*Process                 // see keep
 	links    map[string]*link.Proxy     // of replicas to NATS, where Config.Links is set
 	joined   map[string]raftnode.Member // replicas added to the running cluster
 	started  int                        // workers, for their names
@@ -91,12 +99,16 @@ func Start(t testing.TB, cfg Config) *Cluster {
 	if os.Getenv("CLUSTERTEST_LOG") != "" {
 		c.log = zaptest.NewLogger(t)
 	}
+	if cfg.Keys {
+		c.Authority = testkeys.New(t)
+	}
 	t.Cleanup(c.stop)
 	if cfg.Replicas == 1 {
 		c.startAlone()
 	} else {
 		c.startReplicas()
 	}
+	c.Client = c.Dial(c.Authority.Key(keys.Admin, Admin))
 	for range cfg.Workers {
 		c.AddWorker()
 	}
@@ -107,18 +119,17 @@ func Start(t testing.TB, cfg Config) *Cluster {
 func (c *Cluster) startAlone() {
 	server, err := coordinator.Open(coordinator.Config{
 		InProcess: true, ID: "r1", Cluster: Name, Dir: filepath.Join(c.Dir, "r1"), Log: c.log, ChunkFloats: c.cfg.ChunkFloats,
+		Keys: c.Authority.Key(keys.Coordinator, "r1"),
 	})
 	c.Must(err, "open the coordinator")
 	c.Replicas["r1"] = run(server.Run)
 	c.Replicas["r1"].server = server
-	c.Client, err = client.Dial(server.Addr(), client.Options{Dialer: server.Dial})
-	c.Must(err, "dial")
 }
 
 func (c *Cluster) startReplicas() {
+	c.natsKey = c.Authority.Key(keys.Coordinator, "nats")
 	c.startNATS()
 	listeners := map[string][2]net.Listener{}
-	var addresses []string
 	for i := range c.cfg.Replicas {
 		id := fmt.Sprintf("r%d", i+1)
 		apiListener, raftListener := c.Listen("127.0.0.1:0"), c.Listen("127.0.0.1:0")
@@ -126,14 +137,13 @@ func (c *Cluster) startReplicas() {
 		c.Members = append(c.Members, raftnode.Member{
 			ID: id, Address: apiListener.Addr().String(), RaftAddress: raftListener.Addr().String(),
 		})
-		addresses = append(addresses, apiListener.Addr().String())
 	}
 	for _, p := range c.Members {
 		c.StartReplica(coordinator.Config{ID: p.ID, Members: c.Members}, listeners[p.ID][0], listeners[p.ID][1])
 	}
-	var err error
-	c.Client, err = client.Dial(strings.Join(addresses, ","), client.Options{Timeout: patience.Limit})
-	c.Must(err, "dial")
+	if c.cfg.Keys {
+		c.keep(c.natsKey)
+	}
 }
 
 // StartReplica starts a replica on its listeners, in the folder of its name.
@@ -142,7 +152,7 @@ func (c *Cluster) StartReplica(cfg coordinator.Config, apiListener, raftListener
 	cfg.Cluster, cfg.Dir = Name, filepath.Join(c.Dir, cfg.ID)
 	cfg.Listener, cfg.RaftListener = apiListener, raftListener
 	cfg.NATS, cfg.Log, cfg.ChunkFloats = []string{c.natsFor(cfg.ID)}, c.log, c.cfg.ChunkFloats
-	cfg.Metrics = metrics.NewReplica()
+	cfg.Metrics, cfg.Keys = metrics.NewReplica(), c.Authority.Key(keys.Coordinator, cfg.ID)
 	server, err := coordinator.Open(cfg)
 	c.Must(err, "open replica %s", cfg.ID)
 	c.Replicas[cfg.ID] = run(server.Run)
@@ -155,7 +165,7 @@ func (c *Cluster) startNATS() {
 		return
 	}
 	var err error
-	c.NATS, err = embedded.Start(embedded.Options{Port: c.natsPort})
+	c.NATS, err = embedded.Start(embedded.Options{Port: c.natsPort, Keys: c.natsKey})
 	c.Must(err, "start NATS")
 	_, port, err := net.SplitHostPort(trimScheme(c.NATS.ClientURL()))
 	c.Must(err, "NATS address")
@@ -190,12 +200,16 @@ func (c *Cluster) AddWorkerWith(change func(*worker.Config)) string {
 		Cache: filepath.Join(c.Dir, id), DataMemory: c.cfg.DataMemory, CacheBytes: c.cfg.DataMemory, Replicas: c.Client.Connections,
 		Metrics: metrics.NewWorker(),
 	}
+	if c.cfg.Keys {
+		cfg.Keys = c.Authority.Key(keys.Worker, id)
+		cfg.Replicas = c.keep(cfg.Keys).Connections
+	}
 	var own bus.Carrier
 	if c.cfg.Replicas == 1 {
 		cfg.Carrier = c.Replicas["r1"].server.Carrier()
 	} else {
 		var err error
-		own, err = bus.Dial(context.Background(), bus.Options{URLs: []string{c.NATS.ClientURL()}, Name: id, Log: c.log})
+		own, err = bus.Dial(context.Background(), bus.Options{URLs: []string{c.NATS.ClientURL()}, Name: id, Keys: cfg.Keys, Worker: id, Log: c.log})
 		c.Must(err, "dial NATS")
 		cfg.Carrier, cfg.Listen = own, "127.0.0.1:0"
 	}
@@ -431,13 +445,16 @@ func (c *Cluster) stop() {
 	for _, p := range c.Workers {
 		p.stop(nil)
 	}
+	for _, p := range c.keepers {
+		p.stop(nil)
+	}
 	var all sync.WaitGroup
 	for _, p := range c.Replicas {
 		all.Go(func() { p.stop(ps.ErrKilled) })
 	}
 	all.Wait()
-	if c.Client != nil {
-		if err := c.Client.Close(); err != nil {
+	for _, cl := range c.clients {
+		if err := cl.Close(); err != nil {
 			c.T.Errorf("close the client: %v", err)
 		}
 	}

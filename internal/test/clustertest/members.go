@@ -10,12 +10,12 @@ import (
 	"strings"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"convoy/api"
 	"convoy/coordinator"
 	"convoy/internal/local/link"
 	"convoy/internal/test/patience"
+	"convoy/keys"
 	"convoy/ps"
 	"convoy/ps/raftnode"
 )
@@ -81,7 +81,7 @@ func (c *Cluster) Recover(keep bool) string {
 // SeenBy is the cluster as one replica sees it.
 func (c *Cluster) SeenBy(ctx context.Context, id string) (*api.ClusterStatus, error) {
 	i := slices.IndexFunc(c.Members, func(p raftnode.Member) bool { return p.ID == id })
-	conn, err := grpc.NewClient(c.Members[i].Address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient(c.Members[i].Address, grpc.WithTransportCredentials(c.Authority.Key(keys.Admin, Admin).Credentials(nil)))
 	if err != nil {
 		return nil, err
 	}

@@ -27,10 +27,10 @@ func TestOneJobOneHash(t *testing.T) {
 	want := run(t, clustertest.Config{Replicas: 1, Workers: 1, Threads: 1})
 	for _, cfg := range []clustertest.Config{
 		{Replicas: 1, Workers: 1, Threads: 2},
-		{Replicas: 1, Workers: 3, Threads: 1},
+		{Replicas: 1, Workers: 3, Threads: 1, Keys: true},
 		{Replicas: 1, Workers: 5, Threads: 2},
 		{Replicas: 3, Workers: 1, Threads: 2},
-		{Replicas: 3, Workers: 2, Threads: 1},
+		{Replicas: 3, Workers: 2, Threads: 1, Keys: true},
 		{Replicas: 3, Workers: 5, Threads: 2},
 	} {
 		t.Run(fmt.Sprintf("%d replicas %d workers %d threads", cfg.Replicas, cfg.Workers, cfg.Threads), func(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 const longEpochs = 300
 
 // TestWorkersAddWithOneHash: workers that add the sums reach the states of one process, also
-// after the loss of an owner and of the leader.
+// after the loss of an owner and of the leader. One of the clusters has keys.
 func TestWorkersAddWithOneHash(t *testing.T) {
 	skip.Under(t, skip.Race, "it is about bits")
 	t.Parallel()
@@ -26,7 +26,7 @@ func TestWorkersAddWithOneHash(t *testing.T) {
 		t.Run(wire, func(t *testing.T) {
 			t.Parallel()
 			file := clustertest.SpreadJob(longEpochs) + "wire: " + wire + "\n"
-			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 3})
+			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 3, Keys: wire == "bf16"})
 			id := c.Submit(clustertest.OnWorkers(3, file), clustertest.Small())
 			checkFactors(c, id)
 			waitSums(c, id, "added by 3 workers")

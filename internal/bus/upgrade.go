@@ -1,0 +1,86 @@
+package bus
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"go.uber.org/zap"
+
+	"convoy/keys"
+)
+
+// SkipTLSHandshake tells nats.go that Dial has done the handshake.
+func (l *link) SkipTLSHandshake() bool { return l.opts.Keys != nil }
+
+// upgrade reads the server's greeting, which NATS sends in plain text, and starts TLS. nats.go
+// could do that too, but would keep the connection after the server's key is revoked.
+func (l *link) upgrade(s *socket) (net.Conn, error) {
+	if err := s.SetReadDeadline(time.Now().Add(l.dialer.Timeout)); err != nil { // nats.go resets it
+		return nil, err
+	}
+	greeting, err := bufio.NewReader(s).ReadSlice('\n')
+	if err != nil {
+		return nil, fmt.Errorf("read the server's greeting: %w", err)
+	}
+	if !bytes.Contains(greeting, []byte(`"tls_required":true`)) {
+		return nil, l.deny(keys.ErrPlain)
+	}
+	conn, err := Secure(s.ctx, s, tls.Client, l.opts.Keys, keys.Coordinator)
+	if errors.As(err, new(net.Error)) || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
+		return nil, err
+	} else if err != nil {
+		return nil, l.deny(fmt.Errorf("check the server: %w", err))
+	}
+	context.AfterFunc(s.ctx, func() { _ = conn.Close() }) // releases the watch over the server's key
+	return upgraded{conn, io.MultiReader(bytes.NewReader(greeting), conn), l}, nil
+}
+
+// upgraded repeats the greeting for nats.go.
+type upgraded struct {
+	net.Conn
+	in   io.Reader
+	link *link
+}
+
+func (u upgraded) Read(b []byte) (int, error) {
+	n, err := u.in.Read(b)
+	if errors.Is(err, errKeyRefused) {
+		err = u.link.deny(err)
+	}
+	return n, err
+}
+
+// deny records and returns an error that keys have caused. nats.go would retry without a word.
+func (l *link) deny(err error) error {
+	l.denial.Store(&err)
+	if _, now := l.denials.pass(); now {
+		l.opts.Log.Warn("no connection to NATS", zap.Error(err))
+	}
+	return err
+}
+
+// unreached explains why Dial has no connection.
+func (n *NATS) unreached() error {
+	for _, l := range []*link{n.control, n.bulk} {
+		if err := l.denial.Load(); err != nil {
+			return *err
+		}
+	}
+	err := n.lastError()
+	if unknown, is := errors.AsType[*tls.CertificateVerificationError](err); is && slices.Contains(unknown.UnverifiedCertificates[0].DNSNames, "coordinator.convoy") {
+		return errors.New("the server needs a key: name this process's folder from `coordinator keys add` with --tls")
+	}
+	if n.opts.Keys != nil && errors.Is(err, nats.ErrAuthorization) {
+		return fmt.Errorf("the server does not let %v call itself %q: correct --id, and remove user and password from --nats", n.opts.Keys.Self(), n.opts.Worker)
+	}
+	return fmt.Errorf("no connection within %v (%s): start nats-server there or give another address", n.opts.Timeout, Redact(err.Error()))
+}
