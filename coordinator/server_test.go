@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/reflection/grpc_reflection_v1"
@@ -246,33 +245,4 @@ func TestPanicIsAnAnswer(t *testing.T) {
 	_, err = stream.Recv()
 	wantCode(t, err, codes.Internal)
 	wantError(t, err, "coordinator r1", "report")
-}
-
-func TestLogger(t *testing.T) {
-	for _, tt := range []struct {
-		format, level string
-		terminal      bool
-		want, wantNot string
-	}{
-		{"auto", "", false, `"msg":"hello"`, "whisper"},
-		{"", "info", true, "hello", "{"},
-		{"json", "debug", true, `"msg":"whisper"`, "\t"},
-		{"console", "warn", false, "beware", "hello"},
-	} {
-		var b strings.Builder
-		log, err := newLogger(zapcore.AddSync(&b), tt.terminal, tt.format, tt.level)
-		if err != nil {
-			t.Fatal(err)
-		}
-		log.Debug("whisper")
-		log.Info("hello")
-		log.Warn("beware")
-		if out := b.String(); !strings.Contains(out, tt.want) || strings.Contains(out, tt.wantNot) {
-			t.Errorf("%+v: %q", tt, out)
-		}
-	}
-	_, err := NewLogger("xml", "")
-	wantError(t, err, "xml", "console")
-	_, err = NewLogger("", "loud")
-	wantError(t, err, "loud", "debug")
 }

@@ -14,7 +14,6 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
-	"convoy/coordinator"
 	"convoy/internal/bus/embedded"
 	"convoy/keys"
 )
@@ -56,7 +55,7 @@ func (f natsFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	log, err := coordinator.NewLogger(f.logFormat, f.logLevel)
+	log, err := cli.NewLogger(f.logFormat, f.logLevel)
 	if err != nil {
 		return cli.Usage(err)
 	}

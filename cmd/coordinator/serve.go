@@ -145,7 +145,7 @@ func (f serveFlags) config() (coordinator.Config, error) {
 	if err != nil {
 		return cfg, err
 	}
-	cfg.Log, err = coordinator.NewLogger(f.logFormat, f.logLevel)
+	cfg.Log, err = cli.NewLogger(f.logFormat, f.logLevel)
 	return cfg, cli.Usage(err)
 }
 

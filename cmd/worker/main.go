@@ -21,7 +21,6 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
-	"convoy/coordinator"
 	"convoy/data"
 	"convoy/internal/bus"
 	"convoy/internal/failpoint"
@@ -112,7 +111,7 @@ func (f workerFlags) run(ctx context.Context) error {
 	if err := cli.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
 		return err
 	}
-	log, err := coordinator.NewLogger(f.logFormat, f.logLevel)
+	log, err := cli.NewLogger(f.logFormat, f.logLevel)
 	if err != nil {
 		return cli.Usage(err)
 	}
