@@ -2,103 +2,131 @@ package progress
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"math"
 	"os"
+	"runtime"
 	"strings"
+	"sync"
 	"time"
 
-	bubbles "charm.land/bubbles/v2/progress"
-	tea "charm.land/bubbletea/v2"
-	"charm.land/lipgloss/v2"
+	"golang.org/x/term"
 
 	"convoy/api"
 	"convoy/cmd/internal/text"
+	"convoy/data"
 )
 
 // live draws three lines on a terminal again and again. It reads no input and handles no
 // signals, so the terminal keeps its settings and an interrupt reaches the program.
 type live struct {
 	terminal *os.File
-	program  *tea.Program
-	ended    chan error
+	stop     context.CancelFunc
+	drawing  sync.WaitGroup
+	mu       sync.Mutex
+	view     view
 }
 
 func newLive(terminal *os.File) *live {
-	l := &live{
-		terminal: terminal,
-		program: tea.NewProgram(newView(time.Now),
-			tea.WithOutput(terminal), tea.WithInput(nil), tea.WithoutSignalHandler()),
-		ended: make(chan error, 1),
-	}
-	go func() {
-		_, err := l.program.Run()
-		l.ended <- err
-	}()
+	ctx, stop := context.WithCancel(context.Background())
+	l := &live{terminal: terminal, stop: stop}
+	l.view.colors = os.Getenv("NO_COLOR") == "" &&
+		(strings.Contains(os.Getenv("TERM"), "256color") || os.Getenv("COLORTERM") != "" || runtime.GOOS == "windows")
+	l.drawing.Go(func() {
+		for {
+			l.draw()
+			select {
+			case <-time.After(drawEvery):
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
 	return l
 }
 
 func (l *live) Show(s *api.JobStatus) error {
-	l.program.Send(s)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.view.see(time.Now(), s)
 	return nil
 }
 
-func (l *live) Close() error {
-	l.program.Quit()
-	if err := <-l.ended; err != nil && !errors.Is(err, context.Canceled) {
-		return fmt.Errorf("live view: %w: use --no-progress", err)
+func (l *live) draw() {
+	width, _, err := term.GetSize(int(l.terminal.Fd()))
+	if err != nil || width < 1 {
+		width = 80
 	}
+	l.mu.Lock()
+	change := l.view.redraw(width)
+	l.mu.Unlock()
+	_, _ = l.terminal.WriteString(change) // Close reports a terminal that is gone
+}
+
+func (l *live) Close() error {
+	l.stop()
+	l.drawing.Wait()
+	l.draw()
 	_, err := fmt.Fprintln(l.terminal) // a blank line before the result
 	return err
 }
 
-// view is bubbletea's model.
+// view turns statuses into text for a terminal.
 type view struct {
-	bar    bubbles.Model
-	now    func() time.Time
+	colors bool // whether it may use 256 of them
 	pace   Pace
 	status *api.JobStatus
+	shown  string
 }
 
-func newView(now func() time.Time) *view {
-	return &view{bar: bubbles.New(bubbles.WithDefaultBlend(), bubbles.WithFillCharacters('█', '░')), now: now}
+func (v *view) see(now time.Time, s *api.JobStatus) {
+	v.status = s
+	v.pace.See(now, s)
 }
 
-func (v *view) Init() tea.Cmd { return nil }
+// span is text with a style, which is a parameter of ECMA-48's "select graphic rendition".
+type span struct{ style, text string }
 
-func (v *view) Update(message tea.Msg) (tea.Model, tea.Cmd) {
-	switch m := message.(type) {
-	case tea.WindowSizeMsg:
-		v.bar.SetWidth(min(m.Width-2, 60))
-	case *api.JobStatus:
-		v.status = m
-		v.pace.See(v.now(), m)
+const plain, strong, faint = "0", "1", "2"
+
+// redraw returns what replaces the last drawing. It leaves the cursor under the lines, where
+// the terminal writes ^C. Lines are cut to the width, and wrapping is off for wide characters.
+func (v *view) redraw(width int) string {
+	const up, erase, wrapOff, wrapOn = "\x1b[A", "\x1b[K", "\x1b[?7l", "\x1b[?7h"
+	var frame string
+	for _, line := range v.lines(width) {
+		frame += erase
+		room := width
+		for _, s := range line {
+			letters := []rune(data.Printable(s.text))
+			letters = letters[:min(room, len(letters))]
+			room -= len(letters)
+			frame += "\x1b[" + s.style + "m" + string(letters) + "\x1b[m"
+		}
+		frame += "\n"
 	}
-	return v, nil
+	if frame == v.shown {
+		return ""
+	}
+	back := "\r" + strings.Repeat(up, strings.Count(v.shown, "\n"))
+	v.shown = frame
+	return back + wrapOff + frame + wrapOn
 }
 
-var (
-	strong = lipgloss.NewStyle().Bold(true)
-	faint  = lipgloss.NewStyle().Faint(true)
-)
-
-func (v *view) View() tea.View {
+func (v *view) lines(width int) [][]span {
 	s := v.status
 	if s == nil {
-		return below(faint.Render("starting"))
+		return [][]span{{{faint, "starting"}}}
 	}
-	head := []string{strong.Render(s.GetJob()), "epoch " + text.Of(s.GetEpoch(), s.GetEpochs()), "step " + text.Of(s.GetStep(), s.GetSteps())}
+	head := "  epoch " + text.Of(s.GetEpoch(), s.GetEpochs()) + "  step " + text.Of(s.GetStep(), s.GetSteps())
 	if s.GetPhase() != api.Phase_PHASE_RUNNING {
-		head = append(head, text.Phase(s.GetPhase()))
+		head += "  " + text.Phase(s.GetPhase())
 	}
 	if s.GetReason() != "" {
-		head = append(head, s.GetReason())
+		head += "  " + s.GetReason()
 	}
-	done := 0.0
-	if s.GetSteps() > 0 {
-		done = float64(s.GetStep()) / float64(s.GetSteps())
-	}
-	var facts []string
+	var facts []span
+	gap := ""
 	for _, f := range []struct{ name, value string }{
 		{"loss", text.Loss(s)},
 		{"test loss", text.TestLoss(s)},
@@ -108,17 +136,26 @@ func (v *view) View() tea.View {
 		{"left", leftText(v.pace.left(s))},
 	} {
 		if f.value != "" {
-			facts = append(facts, faint.Render(f.name)+" "+strong.Render(f.value))
+			facts = append(facts, span{faint, gap + f.name + " "}, span{strong, f.value})
+			gap = "  "
 		}
 	}
-	return below(strings.Join(head, "  "), v.bar.ViewAs(done), strings.Join(facts, "  "))
+	return [][]span{{{strong, s.GetJob()}, {plain, head}}, v.bar(min(width-2, 60)), facts}
 }
 
-// below puts the cursor under the lines, where the terminal writes ^C.
-func below(lines ...string) tea.View {
-	v := tea.NewView(strings.Join(lines, "\n") + "\n")
-	v.Cursor = tea.NewCursor(0, len(lines))
-	return v
+func (v *view) bar(width int) (bar []span) {
+	done := min(1, float64(v.status.GetStep())/float64(max(1, v.status.GetSteps())))
+	percent := fmt.Sprintf(" %3.0f%%", 100*done)
+	cells := max(0, width-len(percent))
+	blend := []string{"62", "63", "99", "135", "171", "207"} // from blue to pink
+	for i := range int(math.Round(done * float64(cells))) {
+		cell := span{plain, "█"}
+		if v.colors {
+			cell.style = "38;5;" + blend[i*len(blend)/cells]
+		}
+		bar = append(bar, cell)
+	}
+	return append(bar, span{faint, strings.Repeat("░", cells-len(bar))}, span{plain, percent})
 }
 
 func leftText(d time.Duration) string {

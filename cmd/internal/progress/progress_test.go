@@ -4,13 +4,11 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	tea "charm.land/bubbletea/v2"
-	"github.com/charmbracelet/x/ansi"
 
 	"convoy/api"
 )
@@ -106,20 +104,35 @@ func TestPatient(t *testing.T) {
 }
 
 func TestView(t *testing.T) {
-	start := time.Unix(1e9, 0)
-	now := start
-	v := newView(func() time.Time { return now })
-	v.Update(tea.WindowSizeMsg{Width: 50, Height: 24})
+	var v view
 	for _, h := range history[:8] {
-		now = start.Add(h.at)
-		v.Update(h.status)
+		v.see(time.Unix(1e9, 0).Add(h.at), h.status)
 	}
-	got := ansi.Strip(v.View().Content)
-	want := "lenet-k3v9qa  epoch 2/2  step 49/94\n" +
-		strings.Repeat("█", 22) + strings.Repeat("░", 21) + "  52%\n" +
-		"loss 0.8000  test loss 0.1875  accuracy 81.25 %  top-5 90.62 %  images/s 5120  left 3s\n"
-	if got != want {
-		t.Errorf("view\n%s\nwant\n%s", got, want)
+	const (
+		head  = "lenet-k3v9qa  epoch 2/2  step 49/94\n"
+		facts = "loss 0.8000  test loss 0.1875  accuracy 81.25 %  top-5 90.62 %  images/s 5120  left 3s\n"
+		back  = "\r\x1b[A\x1b[A\x1b[A"
+	)
+	bar := func(full, empty int) string {
+		return strings.Repeat("█", full) + strings.Repeat("░", empty) + "  52%\n"
+	}
+	styles := regexp.MustCompile(`\x1b\[[0-9;?]*[mKlh]`)
+	for _, tt := range []struct {
+		width int
+		want  string
+	}{
+		{100, "\r" + head + bar(29, 26) + facts},
+		{100, ""},
+		{50, back + head + bar(22, 21) + facts[:50] + "\n"},
+		{1, back + "l\n \nl\n"},
+	} {
+		if got := styles.ReplaceAllString(v.redraw(tt.width), ""); got != tt.want {
+			t.Errorf("%d columns: %q, want %q", tt.width, got, tt.want)
+		}
+	}
+	v.see(time.Unix(2e9, 0), withReason(trainingStatus(50, 1), "a\n\x1b[2J"))
+	if got := v.redraw(100); !strings.Contains(got, `a\n\x1b[2J`) {
+		t.Errorf("a reason acts on the terminal: %q", got)
 	}
 }
 
