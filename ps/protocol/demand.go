@@ -56,8 +56,8 @@ func demand(r *api.JobRecord, m *Machine) allocator.Job {
 		j.Least = max(j.Least, 2)
 	}
 	if s.WorkersMax > 0 {
-		j.Most = max(j.First, int(s.WorkersMax))
-		j.Helps = min(j.Helps, j.Most)
+		j.Most = int(s.WorkersMax)
+		j.First, j.Helps = min(j.First, j.Most), min(j.Helps, j.Most)
 	}
 	switch {
 	case m == nil || m.lead == nil || !m.lead.adoption.done:
