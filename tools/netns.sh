@@ -140,7 +140,7 @@ cut() {
 # workers NATS starts w1 and w2.
 workers() {
 	for i in 1 2; do
-		inside "w$i" "$BIN/worker" --id "w$i" --addr "$CONVOY_ADDR" --nats "nats://$1:4222" --cache "$work/w$i" --threads 1
+		inside "w$i" "$BIN/worker" --insecure --id "w$i" --addr "$CONVOY_ADDR" --nats "nats://$1:4222" --cache "$work/w$i" --threads 1
 	done
 }
 
@@ -155,9 +155,9 @@ replicated() {
 	local peers=r1=$net.11:7070/$net.11:7071,r2=$net.12:7070/$net.12:7071,r3=$net.13:7070/$net.13:7071
 	export CONVOY_ADDR=$net.11:7070,$net.12:7070,$net.13:7070
 
-	inside nats "$BIN/coordinator" nats --listen "$net.10:4222"
+	inside nats "$BIN/coordinator" nats --insecure --listen "$net.10:4222"
 	for i in 1 2 3; do
-		inside "r$i" "$BIN/coordinator" serve --id "r$i" --data "$work/r$i" --peers "$peers" --nats "nats://$net.10:4222" \
+		inside "r$i" "$BIN/coordinator" serve --insecure --id "r$i" --data "$work/r$i" --peers "$peers" --nats "nats://$net.10:4222" \
 			--listen "$net.1$i:7070" --raft-listen "$net.1$i:7071"
 	done
 	workers "$net.10"
@@ -261,7 +261,7 @@ link() {
 		limit "$name" "$1"
 	done
 	export CONVOY_ADDR=$net.10:7070
-	inside r1 "$BIN/coordinator" serve --data "$work/r1" --listen "$net.10:7070" --nats-listen "$net.10:4222"
+	inside r1 "$BIN/coordinator" serve --insecure --data "$work/r1" --listen "$net.10:7070" --nats-listen "$net.10:4222"
 	workers "$net.10"
 	await "complete cluster" ready 1
 
@@ -289,12 +289,20 @@ readme() {
 		ln -s "$top/examples" "$work/pc$number/examples"
 	done
 	typed >"$work/typed"
-	[ "$(wc -l <"$work/typed")" -eq 6 ] || die "README does not show what to type on five computers: $(cat "$work/typed")"
+	[ "$(wc -l <"$work/typed")" -eq 10 ] || die "README does not show what to type on five computers: $(cat "$work/typed")"
 	while read -r number command; do
 		pc=pc$number
+		if [[ $command =~ --tls\ (keys/[a-z]+) && $pc != pc4 ]]; then # each computer gets only its own key
+			mkdir -p "$work/$pc/keys"
+			cp -r "$work/pc4/${BASH_REMATCH[1]}" "$work/$pc/keys"
+		fi
 		case $command in
+		"coordinator keys"*)
+			say "$pc: $command"
+			(cd "$work/$pc" && eval "$command") >/dev/null || die "$command"
+			;;
 		"coordinator job"*)
-			await "complete cluster" ready 3
+			CONVOY_TLS=$work/pc4/keys/ada await "complete cluster" ready 3
 			say "$pc: $command"
 			(cd "$work/$pc" && eval "ip netns exec $tag$pc $command") >"$work/watched" || die "$command"
 			;;

@@ -83,6 +83,7 @@ happened three times while the job ran. By default all kinds are injected but
 	flags.IntVar(&o.Cluster.Replicas, "replicas", 3, "coordinators")
 	flags.IntVar(&o.Cluster.Workers, "workers", 4, "workers")
 	flags.IntVar(&o.Cluster.Threads, "threads", 1, "threads of each worker")
+	flags.BoolVar(&o.Cluster.Keys, "keys", false, "give all processes new keys, so that they use TLS")
 	flags.StringVar(&o.Cluster.Worker, "worker-bin", "", "path of the program worker (default: beside this one, else on PATH)")
 	flags.StringArrayVar(&sets, "set", nil, "override a key of the job file, KEY=VALUE; may be given several times")
 	flags.BoolVar(&quiet, "quiet", false, "print no progress")

@@ -181,7 +181,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// TestChaos runs kinds of faults once, on real processes; `make faults` has them
+// TestChaos runs kinds of faults once, on real processes with keys; `make faults` has them
 // all.
 func TestChaos(t *testing.T) {
 	if testing.Short() {
@@ -191,7 +191,7 @@ func TestChaos(t *testing.T) {
 	ctx, moved := test.Context(t)
 	r, err := Run(ctx, Options{
 		Cluster: local.Options{
-			Replicas: 3, Workers: 3, Dir: "",
+			Replicas: 3, Workers: 3, Keys: true,
 			Coordinator: filepath.Join(dir, "coordinator"), Worker: filepath.Join(dir, "worker"),
 			Environment: func(string) []string { moved(); return nil }, // a process starts
 		},

@@ -3,7 +3,7 @@ package chaos
 import (
 	"bytes"
 	"math/rand/v2"
-	"slices"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -117,13 +117,12 @@ func (m *messageFaults) apply(msg *link.Message) (again bool, wait int) {
 	return false, 0
 }
 
-// streams are the ends of the subjects that carry a step's row: of a gradient's chunks,
-// and of evaluations.
-var streams = []string{".g.bulk", ".g"}
+// streams matches the subjects that carry a step's row: bus.Gradients, and whatever the carrier adds.
+var streams = regexp.MustCompile(`^cv\.[^.]+\.j\.`)
 
 // record notes the step if the message carries its row.
 func (m *messageFaults) record(msg link.Message) {
-	if !slices.ContainsFunc(streams, func(end string) bool { return strings.HasSuffix(msg.Subject, end) }) {
+	if !streams.MatchString(msg.Subject) {
 		return
 	}
 	decoded, err := bus.Decode(msg.Payload[msg.Head:])

@@ -65,7 +65,11 @@ func (c *Cluster) natsAddress(name string) (string, error) {
 	if c.links == nil {
 		return own, nil
 	}
-	return c.links.nats(name, own)
+	decrypt, err := c.decrypter(name)
+	if err != nil {
+		return "", err
+	}
+	return c.links.nats(name, own, decrypt)
 }
 
 func (c *Cluster) natsURL(name string) (string, error) {

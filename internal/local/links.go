@@ -47,9 +47,10 @@ func (l *links) peer(name, target string) (string, error) {
 }
 
 // nats opens a proxy to NATS for one client.
-func (l *links) nats(name, target string) (string, error) {
+func (l *links) nats(name, target string, decrypt link.Wrap) (string, error) {
 	o := link.Options{Who: func(net.Addr) string { return name }}
 	if l.messages != nil {
+		o.Wrap = decrypt
 		o.NATS = func(from string, up bool) link.Filter {
 			if f := l.messages(from, up); f != nil {
 				return f

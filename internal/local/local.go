@@ -23,6 +23,7 @@ import (
 
 	"convoy/client"
 	"convoy/internal/local/hosts"
+	"convoy/keys"
 )
 
 // Options are the settings of a cluster.
@@ -45,6 +46,9 @@ type Options struct {
 	// LimitLinks and Traffic. This needs root on Linux. Each coordinator then runs a NATS
 	// server, which its share of the workers uses. It excludes Links.
 	Hosts bool
+
+	// Keys gives each process a key. The authority is in the folder keys within Dir.
+	Keys bool
 
 	Coordinator string // path of the binary, default this process's own
 	Worker      string // path of the binary, default FindWorker's
@@ -73,8 +77,9 @@ type Cluster struct {
 	o         Options
 	temporary bool
 	client    *client.Client
-	links     *links         // nil without Options.Links
-	network   *hosts.Network // nil without Options.Hosts
+	authority *keys.Authority // nil without Options.Keys
+	links     *links          // nil without Options.Links
+	network   *hosts.Network  // nil without Options.Hosts
 
 	mu        sync.Mutex
 	keep      bool
@@ -135,7 +140,11 @@ func (c *Cluster) start(ctx context.Context) error {
 	for i := range c.o.Replicas {
 		c.replicas = append(c.replicas, fmt.Sprintf("r%d", i+1))
 	}
-	var reach client.Options
+	admin, err := c.openAuthority()
+	if err != nil {
+		return err
+	}
+	reach := client.Options{Keys: admin}
 	if c.o.Hosts {
 		if err := c.assignHosts(); err != nil {
 			return err
@@ -151,7 +160,6 @@ func (c *Cluster) start(ctx context.Context) error {
 		}
 		own = append(own, c.addresses[id].own)
 	}
-	var err error
 	if c.client, err = client.Dial(strings.Join(own, ","), reach); err != nil {
 		return err
 	}
@@ -169,7 +177,11 @@ func (c *Cluster) startNATS(ctx context.Context) error {
 		return err
 	}
 	address := c.addresses[natsName].own
-	if err := c.run(natsName, c.o.Coordinator, "nats", "--listen", address); err != nil {
+	flags := []string{"nats", "--listen", address}
+	if c.o.Keys {
+		flags = append(flags, "--addr", c.Addresses())
+	}
+	if err := c.run(natsName, c.o.Coordinator, flags...); err != nil {
 		return err
 	}
 	return c.waitListening(ctx, natsName, address)
@@ -204,9 +216,6 @@ func (c *Cluster) AddWorker() (string, error) {
 	flags := []string{
 		"--id", id, "--addr", strings.Join(replicas, ","), "--nats", nats,
 		"--threads", fmt.Sprint(c.o.Threads), "--cache", filepath.Join(c.o.Dir, id),
-	}
-	if c.network != nil {
-		flags = append(flags, "--insecure")
 	}
 	return id, c.run(id, c.o.Worker, append(flags, c.o.WorkerFlags...)...)
 }

@@ -67,12 +67,16 @@ func (c *Cluster) run(name, path string, args ...string) error {
 
 // runWith is run with more environment variables.
 func (c *Cluster) runWith(env []string, name, path string, args []string) error {
+	security, err := c.securityFlags(name)
+	if err != nil {
+		return fmt.Errorf("key of %s: %w", name, err)
+	}
 	p := &process{name: name, path: path, args: args, log: c.Log(name), ended: make(chan struct{})}
 	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
 		return fmt.Errorf("log of %s: %w", name, err)
 	}
-	p.cmd = exec.Command(path, args...)
+	p.cmd = exec.Command(path, slices.Concat(args, security)...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	p.cmd.Env = append(c.environment(name), env...)
 	p.cmd.SysProcAttr = bound()

@@ -29,7 +29,13 @@ func start(t *testing.T, o Options) *Server {
 
 func dial(t *testing.T, url string) *bus.NATS {
 	t.Helper()
-	n, err := bus.Dial(context.Background(), bus.Options{URLs: []string{url}, Timeout: patience.Limit})
+	return dialWith(t, url, bus.Options{})
+}
+
+func dialWith(t *testing.T, url string, o bus.Options) *bus.NATS {
+	t.Helper()
+	o.URLs, o.Timeout = []string{url}, patience.Limit
+	n, err := bus.Dial(context.Background(), o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"convoy/internal/bus"
 	"convoy/internal/floats"
 	"convoy/internal/test/patience"
+	"convoy/keys"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -33,8 +34,13 @@ type node struct {
 
 func start(t testing.TB, name, listen string, times timing) node {
 	t.Helper()
+	return startWith(t, nil, name, listen, times)
+}
+
+func startWith(t testing.TB, key *keys.Ring, name, listen string, times timing) node {
+	t.Helper()
 	got, done := make(chan bus.Message), t.Context().Done()
-	m, err := open(Options{Name: name, Listen: listen, Receive: func(m bus.Message) {
+	m, err := open(Options{Name: name, Listen: listen, Keys: key, Receive: func(m bus.Message) {
 		select {
 		case got <- m:
 		case <-done:

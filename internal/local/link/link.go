@@ -38,7 +38,11 @@ type Options struct {
 	// opened; up is towards the server. If it is nil, the proxy forwards bytes without
 	// parsing them.
 	NATS func(from string, up bool) Filter
+	Wrap Wrap // may be nil
 }
+
+// Wrap replaces both sides of a new connection, for example to decrypt them. near is the dialer's.
+type Wrap func(ctx context.Context, near, far net.Conn) (net.Conn, net.Conn, error)
 
 // Proxy accepts connections at its own address and forwards them to another one.
 type Proxy struct {
@@ -143,13 +147,19 @@ func (p *Proxy) forward(c *conn) {
 	if err != nil || !c.reach(far) {
 		return
 	}
+	near := c.near
+	if p.o.Wrap != nil {
+		if near, far, err = p.o.Wrap(p.ctx, near, far); err != nil {
+			return
+		}
+	}
 	var both sync.WaitGroup
 	for _, up := range []bool{true, false} {
 		both.Go(func() {
 			defer c.end() // if one direction ends, end both, as when a process dies
-			from, to := c.near, far
+			from, to := near, far
 			if !up {
-				from, to = far, c.near
+				from, to = far, near
 			}
 			p.carry(c, to, from, up)
 		})
