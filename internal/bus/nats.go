@@ -106,7 +106,7 @@ type NATS struct {
 
 	published, received, lost, dropped, malformed atomic.Uint64
 	sentBytes, receivedBytes                      atomic.Uint64
-	badFrame, badSend, denials                    seldom
+	badFrame, badSend, denials, problems          seldom
 }
 
 var _ Carrier = (*NATS)(nil)
@@ -301,7 +301,9 @@ func (n *NATS) tell(e Event) {
 // failed receives the errors that nats.go cannot return to a caller.
 func (n *NATS) failed(_ *nats.Conn, sub *nats.Subscription, err error) {
 	if sub == nil || !errors.Is(err, nats.ErrSlowConsumer) {
-		n.opts.Log.Warn("NATS reports a problem", zap.String("error", Redact(err.Error())))
+		if events, now := n.problems.pass(); now { // each attempt to connect may have one
+			n.opts.Log.Warn("NATS reports a problem", zap.Int("times", events), zap.String("error", Redact(err.Error())))
+		}
 		return
 	}
 	n.eventMu.Lock()

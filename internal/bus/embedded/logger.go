@@ -25,9 +25,9 @@ func newLogger(log *zap.Logger) *logger {
 	}))}
 }
 
-func (l *logger) Noticef(string, ...any) {}
-func (l *logger) Debugf(string, ...any)  {}
-func (l *logger) Tracef(string, ...any)  {}
+func (l *logger) Noticef(string, ...any)        {}
+func (l *logger) Debugf(string, ...any)         {}
+func (l *logger) Tracef(string, ...any)         {}
 func (l *logger) Warnf(format string, v ...any) { l.write(zap.WarnLevel, fmt.Sprintf(format, v...)) }
 
 func (l *logger) Errorf(format string, v ...any) { l.write(zap.ErrorLevel, fmt.Sprintf(format, v...)) }
@@ -40,6 +40,7 @@ func (l *logger) write(level zapcore.Level, text string) {
 	case strings.HasSuffix(text, "handshake error: EOF"): // probes only connect
 	case strings.Contains(text, "TLS"), strings.Contains(text, "authentication"):
 		text = strings.Replace(text, "tls: first record does not look like a TLS handshake", keys.ErrPlain.Error(), 1)
+		text = strings.Replace(text, "remote error: tls: bad certificate", "the other side refuses this server's key: give it --tls with a key of this cluster", 1)
 		l.seldom.Warn("connection refused", zap.String("error", text))
 	case strings.Contains(text, "Violation"):
 		l.seldom.Warn("subject refused", zap.String("error", text))
