@@ -1205,6 +1205,7 @@ type JobStatus struct {
 	Best               *Evaluated             `protobuf:"bytes,35,opt,name=best,proto3" json:"best,omitempty"`                                      // the state in the best recorded checkpoint, if there is one
 	BestSha256         string                 `protobuf:"bytes,36,opt,name=best_sha256,json=bestSha256,proto3" json:"best_sha256,omitempty"`        // digest of that checkpoint
 	StoppedEarly       bool                   `protobuf:"varint,37,opt,name=stopped_early,json=stoppedEarly,proto3" json:"stopped_early,omitempty"` // by the recipe's early_stop; steps and training_steps_total then end there
+	Timing             *Timing                `protobuf:"bytes,41,opt,name=timing,proto3" json:"timing,omitempty"`                                  // of a job that takes steps, once some are measured
 	Priority           int32                  `protobuf:"zigzag32,38,opt,name=priority,proto3" json:"priority,omitempty"`
 	Owner              string                 `protobuf:"bytes,39,opt,name=owner,proto3" json:"owner,omitempty"`
 	Sweep              string                 `protobuf:"bytes,40,opt,name=sweep,proto3" json:"sweep,omitempty"` // ID of the sweep whose trial it is, or empty
@@ -1501,6 +1502,13 @@ func (x *JobStatus) GetStoppedEarly() bool {
 		return x.StoppedEarly
 	}
 	return false
+}
+
+func (x *JobStatus) GetTiming() *Timing {
+	if x != nil {
+		return x.Timing
+	}
+	return nil
 }
 
 func (x *JobStatus) GetPriority() int32 {
@@ -2624,7 +2632,7 @@ var File_jobs_proto protoreflect.FileDescriptor
 const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\rstorage.proto\x1a\vsweep.proto\"{\n" +
+	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\rstorage.proto\x1a\vsweep.proto\"{\n" +
 	"\rSubmitRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x19\n" +
@@ -2710,7 +2718,7 @@ const file_jobs_proto_rawDesc = "" +
 	"up_seconds\x18\b \x01(\x01R\tupSeconds\x12'\n" +
 	"\x0fcompute_seconds\x18\t \x01(\x01R\x0ecomputeSeconds\x12!\n" +
 	"\fwait_seconds\x18\n" +
-	" \x01(\x01R\vwaitSeconds\"\x84\v\n" +
+	" \x01(\x01R\vwaitSeconds\"\xaf\v\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -2753,7 +2761,8 @@ const file_jobs_proto_rawDesc = "" +
 	"\x04best\x18# \x01(\v2\x14.convoy.v1.EvaluatedR\x04best\x12\x1f\n" +
 	"\vbest_sha256\x18$ \x01(\tR\n" +
 	"bestSha256\x12#\n" +
-	"\rstopped_early\x18% \x01(\bR\fstoppedEarly\x12\x1a\n" +
+	"\rstopped_early\x18% \x01(\bR\fstoppedEarly\x12)\n" +
+	"\x06timing\x18) \x01(\v2\x11.convoy.v1.TimingR\x06timing\x12\x1a\n" +
 	"\bpriority\x18& \x01(\x11R\bpriority\x12\x14\n" +
 	"\x05owner\x18' \x01(\tR\x05owner\x12\x14\n" +
 	"\x05sweep\x18( \x01(\tR\x05sweep\x12\x12\n" +
@@ -2943,19 +2952,20 @@ var file_jobs_proto_goTypes = []any{
 	nil,                            // 38: convoy.v1.HeldResponse.StepsEntry
 	(Phase)(0),                     // 39: convoy.v1.Phase
 	(*Evaluated)(nil),              // 40: convoy.v1.Evaluated
-	(*StepRow)(nil),                // 41: convoy.v1.StepRow
-	(*JobLabel)(nil),               // 42: convoy.v1.JobLabel
-	(*SubmitSweepRequest)(nil),     // 43: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 44: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 45: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 46: convoy.v1.Ack
-	(*SpaceRequest)(nil),           // 47: convoy.v1.SpaceRequest
-	(*CollectRequest)(nil),         // 48: convoy.v1.CollectRequest
-	(*LedgerRow)(nil),              // 49: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 50: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 51: convoy.v1.ListSweepsResponse
-	(*DiskSpace)(nil),              // 52: convoy.v1.DiskSpace
-	(*CollectResponse)(nil),        // 53: convoy.v1.CollectResponse
+	(*Timing)(nil),                 // 41: convoy.v1.Timing
+	(*StepRow)(nil),                // 42: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 43: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 44: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 45: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 46: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 47: convoy.v1.Ack
+	(*SpaceRequest)(nil),           // 48: convoy.v1.SpaceRequest
+	(*CollectRequest)(nil),         // 49: convoy.v1.CollectRequest
+	(*LedgerRow)(nil),              // 50: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 51: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 52: convoy.v1.ListSweepsResponse
+	(*DiskSpace)(nil),              // 53: convoy.v1.DiskSpace
+	(*CollectResponse)(nil),        // 54: convoy.v1.CollectResponse
 }
 var file_jobs_proto_depIdxs = []int32{
 	18, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
@@ -2966,87 +2976,88 @@ var file_jobs_proto_depIdxs = []int32{
 	39, // 5: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
 	37, // 6: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
 	40, // 7: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
-	24, // 8: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	38, // 9: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	41, // 10: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	41, // 11: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	0,  // 12: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	2,  // 13: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	5,  // 14: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	5,  // 15: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	7,  // 16: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	5,  // 17: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	6,  // 18: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	6,  // 19: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	42, // 20: convoy.v1.Jobs.Label:input_type -> convoy.v1.JobLabel
-	5,  // 21: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	10, // 22: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	43, // 23: convoy.v1.Jobs.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	44, // 24: convoy.v1.Jobs.Sweep:input_type -> convoy.v1.SweepRequest
-	44, // 25: convoy.v1.Jobs.WatchSweep:input_type -> convoy.v1.SweepRequest
-	45, // 26: convoy.v1.Jobs.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	44, // 27: convoy.v1.Jobs.CancelSweep:input_type -> convoy.v1.SweepRequest
-	11, // 28: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	13, // 29: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	14, // 30: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	15, // 31: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	19, // 32: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	21, // 33: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	23, // 34: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	27, // 35: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	29, // 36: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	46, // 37: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	10, // 38: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	5,  // 39: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	26, // 40: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	32, // 41: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	34, // 42: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	36, // 43: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	21, // 44: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	19, // 45: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	47, // 46: convoy.v1.Shards.Space:input_type -> convoy.v1.SpaceRequest
-	48, // 47: convoy.v1.Shards.Collect:input_type -> convoy.v1.CollectRequest
-	1,  // 48: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	4,  // 49: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	18, // 50: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	18, // 51: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	8,  // 52: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	18, // 53: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	18, // 54: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	18, // 55: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	18, // 56: convoy.v1.Jobs.Label:output_type -> convoy.v1.JobStatus
-	9,  // 57: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	49, // 58: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	50, // 59: convoy.v1.Jobs.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	50, // 60: convoy.v1.Jobs.Sweep:output_type -> convoy.v1.SweepRecord
-	50, // 61: convoy.v1.Jobs.WatchSweep:output_type -> convoy.v1.SweepRecord
-	51, // 62: convoy.v1.Jobs.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	50, // 63: convoy.v1.Jobs.CancelSweep:output_type -> convoy.v1.SweepRecord
-	12, // 64: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	12, // 65: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	12, // 66: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	12, // 67: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	20, // 68: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	22, // 69: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	25, // 70: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	28, // 71: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	30, // 72: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	31, // 73: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	49, // 74: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	8,  // 75: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	9,  // 76: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	33, // 77: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	35, // 78: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	22, // 79: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	22, // 80: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	20, // 81: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	52, // 82: convoy.v1.Shards.Space:output_type -> convoy.v1.DiskSpace
-	53, // 83: convoy.v1.Shards.Collect:output_type -> convoy.v1.CollectResponse
-	48, // [48:84] is the sub-list for method output_type
-	12, // [12:48] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	41, // 8: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
+	24, // 9: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	38, // 10: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	42, // 11: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	42, // 12: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	0,  // 13: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	2,  // 14: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	5,  // 15: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	5,  // 16: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	7,  // 17: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	5,  // 18: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	6,  // 19: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	6,  // 20: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	43, // 21: convoy.v1.Jobs.Label:input_type -> convoy.v1.JobLabel
+	5,  // 22: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	10, // 23: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	44, // 24: convoy.v1.Jobs.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	45, // 25: convoy.v1.Jobs.Sweep:input_type -> convoy.v1.SweepRequest
+	45, // 26: convoy.v1.Jobs.WatchSweep:input_type -> convoy.v1.SweepRequest
+	46, // 27: convoy.v1.Jobs.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	45, // 28: convoy.v1.Jobs.CancelSweep:input_type -> convoy.v1.SweepRequest
+	11, // 29: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	13, // 30: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	14, // 31: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	15, // 32: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	19, // 33: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	21, // 34: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	23, // 35: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	27, // 36: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	29, // 37: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	47, // 38: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	10, // 39: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	5,  // 40: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	26, // 41: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	32, // 42: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	34, // 43: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	36, // 44: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	21, // 45: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	19, // 46: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	48, // 47: convoy.v1.Shards.Space:input_type -> convoy.v1.SpaceRequest
+	49, // 48: convoy.v1.Shards.Collect:input_type -> convoy.v1.CollectRequest
+	1,  // 49: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	4,  // 50: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	18, // 51: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	18, // 52: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	8,  // 53: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	18, // 54: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	18, // 55: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	18, // 56: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	18, // 57: convoy.v1.Jobs.Label:output_type -> convoy.v1.JobStatus
+	9,  // 58: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	50, // 59: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	51, // 60: convoy.v1.Jobs.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	51, // 61: convoy.v1.Jobs.Sweep:output_type -> convoy.v1.SweepRecord
+	51, // 62: convoy.v1.Jobs.WatchSweep:output_type -> convoy.v1.SweepRecord
+	52, // 63: convoy.v1.Jobs.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	51, // 64: convoy.v1.Jobs.CancelSweep:output_type -> convoy.v1.SweepRecord
+	12, // 65: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	12, // 66: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	12, // 67: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	12, // 68: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	20, // 69: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	22, // 70: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	25, // 71: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	28, // 72: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	30, // 73: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	31, // 74: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	50, // 75: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	8,  // 76: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	9,  // 77: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	33, // 78: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	35, // 79: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	22, // 80: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	22, // 81: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	20, // 82: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	53, // 83: convoy.v1.Shards.Space:output_type -> convoy.v1.DiskSpace
+	54, // 84: convoy.v1.Shards.Collect:output_type -> convoy.v1.CollectResponse
+	49, // [49:85] is the sub-list for method output_type
+	13, // [13:49] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }
@@ -3055,6 +3066,7 @@ func file_jobs_proto_init() {
 		return
 	}
 	file_log_proto_init()
+	file_timing_proto_init()
 	file_storage_proto_init()
 	file_sweep_proto_init()
 	file_jobs_proto_msgTypes[6].OneofWrappers = []any{}

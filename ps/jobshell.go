@@ -57,6 +57,8 @@ type jobShell struct {
 	unable  func(job string, err error)
 	saves   chan protocol.WriteCheckpoint
 	speed   speed
+	timing  *api.Timing
+	timedAt time.Duration
 
 	ctx       context.Context // ends when the shell is closed
 	stop      context.CancelFunc

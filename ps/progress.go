@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/why"
 	"convoy/job"
 	"convoy/ps/protocol"
 )
@@ -39,11 +40,12 @@ type progress struct {
 	waiting         string // why there is no plan
 	sums, scaling   string // for people
 	imagesPerSecond float64
+	timing          *api.Timing
 }
 
 // progress returns how far the job is. It runs in the loop.
 func (s *jobShell) progress() *progress {
-	p := &progress{sums: s.machine.Sums(), scaling: s.machine.Scaling()}
+	p := &progress{sums: s.machine.Sums(), scaling: s.machine.Scaling(), timing: s.explain()}
 	if k := s.keeper(); k != nil {
 		p.step, p.figures = k.Step(), s.machine.Figures()
 		p.imagesPerSecond = s.speed.add(time.Now(), imagesBefore(s.job.Sequence, k.Step()))
@@ -54,10 +56,28 @@ func (s *jobShell) progress() *progress {
 	return p
 }
 
+const explainEvery = 500 * time.Millisecond
+
+// explain returns where the time of the last steps went, or nil.
+func (s *jobShell) explain() *api.Timing {
+	if s.timing == nil || s.clock()-s.timedAt >= explainEvery {
+		if s.timing, s.timedAt = s.machine.Timing(), s.clock(); s.timing != nil {
+			if s.cfg.OneJob { // its workers are in this process
+				s.timing.LinkBytes = 0
+			}
+			why.Explain(s.timing, s.job.Recipe)
+		}
+	}
+	return s.timing
+}
+
 func (p *progress) addTo(j *api.JobStatus) {
 	j.Step = max(j.Step, uint64(p.step))
 	j.Reason, j.Workers, j.ImagesPerSecond = p.waiting, uint32(p.workers), p.imagesPerSecond
 	j.Sums, j.Scaling = p.sums, p.scaling
+	if p.waiting == "" {
+		j.Timing = p.timing
+	}
 	f := p.figures
 	if f.HasTrain {
 		j.HasTrainLoss, j.TrainLoss = true, f.TrainLoss

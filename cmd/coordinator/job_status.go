@@ -19,6 +19,7 @@ import (
 
 func jobStatusCommand(r *remote) *cobra.Command {
 	var o output
+	var why bool
 	c := &cobra.Command{
 		Use:     "status JOB",
 		Short:   "Show the status of a job",
@@ -31,10 +32,14 @@ func jobStatusCommand(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if why && o != jsonOutput {
+					return printWhy(c.OutOrStdout(), s)
+				}
 				return showStatus(c, cl, o, s, dataOf([]byte(s.GetRecipe())))
 			})
 		},
 	}
+	c.Flags().BoolVar(&why, "why", false, "show where the time of the last steps went, and what would make them faster")
 	o.flag(c)
 	return c
 }
@@ -152,6 +157,7 @@ type statusJSON struct {
 	WorkersUsed        map[string]uint64 `json:"workers_used"`      // accepted partials
 	Sums               string            `json:"sums,omitempty"`    // who adds the gradients
 	Scaling            string            `json:"scaling,omitempty"` // what more workers gain
+	Timing             *timingJSON       `json:"timing,omitempty"`
 	Submitted          string            `json:"submitted,omitempty"`
 	Started            string            `json:"started,omitempty"`
 	Ended              string            `json:"ended,omitempty"`
@@ -203,7 +209,7 @@ func statusOf(s *api.JobStatus) statusJSON {
 		Epoch: s.GetEpoch(), Epochs: s.GetEpochs(),
 		ImagesPerSecond: s.GetImagesPerSecond(),
 		Digest:          s.GetDigest(), DigestStep: s.GetDigestStep(),
-		Workers: s.GetWorkers(), WorkersUsed: used(s), Sums: s.GetSums(), Scaling: s.GetScaling(),
+		Workers: s.GetWorkers(), WorkersUsed: used(s), Sums: s.GetSums(), Scaling: s.GetScaling(), Timing: timingOf(s.GetTiming()),
 		Submitted: text.Instant(s.GetSubmittedUnixNanos()), Started: text.Instant(s.GetStartedUnixNanos()), Ended: text.Instant(s.GetEndedUnixNanos()),
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
 		Best: bestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),

@@ -22,6 +22,7 @@
 //   - collection: the results of one step, and their sum in the tree over its micro-batches.
 //   - fanout: gradients on their way to replicas and workers, at the speed of the slowest.
 //   - receipts: what the replicas hold, and so what a majority does.
+//   - stopwatch: where the time of the last steps went.
 //   - proposals: the next entry for Raft's log.
 //
 // To change how blocks are scheduled, read scheduler.go, progress.go and speeds.go.

@@ -35,6 +35,7 @@ type leader struct {
 	checks   crosscheck
 	fan      fanout
 	log      proposals
+	watch    stopwatch
 
 	ready   *state.Gradient // of the step being collected, to be published
 	spread  bool            // workers have sent the floats of ready
@@ -207,6 +208,7 @@ func (l *leader) finish() {
 		return
 	}
 	l.schedule.finished()
+	l.timeReady()
 	l.ready, l.spread = g, l.collect.spread
 }
 
@@ -258,6 +260,7 @@ func (l *leader) mayPublish() bool {
 func (l *leader) publish() {
 	g, t := l.ready, l.m.keeper.Step()
 	l.ready, l.pending = nil, g
+	l.timeStep()
 	l.schedule.retune(t + 1)
 	if l.schedule.plan.version > 0 {
 		l.arrange(t + 1)

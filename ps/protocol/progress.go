@@ -11,6 +11,7 @@ import (
 type progress struct {
 	begun      time.Duration
 	arithmetic time.Duration            // the longest that a worker has computed
+	computed   map[string]time.Duration // by each
 	heard      map[string]time.Duration // when a worker last sent something new
 	done       map[string]bool          // workers that have sent their whole block
 	busy       map[string]time.Duration // until when a worker needs for what else it was asked
@@ -24,7 +25,7 @@ func (s *scheduler) begin(c *collection) {
 	s.collect = c
 	s.step = progress{
 		begun: s.out.Now, heard: map[string]time.Duration{}, done: map[string]bool{}, busy: map[string]time.Duration{},
-		asked: map[string]time.Duration{}, again: map[string]*retry{}, helped: map[string]bool{},
+		computed: map[string]time.Duration{}, asked: map[string]time.Duration{}, again: map[string]*retry{}, helped: map[string]bool{},
 	}
 }
 
@@ -39,6 +40,7 @@ func (s *scheduler) began() time.Duration { return max(s.step.begun, s.lastSent(
 // is here. computed is how long it says that it has computed, or 0.
 func (s *scheduler) received(id string, computed time.Duration) {
 	s.step.heard[id], s.step.arithmetic = s.out.Now, max(s.step.arithmetic, computed)
+	s.step.computed[id] = max(s.step.computed[id], computed)
 	i := slices.IndexFunc(s.plan.assigned, func(a assignment) bool { return a.worker == id })
 	if i < 0 || s.step.done[id] {
 		return
