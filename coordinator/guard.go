@@ -48,7 +48,7 @@ func (s *Server) admit(ctx context.Context, info *tap.Info) (context.Context, er
 		return ctx, nil
 	}
 	s.cfg.Metrics.Refused(info.FullMethodName, "forbidden")
-	s.seldom.Warn("call refused", zap.Stringer("by", who), zap.String("call", path.Base(info.FullMethodName)))
+	s.seldom.Named("audit").Warn("call refused", zap.Stringer("by", who), zap.String("call", path.Base(info.FullMethodName)))
 	needed := keys.Coordinator
 	if len(p.roles) > 0 {
 		needed = p.roles[0]

@@ -25,6 +25,9 @@ const (
 	AuthorityLifetime = 30 * DefaultLifetime
 )
 
+// ownName is the name under which the authority itself calls a cluster.
+const ownName = "authority"
+
 // Authority makes and revokes the keys of one cluster.
 type Authority struct {
 	dir           string
@@ -138,6 +141,9 @@ func (a *Authority) CheckNew(id Identity) error {
 	if err := id.Check(); err != nil {
 		return err
 	}
+	if id.Name == ownName {
+		return fmt.Errorf("the name %s is reserved: choose another one", ownName)
+	}
 	dir := filepath.Join(a.dir, id.Name)
 	if _, err := os.Lstat(dir); err == nil {
 		return fmt.Errorf("%s: %w: choose another name, or remove that folder to make a second key", dir, fs.ErrExist)
@@ -148,8 +154,8 @@ func (a *Authority) CheckNew(id Identity) error {
 		case o.Revoked || o.Identity == id:
 		case o.Name == id.Name:
 			return fmt.Errorf("%v has that name: choose another one, or revoke that key", o.Identity)
-		case o.Role == Worker && id.Role == Worker && (o.Covers(id.Name) || id.Covers(o.Name)):
-			return fmt.Errorf("workers with the keys %s and %s could take each other's names: choose a name that begins differently", o.Name, id.Name)
+		case o.couldPassFor(id) || id.couldPassFor(o.Identity):
+			return fmt.Errorf("processes with the keys %s and %s could take each other's names: choose a name that begins differently", o.Name, id.Name)
 		}
 	}
 	return err
@@ -200,7 +206,7 @@ func (a *Authority) Revoke(names ...string) error {
 
 // Ring returns an admin's key that exists only in memory.
 func (a *Authority) Ring() (*Ring, error) {
-	pair, err := newPair(template(Identity{Admin, "authority"}, backdate), a.root)
+	pair, err := newPair(template(Identity{Admin, ownName}, backdate), a.root)
 	if err != nil {
 		return nil, err
 	}

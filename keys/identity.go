@@ -50,6 +50,11 @@ func (id Identity) Covers(worker string) bool {
 	return worker == id.Name || strings.HasPrefix(worker, id.Name+"-")
 }
 
+// couldPassFor reports whether a worker with this key could send in another process's name.
+func (id Identity) couldPassFor(o Identity) bool {
+	return id.Role == Worker && (o.Role == Worker || o.Role == Coordinator) && id.Covers(o.Name)
+}
+
 var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,31}$`)
 
 // Check returns an error unless a key can be made for id.

@@ -96,6 +96,7 @@ func TestANameMeansOneHolder(t *testing.T) {
 	expect(t, "move", os.Rename(a.key(User, "ada").dir, filepath.Join(t.TempDir(), "ada")), "")
 	for id, want := range map[Identity]string{
 		{User, "ada"}: "", {Admin, "ada"}: "user ada has that name", {Worker, "lab"}: "exists", {Worker, "lab-2"}: "each other's names",
+		{Coordinator, "lab-1"}: "each other's names", {Admin, "authority"}: "reserved",
 		{Worker, "lab2"}: "", {User, "../x"}: "lower-case", {"root", "x"}: "role",
 	} {
 		expect(t, id.String(), a.CheckNew(id), want)

@@ -59,13 +59,16 @@ func (r *Ring) Install(renewal [][]byte) error {
 	return nil
 }
 
-// Refresh takes a new key of the same holder and new revocations from the folder. A
-// coordinator also renews its own certificate, even if that has expired.
+// Refresh takes a new key of the same holder and new revocations from the folder, and saves
+// those that it lacks. A coordinator also renews its own certificate, even if that has expired.
 func (r *Ring) Refresh() error {
 	if r.dir == "" {
 		return nil
 	}
 	failed := r.LoadRevocations(r.dir)
+	if saved, _ := read(filepath.Join(r.dir, RevokedFile)); failed == nil && !bytes.Equal(saved, encode(listBlock, r.Revocations()...)) {
+		_ = r.SaveRevocations(r.dir) // for the next start, unless the folder is read-only
+	}
 	found, err := readPair(filepath.Join(r.dir, keyFile))
 	if err == nil && r.prefers(found) {
 		r.own.Store(found)
