@@ -270,7 +270,7 @@ func (p *proposals) checkpoint(r *api.JobRecord) *api.CheckpointRecord {
 // finish ends the job once its last state is committed and on disk.
 func (p *proposals) finish(k *state.Keeper, r *api.JobRecord) *api.JobFinished {
 	end := control.End(r, p.job.Sequence)
-	if r.Committed < end || r.Checkpoint.GetStep() < end || k.Step() < int(end) {
+	if r.Committed < end || r.Checkpoint.GetStep() < end || k.Step() < int(end) || p.awaitsBest(r) {
 		return nil
 	}
 	d := k.Digest()

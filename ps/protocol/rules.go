@@ -31,6 +31,7 @@ type rules struct {
 	noRetry      bool // an exchange that has stalled is not repeated
 	lateStanding bool // evaluations count only once they are committed
 	newestOnly   bool // the best checkpoint is recorded only while it is the newest
+	hastyEnd     bool // a new leader finishes a job before it hears of the best state's file
 	dropBest     bool // a newer state replaces the best one while it waits for the disk
 	noHold       bool // a trial stops at its rung only once that is committed
 	noRevoke     bool // a job is not told that it has lost a worker

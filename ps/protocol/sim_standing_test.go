@@ -2,6 +2,8 @@ package protocol
 
 import (
 	"bytes"
+	"strings"
+	"testing"
 
 	"convoy/internal/test/toyjob"
 	"convoy/job"
@@ -49,5 +51,17 @@ func (v *invariants) best(r *simShell) {
 	v.lostBest = v.lostBest || lost
 	if lost && !majorityOf(r.members, func(id string) bool { return r.at(id).mayLackBest }) {
 		sim.violated("I8: the best checkpoint is of state %d, want %d", file.GetStep(), j.bestStep())
+	}
+}
+
+// In this run a replica that lacks the best state's file is elected just before the job's end. If
+// the simulation changes, look for another seed that fails with hastyEnd.
+func TestANewLeaderWaitsForTheBestCheckpoint(t *testing.T) {
+	const seed = 30483
+	if failure, _ := (scenario{jobs: randomJobs}).check(seed, silent); failure != "" {
+		t.Error(failure)
+	}
+	if failure, _ := (scenario{jobs: randomJobs, rules: rules{hastyEnd: true}}).check(seed, silent); !strings.Contains(failure, "I8: ") {
+		t.Errorf("without the rule: %q, want a violation of I8", failure)
 	}
 }

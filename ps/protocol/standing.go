@@ -59,3 +59,15 @@ func (p *proposals) best(r *api.JobRecord) *api.CheckpointRecord {
 	}
 	return nil
 }
+
+// awaitsBest reports whether a receipt may yet name the best state's file. A new leader can find
+// the last checkpoint recorded before it has heard from the replicas that wrote the best one.
+func (p *proposals) awaitsBest(r *api.JobRecord) bool {
+	written := 0
+	for _, id := range p.members.voters {
+		if p.receipts.acks[id].GetCheckpointStep() >= r.Checkpoint.GetStep() {
+			written++
+		}
+	}
+	return control.UnrecordedBest(r) > 0 && written < p.members.majority() && !p.rules.hastyEnd
+}
