@@ -946,11 +946,12 @@ type ReplicaStatus struct {
 	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"` // gRPC
 	RaftAddress   string                 `protobuf:"bytes,3,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`
 	Reachable     bool                   `protobuf:"varint,4,opt,name=reachable,proto3" json:"reachable,omitempty"`
-	Nats          bool                   `protobuf:"varint,5,opt,name=nats,proto3" json:"nats,omitempty"`      // connected to NATS
-	Job           string                 `protobuf:"bytes,6,opt,name=job,proto3" json:"job,omitempty"`         // job of which the replica holds a state
-	Step          uint64                 `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`      // the state that it holds
-	Problem       string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"` // why the replica is unhealthy, empty if it is healthy
-	Stage         string                 `protobuf:"bytes,9,opt,name=stage,proto3" json:"stage,omitempty"`     // joining, ready or voter; empty if it is not a member
+	Nats          bool                   `protobuf:"varint,5,opt,name=nats,proto3" json:"nats,omitempty"`       // connected to NATS
+	Job           string                 `protobuf:"bytes,6,opt,name=job,proto3" json:"job,omitempty"`          // job of which the replica holds a state
+	Step          uint64                 `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`       // the state that it holds
+	Problem       string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`  // why the replica is unhealthy, empty if it is healthy
+	Stage         string                 `protobuf:"bytes,9,opt,name=stage,proto3" json:"stage,omitempty"`      // joining, ready or voter; empty if it is not a member
+	Release       string                 `protobuf:"bytes,90,opt,name=release,proto3" json:"release,omitempty"` // empty if it does not say
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1044,6 +1045,13 @@ func (x *ReplicaStatus) GetProblem() string {
 func (x *ReplicaStatus) GetStage() string {
 	if x != nil {
 		return x.Stage
+	}
+	return ""
+}
+
+func (x *ReplicaStatus) GetRelease() string {
+	if x != nil {
+		return x.Release
 	}
 	return ""
 }
@@ -1896,6 +1904,7 @@ type HeldResponse struct {
 	Memory        uint64                 `protobuf:"varint,17,opt,name=memory,proto3" json:"memory,omitempty"`                                                                         // bytes of memory that its process may use; 0 if unknown
 	LogVersion    uint32                 `protobuf:"varint,18,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`                                               // the newest that it understands; 0 means 1
 	Steps         map[string]uint64      `protobuf:"bytes,19,rep,name=steps,proto3" json:"steps,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // job → the state that it holds, for all active jobs; not for workers
+	Release       string                 `protobuf:"bytes,90,opt,name=release,proto3" json:"release,omitempty"`                                                                        // as `coordinator version` prints it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2061,6 +2070,13 @@ func (x *HeldResponse) GetSteps() map[string]uint64 {
 		return x.Steps
 	}
 	return nil
+}
+
+func (x *HeldResponse) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
 }
 
 type FetchCheckpointRequest struct {
@@ -2632,7 +2648,7 @@ var File_jobs_proto protoreflect.FileDescriptor
 const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\rstorage.proto\x1a\vsweep.proto\"{\n" +
+	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\x10operations.proto\x1a\rstorage.proto\x1a\vsweep.proto\"{\n" +
 	"\rSubmitRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x19\n" +
@@ -2695,7 +2711,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\";\n" +
 	"\x15TransferLeaderRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04from\x18\x02 \x01(\tR\x04from\"\xe4\x01\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\"\xfe\x01\n" +
 	"\rReplicaStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
@@ -2705,7 +2721,8 @@ const file_jobs_proto_rawDesc = "" +
 	"\x03job\x18\x06 \x01(\tR\x03job\x12\x12\n" +
 	"\x04step\x18\a \x01(\x04R\x04step\x12\x18\n" +
 	"\aproblem\x18\b \x01(\tR\aproblem\x12\x14\n" +
-	"\x05stage\x18\t \x01(\tR\x05stage\"\x89\x02\n" +
+	"\x05stage\x18\t \x01(\tR\x05stage\x12\x18\n" +
+	"\arelease\x18Z \x01(\tR\arelease\"\x89\x02\n" +
 	"\fWorkerStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -2790,7 +2807,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
 	"\fraft_address\x18\x03 \x01(\tR\vraftAddress\x12\x14\n" +
-	"\x05voter\x18\x04 \x01(\bR\x05voter\"\xd1\x04\n" +
+	"\x05voter\x18\x04 \x01(\bR\x05voter\"\xeb\x04\n" +
 	"\fHeldResponse\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12%\n" +
@@ -2812,7 +2829,8 @@ const file_jobs_proto_rawDesc = "" +
 	"\x06memory\x18\x11 \x01(\x04R\x06memory\x12\x1f\n" +
 	"\vlog_version\x18\x12 \x01(\rR\n" +
 	"logVersion\x128\n" +
-	"\x05steps\x18\x13 \x03(\v2\".convoy.v1.HeldResponse.StepsEntryR\x05steps\x1a8\n" +
+	"\x05steps\x18\x13 \x03(\v2\".convoy.v1.HeldResponse.StepsEntryR\x05steps\x12\x18\n" +
+	"\arelease\x18Z \x01(\tR\arelease\x1a8\n" +
 	"\n" +
 	"StepsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -2849,8 +2867,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"P\n" +
 	"\x14StoreManifestRequest\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\fR\bmanifest\x12\x1c\n" +
-	"\tdeletions\x18F \x01(\x04R\tdeletions2\xee\n" +
-	"\n" +
+	"\tdeletions\x18F \x01(\x04R\tdeletions2\xe8\v\n" +
 	"\x04Jobs\x12=\n" +
 	"\x06Submit\x12\x18.convoy.v1.SubmitRequest\x1a\x19.convoy.v1.SubmitResponse\x127\n" +
 	"\x04List\x12\x16.convoy.v1.ListRequest\x1a\x17.convoy.v1.ListResponse\x125\n" +
@@ -2870,7 +2887,9 @@ const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"ListSweeps\x12\x1c.convoy.v1.ListSweepsRequest\x1a\x1d.convoy.v1.ListSweepsResponse\x12>\n" +
 	"\vCancelSweep\x12\x17.convoy.v1.SweepRequest\x1a\x16.convoy.v1.SweepRecord\x12>\n" +
-	"\aCluster\x12\x19.convoy.v1.ClusterRequest\x1a\x18.convoy.v1.ClusterStatus\x12D\n" +
+	"\aCluster\x12\x19.convoy.v1.ClusterRequest\x1a\x18.convoy.v1.ClusterStatus\x126\n" +
+	"\x06Backup\x12\x18.convoy.v1.BackupRequest\x1a\x10.convoy.v1.Piece0\x01\x12@\n" +
+	"\aMachine\x12\x19.convoy.v1.MachineRequest\x1a\x1a.convoy.v1.MachineResponse\x12D\n" +
 	"\n" +
 	"AddReplica\x12\x1c.convoy.v1.AddReplicaRequest\x1a\x18.convoy.v1.ClusterStatus\x12J\n" +
 	"\rRemoveReplica\x12\x1f.convoy.v1.RemoveReplicaRequest\x1a\x18.convoy.v1.ClusterStatus\x12L\n" +
@@ -2958,14 +2977,17 @@ var file_jobs_proto_goTypes = []any{
 	(*SubmitSweepRequest)(nil),     // 44: convoy.v1.SubmitSweepRequest
 	(*SweepRequest)(nil),           // 45: convoy.v1.SweepRequest
 	(*ListSweepsRequest)(nil),      // 46: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 47: convoy.v1.Ack
-	(*SpaceRequest)(nil),           // 48: convoy.v1.SpaceRequest
-	(*CollectRequest)(nil),         // 49: convoy.v1.CollectRequest
-	(*LedgerRow)(nil),              // 50: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 51: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 52: convoy.v1.ListSweepsResponse
-	(*DiskSpace)(nil),              // 53: convoy.v1.DiskSpace
-	(*CollectResponse)(nil),        // 54: convoy.v1.CollectResponse
+	(*BackupRequest)(nil),          // 47: convoy.v1.BackupRequest
+	(*MachineRequest)(nil),         // 48: convoy.v1.MachineRequest
+	(*Ack)(nil),                    // 49: convoy.v1.Ack
+	(*SpaceRequest)(nil),           // 50: convoy.v1.SpaceRequest
+	(*CollectRequest)(nil),         // 51: convoy.v1.CollectRequest
+	(*LedgerRow)(nil),              // 52: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 53: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 54: convoy.v1.ListSweepsResponse
+	(*MachineResponse)(nil),        // 55: convoy.v1.MachineResponse
+	(*DiskSpace)(nil),              // 56: convoy.v1.DiskSpace
+	(*CollectResponse)(nil),        // 57: convoy.v1.CollectResponse
 }
 var file_jobs_proto_depIdxs = []int32{
 	18, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
@@ -2998,63 +3020,67 @@ var file_jobs_proto_depIdxs = []int32{
 	46, // 27: convoy.v1.Jobs.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
 	45, // 28: convoy.v1.Jobs.CancelSweep:input_type -> convoy.v1.SweepRequest
 	11, // 29: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	13, // 30: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	14, // 31: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	15, // 32: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	19, // 33: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	21, // 34: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	23, // 35: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	27, // 36: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	29, // 37: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	47, // 38: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	10, // 39: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	5,  // 40: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	26, // 41: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	32, // 42: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	34, // 43: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	36, // 44: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	21, // 45: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	19, // 46: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	48, // 47: convoy.v1.Shards.Space:input_type -> convoy.v1.SpaceRequest
-	49, // 48: convoy.v1.Shards.Collect:input_type -> convoy.v1.CollectRequest
-	1,  // 49: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	4,  // 50: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	18, // 51: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	18, // 52: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	8,  // 53: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	18, // 54: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	18, // 55: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	18, // 56: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	18, // 57: convoy.v1.Jobs.Label:output_type -> convoy.v1.JobStatus
-	9,  // 58: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	50, // 59: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	51, // 60: convoy.v1.Jobs.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	51, // 61: convoy.v1.Jobs.Sweep:output_type -> convoy.v1.SweepRecord
-	51, // 62: convoy.v1.Jobs.WatchSweep:output_type -> convoy.v1.SweepRecord
-	52, // 63: convoy.v1.Jobs.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	51, // 64: convoy.v1.Jobs.CancelSweep:output_type -> convoy.v1.SweepRecord
-	12, // 65: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	12, // 66: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	12, // 67: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	12, // 68: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	20, // 69: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	22, // 70: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	25, // 71: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	28, // 72: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	30, // 73: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	31, // 74: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	50, // 75: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	8,  // 76: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	9,  // 77: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	33, // 78: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	35, // 79: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	22, // 80: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	22, // 81: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	20, // 82: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	53, // 83: convoy.v1.Shards.Space:output_type -> convoy.v1.DiskSpace
-	54, // 84: convoy.v1.Shards.Collect:output_type -> convoy.v1.CollectResponse
-	49, // [49:85] is the sub-list for method output_type
-	13, // [13:49] is the sub-list for method input_type
+	47, // 30: convoy.v1.Jobs.Backup:input_type -> convoy.v1.BackupRequest
+	48, // 31: convoy.v1.Jobs.Machine:input_type -> convoy.v1.MachineRequest
+	13, // 32: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	14, // 33: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	15, // 34: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	19, // 35: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	21, // 36: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	23, // 37: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	27, // 38: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	29, // 39: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	49, // 40: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	10, // 41: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	5,  // 42: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	26, // 43: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	32, // 44: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	34, // 45: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	36, // 46: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	21, // 47: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	19, // 48: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	50, // 49: convoy.v1.Shards.Space:input_type -> convoy.v1.SpaceRequest
+	51, // 50: convoy.v1.Shards.Collect:input_type -> convoy.v1.CollectRequest
+	1,  // 51: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	4,  // 52: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	18, // 53: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	18, // 54: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	8,  // 55: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	18, // 56: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	18, // 57: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	18, // 58: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	18, // 59: convoy.v1.Jobs.Label:output_type -> convoy.v1.JobStatus
+	9,  // 60: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	52, // 61: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	53, // 62: convoy.v1.Jobs.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	53, // 63: convoy.v1.Jobs.Sweep:output_type -> convoy.v1.SweepRecord
+	53, // 64: convoy.v1.Jobs.WatchSweep:output_type -> convoy.v1.SweepRecord
+	54, // 65: convoy.v1.Jobs.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	53, // 66: convoy.v1.Jobs.CancelSweep:output_type -> convoy.v1.SweepRecord
+	12, // 67: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	9,  // 68: convoy.v1.Jobs.Backup:output_type -> convoy.v1.Piece
+	55, // 69: convoy.v1.Jobs.Machine:output_type -> convoy.v1.MachineResponse
+	12, // 70: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	12, // 71: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	12, // 72: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	20, // 73: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	22, // 74: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	25, // 75: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	28, // 76: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	30, // 77: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	31, // 78: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	52, // 79: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	8,  // 80: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	9,  // 81: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	33, // 82: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	35, // 83: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	22, // 84: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	22, // 85: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	20, // 86: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	56, // 87: convoy.v1.Shards.Space:output_type -> convoy.v1.DiskSpace
+	57, // 88: convoy.v1.Shards.Collect:output_type -> convoy.v1.CollectResponse
+	51, // [51:89] is the sub-list for method output_type
+	13, // [13:51] is the sub-list for method input_type
 	13, // [13:13] is the sub-list for extension type_name
 	13, // [13:13] is the sub-list for extension extendee
 	0,  // [0:13] is the sub-list for field type_name
@@ -3067,6 +3093,7 @@ func file_jobs_proto_init() {
 	}
 	file_log_proto_init()
 	file_timing_proto_init()
+	file_operations_proto_init()
 	file_storage_proto_init()
 	file_sweep_proto_init()
 	file_jobs_proto_msgTypes[6].OneofWrappers = []any{}

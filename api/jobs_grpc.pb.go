@@ -36,6 +36,8 @@ const (
 	Jobs_ListSweeps_FullMethodName     = "/convoy.v1.Jobs/ListSweeps"
 	Jobs_CancelSweep_FullMethodName    = "/convoy.v1.Jobs/CancelSweep"
 	Jobs_Cluster_FullMethodName        = "/convoy.v1.Jobs/Cluster"
+	Jobs_Backup_FullMethodName         = "/convoy.v1.Jobs/Backup"
+	Jobs_Machine_FullMethodName        = "/convoy.v1.Jobs/Machine"
 	Jobs_AddReplica_FullMethodName     = "/convoy.v1.Jobs/AddReplica"
 	Jobs_RemoveReplica_FullMethodName  = "/convoy.v1.Jobs/RemoveReplica"
 	Jobs_TransferLeader_FullMethodName = "/convoy.v1.Jobs/TransferLeader"
@@ -87,6 +89,10 @@ type JobsClient interface {
 	ListSweeps(ctx context.Context, in *ListSweepsRequest, opts ...grpc.CallOption) (*ListSweepsResponse, error)
 	CancelSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
 	Cluster(ctx context.Context, in *ClusterRequest, opts ...grpc.CallOption) (*ClusterStatus, error)
+	// Backup sends all that the cluster stores, as the bytes of a tar file.
+	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error)
+	// Machine is answered by the coordinator that is asked.
+	Machine(ctx context.Context, in *MachineRequest, opts ...grpc.CallOption) (*MachineResponse, error)
 	// AddReplica adds a replica as a member without a vote. The leader gives it a
 	// vote after it has received everything that a voter must hold. Adding a
 	// member again changes nothing.
@@ -327,6 +333,35 @@ func (c *jobsClient) Cluster(ctx context.Context, in *ClusterRequest, opts ...gr
 	return out, nil
 }
 
+func (c *jobsClient) Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Jobs_ServiceDesc.Streams[5], Jobs_Backup_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[BackupRequest, Piece]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Jobs_BackupClient = grpc.ServerStreamingClient[Piece]
+
+func (c *jobsClient) Machine(ctx context.Context, in *MachineRequest, opts ...grpc.CallOption) (*MachineResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(MachineResponse)
+	err := c.cc.Invoke(ctx, Jobs_Machine_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *jobsClient) AddReplica(ctx context.Context, in *AddReplicaRequest, opts ...grpc.CallOption) (*ClusterStatus, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ClusterStatus)
@@ -421,6 +456,10 @@ type JobsServer interface {
 	ListSweeps(context.Context, *ListSweepsRequest) (*ListSweepsResponse, error)
 	CancelSweep(context.Context, *SweepRequest) (*SweepRecord, error)
 	Cluster(context.Context, *ClusterRequest) (*ClusterStatus, error)
+	// Backup sends all that the cluster stores, as the bytes of a tar file.
+	Backup(*BackupRequest, grpc.ServerStreamingServer[Piece]) error
+	// Machine is answered by the coordinator that is asked.
+	Machine(context.Context, *MachineRequest) (*MachineResponse, error)
 	// AddReplica adds a replica as a member without a vote. The leader gives it a
 	// vote after it has received everything that a voter must hold. Adding a
 	// member again changes nothing.
@@ -496,6 +535,12 @@ func (UnimplementedJobsServer) CancelSweep(context.Context, *SweepRequest) (*Swe
 }
 func (UnimplementedJobsServer) Cluster(context.Context, *ClusterRequest) (*ClusterStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method Cluster not implemented")
+}
+func (UnimplementedJobsServer) Backup(*BackupRequest, grpc.ServerStreamingServer[Piece]) error {
+	return status.Error(codes.Unimplemented, "method Backup not implemented")
+}
+func (UnimplementedJobsServer) Machine(context.Context, *MachineRequest) (*MachineResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Machine not implemented")
 }
 func (UnimplementedJobsServer) AddReplica(context.Context, *AddReplicaRequest) (*ClusterStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method AddReplica not implemented")
@@ -804,6 +849,35 @@ func _Jobs_Cluster_Handler(srv interface{}, ctx context.Context, dec func(interf
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Jobs_Backup_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(BackupRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(JobsServer).Backup(m, &grpc.GenericServerStream[BackupRequest, Piece]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Jobs_BackupServer = grpc.ServerStreamingServer[Piece]
+
+func _Jobs_Machine_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(MachineRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(JobsServer).Machine(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Jobs_Machine_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(JobsServer).Machine(ctx, req.(*MachineRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Jobs_AddReplica_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AddReplicaRequest)
 	if err := dec(in); err != nil {
@@ -950,6 +1024,10 @@ var Jobs_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Jobs_Cluster_Handler,
 		},
 		{
+			MethodName: "Machine",
+			Handler:    _Jobs_Machine_Handler,
+		},
+		{
 			MethodName: "AddReplica",
 			Handler:    _Jobs_AddReplica_Handler,
 		},
@@ -994,6 +1072,11 @@ var Jobs_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "WatchSweep",
 			Handler:       _Jobs_WatchSweep_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "Backup",
+			Handler:       _Jobs_Backup_Handler,
 			ServerStreams: true,
 		},
 	},

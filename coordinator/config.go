@@ -26,6 +26,7 @@ import (
 type Config struct {
 	ID      string // "" means "r1"
 	Cluster string // "" means "convoy"
+	Release string // of this program, for people
 	Dir     string // the run folder; no other process can use it at the same time
 
 	// InProcess makes a cluster of one coordinator that opens no socket. gRPC and messages

@@ -53,6 +53,7 @@ var leaderCalls = map[string]struct{ alone, fresh bool }{
 	api.Jobs_Resume_FullMethodName:  {fresh: true},
 	api.Jobs_Label_FullMethodName:   {fresh: true},
 	api.Jobs_Model_FullMethodName:   {alone: true},
+	api.Jobs_Backup_FullMethodName:  {fresh: true},
 	api.Jobs_Rows_FullMethodName:    {},
 	api.Jobs_Cluster_FullMethodName: {alone: true},
 

@@ -27,6 +27,7 @@ var (
 // permits has all calls. One that is missing here is refused.
 var permits = map[string]permit{
 	api.Jobs_Status_FullMethodName:             {roles: everybody},
+	api.Jobs_Machine_FullMethodName:            {roles: everybody},
 	api.Replicas_Held_FullMethodName:           {roles: everybody},
 	api.Keys_Refresh_FullMethodName:            {roles: everybody},
 	grpc_health_v1.Health_Check_FullMethodName: {roles: everybody},
@@ -60,6 +61,7 @@ var permits = map[string]permit{
 	api.Storage_DeleteJobs_FullMethodName:       {roles: people, own: true, logged: true},
 	api.Replicas_FetchCheckpoint_FullMethodName: {roles: people, own: true, logged: true},
 
+	api.Jobs_Backup_FullMethodName:         {roles: admins, logged: true},
 	api.Jobs_AddReplica_FullMethodName:     {roles: admins, logged: true},
 	api.Jobs_RemoveReplica_FullMethodName:  {roles: admins, logged: true},
 	api.Jobs_TransferLeader_FullMethodName: {roles: admins, logged: true},

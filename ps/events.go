@@ -85,7 +85,8 @@ func (r *Replica) receive(m bus.Message) {
 	}
 	r.loop.post(func() {
 		defer m.Buffer.Release()
-		if err := m.CheckCluster(r.control.UID()); err != nil {
+		earlier := m.Cluster == "" && r.control.Mixed() // that release does not name its cluster
+		if err := m.CheckCluster(r.control.UID()); err != nil && !earlier {
 			r.messenger.refused(m.Refuse(err))
 			r.takeForeign(m)
 			return

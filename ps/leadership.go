@@ -73,7 +73,9 @@ func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 	if !l.IsLeader() {
 		return raftnode.ErrNotLeader
 	}
-	if control.NeedsUpgrade(e) {
+	// A member of an earlier release passes over the steps of a recipe that it cannot read.
+	newRecipe := e.GetJobSubmit() != nil && l.control.Mixed() && len(l.members.others()) > 0
+	if control.NeedsUpgrade(e) || newRecipe {
 		if err := l.awaitUpgrade(ctx); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/ps/control"
 	"convoy/ps/protocol"
 	"convoy/ps/raftnode"
 )
@@ -54,7 +55,7 @@ func (c *membership) promote(jobs *jobs) {
 func (c *membership) promoteReady(ctx context.Context, want protocol.Readiness) {
 	joining := slices.DeleteFunc(c.members.others(), func(m raftnode.Member) bool { return m.Voter })
 	for i, answer := range c.members.askAll(ctx, joining, &api.HeldRequest{Complete: true}) {
-		if !want.Met(answer) {
+		if !want.Met(answer) || answer.LogVersion < control.Version {
 			continue
 		}
 		if err := c.giveVote(ctx, joining[i]); err != nil {

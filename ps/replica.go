@@ -28,6 +28,7 @@ import (
 type Config struct {
 	ID      string
 	Cluster string // its name
+	Release string // of this program
 	Dir     string // data folder, of this replica only: Raft log, ledgers, checkpoints
 	Carrier bus.Carrier
 	Raft    raftnode.Config // its Keys also secure the direct connections to workers

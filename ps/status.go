@@ -162,13 +162,15 @@ func (s *clusterStatus) replica(ctx context.Context, m raftnode.Member, running 
 		r.Problem = "does not answer: " + status.Convert(err).Message()
 		return r
 	}
-	r.Reachable, r.Nats = true, answer.Nats
+	r.Reachable, r.Nats, r.Release = true, answer.Nats, answer.Release
 	if answer.Ready {
 		r.Job, r.Step = running, answer.Step
 	}
 	switch {
 	case !answer.Nats:
 		r.Problem = "not connected to NATS"
+	case answer.LogVersion < control.Version:
+		r.Problem = "has an earlier release: upgrade it"
 	case m.Voter:
 	case !slices.ContainsFunc(answer.Members, func(a *api.Member) bool { return a.Id == m.ID }):
 		r.Problem = fmt.Sprintf("waits to be added: `coordinator cluster add %s=%s/%s`", m.ID, m.Address, m.RaftAddress)

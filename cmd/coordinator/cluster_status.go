@@ -46,11 +46,11 @@ func printCluster(w io.Writer, s *api.ClusterStatus) error {
 	if _, err := fmt.Fprintf(w, "cluster %s, leader %s, term %d\n\n", s.GetCluster(), leader, s.GetTerm()); err != nil {
 		return err
 	}
-	rows := [][]string{{"COORDINATOR", "ADDRESS", "RAFT", "STAGE", "REACHABLE", "NATS", "JOB", "STATE", "PROBLEM"}}
+	rows := [][]string{{"COORDINATOR", "ADDRESS", "RAFT", "STAGE", "REACHABLE", "NATS", "JOB", "STATE", "RELEASE", "PROBLEM"}}
 	for _, r := range s.GetReplicas() {
 		rows = append(rows, []string{
 			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), text.Yes(r.GetReachable()), text.Yes(r.GetNats()),
-			r.GetJob(), text.Held(r.GetJob(), r.GetStep()), r.GetProblem(),
+			r.GetJob(), text.Held(r.GetJob(), r.GetStep()), r.GetRelease(), r.GetProblem(),
 		})
 	}
 	if err := table(w, rows); err != nil {
@@ -91,6 +91,7 @@ type replicaJSON struct {
 	NATS        bool   `json:"nats"`
 	Job         string `json:"job,omitempty"`
 	Step        uint64 `json:"step"`
+	Release     string `json:"release,omitempty"`
 	Problem     string `json:"problem,omitempty"`
 }
 
@@ -111,7 +112,7 @@ func clusterOf(s *api.ClusterStatus) clusterJSON {
 	}
 	for _, r := range s.GetReplicas() {
 		j.Replicas = append(j.Replicas, replicaJSON{
-			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), r.GetReachable(), r.GetNats(), r.GetJob(), r.GetStep(), r.GetProblem(),
+			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), r.GetReachable(), r.GetNats(), r.GetJob(), r.GetStep(), r.GetRelease(), r.GetProblem(),
 		})
 	}
 	for _, w := range s.GetWorkers() {

@@ -114,7 +114,7 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 
 // config checks the flags and translates them.
 func (f serveFlags) config() (coordinator.Config, error) {
-	cfg := coordinator.Config{ID: f.id, Cluster: f.cluster, Dir: f.data, Advertise: f.advertise, Metrics: metrics.NewReplica()}
+	cfg := coordinator.Config{ID: f.id, Cluster: f.cluster, Release: cli.Release(), Dir: f.data, Advertise: f.advertise, Metrics: metrics.NewReplica()}
 	for flag, address := range map[string]string{
 		"--listen": f.listen, "--advertise": f.advertise, "--raft-listen": f.raftListen, "--raft-advertise": f.raftAdvertise,
 		"--metrics-listen": f.metricsListen,

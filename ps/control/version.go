@@ -16,6 +16,19 @@ func (c *FSM) Upgraded() bool {
 	return c.state.Version >= Version
 }
 
+// Mixed reports whether processes of the release with version 1 may take part: until all
+// coordinators are upgraded, and then while it is the turn of a job that this release accepted.
+// Such a job runs alone.
+func (c *FSM) Mixed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	next := c.jobs.active
+	if len(next) == 0 {
+		next = c.jobs.queue
+	}
+	return c.state.Uid != "" && (c.state.Version < Version || len(next) > 0 && next[0].Submit.Needs == nil)
+}
+
 // NeedsUpgrade reports whether version 1 lacks an entry's kind.
 func NeedsUpgrade(e *api.Entry) bool {
 	m := e.ProtoReflect()

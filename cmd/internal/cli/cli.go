@@ -183,14 +183,14 @@ func Version(program string) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			_, err := fmt.Fprintf(c.OutOrStdout(), "%s %s, arithmetic version %d, %s %s/%s\n",
-				program, release(), job.ArithmeticVersion, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+				program, Release(), job.ArithmeticVersion, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			return err
 		},
 	}
 }
 
-// release returns the module's version, or the revision if it was built from a checkout.
-func release() string {
+// Release returns the module's version, or the revision if it was built from a checkout.
+func Release() string {
 	info, found := debug.ReadBuildInfo()
 	if !found {
 		return "unknown"
