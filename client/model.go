@@ -81,10 +81,7 @@ func (c *Client) receive(ctx context.Context, req *api.JobRequest, f *os.File) (
 	h := sha256.New()
 	open := func(ctx context.Context, jobs api.JobsClient) (grpc.ServerStreamingClient[api.Piece], error) {
 		h.Reset()
-		if _, err := f.Seek(0, io.SeekStart); err != nil {
-			return nil, err
-		}
-		if err := f.Truncate(0); err != nil {
+		if err := rewind(f); err != nil {
 			return nil, err
 		}
 		return jobs.Model(ctx, req)
@@ -95,6 +92,14 @@ func (c *Client) receive(ctx context.Context, req *api.JobRequest, f *os.File) (
 	}
 	err := follow(ctx, c, stream[api.Piece]{open, take, nil, patience{c.timeout, c.timeout}})
 	return hex.EncodeToString(h.Sum(nil)), err
+}
+
+// rewind empties a file.
+func rewind(f *os.File) error {
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	return f.Truncate(0)
 }
 
 // checkpointTimeout is how long one replica may take to send a checkpoint.

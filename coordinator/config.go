@@ -63,6 +63,7 @@ type Config struct {
 	Reserve bool  // keep a file that is released when the disk is full
 
 	named   bool                                                                         // Advertise was configured
+	seed    []byte                                                                       // the state from a backup, or nil
 	pool    optim.Runner                                                                 // shares out the replica's arithmetic
 	lacks   func() string                                                                // what the replica lacks besides ps's own files
 	carrier bus.Carrier                                                                  // replaces the configured one

@@ -386,6 +386,8 @@ func steps(rows ...uint64) iter.Seq2[*api.LedgerRow, error] {
 	}
 }
 
+func (f *fake) RepairCheckpoint(context.Context, *api.CheckpointRecord) error { return nil }
+
 func (f *fake) BestCheckpoint(string) (string, *api.CheckpointRecord, bool) { return "", nil, false }
 
 func newFSM() *control.FSM { return control.New(func(control.Change) {}, nil) }

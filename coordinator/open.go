@@ -22,7 +22,7 @@ func openReplica(cfg Config, raftListener net.Listener, p *connections) (replica
 		Carrier:     cfg.carrier,
 		ChunkFloats: cfg.ChunkFloats,
 		Pool:        cfg.pool,
-		Raft:        raftnode.Config{Members: members, Join: len(cfg.Join) > 0, Listener: raftListener, Election: cfg.Election, Keys: cfg.Keys},
+		Raft:        raftnode.Config{Members: members, Join: len(cfg.Join) > 0, Seed: cfg.seed, Listener: raftListener, Election: cfg.Election, Keys: cfg.Keys},
 		Lacks:       cfg.lacks,
 		Dial:        p.to,
 		Initial:     models.Initial,

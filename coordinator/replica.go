@@ -45,6 +45,8 @@ type replica interface {
 	Rows(job string, from uint64) iter.Seq2[*api.LedgerRow, error]
 	// Checkpoint returns the newest recorded checkpoint whose file is here.
 	Checkpoint(job string) (path string, record *api.CheckpointRecord, ok bool)
+	// RepairCheckpoint fetches a recorded checkpoint from another replica.
+	RepairCheckpoint(ctx context.Context, record *api.CheckpointRecord) error
 	// BestCheckpoint is Checkpoint for the best one.
 	BestCheckpoint(job string) (path string, record *api.CheckpointRecord, ok bool)
 }

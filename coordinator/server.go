@@ -101,6 +101,9 @@ func Open(cfg Config) (_ *Server, err error) {
 	}
 	s.conns = &connections{dial: s.cfg.dial, keys: s.cfg.Keys}
 	s.release = append(s.release, s.conns.close)
+	if s.cfg.seed, err = s.cfg.openRestored(); err != nil {
+		return nil, err
+	}
 	if err := s.prepareFolder(raft); err != nil {
 		return nil, err
 	}
@@ -268,6 +271,9 @@ func (s *Server) Run(ctx context.Context) error {
 	group.Go(func() error { s.watchHealth(ctx); return nil })
 	if s.cfg.Keys != nil {
 		group.Go(func() error { return s.tendKeys(ctx) })
+	}
+	if s.cfg.seed != nil {
+		group.Go(func() error { return s.confirmRestored(ctx) })
 	}
 	if !s.cfg.InProcess {
 		group.Go(func() error { s.watchVoters(ctx); return nil })

@@ -148,6 +148,17 @@ func (s *Server) logLines(ctx context.Context, job string, sent map[string]int) 
 			sent[m.ID] = len(found[i])
 		}
 	}
+	return merged(lines)
+}
+
+// merged sorts lines by time and drops copies: all restored coordinators have the same old lines.
+func merged(lines []*api.LogLine) []*api.LogLine {
+	seen := map[[3]any]bool{}
+	lines = slices.DeleteFunc(lines, func(l *api.LogLine) (copied bool) {
+		key := [3]any{l.UnixNanos, l.Replica, l.Text}
+		copied, seen[key] = seen[key], true
+		return copied
+	})
 	slices.SortStableFunc(lines, func(a, b *api.LogLine) int {
 		if a.UnixNanos != b.UnixNanos {
 			if a.UnixNanos < b.UnixNanos {

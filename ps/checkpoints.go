@@ -104,6 +104,15 @@ func (c *checkpoints) write(ctx context.Context, job string, s *optim.State, met
 	return sha, err
 }
 
+// RepairCheckpoint fetches a checkpoint that is missing or damaged here, unless a newer record
+// has replaced it.
+func (c *checkpoints) RepairCheckpoint(ctx context.Context, record *api.CheckpointRecord) error {
+	if j := c.control.Job(record.Job); j.GetCheckpoint().GetStep() != record.Step && j.GetBestCheckpoint().GetStep() != record.Step {
+		return nil
+	}
+	return c.fetch(ctx, record.Job, record)
+}
+
 // fetch gets a recorded checkpoint of a job from another replica, unless it is here.
 func (c *checkpoints) fetch(ctx context.Context, id string, record *api.CheckpointRecord) error {
 	if record == nil {

@@ -20,7 +20,8 @@ func clusterCommand() *cobra.Command {
 		`These commands show the coordinators and workers of a cluster, and add and
 remove coordinators while jobs run. To replace a coordinator, add the new one,
 wait until it votes, and remove the old one.`,
-		clusterStatusCommand(&r), clusterAddCommand(&r), clusterRemoveCommand(&r), clusterTransferCommand(&r), clusterRecoverCommand(), clusterRetentionCommand(&r))
+		clusterStatusCommand(&r), clusterAddCommand(&r), clusterRemoveCommand(&r), clusterTransferCommand(&r), clusterRecoverCommand(), clusterRetentionCommand(&r),
+		clusterBackupCommand(&r), clusterRestoreCommand())
 	r.flags(c, client.DefaultTimeout)
 	return c
 }

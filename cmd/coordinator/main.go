@@ -37,5 +37,5 @@ func root() *cobra.Command {
 gives one model, bit for bit, however many workers compute it and whatever
 happens to them on the way. Start with `+"`coordinator train`"+`: it needs nothing
 else.`,
-		trainCommand(), serveCommand(), natsCommand(), chaosCommand(), jobCommand(), clusterCommand(), keysCommand(), modelCommand(), dataCommand(), benchCommand(), healthcheckCommand(), cli.Version("coordinator"))
+		trainCommand(), serveCommand(), natsCommand(), chaosCommand(), jobCommand(), clusterCommand(), keysCommand(), modelCommand(), dataCommand(), benchCommand(), doctorCommand(), healthcheckCommand(), cli.Version("coordinator"))
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
@@ -61,17 +62,10 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
       --peers a=10.0.0.1:7070/10.0.0.1:7071,b=10.0.0.2:7070/10.0.0.2:7071,c=10.0.0.3:7070/10.0.0.3:7071`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := cli.FromEnvironment(c.Flags()); err != nil {
-				return err
-			}
 			if err := cli.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
 				return err
 			}
-			f.raftGiven = c.Flags().Changed("raft-listen")
-			if err := f.atOwnHost(c.Flags()); err != nil {
-				return err
-			}
-			cfg, err := f.config()
+			cfg, err := f.read(c.Flags())
 			if err != nil {
 				return err
 			}
@@ -110,6 +104,18 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 	flags.StringVar(&f.logFormat, "log-format", "auto", "console, json, or auto: console on a terminal")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	return c
+}
+
+// read completes the flags from the environment and from --peers, and returns their config.
+func (f *serveFlags) read(flags *pflag.FlagSet) (coordinator.Config, error) {
+	if err := cli.FromEnvironment(flags); err != nil {
+		return coordinator.Config{}, err
+	}
+	f.raftGiven = flags.Changed("raft-listen")
+	if err := f.atOwnHost(flags); err != nil {
+		return coordinator.Config{}, err
+	}
+	return f.config()
 }
 
 // config checks the flags and translates them.

@@ -13,6 +13,7 @@
 //	lock, identity.json          the process that owns the folder, and its cluster
 //	raft/, raft.seal, snapshots/ Raft's log and snapshots
 //	reserve                      space that `serve` releases when the disk is full
+//	restoring, restored          the state from a backup, until the new cluster has begun
 //	data/                        the data sets, in a data.Store
 //	jobs/ID/ledger               the record of the job's steps
 //	jobs/ID/events.log           what `job logs` prints
@@ -50,6 +51,8 @@ const (
 	RaftSeal  = "raft.seal"
 	Snapshots = "snapshots"
 	Reserve   = "reserve"
+	Restoring = "restoring"
+	Restored  = "restored"
 	Data      = "data"
 	Jobs      = "jobs"
 	Plan      = "sweep-plan.json"

@@ -35,6 +35,8 @@ type Config struct {
 	Members []Member
 	// Join leaves an empty log empty. The leader of an existing group adds this node.
 	Join bool
+	// Seed is the snapshot of the FSM that a new group begins with; nil means an empty FSM.
+	Seed []byte
 	// Listener takes the connections of other nodes. Nil means that this node is alone,
 	// and that it opens no socket.
 	Listener net.Listener
@@ -171,6 +173,9 @@ func (n *Node) settings(logger *hcLog) *raft.Config {
 }
 
 func (n *Node) bootstrap(snapshots *snapshotStore, transport raft.Transport) error {
+	if n.cfg.Seed != nil {
+		return n.seed(snapshots, transport)
+	}
 	err := n.store.unbegin()
 	if err != nil {
 		return err
@@ -185,6 +190,16 @@ func (n *Node) bootstrap(snapshots *snapshotStore, transport raft.Transport) err
 	if n.cfg.Join {
 		return n.store.SetUint64(newcomerKey, 1)
 	}
+	boot := raft.DefaultConfig()
+	boot.LocalID = raft.ServerID(n.host.ID)
+	boot.Logger = newHCLog(zap.NewNop())
+	if err := raft.BootstrapCluster(boot, n.store, n.store, snapshots, transport, n.firstMembers(transport)); err != nil {
+		return fmt.Errorf("begin the Raft group: %w", err)
+	}
+	return nil
+}
+
+func (n *Node) firstMembers(transport raft.Transport) raft.Configuration {
 	var group raft.Configuration
 	for _, m := range n.cfg.Members {
 		address := m.logged()
@@ -193,13 +208,7 @@ func (n *Node) bootstrap(snapshots *snapshotStore, transport raft.Transport) err
 		}
 		group.Servers = append(group.Servers, raft.Server{ID: raft.ServerID(m.ID), Address: address})
 	}
-	boot := raft.DefaultConfig()
-	boot.LocalID = raft.ServerID(n.host.ID)
-	boot.Logger = newHCLog(zap.NewNop())
-	if err := raft.BootstrapCluster(boot, n.store, n.store, snapshots, transport, group); err != nil {
-		return fmt.Errorf("begin the Raft group: %w", err)
-	}
-	return nil
+	return group
 }
 
 // Alone reports whether this node has no address where others could reach it.

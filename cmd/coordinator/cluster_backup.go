@@ -1,0 +1,105 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+
+	"github.com/rogpeppe/go-internal/robustio"
+	"github.com/spf13/cobra"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/text"
+	"convoy/coordinator"
+	"convoy/data"
+	"convoy/internal/backup"
+	"convoy/internal/platform"
+)
+
+func clusterBackupCommand(r *remote) *cobra.Command {
+	var o output
+	c := &cobra.Command{
+		Use:   "backup FILE",
+		Short: "Write a cluster's jobs, models and data sets to one file",
+		Long: `Writes the jobs of a running cluster to a tar file, with their ledgers, logs,
+newest and best checkpoints, and data sets. Jobs continue meanwhile. FILE
+appears, or is replaced, only after the whole backup has been checked. It has
+no keys. "cluster restore" opens it.`,
+		Example: "  coordinator cluster backup convoy.tar",
+		Args:    one("a file such as convoy.tar"),
+		RunE: func(c *cobra.Command, args []string) error {
+			return r.with(func(cl *client.Client) error {
+				contents, err := saveBackup(c.Context(), cl, args[0])
+				if err != nil {
+					return backupError(args[0], err)
+				}
+				return showBackup(c.OutOrStdout(), o, args[0], contents, "written")
+			})
+		},
+	}
+	o.flag(c)
+	return c
+}
+
+func saveBackup(ctx context.Context, cl *client.Client, path string) (c backup.Contents, err error) {
+	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() || path == "-" || path == "" {
+		return c, cli.Usagef("%q is not a regular file: name one, such as convoy.tar", path)
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
+	if err != nil {
+		return c, cli.Usagef("%w: choose a folder that exists and can be written", err)
+	}
+	if err = cl.Backup(ctx, f); err == nil {
+		c, err = coordinator.CheckBackup(ctx, io.NewSectionReader(f, 0, math.MaxInt64))
+	}
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = robustio.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return c, errors.Join(err, os.Remove(f.Name()))
+	}
+	return c, platform.SyncFolder(filepath.Dir(path))
+}
+
+func backupError(path string, err error) error {
+	switch {
+	case errors.As(err, new(backup.Unusable)):
+		return cli.Usagef("%s: %w", path, err)
+	case platform.Full(err):
+		return fmt.Errorf("%w: free that disk, or choose another one", err)
+	}
+	return err
+}
+
+type backupJSON struct {
+	File string `json:"file"`
+	backup.Head
+	Jobs       int `json:"jobs"`
+	Unfinished int `json:"unfinished_jobs"`
+	Sweeps     int `json:"sweeps"`
+	Sets       int `json:"data_sets"`
+}
+
+func showBackup(w io.Writer, o output, path string, c backup.Contents, outcome string) error {
+	b := backupJSON{File: path, Head: c.Head, Jobs: len(c.State.Jobs), Sweeps: len(c.State.Sweeps), Sets: len(backup.Sets(c.State))}
+	for _, j := range c.State.Jobs {
+		if !j.Phase.Ended() {
+			b.Unfinished++
+		}
+	}
+	if o == jsonOutput {
+		return writeJSON(w, b)
+	}
+	return table(w, [][]string{
+		{"backup", data.Printable(path) + ": " + outcome},
+		{"cluster", data.Printable(c.Cluster) + ", " + text.Local(c.Begun.UnixNano())},
+		{"jobs", fmt.Sprintf("%d (%d unfinished)", b.Jobs, b.Unfinished)},
+		{"sweeps", fmt.Sprint(b.Sweeps)},
+		{"data sets", fmt.Sprint(b.Sets)},
+	})
+}

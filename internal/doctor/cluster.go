@@ -1,0 +1,177 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/keys"
+)
+
+// Clocks decide nothing about training. They order the lines of logs, and end keys and retention.
+const (
+	offsetWarns = time.Second
+	offsetHarms = time.Hour
+)
+
+// Cluster checks a running cluster from this machine.
+type Cluster struct {
+	Role keys.Role // of this machine: it decides which ports must be reachable
+	Need int64     // bytes of a coordinator's memory for a job; 0 without a job
+	Keys *keys.Ring
+	// Stopped is this machine's coordinator if it has not started, which is no problem.
+	Stopped string
+}
+
+// with calls use with a connection to one coordinator.
+func (c Cluster) with(address string, use func(grpc.ClientConnInterface) error) error {
+	cl, err := client.Dial(address, client.Options{Keys: c.Keys})
+	if err != nil {
+		return err
+	}
+	return cmp.Or(use(cl.Connections()[0]), cl.Close())
+}
+
+// Ask returns what the coordinators at some addresses say, with nil for no answer.
+func (c Cluster) Ask(ctx context.Context, addresses ...string) []*api.HeldResponse {
+	return each(addresses, func(address string) *api.HeldResponse {
+		held, _ := c.ask(ctx, address) // Silent explains it
+		return held
+	})
+}
+
+func (c Cluster) ask(ctx context.Context, address string) (held *api.HeldResponse, err error) {
+	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	defer cancel()
+	err = c.with(address, func(conn grpc.ClientConnInterface) (err error) {
+		held, err = api.NewReplicasClient(conn).Held(ctx, &api.HeldRequest{})
+		return err
+	})
+	return held, err
+}
+
+// each calls check for all items at the same time.
+func each[T, R any](items []T, check func(T) R) []R {
+	results := make([]R, len(items))
+	var checks sync.WaitGroup
+	for i, item := range items {
+		checks.Go(func() { results[i] = check(item) })
+	}
+	checks.Wait()
+	return results
+}
+
+// Silent says why the coordinators at some addresses give no answer.
+func (c Cluster) Silent(ctx context.Context, addresses ...string) []Finding {
+	return each(addresses, func(address string) Finding {
+		_, f := c.reach(ctx, "the coordinator", address)
+		return f
+	})
+}
+
+func (c Cluster) reach(ctx context.Context, what, address string) (*api.HeldResponse, Finding) {
+	f := Reachable(ctx, what, address)
+	if f.Level != OK {
+		return nil, f
+	}
+	held, err := c.ask(ctx, address)
+	if err != nil {
+		return nil, found("port", "%s at %s takes connections, but no calls: %s", what, address, status.Convert(err).Message()).
+			is(Problem, "check that this is its gRPC port; give --tls a valid key of this cluster if it has keys, and none otherwise")
+	}
+	return held, f
+}
+
+// Check checks all members that one coordinator knows.
+func (c Cluster) Check(ctx context.Context, first *api.HeldResponse) []Finding {
+	all := []Finding{found("cluster", "coordinator %s leads", first.Leader)}
+	if first.Leader == "" {
+		all[0] = found("cluster", "coordinator %s knows no leader", first.Replica).is(Problem, "start a majority of the coordinators, and let them reach each other's Raft ports")
+	}
+	for _, f := range slices.Concat(each(first.Members, func(m *api.Member) []Finding { return c.member(ctx, m) })...) {
+		if !slices.Contains(all, f) { // members may share a NATS server
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+func (c Cluster) member(ctx context.Context, m *api.Member) []Finding {
+	who := "coordinator " + m.Id
+	held, f := c.reach(ctx, "gRPC of "+m.Id, m.Address)
+	if held == nil && m.Id == c.Stopped {
+		f.Level = Warning
+	}
+	all := []Finding{f}
+	if held == nil {
+		return all
+	}
+	if !held.Nats {
+		all = append(all, found("cluster", "%s is not connected to NATS", who).is(Problem, "start the NATS server, or correct this coordinator's --nats"))
+	}
+	machine, f := c.clock(ctx, who, m.Address)
+	all = append(append(all, c.ports(ctx, m, machine)...), f)
+	if d := machine.GetDisk(); d.GetTotal() > 0 {
+		all = append(all, space(who, d.Free, d.MinFree))
+	}
+	if c.Need > 0 {
+		all = append(all, Memory(who, int64(held.Memory), c.Need))
+	}
+	return all
+}
+
+// ports checks those that this machine's role needs, besides gRPC.
+func (c Cluster) ports(ctx context.Context, m *api.Member, machine *api.MachineResponse) []Finding {
+	type port struct{ what, address string }
+	var ports []port
+	if c.Role == keys.Coordinator {
+		ports = []port{{"Raft of " + m.Id, m.RaftAddress}, {"the NATS route of " + m.Id, machine.GetRoute()}}
+	}
+	if c.Role == keys.Coordinator || c.Role == keys.Worker {
+		for _, address := range machine.GetNats() {
+			ports = append(ports, port{"NATS", address})
+		}
+	}
+	ports = slices.DeleteFunc(ports, func(p port) bool { return p.address == "" })
+	return each(ports, func(p port) Finding { return Reachable(ctx, p.what, p.address) })
+}
+
+// clock measures a coordinator's offset as NTP does. It is exact to half the shortest round trip.
+func (c Cluster) clock(ctx context.Context, who, address string) (machine *api.MachineResponse, _ Finding) {
+	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	defer cancel()
+	offset, margin := time.Duration(0), answerLimit
+	err := c.with(address, func(conn grpc.ClientConnInterface) (err error) {
+		for range 3 {
+			sent := time.Now()
+			if machine, err = api.NewJobsClient(conn).Machine(ctx, &api.MachineRequest{}); err != nil {
+				return err
+			}
+			if half := time.Since(sent) / 2; half < margin {
+				offset, margin = time.Unix(0, machine.UnixNanos).Sub(sent.Add(half)), half
+			}
+		}
+		return nil
+	})
+	const remedy = "run NTP on both machines, for example with `timedatectl set-ntp true`"
+	f := found("clock", "%s differs from this machine by %+.3f s (±%.3f)", who, offset.Seconds(), margin.Seconds())
+	switch least := offset.Abs() - margin; {
+	case status.Code(err) == codes.Unimplemented:
+		f = found("clock", "%s has an earlier release, which does not tell its time", who).is(Warning, "upgrade it")
+	case err != nil:
+		f = found("clock", "%s does not tell its time: %s", who, status.Convert(err).Message()).is(Warning, "check its load and its log")
+	case least > offsetHarms:
+		f = f.is(Problem, "keys and retention end at the wrong time: "+remedy)
+	case least > offsetWarns:
+		f = f.is(Warning, "the lines of job logs are out of order: "+remedy)
+	}
+	return machine, f
+}

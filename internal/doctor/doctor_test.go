@@ -1,0 +1,164 @@
+package doctor
+
+import (
+	"context"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"convoy/api"
+	"convoy/internal/test/testkeys"
+	"convoy/keys"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func want(t *testing.T, level Level, text string, all ...Finding) {
+	t.Helper()
+	if !slices.ContainsFunc(all, func(f Finding) bool {
+		return f.Level == level && strings.Contains(f.Text+f.Remedy, text) && (f.Remedy == "") == (level == OK)
+	}) {
+		t.Errorf("no %s with %q in %q", level, text, all)
+	}
+}
+
+func TestCPUAndMemory(t *testing.T) {
+	want(t, OK, "avx2", CPU("avx2", false, 2))
+	want(t, Warning, "unset", CPU("avx2", true, 2))
+	want(t, Warning, "without AVX2", CPU("generic", false, 2))
+	want(t, OK, "needs", Memory("it", 9, 9))
+	want(t, Problem, "smaller model", Memory("it", 9, 10))
+	want(t, Warning, "unknown", Memory("it", 0, 10))
+}
+
+func TestDisk(t *testing.T) {
+	dir := t.TempDir()
+	want(t, OK, "free", Disk(filepath.Join(dir, "not", "yet"), 1)...)
+	want(t, Problem, "job delete", Disk(dir, 1<<62)...)
+	synctest.Test(t, func(t *testing.T) {
+		for level, took := range map[Level]time.Duration{OK: slowSync, Warning: 2 * slowSync} {
+			want(t, level, "median", diskWith(dir, 1, func(*os.File) error { time.Sleep(took); return nil })...)
+		}
+	})
+	must(t, os.Remove(dir)) // it is empty
+	must(t, os.WriteFile(dir, nil, 0o600))
+	want(t, Problem, "cannot be written", Disk(dir, 1)...)
+}
+
+func TestKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := testkeys.New(t)
+		a.KeyFor(keys.Coordinator, "a", time.Hour)
+		a.KeyFor(keys.Worker, "w", time.Hour)
+		check := func(folder string, role keys.Role, name string) []Finding {
+			_, all := Key(filepath.Join(a.Dir, folder), keys.Identity{Role: role, Name: name})
+			return all
+		}
+		if all := check("a", "", "a"); len(all) != 1 || all[0].Level != OK {
+			t.Errorf("a good key: %q", all)
+		}
+		want(t, Problem, "correct --id", check("a", "", "b")...)
+		want(t, Problem, "worker w", check("w", keys.Coordinator, "w")...)
+		want(t, Problem, "read the key", check("none", "", "")...)
+		time.Sleep(50 * time.Minute)
+		want(t, Warning, "due for renewal", check("w", "", "")...)
+		time.Sleep(time.Hour)
+		want(t, Problem, "expired", check("w", "", "")...)
+		want(t, Warning, "renews it", check("a", "", "a")...)
+		if runtime.GOOS != "windows" {
+			must(t, os.Chmod(filepath.Join(a.Dir, "w", "key.pem"), 0o644))
+			want(t, Warning, "chmod 600", check("w", "", "")...)
+		}
+		if os.Getuid() > 0 { // root writes anyway
+			must(t, os.Chmod(filepath.Join(a.Dir, "w"), 0o500))
+			want(t, Warning, "cannot be saved", check("w", "", "")...)
+			must(t, os.Chmod(filepath.Join(a.Dir, "w"), 0o700))
+		}
+	})
+}
+
+func listen(t *testing.T) net.Listener {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	return l
+}
+
+func closed(t *testing.T) string {
+	l := listen(t)
+	must(t, l.Close())
+	return l.Addr().String()
+}
+
+func TestFree(t *testing.T) {
+	address := closed(t)
+	all := Free(Port{"--one", address}, Port{"--other", address}, Port{"--wrong", "127.0.0.1:99999"})
+	want(t, OK, "--one", all...)
+	want(t, Problem, "--other "+address+" is in use", all...)
+	want(t, Problem, "an address of this machine", all...)
+	want(t, OK, "is free", Free(Port{"--one", address})...)
+}
+
+// ailing is a coordinator without NATS, and with little memory and disk space.
+type ailing struct {
+	api.UnimplementedReplicasServer
+	api.UnimplementedJobsServer
+	offset time.Duration
+	closed string
+}
+
+func (ailing) Held(context.Context, *api.HeldRequest) (*api.HeldResponse, error) {
+	return &api.HeldResponse{Memory: 1}, nil
+}
+
+func (a ailing) Machine(context.Context, *api.MachineRequest) (*api.MachineResponse, error) {
+	return &api.MachineResponse{
+		UnixNanos: time.Now().Add(a.offset).UnixNano(), Nats: []string{a.closed}, Route: a.closed, Disk: &api.DiskSpace{Free: 3, MinFree: 2, Total: 9},
+	}, nil
+}
+
+func TestCluster(t *testing.T) {
+	gone, first := listen(t), &api.HeldResponse{}
+	nowhere := gone.Addr().String()
+	for id, offset := range map[string]time.Duration{"exact": 0, "ahead": time.Minute, "behind": -2 * time.Hour, "old": 0} {
+		l, server := listen(t), grpc.NewServer()
+		api.RegisterReplicasServer(server, ailing{})
+		if id != "old" {
+			api.RegisterJobsServer(server, ailing{offset: offset, closed: nowhere})
+		}
+		go func() { _ = server.Serve(l) }() // until Stop
+		defer server.Stop()
+		first.Members = append(first.Members, &api.Member{Id: id, Address: l.Addr().String(), RaftAddress: nowhere})
+	}
+	must(t, gone.Close())
+	first.Members = append(first.Members, &api.Member{Id: "down", Address: nowhere}, &api.Member{Id: "own", Address: nowhere})
+	all := Cluster{Role: keys.Coordinator, Need: 2, Stopped: "own"}.Check(t.Context(), first)
+	for level, texts := range map[Level][]string{
+		OK:      {"gRPC of exact", "exact differs"},
+		Warning: {"ahead differs from this machine by +", "old has an earlier release", "job delete", "gRPC of own"},
+		Problem: {"no leader", "behind differs from this machine by -", "gRPC of down", "Raft of exact", "NATS at", "route of exact", "not connected to NATS", "smaller model"},
+	} {
+		for _, text := range texts {
+			want(t, level, text, all...)
+		}
+	}
+	for _, f := range (Cluster{Role: keys.Worker}).Check(t.Context(), first) {
+		if strings.Contains(f.Text, "Raft of") {
+			t.Errorf("a worker needs no Raft: %q", f)
+		}
+	}
+	withKey := Cluster{Keys: testkeys.New(t).Key(keys.User, "u")}
+	want(t, Problem, "has no key", withKey.Silent(t.Context(), first.Members[0].Address)...)
+}
