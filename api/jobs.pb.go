@@ -2648,7 +2648,7 @@ var File_jobs_proto protoreflect.FileDescriptor
 const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\x10operations.proto\x1a\rstorage.proto\x1a\vsweep.proto\"{\n" +
+	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\vsweep.proto\"{\n" +
 	"\rSubmitRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x19\n" +
@@ -2867,7 +2867,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"P\n" +
 	"\x14StoreManifestRequest\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\fR\bmanifest\x12\x1c\n" +
-	"\tdeletions\x18F \x01(\x04R\tdeletions2\xe8\v\n" +
+	"\tdeletions\x18F \x01(\x04R\tdeletions2\xee\a\n" +
 	"\x04Jobs\x12=\n" +
 	"\x06Submit\x12\x18.convoy.v1.SubmitRequest\x1a\x19.convoy.v1.SubmitResponse\x127\n" +
 	"\x04List\x12\x16.convoy.v1.ListRequest\x1a\x17.convoy.v1.ListResponse\x125\n" +
@@ -2877,25 +2877,24 @@ const file_jobs_proto_rawDesc = "" +
 	"\x06Cancel\x12\x15.convoy.v1.JobRequest\x1a\x14.convoy.v1.JobStatus\x125\n" +
 	"\x05Pause\x12\x16.convoy.v1.TurnRequest\x1a\x14.convoy.v1.JobStatus\x126\n" +
 	"\x06Resume\x12\x16.convoy.v1.TurnRequest\x1a\x14.convoy.v1.JobStatus\x122\n" +
-	"\x05Label\x12\x13.convoy.v1.JobLabel\x1a\x14.convoy.v1.JobStatus\x122\n" +
 	"\x05Model\x12\x15.convoy.v1.JobRequest\x1a\x10.convoy.v1.Piece0\x01\x126\n" +
-	"\x04Rows\x12\x16.convoy.v1.RowsRequest\x1a\x14.convoy.v1.LedgerRow0\x01\x12D\n" +
+	"\x04Rows\x12\x16.convoy.v1.RowsRequest\x1a\x14.convoy.v1.LedgerRow0\x01\x12>\n" +
+	"\aCluster\x12\x19.convoy.v1.ClusterRequest\x1a\x18.convoy.v1.ClusterStatus\x12D\n" +
+	"\n" +
+	"AddReplica\x12\x1c.convoy.v1.AddReplicaRequest\x1a\x18.convoy.v1.ClusterStatus\x12J\n" +
+	"\rRemoveReplica\x12\x1f.convoy.v1.RemoveReplicaRequest\x1a\x18.convoy.v1.ClusterStatus\x12L\n" +
+	"\x0eTransferLeader\x12 .convoy.v1.TransferLeaderRequest\x1a\x18.convoy.v1.ClusterStatus\x12R\n" +
+	"\rMissingShards\x12\x1f.convoy.v1.MissingShardsRequest\x1a .convoy.v1.MissingShardsResponse\x12C\n" +
+	"\bPutShard\x12\x1a.convoy.v1.PutShardRequest\x1a\x1b.convoy.v1.PutShardResponse2\x8d\x03\n" +
+	"\vExperiments\x122\n" +
+	"\x05Label\x12\x13.convoy.v1.JobLabel\x1a\x14.convoy.v1.JobStatus\x12D\n" +
 	"\vSubmitSweep\x12\x1d.convoy.v1.SubmitSweepRequest\x1a\x16.convoy.v1.SweepRecord\x128\n" +
 	"\x05Sweep\x12\x17.convoy.v1.SweepRequest\x1a\x16.convoy.v1.SweepRecord\x12?\n" +
 	"\n" +
 	"WatchSweep\x12\x17.convoy.v1.SweepRequest\x1a\x16.convoy.v1.SweepRecord0\x01\x12I\n" +
 	"\n" +
 	"ListSweeps\x12\x1c.convoy.v1.ListSweepsRequest\x1a\x1d.convoy.v1.ListSweepsResponse\x12>\n" +
-	"\vCancelSweep\x12\x17.convoy.v1.SweepRequest\x1a\x16.convoy.v1.SweepRecord\x12>\n" +
-	"\aCluster\x12\x19.convoy.v1.ClusterRequest\x1a\x18.convoy.v1.ClusterStatus\x126\n" +
-	"\x06Backup\x12\x18.convoy.v1.BackupRequest\x1a\x10.convoy.v1.Piece0\x01\x12@\n" +
-	"\aMachine\x12\x19.convoy.v1.MachineRequest\x1a\x1a.convoy.v1.MachineResponse\x12D\n" +
-	"\n" +
-	"AddReplica\x12\x1c.convoy.v1.AddReplicaRequest\x1a\x18.convoy.v1.ClusterStatus\x12J\n" +
-	"\rRemoveReplica\x12\x1f.convoy.v1.RemoveReplicaRequest\x1a\x18.convoy.v1.ClusterStatus\x12L\n" +
-	"\x0eTransferLeader\x12 .convoy.v1.TransferLeaderRequest\x1a\x18.convoy.v1.ClusterStatus\x12R\n" +
-	"\rMissingShards\x12\x1f.convoy.v1.MissingShardsRequest\x1a .convoy.v1.MissingShardsResponse\x12C\n" +
-	"\bPutShard\x12\x1a.convoy.v1.PutShardRequest\x1a\x1b.convoy.v1.PutShardResponse2\xcd\x03\n" +
+	"\vCancelSweep\x12\x17.convoy.v1.SweepRequest\x1a\x16.convoy.v1.SweepRecord2\xcd\x03\n" +
 	"\bReplicas\x127\n" +
 	"\x04Held\x12\x16.convoy.v1.HeldRequest\x1a\x17.convoy.v1.HeldResponse\x12L\n" +
 	"\rFetchGradient\x12\x1f.convoy.v1.FetchGradientRequest\x1a\x18.convoy.v1.GradientPiece0\x01\x12C\n" +
@@ -2904,7 +2903,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\vAcknowledge\x12\x0e.convoy.v1.Ack\x1a\x16.convoy.v1.AckResponse\x12;\n" +
 	"\tFetchRows\x12\x16.convoy.v1.RowsRequest\x1a\x14.convoy.v1.LedgerRow0\x01\x127\n" +
 	"\bFetchLog\x12\x15.convoy.v1.JobRequest\x1a\x12.convoy.v1.LogLine0\x01\x12H\n" +
-	"\x0fFetchCheckpoint\x12!.convoy.v1.FetchCheckpointRequest\x1a\x10.convoy.v1.Piece0\x012\x85\x04\n" +
+	"\x0fFetchCheckpoint\x12!.convoy.v1.FetchCheckpointRequest\x1a\x10.convoy.v1.Piece0\x012\x8b\x03\n" +
 	"\x06Shards\x12R\n" +
 	"\rFetchManifest\x12\x1f.convoy.v1.FetchManifestRequest\x1a .convoy.v1.FetchManifestResponse\x12I\n" +
 	"\n" +
@@ -2912,9 +2911,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\rStoreManifest\x12\x1f.convoy.v1.StoreManifestRequest\x1a\x1b.convoy.v1.PutShardResponse\x12E\n" +
 	"\n" +
 	"StoreShard\x12\x1a.convoy.v1.PutShardRequest\x1a\x1b.convoy.v1.PutShardResponse\x12L\n" +
-	"\aLacking\x12\x1f.convoy.v1.MissingShardsRequest\x1a .convoy.v1.MissingShardsResponse\x126\n" +
-	"\x05Space\x12\x17.convoy.v1.SpaceRequest\x1a\x14.convoy.v1.DiskSpace\x12@\n" +
-	"\aCollect\x12\x19.convoy.v1.CollectRequest\x1a\x1a.convoy.v1.CollectResponseB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\aLacking\x12\x1f.convoy.v1.MissingShardsRequest\x1a .convoy.v1.MissingShardsResponseB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_jobs_proto_rawDescOnce sync.Once
@@ -2977,17 +2974,10 @@ var file_jobs_proto_goTypes = []any{
 	(*SubmitSweepRequest)(nil),     // 44: convoy.v1.SubmitSweepRequest
 	(*SweepRequest)(nil),           // 45: convoy.v1.SweepRequest
 	(*ListSweepsRequest)(nil),      // 46: convoy.v1.ListSweepsRequest
-	(*BackupRequest)(nil),          // 47: convoy.v1.BackupRequest
-	(*MachineRequest)(nil),         // 48: convoy.v1.MachineRequest
-	(*Ack)(nil),                    // 49: convoy.v1.Ack
-	(*SpaceRequest)(nil),           // 50: convoy.v1.SpaceRequest
-	(*CollectRequest)(nil),         // 51: convoy.v1.CollectRequest
-	(*LedgerRow)(nil),              // 52: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 53: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 54: convoy.v1.ListSweepsResponse
-	(*MachineResponse)(nil),        // 55: convoy.v1.MachineResponse
-	(*DiskSpace)(nil),              // 56: convoy.v1.DiskSpace
-	(*CollectResponse)(nil),        // 57: convoy.v1.CollectResponse
+	(*Ack)(nil),                    // 47: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 48: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 49: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 50: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
 	18, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
@@ -3011,76 +3001,68 @@ var file_jobs_proto_depIdxs = []int32{
 	5,  // 18: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
 	6,  // 19: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
 	6,  // 20: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	43, // 21: convoy.v1.Jobs.Label:input_type -> convoy.v1.JobLabel
-	5,  // 22: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	10, // 23: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	44, // 24: convoy.v1.Jobs.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	45, // 25: convoy.v1.Jobs.Sweep:input_type -> convoy.v1.SweepRequest
-	45, // 26: convoy.v1.Jobs.WatchSweep:input_type -> convoy.v1.SweepRequest
-	46, // 27: convoy.v1.Jobs.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	45, // 28: convoy.v1.Jobs.CancelSweep:input_type -> convoy.v1.SweepRequest
-	11, // 29: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	47, // 30: convoy.v1.Jobs.Backup:input_type -> convoy.v1.BackupRequest
-	48, // 31: convoy.v1.Jobs.Machine:input_type -> convoy.v1.MachineRequest
-	13, // 32: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	14, // 33: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	15, // 34: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	19, // 35: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	21, // 36: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	23, // 37: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	27, // 38: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	29, // 39: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	49, // 40: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	10, // 41: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	5,  // 42: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	26, // 43: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	32, // 44: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	34, // 45: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	36, // 46: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	21, // 47: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	19, // 48: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	50, // 49: convoy.v1.Shards.Space:input_type -> convoy.v1.SpaceRequest
-	51, // 50: convoy.v1.Shards.Collect:input_type -> convoy.v1.CollectRequest
-	1,  // 51: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	4,  // 52: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	18, // 53: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	18, // 54: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	8,  // 55: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	18, // 56: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	18, // 57: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	18, // 58: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	18, // 59: convoy.v1.Jobs.Label:output_type -> convoy.v1.JobStatus
-	9,  // 60: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	52, // 61: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	53, // 62: convoy.v1.Jobs.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	53, // 63: convoy.v1.Jobs.Sweep:output_type -> convoy.v1.SweepRecord
-	53, // 64: convoy.v1.Jobs.WatchSweep:output_type -> convoy.v1.SweepRecord
-	54, // 65: convoy.v1.Jobs.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	53, // 66: convoy.v1.Jobs.CancelSweep:output_type -> convoy.v1.SweepRecord
-	12, // 67: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	9,  // 68: convoy.v1.Jobs.Backup:output_type -> convoy.v1.Piece
-	55, // 69: convoy.v1.Jobs.Machine:output_type -> convoy.v1.MachineResponse
-	12, // 70: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	12, // 71: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	12, // 72: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	20, // 73: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	22, // 74: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	25, // 75: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	28, // 76: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	30, // 77: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	31, // 78: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	52, // 79: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	8,  // 80: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	9,  // 81: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	33, // 82: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	35, // 83: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	22, // 84: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	22, // 85: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	20, // 86: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	56, // 87: convoy.v1.Shards.Space:output_type -> convoy.v1.DiskSpace
-	57, // 88: convoy.v1.Shards.Collect:output_type -> convoy.v1.CollectResponse
-	51, // [51:89] is the sub-list for method output_type
-	13, // [13:51] is the sub-list for method input_type
+	5,  // 21: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	10, // 22: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	11, // 23: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	13, // 24: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	14, // 25: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	15, // 26: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	19, // 27: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	21, // 28: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	43, // 29: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	44, // 30: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	45, // 31: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	45, // 32: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	46, // 33: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	45, // 34: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	23, // 35: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	27, // 36: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	29, // 37: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	47, // 38: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	10, // 39: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	5,  // 40: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	26, // 41: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	32, // 42: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	34, // 43: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	36, // 44: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	21, // 45: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	19, // 46: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	1,  // 47: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	4,  // 48: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	18, // 49: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	18, // 50: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	8,  // 51: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	18, // 52: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	18, // 53: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	18, // 54: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	9,  // 55: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	48, // 56: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	12, // 57: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	12, // 58: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	12, // 59: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	12, // 60: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	20, // 61: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	22, // 62: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	18, // 63: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	49, // 64: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	49, // 65: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	49, // 66: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	50, // 67: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	49, // 68: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	25, // 69: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	28, // 70: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	30, // 71: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	31, // 72: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	48, // 73: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	8,  // 74: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	9,  // 75: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	33, // 76: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	35, // 77: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	22, // 78: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	22, // 79: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	20, // 80: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	47, // [47:81] is the sub-list for method output_type
+	13, // [13:47] is the sub-list for method input_type
 	13, // [13:13] is the sub-list for extension type_name
 	13, // [13:13] is the sub-list for extension extendee
 	0,  // [0:13] is the sub-list for field type_name
@@ -3093,8 +3075,6 @@ func file_jobs_proto_init() {
 	}
 	file_log_proto_init()
 	file_timing_proto_init()
-	file_operations_proto_init()
-	file_storage_proto_init()
 	file_sweep_proto_init()
 	file_jobs_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
@@ -3105,7 +3085,7 @@ func file_jobs_proto_init() {
 			NumEnums:      0,
 			NumMessages:   39,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_jobs_proto_goTypes,
 		DependencyIndexes: file_jobs_proto_depIdxs,

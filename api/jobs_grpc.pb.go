@@ -27,17 +27,9 @@ const (
 	Jobs_Cancel_FullMethodName         = "/convoy.v1.Jobs/Cancel"
 	Jobs_Pause_FullMethodName          = "/convoy.v1.Jobs/Pause"
 	Jobs_Resume_FullMethodName         = "/convoy.v1.Jobs/Resume"
-	Jobs_Label_FullMethodName          = "/convoy.v1.Jobs/Label"
 	Jobs_Model_FullMethodName          = "/convoy.v1.Jobs/Model"
 	Jobs_Rows_FullMethodName           = "/convoy.v1.Jobs/Rows"
-	Jobs_SubmitSweep_FullMethodName    = "/convoy.v1.Jobs/SubmitSweep"
-	Jobs_Sweep_FullMethodName          = "/convoy.v1.Jobs/Sweep"
-	Jobs_WatchSweep_FullMethodName     = "/convoy.v1.Jobs/WatchSweep"
-	Jobs_ListSweeps_FullMethodName     = "/convoy.v1.Jobs/ListSweeps"
-	Jobs_CancelSweep_FullMethodName    = "/convoy.v1.Jobs/CancelSweep"
 	Jobs_Cluster_FullMethodName        = "/convoy.v1.Jobs/Cluster"
-	Jobs_Backup_FullMethodName         = "/convoy.v1.Jobs/Backup"
-	Jobs_Machine_FullMethodName        = "/convoy.v1.Jobs/Machine"
 	Jobs_AddReplica_FullMethodName     = "/convoy.v1.Jobs/AddReplica"
 	Jobs_RemoveReplica_FullMethodName  = "/convoy.v1.Jobs/RemoveReplica"
 	Jobs_TransferLeader_FullMethodName = "/convoy.v1.Jobs/TransferLeader"
@@ -73,26 +65,12 @@ type JobsClient interface {
 	// When its turn comes, it continues from the step at which it was paused.
 	// Resuming a job that is not paused changes nothing.
 	Resume(ctx context.Context, in *TurnRequest, opts ...grpc.CallOption) (*JobStatus, error)
-	// Label changes a job's tags and notes. Repeating it changes nothing.
-	Label(ctx context.Context, in *JobLabel, opts ...grpc.CallOption) (*JobStatus, error)
 	// Model sends the newest checkpoint that the cluster has recorded, as the
 	// bytes of a safetensors file.
 	Model(ctx context.Context, in *JobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error)
 	// Rows sends the ledger's rows, oldest first.
 	Rows(ctx context.Context, in *RowsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LedgerRow], error)
-	// SubmitSweep submits all trials of a sweep, or none. A retry with the same
-	// request_id returns the same sweep.
-	SubmitSweep(ctx context.Context, in *SubmitSweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
-	Sweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
-	// WatchSweep sends a sweep's record when it changes, until it has ended.
-	WatchSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SweepRecord], error)
-	ListSweeps(ctx context.Context, in *ListSweepsRequest, opts ...grpc.CallOption) (*ListSweepsResponse, error)
-	CancelSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
 	Cluster(ctx context.Context, in *ClusterRequest, opts ...grpc.CallOption) (*ClusterStatus, error)
-	// Backup sends all that the cluster stores, as the bytes of a tar file.
-	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error)
-	// Machine is answered by the coordinator that is asked.
-	Machine(ctx context.Context, in *MachineRequest, opts ...grpc.CallOption) (*MachineResponse, error)
 	// AddReplica adds a replica as a member without a vote. The leader gives it a
 	// vote after it has received everything that a voter must hold. Adding a
 	// member again changes nothing.
@@ -216,16 +194,6 @@ func (c *jobsClient) Resume(ctx context.Context, in *TurnRequest, opts ...grpc.C
 	return out, nil
 }
 
-func (c *jobsClient) Label(ctx context.Context, in *JobLabel, opts ...grpc.CallOption) (*JobStatus, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(JobStatus)
-	err := c.cc.Invoke(ctx, Jobs_Label_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *jobsClient) Model(ctx context.Context, in *JobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Jobs_ServiceDesc.Streams[2], Jobs_Model_FullMethodName, cOpts...)
@@ -264,98 +232,10 @@ func (c *jobsClient) Rows(ctx context.Context, in *RowsRequest, opts ...grpc.Cal
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Jobs_RowsClient = grpc.ServerStreamingClient[LedgerRow]
 
-func (c *jobsClient) SubmitSweep(ctx context.Context, in *SubmitSweepRequest, opts ...grpc.CallOption) (*SweepRecord, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(SweepRecord)
-	err := c.cc.Invoke(ctx, Jobs_SubmitSweep_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *jobsClient) Sweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(SweepRecord)
-	err := c.cc.Invoke(ctx, Jobs_Sweep_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *jobsClient) WatchSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SweepRecord], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Jobs_ServiceDesc.Streams[4], Jobs_WatchSweep_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[SweepRequest, SweepRecord]{ClientStream: stream}
-	if err := x.ClientStream.SendMsg(in); err != nil {
-		return nil, err
-	}
-	if err := x.ClientStream.CloseSend(); err != nil {
-		return nil, err
-	}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type Jobs_WatchSweepClient = grpc.ServerStreamingClient[SweepRecord]
-
-func (c *jobsClient) ListSweeps(ctx context.Context, in *ListSweepsRequest, opts ...grpc.CallOption) (*ListSweepsResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListSweepsResponse)
-	err := c.cc.Invoke(ctx, Jobs_ListSweeps_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *jobsClient) CancelSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(SweepRecord)
-	err := c.cc.Invoke(ctx, Jobs_CancelSweep_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *jobsClient) Cluster(ctx context.Context, in *ClusterRequest, opts ...grpc.CallOption) (*ClusterStatus, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ClusterStatus)
 	err := c.cc.Invoke(ctx, Jobs_Cluster_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *jobsClient) Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Jobs_ServiceDesc.Streams[5], Jobs_Backup_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[BackupRequest, Piece]{ClientStream: stream}
-	if err := x.ClientStream.SendMsg(in); err != nil {
-		return nil, err
-	}
-	if err := x.ClientStream.CloseSend(); err != nil {
-		return nil, err
-	}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type Jobs_BackupClient = grpc.ServerStreamingClient[Piece]
-
-func (c *jobsClient) Machine(ctx context.Context, in *MachineRequest, opts ...grpc.CallOption) (*MachineResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(MachineResponse)
-	err := c.cc.Invoke(ctx, Jobs_Machine_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -440,26 +320,12 @@ type JobsServer interface {
 	// When its turn comes, it continues from the step at which it was paused.
 	// Resuming a job that is not paused changes nothing.
 	Resume(context.Context, *TurnRequest) (*JobStatus, error)
-	// Label changes a job's tags and notes. Repeating it changes nothing.
-	Label(context.Context, *JobLabel) (*JobStatus, error)
 	// Model sends the newest checkpoint that the cluster has recorded, as the
 	// bytes of a safetensors file.
 	Model(*JobRequest, grpc.ServerStreamingServer[Piece]) error
 	// Rows sends the ledger's rows, oldest first.
 	Rows(*RowsRequest, grpc.ServerStreamingServer[LedgerRow]) error
-	// SubmitSweep submits all trials of a sweep, or none. A retry with the same
-	// request_id returns the same sweep.
-	SubmitSweep(context.Context, *SubmitSweepRequest) (*SweepRecord, error)
-	Sweep(context.Context, *SweepRequest) (*SweepRecord, error)
-	// WatchSweep sends a sweep's record when it changes, until it has ended.
-	WatchSweep(*SweepRequest, grpc.ServerStreamingServer[SweepRecord]) error
-	ListSweeps(context.Context, *ListSweepsRequest) (*ListSweepsResponse, error)
-	CancelSweep(context.Context, *SweepRequest) (*SweepRecord, error)
 	Cluster(context.Context, *ClusterRequest) (*ClusterStatus, error)
-	// Backup sends all that the cluster stores, as the bytes of a tar file.
-	Backup(*BackupRequest, grpc.ServerStreamingServer[Piece]) error
-	// Machine is answered by the coordinator that is asked.
-	Machine(context.Context, *MachineRequest) (*MachineResponse, error)
 	// AddReplica adds a replica as a member without a vote. The leader gives it a
 	// vote after it has received everything that a voter must hold. Adding a
 	// member again changes nothing.
@@ -509,38 +375,14 @@ func (UnimplementedJobsServer) Pause(context.Context, *TurnRequest) (*JobStatus,
 func (UnimplementedJobsServer) Resume(context.Context, *TurnRequest) (*JobStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method Resume not implemented")
 }
-func (UnimplementedJobsServer) Label(context.Context, *JobLabel) (*JobStatus, error) {
-	return nil, status.Error(codes.Unimplemented, "method Label not implemented")
-}
 func (UnimplementedJobsServer) Model(*JobRequest, grpc.ServerStreamingServer[Piece]) error {
 	return status.Error(codes.Unimplemented, "method Model not implemented")
 }
 func (UnimplementedJobsServer) Rows(*RowsRequest, grpc.ServerStreamingServer[LedgerRow]) error {
 	return status.Error(codes.Unimplemented, "method Rows not implemented")
 }
-func (UnimplementedJobsServer) SubmitSweep(context.Context, *SubmitSweepRequest) (*SweepRecord, error) {
-	return nil, status.Error(codes.Unimplemented, "method SubmitSweep not implemented")
-}
-func (UnimplementedJobsServer) Sweep(context.Context, *SweepRequest) (*SweepRecord, error) {
-	return nil, status.Error(codes.Unimplemented, "method Sweep not implemented")
-}
-func (UnimplementedJobsServer) WatchSweep(*SweepRequest, grpc.ServerStreamingServer[SweepRecord]) error {
-	return status.Error(codes.Unimplemented, "method WatchSweep not implemented")
-}
-func (UnimplementedJobsServer) ListSweeps(context.Context, *ListSweepsRequest) (*ListSweepsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListSweeps not implemented")
-}
-func (UnimplementedJobsServer) CancelSweep(context.Context, *SweepRequest) (*SweepRecord, error) {
-	return nil, status.Error(codes.Unimplemented, "method CancelSweep not implemented")
-}
 func (UnimplementedJobsServer) Cluster(context.Context, *ClusterRequest) (*ClusterStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method Cluster not implemented")
-}
-func (UnimplementedJobsServer) Backup(*BackupRequest, grpc.ServerStreamingServer[Piece]) error {
-	return status.Error(codes.Unimplemented, "method Backup not implemented")
-}
-func (UnimplementedJobsServer) Machine(context.Context, *MachineRequest) (*MachineResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method Machine not implemented")
 }
 func (UnimplementedJobsServer) AddReplica(context.Context, *AddReplicaRequest) (*ClusterStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method AddReplica not implemented")
@@ -708,24 +550,6 @@ func _Jobs_Resume_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Jobs_Label_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(JobLabel)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(JobsServer).Label(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Jobs_Label_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(JobsServer).Label(ctx, req.(*JobLabel))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _Jobs_Model_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(JobRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -748,89 +572,6 @@ func _Jobs_Rows_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Jobs_RowsServer = grpc.ServerStreamingServer[LedgerRow]
 
-func _Jobs_SubmitSweep_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(SubmitSweepRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(JobsServer).SubmitSweep(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Jobs_SubmitSweep_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(JobsServer).SubmitSweep(ctx, req.(*SubmitSweepRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Jobs_Sweep_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(SweepRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(JobsServer).Sweep(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Jobs_Sweep_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(JobsServer).Sweep(ctx, req.(*SweepRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Jobs_WatchSweep_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(SweepRequest)
-	if err := stream.RecvMsg(m); err != nil {
-		return err
-	}
-	return srv.(JobsServer).WatchSweep(m, &grpc.GenericServerStream[SweepRequest, SweepRecord]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type Jobs_WatchSweepServer = grpc.ServerStreamingServer[SweepRecord]
-
-func _Jobs_ListSweeps_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListSweepsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(JobsServer).ListSweeps(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Jobs_ListSweeps_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(JobsServer).ListSweeps(ctx, req.(*ListSweepsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Jobs_CancelSweep_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(SweepRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(JobsServer).CancelSweep(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Jobs_CancelSweep_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(JobsServer).CancelSweep(ctx, req.(*SweepRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _Jobs_Cluster_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ClusterRequest)
 	if err := dec(in); err != nil {
@@ -845,35 +586,6 @@ func _Jobs_Cluster_Handler(srv interface{}, ctx context.Context, dec func(interf
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(JobsServer).Cluster(ctx, req.(*ClusterRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Jobs_Backup_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(BackupRequest)
-	if err := stream.RecvMsg(m); err != nil {
-		return err
-	}
-	return srv.(JobsServer).Backup(m, &grpc.GenericServerStream[BackupRequest, Piece]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type Jobs_BackupServer = grpc.ServerStreamingServer[Piece]
-
-func _Jobs_Machine_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(MachineRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(JobsServer).Machine(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Jobs_Machine_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(JobsServer).Machine(ctx, req.(*MachineRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1000,32 +712,8 @@ var Jobs_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Jobs_Resume_Handler,
 		},
 		{
-			MethodName: "Label",
-			Handler:    _Jobs_Label_Handler,
-		},
-		{
-			MethodName: "SubmitSweep",
-			Handler:    _Jobs_SubmitSweep_Handler,
-		},
-		{
-			MethodName: "Sweep",
-			Handler:    _Jobs_Sweep_Handler,
-		},
-		{
-			MethodName: "ListSweeps",
-			Handler:    _Jobs_ListSweeps_Handler,
-		},
-		{
-			MethodName: "CancelSweep",
-			Handler:    _Jobs_CancelSweep_Handler,
-		},
-		{
 			MethodName: "Cluster",
 			Handler:    _Jobs_Cluster_Handler,
-		},
-		{
-			MethodName: "Machine",
-			Handler:    _Jobs_Machine_Handler,
 		},
 		{
 			MethodName: "AddReplica",
@@ -1069,14 +757,314 @@ var Jobs_ServiceDesc = grpc.ServiceDesc{
 			Handler:       _Jobs_Rows_Handler,
 			ServerStreams: true,
 		},
+	},
+	Metadata: "jobs.proto",
+}
+
+const (
+	Experiments_Label_FullMethodName       = "/convoy.v1.Experiments/Label"
+	Experiments_SubmitSweep_FullMethodName = "/convoy.v1.Experiments/SubmitSweep"
+	Experiments_Sweep_FullMethodName       = "/convoy.v1.Experiments/Sweep"
+	Experiments_WatchSweep_FullMethodName  = "/convoy.v1.Experiments/WatchSweep"
+	Experiments_ListSweeps_FullMethodName  = "/convoy.v1.Experiments/ListSweeps"
+	Experiments_CancelSweep_FullMethodName = "/convoy.v1.Experiments/CancelSweep"
+)
+
+// ExperimentsClient is the client API for Experiments service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Experiments has sweeps, tags and notes. A released service gets no more calls,
+// because other programs may implement its Go interfaces.
+type ExperimentsClient interface {
+	// Label changes a job's tags and notes. Repeating it changes nothing.
+	Label(ctx context.Context, in *JobLabel, opts ...grpc.CallOption) (*JobStatus, error)
+	// SubmitSweep submits all trials of a sweep, or none. A retry with the same
+	// request_id returns the same sweep.
+	SubmitSweep(ctx context.Context, in *SubmitSweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
+	Sweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
+	// WatchSweep sends a sweep's record when it changes, until it has ended.
+	WatchSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SweepRecord], error)
+	ListSweeps(ctx context.Context, in *ListSweepsRequest, opts ...grpc.CallOption) (*ListSweepsResponse, error)
+	CancelSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
+}
+
+type experimentsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewExperimentsClient(cc grpc.ClientConnInterface) ExperimentsClient {
+	return &experimentsClient{cc}
+}
+
+func (c *experimentsClient) Label(ctx context.Context, in *JobLabel, opts ...grpc.CallOption) (*JobStatus, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(JobStatus)
+	err := c.cc.Invoke(ctx, Experiments_Label_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *experimentsClient) SubmitSweep(ctx context.Context, in *SubmitSweepRequest, opts ...grpc.CallOption) (*SweepRecord, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SweepRecord)
+	err := c.cc.Invoke(ctx, Experiments_SubmitSweep_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *experimentsClient) Sweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SweepRecord)
+	err := c.cc.Invoke(ctx, Experiments_Sweep_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *experimentsClient) WatchSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SweepRecord], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Experiments_ServiceDesc.Streams[0], Experiments_WatchSweep_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[SweepRequest, SweepRecord]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Experiments_WatchSweepClient = grpc.ServerStreamingClient[SweepRecord]
+
+func (c *experimentsClient) ListSweeps(ctx context.Context, in *ListSweepsRequest, opts ...grpc.CallOption) (*ListSweepsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListSweepsResponse)
+	err := c.cc.Invoke(ctx, Experiments_ListSweeps_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *experimentsClient) CancelSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SweepRecord)
+	err := c.cc.Invoke(ctx, Experiments_CancelSweep_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ExperimentsServer is the server API for Experiments service.
+// All implementations must embed UnimplementedExperimentsServer
+// for forward compatibility.
+//
+// Experiments has sweeps, tags and notes. A released service gets no more calls,
+// because other programs may implement its Go interfaces.
+type ExperimentsServer interface {
+	// Label changes a job's tags and notes. Repeating it changes nothing.
+	Label(context.Context, *JobLabel) (*JobStatus, error)
+	// SubmitSweep submits all trials of a sweep, or none. A retry with the same
+	// request_id returns the same sweep.
+	SubmitSweep(context.Context, *SubmitSweepRequest) (*SweepRecord, error)
+	Sweep(context.Context, *SweepRequest) (*SweepRecord, error)
+	// WatchSweep sends a sweep's record when it changes, until it has ended.
+	WatchSweep(*SweepRequest, grpc.ServerStreamingServer[SweepRecord]) error
+	ListSweeps(context.Context, *ListSweepsRequest) (*ListSweepsResponse, error)
+	CancelSweep(context.Context, *SweepRequest) (*SweepRecord, error)
+	mustEmbedUnimplementedExperimentsServer()
+}
+
+// UnimplementedExperimentsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedExperimentsServer struct{}
+
+func (UnimplementedExperimentsServer) Label(context.Context, *JobLabel) (*JobStatus, error) {
+	return nil, status.Error(codes.Unimplemented, "method Label not implemented")
+}
+func (UnimplementedExperimentsServer) SubmitSweep(context.Context, *SubmitSweepRequest) (*SweepRecord, error) {
+	return nil, status.Error(codes.Unimplemented, "method SubmitSweep not implemented")
+}
+func (UnimplementedExperimentsServer) Sweep(context.Context, *SweepRequest) (*SweepRecord, error) {
+	return nil, status.Error(codes.Unimplemented, "method Sweep not implemented")
+}
+func (UnimplementedExperimentsServer) WatchSweep(*SweepRequest, grpc.ServerStreamingServer[SweepRecord]) error {
+	return status.Error(codes.Unimplemented, "method WatchSweep not implemented")
+}
+func (UnimplementedExperimentsServer) ListSweeps(context.Context, *ListSweepsRequest) (*ListSweepsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListSweeps not implemented")
+}
+func (UnimplementedExperimentsServer) CancelSweep(context.Context, *SweepRequest) (*SweepRecord, error) {
+	return nil, status.Error(codes.Unimplemented, "method CancelSweep not implemented")
+}
+func (UnimplementedExperimentsServer) mustEmbedUnimplementedExperimentsServer() {}
+func (UnimplementedExperimentsServer) testEmbeddedByValue()                     {}
+
+// UnsafeExperimentsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ExperimentsServer will
+// result in compilation errors.
+type UnsafeExperimentsServer interface {
+	mustEmbedUnimplementedExperimentsServer()
+}
+
+func RegisterExperimentsServer(s grpc.ServiceRegistrar, srv ExperimentsServer) {
+	// If the following call panics, it indicates UnimplementedExperimentsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Experiments_ServiceDesc, srv)
+}
+
+func _Experiments_Label_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(JobLabel)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ExperimentsServer).Label(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Experiments_Label_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ExperimentsServer).Label(ctx, req.(*JobLabel))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Experiments_SubmitSweep_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SubmitSweepRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ExperimentsServer).SubmitSweep(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Experiments_SubmitSweep_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ExperimentsServer).SubmitSweep(ctx, req.(*SubmitSweepRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Experiments_Sweep_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SweepRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ExperimentsServer).Sweep(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Experiments_Sweep_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ExperimentsServer).Sweep(ctx, req.(*SweepRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Experiments_WatchSweep_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(SweepRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(ExperimentsServer).WatchSweep(m, &grpc.GenericServerStream[SweepRequest, SweepRecord]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Experiments_WatchSweepServer = grpc.ServerStreamingServer[SweepRecord]
+
+func _Experiments_ListSweeps_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListSweepsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ExperimentsServer).ListSweeps(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Experiments_ListSweeps_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ExperimentsServer).ListSweeps(ctx, req.(*ListSweepsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Experiments_CancelSweep_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SweepRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ExperimentsServer).CancelSweep(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Experiments_CancelSweep_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ExperimentsServer).CancelSweep(ctx, req.(*SweepRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Experiments_ServiceDesc is the grpc.ServiceDesc for Experiments service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Experiments_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "convoy.v1.Experiments",
+	HandlerType: (*ExperimentsServer)(nil),
+	Methods: []grpc.MethodDesc{
 		{
-			StreamName:    "WatchSweep",
-			Handler:       _Jobs_WatchSweep_Handler,
-			ServerStreams: true,
+			MethodName: "Label",
+			Handler:    _Experiments_Label_Handler,
 		},
 		{
-			StreamName:    "Backup",
-			Handler:       _Jobs_Backup_Handler,
+			MethodName: "SubmitSweep",
+			Handler:    _Experiments_SubmitSweep_Handler,
+		},
+		{
+			MethodName: "Sweep",
+			Handler:    _Experiments_Sweep_Handler,
+		},
+		{
+			MethodName: "ListSweeps",
+			Handler:    _Experiments_ListSweeps_Handler,
+		},
+		{
+			MethodName: "CancelSweep",
+			Handler:    _Experiments_CancelSweep_Handler,
+		},
+	},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "WatchSweep",
+			Handler:       _Experiments_WatchSweep_Handler,
 			ServerStreams: true,
 		},
 	},
@@ -1465,8 +1453,6 @@ const (
 	Shards_StoreManifest_FullMethodName = "/convoy.v1.Shards/StoreManifest"
 	Shards_StoreShard_FullMethodName    = "/convoy.v1.Shards/StoreShard"
 	Shards_Lacking_FullMethodName       = "/convoy.v1.Shards/Lacking"
-	Shards_Space_FullMethodName         = "/convoy.v1.Shards/Space"
-	Shards_Collect_FullMethodName       = "/convoy.v1.Shards/Collect"
 )
 
 // ShardsClient is the client API for Shards service.
@@ -1482,10 +1468,6 @@ type ShardsClient interface {
 	StoreShard(ctx context.Context, in *PutShardRequest, opts ...grpc.CallOption) (*PutShardResponse, error)
 	// Lacking returns the shards of a manifest that this replica lacks.
 	Lacking(ctx context.Context, in *MissingShardsRequest, opts ...grpc.CallOption) (*MissingShardsResponse, error)
-	// Space measures this replica's disk.
-	Space(ctx context.Context, in *SpaceRequest, opts ...grpc.CallOption) (*DiskSpace, error)
-	// Collect removes what abandoned uploads left on this replica's disk.
-	Collect(ctx context.Context, in *CollectRequest, opts ...grpc.CallOption) (*CollectResponse, error)
 }
 
 type shardsClient struct {
@@ -1546,26 +1528,6 @@ func (c *shardsClient) Lacking(ctx context.Context, in *MissingShardsRequest, op
 	return out, nil
 }
 
-func (c *shardsClient) Space(ctx context.Context, in *SpaceRequest, opts ...grpc.CallOption) (*DiskSpace, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DiskSpace)
-	err := c.cc.Invoke(ctx, Shards_Space_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *shardsClient) Collect(ctx context.Context, in *CollectRequest, opts ...grpc.CallOption) (*CollectResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(CollectResponse)
-	err := c.cc.Invoke(ctx, Shards_Collect_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // ShardsServer is the server API for Shards service.
 // All implementations must embed UnimplementedShardsServer
 // for forward compatibility.
@@ -1579,10 +1541,6 @@ type ShardsServer interface {
 	StoreShard(context.Context, *PutShardRequest) (*PutShardResponse, error)
 	// Lacking returns the shards of a manifest that this replica lacks.
 	Lacking(context.Context, *MissingShardsRequest) (*MissingShardsResponse, error)
-	// Space measures this replica's disk.
-	Space(context.Context, *SpaceRequest) (*DiskSpace, error)
-	// Collect removes what abandoned uploads left on this replica's disk.
-	Collect(context.Context, *CollectRequest) (*CollectResponse, error)
 	mustEmbedUnimplementedShardsServer()
 }
 
@@ -1607,12 +1565,6 @@ func (UnimplementedShardsServer) StoreShard(context.Context, *PutShardRequest) (
 }
 func (UnimplementedShardsServer) Lacking(context.Context, *MissingShardsRequest) (*MissingShardsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Lacking not implemented")
-}
-func (UnimplementedShardsServer) Space(context.Context, *SpaceRequest) (*DiskSpace, error) {
-	return nil, status.Error(codes.Unimplemented, "method Space not implemented")
-}
-func (UnimplementedShardsServer) Collect(context.Context, *CollectRequest) (*CollectResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method Collect not implemented")
 }
 func (UnimplementedShardsServer) mustEmbedUnimplementedShardsServer() {}
 func (UnimplementedShardsServer) testEmbeddedByValue()                {}
@@ -1725,42 +1677,6 @@ func _Shards_Lacking_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Shards_Space_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(SpaceRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ShardsServer).Space(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Shards_Space_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ShardsServer).Space(ctx, req.(*SpaceRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Shards_Collect_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(CollectRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ShardsServer).Collect(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Shards_Collect_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ShardsServer).Collect(ctx, req.(*CollectRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // Shards_ServiceDesc is the grpc.ServiceDesc for Shards service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1787,14 +1703,6 @@ var Shards_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Lacking",
 			Handler:    _Shards_Lacking_Handler,
-		},
-		{
-			MethodName: "Space",
-			Handler:    _Shards_Space_Handler,
-		},
-		{
-			MethodName: "Collect",
-			Handler:    _Shards_Collect_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

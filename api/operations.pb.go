@@ -219,7 +219,8 @@ var File_operations_proto protoreflect.FileDescriptor
 
 const file_operations_proto_rawDesc = "" +
 	"\n" +
-	"\x10operations.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\rstorage.proto\"\x0f\n" +
+	"\x10operations.proto\x12\tconvoy.v1\x1a\n" +
+	"jobs.proto\x1a\tlog.proto\x1a\rstorage.proto\"\x0f\n" +
 	"\rBackupRequest\"L\n" +
 	"\n" +
 	"BackupRows\x12\x14\n" +
@@ -231,7 +232,11 @@ const file_operations_proto_rawDesc = "" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12(\n" +
 	"\x04disk\x18\x02 \x01(\v2\x14.convoy.v1.DiskSpaceR\x04disk\x12\x12\n" +
 	"\x04nats\x18\x03 \x03(\tR\x04nats\x12\x14\n" +
-	"\x05route\x18\x04 \x01(\tR\x05routeB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\x05route\x18\x04 \x01(\tR\x05route2\x86\x01\n" +
+	"\n" +
+	"Operations\x126\n" +
+	"\x06Backup\x12\x18.convoy.v1.BackupRequest\x1a\x10.convoy.v1.Piece0\x01\x12@\n" +
+	"\aMachine\x12\x19.convoy.v1.MachineRequest\x1a\x1a.convoy.v1.MachineResponseB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_operations_proto_rawDescOnce sync.Once
@@ -253,12 +258,17 @@ var file_operations_proto_goTypes = []any{
 	(*MachineResponse)(nil), // 3: convoy.v1.MachineResponse
 	(*LedgerRow)(nil),       // 4: convoy.v1.LedgerRow
 	(*DiskSpace)(nil),       // 5: convoy.v1.DiskSpace
+	(*Piece)(nil),           // 6: convoy.v1.Piece
 }
 var file_operations_proto_depIdxs = []int32{
 	4, // 0: convoy.v1.BackupRows.rows:type_name -> convoy.v1.LedgerRow
 	5, // 1: convoy.v1.MachineResponse.disk:type_name -> convoy.v1.DiskSpace
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
+	0, // 2: convoy.v1.Operations.Backup:input_type -> convoy.v1.BackupRequest
+	2, // 3: convoy.v1.Operations.Machine:input_type -> convoy.v1.MachineRequest
+	6, // 4: convoy.v1.Operations.Backup:output_type -> convoy.v1.Piece
+	3, // 5: convoy.v1.Operations.Machine:output_type -> convoy.v1.MachineResponse
+	4, // [4:6] is the sub-list for method output_type
+	2, // [2:4] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
 	2, // [2:2] is the sub-list for extension extendee
 	0, // [0:2] is the sub-list for field type_name
@@ -269,6 +279,7 @@ func file_operations_proto_init() {
 	if File_operations_proto != nil {
 		return
 	}
+	file_jobs_proto_init()
 	file_log_proto_init()
 	file_storage_proto_init()
 	type x struct{}
@@ -279,7 +290,7 @@ func file_operations_proto_init() {
 			NumEnums:      0,
 			NumMessages:   4,
 			NumExtensions: 0,
-			NumServices:   0,
+			NumServices:   1,
 		},
 		GoTypes:           file_operations_proto_goTypes,
 		DependencyIndexes: file_operations_proto_depIdxs,

@@ -884,7 +884,10 @@ const file_storage_proto_rawDesc = "" +
 	"DeleteJobs\x12\x1c.convoy.v1.DeleteJobsRequest\x1a\x13.convoy.v1.Deletion\x12?\n" +
 	"\n" +
 	"DeleteData\x12\x1c.convoy.v1.DeleteDataRequest\x1a\x13.convoy.v1.Deletion\x12=\n" +
-	"\x06Retain\x12\x18.convoy.v1.RetainRequest\x1a\x19.convoy.v1.RetainResponseB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\x06Retain\x12\x18.convoy.v1.RetainRequest\x1a\x19.convoy.v1.RetainResponse2\x81\x01\n" +
+	"\x05Disks\x126\n" +
+	"\x05Space\x12\x17.convoy.v1.SpaceRequest\x1a\x14.convoy.v1.DiskSpace\x12@\n" +
+	"\aCollect\x12\x19.convoy.v1.CollectRequest\x1a\x1a.convoy.v1.CollectResponseB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_storage_proto_rawDescOnce sync.Once
@@ -930,12 +933,16 @@ var file_storage_proto_depIdxs = []int32{
 	4,  // 10: convoy.v1.Storage.DeleteJobs:input_type -> convoy.v1.DeleteJobsRequest
 	5,  // 11: convoy.v1.Storage.DeleteData:input_type -> convoy.v1.DeleteDataRequest
 	7,  // 12: convoy.v1.Storage.Retain:input_type -> convoy.v1.RetainRequest
-	1,  // 13: convoy.v1.Storage.Usage:output_type -> convoy.v1.UsageResponse
-	6,  // 14: convoy.v1.Storage.DeleteJobs:output_type -> convoy.v1.Deletion
-	6,  // 15: convoy.v1.Storage.DeleteData:output_type -> convoy.v1.Deletion
-	8,  // 16: convoy.v1.Storage.Retain:output_type -> convoy.v1.RetainResponse
-	13, // [13:17] is the sub-list for method output_type
-	9,  // [9:13] is the sub-list for method input_type
+	9,  // 13: convoy.v1.Disks.Space:input_type -> convoy.v1.SpaceRequest
+	11, // 14: convoy.v1.Disks.Collect:input_type -> convoy.v1.CollectRequest
+	1,  // 15: convoy.v1.Storage.Usage:output_type -> convoy.v1.UsageResponse
+	6,  // 16: convoy.v1.Storage.DeleteJobs:output_type -> convoy.v1.Deletion
+	6,  // 17: convoy.v1.Storage.DeleteData:output_type -> convoy.v1.Deletion
+	8,  // 18: convoy.v1.Storage.Retain:output_type -> convoy.v1.RetainResponse
+	10, // 19: convoy.v1.Disks.Space:output_type -> convoy.v1.DiskSpace
+	12, // 20: convoy.v1.Disks.Collect:output_type -> convoy.v1.CollectResponse
+	15, // [15:21] is the sub-list for method output_type
+	9,  // [9:15] is the sub-list for method input_type
 	9,  // [9:9] is the sub-list for extension type_name
 	9,  // [9:9] is the sub-list for extension extendee
 	0,  // [0:9] is the sub-list for field type_name
@@ -955,7 +962,7 @@ func file_storage_proto_init() {
 			NumEnums:      0,
 			NumMessages:   13,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_storage_proto_goTypes,
 		DependencyIndexes: file_storage_proto_depIdxs,

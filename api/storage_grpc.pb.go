@@ -247,3 +247,151 @@ var Storage_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "storage.proto",
 }
+
+const (
+	Disks_Space_FullMethodName   = "/convoy.v1.Disks/Space"
+	Disks_Collect_FullMethodName = "/convoy.v1.Disks/Collect"
+)
+
+// DisksClient is the client API for Disks service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Disks is what coordinators ask each other about their disks.
+type DisksClient interface {
+	// Space measures this replica's disk.
+	Space(ctx context.Context, in *SpaceRequest, opts ...grpc.CallOption) (*DiskSpace, error)
+	// Collect removes what abandoned uploads left on this replica's disk.
+	Collect(ctx context.Context, in *CollectRequest, opts ...grpc.CallOption) (*CollectResponse, error)
+}
+
+type disksClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewDisksClient(cc grpc.ClientConnInterface) DisksClient {
+	return &disksClient{cc}
+}
+
+func (c *disksClient) Space(ctx context.Context, in *SpaceRequest, opts ...grpc.CallOption) (*DiskSpace, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DiskSpace)
+	err := c.cc.Invoke(ctx, Disks_Space_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *disksClient) Collect(ctx context.Context, in *CollectRequest, opts ...grpc.CallOption) (*CollectResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CollectResponse)
+	err := c.cc.Invoke(ctx, Disks_Collect_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// DisksServer is the server API for Disks service.
+// All implementations must embed UnimplementedDisksServer
+// for forward compatibility.
+//
+// Disks is what coordinators ask each other about their disks.
+type DisksServer interface {
+	// Space measures this replica's disk.
+	Space(context.Context, *SpaceRequest) (*DiskSpace, error)
+	// Collect removes what abandoned uploads left on this replica's disk.
+	Collect(context.Context, *CollectRequest) (*CollectResponse, error)
+	mustEmbedUnimplementedDisksServer()
+}
+
+// UnimplementedDisksServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedDisksServer struct{}
+
+func (UnimplementedDisksServer) Space(context.Context, *SpaceRequest) (*DiskSpace, error) {
+	return nil, status.Error(codes.Unimplemented, "method Space not implemented")
+}
+func (UnimplementedDisksServer) Collect(context.Context, *CollectRequest) (*CollectResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Collect not implemented")
+}
+func (UnimplementedDisksServer) mustEmbedUnimplementedDisksServer() {}
+func (UnimplementedDisksServer) testEmbeddedByValue()               {}
+
+// UnsafeDisksServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to DisksServer will
+// result in compilation errors.
+type UnsafeDisksServer interface {
+	mustEmbedUnimplementedDisksServer()
+}
+
+func RegisterDisksServer(s grpc.ServiceRegistrar, srv DisksServer) {
+	// If the following call panics, it indicates UnimplementedDisksServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Disks_ServiceDesc, srv)
+}
+
+func _Disks_Space_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SpaceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DisksServer).Space(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Disks_Space_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DisksServer).Space(ctx, req.(*SpaceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Disks_Collect_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CollectRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DisksServer).Collect(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Disks_Collect_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DisksServer).Collect(ctx, req.(*CollectRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Disks_ServiceDesc is the grpc.ServiceDesc for Disks service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Disks_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "convoy.v1.Disks",
+	HandlerType: (*DisksServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Space",
+			Handler:    _Disks_Space_Handler,
+		},
+		{
+			MethodName: "Collect",
+			Handler:    _Disks_Collect_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "storage.proto",
+}

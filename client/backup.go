@@ -14,7 +14,7 @@ import (
 // Backup replaces the content of f with a backup of the cluster. It starts again if the leader
 // changes. With keys it needs an admin's.
 func (c *Client) Backup(ctx context.Context, f *os.File) error {
-	open := func(ctx context.Context, jobs api.JobsClient) (grpc.ServerStreamingClient[api.Piece], error) {
+	open := func(ctx context.Context, jobs services) (grpc.ServerStreamingClient[api.Piece], error) {
 		if err := rewind(f); err != nil {
 			return nil, err
 		}

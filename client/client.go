@@ -89,7 +89,13 @@ type Client struct {
 type replica struct {
 	address string
 	conn    *grpc.ClientConn
-	jobs    api.JobsClient
+	jobs    services
+}
+
+type services struct {
+	api.JobsClient
+	api.ExperimentsClient
+	api.OperationsClient
 }
 
 // Dial returns a client for the coordinators at addresses, a comma-separated list of
@@ -188,7 +194,7 @@ func Addresses(addresses string) ([]string, error) {
 
 // call tries do on one replica after the other until one answers, limit has passed or ctx
 // ends. do must be safe to repeat.
-func (c *Client) call(ctx context.Context, limit time.Duration, do func(context.Context, api.JobsClient) error) error {
+func (c *Client) call(ctx context.Context, limit time.Duration, do func(context.Context, services) error) error {
 	return c.ask(ctx, limit, func(ctx context.Context, r replica) error { return do(ctx, r.jobs) })
 }
 

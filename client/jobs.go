@@ -53,7 +53,7 @@ func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 		}
 	}
 	var response *api.SubmitResponse
-	err := c.call(ctx, ManifestLimit(c.timeout, request.Manifest), func(ctx context.Context, jobs api.JobsClient) (err error) {
+	err := c.call(ctx, ManifestLimit(c.timeout, request.Manifest), func(ctx context.Context, jobs services) (err error) {
 		response, err = jobs.Submit(ctx, request)
 		return err
 	})
@@ -69,7 +69,7 @@ func ManifestLimit(limit time.Duration, manifest []byte) time.Duration {
 
 func (c *Client) upload(ctx context.Context, set *data.Set, manifest []byte) error {
 	var response *api.MissingShardsResponse
-	err := c.call(ctx, ManifestLimit(c.timeout, manifest), func(ctx context.Context, jobs api.JobsClient) (err error) {
+	err := c.call(ctx, ManifestLimit(c.timeout, manifest), func(ctx context.Context, jobs services) (err error) {
 		response, err = jobs.MissingShards(ctx, &api.MissingShardsRequest{Manifest: manifest})
 		return err
 	})
@@ -90,7 +90,7 @@ func (c *Client) upload(ctx context.Context, set *data.Set, manifest []byte) err
 			return fmt.Errorf("upload examples %d to %d of %s: %w", shard.First, shard.First+shard.Count-1, shard.Split, err)
 		}
 		request := &api.PutShardRequest{Sha256: name[:], Data: content}
-		err = c.call(ctx, max(uploadTimeout, c.timeout), func(ctx context.Context, jobs api.JobsClient) error {
+		err = c.call(ctx, max(uploadTimeout, c.timeout), func(ctx context.Context, jobs services) error {
 			_, err := jobs.PutShard(ctx, request)
 			return err
 		})
@@ -103,27 +103,27 @@ func (c *Client) upload(ctx context.Context, set *data.Set, manifest []byte) err
 
 // Status returns a job's status.
 func (c *Client) Status(ctx context.Context, job string) (*api.JobStatus, error) {
-	return c.about(ctx, job, api.JobsClient.Status)
+	return c.about(ctx, job, services.Status)
 }
 
 // Cancel cancels a job. It does nothing if the job has ended.
 func (c *Client) Cancel(ctx context.Context, job string) (*api.JobStatus, error) {
-	return c.about(ctx, job, api.JobsClient.Cancel)
+	return c.about(ctx, job, services.Cancel)
 }
 
 // Label adds and removes tags of a job, and replaces its notes unless notes is nil.
 func (c *Client) Label(ctx context.Context, job string, add, remove []string, notes *string) (*api.JobStatus, error) {
-	return c.about(ctx, job, func(jobs api.JobsClient, ctx context.Context, r *api.JobRequest, _ ...grpc.CallOption) (*api.JobStatus, error) {
+	return c.about(ctx, job, func(jobs services, ctx context.Context, r *api.JobRequest, _ ...grpc.CallOption) (*api.JobStatus, error) {
 		return jobs.Label(ctx, &api.JobLabel{Job: r.Job, Add: add, Remove: remove, Notes: notes})
 	})
 }
 
 // about makes a call about a job that returns its status.
 func (c *Client) about(ctx context.Context, job string,
-	do func(api.JobsClient, context.Context, *api.JobRequest, ...grpc.CallOption) (*api.JobStatus, error),
+	do func(services, context.Context, *api.JobRequest, ...grpc.CallOption) (*api.JobStatus, error),
 ) (s *api.JobStatus, err error) {
 	err = c.ofJob(ctx, job, func(id string) error {
-		return c.call(ctx, c.timeout, func(ctx context.Context, jobs api.JobsClient) (err error) {
+		return c.call(ctx, c.timeout, func(ctx context.Context, jobs services) (err error) {
 			s, err = do(jobs, ctx, &api.JobRequest{Job: id})
 			return err
 		})
@@ -134,26 +134,26 @@ func (c *Client) about(ctx context.Context, job string,
 // Pause pauses a job at its current step. The job's phase is PAUSING until its state is saved.
 // Pause does nothing if the job is already paused, and fails if it has ended.
 func (c *Client) Pause(ctx context.Context, job string) (*api.JobStatus, error) {
-	return c.turn(ctx, job, api.JobsClient.Pause)
+	return c.turn(ctx, job, services.Pause)
 }
 
 // Resume puts a paused job back into the queue. It does nothing if the job is not paused, and
 // fails if it has ended.
 func (c *Client) Resume(ctx context.Context, job string) (*api.JobStatus, error) {
-	return c.turn(ctx, job, api.JobsClient.Resume)
+	return c.turn(ctx, job, services.Resume)
 }
 
 // turn makes a call that pauses or resumes a job. The request has the job's turn, a counter
 // of these decisions, so that a repeated call cannot undo another client's.
 func (c *Client) turn(ctx context.Context, job string,
-	do func(api.JobsClient, context.Context, *api.TurnRequest, ...grpc.CallOption) (*api.JobStatus, error),
+	do func(services, context.Context, *api.TurnRequest, ...grpc.CallOption) (*api.JobStatus, error),
 ) (*api.JobStatus, error) {
 	s, err := c.Status(ctx, job)
 	if err != nil {
 		return nil, err
 	}
 	request := &api.TurnRequest{Job: s.GetJob(), Turn: &s.Turn}
-	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs api.JobsClient) (err error) {
+	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs services) (err error) {
 		s, err = do(jobs, ctx, request)
 		return err
 	})
@@ -176,7 +176,7 @@ func (c *Client) Health(ctx context.Context) error {
 // another coordinator. It may then repeat a status, or pass one that is a few steps older.
 func (c *Client) Watch(ctx context.Context, job string, see func(*api.JobStatus) error) error {
 	id := job
-	open := func(ctx context.Context, jobs api.JobsClient) (grpc.ServerStreamingClient[api.JobStatus], error) {
+	open := func(ctx context.Context, jobs services) (grpc.ServerStreamingClient[api.JobStatus], error) {
 		return jobs.Watch(ctx, &api.JobRequest{Job: id})
 	}
 	ended := false
@@ -198,7 +198,7 @@ func (c *Client) Logs(ctx context.Context, job string, following bool, see func(
 	// one replica are in the order in which it wrote them.
 	var holes gaps
 	id, last, floor := job, map[string]int64{}, map[string]int64{}
-	open := func(ctx context.Context, jobs api.JobsClient) (grpc.ServerStreamingClient[api.LogLine], error) {
+	open := func(ctx context.Context, jobs services) (grpc.ServerStreamingClient[api.LogLine], error) {
 		maps.Copy(floor, last)
 		return jobs.Logs(ctx, &api.LogsRequest{Job: id, Follow: following})
 	}
@@ -229,7 +229,7 @@ func (c *Client) Logs(ctx context.Context, job string, following bool, see func(
 func (c *Client) Rows(ctx context.Context, job string, step uint64) iter.Seq2[*api.LedgerRow, error] {
 	return func(yield func(*api.LedgerRow, error) bool) {
 		id, stopped := job, errors.New("stopped")
-		open := func(ctx context.Context, jobs api.JobsClient) (grpc.ServerStreamingClient[api.LedgerRow], error) {
+		open := func(ctx context.Context, jobs services) (grpc.ServerStreamingClient[api.LedgerRow], error) {
 			return jobs.Rows(ctx, &api.RowsRequest{Job: id, From: step})
 		}
 		take := func(row *api.LedgerRow) error {
@@ -255,7 +255,7 @@ type patience struct{ first, later time.Duration }
 
 // stream is a call that returns many messages.
 type stream[T any] struct {
-	open func(context.Context, api.JobsClient) (grpc.ServerStreamingClient[T], error)
+	open func(context.Context, services) (grpc.ServerStreamingClient[T], error)
 	take func(*T) error
 	// complete reports whether a stream that ended is complete; nil means that it always is.
 	complete func() bool

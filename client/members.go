@@ -36,7 +36,7 @@ func (c *Client) use(addresses []string) error {
 			if err != nil {
 				return err
 			}
-			r = replica{address, conn, api.NewJobsClient(conn)}
+			r = replica{address, conn, services{api.NewJobsClient(conn), api.NewExperimentsClient(conn), api.NewOperationsClient(conn)}}
 			c.conns[address] = r
 		}
 		list = append(list, r)
@@ -98,7 +98,7 @@ func (c *Client) KeepUp(ctx context.Context) {
 
 // Cluster returns the status of the cluster.
 func (c *Client) Cluster(ctx context.Context) (*api.ClusterStatus, error) {
-	return c.cluster(ctx, c.timeout, func(ctx context.Context, jobs api.JobsClient) (*api.ClusterStatus, error) {
+	return c.cluster(ctx, c.timeout, func(ctx context.Context, jobs services) (*api.ClusterStatus, error) {
 		return jobs.Cluster(ctx, &api.ClusterRequest{})
 	})
 }
@@ -109,14 +109,14 @@ const changeTimeout = 30 * time.Second
 
 // AddReplica adds a coordinator to the cluster. It votes once it is ready.
 func (c *Client) AddReplica(ctx context.Context, id, address, raftAddress string) (*api.ClusterStatus, error) {
-	return c.cluster(ctx, max(changeTimeout, c.timeout), func(ctx context.Context, jobs api.JobsClient) (*api.ClusterStatus, error) {
+	return c.cluster(ctx, max(changeTimeout, c.timeout), func(ctx context.Context, jobs services) (*api.ClusterStatus, error) {
 		return jobs.AddReplica(ctx, &api.AddReplicaRequest{Id: id, Address: address, RaftAddress: raftAddress})
 	})
 }
 
 // RemoveReplica removes a coordinator from the cluster.
 func (c *Client) RemoveReplica(ctx context.Context, id string) (*api.ClusterStatus, error) {
-	return c.cluster(ctx, max(changeTimeout, c.timeout), func(ctx context.Context, jobs api.JobsClient) (*api.ClusterStatus, error) {
+	return c.cluster(ctx, max(changeTimeout, c.timeout), func(ctx context.Context, jobs services) (*api.ClusterStatus, error) {
 		return jobs.RemoveReplica(ctx, &api.RemoveReplicaRequest{Id: id})
 	})
 }
@@ -131,15 +131,15 @@ func (c *Client) TransferLeader(ctx context.Context, id string) (*api.ClusterSta
 	if now.GetLeader() == "" {
 		return nil, fmt.Errorf("the cluster has no leader to take over from: see `coordinator cluster status`")
 	}
-	return c.cluster(ctx, max(changeTimeout, c.timeout), func(ctx context.Context, jobs api.JobsClient) (*api.ClusterStatus, error) {
+	return c.cluster(ctx, max(changeTimeout, c.timeout), func(ctx context.Context, jobs services) (*api.ClusterStatus, error) {
 		return jobs.TransferLeader(ctx, &api.TransferLeaderRequest{Id: id, From: now.GetLeader()})
 	})
 }
 
 // cluster makes a call that answers with the cluster's status, and learns from it.
-func (c *Client) cluster(ctx context.Context, limit time.Duration, do func(context.Context, api.JobsClient) (*api.ClusterStatus, error)) (*api.ClusterStatus, error) {
+func (c *Client) cluster(ctx context.Context, limit time.Duration, do func(context.Context, services) (*api.ClusterStatus, error)) (*api.ClusterStatus, error) {
 	var s *api.ClusterStatus
-	err := c.call(ctx, limit, func(ctx context.Context, jobs api.JobsClient) (err error) {
+	err := c.call(ctx, limit, func(ctx context.Context, jobs services) (err error) {
 		s, err = do(ctx, jobs)
 		return err
 	})

@@ -79,7 +79,7 @@ func (c *Client) download(ctx context.Context, req *api.JobRequest, path, want s
 // starts the file again.
 func (c *Client) receive(ctx context.Context, req *api.JobRequest, f *os.File) (string, error) {
 	h := sha256.New()
-	open := func(ctx context.Context, jobs api.JobsClient) (grpc.ServerStreamingClient[api.Piece], error) {
+	open := func(ctx context.Context, jobs services) (grpc.ServerStreamingClient[api.Piece], error) {
 		h.Reset()
 		if err := rewind(f); err != nil {
 			return nil, err

@@ -92,7 +92,7 @@ func (c *Client) searchHere(ctx context.Context, q Query, page *api.ListResponse
 }
 
 func (c *Client) listPage(ctx context.Context, request *api.ListRequest) (page *api.ListResponse, err error) {
-	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs api.JobsClient) (err error) {
+	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs services) (err error) {
 		page, err = jobs.List(ctx, request)
 		return err
 	})

@@ -18,7 +18,7 @@ func (c *Client) PutStart(ctx context.Context, pieces *data.Set) error {
 	if err == nil {
 		// The request of a submission only has a field for the data set's manifest.
 		sum := pieces.Manifest.Digest()
-		err = c.call(ctx, max(uploadTimeout, c.timeout), func(ctx context.Context, jobs api.JobsClient) error {
+		err = c.call(ctx, max(uploadTimeout, c.timeout), func(ctx context.Context, jobs services) error {
 			_, err := jobs.PutShard(ctx, &api.PutShardRequest{Sha256: sum[:], Data: manifest})
 			return err
 		})

@@ -55,7 +55,7 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 		}
 		request.Trials = append(request.Trials, trial)
 	}
-	err = c.call(ctx, limit, func(ctx context.Context, jobs api.JobsClient) (err error) {
+	err = c.call(ctx, limit, func(ctx context.Context, jobs services) (err error) {
 		r, err = jobs.SubmitSweep(ctx, request)
 		return err
 	})
@@ -74,7 +74,7 @@ func PlanOf(s job.Sweep) *api.SweepPlan {
 // Sweep returns a sweep's record. All calls that take a sweep accept its ID, or a name or the
 // beginning of an ID that only one sweep has.
 func (c *Client) Sweep(ctx context.Context, sweep string) (r *api.SweepRecord, err error) {
-	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs api.JobsClient) (err error) {
+	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs services) (err error) {
 		r, err = jobs.Sweep(ctx, &api.SweepRequest{Sweep: sweep})
 		return err
 	})
@@ -83,7 +83,7 @@ func (c *Client) Sweep(ctx context.Context, sweep string) (r *api.SweepRecord, e
 
 // CancelSweep cancels a sweep and its trials. It does nothing if the sweep has ended.
 func (c *Client) CancelSweep(ctx context.Context, sweep string) (r *api.SweepRecord, err error) {
-	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs api.JobsClient) (err error) {
+	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs services) (err error) {
 		r, err = jobs.CancelSweep(ctx, &api.SweepRequest{Sweep: sweep})
 		return err
 	})
@@ -92,7 +92,7 @@ func (c *Client) CancelSweep(ctx context.Context, sweep string) (r *api.SweepRec
 
 // WatchSweep is Watch for a sweep.
 func (c *Client) WatchSweep(ctx context.Context, sweep string, see func(*api.SweepRecord) error) error {
-	open := func(ctx context.Context, jobs api.JobsClient) (grpc.ServerStreamingClient[api.SweepRecord], error) {
+	open := func(ctx context.Context, jobs services) (grpc.ServerStreamingClient[api.SweepRecord], error) {
 		return jobs.WatchSweep(ctx, &api.SweepRequest{Sweep: sweep})
 	}
 	ended := false
@@ -109,7 +109,7 @@ func (c *Client) Sweeps(ctx context.Context) iter.Seq2[*api.SweepSummary, error]
 	return func(yield func(*api.SweepSummary, error) bool) {
 		request := &api.ListSweepsRequest{}
 		for page := (&api.ListSweepsResponse{More: true}); page.GetMore(); {
-			err := c.call(ctx, c.timeout, func(ctx context.Context, jobs api.JobsClient) (err error) {
+			err := c.call(ctx, c.timeout, func(ctx context.Context, jobs services) (err error) {
 				page, err = jobs.ListSweeps(ctx, request)
 				return err
 			})

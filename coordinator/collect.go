@@ -95,7 +95,7 @@ func (s *Server) collect(ctx context.Context) error {
 	for _, sum := range s.committedSets() {
 		req.Manifests = append(req.Manifests, sum[:])
 	}
-	askAll(ctx, s, time.Minute, func(ctx context.Context, c api.ShardsClient) (*api.CollectResponse, error) {
+	askAll(ctx, s, time.Minute, func(ctx context.Context, c storeClient) (*api.CollectResponse, error) {
 		return c.Collect(ctx, req)
 	}, func([]answer[*api.CollectResponse]) bool { return false })
 	return nil

@@ -35,7 +35,7 @@ func (c *cluster) call(method string, b []byte) error {
 func TestHostileCallsAreRefusedAndCounted(t *testing.T) {
 	c := startCluster(t, 1)
 	garbage := []byte{0x0a, 0xff, 0xff, 0xff, 0xff, 0x7f}
-	for _, service := range []grpc.ServiceDesc{api.Jobs_ServiceDesc, api.Replicas_ServiceDesc, api.Shards_ServiceDesc} {
+	for _, service := range []grpc.ServiceDesc{api.Jobs_ServiceDesc, api.Replicas_ServiceDesc, api.Shards_ServiceDesc, api.Experiments_ServiceDesc, api.Disks_ServiceDesc} {
 		for _, m := range service.Methods {
 			if err := c.call("/"+service.ServiceName+"/"+m.MethodName, garbage); err == nil {
 				t.Errorf("%s takes garbage", m.MethodName)
@@ -94,7 +94,7 @@ func TestHostileCallsAreRefusedAndCounted(t *testing.T) {
 // answering.
 func FuzzCalls(f *testing.F) {
 	var methods []string
-	for _, service := range []grpc.ServiceDesc{api.Jobs_ServiceDesc, api.Replicas_ServiceDesc, api.Shards_ServiceDesc} {
+	for _, service := range []grpc.ServiceDesc{api.Jobs_ServiceDesc, api.Replicas_ServiceDesc, api.Shards_ServiceDesc, api.Experiments_ServiceDesc, api.Disks_ServiceDesc} {
 		for _, m := range service.Methods {
 			methods = append(methods, "/"+service.ServiceName+"/"+m.MethodName)
 		}

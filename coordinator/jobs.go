@@ -19,6 +19,8 @@ import (
 // leader.
 type jobService struct {
 	api.UnimplementedJobsServer
+	api.UnimplementedExperimentsServer
+	api.UnimplementedOperationsServer
 	*Server
 	oneSweep sync.Mutex // the log collects the parts of one sweep at a time
 }
@@ -87,7 +89,7 @@ func (s *jobService) MissingShards(ctx context.Context, req *api.MissingShardsRe
 		return &api.MissingShardsResponse{}, err
 	}
 	holders := map[digest.Sum]int{}
-	for _, a := range askAll(ctx, s.Server, client.ManifestLimit(askLimit, req.GetManifest()), func(ctx context.Context, c api.ShardsClient) (*api.MissingShardsResponse, error) {
+	for _, a := range askAll(ctx, s.Server, client.ManifestLimit(askLimit, req.GetManifest()), func(ctx context.Context, c storeClient) (*api.MissingShardsResponse, error) {
 		return c.Lacking(ctx, req)
 	}, func([]answer[*api.MissingShardsResponse]) bool { return false }) {
 		if a.err != nil || !a.Voter {
@@ -125,7 +127,7 @@ func (s *jobService) PutShard(ctx context.Context, req *api.PutShardRequest) (*a
 		return nil, err
 	}
 	err := s.onMajority(ctx, askLimit, "the shard is stored", "start the coordinators that are missing and send it again",
-		func(ctx context.Context, c api.ShardsClient) error {
+		func(ctx context.Context, c storeClient) error {
 			_, err := c.StoreShard(ctx, req)
 			return err
 		})

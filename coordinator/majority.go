@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"convoy/api"
 	"convoy/ps/raftnode"
 )
 
@@ -27,7 +26,7 @@ type answer[T any] struct {
 // askAll asks all coordinators at the same time, including this one. It returns all
 // answers, or those that it has when enough returns true. Then it cancels the other calls
 // and waits for them.
-func askAll[T any](ctx context.Context, s *Server, limit time.Duration, question func(context.Context, api.ShardsClient) (T, error), enough func([]answer[T]) bool) []answer[T] {
+func askAll[T any](ctx context.Context, s *Server, limit time.Duration, question func(context.Context, storeClient) (T, error), enough func([]answer[T]) bool) []answer[T] {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -37,7 +36,7 @@ func askAll[T any](ctx context.Context, s *Server, limit time.Duration, question
 	for _, m := range all {
 		calls.Go(func() {
 			a := answer[T]{Member: m}
-			var c api.ShardsClient
+			var c storeClient
 			if c, a.err = s.shardsAt(m); a.err == nil {
 				a.value, a.err = question(ctx, c)
 			}
@@ -56,7 +55,7 @@ func askAll[T any](ctx context.Context, s *Server, limit time.Duration, question
 
 // onMajority calls do for all coordinators, and returns nil once it has succeeded for a
 // majority of the voters. Otherwise the error names those where it failed, and why.
-func (s *Server) onMajority(ctx context.Context, limit time.Duration, what, advice string, do func(context.Context, api.ShardsClient) error) error {
+func (s *Server) onMajority(ctx context.Context, limit time.Duration, what, advice string, do func(context.Context, storeClient) error) error {
 	need := s.majority()
 	done := func(answers []answer[struct{}]) (n int) {
 		for _, a := range answers {
@@ -66,7 +65,7 @@ func (s *Server) onMajority(ctx context.Context, limit time.Duration, what, advi
 		}
 		return n
 	}
-	answers := askAll(ctx, s, limit, func(ctx context.Context, c api.ShardsClient) (struct{}, error) {
+	answers := askAll(ctx, s, limit, func(ctx context.Context, c storeClient) (struct{}, error) {
 		return struct{}{}, do(ctx, c)
 	}, func(answers []answer[struct{}]) bool { return done(answers) >= need })
 	if done(answers) >= need {

@@ -205,7 +205,11 @@ func (s *Server) newGRPC() {
 		grpc.ChainStreamInterceptor(
 			logging.StreamServerInterceptor(calls, finished...), recovery.StreamServerInterceptor(panics), f.stream, s.guardStream),
 	)
-	api.RegisterJobsServer(s.grpc, &jobService{Server: s})
+	jobs := &jobService{Server: s}
+	api.RegisterJobsServer(s.grpc, jobs)
+	api.RegisterExperimentsServer(s.grpc, jobs)
+	api.RegisterOperationsServer(s.grpc, jobs)
+	api.RegisterDisksServer(s.grpc, s.shards)
 	api.RegisterReplicasServer(s.grpc, s.replica)
 	api.RegisterStorageServer(s.grpc, &storageService{Server: s})
 	api.RegisterKeysServer(s.grpc, &keyService{Server: s})

@@ -29,6 +29,7 @@ const maxShard = maxMessage - 64<<10
 // shardService serves the shards and manifests on this coordinator's disk.
 type shardService struct {
 	api.UnimplementedShardsServer
+	api.UnimplementedDisksServer
 	id    string
 	store *data.Store
 	// missed is called when a shard or manifest that was asked for is missing or damaged.
@@ -180,7 +181,7 @@ func (l localShards) Lacking(ctx context.Context, in *api.MissingShardsRequest, 
 }
 
 // shardsAt returns the Shards service of a coordinator, which may be this one.
-func (s *Server) shardsAt(m raftnode.Member) (api.ShardsClient, error) {
+func (s *Server) shardsAt(m raftnode.Member) (storeClient, error) {
 	if m.ID == s.cfg.ID {
 		return localShards{s.shards}, nil
 	}
@@ -188,7 +189,16 @@ func (s *Server) shardsAt(m raftnode.Member) (api.ShardsClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	return api.NewShardsClient(conn), nil
+	return struct {
+		api.ShardsClient
+		api.DisksClient
+	}{api.NewShardsClient(conn), api.NewDisksClient(conn)}, nil
+}
+
+// storeClient reaches a coordinator's shards and its disk.
+type storeClient interface {
+	api.ShardsClient
+	api.DisksClient
 }
 
 // fetchPause is the shortest pause between two looks of completeShards.
@@ -318,7 +328,7 @@ func (s *Server) gather(ctx context.Context, m data.Manifest, deletions uint64) 
 }
 
 // sendShard copies a shard to another coordinator.
-func (s *Server) sendShard(ctx context.Context, to api.ShardsClient, sum []byte) error {
+func (s *Server) sendShard(ctx context.Context, to storeClient, sum []byte) error {
 	sha, err := sumOf(sum)
 	if err != nil {
 		return err
@@ -332,7 +342,7 @@ func (s *Server) sendShard(ctx context.Context, to api.ShardsClient, sum []byte)
 }
 
 func (s *Server) fetchManifest(ctx context.Context, sum digest.Sum) (m data.Manifest, err error) {
-	err = s.fromOthers(ctx, fmt.Sprintf("manifest %.8s", sum), func(ctx context.Context, c api.ShardsClient) error {
+	err = s.fromOthers(ctx, fmt.Sprintf("manifest %.8s", sum), func(ctx context.Context, c storeClient) error {
 		reply, err := c.FetchManifest(ctx, &api.FetchManifestRequest{Digest: sum[:]})
 		if err != nil {
 			return err
@@ -349,7 +359,7 @@ func (s *Server) fetchManifest(ctx context.Context, sum digest.Sum) (m data.Mani
 }
 
 func (s *Server) fetchShard(ctx context.Context, sum digest.Sum) error {
-	return s.fromOthers(ctx, fmt.Sprintf("shard %.8s", sum), func(ctx context.Context, c api.ShardsClient) error {
+	return s.fromOthers(ctx, fmt.Sprintf("shard %.8s", sum), func(ctx context.Context, c storeClient) error {
 		reply, err := c.FetchShard(ctx, &api.FetchShardRequest{Sha256: sum[:]})
 		if err != nil {
 			return err
@@ -363,7 +373,7 @@ func (s *Server) fetchShard(ctx context.Context, sum digest.Sum) error {
 }
 
 // fromOthers calls fetch for the other coordinators, one after the other, until it succeeds.
-func (s *Server) fromOthers(ctx context.Context, what string, fetch func(context.Context, api.ShardsClient) error) error {
+func (s *Server) fromOthers(ctx context.Context, what string, fetch func(context.Context, storeClient) error) error {
 	errs := []error{errors.New("no other coordinator has it")}
 	for _, m := range s.others() {
 		c, err := s.shardsAt(m)

@@ -54,7 +54,7 @@ func (l localShards) Space(ctx context.Context, in *api.SpaceRequest, _ ...grpc.
 	return l.s.Space(ctx, in)
 }
 
-func askSpace(ctx context.Context, c api.ShardsClient) (*api.DiskSpace, error) {
+func askSpace(ctx context.Context, c storeClient) (*api.DiskSpace, error) {
 	return c.Space(ctx, &api.SpaceRequest{})
 }
 

@@ -175,7 +175,7 @@ func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 		// they lack. The error below reports shards that this replica could not get.
 		gathered := s.gather(ctx, m, set.Deletions)
 		err := s.onMajority(ctx, client.ManifestLimit(askLimit, manifest), fmt.Sprintf("data set %s is complete", m.Name), "send the shards that MissingShards lists, and submit again",
-			func(ctx context.Context, c api.ShardsClient) error {
+			func(ctx context.Context, c storeClient) error {
 				if _, err := c.StoreManifest(ctx, &api.StoreManifestRequest{Manifest: manifest, Deletions: set.Deletions}); err != nil {
 					return err
 				}

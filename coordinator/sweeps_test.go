@@ -31,7 +31,7 @@ func TestAWrongSweepWritesNothing(t *testing.T) {
 	} {
 		req := sweepRequest(3)
 		spoil(req)
-		_, err := c.jobs("r1").SubmitSweep(c.ctx(), req)
+		_, err := api.NewExperimentsClient(c.conn("r1")).SubmitSweep(c.ctx(), req)
 		wantCode(t, err, codes.InvalidArgument)
 	}
 	if n := len(c.group.entries); n > 0 {
@@ -56,7 +56,7 @@ func TestSweepPartsFitTheLog(t *testing.T) {
 
 func TestSweepsComeInPages(t *testing.T) {
 	c := startCluster(t, 1)
-	jobs := c.jobs("r1")
+	jobs := api.NewExperimentsClient(c.conn("r1"))
 	for i := range sweepsInPage + 5 {
 		req := sweepRequest(1)
 		req.RequestId += fmt.Sprint(i)

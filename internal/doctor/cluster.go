@@ -152,7 +152,7 @@ func (c Cluster) clock(ctx context.Context, who, address string) (machine *api.M
 	err := c.with(address, func(conn grpc.ClientConnInterface) (err error) {
 		for range 3 {
 			sent := time.Now()
-			if machine, err = api.NewJobsClient(conn).Machine(ctx, &api.MachineRequest{}); err != nil {
+			if machine, err = api.NewOperationsClient(conn).Machine(ctx, &api.MachineRequest{}); err != nil {
 				return err
 			}
 			if half := time.Since(sent) / 2; half < margin {

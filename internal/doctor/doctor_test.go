@@ -114,7 +114,7 @@ func TestFree(t *testing.T) {
 // ailing is a coordinator without NATS, and with little memory and disk space.
 type ailing struct {
 	api.UnimplementedReplicasServer
-	api.UnimplementedJobsServer
+	api.UnimplementedOperationsServer
 	offset time.Duration
 	closed string
 }
@@ -136,7 +136,7 @@ func TestCluster(t *testing.T) {
 		l, server := listen(t), grpc.NewServer()
 		api.RegisterReplicasServer(server, ailing{})
 		if id != "old" {
-			api.RegisterJobsServer(server, ailing{offset: offset, closed: nowhere})
+			api.RegisterOperationsServer(server, ailing{offset: offset, closed: nowhere})
 		}
 		go func() { _ = server.Serve(l) }() // until Stop
 		defer server.Stop()

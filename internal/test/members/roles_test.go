@@ -27,8 +27,8 @@ import (
 
 // The calls that each role may make, apart from the table that the coordinators use.
 const (
-	workerCalls = "Status Held Refresh FetchGradient FetchState FetchManifest FetchShard"
-	userCalls   = "Status Held Refresh FetchShard Submit SubmitSweep List Watch Logs Rows Sweep WatchSweep ListSweeps Cluster MissingShards PutShard Usage"
+	workerCalls = "Status Held Machine Refresh FetchGradient FetchState FetchManifest FetchShard"
+	userCalls   = "Status Held Machine Refresh FetchShard Submit SubmitSweep List Watch Logs Rows Sweep WatchSweep ListSweeps Cluster MissingShards PutShard Usage"
 	ownerCalls  = userCalls + " Cancel Pause Resume Label Model CancelSweep DeleteJobs FetchCheckpoint FetchManifest"
 	adminCalls  = ownerCalls + " AddReplica RemoveReplica TransferLeader DeleteData Retain Revoke Backup"
 )
@@ -94,7 +94,7 @@ func adasThings(ctx context.Context, c *clustertest.Cluster) map[protoreflect.Na
 	c.Must(err, "submit")
 	_, err = ada.Cancel(ctx, j.Job)
 	c.Must(err, "cancel")
-	sweep, err := api.NewJobsClient(ada.Connections()[0]).SubmitSweep(ctx, &api.SubmitSweepRequest{
+	sweep, err := api.NewExperimentsClient(ada.Connections()[0]).SubmitSweep(ctx, &api.SubmitSweepRequest{
 		RequestId: "a-request-of-ada-2", Owner: "bob", Plan: &api.SweepPlan{Name: "s", Metric: job.MetricLoss, Keys: []string{"seed"}},
 		Trials: []*api.TrialRequest{{JobFile: s.File, Values: []string{"1"}}}, Manifests: [][]byte{set.Manifest.Canonical()},
 	})

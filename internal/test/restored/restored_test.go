@@ -174,7 +174,7 @@ func TestChangesDuringABackup(t *testing.T) {
 	conn, err := grpc.NewClient("passthrough:///"+leader.Address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithStaticStreamWindowSize(64<<10))
 	c.Must(err, "dial")
 	defer func() { c.Must(conn.Close(), "close") }()
-	pieces, err := api.NewJobsClient(conn).Backup(t.Context(), &api.BackupRequest{})
+	pieces, err := api.NewOperationsClient(conn).Backup(t.Context(), &api.BackupRequest{})
 	c.Must(err, "back up")
 	var file []byte
 	for i := 0; ; i++ {
