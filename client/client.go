@@ -1,4 +1,4 @@
-// Package client submits jobs to a cluster and follows them. It wraps the gRPC service Jobs
+// Package client submits jobs to a cluster and follows them. It wraps the gRPC services
 // with Go types, typed errors and retries.
 //
 // The address of one coordinator is enough, since coordinators forward calls to their

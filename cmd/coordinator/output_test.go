@@ -78,8 +78,8 @@ func TestTables(t *testing.T) {
 		t.Fatal(err)
 	}
 	want = "cluster convoy, leader a, term 3\n\n" +
-		"COORDINATOR  ADDRESS  RAFT  STAGE  REACHABLE  NATS  JOB  STATE  PROBLEM\n" +
-		"a            h:1      h:2   voter  yes        no    j    7      -\n" +
+		"COORDINATOR  ADDRESS  RAFT  STAGE  REACHABLE  NATS  JOB  STATE  RELEASE  PROBLEM\n" +
+		"a            h:1      h:2   voter  yes        no    j    7      -        -\n" +
 		"\nno workers: start some with `worker`\n"
 	if out.String() != want {
 		t.Errorf("cluster\n%swant\n%s", out.String(), want)
