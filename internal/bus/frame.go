@@ -32,7 +32,17 @@ func (f Frame) Len() int { return len(f.Parts[0]) + len(f.Parts[1]) + len(f.Part
 
 // NewFrame encodes m, which must have passed Check. The frame shares the memory of
 // m.Data, unless that is sent as bfloat16. The caller keeps its reference to m.Buffer.
+// ReadFrame reads such a frame.
 func NewFrame(m Message) (Frame, error) {
+	f, err := unsealed(m)
+	if err == nil {
+		binary.LittleEndian.PutUint64(f.Parts[0], checksum(f.Parts[1], f.Parts[2]))
+	}
+	return f, err
+}
+
+// unsealed returns a frame without its checksum.
+func unsealed(m Message) (Frame, error) {
 	b, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, prefixBytes), m.Envelope)
 	if err != nil {
 		return Frame{}, fmt.Errorf("encode message: %w", err)
@@ -46,7 +56,6 @@ func NewFrame(m Message) (Frame, error) {
 		buffer.Retain()
 	}
 	binary.LittleEndian.PutUint32(prefix[sumBytes:], uint32(len(head)))
-	binary.LittleEndian.PutUint64(prefix, checksum(data, head))
 	return Frame{Parts: [3][]byte{prefix, data, head}, Buffer: buffer}, nil
 }
 
@@ -61,16 +70,19 @@ func checksum(data, head []byte) uint64 {
 	return sum
 }
 
-// Encode appends m's Frame to b. m must have passed Check.
+// Encode appends m's Frame to b, for Decode. m must have passed Check. The checksum is one
+// xxh3 of the rest, which every release reads: a rolling upgrade depends on it.
 func Encode(b []byte, m Message) ([]byte, error) {
-	f, err := NewFrame(m)
+	f, err := unsealed(m)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Buffer.Release()
+	start := len(b)
 	for _, part := range f.Parts {
 		b = append(b, part...)
 	}
+	binary.LittleEndian.PutUint64(b[start:], digest.Bytes(b[start+sumBytes:]))
 	return b, nil
 }
 
@@ -90,7 +102,7 @@ func ReadFrame(r io.Reader, length uint32) (Message, error) {
 	if _, err := io.ReadFull(r, frame); err != nil {
 		return Message{}, err
 	}
-	m, err := Decode(frame)
+	m, err := decode(frame, checksum)
 	if err != nil {
 		return Message{}, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
@@ -104,6 +116,10 @@ func ReadFrame(r io.Reader, length uint32) (Message, error) {
 // Decode reads a frame. The message may share the frame's memory, so do not use the frame
 // afterwards. bfloat16 is widened into a Buffer. The result passes Check.
 func Decode(frame []byte) (Message, error) {
+	return decode(frame, func(_, _ []byte) uint64 { return digest.Bytes(frame[sumBytes:]) })
+}
+
+func decode(frame []byte, sum func(data, head []byte) uint64) (Message, error) {
 	if len(frame) < prefixBytes || len(frame) > MaxPayload {
 		return Message{}, fmt.Errorf("a frame of %d bytes: want %d to %d", len(frame), prefixBytes, MaxPayload)
 	}
@@ -112,7 +128,7 @@ func Decode(frame []byte) (Message, error) {
 		return Message{}, fmt.Errorf("a head of %d bytes in a frame of %d", length, len(frame))
 	}
 	data, head := rest[:len(rest)-int(length)], rest[len(rest)-int(length):]
-	if got, want := checksum(data, head), binary.LittleEndian.Uint64(frame); got != want {
+	if got, want := sum(data, head), binary.LittleEndian.Uint64(frame); got != want {
 		return Message{}, fmt.Errorf("checksum of a frame of %d bytes is %016x, it says %016x: it was changed on its way", len(frame), got, want)
 	}
 	m := Message{Envelope: new(api.Envelope)}

@@ -145,10 +145,9 @@ func TestCheckRefuses(t *testing.T) {
 	}
 }
 
-// Processes of different releases must read each other's control messages, to say that
-// the releases differ.
-func TestChecksumWithoutFloats(t *testing.T) {
-	frame := mustEncode(t, plan(1))
+// Processes of different releases must read each other's messages.
+func TestChecksumOfAllReleases(t *testing.T) {
+	frame := mustEncode(t, chunk("c1", 0, 4))
 	if got, want := binary.LittleEndian.Uint64(frame), digest.Bytes(frame[sumBytes:]); got != want {
 		t.Errorf("checksum %x, want the xxh3 of the rest, %x", got, want)
 	}
@@ -156,8 +155,7 @@ func TestChecksumWithoutFloats(t *testing.T) {
 
 // sealed sets the checksum of a frame whose other bytes were chosen.
 func sealed(frame []byte) []byte {
-	head := len(frame) - int(binary.LittleEndian.Uint32(frame[sumBytes:]))
-	binary.LittleEndian.PutUint64(frame, checksum(frame[prefixBytes:head], frame[head:]))
+	binary.LittleEndian.PutUint64(frame, digest.Bytes(frame[sumBytes:]))
 	return frame
 }
 

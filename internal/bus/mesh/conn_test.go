@@ -45,9 +45,10 @@ func (n node) join() socket {
 }
 
 func onWire(t testing.TB, chunk int) string {
-	frame, err := bus.Encode(nil, partial(chunk))
+	frame, err := bus.NewFrame(partial(chunk))
 	must(t, err)
-	return string(binary.LittleEndian.AppendUint32(nil, uint32(len(frame)))) + string(frame)
+	length := binary.LittleEndian.AppendUint32(nil, uint32(frame.Len()))
+	return string(length) + string(frame.Parts[0]) + string(frame.Parts[1]) + string(frame.Parts[2])
 }
 
 // rest returns the bytes that arrive until the mesh hangs up.
