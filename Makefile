@@ -8,6 +8,7 @@ TOOL := go tool -modfile=tools/go.mod
 COMPOSE ?= $(shell docker compose version >/dev/null 2>&1 && echo docker compose || echo docker-compose)
 QEMU ?= $(shell command -v qemu-aarch64-static || command -v qemu-aarch64)
 SYSTEMS := linux-amd64 linux-arm64 darwin-amd64 darwin-arm64 windows-amd64 windows-arm64
+ARCHES := amd64 arm64
 FUZZTIME ?= 10s
 SEEDS ?= 10000
 FIRST ?= 1
@@ -46,6 +47,20 @@ platforms: ## both programs for Linux, macOS and Windows, amd64 and arm64, each 
 	for system in $(SYSTEMS); do \
 		GOOS=$${system%-*} GOARCH=$${system#*-} go build -gcflags "$(GCFLAGS)" -ldflags "-s -w" -o bin/$$system/ ./cmd/... || exit 1; done
 
+.PHONY: dist
+dist: build ## dist: archives, .deb and .rpm for Linux on ARCHES, and their checksums
+	tools/dist.sh $(ARCHES)
+
+bin/debian.tar:
+	mkdir -p bin
+	mmdebstrap --variant=essential --include=systemd,dbus,rpm bookworm >$@.part
+	mv $@.part $@
+
+.PHONY: dist-test
+dist-test: ARCHES = $(shell go env GOARCH)
+dist-test: dist bin/debian.tar ## the packages in clean containers with systemd; needs docker and mmdebstrap
+	$$(docker version >/dev/null 2>&1 || echo tools/engine.sh) tools/dist-test.sh
+
 .PHONY: windows
 windows: SYSTEMS := windows-amd64
 windows: build platforms ## the Windows programs under wine compute what this machine computes
@@ -56,7 +71,7 @@ test: ## all tests, without the race detector
 	go test ./...
 
 .PHONY: check
-check: format vet lint layers generated released purego arm64 race ## everything that has to hold before a commit is pushed
+check: format vet lint layers generated manifests released purego arm64 race ## everything that has to hold before a commit is pushed
 
 .PHONY: format
 format: ## gofumpt has nothing to change
@@ -86,6 +101,10 @@ layers: ## imports point down; bits are the same on arm64: no inexact function, 
 .PHONY: generated
 generated: ## generated code is what its sources generate
 	tools/generated.sh
+
+.PHONY: manifests
+manifests: build ## the files for Kubernetes and systemd fit the API's types and the programs; man pages
+	go -C tools test -vet=off -count=1 -gcflags "k8s.io/...=-l -N -dwarf=false" ./...
 
 .PHONY: released
 released: ## what commit ab39832 offered keeps working, and what it stored opens
@@ -158,7 +177,7 @@ scaling: build ## docs/scaling.md: clusters over limited links, beside a model; 
 	go run ./bench/links --only "$(PARTS)"
 
 .PHONY: images
-images: ## the images convoy-coordinator, convoy-worker and convoy-nats
+images: ## the images convoy-coordinator and convoy-worker
 	deploy/images.sh
 
 .PHONY: compose-test
@@ -177,4 +196,4 @@ faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at 
 
 .PHONY: clean
 clean: ## remove what make built
-	rm -rf bin
+	rm -rf bin dist

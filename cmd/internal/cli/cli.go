@@ -189,8 +189,14 @@ func Version(program string) *cobra.Command {
 	}
 }
 
-// Release returns the module's version, or the revision if it was built from a checkout.
+// version is that of tools/version.sh. The linker sets it for packages and images.
+var version string
+
+// Release returns version, or else the module's version or revision that Go has recorded.
 func Release() string {
+	if version != "" {
+		return version
+	}
 	info, found := debug.ReadBuildInfo()
 	if !found {
 		return "unknown"

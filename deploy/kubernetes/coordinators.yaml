@@ -1,0 +1,122 @@
+# Gives each coordinator a fixed name, such as coordinator-0.coordinators.
+apiVersion: v1
+kind: Service
+metadata:
+  name: coordinators
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # they must find each other to elect a leader
+  selector: {app.kubernetes.io/name: convoy-coordinator}
+  ports:
+    - {name: grpc, port: 7070, targetPort: grpc}
+    - {name: raft, port: 7071, targetPort: raft}
+    - {name: nats, port: 4222, targetPort: nats}
+    - {name: routes, port: 6222, targetPort: routes}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: coordinator
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: convoy-coordinator}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: coordinator
+spec:
+  serviceName: coordinators
+  replicas: 3 # as in --peers; scaling does not change who is a member
+  podManagementPolicy: Parallel # the first cannot become ready alone
+  minReadySeconds: 30 # time to fetch the jobs' states before an upgrade stops the next one
+  selector:
+    matchLabels: {app.kubernetes.io/name: convoy-coordinator}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: convoy-coordinator}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 30
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: convoy-coordinator}
+      containers:
+        - name: coordinator
+          image: convoy-coordinator
+          args:
+            - serve
+            - --id=$(POD_NAME)
+            - --data=/data/convoy
+            - --peers=coordinator-0=coordinator-0.coordinators,coordinator-1=coordinator-1.coordinators,coordinator-2=coordinator-2.coordinators
+            - --listen=0.0.0.0:7070
+            - --raft-listen=0.0.0.0:7071
+            - --nats-listen=0.0.0.0:4222
+            - --nats-cluster-listen=0.0.0.0:6222
+            - --metrics-listen=0.0.0.0:9090
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+            - name: CONVOY_TLS # not a flag, because the readiness probe needs it too
+              value: /keys/$(POD_NAME)
+          ports:
+            - {name: grpc, containerPort: 7070}
+            - {name: raft, containerPort: 7071}
+            - {name: nats, containerPort: 4222}
+            - {name: routes, containerPort: 6222}
+            - {name: metrics, containerPort: 9090}
+          # Only readiness asks for a leader. A restart does not help a coordinator that
+          # has none, and loses the states in its memory.
+          startupProbe:
+            tcpSocket: {port: grpc}
+            periodSeconds: 5
+            failureThreshold: 120
+          livenessProbe:
+            tcpSocket: {port: grpc}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            exec:
+              command: [/coordinator, healthcheck, "--addr=127.0.0.1:7070"]
+            timeoutSeconds: 5
+          resources: # no limit on CPU: a throttled leader delays every step
+            requests: {cpu: "1", memory: 4Gi}
+            limits: {memory: 4Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
+            # The pods of a StatefulSet share one template, so each mounts all three keys.
+            - {name: key-0, mountPath: /keys/coordinator-0, readOnly: true}
+            - {name: key-1, mountPath: /keys/coordinator-1, readOnly: true}
+            - {name: key-2, mountPath: /keys/coordinator-2, readOnly: true}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        - {name: key-0, secret: {secretName: key-coordinator-0, defaultMode: 0440}}
+        - {name: key-1, secret: {secretName: key-coordinator-1, defaultMode: 0440}}
+        - {name: key-2, secret: {secretName: key-coordinator-2, defaultMode: 0440}}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 50Gi}

@@ -1,0 +1,133 @@
+#!/bin/bash
+# Installs the files of dist in three clean Debian containers that run systemd: one gets the
+# .deb, one the .rpm and one the archive. Each trains alone. Then their services form a
+# cluster with keys, which must reach the same digest. A removal must leave the data.
+# Called by `make dist-test` once dist and bin/debian.tar are built.
+set -euo pipefail
+
+project=convoydist$$
+machines=(deb rpm tar)
+services="convoy-coordinator convoy-worker"
+arch=$(docker version --format '{{.Server.Arch}}')
+
+say() { echo "dist-test: $*"; }
+die() {
+	say "FAILED: $*" >&2
+	exit 1
+}
+
+# try MACHINE SCRIPT runs the script there. on also ends the test if it fails.
+try() { docker exec --workdir /root --env CONVOY_ADDR=deb,rpm,tar "$project-$1" bash -ec "$2"; }
+on() { try "$@" || die "on $1: $2"; }
+
+await() {
+	local end=$((SECONDS + 60))
+	until try "$@" >/dev/null 2>&1; do
+		[ "$SECONDS" -lt "$end" ] || die "on $1, not within 60 s: $2"
+		sleep 0.5
+	done
+}
+
+finish() {
+	local code=$?
+	for m in "${machines[@]}"; do
+		[ "$code" -eq 0 ] || try "$m" "journalctl --lines 20" || docker logs "$project-$m" || true
+	done >&2
+	docker rm --force "${machines[@]/#/$project-}" >/dev/null || true
+	docker network rm "$project" >/dev/null || true
+	docker rmi "$project" >/dev/null || true
+	exit "$code"
+}
+trap finish EXIT
+trap 'exit 130' INT TERM
+
+digest() { sed -n 's/^  "digest": "\(.*\)".*/\1/p'; }
+property() { on "$1" "systemctl show --value --property $2 convoy-coordinator"; }
+
+# systemd must write to the container's own control group, and mount the services' sandboxes.
+boot() {
+	docker run --detach --tty --name "$project-$1" --hostname "$1" --network "$project" --network-alias "$1" \
+		--cap-add SYS_ADMIN --security-opt apparmor=unconfined --cgroupns private --tmpfs /run --env container=docker \
+		--volume "$PWD/dist:/dist:ro" "$project" sh -c \
+		'mount -o remount,bind,rw /sys/fs/cgroup/systemd || mount -o remount,bind,rw /sys/fs/cgroup; exec /lib/systemd/systemd' >/dev/null
+	await "$1" "systemctl is-active multi-user.target"
+}
+
+declare -A prefix=([deb]=/usr [rpm]=/usr [tar]=/usr/local)
+declare -A install=(
+	[deb]="dpkg --install /dist/*_$arch.deb"
+	[rpm]="rpm --upgrade --replacepkgs --force-debian /dist/*.\$(uname -m).rpm"
+	[tar]="tar -xf /dist/*_$arch.tar.gz -C /usr/local --strip-components 1 --keep-directory-symlink --no-overwrite-dir
+		mkdir -p /etc/convoy && cp -n /usr/local/share/doc/convoy/*.env /etc/convoy
+		systemd-sysusers && systemctl daemon-reload"
+)
+declare -A remove=(
+	[deb]="dpkg --purge convoy"
+	[rpm]="rpm --erase --force-debian convoy"
+	[tar]="systemctl disable --now $services
+		tar -tf /dist/*_$arch.tar.gz | sed '/\/\$/d; s|[^/]*|/usr/local|' | xargs rm"
+)
+
+(cd dist && sha256sum --check --quiet SHA256SUMS)
+docker import bin/debian.tar "$project" >/dev/null
+docker network create --internal "$project" >/dev/null
+for m in "${machines[@]}"; do
+	boot "$m"
+	on "$m" "${install[$m]}" >/dev/null
+	on "$m" "cd ${prefix[$m]}/share; test -s man/man1/coordinator-job-submit.1.gz; . bash-completion/completions/coordinator"
+	alone=$(on "$m" "coordinator train --out run --no-progress --output json" | digest)
+	[ -n "$alone" ] && [ "$alone" = "${want:=$alone}" ] || die "digest '$alone' on $m, want ${want:-one}"
+	say "$m: $(on "$m" "coordinator version") trains"
+done
+
+on tar "systemctl start $services"
+await tar "coordinator cluster status --addr 127.0.0.1 --output json | grep '\"threads\":'"
+on tar "systemctl stop $services; rm -r /var/lib/convoy/data"
+say "without settings the services are a cluster of one"
+
+for m in "${machines[@]}"; do
+	on "$m" "sed -i 's/^#CONVOY/CONVOY/; s/ID=a/ID=$m/; s/PEERS=.*/PEERS=deb=deb,rpm=rpm,tar=tar/; s/=10\..*/=deb,rpm,tar/' /etc/convoy/*.env
+		echo CONVOY_THREADS=1 >>/etc/convoy/worker.env"
+done
+on deb "systemctl start convoy-coordinator"
+await deb "systemctl is-failed convoy-coordinator"
+[ "$(property deb ExecMainStatus) $(property deb NRestarts)" = "2 0" ] || die "without its key: want exit code 2 and no restart"
+say "a service without its key is not restarted"
+
+on deb "coordinator keys init keys; coordinator keys add keys coordinator ${machines[*]}
+	coordinator keys add keys worker lab; coordinator keys add keys user ada" >/dev/null
+for m in "${machines[@]}"; do
+	[ "$m" = deb ] || on deb "tar -c keys/$m keys/lab" | docker cp - "$project-$m:/root"
+	on "$m" "install -D -m 600 -t /var/lib/convoy/key keys/$m/* && chown -R convoy: /var/lib/convoy
+		install -D -m 600 -t /var/lib/convoy-worker/key keys/lab/* && chown -R convoy-worker: /var/lib/convoy-worker
+		systemctl enable --now --quiet $services"
+done
+whole="coordinator cluster status --tls keys/ada --output json | grep -cE '\"nats\": true|\"threads\":' | grep -x 6"
+await deb "$whole"
+job=$(on deb "coordinator job submit run/job.yaml --tls keys/ada")
+on deb "timeout 300 coordinator job watch $job --tls keys/ada" >/dev/null
+has_job="coordinator job status $job --tls keys/ada --output json | grep $want"
+await deb "$has_job"
+say "three coordinators and three workers reach digest $want"
+
+on tar "systemctl kill --signal QUIT convoy-coordinator" # Go ends as after a panic
+await tar "systemctl show convoy-coordinator | grep -x NRestarts=1"
+await deb "$whole"
+say "a service that crashes is restarted"
+
+for m in "${machines[@]}"; do
+	process=$(property "$m" MainPID)
+	on "$m" "${install[$m]}; grep -x CONVOY_ID=$m /etc/convoy/coordinator.env" >/dev/null
+	[ "$(property "$m" MainPID)" = "$process" ] || die "an upgrade on $m stopped the service"
+done
+say "installing again keeps settings and processes"
+
+for m in "${machines[@]}"; do
+	on "$m" "cp -r /etc/convoy settings; ${remove[$m]}" >/dev/null
+	on "$m" "! command -v coordinator worker && ! systemctl is-active --quiet $services"
+done
+for m in "${machines[@]}"; do
+	on "$m" "${install[$m]}; cp settings/* /etc/convoy; systemctl start convoy-coordinator" >/dev/null
+done
+await deb "$has_job"
+say "passed: after a removal and a new installation the cluster has its keys and its job"

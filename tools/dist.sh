@@ -1,0 +1,43 @@
+#!/bin/bash
+# tools/dist.sh ARCH... fills dist with an archive, a .deb and a .rpm for each architecture,
+# and their checksums. Called by `make dist` once bin has this machine's programs, which
+# print the help and the completions. Needs GNU tar.
+set -euo pipefail
+umask 022
+
+VERSION=$(tools/version.sh)
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
+export VERSION SOURCE_DATE_EPOCH
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+# The archive is laid out like /usr/local.
+export TREE=$work/convoy-$VERSION
+share=$TREE/share
+mkdir -p "$work/dist" "$TREE"/lib/{systemd/system,sysusers.d} \
+	"$share"/{doc/convoy,man/man1,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}
+cp deploy/systemd/*.service "$TREE/lib/systemd/system"
+cp deploy/systemd/sysusers.conf "$TREE/lib/sysusers.d/convoy.conf"
+cp -R README.md docs examples deploy/systemd/*.env "$share/doc/convoy"
+for program in coordinator worker; do
+	"bin/$program" completion bash >"$share/bash-completion/completions/$program"
+	"bin/$program" completion zsh >"$share/zsh/site-functions/_$program"
+	"bin/$program" completion fish >"$share/fish/vendor_completions.d/$program.fish"
+	go -C tools run ./man "$PWD/bin/$program" "$VERSION" "$share/man/man1"
+done
+gzip -9n "$share"/man/man1/*
+chmod -R u=rwX,go=rX "$TREE"
+
+for arch in "$@"; do
+	GOOS=linux GOARCH=$arch go build -ldflags "-s -w -X convoy/cmd/internal/cli.version=v$VERSION" -o "$TREE/bin/" ./cmd/...
+	find "$TREE" -exec touch --date "@$SOURCE_DATE_EPOCH" {} +
+	tar --create --directory "$work" --owner 0 --group 0 --numeric-owner --sort name "convoy-$VERSION" |
+		gzip -n >"$work/dist/convoy_${VERSION}_linux_$arch.tar.gz"
+	for format in deb rpm; do
+		ARCH=$arch go tool -modfile=tools/go.mod nfpm package --config deploy/package/nfpm.yaml --packager "$format" --target "$work/dist" >/dev/null
+	done
+done
+(cd "$work/dist" && sha256sum convoy* >SHA256SUMS)
+rm -rf dist
+mv "$work/dist" dist
+ls dist
