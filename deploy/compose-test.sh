@@ -1,5 +1,5 @@
 #!/bin/bash
-# Shows on a compose cluster that one job has one hash: trains lenet-relu on
+# Shows on a compose cluster with keys that one job has one hash: trains lenet-relu on
 # digits with three coordinators and four workers; on the way kills a worker, a
 # follower, the leader and NATS, and starts each again; compares the digest and
 # the model file with those of a run in one process. Called by `make
@@ -67,7 +67,7 @@ field() { sed -n "s/^  \"$1\": \"\{0,1\}\([^\",]*\)\"\{0,1\},\{0,1\}\$/\1/p"; }
 
 coordinator() { bin/coordinator "$@"; }
 status() { coordinator job status "$job" --output json; }
-container() { compose ps --quiet "$1"; }
+container() { compose ps --all --quiet "$1"; }
 
 # ready succeeds once somebody leads, three coordinators are well and four
 # workers have said hello.
@@ -121,10 +121,10 @@ kill_at() {
 	await "cluster that is whole again" ready
 }
 
-a_worker() { # one that has a share of the work: its name is its container's id and process
+a_worker() { # one that has a share of the work: its name has its container's id
 	local id
 	coordinator cluster status --output json | tr -d ' \n' | grep -o '{"id":"[^}]*"high":[1-9][^}]*}' |
-		sed 's/{"id":"\([0-9a-f]*\)-.*/\1/' >"$work/busy"
+		sed 's/{"id":"worker-\([0-9a-f]*\)-.*/\1/' >"$work/busy"
 	for id in $(container worker); do
 		if grep -q "^${id:0:12}" "$work/busy"; then
 			echo "$id"
@@ -161,7 +161,15 @@ say "starting project $project with $($COMPOSE version 2>/dev/null | head -n 1)"
 started=yes
 compose up --detach --scale worker=4 >"$work/up" 2>&1 || die "$(cat "$work/up")"
 await "healthy coordinators" healthy
+export CONVOY_TLS=$work/key
+docker cp "$(container keys):/authority/admin/." "$CONVOY_TLS"
 await "complete cluster" ready
+if CONVOY_TLS='' coordinator job list >"$work/refusal" 2>&1 || ! grep -q -e --tls "$work/refusal"; then
+	die "a caller without a key is not told to bring one: $(cat "$work/refusal")"
+fi
+say "a caller without a key is refused"
+# Each `up` repeats this. The containers that are restarted below must still fit the others.
+docker start --attach "$(container keys)" >/dev/null || die "the keys cannot be kept"
 
 job=$(coordinator job submit "$work/job.yaml" 2>/dev/null)
 steps=$(status | field steps)

@@ -1,8 +1,9 @@
-# Three coordinators, a NATS server and any number of workers on one machine.
+# Three coordinators, a NATS server and any number of workers on one machine, with keys.
 #
 #   make images
 #   docker compose -f deploy/compose.yml up --detach --scale worker=4
-#   go run ./cmd/coordinator job submit examples/lenet.yaml --watch
+#   docker compose -f deploy/compose.yml cp keys:/authority/admin/. ~/convoy-key
+#   go run ./cmd/coordinator job submit examples/lenet.yaml --watch --tls ~/convoy-key
 #
 # Written for Compose v2 and docker-compose 1.29 alike, hence without a version
 # and without a name. Set from the environment:
@@ -16,12 +17,18 @@
 # and `on-failure` leaves it so. That policy does not start containers after a reboot
 # either: run the first command again then.
 
+x-keys: &after-keys
+  keys: {condition: service_completed_successfully}
+
 x-coordinator: &coordinator
   image: convoy-coordinator
   restart: on-failure
   stop_grace_period: 30s # it hands over what it leads and finishes what it writes
-  depends_on: [nats]
+  depends_on:
+    <<: *after-keys
+    nats: {condition: service_started}
   environment:
+    CONVOY_TLS: /key
     CONVOY_LISTEN: 0.0.0.0:7070
     CONVOY_RAFT_LISTEN: 0.0.0.0:7071
     CONVOY_PEERS: c1=c1:7070/c1:7071,c2=c2:7070/c2:7071,c3=c3:7070/c3:7071
@@ -34,37 +41,69 @@ x-coordinator: &coordinator
     start_period: 20s
 
 services:
+  # Makes the keys that are missing, and ends. Only this container sees the authority.
+  keys:
+    image: convoy-coordinator
+    entrypoint: [/coordinator, keys]
+    command:
+      - init
+      - /authority
+      - --key=coordinator:c1=/key-c1
+      - --key=coordinator:c2=/key-c2
+      - --key=coordinator:c3=/key-c3
+      - --key=coordinator:nats=/key-nats
+      - --key=worker:worker=/key-worker
+      - --key=admin:admin
+    environment:
+      CONVOY_ADDR: c1,c2,c3 # for `run keys revoke`
+    volumes:
+      - authority:/authority
+      - key-c1:/key-c1
+      - key-c2:/key-c2
+      - key-c3:/key-c3
+      - key-nats:/key-nats
+      - key-worker:/key-worker
+
   c1:
     <<: *coordinator
     command: [serve, --id, c1, --data, /data, --advertise, "c1:7070", --raft-advertise, "c1:7071"]
     ports: ["127.0.0.1:${CONVOY_PORT_1:-7070}:7070"]
-    volumes: ["c1:/data"]
+    volumes: ["c1:/data", "key-c1:/key"]
   c2:
     <<: *coordinator
     command: [serve, --id, c2, --data, /data, --advertise, "c2:7070", --raft-advertise, "c2:7071"]
     ports: ["127.0.0.1:${CONVOY_PORT_2:-7080}:7070"]
-    volumes: ["c2:/data"]
+    volumes: ["c2:/data", "key-c2:/key"]
   c3:
     <<: *coordinator
     command: [serve, --id, c3, --data, /data, --advertise, "c3:7070", --raft-advertise, "c3:7071"]
     ports: ["127.0.0.1:${CONVOY_PORT_3:-7090}:7070"]
-    volumes: ["c3:/data"]
+    volumes: ["c3:/data", "key-c3:/key"]
 
-  # nats-server has no command that asks itself how it is; what needs it
-  # connects again and again.
+  # It has no health check; its clients connect again and again.
   nats:
-    image: convoy-nats
+    image: convoy-coordinator
     restart: unless-stopped
+    depends_on: *after-keys
+    command: [nats, --tls, /key, --listen, "0.0.0.0:4222", --addr, "c1:7070,c2:7070,c3:7070"]
+    volumes: ["key-nats:/key"]
 
   worker:
     image: convoy-worker
     restart: unless-stopped
     depends_on: [nats, c1, c2, c3]
-    command: [--cache, /cache, --addr, "c1:7070,c2:7070,c3:7070", --nats, "nats://nats:4222"]
+    command: [--tls, /key, --cache, /cache, --addr, "c1:7070,c2:7070,c3:7070", --nats, "nats://nats:4222"]
     environment:
       CONVOY_THREADS: ${CONVOY_THREADS:-1}
+    volumes: ["key-worker:/key"]
 
 volumes:
   c1:
   c2:
   c3:
+  authority:
+  key-c1:
+  key-c2:
+  key-c3:
+  key-nats:
+  key-worker:

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds the images convoy-coordinator, convoy-worker and convoy-nats FROM
+# Builds the images convoy-coordinator and convoy-worker FROM
 # scratch around static binaries; no registry is asked. Called by `make images`
 # from the root of the checkout.
 set -euo pipefail
@@ -9,7 +9,7 @@ export CGO_ENABLED=0 GOOS=linux
 GOARCH=$(docker version --format '{{.Server.Arch}}')
 export GOARCH
 
-# image NAME BINARY FOLDER... builds an image of bin/image/NAME: the binary and
+# image NAME FOLDER... builds an image of bin/image/NAME: the binary and
 # the folders, /tmp among them, which belong to the image's user. A tar says
 # who owns a folder in every builder; COPY --chown differs between them.
 image() {
@@ -27,13 +27,13 @@ image() {
 }
 
 rm -rf bin/image
-mkdir -p bin/image/{coordinator,worker,nats}
-build=(go build -trimpath -ldflags "-s -w")
+mkdir -p bin/image/{coordinator,worker}
+version=$(tools/version.sh)
+build=(go build -trimpath -ldflags "-s -w -X convoy/cmd/internal/cli.version=v$version")
 "${build[@]}" -o bin/image/coordinator/ ./cmd/coordinator
 "${build[@]}" -o bin/image/worker/ ./cmd/worker
-"${build[@]}" -o bin/image/nats/ github.com/nats-io/nats-server/v2
-cp deploy/nats.conf bin/image/nats/
 
-image coordinator data
+# A new volume belongs to the owner of the folder that it is mounted on. So the image has
+# a folder for each volume that the service `keys` of compose.yml writes.
+image coordinator data authority key-{c1,c2,c3,nats,worker}
 image worker cache
-image nats
