@@ -90,7 +90,7 @@ func (p *progress) addTo(j *api.JobStatus) {
 	}
 }
 
-// speed measures images per second over the last seconds.
+// speed measures images per second between the ends of the last steps.
 type speed struct{ marks []mark }
 
 type mark struct {
@@ -100,18 +100,24 @@ type mark struct {
 
 const speedSpan = 3 * time.Second
 
+// add notes the images done by now and returns the speed. It is 0 once no step
+// has ended for speedSpan and for three times as long as usual.
 func (s *speed) add(now time.Time, images int) float64 {
-	if n := len(s.marks); n == 0 || now.Sub(s.marks[n-1].at) >= 100*time.Millisecond {
+	if n := len(s.marks); n == 0 || images < s.marks[n-1].images {
+		s.marks = []mark{{now, images}}
+	} else if last := s.marks[n-1]; images > last.images && now.Sub(last.at) >= 100*time.Millisecond {
 		s.marks = append(s.marks, mark{now, images})
 	}
-	for len(s.marks) > 2 && now.Sub(s.marks[1].at) > speedSpan {
+	for len(s.marks) > 2 && s.marks[len(s.marks)-1].at.Sub(s.marks[1].at) > speedSpan {
 		s.marks = s.marks[1:]
 	}
-	first := s.marks[0]
-	if seconds := now.Sub(first.at).Seconds(); seconds > 0 {
-		return float64(images-first.images) / seconds
+	gaps := len(s.marks) - 1
+	first, last := s.marks[0], s.marks[gaps]
+	span := last.at.Sub(first.at)
+	if gaps == 0 || now.Sub(last.at) > max(speedSpan, 3*span/time.Duration(gaps)) {
+		return 0
 	}
-	return 0
+	return float64(last.images-first.images) / span.Seconds()
 }
 
 // imagesBefore is the number of training examples in the steps before t.
