@@ -66,7 +66,7 @@ func ending(s *api.JobStatus) error {
 	case api.Phase_PHASE_SUSPECT:
 		return fmt.Errorf("job %s: %s", s.GetJob(), s.GetReason())
 	case api.Phase_PHASE_CANCELLED:
-		return fmt.Errorf("job %s was cancelled at step %d of %d", s.GetJob(), s.GetStep(), s.GetSteps())
+		return cli.Cancelledf("job %s was cancelled at step %d of %d", s.GetJob(), s.GetStep(), s.GetSteps())
 	}
 	return nil
 }

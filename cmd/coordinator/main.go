@@ -28,7 +28,8 @@ func main() {
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	return cli.Execute(ctx, root(), args, stdout, stderr)
+	c := root()
+	return cli.WithDetailedCodes(c, func() error { return cli.Execute(ctx, c, args, stdout, stderr) })
 }
 
 func root() *cobra.Command {

@@ -12,6 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/text"
 	"convoy/data"
 )
@@ -97,7 +98,7 @@ func sweepPhase(r *api.SweepRecord) string {
 func sweepEnding(r *api.SweepRecord) error {
 	switch {
 	case r.GetCancelled():
-		return fmt.Errorf("sweep %s was cancelled", r.GetSweep())
+		return cli.Cancelledf("sweep %s was cancelled", r.GetSweep())
 	case r.GetWinner() == 0:
 		return fmt.Errorf("sweep %s has no winner, because no trial ran to its end: see the reasons with its table", r.GetSweep())
 	}

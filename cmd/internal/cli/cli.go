@@ -3,7 +3,7 @@
 //
 // Exit code 0 means success, 2 that the command line or an input is wrong, 130 that the
 // program was interrupted, and 1 any other error. Errors go to stderr as one sentence that
-// ends with what to do.
+// ends with what to do. WithDetailedCodes adds the codes 3 and 4.
 package cli
 
 import (
@@ -103,6 +103,7 @@ func Exit(program string, stderr io.Writer, err error) int {
 	code := failed
 	var usage usageError
 	var stopped interruption
+	var detailed detailedError
 	switch {
 	case errors.As(err, &usage) || client.BadInput(err):
 		code = badInput
@@ -110,6 +111,8 @@ func Exit(program string, stderr io.Writer, err error) int {
 		code = interrupted
 	case errors.Is(err, context.Canceled):
 		code, err = interrupted, errors.New("interrupted")
+	case errors.As(err, &detailed):
+		code = detailed.code
 	}
 	// If stderr is gone too, only the exit code is left.
 	_, _ = fmt.Fprintf(stderr, "%s: %s\n", program, harmless(err.Error()))
