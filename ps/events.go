@@ -117,7 +117,7 @@ func (r *Replica) tick() {
 	if r.leadership.role.Leading {
 		r.fleet.logLost(r.jobs.logLost)
 	}
-	if r.news.unread {
+	if r.news.unread || r.clusterStatus.activity.Load().stale() {
 		r.clusterStatus.activity.Store(r.jobs.activity())
 		r.news.publish()
 	}

@@ -14,11 +14,22 @@ import (
 type activity struct {
 	jobs  map[string]*progress
 	waits map[string]string // why jobs get no workers
+	at    time.Time
+}
+
+// stale reports whether a speed needs measuring again: a job that stands still makes no news.
+func (a *activity) stale() bool {
+	for _, p := range a.jobs {
+		if p.imagesPerSecond > 0 {
+			return time.Since(a.at) > time.Second
+		}
+	}
+	return false
 }
 
 // activity also sets the metrics of the jobs.
 func (j *jobs) activity() *activity {
-	a := &activity{jobs: map[string]*progress{}, waits: j.dispatcher.Waits()}
+	a := &activity{jobs: map[string]*progress{}, waits: j.dispatcher.Waits(), at: time.Now()}
 	planned, lag := 0, 0
 	for id, s := range j.shells {
 		p := s.progress()
