@@ -72,6 +72,7 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 			if cfg.Keys, err = f.security.Open(keys.Coordinator, f.addresses(cfg)...); err != nil {
 				return err
 			}
+			cfg.Metrics.Release(cfg.Release)
 			host.PrivateFiles()
 			server, err := coordinator.Open(cfg)
 			if err != nil {

@@ -128,6 +128,7 @@ func (f workerFlags) run(ctx context.Context) error {
 		return errors.Join(err, cl.Close())
 	}
 	count := metrics.NewWorker()
+	count.Release(cli.Release())
 	w, err := worker.New(worker.Config{
 		ID: f.id, Cluster: f.cluster, Threads: f.threads, Cache: f.cache, CacheBytes: f.cacheSize << 20, DataMemory: f.memory << 20,
 		Listen: f.peerAddress(carrier.LocalHost()), Advertise: f.peerAdvertise, Keys: ring,

@@ -37,6 +37,7 @@ func TestPagesShowWhatTheDocsList(t *testing.T) {
 		{"worker", &worker.Process, both + workers},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			c.of.Release("v1")
 			c.of.Repaired(State, 2)
 			c.of.RefusedMessage("partial", "step")
 			c.of.Carrier(func() Carried { return Carried{SentBytes: 7} })
