@@ -7,7 +7,8 @@ import (
 )
 
 func jobCancelCommand(r *remote) *cobra.Command {
-	return &cobra.Command{
+	var o output
+	c := &cobra.Command{
 		Use:     "cancel JOB",
 		Short:   "Cancel a job",
 		Long:    "Cancels a job. Its checkpoints stay: see `coordinator job model`.",
@@ -16,11 +17,10 @@ func jobCancelCommand(r *remote) *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			return r.with(func(cl *client.Client) error {
 				s, err := cl.Cancel(c.Context(), args[0])
-				if err != nil {
-					return err
-				}
-				return printPhase(c.OutOrStdout(), s)
+				return showPhase(c.OutOrStdout(), o, s, err)
 			})
 		},
 	}
+	o.flag(c)
+	return c
 }

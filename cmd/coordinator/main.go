@@ -29,6 +29,7 @@ func main() {
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	c := root()
+	addCompletion(c)
 	return cli.WithDetailedCodes(c, func() error { return cli.Execute(ctx, c, args, stdout, stderr) })
 }
 
