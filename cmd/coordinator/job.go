@@ -21,7 +21,7 @@ Name any of them: the others forward calls to the leader.`,
 		jobCompareCommand(&r), jobTagCommand(&r), jobNoteCommand(&r),
 		jobUsageCommand(&r), jobDeleteCommand(&r),
 		jobPauseCommand(&r), jobResumeCommand(&r), jobCancelCommand(&r), jobModelCommand(&r), jobHistoryCommand(&r), jobLedgerCommand(&r), jobVerifyCommand(&r), jobDiffCommand(&r), jobPlotCommand(&r))
-	c.AddCommand(jobSweepCommand(&r))
+	c.AddCommand(jobSweepCommand(&r), jobWebCommand(&r), jobReportCommand(&r))
 	r.flags(c, client.DefaultTimeout)
 	return c
 }

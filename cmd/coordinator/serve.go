@@ -36,6 +36,7 @@ type serveFlags struct {
 	natsListen, natsClusterListen string
 	natsRoutes                    []string
 	minFree                       int64 // bytes
+	page                          string
 	metricsListen                 string
 	security                      cli.Security
 	logFormat, logLevel           string
@@ -78,7 +79,7 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 			if err != nil {
 				return err
 			}
-			err = cfg.Metrics.Beside(c.Context(), f.metricsListen, server.Run)
+			err = cfg.Metrics.Beside(c.Context(), f.metricsListen, withOwnPage(server, cfg, f.page))
 			if errors.Is(err, ps.ErrRemoved) { // `cluster remove` stopped it
 				_, err = fmt.Fprintln(c.ErrOrStderr(), err)
 			}
@@ -91,6 +92,7 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 	flags.StringVar(&f.data, "data", "convoy-data", "folder for this coordinator's log, ledgers, checkpoints and data sets; share it with no other")
 	flags.Var(sizeFlag(&f.minFree), "min-free", "refuse new jobs and data that leave less free disk space, such as 20GB (default: a twentieth of the disk, at most 1GiB)")
 	flags.StringVar(&f.cluster, "cluster", "convoy", "name of the cluster, the same for all processes")
+	flags.StringVar(&f.page, "http", defaultPage, "loopback address of the page, or empty for none; with --tls, use coordinator job web instead")
 	flags.StringVar(&f.listen, "listen", client.DefaultAddress, "address to serve gRPC on")
 	flags.StringVar(&f.advertise, "advertise", "", "host:port at which others reach gRPC (default: from --peers, else from --listen)")
 	flags.StringVar(&f.raftListen, "raft-listen", "127.0.0.1:7071", "address to serve Raft on; without --peers and --join it is only used if given, and lets you add coordinators later")

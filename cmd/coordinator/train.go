@@ -21,6 +21,7 @@ const defaultJob = "model: lenet-relu\ndata: digits\n"
 
 // trainFlags are the flags of `train` that are not part of the job file.
 type trainFlags struct {
+	web             bool
 	jobFile, sweep  string
 	sets            []string
 	settings        []*setting
@@ -61,6 +62,7 @@ nor --threads changes them.`,
 	c.Flags().StringVar(&f.out, "out", "", "folder for the run, new or empty (default runs/NAME-N)")
 	c.Flags().StringVar(&f.resume, "resume", "", "resume the run in this folder")
 	c.Flags().BoolVar(&f.withoutProgress, "no-progress", false, "show no progress")
+	c.Flags().BoolVar(&f.web, "web", false, "serve a live page on this machine, and print its link")
 	f.output.flag(c)
 	return c
 }
@@ -118,13 +120,14 @@ type trainRun struct {
 	workers int
 	threads int // of each worker
 	show    bool
+	web     bool
 	output  output
 }
 
 // plan checks the flags and finds the folder. It writes nothing, unless the job continues
 // another one.
 func (f trainFlags) plan(c *cobra.Command) (*trainRun, error) {
-	r := &trainRun{workers: f.workers, threads: f.threadsEach(), show: !f.withoutProgress, output: f.output}
+	r := &trainRun{workers: f.workers, threads: f.threadsEach(), show: !f.withoutProgress, web: f.web, output: f.output}
 	given := f.given(c.Flags())
 	if continued, err := f.planContinued(c, r, given); continued || err != nil {
 		return r, err

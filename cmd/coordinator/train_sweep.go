@@ -30,7 +30,7 @@ type sweepRun struct {
 
 // trainSweep starts or resumes a sweep.
 func (f trainFlags) trainSweep(c *cobra.Command) error {
-	s := &sweepRun{trainRun: trainRun{dir: cmp.Or(f.resume, f.out), resumed: f.resume != "", show: !f.withoutProgress, output: f.output}}
+	s := &sweepRun{trainRun: trainRun{dir: cmp.Or(f.resume, f.out), resumed: f.resume != "", show: !f.withoutProgress, web: f.web, output: f.output}}
 	if err := f.planSweep(c, s); err != nil {
 		return err
 	}

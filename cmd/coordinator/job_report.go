@@ -1,0 +1,58 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/web"
+	"convoy/internal/inspect"
+)
+
+func jobReportCommand(r *remote) *cobra.Command {
+	var out string
+	c := &cobra.Command{
+		Use:     "report JOB|RUN",
+		Short:   "Write a job's page into one HTML file",
+		Long:    "Writes results, curves and the job file into a page that opens without a server.",
+		Example: "  coordinator job report runs/lenet-relu-1 -o run.html",
+		Args:    one(aJob + ", or a run's folder"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if _, err := pictureFormat(out, "html"); err != nil {
+				return cli.Usagef("name a file that ends in .html with -o")
+			}
+			content, err := reportPage(c, r, args[0])
+			if err != nil {
+				return err
+			}
+			return cli.Usage(writeFile(out, content))
+		},
+	}
+	c.Flags().StringVarP(&out, "out", "o", "", "HTML file to write")
+	return c
+}
+
+func reportPage(c *cobra.Command, r *remote, name string) (content []byte, err error) {
+	if !onDisk(name) {
+		err = r.with(func(cl *client.Client) error {
+			s, err := cl.Status(c.Context(), name)
+			if err == nil {
+				content, err = web.Report(s, cl.Rows(c.Context(), s.Job, 0))
+			}
+			return err
+		})
+		return content, err
+	}
+	runs, err := readRuns(c, name)
+	if err != nil {
+		return nil, err
+	}
+	if len(runs) != 1 {
+		return nil, cli.Usagef("%s has %d runs: name the folder of one", cli.Quote(name), len(runs))
+	}
+	rows, err := inspect.Rows(name)
+	if err != nil {
+		return nil, cli.Usage(err)
+	}
+	return web.Report(runs[0].status, rows)
+}
