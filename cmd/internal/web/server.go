@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"sync"
 	"time"
 
 	"convoy/api"
@@ -40,13 +41,17 @@ type server struct {
 	source
 	root    string
 	streams chan struct{} // an element for each open stream
+
+	drawing sync.Mutex
+	drawn   *network
 }
 
 func handler(root string, c Cluster) http.Handler {
-	s := &server{source{cluster: c}, root, make(chan struct{}, maxStreams)}
+	s := &server{source: source{cluster: c}, root: root, streams: make(chan struct{}, maxStreams)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+root+"{$}", s.page)
 	mux.HandleFunc("GET "+root+"events", s.events)
+	mux.HandleFunc("GET "+root+"network", s.network)
 	mux.HandleFunc("GET "+root+"log", paged(s.log))
 	mux.HandleFunc("GET "+root+"ledger", paged(s.ledger))
 	mux.HandleFunc("GET "+root+"submit", form)

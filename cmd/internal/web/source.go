@@ -22,6 +22,8 @@ type Cluster interface {
 	Rows(ctx context.Context, job string, step uint64) iter.Seq2[*api.LedgerRow, error]
 	Logs(ctx context.Context, job string, following bool, see func(*api.LogLine) error) error
 	Submit(context.Context, client.Submission) (*api.JobStatus, error)
+	Status(ctx context.Context, job string) (*api.JobStatus, error)
+	Checkpoint(ctx context.Context, job string, step int, path string) error
 	Pause(ctx context.Context, job string) (*api.JobStatus, error)
 	Resume(ctx context.Context, job string) (*api.JobStatus, error)
 	Cancel(ctx context.Context, job string) (*api.JobStatus, error)

@@ -24,7 +24,7 @@ var (
 	script string
 )
 
-var policy = "default-src 'none'; connect-src 'self'; form-action 'self'; base-uri 'none'; style-src " + hash(style) + "; script-src " + hash(script)
+var policy = "default-src 'none'; img-src data:; connect-src 'self'; form-action 'self'; base-uri 'none'; style-src " + hash(style) + "; script-src " + hash(script)
 
 func hash(content string) string {
 	sum := sha256.Sum256([]byte(content))
@@ -47,6 +47,7 @@ type view struct {
 	Jobs, Chosen         []*api.JobStatus
 	Cluster              *api.ClusterStatus
 	Charts               []chart
+	Network              *network
 	Records              *records
 	Draft                *draft
 }
