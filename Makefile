@@ -134,6 +134,10 @@ race: ## what goroutines share under the race detector, long tests shortened
 networks: ## the large models too learn, and have one digest on clusters; some minutes
 	TEST_LARGE=1 go test -vet=off -p 1 -parallel 2 -timeout 30m -run 'TestDefaultsLearn|TestNormalisedNetworks' ./internal/test/learning ./internal/test/onehash
 
+.PHONY: browser
+browser: build ## the page in Chromium, on a cluster whose leader is killed; needs Linux
+	go -C tools/browser test -count=1 .
+
 .PHONY: first
 first: ## README's first command, and the accuracy it promises
 	tools/first.sh
