@@ -16,7 +16,7 @@ import (
 	"convoy/coordinator"
 )
 
-const defaultPage = "127.0.0.1:7080"
+const defaultPage = "127.0.0.1:7075"
 
 func jobWebCommand(r *remote) *cobra.Command {
 	var address string
