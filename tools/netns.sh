@@ -22,7 +22,7 @@
 set -euo pipefail
 
 PATIENCE=${PATIENCE:-120} # seconds for what must happen next
-BIN=${BIN:-bin}
+BIN=$(realpath "${BIN:-bin}")
 net=10.199.0
 tag=cv$$
 work=$(mktemp -d)
@@ -281,7 +281,7 @@ typed() {
 
 readme() {
 	local number command here there pc top=$PWD
-	PATH=$(cd "$BIN" && pwd):$PATH
+	PATH=$BIN:$PATH
 	export CONVOY_ADDR=$net.1 HOME=$work
 	for number in 1 2 3 4 5; do
 		node "pc$number" "$number"
