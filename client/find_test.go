@@ -3,12 +3,12 @@ package client
 import (
 	"context"
 	"errors"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"convoy/api"
+	"convoy/internal/test/testports"
 )
 
 func among(jobs []*api.JobStatus) func(Query) ([]*api.JobStatus, int, error) {
@@ -56,16 +56,7 @@ func closedPorts(t *testing.T, n int) string {
 	t.Helper()
 	var list []string
 	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() {
-			if err := l.Close(); err != nil {
-				t.Error(err)
-			}
-		}()
-		list = append(list, l.Addr().String())
+		list = append(list, testports.Address(t))
 	}
 	return strings.Join(list, ",")
 }

@@ -17,6 +17,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/bus"
+	"convoy/internal/test/testports"
 	"convoy/ps/raftnode"
 )
 
@@ -72,10 +73,7 @@ func TestRunFolderCannotBeWritten(t *testing.T) {
 
 // A failed Open lets go of everything, so that the next one can succeed.
 func TestPortInUse(t *testing.T) {
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	taken := testports.Listen(t)
 	_, port, err := net.SplitHostPort(taken.Addr().String())
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"convoy/internal/bus"
 	"convoy/internal/state"
 	"convoy/internal/test/patience"
+	"convoy/internal/test/testports"
 	"convoy/internal/test/toyjob"
 	"convoy/job"
 	"convoy/optim"
@@ -33,7 +34,7 @@ func startGroup(t *testing.T) *group {
 	g := &group{t: t, dirs: map[string]string{}, all: map[string]*Replica{}, kill: map[string]func(){}}
 	listeners := map[string]net.Listener{}
 	for _, id := range []string{"r1", "r2", "r3"} {
-		listeners[id] = g.listen("127.0.0.1:0")
+		listeners[id] = testports.Listen(t)
 		g.dirs[id] = t.TempDir()
 		g.members = append(g.members, raftnode.Member{ID: id, RaftAddress: listeners[id].Addr().String()})
 	}

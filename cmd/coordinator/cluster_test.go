@@ -15,6 +15,7 @@ import (
 	"convoy/coordinator"
 	"convoy/internal/bus"
 	"convoy/internal/bus/embedded"
+	"convoy/internal/test/testports"
 	"convoy/ps"
 	"convoy/worker"
 )
@@ -42,15 +43,8 @@ func begin(t *testing.T, cfg coordinator.Config, listeners [2]net.Listener) *mem
 
 func pair(l [2]net.Listener) string { return l[0].Addr().String() + "/" + l[1].Addr().String() }
 
-func listeners(t *testing.T) (l [2]net.Listener) {
-	t.Helper()
-	for i := range l {
-		var err error
-		if l[i], err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return l
+func listeners(t *testing.T) [2]net.Listener {
+	return [2]net.Listener{testports.Listen(t), testports.Listen(t)}
 }
 
 // TestMembersOnTheCommandLine grows a cluster from one coordinator to two, hands

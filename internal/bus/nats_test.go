@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +16,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"convoy/internal/test/patience"
+	"convoy/internal/test/testports"
 )
 
 // testServer is a nats-server of its own: package embedded imports this one.
@@ -33,7 +32,7 @@ func startServer(t testing.TB, port int) testServer { return startLimited(t, por
 func startLimited(t testing.TB, port int, payload int32) testServer {
 	t.Helper()
 	if port == 0 {
-		port = server.RANDOM_PORT
+		port = testports.Number(t)
 	}
 	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: port, NoSigs: true, NoLog: true, MaxPayload: payload})
 	if err != nil {
@@ -42,13 +41,6 @@ func startLimited(t testing.TB, port int, payload int32) testServer {
 	s.Start()
 	if !s.ReadyForConnections(patience.Limit) {
 		t.Fatal("the server does not listen")
-	}
-	u, err := url.Parse(s.ClientURL())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if port, err = strconv.Atoi(u.Port()); err != nil {
-		t.Fatal(err)
 	}
 	return testServer{url: s.ClientURL(), port: port, stop: func() { s.Shutdown(); s.WaitForShutdown() }}
 }
@@ -176,15 +168,8 @@ func TestSlowSubscriberIsTold(t *testing.T) {
 }
 
 func TestDialNamesTheAddress(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	_, err = Dial(context.Background(), Options{URLs: []string{"nats://me:secret@" + address}, Timeout: 100 * time.Millisecond})
+	address := testports.Address(t)
+	_, err := Dial(context.Background(), Options{URLs: []string{"nats://me:secret@" + address}, Timeout: 100 * time.Millisecond})
 	if err == nil || !strings.Contains(err.Error(), address) || !strings.Contains(err.Error(), "start nats-server") {
 		t.Errorf("error %v, want one that names %s and says what to do", err, address)
 	}

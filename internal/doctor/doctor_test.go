@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"net"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -16,6 +15,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/test/testkeys"
+	"convoy/internal/test/testports"
 	"convoy/keys"
 )
 
@@ -90,20 +90,8 @@ func TestKey(t *testing.T) {
 	})
 }
 
-func listen(t *testing.T) net.Listener {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	return l
-}
-
-func closed(t *testing.T) string {
-	l := listen(t)
-	must(t, l.Close())
-	return l.Addr().String()
-}
-
 func TestFree(t *testing.T) {
-	address := closed(t)
+	address := testports.Address(t)
 	all := Free(Port{"--one", address}, Port{"--other", address}, Port{"--wrong", "127.0.0.1:99999"})
 	want(t, OK, "--one", all...)
 	want(t, Problem, "--other "+address+" is in use", all...)
@@ -130,10 +118,10 @@ func (a ailing) Machine(context.Context, *api.MachineRequest) (*api.MachineRespo
 }
 
 func TestCluster(t *testing.T) {
-	gone, first := listen(t), &api.HeldResponse{}
+	gone, first := testports.Listen(t), &api.HeldResponse{}
 	nowhere := gone.Addr().String()
 	for id, offset := range map[string]time.Duration{"exact": 0, "ahead": time.Minute, "behind": -2 * time.Hour, "old": 0} {
-		l, server := listen(t), grpc.NewServer()
+		l, server := testports.Listen(t), grpc.NewServer()
 		api.RegisterReplicasServer(server, ailing{})
 		if id != "old" {
 			api.RegisterOperationsServer(server, ailing{offset: offset, closed: nowhere})

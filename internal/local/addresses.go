@@ -2,13 +2,8 @@ package local
 
 import (
 	"errors"
-	"fmt"
-	"math/rand/v2"
-	"net"
-	"os"
-	"strconv"
-	"strings"
-	"sync"
+
+	"convoy/internal/ports"
 )
 
 // addresses are the addresses of one process, host:port. It listens on its own ones; others use
@@ -28,11 +23,11 @@ func (c *Cluster) assign(names []string) error {
 	for _, name := range names {
 		var a addresses
 		var err error
-		if a.own, err = freeAddress(); err != nil {
+		if a.own, err = ports.Reserve(); err != nil {
 			return err
 		}
 		if name != natsName {
-			if a.raft, err = freeAddress(); err != nil {
+			if a.raft, err = ports.Reserve(); err != nil {
 				return err
 			}
 		}
@@ -75,51 +70,6 @@ func (c *Cluster) natsAddress(name string) (string, error) {
 func (c *Cluster) natsURL(name string) (string, error) {
 	address, err := c.natsAddress(name)
 	return "nats://" + address, err
-}
-
-const (
-	host      = "127.0.0.1"
-	firstPort = 10000
-	tries     = 1000
-)
-
-// given has the ports that this process has assigned. Each is assigned once, because its
-// process may not listen on it yet.
-var given sync.Map
-
-// freeAddress returns a free address. Its port is below the ephemeral ports, so that no
-// connection takes it while its process is down.
-func freeAddress() (string, error) {
-	end := firstEphemeral()
-	for range tries {
-		port := firstPort + rand.IntN(end-firstPort)
-		if _, before := given.LoadOrStore(port, true); before {
-			continue
-		}
-		address := net.JoinHostPort(host, strconv.Itoa(port))
-		if l, err := net.Listen("tcp", address); err == nil {
-			return address, l.Close()
-		}
-	}
-	return "", fmt.Errorf("no free port on %s between %d and %d: end the programs that use them", host, firstPort, end)
-}
-
-// firstEphemeral returns the first port that the system uses for outgoing connections.
-func firstEphemeral() int {
-	const usual = 32768
-	text, err := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
-	if err != nil {
-		return usual
-	}
-	fields := strings.Fields(string(text))
-	if len(fields) == 0 {
-		return usual
-	}
-	first, err := strconv.Atoi(fields[0])
-	if err != nil || first < firstPort+tries {
-		return usual
-	}
-	return first
 }
 
 // errNoLinks is the error of methods that need links.

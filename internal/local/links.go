@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"convoy/internal/local/link"
+	"convoy/internal/ports"
 )
 
 // Messages returns the filter of one direction of a connection between the
@@ -62,7 +63,7 @@ func (l *links) nats(name, target string, decrypt link.Wrap) (string, error) {
 }
 
 func (l *links) add(list *[]namedProxy, name, target string, o link.Options) (string, error) {
-	address, err := freeAddress()
+	address, err := ports.Reserve()
 	if err != nil {
 		return "", err
 	}

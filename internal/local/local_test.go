@@ -224,14 +224,3 @@ func TestOwnerOf(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-func TestFreeAddressesDiffer(t *testing.T) {
-	seen := map[string]bool{}
-	for range 50 {
-		a, err := freeAddress()
-		if err != nil || seen[a] {
-			t.Fatalf("%s, seen before: %v; %v", a, seen[a], err)
-		}
-		seen[a] = true
-	}
-}

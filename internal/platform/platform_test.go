@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"convoy/internal/test/testports"
 )
 
 func TestLockIsHeldUntilTheFileIsClosed(t *testing.T) {
@@ -46,10 +48,7 @@ func TestSyncFolder(t *testing.T) {
 }
 
 func TestErrorsOfSockets(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testports.Listen(t)
 	address := l.Addr().String()
 	second, err := net.Listen("tcp", address)
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"convoy/internal/test/patience"
+	"convoy/internal/test/testports"
 )
 
 // group is three nodes that wait a minute for a leader's heartbeats. So if a leader dies,
@@ -33,7 +34,7 @@ func startGroup(t *testing.T) *group {
 	g := &group{t: t, dirs: map[string]string{}, nodes: map[string]*follower{}}
 	listeners := map[string]net.Listener{}
 	for _, id := range []string{"r1", "r2", "r3"} {
-		listeners[id] = listen(t, "127.0.0.1:0")
+		listeners[id] = testports.Listen(t)
 		g.dirs[id] = t.TempDir()
 		g.members = append(g.members, Member{ID: id, RaftAddress: listeners[id].Addr().String()})
 	}

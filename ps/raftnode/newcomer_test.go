@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
+
+	"convoy/internal/test/testports"
 )
 
 // raftAt opens a node that others can reach.
@@ -33,10 +35,10 @@ func listen(t *testing.T, address string) net.Listener {
 // TestNewcomersDoNotVote: a node that joins with an empty log does not vote, also not after
 // a restart, until it has the log of the cluster that added it. See newcomer for the reason.
 func TestNewcomersDoNotVote(t *testing.T) {
-	at := listen(t, "127.0.0.1:0")
+	at := testports.Listen(t)
 	address, dir := at.Addr().String(), t.TempDir()
 	join := Config{Join: true, Members: []Member{{ID: "b", RaftAddress: address}}}
-	leads := listen(t, "127.0.0.1:0")
+	leads := testports.Listen(t)
 	a := raftAt(t, t.TempDir(), "a", leads, Config{Members: []Member{{ID: "a", RaftAddress: leads.Addr().String()}}})
 	defer func() {
 		if err := a.Close(); err != nil {

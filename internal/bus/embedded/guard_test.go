@@ -21,6 +21,7 @@ import (
 	"convoy/internal/bus"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testkeys"
+	"convoy/internal/test/testports"
 	"convoy/keys"
 )
 
@@ -78,8 +79,8 @@ func TestKeysOfServers(t *testing.T) {
 
 // routed starts two servers, of which the second dials the first.
 func routed(t *testing.T, first, second *keys.Ring, log *zap.Logger) [2]*Server {
-	s := start(t, Options{Name: "a", ClusterName: "c", Keys: first, Log: log})
-	return [2]*Server{s, start(t, Options{Name: "b", ClusterName: "c", Keys: second, Log: log, Routes: []string{s.ClusterURL()}})}
+	s := start(t, Options{Name: "a", ClusterName: "c", Port: testports.Number(t), ClusterPort: testports.Number(t), Keys: first, Log: log})
+	return [2]*Server{s, start(t, Options{Name: "b", ClusterName: "c", Port: testports.Number(t), ClusterPort: testports.Number(t), Keys: second, Log: log, Routes: []string{s.ClusterURL()}})}
 }
 
 func TestKeysOfRoutes(t *testing.T) {

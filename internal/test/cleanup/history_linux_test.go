@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,6 +23,7 @@ import (
 	"convoy/internal/rundir"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/testports"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )
@@ -159,20 +159,13 @@ func linkFolder(from, to string) error {
 	})
 }
 
-func (h *history) freeAddress() string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(h.b, err)
-	must(h.b, l.Close())
-	return l.Addr().String()
-}
-
 // serve starts the coordinator, times commands, and kills it.
 func (h *history) serve(last bool) {
-	address := h.freeAddress()
+	address := testports.Address(h.b)
 	command := func(words ...string) func() error {
 		return exec.Command(h.program, append(words, "--addr", address)...).Run
 	}
-	server := exec.CommandContext(h.b.Context(), h.program, "serve", "--data", h.dir, "--cluster", clustertest.Name, "--listen", address, "--nats-listen", h.freeAddress())
+	server := exec.CommandContext(h.b.Context(), h.program, "serve", "--data", h.dir, "--cluster", clustertest.Name, "--listen", address, "--nats-listen", testports.Address(h.b))
 	must(h.b, server.Start())
 	h.timed("restart", command("job", "status", "lenet-relu-000001", "--timeout", "2m"))
 	h.timed("list", command("job", "list", "--limit", "50"))

@@ -1,6 +1,6 @@
 // Package clustertest runs whole clusters in a test: replicas that talk Raft
-// and gRPC over TCP, a NATS server, and workers, all on loopback and on ports
-// that the system chooses. What it starts is stopped at the end of the test.
+// and gRPC over TCP, a NATS server, and workers, all on loopback and on
+// reserved ports. What it starts is stopped at the end of the test.
 //
 // Killing is done as a crash does it: nothing is handed over and nobody is
 // told. Waiting is on what the cluster says, never on the clock.
@@ -29,6 +29,7 @@ import (
 	"convoy/internal/metrics"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testkeys"
+	"convoy/internal/test/testports"
 	"convoy/keys"
 	"convoy/ps"
 	"convoy/ps/raftnode"
@@ -125,12 +126,12 @@ func (c *Cluster) startAlone() {
 }
 
 func (c *Cluster) startReplicas() {
-	c.natsKey = c.Authority.Key(keys.Coordinator, "nats")
+	c.natsKey, c.natsPort = c.Authority.Key(keys.Coordinator, "nats"), testports.Number(c.T)
 	c.startNATS()
 	listeners := map[string][2]net.Listener{}
 	for i := range c.cfg.Replicas {
 		id := fmt.Sprintf("r%d", i+1)
-		apiListener, raftListener := c.Listen("127.0.0.1:0"), c.Listen("127.0.0.1:0")
+		apiListener, raftListener := testports.Listen(c.T), testports.Listen(c.T)
 		listeners[id] = [2]net.Listener{apiListener, raftListener}
 		c.Members = append(c.Members, raftnode.Member{
 			ID: id, Address: apiListener.Addr().String(), RaftAddress: raftListener.Addr().String(),
@@ -165,10 +166,6 @@ func (c *Cluster) startNATS() {
 	var err error
 	c.NATS, err = embedded.Start(embedded.Options{Port: c.natsPort, Keys: c.natsKey})
 	c.Must(err, "start NATS")
-	_, port, err := net.SplitHostPort(trimScheme(c.NATS.ClientURL()))
-	c.Must(err, "NATS address")
-	_, err = fmt.Sscan(port, &c.natsPort)
-	c.Must(err, "NATS port")
 }
 
 // Addresses are those that clients find the replicas at, with commas between. A

@@ -15,6 +15,7 @@ import (
 	"convoy/coordinator"
 	"convoy/internal/local/link"
 	"convoy/internal/test/patience"
+	"convoy/internal/test/testports"
 	"convoy/keys"
 	"convoy/ps"
 	"convoy/ps/raftnode"
@@ -25,7 +26,7 @@ import (
 func (c *Cluster) AddReplica() string {
 	c.T.Helper()
 	id := fmt.Sprintf("r%d", len(c.Members)+len(c.joined)+1)
-	apiListener, raftListener := c.Listen("127.0.0.1:0"), c.Listen("127.0.0.1:0")
+	apiListener, raftListener := testports.Listen(c.T), testports.Listen(c.T)
 	p := raftnode.Member{ID: id, Address: apiListener.Addr().String(), RaftAddress: raftListener.Addr().String()}
 	c.change("add "+id, func(ctx context.Context) (*api.ClusterStatus, error) {
 		return c.Client.AddReplica(ctx, id, p.Address, p.RaftAddress)
@@ -46,7 +47,7 @@ func (c *Cluster) Move(fresh int) {
 	for i := range c.Members {
 		to := before[(i+1)%len(before)]
 		if i < fresh {
-			to.Address, to.RaftAddress = "127.0.0.1:0", "127.0.0.1:0"
+			to.Address, to.RaftAddress = testports.Address(c.T), testports.Address(c.T)
 		}
 		apiListener, raftListener := c.Listen(to.Address), c.Listen(to.RaftAddress)
 		c.Members[i].Address, c.Members[i].RaftAddress = apiListener.Addr().String(), raftListener.Addr().String()

@@ -10,7 +10,6 @@ import (
 	"image/png"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -22,6 +21,7 @@ import (
 	"testing"
 
 	"convoy/internal/test/binaries"
+	"convoy/internal/test/testports"
 )
 
 // cluster is one coordinator with NATS inside and one worker. Its addresses stay
@@ -34,17 +34,7 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	return &cluster{dir: t.TempDir(), addr: free(t), raft: free(t), nats: free(t), metrics: free(t), workerMetrics: free(t)}
-}
-
-func free(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close() //nolint:errcheck // it carried nothing
-	return l.Addr().String()
+	return &cluster{dir: t.TempDir(), addr: testports.Address(t), raft: testports.Address(t), nats: testports.Address(t), metrics: testports.Address(t), workerMetrics: testports.Address(t)}
 }
 
 // start starts the cluster with one release's programs.

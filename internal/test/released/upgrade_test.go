@@ -22,6 +22,7 @@ import (
 	"convoy/client"
 	"convoy/internal/rundir"
 	"convoy/internal/test/binaries"
+	"convoy/internal/test/testports"
 )
 
 // longJob has many cheap steps, so that it outlasts the upgrade.
@@ -52,7 +53,7 @@ func startRolling(t *testing.T) *rolling {
 	r := &rolling{t: t, dir: t.TempDir(), addr: map[string]string{}, args: map[string][]string{}, running: map[string]*exec.Cmd{}}
 	var addrs, peers, nats, routes []string
 	for _, id := range []string{"a", "b", "c"} {
-		addr, raft, bus, route := free(t), free(t), free(t), free(t)
+		addr, raft, bus, route := testports.Address(t), testports.Address(t), testports.Address(t), testports.Address(t)
 		addrs, peers = append(addrs, addr), append(peers, id+"="+addr+"/"+raft)
 		nats, routes = append(nats, "nats://"+bus), append(routes, "nats://"+route)
 		r.addr[id] = addr

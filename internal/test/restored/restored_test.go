@@ -22,6 +22,7 @@ import (
 	"convoy/internal/rundir"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/patience"
+	"convoy/internal/test/testports"
 	"convoy/ps/raftnode"
 )
 
@@ -48,7 +49,7 @@ func replace(c *clustertest.Cluster, ids ...string) (start func(id string, file 
 	c.Members = nil
 	listeners := map[string][2]net.Listener{}
 	for _, id := range ids {
-		l := [2]net.Listener{c.Listen("127.0.0.1:0"), c.Listen("127.0.0.1:0")}
+		l := [2]net.Listener{testports.Listen(c.T), testports.Listen(c.T)}
 		listeners[id], c.Members = l, append(c.Members, raftnode.Member{ID: id, Address: l[0].Addr().String(), RaftAddress: l[1].Addr().String()})
 	}
 	next, err := client.Dial(c.Addresses(), client.Options{Timeout: patience.Limit})
