@@ -12,7 +12,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/web"
+	"convoy/cmd/internal/web/door"
 	"convoy/coordinator"
 )
 
@@ -46,7 +46,7 @@ key, so keep the link secret. It continues when a coordinator fails.`,
 
 // listenForPage takes a free port if the default one is taken.
 func listenForPage(address string) (net.Listener, error) {
-	if !web.Loopback(address) {
+	if !door.Loopback(address) {
 		return nil, cli.Usagef("--http %s: want a loopback address such as %s; on other machines, run `coordinator job web`", cli.Quote(address), defaultPage)
 	}
 	l, err := net.Listen("tcp", address)
@@ -78,7 +78,7 @@ func servePage(ctx context.Context, l net.Listener, root string, cl *client.Clie
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return web.Serve(ctx, l, root, cl) })
+	group.Go(func() error { return door.Serve(ctx, l, root, cl) })
 	group.Go(func() error {
 		defer cancel()
 		return run(ctx)

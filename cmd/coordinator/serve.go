@@ -12,7 +12,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/web"
+	"convoy/cmd/internal/web/door"
 	"convoy/coordinator"
 	"convoy/internal/bus/embedded"
 	"convoy/internal/failpoint"
@@ -75,7 +75,7 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 				return err
 			}
 			cfg.Metrics.Release(cfg.Release)
-			if f.page != "" && f.page != defaultPage && (cfg.Keys != nil || !web.Loopback(f.page)) {
+			if f.page != "" && f.page != defaultPage && (cfg.Keys != nil || !door.Loopback(f.page)) {
 				return cli.Usagef("--http %s: a coordinator serves the page only on loopback and without keys: run `coordinator job web` where the browser is", cli.Quote(f.page))
 			}
 			host.PrivateFiles()

@@ -26,7 +26,7 @@ type network struct {
 type drawing struct{ Title, Base64 string }
 
 // network draws one checkpoint at a time, and keeps the last.
-func (s *server) network(w http.ResponseWriter, r *http.Request) {
+func (s *Page) network(w http.ResponseWriter, r *http.Request) {
 	s.drawing.Lock()
 	j, err := s.cluster.Status(r.Context(), r.FormValue("job"))
 	if err == nil && (s.drawn == nil || s.drawn.Status.Job != j.Job || s.drawn.Status.CheckpointSha256 != j.CheckpointSha256) {
@@ -41,7 +41,7 @@ func (s *server) network(w http.ResponseWriter, r *http.Request) {
 	respond(w, v, http.StatusOK)
 }
 
-func (s *server) draw(ctx context.Context, j *api.JobStatus) (*network, error) {
+func (s *Page) draw(ctx context.Context, j *api.JobStatus) (*network, error) {
 	if j.CheckpointSha256 == "" {
 		return nil, fmt.Errorf("job %s has no checkpoint: wait for its first one", j.Job)
 	}

@@ -47,7 +47,7 @@ func paged(fill func(context.Context, *records) error) http.HandlerFunc {
 	}
 }
 
-func (s *server) ledger(ctx context.Context, p *records) error {
+func (s *Page) ledger(ctx context.Context, p *records) error {
 	p.Title, p.Headings = "Ledger", []string{"Step", "Epoch", "Evaluation", "Loss", "Correct", "Workers", "Chain"}
 	for row, err := range s.cluster.Rows(ctx, p.Job, p.From) {
 		if err != nil || p.More {
@@ -59,7 +59,7 @@ func (s *server) ledger(ctx context.Context, p *records) error {
 	return nil
 }
 
-func (s *server) log(ctx context.Context, p *records) error {
+func (s *Page) log(ctx context.Context, p *records) error {
 	p.Title, p.Headings = "Log", []string{"Time", "Coordinator", "Event"}
 	var n uint64
 	return s.cluster.Logs(ctx, p.Job, false, func(l *api.LogLine) error {

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"sync"
@@ -16,63 +15,56 @@ import (
 	"convoy/api"
 )
 
-// Loopback reports whether a host, with or without a port, can only mean this machine.
-func Loopback(address string) bool {
-	host := (&url.URL{Host: address}).Hostname()
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
-}
-
-// Serve serves the page until ctx ends. root is its path, and ends in a slash.
-func Serve(ctx context.Context, l net.Listener, root string, c Cluster) error {
-	s := &http.Server{
-		Handler: handler(root, c), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
-		BaseContext: func(net.Listener) context.Context { return ctx },
-	}
-	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
-	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("serve the page: %w", err)
-	}
-	return nil
-}
-
 const maxStreams = 64
 
-type server struct {
+// Page serves the page at "/". Its links and redirects are relative, so any prefix may be stripped.
+type Page struct {
+	http.Handler
+	// OpenOnRun makes "/" lead to the cluster's only run or sweep. Set it before the first request.
+	OpenOnRun bool
+
+	finish sync.Once
+	over   chan struct{}
 	source
-	root    string
 	streams chan struct{} // an element for each open stream
 
 	drawing sync.Mutex
 	drawn   *network
 }
 
-func handler(root string, c Cluster) http.Handler {
-	s := &server{source: source{cluster: c}, root: root, streams: make(chan struct{}, maxStreams)}
+// New returns the page of a cluster.
+func New(c Cluster) *Page {
+	s := &Page{source: source{cluster: c}, over: make(chan struct{}), streams: make(chan struct{}, maxStreams)}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+root+"{$}", s.page)
-	mux.HandleFunc("GET "+root+"events", s.events)
-	mux.HandleFunc("GET "+root+"network", s.network)
-	mux.HandleFunc("GET "+root+"log", paged(s.log))
-	mux.HandleFunc("GET "+root+"ledger", paged(s.ledger))
-	mux.HandleFunc("GET "+root+"submit", form)
-	mux.HandleFunc("POST "+root+"submit", s.submit)
-	mux.HandleFunc("POST "+root+"pause", s.action(c.Pause))
-	mux.HandleFunc("POST "+root+"resume", s.action(c.Resume))
-	mux.HandleFunc("POST "+root+"cancel", s.action(c.Cancel))
-	sameOrigin := http.NewCrossOriginProtection().Handler(mux)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !Loopback(r.Host) { // a foreign site can make its own name resolve to this machine
-			http.Error(w, "unknown host: open the page at localhost or 127.0.0.1", http.StatusForbidden)
-			return
-		}
+	mux.HandleFunc("GET /{$}", s.page)
+	mux.HandleFunc("GET /events", s.events)
+	mux.HandleFunc("GET /network", s.network)
+	mux.HandleFunc("GET /log", paged(s.log))
+	mux.HandleFunc("GET /ledger", paged(s.ledger))
+	mux.HandleFunc("GET /submit", form)
+	mux.HandleFunc("POST /submit", s.submit)
+	mux.HandleFunc("POST /pause", s.action(c.Pause))
+	mux.HandleFunc("POST /resume", s.action(c.Resume))
+	mux.HandleFunc("POST /cancel", s.action(c.Cancel))
+	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy", policy+"; frame-ancestors 'none'")
 		w.Header().Set("Referrer-Policy", "same-origin")
 		w.Header().Set("Cache-Control", "no-store")
-		sameOrigin.ServeHTTP(w, r)
+		mux.ServeHTTP(w, r)
 	})
+	return s
 }
 
-func (s *server) page(w http.ResponseWriter, r *http.Request) {
+// Finish makes every stream send a last update and return. It does not wait: call it while the
+// cluster still answers, then wait for the streams with http.Server.Shutdown.
+func (s *Page) Finish() { s.finish.Do(func() { close(s.over) }) }
+
+func redirect(w http.ResponseWriter, to string) {
+	w.Header().Set("Location", to)
+	w.WriteHeader(http.StatusSeeOther)
+}
+
+func (s *Page) page(w http.ResponseWriter, r *http.Request) {
 	v, code := s.view(r.Context(), r.URL.Query())
 	respond(w, v, code)
 }
@@ -88,7 +80,7 @@ func respond(w http.ResponseWriter, v view, code int) {
 	_, _ = w.Write(content) // the browser may have left
 }
 
-func (s *server) action(do func(context.Context, string) (*api.JobStatus, error)) http.HandlerFunc {
+func (s *Page) action(do func(context.Context, string) (*api.JobStatus, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		job := r.URL.Query().Get("job")
 		if _, err := do(r.Context(), job); err != nil {
@@ -96,12 +88,12 @@ func (s *server) action(do func(context.Context, string) (*api.JobStatus, error)
 			return
 		}
 		s.expire()
-		http.Redirect(w, r, s.root+"?job="+url.QueryEscape(job), http.StatusSeeOther)
+		redirect(w, "./?job="+url.QueryEscape(job))
 	}
 }
 
 // events sends the page's content whenever it has changed.
-func (s *server) events(w http.ResponseWriter, r *http.Request) {
+func (s *Page) events(w http.ResponseWriter, r *http.Request) {
 	select {
 	case s.streams <- struct{}{}:
 		defer func() { <-s.streams }()
@@ -126,6 +118,8 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 		}
 		select {
 		case <-r.Context().Done():
+			return
+		case <-s.over:
 			return
 		case <-time.After(refresh):
 		}

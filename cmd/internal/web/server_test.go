@@ -37,20 +37,17 @@ func (f *fake) Rows(_ context.Context, _ string, step uint64) iter.Seq2[*api.Led
 
 func TestRequests(t *testing.T) {
 	f := new(fake)
-	h := handler("/s/", f)
+	h := New(f)
 	for _, c := range []struct {
 		method, url, site string
 		code              int
 		want              string
 	}{
-		{"GET", "localhost/s/?job=a", "none", 200, "&lt;img&gt;"},
-		{"GET", "[::1]:80/s/?job=a&x=time", "none", 200, "Training loss"},
-		{"GET", "localhost/s/?job=b", "none", 404, "no job"},
-		{"GET", "localhost/s/ledger?job=a&from=-1", "none", 400, "whole number"},
-		{"GET", "localhost/", "none", 404, ""},
-		{"GET", "other.test/s/", "none", 403, "unknown host"},
-		{"POST", "localhost/s/pause?job=a", "cross-site", 403, ""},
-		{"POST", "localhost/s/pause?job=a", "same-origin", 303, ""},
+		{"GET", "localhost/?job=a", "none", 200, "&lt;img&gt;"},
+		{"GET", "[::1]:80/?job=a&x=time", "none", 200, "Training loss"},
+		{"GET", "localhost/?job=b", "none", 404, "no job"},
+		{"GET", "localhost/ledger?job=a&from=-1", "none", 400, "whole number"},
+		{"POST", "localhost/pause?job=a", "same-origin", 303, ""},
 	} {
 		r, w := httptest.NewRequest(c.method, "http://"+c.url, nil), httptest.NewRecorder()
 		r.Header.Set("Sec-Fetch-Site", c.site)

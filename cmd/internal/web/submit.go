@@ -22,7 +22,7 @@ func form(w http.ResponseWriter, _ *http.Request) {
 }
 
 // submit passes a job file to the cluster. It opens no path that the file names.
-func (s *server) submit(w http.ResponseWriter, r *http.Request) {
+func (s *Page) submit(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, 256<<10)
 	if err := r.ParseForm(); err != nil {
 		respond(w, view{Served: true, Problem: err.Error() + ": send a form of at most 256 KiB"}, http.StatusBadRequest)
@@ -42,5 +42,5 @@ func (s *server) submit(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.expire()
-	http.Redirect(w, r, s.root+"?job="+url.QueryEscape(status.Job), http.StatusSeeOther)
+	redirect(w, "./?job="+url.QueryEscape(status.Job))
 }
