@@ -2403,9 +2403,11 @@ type JobRecord struct {
 	Number             uint64                 `protobuf:"varint,26,opt,name=number,proto3" json:"number,omitempty"` // in the order of submission, from 1
 	Active             bool                   `protobuf:"varint,27,opt,name=active,proto3" json:"active,omitempty"` // see JobAdmit
 	Admissions         uint64                 `protobuf:"varint,28,opt,name=admissions,proto3" json:"admissions,omitempty"`
-	Yielding           bool                   `protobuf:"varint,29,opt,name=yielding,proto3" json:"yielding,omitempty"`                 // see JobYield
-	HoldStep           uint64                 `protobuf:"varint,30,opt,name=hold_step,json=holdStep,proto3" json:"hold_step,omitempty"` // the job rests in the queue at this state until its sweep decides; 0: nowhere
-	Tags               []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`                          // sorted
+	Yielding           bool                   `protobuf:"varint,29,opt,name=yielding,proto3" json:"yielding,omitempty"`                                                   // see JobYield
+	HoldStep           uint64                 `protobuf:"varint,30,opt,name=hold_step,json=holdStep,proto3" json:"hold_step,omitempty"`                                   // the job rests in the queue at this state until its sweep decides; 0: nowhere
+	IdleNanos          int64                  `protobuf:"varint,31,opt,name=idle_nanos,json=idleNanos,proto3" json:"idle_nanos,omitempty"`                                // how long it was paused or queued after its start
+	IdleSinceUnixNanos int64                  `protobuf:"varint,32,opt,name=idle_since_unix_nanos,json=idleSinceUnixNanos,proto3" json:"idle_since_unix_nanos,omitempty"` // the start of a wait that idle_nanos does not have yet, or 0
+	Tags               []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`                                                            // sorted
 	Notes              string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
 	DataSet            string                 `protobuf:"bytes,70,opt,name=data_set,json=dataSet,proto3" json:"data_set,omitempty"`    // from the recipe: the manifest of the data
 	StartSet           string                 `protobuf:"bytes,71,opt,name=start_set,json=startSet,proto3" json:"start_set,omitempty"` // and that of given weights or a start state, or empty
@@ -2649,6 +2651,20 @@ func (x *JobRecord) GetYielding() bool {
 func (x *JobRecord) GetHoldStep() uint64 {
 	if x != nil {
 		return x.HoldStep
+	}
+	return 0
+}
+
+func (x *JobRecord) GetIdleNanos() int64 {
+	if x != nil {
+		return x.IdleNanos
+	}
+	return 0
+}
+
+func (x *JobRecord) GetIdleSinceUnixNanos() int64 {
+	if x != nil {
+		return x.IdleSinceUnixNanos
 	}
 	return 0
 }
@@ -3459,7 +3475,7 @@ const file_log_proto_rawDesc = "" +
 	"\tretention\x18H \x01(\v2\x14.convoy.v1.RetentionR\tretention\x1aN\n" +
 	"\tSetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\x93\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xe5\n" +
 	"\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
@@ -3498,7 +3514,10 @@ const file_log_proto_rawDesc = "" +
 	"admissions\x18\x1c \x01(\x04R\n" +
 	"admissions\x12\x1a\n" +
 	"\byielding\x18\x1d \x01(\bR\byielding\x12\x1b\n" +
-	"\thold_step\x18\x1e \x01(\x04R\bholdStep\x12\x12\n" +
+	"\thold_step\x18\x1e \x01(\x04R\bholdStep\x12\x1d\n" +
+	"\n" +
+	"idle_nanos\x18\x1f \x01(\x03R\tidleNanos\x121\n" +
+	"\x15idle_since_unix_nanos\x18  \x01(\x03R\x12idleSinceUnixNanos\x12\x12\n" +
 	"\x04tags\x18< \x03(\tR\x04tags\x12\x14\n" +
 	"\x05notes\x18= \x01(\tR\x05notes\x12\x19\n" +
 	"\bdata_set\x18F \x01(\tR\adataSet\x12\x1b\n" +

@@ -85,7 +85,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		j.Epoch = uint32(seq.At(int(j.Step)-1).Epoch) + 1
 	}
 	j.TrainingSteps = uint64(seq.TrainingBefore(int(j.Step)))
-	if took := time.Duration(j.EndedUnixNanos - j.StartedUnixNanos); j.EndedUnixNanos > 0 && j.StartedUnixNanos > 0 && took > 0 {
+	if took := time.Duration(j.EndedUnixNanos - j.StartedUnixNanos - record.IdleNanos); j.EndedUnixNanos > 0 && j.StartedUnixNanos > 0 && took > 0 {
 		j.ImagesPerSecond = float64(imagesBefore(seq, int(j.Step))) / took.Seconds()
 	}
 	return j

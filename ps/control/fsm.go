@@ -119,6 +119,7 @@ func (c *FSM) Apply(l *raft.Log) any {
 	made := c.carryOut(entry)
 	c.followTrials(entry.UnixNanos)
 	c.admitOne()
+	c.countIdle(entry.UnixNanos)
 	made.Index, made.Jobs = l.Index, c.jobs.takeChanged()
 	c.mu.Unlock()
 	failpoint.Pass(failpoint.AfterCommit)

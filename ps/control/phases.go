@@ -170,3 +170,16 @@ func (c *FSM) resume(p *api.JobResume) {
 	r.Turn++
 	c.jobs.put(r)
 }
+
+// countIdle times the waits of the jobs that an entry has changed. Members of version 1 would not.
+func (c *FSM) countIdle(now int64) {
+	for _, r := range c.jobs.changed { // nobody else has these copies yet
+		switch idle := c.state.Version > 1 && r.Start != nil && !r.Active && !r.Phase.Ended(); {
+		case idle && r.IdleSinceUnixNanos == 0:
+			r.IdleSinceUnixNanos = now
+		case !idle && r.IdleSinceUnixNanos != 0:
+			r.IdleNanos += max(0, now-r.IdleSinceUnixNanos) // the clocks of leaders differ
+			r.IdleSinceUnixNanos = 0
+		}
+	}
+}

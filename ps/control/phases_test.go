@@ -44,3 +44,23 @@ func TestAdmitAndYield(t *testing.T) {
 	expect(" and 2", yield("a", 1), pauseEntry("a", 0), pausedEntry("a", 2))
 	expect("old and 2", submitEntry("old"), admit("old", 0), admit("c", 0)) // of unknown size
 }
+
+func TestWaitsAfterTheStartAreTimed(t *testing.T) {
+	c := newFSM()
+	at := func(now int64, entries ...*api.Entry) {
+		for _, e := range entries {
+			e.UnixNanos = now
+		}
+		give(c, entries...)
+	}
+	at(1, submitEntry("a"), &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: Version}}})
+	at(5, startEntry("a"), commitEntry("a", 0, 2), pauseEntry("a", 0))
+	at(10, pausedEntry("a", 2), checkpointEntry("a", 2))
+	at(20, resumeEntry("a", 1))
+	at(40, &api.Entry{Body: &api.Entry_JobAdmit{JobAdmit: &api.JobAdmit{Job: "a", Room: 1}}})
+	at(100, pauseEntry("a", 2), pausedEntry("a", 2))
+	at(300, cancelEntry("a"))
+	if got := c.Job("a").IdleNanos; got != 30+200 {
+		t.Errorf("idle for %d ns, want 230", got)
+	}
+}
