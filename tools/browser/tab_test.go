@@ -1,0 +1,112 @@
+package browser
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/chromedp/cdproto/log"
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/chromedp"
+)
+
+// tab is a page in Chromium.
+type tab struct {
+	t   *testing.T
+	ctx context.Context
+}
+
+// openBrowser starts Chromium. The test fails if a script throws, if the page violates its
+// Content-Security-Policy, or if it requests a URL that begins with none of the allowed ones.
+func openBrowser(t *testing.T, allowed []string, options ...chromedp.ExecAllocatorOption) *tab {
+	t.Helper()
+	options = slices.Concat(chromedp.DefaultExecAllocatorOptions[:], []chromedp.ExecAllocatorOption{
+		chromedp.ExecPath("/usr/bin/chromium"), chromedp.NoSandbox, chromedp.DisableGPU,
+		chromedp.WindowSize(1280, 900), chromedp.WSURLReadTimeout(patience),
+		chromedp.Flag("disable-background-networking", true),
+		chromedp.Flag("disable-component-update", true),
+		chromedp.Flag("no-proxy-server", true),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost"),
+	}, options)
+	ctx, stop := chromedp.NewExecAllocator(context.Background(), options...)
+	t.Cleanup(stop)
+	// Chromium sends events that are newer than chromedp, which would log each.
+	ctx, closeTab := chromedp.NewContext(ctx, chromedp.WithErrorf(func(string, ...any) {}))
+	var faults sync.Map
+	chromedp.ListenTarget(ctx, func(event any) {
+		if fault := faultIn(event, allowed); fault != "" {
+			faults.Store(fault, true)
+		}
+	})
+	t.Cleanup(func() {
+		closeTab()
+		for fault := range faults.Range {
+			t.Error(fault)
+		}
+	})
+	check(t, chromedp.Run(ctx))
+	return &tab{t, ctx}
+}
+
+func faultIn(event any, allowed []string) string {
+	switch e := event.(type) {
+	case *network.EventRequestWillBeSent:
+		begins := func(prefix string) bool { return strings.HasPrefix(e.Request.URL, prefix) }
+		if !begins("data:") && !slices.ContainsFunc(allowed, begins) {
+			return "request to " + e.Request.URL
+		}
+	case *runtime.EventExceptionThrown:
+		return e.ExceptionDetails.Error()
+	case *log.EventEntryAdded:
+		if strings.Contains(e.Entry.Text, "Content Security Policy") {
+			return e.Entry.Text
+		}
+	}
+	return ""
+}
+
+func (b *tab) try(actions ...chromedp.Action) error {
+	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	defer cancel()
+	return chromedp.Run(ctx, actions...)
+}
+
+func (b *tab) do(actions ...chromedp.Action) {
+	b.t.Helper()
+	check(b.t, b.try(actions...))
+}
+
+func (b *tab) visit(url string) {
+	b.t.Helper()
+	b.do(chromedp.Navigate(url))
+}
+
+// value returns the value of a JavaScript expression as text.
+func (b *tab) value(expression string) (text string) {
+	b.t.Helper()
+	b.do(chromedp.Evaluate("String("+expression+")", &text))
+	return text
+}
+
+// until waits until a JavaScript expression is true, also across navigations.
+func (b *tab) until(expression string) {
+	b.t.Helper()
+	eventually(b.t, func() error {
+		var instead string
+		script := `document.readyState == "complete" && (` + expression + `) ? "" : location + "\n" + document.body.innerText`
+		if err := b.try(chromedp.Evaluate(script, &instead)); err != nil || instead != "" {
+			return fmt.Errorf("want %s (error: %v) at %s", expression, err, instead)
+		}
+		return nil
+	})
+}
+
+// shows waits until an element that matches a selector contains a text.
+func (b *tab) shows(selector, text string) {
+	b.t.Helper()
+	b.until(fmt.Sprintf(`[...document.querySelectorAll(%q)].some(e => e.innerText.includes(%q))`, selector, text))
+}
