@@ -27,11 +27,11 @@ type Peak struct {
 
 // Rate is the result for one direction of a layer.
 type Rate struct {
-	MS      float64 `json:"ms"` // median
-	MinMS   float64 `json:"min_ms"`
-	MaxMS   float64 `json:"max_ms"`
-	GFLOPS  float64 `json:"gflops"`  // of the direct algorithm, over the median
-	Percent float64 `json:"percent"` // of the peak
+	MS      float64 `json:"ms" common:"seconds"` // median
+	MinMS   float64 `json:"min_ms" common:"min_seconds"`
+	MaxMS   float64 `json:"max_ms" common:"max_seconds"`
+	GFLOPS  float64 `json:"gflops"`                      // of the direct algorithm, over the median
+	Percent float64 `json:"percent" common:"peak_share"` // of the peak
 }
 
 // LayerResult is the result for one layer. Layers that run in the lanes compute both gradients
@@ -39,7 +39,7 @@ type Rate struct {
 type LayerResult struct {
 	Layer
 	Algorithm       string  `json:"algorithm"`
-	PackMS          float64 `json:"pack_ms"` // once a step, for all directions
+	PackMS          float64 `json:"pack_ms" common:"pack_seconds"` // once a step, for all directions
 	Forward         Rate    `json:"forward"`
 	BackwardData    Rate    `json:"backward_data"`
 	BackwardWeights Rate    `json:"backward_weights"` // bias included

@@ -63,12 +63,12 @@ type StepResult struct {
 	MicroBatches   int     `json:"micro_batches"`
 	Threads        int     `json:"threads"`
 	Implementation string  `json:"implementation"`
-	ImagesPerSec   float64 `json:"images_per_second"` // median
-	Min            float64 `json:"min"`               // images/s
-	Max            float64 `json:"max"`
-	GFLOPS         float64 `json:"gflops"` // of the median
-	MS             float64 `json:"ms"`     // a step
-	Loss           float64 `json:"loss"`   // of the last step
+	ImagesPerSec   float64 `json:"images_per_second"`                  // median
+	Min            float64 `json:"min" common:"min_images_per_second"` // images/s
+	Max            float64 `json:"max" common:"max_images_per_second"`
+	GFLOPS         float64 `json:"gflops"`                   // of the median
+	MS             float64 `json:"ms" common:"step_seconds"` // a step
+	Loss           float64 `json:"loss" common:"train_loss"` // of the last step
 }
 
 // Step measures a worker's training step without the network: the gradient (with packing,

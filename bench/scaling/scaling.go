@@ -120,15 +120,15 @@ func (o Options) Warnings() []string {
 
 // Point is the result of one cluster.
 type Point struct {
-	Replicas     int     `json:"replicas"`
-	Workers      int     `json:"workers"`
+	Replicas     int     `json:"replicas" common:"replica_count"`
+	Workers      int     `json:"workers" common:"worker_count"`
 	Batch        int     `json:"batch"` // of a step
 	MicroBatches int     `json:"micro_batches"`
 	Pinned       bool    `json:"pinned"` // each worker had cores of its own
 	ImagesPerSec float64 `json:"images_per_second"`
-	Min          float64 `json:"min"` // images/s
-	Max          float64 `json:"max"`
-	StepMS       float64 `json:"step_ms"`
+	Min          float64 `json:"min" common:"min_images_per_second"` // images/s
+	Max          float64 `json:"max" common:"max_images_per_second"`
+	StepMS       float64 `json:"step_ms" common:"step_seconds"`
 	SpeedUp      float64 `json:"speed_up"`   // over the fewest workers with as many replicas, times their number
 	Efficiency   float64 `json:"efficiency"` // speed-up over workers
 	// Shares of the workers' time: computing; waiting for the partials of others;
@@ -136,13 +136,13 @@ type Point struct {
 	Compute       float64 `json:"compute"`
 	Wait          float64 `json:"wait"`
 	Communication float64 `json:"communication"`
-	Steps         int     `json:"steps"` // measured
+	Steps         int     `json:"steps" common:"measured_steps"` // measured
 	// BesidesMS is StepMS without the time in which a worker computes or sleeps.
-	BesidesMS float64 `json:"besides_ms"`
+	BesidesMS float64 `json:"besides_ms" common:"besides_seconds"`
 	// CPUMS is the CPU time of the whole machine in a step. CoreLoad is the same without the
 	// computation, relative to what all cores offer in BesidesMS: from about 1 on, the cores
 	// limit the step and not the links. Only Linux has both.
-	CPUMS    float64 `json:"cpu_ms,omitempty"`
+	CPUMS    float64 `json:"cpu_ms,omitempty" common:"cpu_seconds"`
 	CoreLoad float64 `json:"core_load,omitempty"`
 	AddedBy  Adder   `json:"added_by"`
 	AddedWhy string  `json:"added_why,omitempty"` // the leader added in place of the workers
@@ -160,9 +160,9 @@ type Result struct {
 	Model      string   `json:"model"`
 	Mode       Mode     `json:"mode"`
 	Threads    int      `json:"threads"`
-	SimulateMS int      `json:"simulate_ms"`    // 0: workers computed
-	Link       string   `json:"link,omitempty"` // rate of each process's network link
-	Loss       float64  `json:"loss_percent,omitempty"`
+	SimulateMS int      `json:"simulate_ms" common:"simulate_seconds"` // 0: workers computed
+	Link       string   `json:"link,omitempty"`                        // rate of each process's network link
+	Loss       float64  `json:"loss_percent,omitempty" common:"packet_loss"`
 	CPUs       int      `json:"cpus"`
 	Warnings   []string `json:"warnings"`
 	Points     []Point  `json:"points"`

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +9,8 @@ import (
 
 	"convoy/bench"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/jsonout"
+	"convoy/cmd/internal/layout"
 )
 
 func benchKernelsCommand() *cobra.Command {
@@ -26,7 +27,7 @@ first with independent multiply-adds in registers. Layers that run in the lanes
 of the vectors share one row, with both gradients under WEIGHTS.`,
 		Example: `  coordinator bench kernels --model alexnet
   coordinator bench kernels --threads 1 --algorithm direct
-  coordinator bench kernels --model vgg11 -o json | jq '.layers[].forward.percent'`,
+  coordinator bench kernels --model vgg11 -o json | jq '.layers[].forward.gflops'`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			o.Direct, o.Threads, o.Time = run.algorithm.direct(), run.threads, run.time()
@@ -38,7 +39,7 @@ of the vectors share one row, with both gradients under WEIGHTS.`,
 				if err := bench.Kernels(c.Context(), o, &k); err != nil {
 					return err
 				}
-				return json.NewEncoder(c.OutOrStdout()).Encode(k.KernelsResult) // one line
+				return jsonout.Line(c.OutOrStdout(), k.KernelsResult)
 			}
 			return bench.Kernels(c.Context(), o, kernelsTable{c.OutOrStdout()})
 		},
@@ -71,12 +72,19 @@ func (k *kernelsJSON) Network(n bench.NetworkResult) error {
 // columns have fixed widths.
 type kernelsTable struct{ w io.Writer }
 
+// kernelsWidth is the width of a row. With less room, its figures get a line of their own.
+const kernelsWidth = 165
+
 func (k kernelsTable) row(name string, batch any, shape, algorithm, pack string, directions ...[3]string) error {
-	text := fmt.Sprintf("%-24s %5v  %-31s %-20s %8s", name, batch, shape, algorithm, pack)
-	for _, d := range directions {
-		text += fmt.Sprintf("  %9s %8s %5s", d[0], d[1], d[2])
+	line := fmt.Sprintf("%-24s %5v  %-31s %-20s ", name, batch, shape, algorithm)
+	if room := layout.Room(k.w); room < kernelsWidth {
+		line = layout.Lines(fmt.Sprintf("%s  %v  %s  %s\n", name, batch, shape, algorithm), room)
 	}
-	_, err := fmt.Fprintln(k.w, text)
+	line += fmt.Sprintf("%8s", pack)
+	for _, d := range directions {
+		line += fmt.Sprintf(" %11s %7s %3s", d[0], d[1], d[2])
+	}
+	_, err := fmt.Fprintln(layout.Raw(k.w), line)
 	return err
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +14,8 @@ import (
 	"convoy/bench/report"
 	"convoy/bench/scaling"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/jsonout"
+	"convoy/cmd/internal/layout"
 	"convoy/internal/picture"
 )
 
@@ -116,7 +117,7 @@ func (f *scalingFlags) run(c *cobra.Command) error {
 		}
 	}
 	if f.output == jsonOutput {
-		err = json.NewEncoder(c.OutOrStdout()).Encode(r) // one line
+		err = jsonout.Line(c.OutOrStdout(), r)
 	} else {
 		err = printScaling(c.OutOrStdout(), r)
 	}
@@ -150,7 +151,7 @@ func printScaling(w io.Writer, r scaling.Result) error {
 			p.Digest[:min(12, len(p.Digest))],
 		})
 	}
-	if err := table(w, rows); err != nil {
+	if err := (&layout.Table{Keys: 2, Second: "COMPUTE"}).Print(w, rows); err != nil {
 		return err
 	}
 	if err := printStepCosts(w, r); err != nil {
@@ -187,7 +188,7 @@ func printStepCosts(w io.Writer, r scaling.Result) error {
 	if _, err := fmt.Fprintln(w); err != nil {
 		return err
 	}
-	return table(w, rows)
+	return (&layout.Table{Keys: 2, Second: "BUSIEST LINK"}).Print(w, rows)
 }
 
 // scalingPanels returns the charts of a result, with a curve for each number of replicas.

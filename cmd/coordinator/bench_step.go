@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,8 @@ import (
 
 	"convoy/bench"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/jsonout"
+	"convoy/cmd/internal/layout"
 	"convoy/job"
 )
 
@@ -49,7 +50,7 @@ result is the median of five measurements.`,
 				return err
 			}
 			if run.output == jsonOutput {
-				return json.NewEncoder(c.OutOrStdout()).Encode(r) // one line
+				return jsonout.Line(c.OutOrStdout(), r)
 			}
 			return printStep(c.OutOrStdout(), r)
 		},
@@ -81,7 +82,7 @@ func startProfile(path string) (stop func() error, err error) {
 }
 
 func printStep(w io.Writer, r bench.StepResult) error {
-	return table(w, [][]string{
+	return layout.Pairs(w, [][]string{
 		{"model", r.Model},
 		{"batch", fmt.Sprintf("%d in %d micro-batches", r.Batch, r.MicroBatches)},
 		{"threads", fmt.Sprint(r.Threads)},

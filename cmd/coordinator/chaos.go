@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 	"convoy/internal/chaos"
 )
@@ -125,7 +126,7 @@ func printChaos(w io.Writer, r chaos.Report) error {
 		}
 	}
 	for _, t := range [][][]string{rows, kinds} {
-		if err := table(w, t); err != nil {
+		if err := table(w, t, "TARGET"); err != nil {
 			return err
 		}
 		if _, err := fmt.Fprintln(w); err != nil {
@@ -146,7 +147,7 @@ func printChaos(w io.Writer, r chaos.Report) error {
 		{"disturbed", fmt.Sprintf("%.1f s in total", r.Seconds)},
 	}
 	if r.Logs != "" {
-		last = append(last, []string{"logs", r.Logs})
+		last = append(last, []string{"logs", pathCell(r.Logs)})
 	}
-	return table(w, last)
+	return layout.Pairs(w, last)
 }

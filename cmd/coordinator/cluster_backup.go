@@ -14,6 +14,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 	"convoy/coordinator"
 	"convoy/data"
@@ -79,10 +80,10 @@ func backupError(path string, err error) error {
 type backupJSON struct {
 	File string `json:"file"`
 	backup.Head
-	Jobs       int `json:"jobs"`
-	Unfinished int `json:"unfinished_jobs"`
-	Sweeps     int `json:"sweeps"`
-	Sets       int `json:"data_sets"`
+	Jobs       int `json:"job_count"`
+	Unfinished int `json:"unfinished_job_count"`
+	Sweeps     int `json:"sweep_count"`
+	Sets       int `json:"data_set_count"`
 }
 
 func showBackup(w io.Writer, o output, path string, c backup.Contents, outcome string) error {
@@ -95,7 +96,7 @@ func showBackup(w io.Writer, o output, path string, c backup.Contents, outcome s
 	if o == jsonOutput {
 		return writeJSON(w, b)
 	}
-	return table(w, [][]string{
+	return layout.Pairs(w, [][]string{
 		{"backup", data.Printable(path) + ": " + outcome},
 		{"cluster", data.Printable(c.Cluster) + ", " + text.Local(c.Begun.UnixNano())},
 		{"jobs", fmt.Sprintf("%d (%d unfinished)", b.Jobs, b.Unfinished)},

@@ -15,6 +15,7 @@ import (
 func clusterRecoverCommand() *cobra.Command {
 	var dir string
 	var yes bool
+	var o output
 	c := &cobra.Command{
 		Use:   "recover --data DIR",
 		Short: "Recover a cluster from one coordinator after a majority is lost",
@@ -29,23 +30,50 @@ them with the new addresses in --peers.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return coordinator.Remains(dir, func(r *ps.Remains) error {
-				if err := warnOfRecovery(c.OutOrStdout(), r); err != nil {
-					return err
-				}
-				if !yes {
-					return errors.New("nothing has changed yet: to recover, run `" + commandLine("cluster", "recover", "--data", dir, "--yes") + "`")
-				}
-				if err := r.Recover(dir); err != nil {
-					return err
-				}
-				_, err := fmt.Fprintf(c.OutOrStdout(), "coordinator %s is the only member: start it with its usual flags and --raft-listen, without --join and --peers\n", r.Replica)
-				return err
+				return recoverCluster(c, o, r, dir, yes)
 			})
 		},
 	}
 	c.Flags().StringVar(&dir, "data", "convoy-data", "data folder of a coordinator that is stopped")
 	c.Flags().BoolVar(&yes, "yes", false, "recover; without this flag the command only shows what would be lost")
+	o.flag(c)
 	return c
+}
+
+type recoveryJSON struct {
+	Cluster   string   `json:"cluster"`
+	Replica   string   `json:"replica"`
+	Term      uint64   `json:"term"`
+	Index     uint64   `json:"log_index"`
+	Removed   []string `json:"removed_replicas"`
+	Recovered bool     `json:"recovered"`
+}
+
+func recoverCluster(c *cobra.Command, o output, r *ps.Remains, dir string, yes bool) error {
+	j := recoveryJSON{Cluster: r.Cluster, Replica: r.Replica, Term: r.Term, Index: r.Index, Recovered: yes}
+	for _, m := range r.Members {
+		if m.ID != r.Replica {
+			j.Removed = append(j.Removed, m.ID)
+		}
+	}
+	w := c.OutOrStdout()
+	if o == jsonOutput {
+		w = c.ErrOrStderr()
+	}
+	if err := warnOfRecovery(w, r); err != nil {
+		return err
+	}
+	if !yes {
+		err := errors.New("nothing has changed yet: to recover, run `" + commandLine("cluster", "recover", "--data", dir, "--yes") + "`")
+		if o == jsonOutput {
+			return errors.Join(err, writeJSON(c.OutOrStdout(), j))
+		}
+		return err
+	}
+	if err := r.Recover(dir); err != nil {
+		return err
+	}
+	return o.print(c, j, "coordinator %s is the only member: start it with its usual flags and --raft-listen, without --join and --peers", r.Replica)
 }
 
 // warnOfRecovery prints what a data folder has, and what happens to the other members.
@@ -61,12 +89,9 @@ func warnOfRecovery(w io.Writer, r *ps.Remains) error {
 		return err
 	}
 	_, err = fmt.Fprintf(w, `WARNING: the cluster will continue without %s.
-  - Decisions that this coordinator has not received are lost. Recover from the folder
-    whose log ends with the highest term, and then with the highest entry.
-  - Delete the other folders. If you start coordinators with them again, they form a
-    second cluster with the same jobs.
-  - If only the addresses changed, start all coordinators with the new addresses in
-    --peers instead. Then nothing is lost.
+  - Decisions that this coordinator has not received are lost. Recover from the folder whose log ends with the highest term, and then with the highest entry.
+  - Delete the other folders. If you start coordinators with them again, they form a second cluster with the same jobs.
+  - If only the addresses changed, start all coordinators with the new addresses in --peers instead. Then nothing is lost.
 `, strings.Join(others, " and "))
 	return err
 }

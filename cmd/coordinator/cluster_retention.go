@@ -8,6 +8,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cmd/internal/layout"
 )
 
 func clusterRetentionCommand(r *remote) *cobra.Command {
@@ -70,15 +71,17 @@ func (d *deleting) retain(c *cobra.Command, cl *client.Client, given *api.Retent
 	return cl.Retain(c.Context(), &api.RetainRequest{Policy: policy})
 }
 
+type retentionJSON struct {
+	MaxAge   int64 `json:"max_age_seconds"`
+	MaxJobs  int64 `json:"max_jobs"`
+	MaxBytes int64 `json:"max_bytes"`
+	deletionJSON
+}
+
 func (d *deleting) printRetention(c *cobra.Command, answer *api.RetainResponse) error {
 	w, p := c.OutOrStdout(), answer.Policy
 	if d.output == jsonOutput {
-		return writeJSON(w, struct {
-			MaxAge   int64 `json:"max_age_seconds"`
-			MaxJobs  int64 `json:"max_jobs"`
-			MaxBytes int64 `json:"max_bytes"`
-			deletionJSON
-		}{p.MaxAgeSeconds, p.MaxJobs, p.MaxBytes, d.deletionOf(answer.Due)})
+		return writeJSON(w, retentionJSON{p.MaxAgeSeconds, p.MaxJobs, p.MaxBytes, d.deletionOf(answer.Due)})
 	}
 	rows := [][]string{{"max age", ageFlag(&p.MaxAgeSeconds).String()}, {"max jobs", fmt.Sprint(p.MaxJobs)}, {"max size", sizeFlag(&p.MaxBytes).String()}}
 	for _, row := range rows {
@@ -90,5 +93,9 @@ func (d *deleting) printRetention(c *cobra.Command, answer *api.RetainResponse) 
 	if d.dryRun {
 		verb = "would delete"
 	}
-	return errors.Join(table(w, append(rows, nil)), d.printDeletion(w, verb, answer.Due))
+	if err := layout.Pairs(w, rows); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(w)
+	return errors.Join(err, d.printDeletion(w, verb, answer.Due))
 }

@@ -8,6 +8,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 )
 
@@ -53,7 +54,7 @@ func printCluster(w io.Writer, s *api.ClusterStatus) error {
 			r.GetJob(), text.Held(r.GetJob(), r.GetStep()), r.GetRelease(), r.GetProblem(),
 		})
 	}
-	if err := table(w, rows); err != nil {
+	if err := (&layout.Table{Wrapped: []string{"PROBLEM"}, Second: "JOB"}).Print(w, rows); err != nil {
 		return err
 	}
 	if len(s.GetWorkers()) == 0 {
@@ -70,7 +71,7 @@ func printCluster(w io.Writer, s *api.ClusterStatus) error {
 			text.Span(k.GetLow(), k.GetHigh()), k.GetProblem(),
 		})
 	}
-	return table(w, rows)
+	return table(w, rows, "PROBLEM")
 }
 
 type clusterJSON struct {
@@ -83,7 +84,7 @@ type clusterJSON struct {
 }
 
 type replicaJSON struct {
-	ID          string `json:"id"`
+	ID          string `json:"id" common:"replica"`
 	Address     string `json:"address"`
 	RaftAddress string `json:"raft_address"`
 	Stage       string `json:"stage"` // joining, ready, voter
@@ -96,7 +97,7 @@ type replicaJSON struct {
 }
 
 type workerJSON struct {
-	ID      string `json:"id"`
+	ID      string `json:"id" common:"worker"`
 	Job     string `json:"job,omitempty"`
 	Step    uint64 `json:"step"`
 	Threads uint32 `json:"threads"`

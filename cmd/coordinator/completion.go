@@ -11,6 +11,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/text"
 	"convoy/job"
 	"convoy/keys"
@@ -68,7 +69,7 @@ func completeKinds(c *cobra.Command, kinds, typed string) (names []string, then 
 			}
 			then |= cobra.ShellCompDirectiveNoSpace
 		case kind == "FORMAT":
-			names = append(names, string(textOutput), string(jsonOutput))
+			names = append(names, cli.Formats()...)
 		case kind == "DIR" || kind == "FOLDER":
 			then = cobra.ShellCompDirectiveFilterDirs
 		case kind == strings.ToLower(kind): // a literal, such as mnist

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
+	"convoy/cmd/internal/text"
 	"convoy/data"
 )
 
@@ -18,6 +20,30 @@ func dataCommand() *cobra.Command {
 checks all images once, and writes shards that are named by their SHA-256. The
 digest of the set's manifest is part of a job's recipe.`,
 		dataImportCommand(), dataFetchCommand(), dataVerifyCommand(), dataSampleCommand(), dataListCommand(), dataDeleteCommand())
+}
+
+// importedJSON describes an imported set.
+type importedJSON struct {
+	dataJSON
+	Manifest   string    `json:"manifest"`
+	ClassNames []string  `json:"class_names"`
+	Input      [3]int    `json:"input"`
+	Mean       []float64 `json:"mean"`
+	Deviation  []float64 `json:"deviation"`
+	Shards     int       `json:"shard_count"`
+	Bytes      int64     `json:"bytes"`
+	Folder     string    `json:"folder"`
+	Problems   []string  `json:"problems"` // files that were left out, or damaged shards
+}
+
+func importedOf(m data.Manifest, testFrom, folder string, problems []string) importedJSON {
+	j := importedJSON{
+		dataJSON: aboutRecipe(m.ForRecipe()), Manifest: m.Digest().String(), ClassNames: m.ClassNames,
+		Input: [3]int{m.Channels, m.Height, m.Width}, Shards: len(m.Shards), Bytes: m.Bytes(), Folder: folder, Problems: problems,
+	}
+	j.TestSource = testFrom
+	j.Mean, j.Deviation = m.Moments()
+	return j
 }
 
 // printManifest describes a set in a table, and adds more rows.
@@ -32,7 +58,7 @@ func printManifest(w io.Writer, m data.Manifest, testFrom string, more [][]strin
 	rows := [][]string{
 		{"data set", m.Name},
 		{"manifest", m.Digest().String()},
-		{"classes", classesOf(m)},
+		{"classes", classesOf(w, m)},
 		{"images", fmt.Sprintf("%d×%d×%d", m.Channels, m.Height, m.Width)},
 		{"train", strconv.Itoa(m.Train)},
 		{"test", test},
@@ -40,15 +66,15 @@ func printManifest(w io.Writer, m data.Manifest, testFrom string, more [][]strin
 		{"deviation", perChannel(deviation)},
 		{"shards", fmt.Sprintf("%d, %.1f MB", len(m.Shards), float64(m.Bytes())/1e6)},
 	}
-	return table(w, append(rows, more...))
+	return layout.Pairs(w, append(rows, more...))
 }
 
 // classesOf returns the number of classes and the names of the first ones.
-func classesOf(m data.Manifest) string {
+func classesOf(w io.Writer, m data.Manifest) string {
 	if len(m.ClassNames) == 0 {
 		return strconv.Itoa(m.Classes)
 	}
-	return fmt.Sprintf("%d: %s", m.Classes, data.Printable(few(m.ClassNames)))
+	return fmt.Sprintf("%d: %s", m.Classes, data.Printable(few(text.Abridged(m.ClassNames, cellRoom(w)))))
 }
 
 // printNotes prints the decisions that were made while the set's files were read.

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/progress"
 	"convoy/cmd/internal/text"
 	"convoy/data/fetch"
@@ -28,26 +29,8 @@ const datasetsVariable = "CONVOY_DATASETS"
 
 // fetchFlags are the flags of `data fetch`.
 type fetchFlags struct {
-	out    fetchOut
+	out    destination
 	mirror string
-}
-
-// fetchOut is the -o flag: a folder, or json as in other commands.
-type fetchOut struct {
-	dir    string
-	output output
-}
-
-func (o *fetchOut) String() string { return o.dir }
-func (o *fetchOut) Type() string   { return "folder|json" }
-func (o *fetchOut) Set(s string) error {
-	if s == "" {
-		return errors.New("want a folder, or json")
-	}
-	if o.output.Set(s) != nil {
-		o.dir = s
-	}
-	return nil
 }
 
 func dataFetchCommand() *cobra.Command {
@@ -66,7 +49,7 @@ continues where it stopped. The command uses HTTPS_PROXY and HTTP_PROXY.`,
 		Args: one("the set's name: " + strings.Join(fetchNames(), ", ")),
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
 	}
-	c.Flags().VarP(&f.out, "out", "o", "folder for the files, or json for one JSON value on stdout; may be given twice")
+	f.out.flag(c, "folder for the files")
 	c.Flags().StringVar(&f.mirror, "mirror", "", "address of a folder that holds the same files, instead of the publisher's")
 	return c
 }
@@ -97,7 +80,7 @@ func (f fetchFlags) run(c *cobra.Command, name string) error {
 		return cli.Usagef("data set %q cannot be fetched%s: choose one of %s, or download it yourself and name its folder with --data-dir",
 			name, did, strings.Join(fetchNames(), ", "))
 	}
-	dir := f.out.dir
+	dir := f.out.path
 	if dir == "" {
 		var err error
 		if dir, err = fetchedDir(set.Name); err != nil {
@@ -109,17 +92,17 @@ func (f fetchFlags) run(c *cobra.Command, name string) error {
 		return err
 	}
 	if f.out.output == jsonOutput {
-		return writeJSON(c.OutOrStdout(), fetchJSON{set.Name, dir, got.Files, append([]string{}, got.Downloaded...), got.Bytes})
+		return writeJSON(c.OutOrStdout(), fetchJSON{set.Name, dir, got.Files, got.Downloaded, got.Bytes})
 	}
 	what := text.Megabytes(got.Bytes) + ": " + strings.Join(got.Downloaded, ", ")
 	if len(got.Downloaded) == 0 {
 		what = "was there already"
 	}
 	train := "coordinator train --data " + set.Name
-	if f.out.dir != "" {
+	if f.out.path != "" {
 		train += " --data-dir " + cli.Quote(dir)
 	}
-	return table(c.OutOrStdout(), [][]string{{"data set", set.Name}, {"fetched", what}, {"folder", dir}, {"train on it", train}})
+	return layout.Pairs(c.OutOrStdout(), [][]string{{"data set", set.Name}, {"fetched", what}, {"folder", pathCell(dir)}, {"train on it", layout.Whole(train)}})
 }
 
 // fetchInto fetches set into dir and shows the progress.
@@ -128,8 +111,8 @@ func fetchInto(c *cobra.Command, set fetch.Set, dir string, f fetchFlags) (fetch
 	got, err := set.Fetch(c.Context(), dir, fetch.Options{Mirror: f.mirror, Progress: p.Show, Trouble: p.Trouble})
 	p.Close()
 	again := "coordinator data fetch " + set.Name
-	if f.out.dir != "" {
-		again += " -o " + cli.Quote(f.out.dir)
+	if f.out.path != "" {
+		again += " -o " + cli.Quote(f.out.path)
 	}
 	if f.mirror != "" {
 		again += " --mirror " + cli.Quote(f.mirror)
@@ -138,7 +121,7 @@ func fetchInto(c *cobra.Command, set fetch.Set, dir string, f fetchFlags) (fetch
 		return fetch.Got{}, cli.Interruptedf("interrupted: the part of %s that arrived is kept: continue with `%s`", set.Name, again)
 	}
 	if away := (fetch.Unreachable{}); errors.As(err, &away) {
-		return fetch.Got{}, fmt.Errorf("data set %q: %w: check the network and run `%s` again; behind a firewall set HTTPS_PROXY, name a copy with --mirror, or copy the files from %s to %s yourself",
+		return fetch.Got{}, cli.Unreachablef("data set %q: %w: check the network and run `%s` again; behind a firewall set HTTPS_PROXY, name a copy with --mirror, or copy the files from %s to %s yourself",
 			set.Name, err, again, set.Hosts[0], dir)
 	}
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 
 // importFlags are the flags of `data import`.
 type importFlags struct {
-	name, out, resize, validation string
-	o                             data.Options
+	name, resize, validation string
+	out                      destination
+	o                        data.Options
 }
 
 func dataImportCommand() *cobra.Command {
@@ -38,7 +39,7 @@ complete.`,
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
 	}
 	flags := c.Flags()
-	flags.StringVarP(&f.out, "out", "o", "", "folder to write, new or empty")
+	f.out.flag(c, "folder to write, new or empty")
 	flags.StringVar(&f.name, "name", "", "the set's name in job files (default SOURCE's, or cifar10, cifar100)")
 	flags.StringVar(&f.o.Format, "format", data.FormatAuto, strings.Join(data.Formats(), ", "))
 	flags.StringVar(&f.validation, "validation", "", "part of each class to set aside if there are no test examples (default 0.1)")
@@ -55,7 +56,11 @@ complete.`,
 }
 
 func (f *importFlags) run(c *cobra.Command, from string) error {
-	if f.out == "" {
+	if f.out.path == "" && c.Flags().Changed("out") && !c.Flags().Changed("output") { // scripts may name their folder json or text
+		f.out = destination{cli.Text, string(f.out.output)}
+		note(c, "the only -o names the folder, "+f.out.path+"; for JSON, give -o FOLDER -o json")
+	}
+	if f.out.path == "" {
 		return cli.Usagef("data import writes a folder: name one with -o, for example -o %s", cli.Quote(filepath.Join("sets", filepath.Base(from))))
 	}
 	if err := f.parse(); err != nil {
@@ -65,10 +70,10 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	if name == "" {
 		name = data.DefaultName(from, f.o.Format)
 	}
-	done, err := data.ImportFiles(c.Context(), name, from, f.out, f.o)
+	done, err := data.ImportFiles(c.Context(), name, from, f.out.path, f.o)
 	if err != nil {
 		if c.Context().Err() != nil {
-			return cli.Interruptedf("interrupted: nothing was written to %s", f.out)
+			return cli.Interruptedf("interrupted: nothing was written to %s", f.out.path)
 		}
 		return cli.Usage(err)
 	}
@@ -80,7 +85,10 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 			return err
 		}
 	}
-	more := [][]string{{"folder", f.out}}
+	if f.out.output == jsonOutput {
+		return writeJSON(c.OutOrStdout(), importedOf(done.Manifest, done.TestFrom, f.out.path, done.Skipped))
+	}
+	more := [][]string{{"folder", pathCell(f.out.path)}}
 	if n := len(done.Skipped); n > 0 {
 		more = append([][]string{{"left out", strconv.Itoa(n) + " files"}}, more...)
 	}

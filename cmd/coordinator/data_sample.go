@@ -17,10 +17,19 @@ import (
 
 // sampleFlags are the flags of `data sample`.
 type sampleFlags struct {
-	n          int
-	split, out string
-	augment    string // job file
-	seed       uint64
+	n       int
+	split   string
+	out     destination
+	augment string // job file
+	seed    uint64
+}
+
+type sampleJSON struct {
+	File string `json:"file"`
+	dataJSON
+	Split    string `json:"split"`
+	Examples int    `json:"examples"`
+	Seed     uint64 `json:"seed"`
 }
 
 // maxSample bounds the examples of a picture.
@@ -41,10 +50,10 @@ an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
 			if f.n < 1 || f.n > maxSample || (f.split != data.Train && f.split != data.Test) {
 				return cli.Usagef("-n %d --split %s: want 1 to %d examples of %s or %s", f.n, f.split, maxSample, data.Train, data.Test)
 			}
-			if f.out == "" {
+			if f.out.path == "" {
 				return cli.Usagef("name the file to draw into with -o")
 			}
-			if _, err := pictureFormat(f.out, "png"); err != nil {
+			if _, err := pictureFormat(f.out.path, "png"); err != nil {
 				return err
 			}
 			set, err := openNamed(c.Context(), args[0], "")
@@ -59,22 +68,21 @@ an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
 			if err != nil {
 				return cli.Usage(err)
 			}
-			if err := writePNG(f.out, img); err != nil {
+			if err := writePNG(f.out.path, img); err != nil {
 				return err
 			}
 			if err := printNotes(c.ErrOrStderr(), set.Notes); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s; %s\nclasses %s\ntest examples %d, %s\n",
-				f.out, g.Title, g.Lines[0], classesOf(set.Manifest), set.Manifest.Test, set.TestFrom())
-			return err
+			return f.out.print(c, sampleJSON{f.out.path, aboutSet(set), f.split, len(g.Tiles), f.seed}, "%s: %s; %s\nclasses %s\ntest examples %d, %s",
+				f.out.path, g.Title, g.Lines[0], classesOf(c.OutOrStdout(), set.Manifest), set.Manifest.Test, set.TestFrom())
 		},
 	}
 	c.Flags().IntVarP(&f.n, "number", "n", 64, "examples to draw")
 	c.Flags().StringVar(&f.split, "split", data.Train, data.Train+" or "+data.Test)
 	c.Flags().Uint64Var(&f.seed, "seed", 1, "seed that chooses them")
 	c.Flags().StringVar(&f.augment, "augment", "", "job file whose augmentation to apply, as in its first epoch")
-	c.Flags().StringVarP(&f.out, "out", "o", "", "file to draw into, PNG")
+	f.out.flag(c, "file to draw into, PNG")
 	return c
 }
 

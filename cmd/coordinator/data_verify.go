@@ -9,7 +9,8 @@ import (
 )
 
 func dataVerifyCommand() *cobra.Command {
-	return &cobra.Command{
+	var o output
+	c := &cobra.Command{
 		Use:   "verify DIR",
 		Short: "Check every shard of an imported set",
 		Long: `Reads every shard of the set that ` + "`data import`" + ` wrote to DIR and compares it
@@ -18,19 +19,26 @@ and exits with 1 if it found any.`,
 		Example: "  coordinator data verify sets/cifar10",
 		Args:    one("the folder of an imported set"),
 		RunE: func(c *cobra.Command, args []string) error {
-			bad := 0
+			var bad []string
 			m, err := data.Verify(c.Context(), args[0], func(at int, s data.Shard, err error) {
-				bad++
+				bad = append(bad, fmt.Sprintf("shard %d, %s examples %d to %d: %v", at, s.Split, s.First, s.First+s.Count-1, err))
 				// If stderr is gone, the exit code still reports the damage.
-				_, _ = fmt.Fprintf(c.ErrOrStderr(), "shard %d, %s examples %d to %d: %v\n", at, s.Split, s.First, s.First+s.Count-1, err)
+				_, _ = fmt.Fprintln(c.ErrOrStderr(), bad[len(bad)-1])
 			})
 			if err != nil {
 				return err
 			}
-			if bad > 0 {
-				return fmt.Errorf("%d of %d shards of %q are damaged or missing: import the set again", bad, len(m.Shards), m.Name)
+			if o == jsonOutput {
+				err = writeJSON(c.OutOrStdout(), importedOf(m, m.TestFrom(), args[0], bad))
+			} else if len(bad) == 0 {
+				err = printManifest(c.OutOrStdout(), m, m.TestFrom(), [][]string{{"folder", pathCell(args[0] + ", whole")}})
 			}
-			return printManifest(c.OutOrStdout(), m, m.TestFrom(), [][]string{{"folder", args[0] + ", whole"}})
+			if len(bad) > 0 {
+				return fmt.Errorf("%d of %d shards of %q are damaged or missing: import the set again", len(bad), len(m.Shards), m.Name)
+			}
+			return err
 		},
 	}
+	o.flag(c)
+	return c
 }

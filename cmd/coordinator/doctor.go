@@ -13,6 +13,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
 	"convoy/coordinator"
 	"convoy/data"
 	"convoy/internal/doctor"
@@ -26,6 +27,7 @@ import (
 type doctorFlags struct {
 	serveFlags
 	addr, role, job string
+	silent          bool // the cluster that must run does not answer
 }
 
 func doctorCommand() *cobra.Command {
@@ -47,7 +49,10 @@ is 1 if it finds a problem, and 0 if it finds only warnings.`,
 			if err := cmp.Or(err, c.Context().Err()); err != nil {
 				return err
 			}
-			return showFindings(c.OutOrStdout(), o, findings)
+			if err = showFindings(c.OutOrStdout(), o, findings); err != nil && f.silent {
+				return cli.Unreachablef("%w", err)
+			}
+			return err
 		},
 	}
 	c.Flags().AddFlagSet(serveCommandOf(&f.serveFlags).Flags())
@@ -156,6 +161,7 @@ func (f *doctorFlags) network(ctx context.Context, cfg coordinator.Config, clust
 	case first != nil:
 		return append(all, cluster.Check(ctx, first)...), nil
 	case len(required) > 0:
+		f.silent = true
 		return append(all, cluster.Silent(ctx, required...)...), nil
 	}
 	return append(all, doctor.Finding{Level: doctor.OK, Check: "cluster", Text: "none found, so clocks and other machines are not checked; --addr names one"}), nil
@@ -170,26 +176,26 @@ func (f *doctorFlags) ports(cfg coordinator.Config) []doctor.Port {
 }
 
 type doctorJSON struct {
-	Problems int              `json:"problems"`
-	Warnings int              `json:"warnings"`
+	Problems int              `json:"problem_count"`
+	Warnings int              `json:"warning_count"`
 	Findings []doctor.Finding `json:"findings"`
 }
 
 // showFindings returns an error if one is a problem.
 func showFindings(w io.Writer, o output, all []doctor.Finding) (err error) {
-	var lines []byte
+	var rows [][]string
 	count := map[doctor.Level]int{}
 	for _, f := range all {
 		count[f.Level]++
-		lines = fmt.Appendf(lines, "%-8s %-8s %s\n", f.Level, f.Check, data.Printable(f.Text))
+		rows = append(rows, []string{fmt.Sprintf("%-8s %-7s", f.Level, f.Check), data.Printable(f.Text)})
 		if f.Remedy != "" {
-			lines = fmt.Appendf(lines, "%17s %s\n", "to do:", data.Printable(f.Remedy))
+			rows = append(rows, []string{fmt.Sprintf("%15s", "to do:"), data.Printable(f.Remedy)})
 		}
 	}
 	if o == jsonOutput {
 		err = writeJSON(w, doctorJSON{count[doctor.Problem], count[doctor.Warning], all})
 	} else {
-		_, err = w.Write(lines)
+		err = layout.Pairs(w, rows)
 	}
 	if err == nil && count[doctor.Problem] > 0 {
 		err = fmt.Errorf("%d of %d checks found a problem: each finding says what to do", count[doctor.Problem], len(all))

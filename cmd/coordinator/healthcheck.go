@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -10,17 +11,28 @@ import (
 
 func healthcheckCommand() *cobra.Command {
 	var r remote
+	var o output
 	c := &cobra.Command{
 		Use:   "healthcheck",
 		Short: "Check that a coordinator is serving",
-		Long: `Exits with 0 if the coordinator at --addr is serving. It prints nothing then.
+		Long: `Exits with 0 if the coordinator at --addr is serving. It prints no text then.
 Containers use it as their health check.`,
 		Example: "  coordinator healthcheck --addr 127.0.0.1:7070",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return r.with(func(cl *client.Client) error { return cl.Health(c.Context()) })
+			err := r.with(func(cl *client.Client) error { return cl.Health(c.Context()) })
+			if o == jsonOutput {
+				return errors.Join(err, writeJSON(c.OutOrStdout(), healthJSON{r.address, err == nil}))
+			}
+			return err
 		},
 	}
 	r.flags(c, 3*time.Second)
+	o.flag(c)
 	return c
+}
+
+type healthJSON struct {
+	Address string `json:"address"`
+	Serving bool   `json:"serving"`
 }

@@ -17,8 +17,8 @@ import (
 	"convoy/job"
 )
 
-// compareWidth is the number of characters after which more jobs get another table.
-const compareWidth = 120
+// drawnWidth is the number of characters of a name or a setting in the picture.
+const drawnWidth = 32
 
 func jobCompareCommand(r *remote) *cobra.Command {
 	var o output
@@ -101,10 +101,10 @@ func outcomesOf(c *cobra.Command, r *remote, name string) (found []outcome, err 
 	return found, err
 }
 
-func (jobs comparison) settings() (columns []column) {
+func (jobs comparison) settings(width int) (columns []column) {
 	all := statusesIn(jobs)
 	for _, k := range query.Differing(all) {
-		columns = append(columns, columnOf(k.Name, all, k.Show).abridged())
+		columns = append(columns, columnOf(k.Name, all, k.Show).abridged(width))
 	}
 	return columns
 }
@@ -133,31 +133,25 @@ func (jobs comparison) headline() []column {
 // print prints the jobs side by side, so each of the columns becomes a line.
 func (jobs comparison) print(w io.Writer) error {
 	all := statusesIn(jobs)
-	lines := slices.Concat([]column{columnOf("job", all, (*api.JobStatus).GetJob)}, jobs.settings(), jobs.headline(), []column{
+	lines := slices.Concat([]column{columnOf("job", all, (*api.JobStatus).GetJob)}, jobs.settings(cellRoom(w)), jobs.headline(), []column{
 		jobs.result("last test loss", func(o outcome) string { return fmt.Sprintf("%.4f", o.last().TestLoss) }),
 		jobs.result("last train loss", func(o outcome) string { return fmt.Sprintf("%.4f", o.last().TrainLoss) }),
 		jobs.result("seconds", func(o outcome) string { return fmt.Sprintf("%.1f", o.seconds()) }),
 		columnOf("phase", all, func(s *api.JobStatus) string { return text.Phase(s.Phase) }),
-		columnOf("tags", all, tagsOf).abridged(),
-		columnOf("notes", all, (*api.JobStatus).GetNotes).abridged(),
+		columnOf("tags", all, tagsOf).abridged(cellRoom(w)),
+		columnOf("notes", all, (*api.JobStatus).GetNotes).abridged(cellRoom(w)),
 	})
-	lines = slices.DeleteFunc(lines, func(line column) bool { return !line.hasOther("") })
-	width := func(i int) int { return columnOf("", lines, func(line column) string { return line[i] }).width() }
 	var rows [][]string
-	for from, to := 1, 2; from <= len(jobs); from, to = to, to+1 {
-		for used := width(0) + width(from); to <= len(jobs) && used+width(to) <= compareWidth; to++ {
-			used += width(to)
-		}
-		rows = append(rows, nil) // an empty line
-		for _, line := range lines {
-			rows = append(rows, slices.Concat(line[:1], line[from:to]))
+	for _, line := range lines {
+		if line.hasOther("") {
+			rows = append(rows, line)
 		}
 	}
-	return table(w, rows[1:])
+	return table(w, rows)
 }
 
 func (jobs comparison) draw(c *cobra.Command, path, format string) error {
-	names := columnOf("", statusesIn(jobs), (*api.JobStatus).GetJob).abridged()
+	names := columnOf("", statusesIn(jobs), (*api.JobStatus).GetJob).abridged(drawnWidth)
 	runs := make([]picture.Compared, len(jobs))
 	for i, o := range jobs {
 		runs[i] = picture.Compared{Name: names[i+1], Best: int(o.status.Best.GetEpoch())}
@@ -166,7 +160,7 @@ func (jobs comparison) draw(c *cobra.Command, path, format string) error {
 		}
 	}
 	var columns [][]string
-	for _, more := range append(jobs.headline(), jobs.settings()...) {
+	for _, more := range append(jobs.headline(), jobs.settings(drawnWidth)...) {
 		columns = append(columns, more)
 	}
 	content, err := picture.Comparison(runs, columns, format)
@@ -183,16 +177,16 @@ func (jobs comparison) draw(c *cobra.Command, path, format string) error {
 // comparedJSON is one job as `job compare -o json` prints it.
 type comparedJSON struct {
 	statusJSON
-	Settings map[string]string `json:"settings"` // those that differ; "" if the job has none
-	History  []epochJSON       `json:"history"`
+	Settings map[string]any `json:"settings"` // those that differ; nil if the job has none
+	History  []epochJSON    `json:"history"`
 }
 
 func (jobs comparison) json() (list []comparedJSON) {
 	keys := query.Differing(statusesIn(jobs))
 	for _, o := range jobs {
-		j := comparedJSON{statusOf(o.status), map[string]string{}, append([]epochJSON{}, o.epochs...)}
+		j := comparedJSON{statusOf(o.status), map[string]any{}, o.epochs}
 		for _, k := range keys {
-			j.Settings[k.Name] = k.Show(o.status)
+			j.Settings[k.Name] = settingJSON(k.Show(o.status))
 		}
 		list = append(list, j)
 	}

@@ -96,7 +96,7 @@ type partingJSON struct {
 	StepsB       int        `json:"steps_b"`
 	Common       int        `json:"common_steps"` // that both have
 	RecipesKnown bool       `json:"recipes_known"`
-	Recipe       []pairJSON `json:"recipe"` // keys that differ, values as JSON
+	Recipe       []pairJSON `json:"recipe" common:"recipe_differences"` // keys that differ, values as JSON
 	First        *stepJSON  `json:"first_difference"`
 }
 
@@ -117,7 +117,7 @@ type pairJSON struct {
 func partingOf(names []string, c verify.Comparison) partingJSON {
 	p := partingJSON{
 		A: names[0], B: names[1], Equal: c.Equal(), StepsA: c.StepsA, StepsB: c.StepsB, Common: c.Common(),
-		RecipesKnown: c.RecipesKnown, Recipe: []pairJSON{},
+		RecipesKnown: c.RecipesKnown,
 	}
 	for _, k := range c.Recipe {
 		p.Recipe = append(p.Recipe, pairJSON{k.Key, k.A, k.B})
@@ -150,7 +150,7 @@ func (p partingJSON) print(w io.Writer) error {
 		for _, f := range pairs {
 			rows = append(rows, []string{f.Field, f.A, f.B})
 		}
-		err = errors.Join(err, table(w, rows))
+		err = errors.Join(err, table(w, rows, p.A, p.B))
 	}
 	if len(p.Recipe) > 0 {
 		say("the recipes differ\n")

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"io"
 	"iter"
@@ -16,6 +15,8 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/jsonout"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 	"convoy/internal/inspect"
 )
@@ -174,17 +175,17 @@ type rowJSON struct {
 	Epoch          uint32      `json:"epoch"` // 1-based
 	Chain          string      `json:"chain"` // after the step
 	GradientDigest string      `json:"gradient_digest"`
-	StateDigest    string      `json:"state_digest,omitempty"` // before the step, in steps that record it
+	StateDigest    string      `json:"state_digest,omitempty" common:"digest"` // before the step, in steps that record it
 	LossSum        float64     `json:"loss_sum"`
 	Correct        uint32      `json:"correct"`
-	Top5           uint32      `json:"top5"`
+	Top5           uint32      `json:"top5" common:"top5_correct"`
 	Examples       uint32      `json:"examples"`
 	Shares         []shareJSON `json:"shares"`
-	Time           string      `json:"time"`                // of the record
-	Published      string      `json:"published,omitempty"` // when the gradient was sent
-	Seconds        float64     `json:"seconds"`             // from the job's start, or a folder's first step, until the gradient was sent
-	Took           *float64    `json:"took"`                // seconds since the previous step
-	Audited        uint32      `json:"audited,omitempty"`   // blocks that a second worker also computed
+	Time           string      `json:"time"`                             // of the record
+	Published      string      `json:"published,omitempty"`              // when the gradient was sent
+	Seconds        float64     `json:"seconds" common:"elapsed_seconds"` // from the job's start, or a folder's first step, until the gradient was sent
+	Took           *float64    `json:"took" common:"step_seconds"`       // seconds since the previous step
+	Audited        uint32      `json:"audited,omitempty"`                // blocks that a second worker also computed
 	RecordChain    string      `json:"record_chain"`
 }
 
@@ -201,7 +202,7 @@ func rowOf(r timedRow) rowJSON {
 		Chain: hex.EncodeToString(r.GetChain()), GradientDigest: hex.EncodeToString(r.GetGradientDigest()),
 		StateDigest: hex.EncodeToString(r.GetStateDigest()),
 		LossSum:     r.GetLossSum(), Correct: r.GetCorrect(), Top5: r.GetTop5(), Examples: r.GetExamples(),
-		Shares: []shareJSON{}, Time: text.Instant(r.GetUnixNanos()), Seconds: r.since, Took: r.took,
+		Time: text.Instant(r.GetUnixNanos()), Seconds: r.since, Took: r.took,
 		Audited: r.GetAudited(), RecordChain: hex.EncodeToString(r.GetRecordChain()),
 	}
 	if r.GetPublishedUs() > 0 {
@@ -218,12 +219,11 @@ func rowOf(r timedRow) rowJSON {
 }
 
 func ledgerJSON(w io.Writer, rows iter.Seq2[timedRow, error]) error {
-	e := json.NewEncoder(w)
 	for row, err := range rows {
 		if err != nil {
 			return err
 		}
-		if err := e.Encode(rowOf(row)); err != nil {
+		if err := jsonout.Line(w, rowOf(row)); err != nil {
 			return err
 		}
 	}
@@ -235,6 +235,7 @@ func ledgerJSON(w io.Writer, rows iter.Seq2[timedRow, error]) error {
 const ledgerBlock = 256
 
 func printLedger(w io.Writer, rows iter.Seq2[timedRow, error]) error {
+	t := layout.Table{Wrapped: []string{"WORKERS"}, Optional: []string{"STATE", "EXAMPLES", "SECONDS"}, Growing: true}
 	block := [][]string{{"STEP", "EPOCH", "LOSS", "EXAMPLES", "CHAIN", "STATE", "SECONDS", "TOOK", "WORKERS"}}
 	for row, err := range rows {
 		if err != nil {
@@ -242,13 +243,13 @@ func printLedger(w io.Writer, rows iter.Seq2[timedRow, error]) error {
 		}
 		block = append(block, ledgerCells(rowOf(row)))
 		if len(block) == ledgerBlock {
-			if err := table(w, block); err != nil {
+			if err := t.Print(w, block); err != nil {
 				return err
 			}
-			block = nil
+			block = block[:1]
 		}
 	}
-	return table(w, block)
+	return t.Print(w, block)
 }
 
 func ledgerCells(r rowJSON) []string {

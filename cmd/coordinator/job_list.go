@@ -14,6 +14,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/progress"
 	"convoy/internal/query"
 )
@@ -66,7 +67,7 @@ func (f listFlags) list(c *cobra.Command, r *remote, folders []string) error {
 	if err != nil {
 		return cli.Usage(err)
 	}
-	if f.output == textOutput && !c.Flags().Changed("limit") && progress.IsTerminal(w) {
+	if f.output != jsonOutput && !c.Flags().Changed("limit") && progress.IsTerminal(w) {
 		q.Limit = terminalJobs
 	}
 	newest := q.Limit > 0 && len(q.Sort) == 0
@@ -136,7 +137,7 @@ func writeStatuses(w io.Writer, jobs []*api.JobStatus) error {
 	if len(jobs) == 0 {
 		return writeJSON(w, []statusJSON{})
 	}
-	out, before := bufio.NewWriter(w), "["
+	out, before := bufio.NewWriter(layout.Raw(w)), "["
 	var one bytes.Buffer
 	for _, s := range jobs {
 		one.Reset()

@@ -9,11 +9,14 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cmd/internal/jsonout"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 )
 
 func jobLogsCommand(r *remote) *cobra.Command {
 	var following bool
+	var o output
 	c := &cobra.Command{
 		Use:   "logs JOB",
 		Short: "Print a job's events",
@@ -25,16 +28,27 @@ lines. If one is unreachable, a line says what is missing.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			return r.with(func(cl *client.Client) error {
 				return cl.Logs(c.Context(), args[0], following, func(l *api.LogLine) error {
-					return printLogLine(c.OutOrStdout(), l)
+					return printLogLine(c.OutOrStdout(), o, l)
 				})
 			})
 		},
 	}
 	c.Flags().BoolVarP(&following, "follow", "f", false, "print new lines until the job ends")
+	o.flag(c)
 	return c
 }
 
-func printLogLine(w io.Writer, l *api.LogLine) error {
-	_, err := fmt.Fprintf(w, "%s  %s  %s\n", text.Local(l.GetUnixNanos()), l.GetReplica(), strings.TrimRight(l.GetText(), "\n"))
+type logLineJSON struct {
+	Time    string `json:"time,omitempty"`
+	Replica string `json:"replica"`
+	Message string `json:"message"`
+}
+
+func printLogLine(w io.Writer, o output, l *api.LogLine) error {
+	message := strings.TrimRight(l.GetText(), "\n")
+	if o == jsonOutput {
+		return jsonout.Line(w, logLineJSON{text.Instant(l.GetUnixNanos()), l.GetReplica(), message})
+	}
+	_, err := fmt.Fprintf(layout.Messages(w), "%s  %s  %s\n", text.Local(l.GetUnixNanos()), l.GetReplica(), message)
 	return err
 }

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"convoy/client"
@@ -12,6 +10,7 @@ import (
 func jobModelCommand(r *remote) *cobra.Command {
 	var out string
 	var best bool
+	var o output
 	c := &cobra.Command{
 		Use:   "model JOB",
 		Short: "Download a job's newest or best checkpoint",
@@ -34,12 +33,20 @@ is the checkpoint of the best epoch so far.`,
 					return err
 				}
 				step, sum := s.Checkpoint(best)
-				_, err = fmt.Fprintf(c.OutOrStdout(), "%s: step %d of %d, SHA-256 %s\n", out, step, s.GetSteps(), sum)
-				return err
+				return o.print(c, downloadJSON{s.GetJob(), out, step, s.GetSteps(), sum}, "%s: step %d of %d, SHA-256 %s", out, step, s.GetSteps(), sum)
 			})
 		},
 	}
 	c.Flags().StringVar(&out, "out", "model.safetensors", "file to write")
 	c.Flags().BoolVar(&best, "best", false, "the best epoch's checkpoint, by default to "+rundir.Best)
+	o.flag(c)
 	return c
+}
+
+type downloadJSON struct {
+	Job    string `json:"job"`
+	File   string `json:"model_file"`
+	Step   uint64 `json:"checkpoint_step"`
+	Steps  uint64 `json:"steps"`
+	SHA256 string `json:"checkpoint_sha256"`
 }

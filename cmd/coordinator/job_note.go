@@ -37,7 +37,7 @@ func notesRows(notes string) (rows [][]string) {
 	heading := "notes"
 	for line := range strings.Lines(notes) {
 		rows = append(rows, []string{heading, cmp.Or(data.Printable(strings.TrimSuffix(line, "\n")), " ")})
-		heading = " " // an empty cell would become a dash
+		heading = ""
 	}
 	return rows
 }

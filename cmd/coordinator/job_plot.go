@@ -14,7 +14,7 @@ import (
 )
 
 func jobPlotCommand(r *remote) *cobra.Command {
-	var out string
+	var out destination
 	c := &cobra.Command{
 		Use:   "plot RUN|JOB...",
 		Short: "Draw the curves of one or more runs",
@@ -26,10 +26,10 @@ is the id of a cluster's job. The file name ends in .svg or .png.`,
   coordinator job plot lenet-relu-k3v9qa --addr 10.0.0.5:7070 -o job.png`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if out == "" {
+			if out.path == "" {
 				return cli.Usagef("name the file to draw into with -o")
 			}
-			format, err := pictureFormat(out, picture.Formats...)
+			format, err := pictureFormat(out.path, picture.Formats...)
 			if err != nil {
 				return err
 			}
@@ -45,13 +45,13 @@ is the id of a cluster's job. The file name ends in .svg or .png.`,
 			if err != nil {
 				return err
 			}
-			if err := writePicture(out, content); err != nil {
+			if err := writePicture(out.path, content); err != nil {
 				return err
 			}
 			return printCurves(c, out, runs)
 		},
 	}
-	c.Flags().StringVarP(&out, "out", "o", "", "file to draw into, SVG or PNG")
+	out.flag(c, "file to draw into, SVG or PNG")
 	return c
 }
 
@@ -73,7 +73,10 @@ func curvesOf(c *cobra.Command, r *remote, name string) (run picture.Run, err er
 }
 
 // printCurves prints what was drawn.
-func printCurves(c *cobra.Command, out string, runs []picture.Run) error {
+func printCurves(c *cobra.Command, out destination, runs []picture.Run) error {
+	if out.output == jsonOutput {
+		return writeJSON(c.OutOrStdout(), fileJSON{out.path})
+	}
 	rows := [][]string{{"RUN", "STEPS", "LOSS", "EPOCHS", "ACCURACY"}}
 	for _, r := range runs {
 		last, accuracy := r.Loss[len(r.Loss)-1], ""
@@ -85,6 +88,6 @@ func printCurves(c *cobra.Command, out string, runs []picture.Run) error {
 	if err := table(c.OutOrStdout(), rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(c.OutOrStdout(), "drawn into %s\n", out)
+	_, err := fmt.Fprintf(c.OutOrStdout(), "drawn into %s\n", out.path)
 	return err
 }

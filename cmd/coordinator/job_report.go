@@ -10,7 +10,7 @@ import (
 )
 
 func jobReportCommand(r *remote) *cobra.Command {
-	var out string
+	var out destination
 	c := &cobra.Command{
 		Use:     "report JOB|RUN",
 		Short:   "Write a job's page into one HTML file",
@@ -18,17 +18,20 @@ func jobReportCommand(r *remote) *cobra.Command {
 		Example: "  coordinator job report runs/lenet-relu-1 -o run.html",
 		Args:    one(aJob + ", or a run's folder"),
 		RunE: func(c *cobra.Command, args []string) error {
-			if _, err := pictureFormat(out, "html"); err != nil {
+			if _, err := pictureFormat(out.path, "html"); err != nil {
 				return cli.Usagef("name a file that ends in .html with -o")
 			}
 			content, err := reportPage(c, r, args[0])
 			if err != nil {
 				return err
 			}
-			return cli.Usage(writeFile(out, content))
+			if err := writeFile(out.path, content); err != nil || out.output != jsonOutput {
+				return cli.Usage(err)
+			}
+			return writeJSON(c.OutOrStdout(), fileJSON{out.path})
 		},
 	}
-	c.Flags().StringVarP(&out, "out", "o", "", "HTML file to write")
+	out.flag(c, "HTML file to write")
 	return c
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 	"convoy/data"
 )
@@ -74,7 +75,7 @@ func adviceFor(ctx context.Context, cl *client.Client, s *api.JobStatus) string 
 func printStatus(w io.Writer, s *api.JobStatus, about dataJSON) error {
 	phase := text.Phase(s.GetPhase())
 	if s.GetReason() != "" {
-		phase += ": " + s.GetReason()
+		phase += ": " + strings.TrimPrefix(s.GetReason(), phase+": ")
 	}
 	rows := [][]string{
 		{"job", s.GetJob()},
@@ -109,7 +110,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about dataJSON) error {
 			rows = append(rows, []string{row[0], data.Printable(row[1])})
 		}
 	}
-	return table(w, append(rows, notesRows(s.GetNotes())...))
+	return layout.Pairs(w, append(rows, notesRows(s.GetNotes())...))
 }
 
 // workers returns how many workers compute, or took part in a job that has ended, and what
@@ -132,8 +133,9 @@ func workers(s *api.JobStatus) string {
 // statusJSON is what -o json prints. Programs rely on its names and types. A value that does
 // not exist yet is null or left out, never 0.
 type statusJSON struct {
-	Job  string `json:"job"`
-	Name string `json:"name"`
+	Job   string `json:"job"`
+	Name  string `json:"name"`
+	Model string `json:"model,omitempty"`
 	dataJSON
 	Phase              string            `json:"phase"` // queued, running, pausing, paused, finished, failed, cancelled, suspect
 	Reason             string            `json:"reason,omitempty"`
@@ -153,7 +155,7 @@ type statusJSON struct {
 	ImagesPerSecond    float64           `json:"images_per_second"`
 	Digest             string            `json:"digest,omitempty"`
 	DigestStep         uint64            `json:"digest_step"`
-	Workers            uint32            `json:"workers"`
+	Workers            uint32            `json:"workers" common:"worker_count"`
 	WorkersUsed        map[string]uint64 `json:"workers_used"`      // accepted partials
 	Sums               string            `json:"sums,omitempty"`    // who adds the gradients
 	Scaling            string            `json:"scaling,omitempty"` // what more workers gain
@@ -180,8 +182,8 @@ type bestJSON struct {
 	Step         uint64  `json:"step"`
 	TestAccuracy float64 `json:"test_accuracy"` // 0 to 1
 	TestLoss     float64 `json:"test_loss"`
-	SHA256       string  `json:"sha256,omitempty"`
-	File         string  `json:"file,omitempty"` // in the folder of a run
+	SHA256       string  `json:"checkpoint_sha256,omitempty"`
+	File         string  `json:"model_file,omitempty"` // in the folder of a run
 }
 
 // bestOf returns nil for a job without a best checkpoint.
@@ -209,14 +211,15 @@ func statusOf(s *api.JobStatus) statusJSON {
 		Epoch: s.GetEpoch(), Epochs: s.GetEpochs(),
 		ImagesPerSecond: s.GetImagesPerSecond(),
 		Digest:          s.GetDigest(), DigestStep: s.GetDigestStep(),
-		Workers: s.GetWorkers(), WorkersUsed: used(s), Sums: s.GetSums(), Scaling: s.GetScaling(), Timing: timingOf(s.GetTiming()),
+		Workers: s.GetWorkers(), WorkersUsed: s.GetWorkersUsed(), Sums: s.GetSums(), Scaling: s.GetScaling(), Timing: timingOf(s.GetTiming()),
 		Submitted: text.Instant(s.GetSubmittedUnixNanos()), Started: text.Instant(s.GetStartedUnixNanos()), Ended: text.Instant(s.GetEndedUnixNanos()),
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
 		Best: bestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
-		Owner: s.GetOwner(), Priority: s.GetPriority(), Sweep: s.GetSweep(), Tags: append([]string{}, s.GetTags()...), Notes: s.GetNotes(),
+		Owner: s.GetOwner(), Priority: s.GetPriority(), Sweep: s.GetSweep(), Tags: s.GetTags(), Notes: s.GetNotes(),
 	}
-	if json.Valid([]byte(s.GetRecipe())) {
-		j.Recipe = json.RawMessage(s.GetRecipe())
+	var recipe struct{ Model string }
+	if json.Unmarshal([]byte(s.GetRecipe()), &recipe) == nil {
+		j.Model, j.Recipe = recipe.Model, json.RawMessage(s.GetRecipe())
 	}
 	if s.GetHasTrainLoss() {
 		j.TrainLoss = &s.TrainLoss
@@ -228,12 +231,4 @@ func statusOf(s *api.JobStatus) statusJSON {
 		j.TestTop5 = &s.TestTop5
 	}
 	return j
-}
-
-// used returns the accepted partials by worker; {} in JSON if there are none, not null.
-func used(s *api.JobStatus) map[string]uint64 {
-	if m := s.GetWorkersUsed(); m != nil {
-		return m
-	}
-	return map[string]uint64{}
 }

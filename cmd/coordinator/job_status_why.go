@@ -25,7 +25,7 @@ func printWhy(w io.Writer, s *api.JobStatus) error {
 	for _, k := range t.Workers {
 		rows = append(rows, []string{k.Worker, fmt.Sprint(k.MicroBatches), ms(k.ComputeSeconds), ms(k.SendSeconds), ms(k.WaitSeconds), k.WaitsFor})
 	}
-	if err := table(w, rows); err != nil {
+	if err := table(w, rows, "FOR"); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", t.Why)
@@ -34,7 +34,7 @@ func printWhy(w io.Writer, s *api.JobStatus) error {
 
 // timingJSON has the means of a job's last training steps.
 type timingJSON struct {
-	Steps       uint32             `json:"steps"`
+	Steps       uint32             `json:"measured_steps"`
 	StepSeconds float64            `json:"step_seconds"`
 	HoldSeconds float64            `json:"hold_seconds"` // waiting for coordinators
 	Workers     []workerTimingJSON `json:"workers"`

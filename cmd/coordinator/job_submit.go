@@ -11,6 +11,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cmd/internal/layout"
 	"convoy/job"
 )
 
@@ -118,6 +119,6 @@ func printDryRun(w io.Writer, o output, job resolved) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(w, "%s\n# data %s\n# recipe %s\n# %s\n", job.file.YAML(), aboutSet(job.set), job.recipe.Hash(), pretty)
+	_, err = fmt.Fprintf(layout.Raw(w), "%s\n# data %s\n# recipe %s\n# %s\n", job.file.YAML(), aboutSet(job.set), job.recipe.Hash(), pretty)
 	return err
 }

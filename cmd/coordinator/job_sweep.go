@@ -95,27 +95,38 @@ func watchSweep(c *cobra.Command, cl *client.Client, s *api.SweepRecord, o outpu
 	return errors.Join(printSweep(c.OutOrStdout(), o, s), sweepEnding(s))
 }
 
+// plannedSweepJSON is what `job sweep --dry-run -o json` prints.
+type plannedSweepJSON struct {
+	Name   string             `json:"name"`
+	Metric string             `json:"metric"`
+	Keys   []string           `json:"keys"`
+	Rungs  []*api.Rung        `json:"rungs"`
+	Trials []plannedTrialJSON `json:"trials"`
+}
+
+type plannedTrialJSON struct {
+	Trial    int            `json:"trial"`
+	Settings map[string]any `json:"settings"`
+	dryRunJSON
+}
+
 // printTrials prints what would be submitted.
 func printTrials(w io.Writer, o output, s resolvedSweep) error {
-	type trial struct {
-		Trial    int            `json:"trial"`
-		Settings map[string]any `json:"settings"`
-		dryRunJSON
-	}
-	var trials []trial
+	var trials []plannedTrialJSON
 	plan, rows := client.PlanOf(s.Sweep), newTrialTable(s.Keys, "RECIPE")
 	for i, j := range s.jobs {
 		values, hash := s.Trials[i].Values, j.recipe.Hash().String()
-		trials = append(trials, trial{i + 1, settingsJSON(s.Keys, values), dryRunJSON{string(j.file.YAML()), j.recipe.Canonical(), hash, aboutSet(j.set)}})
+		trials = append(trials, plannedTrialJSON{i + 1, settingsJSON(s.Keys, values), dryRunJSON{string(j.file.YAML()), j.recipe.Canonical(), hash, aboutSet(j.set)}})
 		rows.add(i+1, values, text.Short(hash))
 	}
 	if o == jsonOutput {
-		return writeJSON(w, struct {
-			*api.SweepPlan
-			Trials []trial `json:"trials"`
-		}{plan, trials})
+		return writeJSON(w, plannedSweepJSON{plan.Name, plan.Metric, plan.Keys, plan.Rungs, trials})
 	}
-	return rows.print(w, []string{planText(plan, len(trials))})
+	if err := rows.print(w); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(w, planText(plan, len(trials)))
+	return err
 }
 
 // sweepCommands returns the commands about one sweep.

@@ -9,6 +9,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 	"convoy/data"
 )
@@ -51,8 +52,8 @@ func jobSweepListCommand(r *remote) *cobra.Command {
 type sweepSummaryJSON struct {
 	sweepJSON
 	Owner       string `json:"owner"`
-	TrialsTotal uint32 `json:"trials_total"`
-	TrialsEnded uint32 `json:"trials_ended"`
+	TrialsTotal uint32 `json:"trial_count"`
+	TrialsEnded uint32 `json:"ended_trial_count"`
 	Submitted   string `json:"submitted"`
 }
 
@@ -80,8 +81,8 @@ func printSweeps(w io.Writer, sweeps []*api.SweepSummary) error {
 		accuracy, loss := trialFigures(s.GetWinner())
 		rows = append(rows, []string{
 			r.GetSweep(), data.Printable(r.GetOwner()), sweepPhase(r), text.Of(s.GetEndedTrials(), s.GetTrials()),
-			s.GetWinner().GetJob(), accuracy, loss, text.Local(r.GetSubmittedUnixNanos()),
+			s.GetWinner().GetJob(), accuracy, loss, timeCell(w, r.GetSubmittedUnixNanos()),
 		})
 	}
-	return table(w, rows)
+	return (&layout.Table{Optional: []string{"SUBMITTED", "LOSS", "OWNER"}}).Print(w, rows)
 }

@@ -10,6 +10,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
 	"convoy/data"
 	"convoy/job"
 )
@@ -40,15 +41,17 @@ tags and notes. ` + "`coordinator job list --tag TAG`" + ` finds it again.`,
 	return c
 }
 
+type labelledJSON struct {
+	Job string `json:"job"`
+	job.Labels
+}
+
 // changeLabels changes the tags and notes of a run or a cluster's job, and prints them.
 func changeLabels(c *cobra.Command, r *remote, o output, change *api.JobLabel) (err error) {
 	if err := cmp.Or(job.Labels{Tags: change.Add, Notes: change.GetNotes()}.Check(), job.Labels{Tags: change.Remove}.Check()); err != nil {
 		return cli.Usage(err)
 	}
-	var now struct {
-		Job string `json:"job"`
-		job.Labels
-	}
+	var now labelledJSON
 	if now.Job = change.Job; onDisk(change.Job) {
 		now.Labels, err = labelRun(c.Context(), change)
 	} else {
@@ -62,9 +65,8 @@ func changeLabels(c *cobra.Command, r *remote, o output, change *api.JobLabel) (
 		return fmt.Errorf("tags and notes of %s: %w", cli.Quote(change.Job), err)
 	}
 	if o == jsonOutput {
-		now.Tags = append([]string{}, now.Tags...) // not null
 		return writeJSON(c.OutOrStdout(), now)
 	}
 	rows := [][]string{{"job", data.Printable(now.Job)}, {"tags", data.Printable(strings.Join(now.Tags, ","))}}
-	return table(c.OutOrStdout(), append(rows, notesRows(now.Notes)...))
+	return layout.Pairs(c.OutOrStdout(), append(rows, notesRows(now.Notes)...))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
-	"convoy/data"
+	"convoy/cmd/internal/layout"
 	"convoy/keys"
 )
 
@@ -35,9 +35,9 @@ func keysAddCommand() *cobra.Command {
 			}
 			var rows [][]string
 			for _, k := range made {
-				rows = append(rows, []string{string(k.Role), k.Name, data.Printable(k.Folder)})
+				rows = append(rows, []string{string(k.Role) + "  " + k.Name, pathCell(k.Folder)})
 			}
-			return errors.Join(err, table(c.OutOrStdout(), rows))
+			return errors.Join(err, layout.Pairs(c.OutOrStdout(), rows))
 		},
 	}
 	c.Flags().Var(ageFlag(&seconds), "valid", "how long a key lasts after its last renewal")

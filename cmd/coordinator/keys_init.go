@@ -34,16 +34,16 @@ last as long as the authority.`,
 			if err := initKeys(args[0], wanted); err != nil {
 				return cli.Usage(err)
 			}
-			if o == jsonOutput {
-				return writeJSON(c.OutOrStdout(), map[string]string{"folder": args[0]})
-			}
-			_, err := fmt.Fprintf(c.OutOrStdout(), "the authority is in %s: add keys with `%s ROLE NAME`\n", data.Printable(args[0]), commandLine("keys", "add", args[0]))
-			return err
+			return o.print(c, authorityJSON{args[0]}, "the authority is in %s: add keys with `%s ROLE NAME`", data.Printable(args[0]), commandLine("keys", "add", args[0]))
 		},
 	}
 	c.Flags().StringArrayVar(&wanted, "key", nil, "also make the key `ROLE:NAME[=FOLDER]`, and copy it to the folder; can be repeated")
 	o.flag(c)
 	return c
+}
+
+type authorityJSON struct {
+	Folder string `json:"folder"`
 }
 
 // wantedKey is a value of --key.

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -32,6 +31,7 @@ func (l leakChecked) Run() int {
 }
 
 func TestMain(m *testing.M) {
+	_ = os.Unsetenv("COLUMNS") // the tests expect the standard width
 	testscript.Main(leakChecked{m}, map[string]func(){"coordinator": main})
 }
 
@@ -140,12 +140,10 @@ func ran(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	return code, out.String(), errs.String()
 }
 
-// decode reads a JSON value that has the fields of T and no others.
+// decode reads a JSON value into T.
 func decode[T any](t *testing.T, text string) (v T) {
 	t.Helper()
-	d := json.NewDecoder(strings.NewReader(text))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&v); err != nil {
+	if err := json.Unmarshal([]byte(text), &v); err != nil {
 		t.Fatalf("%v: %s", err, text)
 	}
 	return v

@@ -6,12 +6,11 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 	"convoy/data"
 	"convoy/internal/inspect"
@@ -108,21 +107,27 @@ type evaluated struct {
 
 // evaluationJSON is what `model eval -o json` prints.
 type evaluationJSON struct {
-	Model      string      `json:"model"`
-	Checkpoint string      `json:"checkpoint"`
-	Step       int         `json:"step"`
-	Digest     string      `json:"digest"` // of the state
-	Data       string      `json:"data"`
-	Manifest   string      `json:"manifest"`
-	Split      string      `json:"split"`
-	Examples   int         `json:"examples"`
-	Loss       float64     `json:"loss"` // mean of the examples
-	LossSum    float64     `json:"loss_sum"`
-	Correct    int         `json:"correct"`
-	Accuracy   float64     `json:"accuracy"` // 0 to 1
-	Top5       float64     `json:"top5_accuracy"`
-	Classes    []scoreJSON `json:"classes"`
-	Confusion  [][]int     `json:"confusion"` // [class][class predicted]
+	Model         string      `json:"model"`
+	Checkpoint    string      `json:"checkpoint" common:"model_file"`
+	Step          int         `json:"step"`
+	Digest        string      `json:"digest"` // of the state
+	Data          string      `json:"data"`
+	Manifest      string      `json:"manifest"`
+	Split         string      `json:"split"`
+	Examples      int         `json:"examples"`
+	Loss          float64     `json:"loss" deprecated:"test_loss or train_loss"` // mean of the examples
+	LossSum       float64     `json:"loss_sum"`
+	Correct       int         `json:"correct"`
+	Accuracy      float64     `json:"accuracy" deprecated:"test_accuracy or train_accuracy"` // 0 to 1
+	Top5          float64     `json:"top5_accuracy" deprecated:"test_top5 or train_top5"`
+	TestLoss      *float64    `json:"test_loss,omitempty"`
+	TestAccuracy  *float64    `json:"test_accuracy,omitempty"`
+	TestTop5      *float64    `json:"test_top5,omitempty"`
+	TrainLoss     *float64    `json:"train_loss,omitempty"`
+	TrainAccuracy *float64    `json:"train_accuracy,omitempty"`
+	TrainTop5     *float64    `json:"train_top5,omitempty"`
+	Classes       []scoreJSON `json:"classes" common:"class_scores"`
+	Confusion     [][]int     `json:"confusion"` // [class][class predicted]
 }
 
 type scoreJSON struct {
@@ -144,6 +149,15 @@ func (r evaluated) json() evaluationJSON {
 		Data: r.data.Name, Manifest: r.data.Digest().String(), Split: r.split,
 		Examples: r.Examples, Loss: r.Loss(), LossSum: r.LossSum, Correct: r.Correct,
 		Accuracy: r.accuracy(), Top5: r.top5(), Confusion: r.Confusion,
+	}
+	var top5 *float64
+	if len(r.names) > predicted {
+		top5 = &j.Top5
+	}
+	if r.split == data.Test {
+		j.TestLoss, j.TestAccuracy, j.TestTop5 = &j.Loss, &j.Accuracy, top5
+	} else {
+		j.TrainLoss, j.TrainAccuracy, j.TrainTop5 = &j.Loss, &j.Accuracy, top5
 	}
 	for i, s := range r.Scores() {
 		c := scoreJSON{Class: i, Name: r.names[i], Examples: s.Examples, Predicted: s.Predicted, Correct: s.Correct}
@@ -178,6 +192,7 @@ const (
 )
 
 func (r evaluated) print(w io.Writer) error {
+	r.names = text.Abridged(r.names, cellRoom(w))
 	rows := [][]string{
 		{"model", fmt.Sprintf("%s, state %d of %s", r.t.Recipe.Model, r.t.Step, r.t.File)},
 		{"data", fmt.Sprintf("%s, %d %s examples", r.data.Name, r.Examples, r.split)},
@@ -187,7 +202,7 @@ func (r evaluated) print(w io.Writer) error {
 	if len(r.names) > predicted {
 		rows = append(rows, []string{"top-5", text.Percent(r.top5())})
 	}
-	if err := table(w, rows); err != nil {
+	if err := layout.Pairs(w, rows); err != nil {
 		return err
 	}
 	if _, err := fmt.Fprintln(w); err != nil {
@@ -240,31 +255,23 @@ func percentOf(part float64, ok bool) string {
 
 // printMatrix prints the confusion matrix.
 func (r evaluated) printMatrix(w io.Writer) error {
-	wide, name := 1, 0
-	for i, row := range r.Confusion {
-		name = max(name, utf8.RuneCountInString(r.label(i)))
-		for _, n := range row {
-			wide = max(wide, len(strconv.Itoa(n)))
-		}
-	}
-	var b strings.Builder
-	b.WriteString("\nrows are the classes, columns the predictions\n")
-	fmt.Fprintf(&b, "%*s", name, "")
-	for j := range r.Confusion {
-		fmt.Fprintf(&b, "  %*d", max(wide, 2), j)
-	}
-	for i, row := range r.Confusion {
-		fmt.Fprintf(&b, "\n%-*s", name, r.label(i))
-		for _, n := range row {
+	rows := [][]string{{""}}
+	for i, counts := range r.Confusion {
+		rows[0] = append(rows[0], fmt.Sprintf("%2d", i))
+		row := []string{r.label(i)}
+		for _, n := range counts {
 			cell := strconv.Itoa(n)
 			if n == 0 {
 				cell = "·"
 			}
-			fmt.Fprintf(&b, "  %*s", max(wide, 2), cell)
+			row = append(row, cell)
 		}
+		rows = append(rows, row)
 	}
-	_, err := fmt.Fprintln(w, b.String())
-	return err
+	if _, err := fmt.Fprintln(w, "\nrows are the classes, columns the predictions"); err != nil {
+		return err
+	}
+	return (&layout.Table{Right: true}).Print(w, rows)
 }
 
 // label returns a class's number, and its name if it has one.

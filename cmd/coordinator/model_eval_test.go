@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
 	"image"
 	"os"
 	"path/filepath"
@@ -80,15 +79,10 @@ func testEvalIsTheRunsOwn(t *testing.T, flags []string) {
 }
 
 // evaluation runs `model eval -o json`.
-func evaluation(t *testing.T, run string, flags ...string) (e evaluationJSON) {
+func evaluation(t *testing.T, run string, flags ...string) evaluationJSON {
 	t.Helper()
 	out := command(t, append([]string{"model", "eval", run, "-o", "json"}, flags...)...)
-	d := json.NewDecoder(strings.NewReader(out))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&e); err != nil {
-		t.Fatal(err)
-	}
-	return e
+	return decode[evaluationJSON](t, out)
 }
 
 // TestPrintedEvaluation pins the tables of few and of many classes.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,9 +18,10 @@ import (
 
 // exportFlags are the flags of `model export`.
 type exportFlags struct {
-	format, out string
-	data        dataChoice
-	cluster     remote
+	format  string
+	out     destination
+	data    dataChoice
+	cluster remote
 }
 
 func modelExportCommand() *cobra.Command {
@@ -40,7 +40,7 @@ only once it is complete.`,
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
 	}
 	c.Flags().StringVar(&f.format, "format", "", "onnx or safetensors (default: by the ending of --out)")
-	c.Flags().StringVarP(&f.out, "out", "o", "", "file to write")
+	f.out.flag(c, "file to write")
 	f.data.flags(c, "the run's own")
 	f.cluster.flags(c, client.DefaultTimeout)
 	return c
@@ -65,21 +65,21 @@ func (f *exportFlags) run(c *cobra.Command, name string) error {
 // check checks the flags and settles the format.
 func (f *exportFlags) check() error {
 	formats := []string{weights.ONNX, weights.Safetensors}
-	ending := strings.ToLower(strings.TrimPrefix(filepath.Ext(f.out), "."))
+	ending := strings.ToLower(strings.TrimPrefix(filepath.Ext(f.out.path), "."))
 	f.format = cmp.Or(strings.ToLower(f.format), ending)
 	switch {
-	case f.out == "":
+	case f.out.path == "":
 		return cli.Usagef("no file to write: name it with -o, such as -o network.%s", cmp.Or(f.format, weights.ONNX))
 	case !slices.Contains(formats, f.format):
 		return cli.Usagef("format %q: give --format onnx or safetensors, or a file with that ending", f.format)
 	case slices.Contains(formats, ending) && ending != f.format:
-		return cli.Usagef("--format %s contradicts the ending of %s: change one of them", f.format, cli.Quote(f.out))
+		return cli.Usagef("--format %s contradicts the ending of %s: change one of them", f.format, cli.Quote(f.out.path))
 	}
-	if info, err := os.Stat(f.out); err == nil && !info.Mode().IsRegular() {
-		return cli.Usagef("%s is a folder or a device: name a file", cli.Quote(f.out))
+	if info, err := os.Stat(f.out.path); err == nil && !info.Mode().IsRegular() {
+		return cli.Usagef("%s is a folder or a device: name a file", cli.Quote(f.out.path))
 	}
-	if _, err := checkpoint.Recipe(f.out); err == nil {
-		return cli.Usagef("%s is a checkpoint, and no run can continue from an exported file: name another file", cli.Quote(f.out))
+	if _, err := checkpoint.Recipe(f.out.path); err == nil {
+		return cli.Usagef("%s is a checkpoint, and no run can continue from an exported file: name another file", cli.Quote(f.out.path))
 	}
 	return nil
 }
@@ -89,12 +89,17 @@ func (f *exportFlags) write(c *cobra.Command, path string, m *data.Manifest) err
 	if err != nil {
 		return cli.Usage(err)
 	}
-	if err := writeFile(f.out, file); err != nil {
-		return cli.Usagef("write %s: %w: name a file in a folder that can be written and has room", cli.Quote(f.out), err)
+	if err := writeFile(f.out.path, file); err != nil {
+		return cli.Usagef("write %s: %w: name a file in a folder that can be written and has room", cli.Quote(f.out.path), err)
 	}
 	if err := printNotes(c.ErrOrStderr(), notes); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s, %.1f MB\n", data.Printable(f.out), f.format, float64(len(file))/1e6)
-	return err
+	return f.out.print(c, exportJSON{f.out.path, f.format, len(file)}, "%s: %s, %.1f MB", data.Printable(f.out.path), f.format, float64(len(file))/1e6)
+}
+
+type exportJSON struct {
+	File   string `json:"file"`
+	Format string `json:"file_format"`
+	Bytes  int    `json:"bytes"`
 }

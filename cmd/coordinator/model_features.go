@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
@@ -14,10 +12,11 @@ import (
 
 // featureFlags are the flags of `model features`.
 type featureFlags struct {
-	layer, out string
-	filters    bool
-	picture    pictureFlags
-	data       dataChoice
+	layer   string
+	out     destination
+	filters bool
+	picture pictureFlags
+	data    dataChoice
 }
 
 func modelFeaturesCommand() *cobra.Command {
@@ -50,25 +49,24 @@ a checkpoint's .safetensors file.`,
 			if err != nil {
 				return cli.Usage(err)
 			}
-			if err := writePNG(f.out, img); err != nil {
+			if err := writePNG(f.out.path, img); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s; %s\n", data.Printable(f.out), g.Title, data.Printable(g.Lines[0]))
-			return err
+			return f.out.print(c, fileJSON{f.out.path}, "%s: %s; %s", data.Printable(f.out.path), g.Title, data.Printable(g.Lines[0]))
 		},
 	}
 	c.Flags().StringVar(&f.layer, "layer", "", "layer to draw")
 	c.Flags().BoolVar(&f.filters, "filters", false, "draw the kernels of the first convolution")
 	f.picture.flags(c)
 	f.data.flags(c, "the run's own")
-	c.Flags().StringVarP(&f.out, "out", "o", "", "file to draw into, PNG")
+	f.out.flag(c, "file to draw into, PNG")
 	return c
 }
 
 // check rejects flags that contradict each other.
 func (f featureFlags) check(args []string) error {
 	switch {
-	case f.out == "":
+	case f.out.path == "":
 		return cli.Usagef("name the file to draw into with -o")
 	case f.filters && (f.layer != "" || len(args) > 1):
 		return cli.Usagef("--filters draws the first convolution's kernels: leave out --layer and the picture")
@@ -77,7 +75,7 @@ func (f featureFlags) check(args []string) error {
 	case !f.filters && f.layer == "":
 		return cli.Usagef("name the layer to draw with --layer (see `coordinator model summary`)")
 	}
-	_, err := pictureFormat(f.out, "png")
+	_, err := pictureFormat(f.out.path, "png")
 	return err
 }
 

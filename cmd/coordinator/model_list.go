@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 	"convoy/models"
 )
@@ -33,7 +34,7 @@ ten classes, and the default learning rate.`,
 			if o == jsonOutput {
 				return writeJSON(c.OutOrStdout(), list)
 			}
-			return table(c.OutOrStdout(), rows)
+			return (&layout.Table{Wrapped: []string{"ABOUT"}, Second: "ABOUT"}).Print(c.OutOrStdout(), rows)
 		},
 	}
 	o.flag(c)

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 	"convoy/internal/resolve"
 	"convoy/job"
@@ -202,25 +203,25 @@ func (d defaults) String() string {
 type layerSummary struct {
 	Name           string `json:"name"`
 	Type           string `json:"type"`
-	Layer          string `json:"layer"`  // with its settings
-	Output         [3]int `json:"output"` // channels, height, width
+	Layer          string `json:"layer" common:"description"` // with its settings
+	Output         [3]int `json:"output"`                     // channels, height, width
 	Params         int    `json:"params"`
 	FixedParams    int    `json:"fixed_params"`
 	MACs           int    `json:"macs"`
 	ReceptiveField int    `json:"receptive_field"`
 	Stride         int    `json:"stride"`
-	Algorithm      string `json:"algorithm"`   // "" if there is no choice
-	Activations    int    `json:"activations"` // bytes of the output for one example; 0 if it is not stored
+	Algorithm      string `json:"algorithm"`                             // "" if there is no choice
+	Activations    int    `json:"activations" common:"activation_bytes"` // bytes of the output for one example; 0 if it is not stored
 }
 
 // memorySummary is in bytes.
 type memorySummary struct {
-	Parameters          int `json:"parameters"`
-	Gradient            int `json:"gradient"`
-	Packed              int `json:"packed"`
-	Activations         int `json:"activations"`
-	ActivationGradients int `json:"activation_gradients"`
-	Total               int `json:"total"`
+	Parameters          int `json:"parameters" common:"parameter_bytes"`
+	Gradient            int `json:"gradient" common:"gradient_bytes"`
+	Packed              int `json:"packed" common:"packed_bytes"`
+	Activations         int `json:"activations" common:"activation_bytes"`
+	ActivationGradients int `json:"activation_gradients" common:"activation_gradient_bytes"`
+	Total               int `json:"total" common:"total_bytes"`
 }
 
 // bytesPerValue is the size of a float32.
@@ -276,7 +277,7 @@ func printSummary(w io.Writer, s summary) error {
 		})
 	}
 	rows = append(rows, []string{"total", "", "", parameters(s.Params, s.FixedParams), text.Grouped(s.MACs), "", "", "", bytesOf(examples * total)})
-	if err := table(w, rows); err != nil {
+	if err := (&layout.Table{Wrapped: []string{"TYPE"}, Second: "FIELD"}).Print(w, rows); err != nil {
 		return err
 	}
 	if s.Defaults != nil {
@@ -291,7 +292,7 @@ func printSummary(w io.Writer, s summary) error {
 		return err
 	}
 	m := s.Memory
-	return table(w, [][]string{
+	return layout.Pairs(w, [][]string{
 		{"parameters", text.Mebibytes(m.Parameters)},
 		{"gradient", text.Mebibytes(m.Gradient)},
 		{"packed weights and scratch", text.Mebibytes(m.Packed)},

@@ -33,7 +33,7 @@ func TestOperations(t *testing.T) {
 		{2, "--role", []string{"doctor", "--role", "cook"}},
 		{0, "the job needs about", []string{"doctor", "--addr", addr, "--job", "../../examples/lenet.yaml"}},
 		{0, "Raft of r2", append(own, "r1")},
-		{1, `"problems": 1`, append(own, "other", "-o", "json")},
+		{1, `"problem_count": 1`, append(own, "other", "-o", "json")},
 	} {
 		if code, stdout, stderr := ran(t, test.args...); code != test.code || !strings.Contains(stdout+stderr, test.want) {
 			t.Errorf("%s: exit code %d, want %d and %q\n%s%s", test.args, code, test.code, test.want, stdout, stderr)

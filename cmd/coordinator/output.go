@@ -1,63 +1,90 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"strings"
-	"text/tabwriter"
+	"slices"
 
 	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/jsonout"
+	"convoy/cmd/internal/layout"
+	"convoy/cmd/internal/text"
+	"convoy/data"
 )
 
 // output is the -o flag of commands whose output programs can read.
 type output string
 
-func (o *output) flag(c *cobra.Command) {
-	*o = textOutput
-	c.Flags().VarP(o, "output", "o", "text, or json for one JSON value on stdout")
+func (o *output) flag(c *cobra.Command) { cli.FormatFlag(c, (*string)(o)) }
+
+const jsonOutput output = cli.JSON
+
+// print prints a result as JSON, or else a line of text about it.
+func (o output) print(c *cobra.Command, result any, format string, args ...any) error {
+	if o == jsonOutput {
+		return writeJSON(c.OutOrStdout(), result)
+	}
+	_, err := fmt.Fprintf(c.OutOrStdout(), format+"\n", args...)
+	return err
 }
 
-func (o *output) String() string { return string(*o) }
-func (o *output) Type() string   { return "format" }
-func (o *output) Set(s string) error {
-	if s != string(textOutput) && s != string(jsonOutput) {
-		return errors.New("want text or json")
+// destination is the -o flag of commands that write a file or a folder. It takes a path, a
+// format, or both if it is given twice.
+type destination struct {
+	output
+	path string
+}
+
+func (d *destination) flag(c *cobra.Command, what string) {
+	c.Flags().VarP(d, "out", "o", what+"; also takes a format, as in -o PATH -o json")
+	d.output.flag(c)
+}
+
+func (d *destination) String() string { return d.path }
+func (d *destination) Type() string   { return "path" }
+
+func (d *destination) Set(s string) error {
+	switch {
+	case s == "":
+		return errors.New("want a path, or json")
+	case slices.Contains(cli.Formats(), s):
+		d.output = output(s)
+	default:
+		d.path = s
 	}
-	*o = output(s)
 	return nil
 }
 
-const (
-	textOutput output = "text"
-	jsonOutput output = "json"
-)
+// fileJSON names the file that a command has written.
+type fileJSON struct {
+	File string `json:"file"`
+}
 
 // writeJSON prints a value as indented JSON.
-func writeJSON(w io.Writer, v any) error {
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	e.SetEscapeHTML(false)
-	return e.Encode(v)
+func writeJSON(w io.Writer, v any) error { return jsonout.Write(w, v) }
+
+// table prints rows below the first one, which has the headings. The named columns may wrap.
+func table(w io.Writer, rows [][]string, wrapped ...string) error {
+	return (&layout.Table{Wrapped: wrapped}).Print(w, rows)
 }
 
-// table prints rows in columns. An empty cell becomes a dash, so that scripts can count
-// columns.
-func table(w io.Writer, rows [][]string) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	for _, row := range rows {
-		for i, cell := range row {
-			if cell == "" {
-				row[i] = "-"
-			}
-		}
-		if _, err := fmt.Fprintln(t, strings.Join(row, "\t")); err != nil {
-			return err
-		}
+// pathCell returns a path as a value for layout.Pairs.
+func pathCell(path string) string { return layout.Whole(data.Printable(path)) }
+
+// timeCell returns a time for a table. It has seconds only with -o wide.
+func timeCell(w io.Writer, unixNanos int64) string {
+	cell := text.Local(unixNanos)
+	if cell == "" || layout.Room(w) == layout.Unlimited {
+		return cell
 	}
-	return t.Flush()
+	return cell[:len(cell)-len(":05")]
 }
+
+// cellRoom returns the width to which long names and settings are shortened.
+func cellRoom(w io.Writer) int { return layout.Room(w) / 5 * 2 }
 
 // note prints a note on stderr and ignores errors: a note is never worth a failure.
 func note(c *cobra.Command, text string) { _, _ = fmt.Fprintln(c.ErrOrStderr(), "note:", text) }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/cmd/internal/layout"
 )
 
 func TestStatusJSON(t *testing.T) {
@@ -50,7 +51,7 @@ func TestTables(t *testing.T) {
 		Workers: []string{"w1", "w2"}, Shares: []*api.Share{{Worker: 0, Low: 0, High: 4}, {Worker: 1, Low: 4, High: 8}, {Worker: 2, Low: 0, High: 1}}, Audited: 1,
 	}
 	rows := func(yield func(*api.LedgerRow, error) bool) { yield(row, nil) }
-	if err := printLedger(&out, timed(rows, 0, steps{0, -1})); err != nil {
+	if err := printLedger(layout.Screen{Stream: &out, Width: layout.Unlimited}, timed(rows, 0, steps{0, -1})); err != nil {
 		t.Fatal(err)
 	}
 	want := "STEP     EPOCH  LOSS    EXAMPLES  CHAIN         STATE  SECONDS  TOOK  WORKERS\n" +

@@ -87,19 +87,19 @@ func printUsage(w io.Writer, request *api.UsageRequest, u *api.UsageResponse) er
 		}
 		rows = append(rows, row)
 	}
-	return table(w, rows)
+	return table(w, rows, "PROBLEM")
 }
 
 // printStored prints a table for each list that is not empty.
 func printStored(w io.Writer, jobs []*api.JobUsage, sets []*api.SetUsage) error {
 	jobRows := [][]string{{"JOB", "SIZE", "PHASE", "OWNER", "ENDED"}}
 	for _, j := range jobs {
-		jobRows = append(jobRows, []string{j.Job, host.Bytes(j.Bytes), text.Phase(j.Phase), data.Printable(j.Owner), text.Local(j.EndedUnixNanos)})
+		jobRows = append(jobRows, []string{j.Job, host.Bytes(j.Bytes), text.Phase(j.Phase), data.Printable(j.Owner), timeCell(w, j.EndedUnixNanos)})
 	}
 	setRows := [][]string{{"DATA", "MANIFEST", "SIZE", "OWN", "JOBS", "USED", "NEEDED BY"}}
 	for _, s := range sets {
 		setRows = append(setRows, []string{
-			s.Name, fmt.Sprintf("%.12s", s.Manifest), host.Bytes(s.Bytes), host.Bytes(s.OwnBytes), fmt.Sprint(s.Jobs), text.Local(s.UsedUnixNanos), s.NeededBy,
+			s.Name, fmt.Sprintf("%.12s", s.Manifest), host.Bytes(s.Bytes), host.Bytes(s.OwnBytes), fmt.Sprint(s.Jobs), timeCell(w, s.UsedUnixNanos), s.NeededBy,
 		})
 	}
 	for _, rows := range [][][]string{jobRows, setRows} {
@@ -127,11 +127,11 @@ type jobUsageJSON struct {
 }
 
 type setUsageJSON struct {
-	Name     string `json:"name"`
+	Name     string `json:"data"`
 	Manifest string `json:"manifest"`
 	Bytes    int64  `json:"bytes"`
 	OwnBytes int64  `json:"own_bytes"`
-	Jobs     uint32 `json:"jobs"`
+	Jobs     uint32 `json:"job_count"`
 	Used     string `json:"used,omitempty"`
 	NeededBy string `json:"needed_by,omitempty"`
 }
@@ -149,12 +149,12 @@ func storedOf(jobs []*api.JobUsage, sets []*api.SetUsage, bytes int64) storedJSO
 
 type usageJSON struct {
 	storedJSON
-	Count uint32     `json:"count"`
+	Count uint32     `json:"total_count"`
 	Disks []diskJSON `json:"disks"`
 }
 
 type diskJSON struct {
-	Coordinator string `json:"coordinator"`
+	Coordinator string `json:"replica"`
 	Free        int64  `json:"free_bytes"`
 	Total       int64  `json:"total_bytes"`
 	MinFree     int64  `json:"min_free_bytes"`

@@ -13,6 +13,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 	"convoy/data"
 )
@@ -45,7 +46,7 @@ func sweepOf(r *api.SweepRecord) sweepJSON {
 	plan := r.GetPlan()
 	s := sweepJSON{
 		Sweep: r.GetSweep(), Name: plan.GetName(), Phase: sweepPhase(r),
-		Metric: plan.GetMetric(), Keys: plan.GetKeys(), Rungs: append([]*api.Rung{}, plan.GetRungs()...),
+		Metric: plan.GetMetric(), Keys: plan.GetKeys(), Rungs: plan.GetRungs(),
 	}
 	for i, t := range r.GetTrials() {
 		trial := trialOf(i+1, s.Keys, t)
@@ -67,15 +68,23 @@ func trialOf(number int, keys []string, t *api.Trial) trialJSON {
 	return j
 }
 
-// settingsJSON keeps values that are JSON too, such as numbers. The others become strings.
 func settingsJSON(keys, values []string) map[string]any {
 	all := map[string]any{}
 	for i, v := range values {
-		if all[keys[i]] = v; json.Valid([]byte(v)) {
-			all[keys[i]] = json.RawMessage(v)
-		}
+		all[keys[i]] = settingJSON(v)
 	}
 	return all
+}
+
+// settingJSON keeps a value that is JSON too, such as a number. Others become strings.
+func settingJSON(value string) any {
+	switch {
+	case value == "":
+		return nil
+	case json.Valid([]byte(value)):
+		return json.RawMessage(value)
+	}
+	return value
 }
 
 func outcomeText(t *api.Trial) string {
@@ -142,11 +151,17 @@ func (t *trialTable) add(trial any, values []string, cells ...string) {
 
 // print prints the table, and below it pairs of a label and a text.
 func (t *trialTable) print(w io.Writer, below ...[]string) error {
-	rows := [][]string{nil} // an empty line ends the columns
+	if err := (&layout.Table{Optional: []string{"DIGEST"}}).Print(w, t.rows); err != nil {
+		return err
+	}
+	if _, err := fmt.Fprintln(w); err != nil {
+		return err
+	}
+	var rows [][]string
 	for i, v := range t.long {
 		rows = append(rows, []string{fmt.Sprintf("(%d)", i+1), v})
 	}
-	return table(w, slices.Concat(t.rows, rows, below))
+	return layout.Pairs(w, append(rows, below...))
 }
 
 // trialFigures returns a trial's test accuracy and loss, or empty texts.

@@ -13,6 +13,7 @@ import (
 
 	"convoy/api"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/progress"
 	"convoy/cmd/internal/text"
 	"convoy/data"
@@ -26,10 +27,10 @@ type result struct {
 	dataJSON
 	Recipe          json.RawMessage   `json:"recipe"`
 	RecipeHash      string            `json:"recipe_hash"`
-	Workers         int               `json:"workers"`
+	Workers         int               `json:"workers" common:"worker_count"`
 	WorkersUsed     map[string]uint64 `json:"workers_used"` // accepted partials by worker
 	Epochs          uint32            `json:"epochs"`
-	Steps           uint64            `json:"steps"` // of training
+	Steps           uint64            `json:"steps" common:"training_steps"` // of training
 	ImagesPerSecond float64           `json:"images_per_second"`
 	TrainLoss       float64           `json:"train_loss"`    // of the last step
 	TestAccuracy    float64           `json:"test_accuracy"` // 0 to 1
@@ -53,7 +54,7 @@ func resultOf(r *trainRun, s *api.JobStatus, p *progress.Pace, h history) result
 	res := result{
 		Job: s.GetJob(), Model: r.file.Model, dataJSON: r.about,
 		Recipe: json.RawMessage(s.GetRecipe()), RecipeHash: s.GetRecipeHash(),
-		Workers: r.workers, WorkersUsed: used(s),
+		Workers: r.workers, WorkersUsed: s.GetWorkersUsed(),
 		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: speed,
 		TrainLoss: s.GetTrainLoss(), TestAccuracy: s.GetTestAccuracy(), TestLoss: s.GetTestLoss(), Digest: s.GetDigest(),
 		Best: bestOf(s), StoppedEarly: s.GetStoppedEarly(), Reason: s.GetReason(), History: h.json(),
@@ -121,7 +122,7 @@ func printResult(w io.Writer, r *trainRun, res result) error {
 		{"train loss", fmt.Sprintf("%.4f", trainLoss)},
 		{"images/s", text.Rate(res.ImagesPerSecond)},
 		{"digest", res.Digest},
-		{"model", data.Printable(res.ModelFile)},
+		{"model", pathCell(res.ModelFile)},
 	}
 	if b := res.Best; b != nil && b.Epoch != res.Epochs {
 		rows = append(rows, []string{"best", data.Printable(b.File) + ": " + b.String()})
@@ -129,7 +130,7 @@ func printResult(w io.Writer, r *trainRun, res result) error {
 	if res.Reason != "" {
 		rows = append(rows, []string{"finished", res.Reason})
 	}
-	err := table(w, rows)
+	err := layout.Pairs(w, rows)
 	if err != nil {
 		return err
 	}
@@ -141,7 +142,7 @@ func printResult(w io.Writer, r *trainRun, res result) error {
 	job := filepath.Join(r.dir, rundir.JobFile)
 	// Each command has its own line, so that users can copy it. zsh and cmd would read a
 	// comment after it as arguments.
-	_, err = fmt.Fprintf(w, `
+	_, err = fmt.Fprintf(layout.Raw(w), `
 What next?
   two workers, the same digest:
     %s

@@ -93,8 +93,8 @@ func (s *sweepRun) runSweep(c *cobra.Command) error {
 	var files [][]string
 	if record.GetWinner() > 0 {
 		files = [][]string{
-			{"model", data.Printable(filepath.Join(s.dir, rundir.Model))},
-			{"job file", data.Printable(filepath.Join(s.dir, rundir.JobFile))},
+			{"model", pathCell(filepath.Join(s.dir, rundir.Model))},
+			{"job file", pathCell(filepath.Join(s.dir, rundir.JobFile))},
 		}
 	}
 	return errors.Join(printSweep(c.OutOrStdout(), s.output, record, files...), sweepEnding(record))

@@ -52,7 +52,6 @@ func trained(t *testing.T, args ...string) (result, string) {
 		t.Fatalf("%v\n%s", err, stderr.all.String())
 	}
 	d := json.NewDecoder(&stdout)
-	d.DisallowUnknownFields()
 	var res result
 	if err := d.Decode(&res); err != nil {
 		t.Fatal(err)

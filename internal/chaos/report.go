@@ -19,22 +19,22 @@ type Report struct {
 	Digest          string   `json:"digest"`
 	Equal           bool     `json:"equal"` // the digests, and the chain after every step
 	// FirstDifference is the first step whose gradient differs; null without one.
-	FirstDifference *uint64 `json:"first_difference"`
+	FirstDifference *uint64 `json:"first_difference" common:"first_different_step"`
 	Steps           uint64  `json:"steps"`      // of the sequence, evaluations included
 	StepsLost       int     `json:"steps_lost"` // missing from the ledger or in it twice
 	Seed            uint64  `json:"seed"`
-	Replicas        int     `json:"replicas"`
-	Workers         int     `json:"workers"`
+	Replicas        int     `json:"replicas" common:"replica_count"`
+	Workers         int     `json:"workers" common:"worker_count"`
 	Threads         int     `json:"threads"` // of each worker
 
 	Faults map[Kind]int `json:"faults"` // injected while the job ran
 	// The recovery time is the longest wait for one of the first three steps after a
 	// fault, measured on the links between coordinators and NATS. It includes the time
 	// that the fault lasts.
-	RecoveryP50MS float64           `json:"recovery_p50_ms"`
-	RecoveryP99MS float64           `json:"recovery_p99_ms"`
+	RecoveryP50MS float64           `json:"recovery_p50_ms" common:"recovery_p50_seconds"`
+	RecoveryP99MS float64           `json:"recovery_p99_ms" common:"recovery_p99_seconds"`
 	Recovery      map[Kind]Recovery `json:"recovery"`
-	StepMS        float64           `json:"step_ms"` // median time of a step of the reference run
+	StepMS        float64           `json:"step_ms" common:"step_seconds"` // median time of a step of the reference run
 
 	ReferenceSeconds float64 `json:"reference_seconds"` // of the job
 	Seconds          float64 `json:"seconds"`
@@ -46,18 +46,18 @@ type Report struct {
 
 // Recovery has the recovery times of one kind of fault.
 type Recovery struct {
-	P50MS float64 `json:"p50_ms"`
-	P99MS float64 `json:"p99_ms"`
-	MaxMS float64 `json:"max_ms"`
+	P50MS float64 `json:"p50_ms" common:"p50_seconds"`
+	P99MS float64 `json:"p99_ms" common:"p99_seconds"`
+	MaxMS float64 `json:"max_ms" common:"max_seconds"`
 }
 
 // Event is one fault.
 type Event struct {
-	AtMS       float64 `json:"at_ms"` // since the job was submitted
-	Step       int     `json:"step"`  // steps published before
+	AtMS       float64 `json:"at_ms" common:"elapsed_seconds"` // since the job was submitted
+	Step       int     `json:"step"`                           // steps published before
 	Kind       Kind    `json:"kind"`
 	Target     string  `json:"target"`
-	RecoveryMS float64 `json:"recovery_ms"`
+	RecoveryMS float64 `json:"recovery_ms" common:"recovery_seconds"`
 }
 
 func newReport(o Options) Report {

@@ -23,7 +23,7 @@ const (
 type Finding struct {
 	Level  Level  `json:"level"`
 	Check  string `json:"check"`
-	Text   string `json:"finding"`
+	Text   string `json:"message"`
 	Remedy string `json:"remedy,omitempty"`
 }
 

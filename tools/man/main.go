@@ -40,7 +40,7 @@ func pageName(words []string) string { return strings.Join(words, "-") }
 // write writes the pages of a command and of all below it.
 func (m manual) write(c command) error {
 	ask := exec.Command(m.program, slices.Concat(c.words[1:], []string{"--help"})...)
-	ask.Env = []string{} // variables would change the defaults
+	ask.Env = []string{"COLUMNS=10000"} // one line for each flag; other variables would change the defaults
 	help, err := ask.Output()
 	if err != nil {
 		return fmt.Errorf("%v: %w", ask, err)

@@ -7,6 +7,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/client"
+	"convoy/cmd/internal/jsonout"
+	"convoy/cmd/internal/layout"
 	"convoy/internal/platform"
 	"convoy/job"
 )
@@ -79,7 +82,11 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 		}
 	}
 	started := false
-	root.PersistentPreRun = func(*cobra.Command, []string) { started = true }
+	root.PersistentPreRun = func(c *cobra.Command, _ []string) {
+		started = true
+		fit(c)
+	}
+	fitHelp(root)
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.CompletionOptions.HiddenDefaultCmd = true
 	if runtime.GOOS == "windows" {
@@ -90,7 +97,10 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	root.SetErr(stderr)
 	command, err := root.ExecuteContextC(ctx)
 	if err != nil && !started { // flags or arguments, which cobra checked
-		return Usagef("%w; see `%s --help`", mistyped(command, args, err), command.CommandPath())
+		err = Usagef("%w; see `%s --help`", mistyped(command, args, err), command.CommandPath())
+	}
+	if err != nil && asksForJSON(args) {
+		return jsonError{err}
 	}
 	return err
 }
@@ -100,22 +110,25 @@ func Exit(program string, stderr io.Writer, err error) int {
 	if err == nil {
 		return ok
 	}
-	code := failed
+	code, message := failed, err.Error()
 	var usage usageError
 	var stopped interruption
 	var detailed detailedError
 	switch {
+	case errors.As(err, &detailed):
+		code = detailed.code
 	case errors.As(err, &usage) || client.BadInput(err):
 		code = badInput
 	case errors.As(err, &stopped):
 		code = interrupted
 	case errors.Is(err, context.Canceled):
-		code, err = interrupted, errors.New("interrupted")
-	case errors.As(err, &detailed):
-		code = detailed.code
+		code, message = interrupted, "interrupted"
 	}
 	// If stderr is gone too, only the exit code is left.
-	_, _ = fmt.Fprintf(stderr, "%s: %s\n", program, harmless(err.Error()))
+	_, _ = fmt.Fprintf(layout.Messages(stderr), "%s: %s\n", program, harmless(message))
+	if errors.As(err, new(jsonError)) {
+		_ = jsonout.Line(stderr, Failure{errorNames[cmp.Or(detailOf(err), code)], harmless(message), code})
+	}
 	return code
 }
 
@@ -176,20 +189,36 @@ func FromEnvironment(flags *pflag.FlagSet) error {
 	return err
 }
 
+// Build is what `version -o json` prints.
+type Build struct {
+	Program           string `json:"program"`
+	Release           string `json:"release"`
+	ArithmeticVersion int    `json:"arithmetic_version"`
+	Go                string `json:"go_version"`
+	OS                string `json:"os"`
+	Arch              string `json:"arch"`
+}
+
 // Version returns the command that prints the release.
 func Version(program string) *cobra.Command {
-	return &cobra.Command{
+	var output string
+	c := &cobra.Command{
 		Use:     "version",
 		Short:   "Print the release and its arithmetic version",
 		Long:    "Prints the release, the Go release that built it, and the arithmetic version. All\nprocesses of a cluster must have the same one, because the model's bits depend on it.",
 		Example: "  " + program + " version",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			_, err := fmt.Fprintf(c.OutOrStdout(), "%s %s, arithmetic version %d, %s %s/%s\n",
-				program, Release(), job.ArithmeticVersion, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			b := Build{program, Release(), job.ArithmeticVersion, runtime.Version(), runtime.GOOS, runtime.GOARCH}
+			if output == JSON {
+				return jsonout.Write(c.OutOrStdout(), b)
+			}
+			_, err := fmt.Fprintf(layout.Messages(c.OutOrStdout()), "%s %s, arithmetic version %d, %s %s/%s\n", b.Program, b.Release, b.ArithmeticVersion, b.Go, b.OS, b.Arch)
 			return err
 		},
 	}
+	FormatFlag(c, &output)
+	return c
 }
 
 // version is that of tools/version.sh. The linker sets it for packages and images.

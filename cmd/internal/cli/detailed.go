@@ -22,6 +22,12 @@ type cancellation struct{ error }
 // Cancelledf returns the error of a cancelled job or sweep.
 func Cancelledf(format string, args ...any) error { return cancellation{fmt.Errorf(format, args...)} }
 
+type outage struct{ error }
+
+// Unreachablef returns the error of a server that does not answer. Errors of package client
+// need no such mark.
+func Unreachablef(format string, args ...any) error { return outage{fmt.Errorf(format, args...)} }
+
 // detailedError is an error with a detailed exit code.
 type detailedError struct {
 	error
@@ -40,14 +46,19 @@ func WithDetailedCodes(root *cobra.Command, execute func() error) error {
 	}
 	root.PersistentFlags().AddFlagSet(&flags)
 	err := execute()
-	if !*wanted {
-		return err
-	}
-	if _, is := errors.AsType[cancellation](err); is {
-		return detailedError{err, cancelled}
-	}
-	if _, is := errors.AsType[*client.UnreachableError](err); is {
-		return detailedError{err, unreachable}
+	if code := detailOf(err); *wanted && code != 0 {
+		return detailedError{err, code}
 	}
 	return err
+}
+
+// detailOf returns the detailed exit code of an error, 0 if it has none.
+func detailOf(err error) int {
+	switch {
+	case errors.As(err, new(cancellation)):
+		return cancelled
+	case errors.As(err, new(outage)), errors.As(err, new(*client.UnreachableError)):
+		return unreachable
+	}
+	return 0
 }

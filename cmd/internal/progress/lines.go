@@ -28,8 +28,12 @@ func (l *lines) Show(s *api.JobStatus) error {
 	if !l.due(now, s) {
 		return nil
 	}
+	out := line(s, l.pace.left(s))
+	if tested := testLine(s); tested != "" && tested != testLine(l.shown) {
+		out += "\n" + tested
+	}
 	l.last, l.shown = now, s
-	_, err := fmt.Fprintln(l.w, line(s, l.pace.left(s)))
+	_, err := fmt.Fprintln(l.w, out)
 	return err
 }
 
@@ -50,20 +54,11 @@ func (l *lines) due(now time.Time, s *api.JobStatus) bool {
 
 func (l *lines) Close() error { return nil }
 
-// line writes a status in one line.
+// line writes how far the training is.
 func line(s *api.JobStatus, left time.Duration) string {
 	out := fmt.Sprintf("epoch %s  step %s", text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()))
 	if t := text.Loss(s); t != "" {
 		out += "  loss " + t
-	}
-	if t := text.TestLoss(s); t != "" {
-		out += "  test loss " + t
-	}
-	if t := text.Accuracy(s); t != "" {
-		out += "  accuracy " + t
-	}
-	if t := text.Top5(s); t != "" {
-		out += "  top-5 " + t
 	}
 	if t := text.Rate(s.GetImagesPerSecond()); t != "" {
 		out += "  " + t + " images/s"
@@ -78,6 +73,18 @@ func line(s *api.JobStatus, left time.Duration) string {
 	}
 	if s.GetReason() != "" {
 		out += "  (" + s.GetReason() + ")"
+	}
+	return out
+}
+
+// testLine writes the results of the last evaluation, "" if there is none.
+func testLine(s *api.JobStatus) string {
+	if !s.GetHasTest() {
+		return ""
+	}
+	out := "  test loss " + text.TestLoss(s) + "  accuracy " + text.Accuracy(s)
+	if t := text.Top5(s); t != "" {
+		out += "  top-5 " + t
 	}
 	return out
 }

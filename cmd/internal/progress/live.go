@@ -10,14 +10,13 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/term"
-
 	"convoy/api"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 	"convoy/data"
 )
 
-// live draws three lines on a terminal again and again. It reads no input and handles no
+// live draws a few lines on a terminal again and again. It reads no input and handles no
 // signals, so the terminal keeps its settings and an interrupt reaches the program.
 type live struct {
 	terminal *os.File
@@ -53,10 +52,7 @@ func (l *live) Show(s *api.JobStatus) error {
 }
 
 func (l *live) draw() {
-	width, _, err := term.GetSize(int(l.terminal.Fd()))
-	if err != nil || width < 1 {
-		width = 80
-	}
+	width := layout.Room(l.terminal)
 	l.mu.Lock()
 	change := l.view.redraw(width)
 	l.mu.Unlock()
@@ -90,18 +86,17 @@ type span struct{ style, text string }
 const plain, strong, faint = "0", "1", "2"
 
 // redraw returns what replaces the last drawing. It leaves the cursor under the lines, where
-// the terminal writes ^C. Lines are cut to the width, and wrapping is off for wide characters.
+// the terminal writes ^C. Lines are cut to the width, and wrapping is off in case it shrinks.
 func (v *view) redraw(width int) string {
-	const up, erase, wrapOff, wrapOn = "\x1b[A", "\x1b[K", "\x1b[?7l", "\x1b[?7h"
+	const up, erase, eraseBelow, wrapOff, wrapOn = "\x1b[A", "\x1b[K", "\x1b[J", "\x1b[?7l", "\x1b[?7h"
 	var frame string
 	for _, line := range v.lines(width) {
 		frame += erase
 		room := width
 		for _, s := range line {
-			letters := []rune(data.Printable(s.text))
-			letters = letters[:min(room, len(letters))]
-			room -= len(letters)
-			frame += "\x1b[" + s.style + "m" + string(letters) + "\x1b[m"
+			shown := layout.Cut(data.Printable(s.text), room)
+			room -= layout.Width(shown)
+			frame += "\x1b[" + s.style + "m" + shown + "\x1b[m"
 		}
 		frame += "\n"
 	}
@@ -109,6 +104,9 @@ func (v *view) redraw(width int) string {
 		return ""
 	}
 	back := "\r" + strings.Repeat(up, strings.Count(v.shown, "\n"))
+	if strings.Count(frame, "\n") < strings.Count(v.shown, "\n") {
+		back += eraseBelow
+	}
 	v.shown = frame
 	return back + wrapOff + frame + wrapOn
 }
@@ -122,25 +120,31 @@ func (v *view) lines(width int) [][]span {
 	if s.GetPhase() != api.Phase_PHASE_RUNNING {
 		head += "  " + text.Phase(s.GetPhase())
 	}
-	if s.GetReason() != "" {
-		head += "  " + s.GetReason()
+	lines := [][]span{{{strong, s.GetJob()}, {plain, head}}}
+	if layout.Width(s.GetJob()+head) > width {
+		lines = [][]span{{{strong, s.GetJob()}}, {{plain, head}}}
 	}
-	var facts []span
-	gap := ""
-	for _, f := range []struct{ name, value string }{
-		{"loss", text.Loss(s)},
-		{"test loss", text.TestLoss(s)},
-		{"accuracy", text.Accuracy(s)},
-		{"top-5", text.Top5(s)},
-		{"images/s", text.Rate(s.GetImagesPerSecond())},
-		{"left", leftText(v.pace.left(s))},
-	} {
-		if f.value != "" {
-			facts = append(facts, span{faint, gap + f.name + " "}, span{strong, f.value})
+	const speedWidth = len("  images/s 123456  left 10h00m")
+	speed := facts("  ", [][2]string{{"images/s", text.Rate(s.GetImagesPerSecond())}, {"left", leftText(v.pace.left(s))}})
+	lines = append(lines, append(v.bar(min(width-2-speedWidth, 60)), speed...),
+		facts("", [][2]string{{"loss", text.Loss(s)}, {"test loss", text.TestLoss(s)}, {"accuracy", text.Accuracy(s)}, {"top-5", text.Top5(s)}}))
+	if s.GetReason() != "" {
+		for _, line := range layout.Wrap(data.Printable(s.GetReason()), width) {
+			lines = append(lines, []span{{plain, line}})
+		}
+	}
+	return lines
+}
+
+// facts writes the names and values of those that have one. gap comes before the first.
+func facts(gap string, all [][2]string) (line []span) {
+	for _, f := range all {
+		if f[1] != "" {
+			line = append(line, span{faint, gap + f[0] + " "}, span{strong, f[1]})
 			gap = "  "
 		}
 	}
-	return [][]span{{{strong, s.GetJob()}, {plain, head}}, v.bar(min(width-2, 60)), facts}
+	return line
 }
 
 func (v *view) bar(width int) (bar []span) {

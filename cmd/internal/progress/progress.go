@@ -11,6 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"convoy/api"
+	"convoy/cmd/internal/layout"
 )
 
 // Progress shows a person how a job advances.
@@ -29,13 +30,16 @@ func (None) Close() error              { return nil }
 // otherwise.
 func New(w io.Writer) Progress {
 	if IsTerminal(w) && os.Getenv("TERM") != "dumb" {
-		return newLive(w.(*os.File))
+		return newLive(layout.Raw(w).(*os.File))
 	}
 	return &lines{w: w, now: time.Now}
 }
 
 // IsTerminal reports whether a stream is a terminal.
 func IsTerminal(stream any) bool {
+	if w, ok := stream.(io.Writer); ok {
+		stream = layout.Raw(w)
+	}
 	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }

@@ -110,11 +110,11 @@ func TestView(t *testing.T) {
 	}
 	const (
 		head  = "lenet-k3v9qa  epoch 2/2  step 49/94\n"
-		facts = "loss 0.8000  test loss 0.1875  accuracy 81.25 %  top-5 90.62 %  images/s 5120  left 3s\n"
+		facts = "loss 0.8000  test loss 0.1875  accuracy 81.25 %  top-5 90.62 %\n"
 		back  = "\r\x1b[A\x1b[A\x1b[A"
 	)
 	bar := func(full, empty int) string {
-		return strings.Repeat("█", full) + strings.Repeat("░", empty) + "  52%\n"
+		return strings.Repeat("█", full) + strings.Repeat("░", empty) + "  52%  images/s 5120  left 3s\n"
 	}
 	styles := regexp.MustCompile(`\x1b\[[0-9;?]*[mKlh]`)
 	for _, tt := range []struct {
@@ -123,8 +123,9 @@ func TestView(t *testing.T) {
 	}{
 		{100, "\r" + head + bar(29, 26) + facts},
 		{100, ""},
-		{50, back + head + bar(22, 21) + facts[:50] + "\n"},
-		{1, back + "l\n \nl\n"},
+		{50, back + head + bar(7, 6) + facts[:50] + "\n"},
+		{1, back + "l\n \n \nl\n"},
+		{80, back + "\x1b[A\x1b[J" + head + bar(22, 21) + facts},
 	} {
 		if got := styles.ReplaceAllString(v.redraw(tt.width), ""); got != tt.want {
 			t.Errorf("%d columns: %q, want %q", tt.width, got, tt.want)

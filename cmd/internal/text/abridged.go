@@ -3,15 +3,16 @@ package text
 import (
 	"fmt"
 	"strings"
-	"unicode/utf8"
+
+	"convoy/cmd/internal/layout"
 )
 
-// Abridged shortens long texts to about width characters. It drops the words that all long
+// Abridged shortens long texts to about width columns. It drops the words that all long
 // ones begin with, and then their ends. Texts that differ get a number if they would look alike.
 func Abridged(texts []string, width int) []string {
 	var first, common string
 	for _, t := range texts {
-		if utf8.RuneCountInString(t) <= width {
+		if layout.Width(t) <= width {
 			continue
 		}
 		if first == "" {
@@ -27,7 +28,7 @@ func Abridged(texts []string, width int) []string {
 	}
 	list, done, alike := make([]string, len(texts)), map[string]string{}, map[string]int{}
 	for i, t := range texts {
-		if list[i] = t; utf8.RuneCountInString(t) <= width {
+		if list[i] = t; layout.Width(t) <= width {
 			continue
 		}
 		if done[t] == "" {
@@ -42,13 +43,13 @@ func Abridged(texts []string, width int) []string {
 	return list
 }
 
-// excerpt returns at most width characters of a text, from a byte on.
+// excerpt returns at most width columns of a text, from a byte on.
 func excerpt(text string, start, width int) string {
 	if start > 0 {
 		text = "…" + text[start:]
 	}
-	if runes := []rune(text); len(runes) > width {
-		return string(runes[:width-1]) + "…"
+	if layout.Width(text) > width {
+		return layout.Cut(text, width-1) + "…"
 	}
 	return text
 }

@@ -70,7 +70,7 @@ var varying = []struct {
 	name string
 }{
 	{regexp.MustCompile(`\b([a-z][\w.]*(?:-[\w.]+)*)-[0-9a-hjkmnp-tv-z]{6}\b`), "$1-ID"},
-	{regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d[\d.Z]*`), "TIME"},
+	{regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d[\d:.Z]*`), "TIME"},
 	{regexp.MustCompile(`\d+ images/s`), "N images/s"},
 	{regexp.MustCompile(`images/s +\d+`), "images/s N"},
 	{regexp.MustCompile(`\b\d+(\.\d+)? (s|ms)\b`), "DURATION"},

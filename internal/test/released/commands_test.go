@@ -80,6 +80,7 @@ func offers(t *testing.T, bin, program string) map[string]flag {
 }
 
 func TestCommandsAndFlags(t *testing.T) {
+	t.Setenv("COLUMNS", "10000") // one line for each flag
 	for _, program := range []string{"coordinator", "worker"} {
 		before, now := offers(t, programs, program), offers(t, binaries.Build(t), program)
 		if len(before) < 10 {

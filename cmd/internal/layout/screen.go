@@ -1,0 +1,70 @@
+// Package layout fits tables and sentences into the width of a terminal. It never cuts an ID,
+// a number, a path or a command in backquotes: a line with a longer one is too wide instead.
+package layout
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"strconv"
+
+	"golang.org/x/term"
+)
+
+// Widths in columns.
+const (
+	Standard  = 80 // if the width is not known
+	Unlimited = 1 << 30
+	narrowest = 40
+)
+
+// A Screen is a stream that wraps long lines.
+type Screen struct {
+	Stream io.Writer
+	Width  int
+	Notes  io.Writer // learns which columns a table leaves out
+}
+
+// Write wraps whole lines. Prompts and lines that are drawn again pass unchanged.
+func (s Screen) Write(p []byte) (int, error) {
+	if !bytes.HasSuffix(p, []byte("\n")) || bytes.ContainsAny(p, "\r\x1b") {
+		return s.Stream.Write(p)
+	}
+	if _, err := io.WriteString(s.Stream, Lines(string(p), s.Width)); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// Raw returns w without wrapping, for output that programs read or users copy.
+func Raw(w io.Writer) io.Writer {
+	if s, ok := w.(Screen); ok {
+		return s.Stream
+	}
+	return w
+}
+
+// Messages returns a Screen that wraps only if the width of w is known. In a file or a pipe
+// each message stays one line, for grep and for collectors of logs.
+func Messages(w io.Writer) Screen {
+	return Screen{Raw(w), max(Room(w), measure(Raw(w), Unlimited)), io.Discard}
+}
+
+// Room returns the width of a Screen, or else COLUMNS, the terminal's width, or Standard.
+func Room(w io.Writer) int {
+	if s, ok := w.(Screen); ok {
+		return s.Width
+	}
+	return measure(w, Standard)
+}
+
+func measure(w io.Writer, unknown int) int {
+	n, _ := strconv.Atoi(os.Getenv("COLUMNS")) // like ls, ignore a wrong value
+	if f, ok := w.(*os.File); ok && n < 1 {
+		n, _, _ = term.GetSize(int(f.Fd())) // fails for files and pipes
+	}
+	if n < 1 {
+		return unknown
+	}
+	return min(max(n, narrowest), Unlimited)
+}
