@@ -27,9 +27,9 @@ func Cut(text string, width int) string {
 	return text
 }
 
-// word matches what stays on one line, with the spaces before it. That includes a short quotation,
-// a command in backquotes, and a unit or a range that follows.
-var word = regexp.MustCompile(` *(?:'[^']{0,60}'|"[^"]{0,60}")?(?:` + "`[^`]*`" + `|[^ ])*(?: (?:%|(?:m?s|[kKMG]i?B|\d+-\d+)\b)[^ ]*)?`)
+// word matches what stays on one line, with the spaces before it. That includes a short quotation
+// or parenthesis, a command in backquotes, and a unit or a range that follows.
+var word = regexp.MustCompile(` *(?:'[^']{0,60}'|"[^"]{0,60}"|\([^)]{0,20}\))?(?:` + "`[^`]*`" + `|[^ ])*(?: (?:%|(?:m?s|[kKMG]i?B|\d+-\d+)\b)[^ ]*)?`)
 
 // joint matches the pieces of a list with commas, and of a language without spaces.
 var joint = regexp.MustCompile(`.*?(?:\D,|[\p{Han}\p{Hiragana}\p{Katakana}][\pM\pP]*|$)`)
