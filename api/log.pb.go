@@ -120,6 +120,8 @@ type Entry struct {
 	//	*Entry_JobLabel
 	//	*Entry_DataDelete
 	//	*Entry_Retention
+	//	*Entry_WebhookSwitch
+	//	*Entry_WebhookDone
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -383,6 +385,24 @@ func (x *Entry) GetRetention() *Retention {
 	return nil
 }
 
+func (x *Entry) GetWebhookSwitch() *WebhookSwitch {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_WebhookSwitch); ok {
+			return x.WebhookSwitch
+		}
+	}
+	return nil
+}
+
+func (x *Entry) GetWebhookDone() *WebhookDone {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_WebhookDone); ok {
+			return x.WebhookDone
+		}
+	}
+	return nil
+}
+
 type isEntry_Body interface {
 	isEntry_Body()
 }
@@ -480,6 +500,14 @@ type Entry_Retention struct {
 	Retention *Retention `protobuf:"bytes,71,opt,name=retention,proto3,oneof"`
 }
 
+type Entry_WebhookSwitch struct {
+	WebhookSwitch *WebhookSwitch `protobuf:"bytes,110,opt,name=webhook_switch,json=webhookSwitch,proto3,oneof"`
+}
+
+type Entry_WebhookDone struct {
+	WebhookDone *WebhookDone `protobuf:"bytes,111,opt,name=webhook_done,json=webhookDone,proto3,oneof"`
+}
+
 func (*Entry_JobSubmit) isEntry_Body() {}
 
 func (*Entry_DataCommit) isEntry_Body() {}
@@ -525,6 +553,10 @@ func (*Entry_JobLabel) isEntry_Body() {}
 func (*Entry_DataDelete) isEntry_Body() {}
 
 func (*Entry_Retention) isEntry_Body() {}
+
+func (*Entry_WebhookSwitch) isEntry_Body() {}
+
+func (*Entry_WebhookDone) isEntry_Body() {}
 
 // JobSubmit adds a job. Its ID follows from the name and request_id.
 type JobSubmit struct {
@@ -2202,6 +2234,96 @@ func (x *KeysRevoke) GetList() []byte {
 	return nil
 }
 
+// WebhookSwitch says whether jobs that end from here on are reported.
+type WebhookSwitch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	On            bool                   `protobuf:"varint,1,opt,name=on,proto3" json:"on,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WebhookSwitch) Reset() {
+	*x = WebhookSwitch{}
+	mi := &file_log_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WebhookSwitch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WebhookSwitch) ProtoMessage() {}
+
+func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WebhookSwitch.ProtoReflect.Descriptor instead.
+func (*WebhookSwitch) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *WebhookSwitch) GetOn() bool {
+	if x != nil {
+		return x.On
+	}
+	return false
+}
+
+// WebhookDone records that the report of a job's end was delivered or given up.
+type WebhookDone struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WebhookDone) Reset() {
+	*x = WebhookDone{}
+	mi := &file_log_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WebhookDone) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WebhookDone) ProtoMessage() {}
+
+func (x *WebhookDone) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WebhookDone.ProtoReflect.Descriptor instead.
+func (*WebhookDone) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *WebhookDone) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
 // ClusterUpgrade raises the version of the log, once all members understand it.
 type ClusterUpgrade struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2212,7 +2334,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2224,7 +2346,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2237,7 +2359,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -2262,13 +2384,15 @@ type Control struct {
 	Tombstones    []byte                 `protobuf:"bytes,70,opt,name=tombstones,proto3" json:"tombstones,omitempty"`                                                               // 8 bytes for each ID and request ID of a deleted job
 	Sets          map[string]*DataRecord `protobuf:"bytes,71,rep,name=sets,proto3" json:"sets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the manifest's digest in hex
 	Retention     *Retention             `protobuf:"bytes,72,opt,name=retention,proto3" json:"retention,omitempty"`
+	Webhook       bool                   `protobuf:"varint,110,opt,name=webhook,proto3" json:"webhook,omitempty"`      // see WebhookSwitch
+	Unreported    []*JobRecord           `protobuf:"bytes,111,rep,name=unreported,proto3" json:"unreported,omitempty"` // as they were at their ends, oldest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2280,7 +2404,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2293,7 +2417,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -2373,6 +2497,20 @@ func (x *Control) GetRetention() *Retention {
 	return nil
 }
 
+func (x *Control) GetWebhook() bool {
+	if x != nil {
+		return x.Webhook
+	}
+	return false
+}
+
+func (x *Control) GetUnreported() []*JobRecord {
+	if x != nil {
+		return x.Unreported
+	}
+	return nil
+}
+
 type JobRecord struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Submit             *JobSubmit             `protobuf:"bytes,1,opt,name=submit,proto3" json:"submit,omitempty"`
@@ -2417,7 +2555,7 @@ type JobRecord struct {
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2429,7 +2567,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2442,7 +2580,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -2709,7 +2847,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2859,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2872,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -2771,7 +2909,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2783,7 +2921,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2796,7 +2934,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -2853,7 +2991,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2865,7 +3003,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2878,7 +3016,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -3013,7 +3151,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3025,7 +3163,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3038,7 +3176,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Ack) GetJob() string {
@@ -3136,7 +3274,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3148,7 +3286,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3161,7 +3299,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -3280,8 +3418,7 @@ var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\x1a\vsweep.proto\"\xe7\n" +
-	"\n" +
+	"\tlog.proto\x12\tconvoy.v1\x1a\vsweep.proto\"\xe7\v\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x0e\n" +
@@ -3321,7 +3458,9 @@ const file_log_proto_rawDesc = "" +
 	"\tjob_label\x18< \x01(\v2\x13.convoy.v1.JobLabelH\x00R\bjobLabel\x128\n" +
 	"\vdata_delete\x18F \x01(\v2\x15.convoy.v1.DataDeleteH\x00R\n" +
 	"dataDelete\x124\n" +
-	"\tretention\x18G \x01(\v2\x14.convoy.v1.RetentionH\x00R\tretentionB\x06\n" +
+	"\tretention\x18G \x01(\v2\x14.convoy.v1.RetentionH\x00R\tretention\x12A\n" +
+	"\x0ewebhook_switch\x18n \x01(\v2\x18.convoy.v1.WebhookSwitchH\x00R\rwebhookSwitch\x12;\n" +
+	"\fwebhook_done\x18o \x01(\v2\x16.convoy.v1.WebhookDoneH\x00R\vwebhookDoneB\x06\n" +
 	"\x04body\"\xf2\x03\n" +
 	"\tJobSubmit\x12\x1d\n" +
 	"\n" +
@@ -3455,9 +3594,13 @@ const file_log_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\rR\aversion\" \n" +
 	"\n" +
 	"KeysRevoke\x12\x12\n" +
-	"\x04list\x18\x01 \x01(\fR\x04list\"*\n" +
+	"\x04list\x18\x01 \x01(\fR\x04list\"\x1f\n" +
+	"\rWebhookSwitch\x12\x0e\n" +
+	"\x02on\x18\x01 \x01(\bR\x02on\"\x1f\n" +
+	"\vWebhookDone\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\"*\n" +
 	"\x0eClusterUpgrade\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\rR\aversion\"\xfa\x03\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"\xca\x04\n" +
 	"\aControl\x12.\n" +
 	"\x06sweeps\x182 \x03(\v2\x16.convoy.v1.SweepRecordR\x06sweeps\x125\n" +
 	"\vsweep_parts\x183 \x03(\v2\x14.convoy.v1.SweepPartR\n" +
@@ -3472,7 +3615,11 @@ const file_log_proto_rawDesc = "" +
 	"tombstones\x18F \x01(\fR\n" +
 	"tombstones\x120\n" +
 	"\x04sets\x18G \x03(\v2\x1c.convoy.v1.Control.SetsEntryR\x04sets\x122\n" +
-	"\tretention\x18H \x01(\v2\x14.convoy.v1.RetentionR\tretention\x1aN\n" +
+	"\tretention\x18H \x01(\v2\x14.convoy.v1.RetentionR\tretention\x12\x18\n" +
+	"\awebhook\x18n \x01(\bR\awebhook\x124\n" +
+	"\n" +
+	"unreported\x18o \x03(\v2\x14.convoy.v1.JobRecordR\n" +
+	"unreported\x1aN\n" +
 	"\tSetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xe5\n" +
@@ -3612,7 +3759,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_log_proto_goTypes = []any{
 	(Phase)(0),               // 0: convoy.v1.Phase
 	(*Entry)(nil),            // 1: convoy.v1.Entry
@@ -3641,18 +3788,20 @@ var file_log_proto_goTypes = []any{
 	(*JobResume)(nil),        // 24: convoy.v1.JobResume
 	(*ClusterBegin)(nil),     // 25: convoy.v1.ClusterBegin
 	(*KeysRevoke)(nil),       // 26: convoy.v1.KeysRevoke
-	(*ClusterUpgrade)(nil),   // 27: convoy.v1.ClusterUpgrade
-	(*Control)(nil),          // 28: convoy.v1.Control
-	(*JobRecord)(nil),        // 29: convoy.v1.JobRecord
-	(*Standing)(nil),         // 30: convoy.v1.Standing
-	(*Evaluated)(nil),        // 31: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 32: convoy.v1.StepRow
-	(*Ack)(nil),              // 33: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 34: convoy.v1.LedgerRow
-	nil,                      // 35: convoy.v1.Control.SetsEntry
-	nil,                      // 36: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),      // 37: convoy.v1.SweepCancel
-	(*SweepRecord)(nil),      // 38: convoy.v1.SweepRecord
+	(*WebhookSwitch)(nil),    // 27: convoy.v1.WebhookSwitch
+	(*WebhookDone)(nil),      // 28: convoy.v1.WebhookDone
+	(*ClusterUpgrade)(nil),   // 29: convoy.v1.ClusterUpgrade
+	(*Control)(nil),          // 30: convoy.v1.Control
+	(*JobRecord)(nil),        // 31: convoy.v1.JobRecord
+	(*Standing)(nil),         // 32: convoy.v1.Standing
+	(*Evaluated)(nil),        // 33: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 34: convoy.v1.StepRow
+	(*Ack)(nil),              // 35: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 36: convoy.v1.LedgerRow
+	nil,                      // 37: convoy.v1.Control.SetsEntry
+	nil,                      // 38: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),      // 39: convoy.v1.SweepCancel
+	(*SweepRecord)(nil),      // 40: convoy.v1.SweepRecord
 }
 var file_log_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -3668,47 +3817,50 @@ var file_log_proto_depIdxs = []int32{
 	24, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
 	21, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
 	25, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	27, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	29, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
 	5,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
 	6,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
 	3,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	37, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	39, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
 	7,  // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
 	26, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
 	20, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
 	10, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
 	8,  // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	4,  // 23: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	38, // 24: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	2,  // 25: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	8,  // 26: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	8,  // 27: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	14, // 28: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	15, // 29: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	38, // 30: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	3,  // 31: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	29, // 32: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	35, // 33: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	8,  // 34: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	2,  // 35: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	0,  // 36: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	12, // 37: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	16, // 38: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	36, // 39: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	30, // 40: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	31, // 41: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	16, // 42: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	31, // 43: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	31, // 44: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	15, // 45: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	16, // 46: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	15, // 47: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	11, // 48: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	49, // [49:49] is the sub-list for method output_type
-	49, // [49:49] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	27, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
+	28, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
+	4,  // 25: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	40, // 26: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	2,  // 27: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	8,  // 28: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	8,  // 29: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	14, // 30: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	15, // 31: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	40, // 32: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	3,  // 33: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	31, // 34: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	37, // 35: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	8,  // 36: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	31, // 37: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	2,  // 38: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	0,  // 39: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	12, // 40: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	16, // 41: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	38, // 42: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	32, // 43: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	33, // 44: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	16, // 45: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	33, // 46: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	33, // 47: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	15, // 48: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	16, // 49: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	15, // 50: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	11, // 51: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -3741,6 +3893,8 @@ func file_log_proto_init() {
 		(*Entry_JobLabel)(nil),
 		(*Entry_DataDelete)(nil),
 		(*Entry_Retention)(nil),
+		(*Entry_WebhookSwitch)(nil),
+		(*Entry_WebhookDone)(nil),
 	}
 	file_log_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
@@ -3749,7 +3903,7 @@ func file_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   36,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,5 +1,12 @@
 package api
 
+import (
+	"strings"
+)
+
+// Name is the phase as users see it, such as "running".
+func (p Phase) Name() string { return strings.ToLower(strings.TrimPrefix(p.String(), "PHASE_")) }
+
 // Running reports whether steps of the job are running. This includes a job
 // that is pausing.
 func (p Phase) Running() bool { return p == Phase_PHASE_RUNNING || p == Phase_PHASE_PAUSING }

@@ -78,7 +78,7 @@ func (s *Server) watchVoters(ctx context.Context) {
 			case 2:
 				s.log.Warn("two coordinators vote: the loss of either one stops the jobs until it is back; three survive the loss of any one")
 			default:
-				s.log.Info("coordinators vote", zap.Int("voters", n), zap.Int("may be lost", max(n-1, 0)/2))
+				s.log.Info("coordinators vote", zap.Int("voters", n), zap.Int("may_be_lost", max(n-1, 0)/2))
 			}
 		}
 		select {

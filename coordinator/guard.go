@@ -142,5 +142,5 @@ func (s *Server) logChange(ctx context.Context, method string, req, reply any, e
 		about = protojson.MarshalOptions{}.Format(req)
 	}
 	const most = 128 << 10 // bytes: enough for the IDs of one deletion
-	s.log.Named("audit").Info(path.Base(method), zap.Stringer("by", who), zap.String("about", about[:min(len(about), most)]), zap.Stringer("result", status.Code(err)))
+	s.log.Named("audit").Info("call answered", zap.String("call", path.Base(method)), zap.Stringer("by", who), zap.String("about", about[:min(len(about), most)]), zap.Stringer("result", status.Code(err)))
 }

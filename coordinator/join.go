@@ -106,7 +106,7 @@ func (s *Server) mayJoin(cluster *api.ClusterStatus, folder ps.Identity, raft ne
 	}
 	self := s.cfg.self(raft)
 	s.log.Warn("this coordinator waits to be added to the cluster",
-		zap.String("add it with", fmt.Sprintf("coordinator cluster add %s=%s/%s --addr %s", self.ID, self.Address, self.RaftAddress, s.cfg.Join[0])))
+		zap.String("advice", fmt.Sprintf("coordinator cluster add %s=%s/%s --addr %s", self.ID, self.Address, self.RaftAddress, s.cfg.Join[0])))
 	return nil
 }
 

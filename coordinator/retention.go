@@ -47,7 +47,7 @@ func (s *storageService) Retain(ctx context.Context, req *api.RetainRequest) (*a
 		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_Retention{Retention: policy}}); err != nil {
 			return nil, err
 		}
-		s.log.Info("retention set", zap.Stringer("policy", policy))
+		s.log.Info("retention set", zap.Stringer("text", policy))
 	}
 	return &api.RetainResponse{Policy: policy, Due: due}, nil
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/grpc-ecosystem/go-grpc-middleware/v2/interceptors/logging"
 	"github.com/grpc-ecosystem/go-grpc-middleware/v2/interceptors/recovery"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -31,6 +30,7 @@ import (
 	"convoy/internal/bus"
 	"convoy/internal/bus/embedded"
 	"convoy/internal/disk"
+	"convoy/internal/logs"
 	"convoy/internal/platform"
 	"convoy/internal/rundir"
 	"convoy/kernels"
@@ -69,8 +69,9 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, log: cfg.Log.With(zap.String("replica", cfg.ID)), stopping: make(chan struct{}), recheck: make(chan struct{}, 1), builtins: builtins()}
-	s.seldom = s.log.WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core { return zapcore.NewSamplerWithOptions(c, 10*time.Second, 1, 0) }))
+	cfg.Log = cfg.Log.With(zap.String("replica", cfg.ID))
+	s := &Server{cfg: cfg, log: cfg.Log, stopping: make(chan struct{}), recheck: make(chan struct{}, 1), builtins: builtins()}
+	s.seldom = logs.Seldom(s.log, 10*time.Second)
 	s.lacks.Store(&shardsNotLookedYet)
 	defer func() {
 		if err != nil {
@@ -79,7 +80,7 @@ func Open(cfg Config) (_ *Server, err error) {
 	}()
 	s.sizes.bytes = map[uint64]int64{}
 	if cfg.Reserve && disk.Release(cfg.reservePath()) {
-		s.log.Warn("the disk is full, so its reserve is released: " + disk.Advice)
+		s.log.Warn("the disk is full, so its reserve is released", zap.String("advice", disk.Advice))
 	}
 	unlock, err := lockFolder(cfg.Dir)
 	if err != nil {
@@ -220,34 +221,9 @@ func (s *Server) newGRPC() {
 	reflection.Register(s.grpc)
 }
 
-// logCall writes a line of the logging interceptor to the log.
-func (s *Server) logCall(_ context.Context, level logging.Level, msg string, fields ...any) {
-	at := zap.DebugLevel
-	switch {
-	case level >= logging.LevelError:
-		at = zap.ErrorLevel
-	case level >= logging.LevelWarn:
-		at = zap.WarnLevel
-	case level >= logging.LevelInfo:
-		at = zap.InfoLevel
-	}
-	s.log.Sugar().Logw(at, msg, fields...)
-}
-
-// callLevel is the level at which the end of a call is logged. Only faults of this
-// coordinator are errors, not those of a client or of an election.
-func callLevel(code codes.Code) logging.Level {
-	switch code {
-	case codes.Internal, codes.DataLoss, codes.Unknown:
-		return logging.LevelError
-	default:
-		return logging.LevelDebug
-	}
-}
-
 // recovered answers a call whose handler panicked.
 func (s *Server) recovered(_ context.Context, p any) error {
-	s.log.Error("a call panicked", zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
+	s.log.Error("a call panicked", zap.String("error", fmt.Sprint(p)), zap.ByteString("stack", debug.Stack()))
 	return status.Errorf(codes.Internal, "coordinator %s failed inside a call (%v): its log has the stack; please report it", s.cfg.ID, p)
 }
 
@@ -289,7 +265,7 @@ func (s *Server) Run(ctx context.Context) error {
 		s.stop(!errors.Is(context.Cause(ctx), ps.ErrKilled))
 		return nil
 	})
-	s.log.Info("serving", zap.String("address", s.Addr()), zap.String("folder", s.cfg.Dir))
+	s.log.Info("serving", zap.String("address", s.Addr()), zap.String("path", s.cfg.Dir))
 	err := group.Wait()
 	if _, absent := os.Stat(s.cfg.reservePath()); platform.Full(err) && absent == nil {
 		err = fmt.Errorf("%w; it has a reserve and can start on the full disk; then %s", err, disk.Advice)

@@ -18,6 +18,7 @@ import (
 	"convoy/data"
 	"convoy/internal/disk"
 	"convoy/internal/host"
+	"convoy/internal/logs"
 	"convoy/internal/rundir"
 )
 
@@ -133,7 +134,7 @@ func (c Config) reservePath() string { return filepath.Join(c.Dir, rundir.Reserv
 
 // watchSpace keeps the reserve, and warns when space gets short. It returns when ctx ends.
 func (s *Server) watchSpace(ctx context.Context) {
-	told := ""
+	var told logs.Line
 	for {
 		if s.cfg.Reserve {
 			if err := disk.Reserve(s.cfg.reservePath()); err != nil {
@@ -143,15 +144,15 @@ func (s *Server) watchSpace(ctx context.Context) {
 		if s.pause(ctx, spaceEvery) != nil {
 			return
 		}
-		d, warning := s.cfg.space(), ""
+		d, warning := s.cfg.space(), logs.Line{}
 		switch {
 		case short(d, 0):
-			warning = "the disk has no room for new jobs and data"
+			warning = logs.Event("the disk has no room for new jobs and data")
 		case short(d, d.MinFree):
-			warning = "the disk is filling up"
+			warning = logs.Event("the disk is filling up")
 		}
-		if warning != "" && warning != told {
-			s.log.Warn(warning, zap.String("space", shortage(d)), zap.String("advice", s.whatCanGo(ctx)))
+		if warning.Message != "" && warning.Message != told.Message {
+			warning.Write(s.log, zap.WarnLevel, zap.Int64("bytes", d.Free), zap.String("text", shortage(d)), zap.String("advice", s.whatCanGo(ctx)))
 		}
 		told = warning
 	}

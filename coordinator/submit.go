@@ -76,7 +76,7 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 	if j == nil {
 		return nil, status.Errorf(codes.Aborted, "job %s was not accepted: submit it again", id)
 	}
-	s.log.Info("job submitted", zap.String("job", j.GetJob()), zap.String("recipe", j.GetRecipeHash()))
+	s.log.Info("job submitted", zap.String("job", j.GetJob()), zap.String("recipe_hash", j.GetRecipeHash()))
 	return &api.SubmitResponse{Job: j}, nil
 }
 

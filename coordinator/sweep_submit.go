@@ -100,7 +100,7 @@ func (s *jobService) submitSweep(ctx context.Context, id string, req *api.Submit
 			return err
 		}
 	}
-	s.log.Info("sweep submitted", zap.String("sweep", id), zap.Int("trials", len(trials)))
+	s.log.Info("sweep submitted", zap.String("sweep", id), zap.Int("count", len(trials)))
 	return nil
 }
 

@@ -19,6 +19,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/digest"
 	"convoy/internal/disk"
+	"convoy/internal/logs"
 	"convoy/internal/metrics"
 	"convoy/internal/rundir"
 	"convoy/optim"
@@ -88,7 +89,8 @@ func (c *checkpoints) write(ctx context.Context, job string, s *optim.State, met
 		}
 		c.writing.Add(-size)
 		if !told {
-			c.journal.write(job, fmt.Sprintf("the checkpoint at step %d waits: %v", meta.Step, full))
+			c.journal.write(job, logs.Event("checkpoint waits", zap.Int("step", meta.Step), zap.Error(full)),
+				fmt.Sprintf("the checkpoint at step %d waits: %v", meta.Step, full))
 		}
 		select {
 		case <-ctx.Done():
@@ -146,7 +148,8 @@ func (c *checkpoints) install(ctx context.Context, id string, record *api.Checkp
 		})
 		if err == nil {
 			c.metrics.Repaired(metrics.Checkpoint, 1)
-			c.journal.write(id, fmt.Sprintf("the checkpoint at step %d was missing or damaged here: it is fetched from %s", step, m.ID))
+			c.journal.write(id, logs.Event("checkpoint fetched", zap.Uint64("step", step), zap.String("peer", m.ID)),
+				fmt.Sprintf("the checkpoint at step %d was missing or damaged here: it is fetched from %s", step, m.ID))
 			return nil
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", m.ID, err))

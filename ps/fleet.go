@@ -96,7 +96,7 @@ func (f *fleet) report(worker, incarnation, problem string) {
 		return
 	}
 	if before == nil || before.problem != problem {
-		f.log.Warn(fmt.Sprintf("worker %s cannot take part: %s", worker, problem))
+		f.log.Warn("a worker cannot take part", zap.String("worker", worker), zap.String("error", problem))
 	}
 	f.reports[key] = &report{worker, problem, f.clock()}
 	f.news.note()

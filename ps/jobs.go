@@ -7,8 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"convoy/api"
 	"convoy/internal/bus"
+	"convoy/internal/logs"
 	"convoy/ps/control"
 	"convoy/ps/protocol"
 )
@@ -211,10 +214,11 @@ func (j *jobs) handedOver(worker string) string {
 
 // logLost writes a worker's loss into its job's log, or without a job into the process's.
 func (j *jobs) logLost(worker, text string) {
+	line := logs.Event("worker lost", zap.String("worker", worker))
 	if id := j.dispatcher.JobOf(worker); id != "" {
-		j.journal.write(id, text)
+		j.journal.write(id, line, text)
 	} else {
-		j.log.Warn(text)
+		line.Write(j.log, zap.WarnLevel, zap.String("text", text))
 	}
 }
 

@@ -201,7 +201,7 @@ func (s *jobShell) carryOut(a protocol.Action) {
 	case protocol.Connect:
 		s.messenger.connect(s.id(), a.Peers)
 	case protocol.Note:
-		s.journal.write(s.id(), a.Text)
+		s.journal.write(s.id(), a.Line, a.Text)
 	case bus.Refused:
 		s.messenger.refused(a)
 	case protocol.Propose:
@@ -303,7 +303,7 @@ func (s *jobShell) takeRecord(record *api.JobRecord) {
 			continue
 		}
 		if err := os.Remove(files[i].Path); err != nil {
-			s.log.Warn("old checkpoint not removed", zap.Error(err))
+			s.log.Warn("old checkpoint not removed", zap.String("job", s.id()), zap.Error(err))
 		}
 	}
 }

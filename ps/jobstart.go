@@ -8,10 +8,13 @@ import (
 	"os"
 	"path/filepath"
 
+	"go.uber.org/zap"
+
 	"convoy/api"
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/logs"
 	"convoy/internal/rundir"
 	"convoy/internal/state"
 	"convoy/job"
@@ -58,7 +61,8 @@ func (s *jobShell) repairCheckpoint(record *api.JobRecord) {
 		return
 	}
 	if err := s.checkpoints.fetch(s.ctx, s.id(), record.Checkpoint); err != nil {
-		s.journal.write(s.id(), fmt.Sprintf("going on without the recorded checkpoint: %v", err))
+		s.journal.write(s.id(), logs.Event("recorded checkpoint missing", zap.Error(err)),
+			fmt.Sprintf("going on without the recorded checkpoint: %v", err))
 	}
 }
 
@@ -79,12 +83,13 @@ func (s *jobShell) fromCheckpoint(record *api.JobRecord) (keeper *state.Keeper, 
 			sha, err = fileDigest(files[i].Path)
 		}
 		if err != nil {
-			s.journal.write(s.id(), fmt.Sprintf("checkpoint passed over: %v", err))
+			s.journal.write(s.id(), logs.Event("checkpoint passed over", zap.Error(err)), fmt.Sprintf("checkpoint passed over: %v", err))
 			continue
 		}
 		saved = append(saved, protocol.CheckpointWritten{Step: meta.Step, SHA256: sha})
 		if keeper == nil {
-			s.journal.write(s.id(), fmt.Sprintf("going on from the checkpoint at step %d", meta.Step))
+			s.journal.write(s.id(), logs.Event("checkpoint loaded", zap.Int("step", meta.Step)),
+				fmt.Sprintf("going on from the checkpoint at step %d", meta.Step))
 			keeper = state.NewKeeper(s.job, from, meta.Step, meta.Chain)
 		}
 	}

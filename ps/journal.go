@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"convoy/api"
+	"convoy/internal/logs"
 	"convoy/internal/rundir"
 )
 
@@ -27,8 +28,8 @@ type journal struct {
 
 // write also sends the event to the process's log. An event that cannot be written is only
 // there.
-func (j *journal) write(job, text string) {
-	j.log.Info(text, zap.String("job", job))
+func (j *journal) write(job string, event logs.Line, text string) {
+	event.Write(j.log, zap.InfoLevel, zap.String("job", job), zap.String("text", text))
 	l := &api.LogLine{UnixNanos: time.Now().UnixNano(), Replica: j.replica, Text: text}
 	j.later(func() {
 		if j.deleted(job) {

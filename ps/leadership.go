@@ -52,7 +52,7 @@ func (l *leadership) set(now raftnode.Role) (begins bool) {
 	l.role = now
 	l.known.Store(&now)
 	l.news.note()
-	l.log.Debug("leadership", zap.String("leader", now.Leader), zap.Uint64("term", now.Term), zap.Bool("here", now.Leading))
+	l.log.Debug("leadership", zap.String("leader", now.Leader), zap.Uint64("term", now.Term), zap.Bool("leading", now.Leading))
 	return begins
 }
 
@@ -161,7 +161,7 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	l.log.Info("handing leadership over", zap.String("to", to.ID))
+	l.log.Info("handing leadership over", zap.String("peer", to.ID))
 	err = l.node.HandOverTo(ctx, to)
 	switch {
 	case err == nil, errors.Is(err, raftnode.ErrNotLeader):

@@ -135,7 +135,7 @@ func (l *ledgers) flush(job *api.JobRecord) {
 	l.note(id, err)
 	l.errs[id] = err
 	l.log.Error("ledger rows not written, trying again with the next ones",
-		zap.String("job", id), zap.Uint64("first step", rows[0].Step), zap.Error(err))
+		zap.String("job", id), zap.Uint64("step", rows[0].Step), zap.Error(err))
 }
 
 // note reports an error of the disk. After one, a later success would prove nothing. The
@@ -214,7 +214,7 @@ func (l *ledgers) replace(id string, chain digest.Sum, damage error) (*ledger.Le
 		return nil, fmt.Errorf("%w, and cannot be set aside: %w; %w", damage, err, ledger.ErrDisk)
 	}
 	l.log.Warn("the ledger is damaged; it is set aside, and its rows are fetched from the other replicas",
-		zap.String("job", id), zap.String("aside", aside), zap.Error(damage))
+		zap.String("job", id), zap.String("path", aside), zap.Error(damage))
 	return ledger.Open(l.path(id), chain)
 }
 

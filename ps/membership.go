@@ -144,7 +144,7 @@ func (c *membership) change(ctx context.Context, what string, do func(context.Co
 	case err != nil:
 		return status.Errorf(codes.FailedPrecondition, "change the members of the cluster: %v: look at `coordinator cluster status`, start what is missing and ask again", err)
 	}
-	c.log.Info("members changed", zap.String("what", what))
+	c.log.Info("members changed", zap.String("text", what))
 	return c.loop.call(ctx, c.refresh)
 }
 
@@ -175,7 +175,7 @@ func (c *membership) correctAddress(ctx context.Context, now raftnode.Member) {
 		}
 		err := c.change(ctx, "moved "+m.ID, func(ctx context.Context) error { return c.node.PutMember(ctx, m) })
 		if err != nil && ctx.Err() == nil {
-			c.log.Warn("the cluster's log keeps an earlier address of a coordinator", zap.String("coordinator", m.ID), zap.Error(err))
+			c.log.Warn("the cluster's log keeps an earlier address of a coordinator", zap.String("peer", m.ID), zap.Error(err))
 		}
 	}
 }

@@ -76,7 +76,7 @@ const foreignFor = time.Minute
 func (m *messenger) heardForeign() {
 	now := m.clock()
 	if m.foreignAt == 0 || now-m.foreignAt > foreignFor {
-		m.log.Warn(m.foreignProblem())
+		m.log.Warn("another cluster has the same name", zap.String("text", m.foreignProblem()))
 		// The other cluster may have no other way to hear of this one.
 		m.publish(bus.Hello(m.cluster, m.replica), bus.Message{Envelope: &api.Envelope{
 			From: m.replica, Body: &api.Envelope_Hello{Hello: &api.Hello{Leaving: true}},

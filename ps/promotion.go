@@ -59,7 +59,7 @@ func (c *membership) promoteReady(ctx context.Context, want protocol.Readiness) 
 			continue
 		}
 		if err := c.giveVote(ctx, joining[i]); err != nil {
-			c.log.Warn("a replica that is ready did not get its vote, trying again", zap.String("member", joining[i].ID), zap.Error(err))
+			c.log.Warn("a replica that is ready did not get its vote, trying again", zap.String("peer", joining[i].ID), zap.Error(err))
 		}
 	}
 }

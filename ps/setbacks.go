@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/internal/logs"
 	"convoy/job"
 	"convoy/ps/wire"
 )
@@ -25,7 +26,8 @@ type setback struct {
 // then leads the job. If there is none, the job fails.
 func (j *jobs) unable(id string, err error) {
 	j.stop(id)
-	j.journal.write(id, fmt.Sprintf("replica %s cannot take part: %v", j.cfg.ID, err))
+	j.journal.write(id, logs.Event("this replica cannot take part", zap.Error(err)),
+		fmt.Sprintf("replica %s cannot take part: %v", j.cfg.ID, err))
 	j.setbacks[id] = setback{retryAt: time.Now().Add(handOverPause)}
 	switch {
 	case !j.leadership.role.Leading:
@@ -65,7 +67,8 @@ func (j *jobs) tooLarge(record *api.JobRecord, reason error) {
 		return
 	}
 	if j.setbacks[id].noRoom == "" {
-		j.journal.write(id, "replica "+j.cfg.ID+" cannot take part: "+reason.Error())
+		j.journal.write(id, logs.Event("this replica cannot take part", zap.Error(reason)),
+			"replica "+j.cfg.ID+" cannot take part: "+reason.Error())
 	}
 	if !j.leadership.role.Leading {
 		j.setbacks[id] = setback{time.Now().Add(wire.TickEvery), reason.Error()} // it may lead at any time

@@ -23,7 +23,7 @@ func (w *Worker) carryOut(a Action) {
 	case Again:
 		w.task(func(context.Context) { w.post(a) })
 	case Note:
-		w.cfg.Log.Info(a.Text)
+		a.Write(w.cfg.Log, zap.InfoLevel)
 	case bus.Refused:
 		w.refused(a)
 	case Join:

@@ -42,9 +42,9 @@ func (w *Worker) cached(err error) {
 			return
 		}
 		if text == "" {
-			w.cfg.Log.Info("the cache can be written again", zap.String("cache", w.cfg.Cache))
+			w.cfg.Log.Info("the cache can be written again", zap.String("path", w.cfg.Cache))
 		} else {
-			w.cfg.Log.Warn("this worker goes on without its cache: " + text)
+			w.cfg.Log.Warn("this worker goes on without its cache", zap.String("path", w.cfg.Cache), zap.String("error", text))
 		}
 		w.step(Warned{text})
 	})

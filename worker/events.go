@@ -5,6 +5,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/bus"
 	"convoy/internal/floats"
+	"convoy/internal/logs"
 	"convoy/internal/state"
 	"convoy/internal/tree"
 	"convoy/optim"
@@ -101,5 +102,5 @@ type (
 	// Locate asks any replica who leads.
 	Locate struct{ Job string }
 	// Note is a line for the log.
-	Note = wire.Note
+	Note = logs.Line
 )

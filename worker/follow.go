@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"errors"
 
+	"go.uber.org/zap"
+
 	"convoy/api"
 	"convoy/internal/bus"
+	"convoy/internal/logs"
 	"convoy/internal/state"
 	"convoy/ps/wire"
 )
@@ -55,7 +58,7 @@ func (m *Machine) stateDiffers(err error) {
 		return
 	}
 	m.differs++
-	m.out.Note("job %s step %d: %v; fetching the state", m.out.Job, t, err)
+	m.out.Do(logs.Event("fetching the state", zap.String("job", m.out.Job), zap.Int("step", t), zap.Error(err)))
 	if m.differs > 1 {
 		m.problem = "its state differed from the leader's twice: test this machine's memory, then start the worker again"
 	}
@@ -78,7 +81,7 @@ func (m *Machine) gradientChunk(msg bus.Message, c *api.Gradient) error {
 // old one forever.
 func (m *Machine) located(r *api.HeldResponse) {
 	if r.Leader != "" && r.Term < m.out.Term && m.out.Now-m.heardAt >= locateAfter {
-		m.out.Note("%s leads in term %d, which is earlier than the last known one: following it", r.Leader, r.Term)
+		m.out.Do(logs.Event("following a leader of an earlier term", zap.String("leader", r.Leader), zap.Uint64("term", r.Term)))
 		m.out.Term, m.plan = r.Term, plan{}
 	}
 }
@@ -96,7 +99,7 @@ func (m *Machine) headed(term uint64, h *api.Head) error {
 	}
 	m.heardAt, m.headStep, m.headSent = m.out.Now, int(h.Step), wire.Sent(h)
 	if chain := m.keeper.Chain(); m.headStep == m.keeper.Step() && !bytes.Equal(h.Chain, chain[:]) && len(m.computing) == 0 {
-		m.out.Note("job %s step %d: the leader has another state; fetching it", m.out.Job, m.headStep)
+		m.out.Do(logs.Event("the leader has another state, fetching it", zap.String("job", m.out.Job), zap.Int("step", m.headStep)))
 		m.refetch = true
 		m.fetchState()
 		return nil

@@ -6,8 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"go.uber.org/zap"
+
 	"convoy/api"
 	"convoy/internal/bus"
+	"convoy/internal/logs"
 	"convoy/internal/state"
 	"convoy/ps/wire"
 )
@@ -111,7 +114,7 @@ func (m *Machine) failed(err error) {
 	m.joining, m.retryAt = false, m.out.Now+rejoinAfter
 	if text := cut(err.Error()); text != m.problem {
 		m.problem = text
-		m.out.Note("job %s: %v", m.out.Job, err)
+		m.out.Do(logs.Event("cannot work on the job", zap.String("job", m.out.Job), zap.Error(err)))
 	}
 }
 
@@ -125,7 +128,7 @@ func (m *Machine) fetchedState(ev FetchedState) {
 	case ev.Err != nil && m.keeper == nil:
 		m.failed(ev.Err)
 	case ev.Err != nil:
-		m.out.Note("job %s: %v; trying again", m.out.Job, ev.Err)
+		m.out.Do(logs.Event("state not fetched, trying again", zap.String("job", m.out.Job), zap.Error(ev.Err)))
 	default:
 		m.fetched = ev.Copy
 	}
@@ -139,7 +142,7 @@ func (m *Machine) takeState() {
 		m.keeper.Share(m.cfg.Runner)
 		m.out.Carry(m.keeper)
 		m.problem = "" // a fetch that failed before
-		m.out.Note("job %s: joined at step %d", m.out.Job, c.Step)
+		m.out.Do(logs.Event("job joined", zap.String("job", m.out.Job), zap.Int("step", c.Step)))
 		early := m.early
 		m.early = nil
 		for _, msg := range early {
@@ -153,6 +156,6 @@ func (m *Machine) takeState() {
 	}
 	m.refetch = false
 	m.results = results{} // they may come from another state of the same step
-	m.out.Note("job %s: caught up from step %d to %d with a fetched state", m.out.Job, m.keeper.Step(), c.Step)
+	m.out.Do(logs.Event("state fetched", zap.String("job", m.out.Job), zap.Int("step", c.Step)))
 	m.keeper.Adopt(c.State, c.Step, c.Chain, nil)
 }

@@ -88,7 +88,7 @@ func (w *Worker) report(problem string) {
 	case problem == "":
 		w.cfg.Log.Info("this worker takes part", zap.String("cluster", w.cfg.Cluster))
 	default:
-		w.cfg.Log.Warn("this worker cannot take part: " + problem)
+		w.cfg.Log.Warn("this worker cannot take part", zap.String("error", problem))
 	}
 	q.reported, q.reportedAt = problem, time.Now()
 }

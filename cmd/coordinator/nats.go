@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net"
 	"strconv"
 	"sync"
@@ -68,7 +67,7 @@ func (f natsFlags) run(ctx context.Context) error {
 		return err
 	}
 	defer server.Shutdown()
-	log.Info(fmt.Sprintf("serving NATS at %s", server.ClientURL()))
+	log.Info("serving NATS", zap.String("url", server.ClientURL()))
 	if ring == nil {
 		<-ctx.Done()
 		return nil
@@ -79,7 +78,7 @@ func (f natsFlags) run(ctx context.Context) error {
 	}
 	var keeping sync.WaitGroup
 	keeping.Go(func() { cl.KeepUp(ctx) })
-	keeping.Go(func() { cl.KeepKey(ctx, func(err error) { log.Warn("refresh the key: " + err.Error()) }) })
+	keeping.Go(func() { cl.KeepKey(ctx, func(err error) { log.Warn("refresh the key", zap.Error(err)) }) })
 	f.warnWhileAlone(ctx, cl, log)
 	keeping.Wait()
 	return cl.Close()
@@ -94,7 +93,7 @@ func (f natsFlags) warnWhileAlone(ctx context.Context, cl *client.Client, log *z
 		case <-time.After(wait):
 		}
 		if _, err := cl.Cluster(ctx); err != nil && ctx.Err() == nil {
-			log.Warn("no coordinator says which keys are revoked: start one, or correct --addr", zap.String("addr", f.addr), zap.Error(err))
+			log.Warn("no coordinator says which keys are revoked: start one, or correct --addr", zap.String("address", f.addr), zap.Error(err))
 		}
 	}
 }

@@ -147,7 +147,7 @@ func (r *trainRun) work(ctx context.Context, id string, server *coordinator.Serv
 		Cache:    filepath.Join(r.dir, rundir.Cache),
 		Carrier:  server.Carrier(),
 		Replicas: cl.Connections,
-		Log:      log,
+		Log:      log.With(zap.String("worker", id)),
 	})
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"sync"
 
 	"github.com/spf13/cobra"
+	"go.uber.org/zap"
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
@@ -119,6 +120,7 @@ func (f workerFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	log = log.With(zap.String("worker", f.id))
 	cl, err := client.Dial(f.addr, client.Options{Keys: ring})
 	if err != nil {
 		return err
@@ -138,7 +140,7 @@ func (f workerFlags) run(ctx context.Context) error {
 		following, stop := context.WithCancel(ctx)
 		var keeping sync.WaitGroup
 		keeping.Go(func() { cl.KeepUp(following) })
-		keeping.Go(func() { cl.KeepKey(following, func(err error) { log.Warn("refresh the key: " + err.Error()) }) })
+		keeping.Go(func() { cl.KeepKey(following, func(err error) { log.Warn("refresh the key", zap.Error(err)) }) })
 		err = count.Beside(ctx, f.metricsListen, w.Run)
 		stop()
 		keeping.Wait()

@@ -129,7 +129,7 @@ func (n *NATS) sendOne(l *link, frame []byte, o outgoing) []byte {
 	if err != nil {
 		n.lost.Add(1)
 		if events, now := n.badSend.pass(); now {
-			n.opts.Log.Warn("messages to NATS are lost", zap.Int("messages", events), zap.String("subject", o.subject), zap.Error(err))
+			n.opts.Log.Warn("messages to NATS are lost", zap.Int("count", events), zap.String("subject", o.subject), zap.Error(err))
 		}
 		return frame
 	}
@@ -236,7 +236,7 @@ func (n *NATS) listen(l *link, subject string, s *natsSub, f func(Message), mess
 		if err != nil {
 			n.malformed.Add(1)
 			if events, now := n.badFrame.pass(); now {
-				n.opts.Log.Warn("dropped malformed messages", zap.Int("messages", events), zap.String("subject", raw.Subject), zap.Error(err))
+				n.opts.Log.Warn("dropped malformed messages", zap.Int("count", events), zap.String("subject", raw.Subject), zap.Error(err))
 			}
 			return
 		}

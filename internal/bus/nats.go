@@ -284,10 +284,10 @@ func (n *NATS) changed() {
 	}
 	n.connected = now
 	if now {
-		n.opts.Log.Info("connected to NATS", zap.String("server", Redact(n.control.conn.ConnectedUrl())))
+		n.opts.Log.Info("connected to NATS", zap.String("url", Redact(n.control.conn.ConnectedUrl())))
 		n.tell(Event{Kind: Up})
 	} else {
-		n.opts.Log.Warn("lost the connection to NATS, reconnecting", zap.String("servers", RedactList(n.opts.URLs)))
+		n.opts.Log.Warn("lost the connection to NATS, reconnecting", zap.String("url", RedactList(n.opts.URLs)))
 		n.tell(Event{Kind: Down})
 	}
 }
@@ -302,7 +302,7 @@ func (n *NATS) tell(e Event) {
 func (n *NATS) failed(_ *nats.Conn, sub *nats.Subscription, err error) {
 	if sub == nil || !errors.Is(err, nats.ErrSlowConsumer) {
 		if events, now := n.problems.pass(); now { // each attempt to connect may have one
-			n.opts.Log.Warn("NATS reports a problem", zap.Int("times", events), zap.String("error", Redact(err.Error())))
+			n.opts.Log.Warn("NATS reports a problem", zap.Int("count", events), zap.String("error", Redact(err.Error())))
 		}
 		return
 	}

@@ -106,7 +106,7 @@ func (k kind) choices() (all []string) {
 		return []string{"true", "false"}
 	case phase:
 		for p := 1; p < len(api.Phase_name); p++ {
-			all = append(all, phaseName(api.Phase(p)))
+			all = append(all, api.Phase(p).Name())
 		}
 	}
 	return all

@@ -103,7 +103,7 @@ var results = []Key{
 	{"sweep", words, func(j subject) value { return text(j.Submit.Sweep) }},
 	{"tag", tags, func(j subject) value { return text(strings.Join(j.Tags, ",")) }},
 	{"notes", words, func(j subject) value { return text(j.Notes) }},
-	{"phase", phase, func(j subject) value { return text(phaseName(j.Phase)) }},
+	{"phase", phase, func(j subject) value { return text(j.Phase.Name()) }},
 	{"step", number, func(j subject) value { return numeric(float64(j.Committed), true) }},
 	{"epoch", number, func(j subject) value { return numeric(float64(j.status().Epoch), true) }},
 	{"accuracy", share, func(j subject) value { return numeric(j.TestAccuracy, j.HasTest) }},
@@ -135,8 +135,6 @@ var aliases = map[string]string{
 	"id": "job", "tags": "tag", "test_accuracy": "accuracy", "test_top5": "top5",
 	"best.test_accuracy": "best_accuracy", "best.test_loss": "best_loss", "best.epoch": "best_epoch",
 }
-
-func phaseName(p api.Phase) string { return strings.ToLower(strings.TrimPrefix(p.String(), "PHASE_")) }
 
 // Lookup returns the key with a name. A setting's last part is enough if no other has it: lr.
 func Lookup(name string) (Key, error) {

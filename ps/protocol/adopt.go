@@ -4,7 +4,10 @@ import (
 	"maps"
 	"time"
 
+	"go.uber.org/zap"
+
 	"convoy/api"
+	"convoy/internal/logs"
 )
 
 // adoption finds the most advanced state that a majority knows of. A new leader decides
@@ -75,7 +78,8 @@ func (l *leader) adopt() bool {
 	}
 	a.done = true
 	if t, committed := l.m.keeper.Step(), int(l.m.record.Committed); t < committed {
-		l.m.out.Note("no coordinator has the state of step %d any more: computing again from step %d", committed, t)
+		l.m.out.Note(logs.Event("computing steps again", zap.Int("step", t)),
+			"no coordinator has the state of step %d any more: computing again from step %d", committed, t)
 	}
 	return true
 }

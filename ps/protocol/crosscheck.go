@@ -6,6 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
+	"convoy/internal/logs"
 	"convoy/internal/rng"
 	"convoy/internal/tree"
 	"convoy/ps/wire"
@@ -232,7 +235,8 @@ func (x *crosscheck) suspect(evidence string) {
 func (x *crosscheck) differ(c *check, groups [][]string) {
 	if !c.differs {
 		c.differs, c.waits, c.must, c.since = true, true, true, x.out.Now
-		x.out.Note("step %d: %s: a third worker decides", x.collect.step, differing(c.node, groups))
+		x.out.Note(logs.Event("workers disagree", zap.Int("step", x.collect.step)),
+			"step %d: %s: a third worker decides", x.collect.step, differing(c.node, groups))
 	}
 	most := slices.MaxFunc(groups, func(a, b []string) int { return len(a) - len(b) })
 	switch {

@@ -6,8 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"convoy/api"
 	"convoy/internal/bus"
+	"convoy/internal/logs"
 	"convoy/internal/state"
 	"convoy/ps/wire"
 )
@@ -161,7 +164,8 @@ func (f *fanout) drop() {
 	least := f.slowest()
 	for id := range sorted(f.receivers) {
 		if f.receivers[id] == least {
-			f.out.Note("%s has stopped receiving gradient %d: no longer waiting for it", id, f.queue[0].Step())
+			f.out.Note(logs.Event("a receiver has stopped", zap.Int("step", f.queue[0].Step()), zap.String("peer", id)),
+				"%s has stopped receiving gradient %d: no longer waiting for it", id, f.queue[0].Step())
 			delete(f.receivers, id)
 			if f.stalled == nil {
 				f.stalled = map[string]bool{}

@@ -1,8 +1,11 @@
 package protocol
 
 import (
+	"go.uber.org/zap"
+
 	"convoy/api"
 	"convoy/digest"
+	"convoy/internal/logs"
 )
 
 // Figures are the newest figures of a run, from the steps applied last.
@@ -33,7 +36,8 @@ func (m *Machine) noteFigures(r *api.StepRow) {
 		f.HasTest, f.TestLoss = true, mean
 		f.TestAccuracy, f.TestTop5 = float64(r.Correct)/float64(r.Examples), float64(r.Top5)/float64(r.Examples)
 		if m.lead != nil {
-			m.out.Note("epoch %d of %d: test accuracy %.2f %%, test loss %.4f", f.Epoch, m.job.Sequence.Epochs, 100*f.TestAccuracy, mean)
+			m.out.Note(logs.Event("epoch finished", zap.Int("step", m.keeper.Step()), zap.Int("epoch", f.Epoch), zap.Float64("test_accuracy", f.TestAccuracy), zap.Float64("test_loss", mean)),
+				"epoch %d of %d: test accuracy %.2f %%, test loss %.4f", f.Epoch, m.job.Sequence.Epochs, 100*f.TestAccuracy, mean)
 		}
 	} else {
 		f.HasTrain, f.TrainLoss = true, mean

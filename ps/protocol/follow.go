@@ -3,8 +3,11 @@ package protocol
 import (
 	"errors"
 
+	"go.uber.org/zap"
+
 	"convoy/api"
 	"convoy/internal/bus"
+	"convoy/internal/logs"
 	"convoy/internal/state"
 	"convoy/ps/wire"
 )
@@ -18,7 +21,8 @@ func (m *Machine) follow() {
 			m.out.Do(bus.Refused{Kind: "gradient", Err: err})
 			m.repair.missing.Found()
 			if errors.Is(err, state.ErrStateDiffers) {
-				m.out.Note("step %d: %v; fetching the state", m.keeper.Step(), err)
+				m.out.Note(logs.Event("fetching the state", zap.Int("step", m.keeper.Step()), zap.Error(err)),
+					"step %d: %v; fetching the state", m.keeper.Step(), err)
 				m.repair.differs = true
 			}
 			return

@@ -6,10 +6,13 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/bus"
 	"convoy/internal/floats"
+	"convoy/internal/logs"
 	"convoy/internal/state"
 	"convoy/internal/tree"
 	"convoy/ps/wire"
@@ -63,7 +66,7 @@ func newLeader(m *Machine) *leader {
 		out: &m.out, schedule: &l.schedule, verdicts: l, auditShare: m.record.Submit.Audit, seed: m.job.Recipe.Seed,
 	}
 	l.schedule.renumber()
-	m.out.Note("%s", api.Leads(m.cfg.Self, m.out.Term, m.before))
+	m.out.Note(logs.Event("leading the job", zap.Uint64("term", m.out.Term)), "%s", api.Leads(m.cfg.Self, m.out.Term, m.before))
 	return l
 }
 
@@ -201,7 +204,8 @@ func (l *leader) finish() {
 	row.Audited = l.checks.agreed()
 	if want, ok := l.inLog(k.Step()); ok && !bytes.Equal(want[:], row.ChainNext) {
 		if l.checks.doubt(true) {
-			l.m.out.Note("step %d, computed again by %s, differs from the log: other workers compute it too", k.Step(), strings.Join(row.Workers, ", "))
+			l.m.out.Note(logs.Event("a step differs from the log", zap.Int("step", k.Step())),
+				"step %d, computed again by %s, differs from the log: other workers compute it too", k.Step(), strings.Join(row.Workers, ", "))
 		} else {
 			l.suspect(fmt.Sprintf("two workers' results give chain %x, the log has %s", row.ChainNext, want))
 		}
@@ -219,7 +223,8 @@ func (l *leader) add(total *node) *state.Gradient {
 	case finite:
 		return g
 	case l.checks.doubt(false):
-		l.m.out.Note("step %d: the gradient or the loss is not finite: other workers compute it too", k.Step())
+		l.m.out.Note(logs.Event("a step is not finite", zap.Int("step", k.Step())),
+			"step %d: the gradient or the loss is not finite: other workers compute it too", k.Step())
 	default:
 		l.log.fail("diverged at step %d: the gradient or the loss is not finite; lower the learning rate and submit again", k.Step())
 	}

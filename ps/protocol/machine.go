@@ -5,10 +5,13 @@ import (
 	"math"
 	"time"
 
+	"go.uber.org/zap"
+
 	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/bus"
 	"convoy/internal/bus/mesh"
+	"convoy/internal/logs"
 	"convoy/internal/state"
 	"convoy/ps/control"
 	"convoy/ps/wire"
@@ -289,7 +292,8 @@ func (m *Machine) recorded(r *api.JobRecord) {
 		m.notePhase(r)
 	}
 	if m.lead != nil && r.Checkpoint.GetStep() > m.record.Checkpoint.GetStep() {
-		m.out.Note("checkpoint at step %d is on a majority's disks", r.Checkpoint.Step)
+		m.out.Note(logs.Event("checkpoint recorded", zap.Uint64("step", r.Checkpoint.Step)),
+			"checkpoint at step %d is on a majority's disks", r.Checkpoint.Step)
 	}
 	begins := !m.running() && r.Phase.Running()
 	m.record = r
@@ -311,14 +315,17 @@ func (m *Machine) recorded(r *api.JobRecord) {
 func (m *Machine) notePhase(r *api.JobRecord) {
 	switch before := m.record.Phase; {
 	case r.Yielding && !m.record.Yielding:
-		m.out.Note("another job needs the coordinators' memory: saving the state and returning to the queue")
+		m.out.Note(logs.Event("job yields", zap.Uint64("step", r.Committed)),
+			"another job needs the coordinators' memory: saving the state and returning to the queue")
 	case r.Phase == before:
 	case r.Phase == api.Phase_PHASE_PAUSING:
-		m.out.Note("pausing after the %d committed steps and those already published", r.Committed)
+		m.out.Note(logs.Event("job pausing", zap.Uint64("step", r.Committed)),
+			"pausing after the %d committed steps and those already published", r.Committed)
 	case r.Phase == api.Phase_PHASE_RUNNING && before.Running():
-		m.out.Note("the pause was cancelled: the job continues")
+		m.out.Note(logs.Event("pause cancelled", zap.Uint64("step", r.Committed)), "the pause was cancelled: the job continues")
 	case r.Phase == api.Phase_PHASE_RUNNING:
-		m.out.Note("started: recipe %s, initial state %x", m.job.Hash, r.Start.StateDigest)
+		m.out.Note(logs.Event("job started", zap.Stringer("recipe_hash", m.job.Hash)),
+			"started: recipe %s, initial state %x", m.job.Hash, r.Start.StateDigest)
 	}
 }
 

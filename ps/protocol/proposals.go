@@ -8,10 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
 	"convoy/digest"
+	"convoy/internal/logs"
 	"convoy/internal/state"
 	"convoy/job"
 	"convoy/ps/control"
@@ -68,7 +70,7 @@ func (p *proposals) lag() time.Duration {
 // failed takes the answer to an entry that may not have reached the log.
 func (p *proposals) failed(err error) {
 	p.inFlight, p.retryAt = false, p.out.Now+retryAfter
-	p.out.Note("an entry may be missing from the log, reading it back: %v", err)
+	p.out.Note(logs.Event("reading the log back", zap.Error(err)), "an entry may be missing from the log, reading it back: %v", err)
 }
 
 // fail ends the job with a reason. Only the first end counts.

@@ -1,7 +1,10 @@
 package protocol
 
 import (
+	"go.uber.org/zap"
+
 	"convoy/api"
+	"convoy/internal/logs"
 	"convoy/internal/state"
 	"convoy/ps/wire"
 )
@@ -72,7 +75,7 @@ func (m *Machine) fetched(ev Event) {
 		}
 	case FetchedState:
 		if ev.Err != nil {
-			m.out.Note("cannot fetch the state, trying again: %v", ev.Err)
+			m.out.Note(logs.Event("state not fetched, trying again", zap.Error(ev.Err)), "cannot fetch the state, trying again: %v", ev.Err)
 			return
 		}
 		m.repair.gone = false
@@ -83,7 +86,7 @@ func (m *Machine) fetched(ev Event) {
 }
 
 func (m *Machine) adopt(ev FetchedState) {
-	m.out.Note("joined at step %d with a fetched state", ev.Step)
+	m.out.Note(logs.Event("state fetched", zap.Int("step", ev.Step)), "joined at step %d with a fetched state", ev.Step)
 	m.keeper.Adopt(ev.State, ev.Step, ev.Chain, ev.Rows)
 	m.forgetRows()
 	m.repair.differs = false

@@ -5,7 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"convoy/api"
+	"convoy/internal/logs"
 	"convoy/job"
 )
 
@@ -63,7 +66,7 @@ func (s *scheduler) resize() (changed bool) {
 	s.eligible() // the fleet may have changed since the last tick
 	before := z.limit
 	if z.add(cost{len(s.plan.assigned), s.out.Now - s.publishedAt, s.step.arithmetic}) {
-		s.out.Note("step %d: %s", s.collect.step, z)
+		s.out.Note(logs.Event("scaling measured", zap.Int("step", s.collect.step)), "step %d: %s", s.collect.step, z)
 	}
 	if z.limit > 0 && !z.trying {
 		r.enough, r.foundAt = z.limit, s.out.Now

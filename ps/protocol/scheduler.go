@@ -7,8 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"convoy/api"
 	"convoy/internal/bus"
+	"convoy/internal/logs"
 	"convoy/internal/state"
 	"convoy/job"
 	"convoy/ps/wire"
@@ -114,7 +117,7 @@ func (s *scheduler) replan(step, committed int) {
 		return
 	}
 	if text := job.Uneven(s.job.Recipe.MicroBatches, len(ids)); text != "" && len(ids) != len(s.plan.workers) {
-		s.out.Note("%s", text)
+		s.out.Note(logs.Event("shares are uneven", zap.Int("step", step)), "%s", text)
 	}
 	even, _ := s.rate(ids)
 	s.setPlan(ids, s.faster(ids, evenly(even, s.job.Recipe.MicroBatches, s.job.Recipe.Unit())), step)
@@ -179,7 +182,8 @@ func (s *scheduler) setPlan(ids []string, assigned []assignment, step int) {
 	s.revise(step)
 	s.noteReassigned(assigned)
 	s.plan.assigned = assigned
-	s.out.Note("step %d: plan %d: %s", step, s.plan.version, describe(assigned))
+	s.out.Note(logs.Event("new plan", zap.Int("step", step), zap.Int("count", len(assigned))),
+		"step %d: plan %d: %s", step, s.plan.version, describe(assigned))
 }
 
 // setExchange changes who adds the sums from a step on.

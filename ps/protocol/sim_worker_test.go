@@ -120,7 +120,7 @@ func (k *simWorker) carryOut(a worker.Action) {
 	case worker.Again:
 		k.later(time.Millisecond, func() { k.step(a) })
 	case worker.Note:
-		sim.trace("%v: %s notes: %s", sim.now, k.id, a.Text)
+		sim.trace("%v: %s notes: %s", sim.now, k.id, a.Message)
 	case worker.Join:
 		k.join(a.Job)
 	case worker.Drop:

@@ -3,6 +3,9 @@ package protocol
 import (
 	"time"
 
+	"go.uber.org/zap"
+
+	"convoy/internal/logs"
 	"convoy/internal/tree"
 )
 
@@ -74,7 +77,8 @@ func (s *scheduler) helped(late lateNode, helper string) {
 	s.step.helped[late.worker] = true
 	if w := s.workers[late.worker]; w != nil && s.out.Now >= w.lateNoted {
 		w.lateNoted = s.out.Now + lateNotedAt
-		s.out.Note("step %d: %s is late with micro-batches %v after %v; %s computes them too",
+		s.out.Note(logs.Event("worker late", zap.Int("step", s.collect.step), zap.String("worker", late.worker)),
+			"step %d: %s is late with micro-batches %v after %v; %s computes them too",
 			s.collect.step, late.worker, late.Node, (s.out.Now - s.step.begun).Round(time.Millisecond), helper)
 	}
 }

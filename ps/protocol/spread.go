@@ -4,11 +4,13 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
 	"convoy/internal/bus"
 	"convoy/internal/bus/mesh"
+	"convoy/internal/logs"
 	"convoy/internal/state"
 	"convoy/internal/tree"
 	"convoy/optim"
@@ -31,7 +33,7 @@ func (l *leader) arrange(step int) {
 	}
 	if now := l.owners.String(); now != l.addedBy {
 		l.addedBy = now
-		l.m.out.Note("step %d: sums are %s", step, now)
+		l.m.out.Note(logs.Event("sums assigned", zap.Int("step", step)), "step %d: sums are %s", step, now)
 	}
 	l.schedule.announce()
 }
@@ -129,7 +131,8 @@ func (l *leader) retryIfStalled() {
 		l.owners.giveUp()
 	}
 	l.collect.stalled = true
-	l.m.out.Note("step %d: chunks between workers were lost, and are sent again", l.collect.step)
+	l.m.out.Note(logs.Event("chunks lost", zap.Int("step", l.collect.step)),
+		"step %d: chunks between workers were lost, and are sent again", l.collect.step)
 	l.rearrange()
 }
 

@@ -1,6 +1,12 @@
 package protocol
 
-import "fmt"
+import (
+	"fmt"
+
+	"go.uber.org/zap"
+
+	"convoy/internal/logs"
+)
 
 // quarantined takes a worker that computes wrongly out of the job: its results of this step
 // are dropped, and it is given no more blocks. Its earlier results were compared with
@@ -8,7 +14,8 @@ import "fmt"
 func (l *leader) quarantined(id, reason string) {
 	l.m.cfg.Quarantined.add(id, l.m.workers[id], reason)
 	l.collect.drop(id)
-	l.m.out.Note("step %d: %s is quarantined: %s. Test its machine's memory and processor and start it again; earlier steps used its results unchecked", l.collect.step, id, reason)
+	l.m.out.Note(logs.Event("worker quarantined", zap.Int("step", l.collect.step), zap.String("worker", id)),
+		"step %d: %s is quarantined: %s. Test its machine's memory and processor and start it again; earlier steps used its results unchecked", l.collect.step, id, reason)
 	l.replan()
 }
 

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"go.uber.org/zap"
+
 	"convoy/keys"
 )
 
@@ -46,7 +48,7 @@ func (l guarded) Accept() (net.Conn, error) {
 	return &guardedConn{raw, sync.OnceValues(func() (*keys.Conn, error) {
 		conn, err := l.ring.Handshake(context.Background(), tls.Server(raw, l.ring.Config(keys.Coordinator)))
 		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) { // probes only connect
-			l.log.Warn("connection refused", "from", raw.RemoteAddr().String(), "error", err)
+			l.log.seldom.Warn("connection refused", zap.Stringer("from", raw.RemoteAddr()), zap.Error(err))
 		}
 		return conn, err
 	})}, nil

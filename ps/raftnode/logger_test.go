@@ -1,9 +1,11 @@
 package raftnode
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 )
@@ -25,5 +27,13 @@ func TestRaftRepeatsLittle(t *testing.T) {
 	}
 	if len(said) != 3 || said[2] != "failed to install snapshot" {
 		t.Errorf("the log has %q", said)
+	}
+}
+
+func TestRaftUsesOurFieldNames(t *testing.T) {
+	core, seen := observer.New(zap.InfoLevel)
+	newHCLog(zap.New(core)).Warn("failed to contact", "server-id", raft.ServerID("c"), "peer", raft.ServerAddress("h:1"), "term", uint64(3), "time", "1s")
+	if got, want := fmt.Sprint(seen.All()[0].ContextMap()), "map[address:h:1 detail:map[time:1s] peer:c term:3]"; got != want {
+		t.Errorf("fields %s, want %s", got, want)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"convoy/internal/bus"
 	"convoy/internal/bus/mesh"
 	"convoy/internal/floats"
+	"convoy/internal/logs"
 	"convoy/internal/state"
 )
 
@@ -48,8 +49,11 @@ type (
 	// Connect replaces the processes to which there are direct connections. Each is named by
 	// its inbox on the bus.
 	Connect struct{ Peers []mesh.Peer }
-	// Note is a line for the log.
-	Note struct{ Text string }
+	// Note is an event of a job.
+	Note struct {
+		Line logs.Line // for the process's log
+		Text string    // for the job's log
+	}
 )
 
 // Outbox collects the actions of a machine's step, in order, and addresses its messages.
@@ -88,7 +92,9 @@ func (o *Outbox) Actions() []any { return o.actions }
 func (o *Outbox) Do(action any) { o.actions = append(o.actions, action) }
 
 // Note adds a Note.
-func (o *Outbox) Note(format string, args ...any) { o.Do(Note{fmt.Sprintf(format, args...)}) }
+func (o *Outbox) Note(line logs.Line, format string, args ...any) {
+	o.Do(Note{line, fmt.Sprintf(format, args...)})
+}
 
 // Send sends a message without a vector.
 func (o *Outbox) Send(subject string, e *api.Envelope) { o.SendFloats(subject, e, 0, nil, nil) }

@@ -100,7 +100,7 @@ func Local(unixNanos int64) string {
 }
 
 func Phase(p api.Phase) string {
-	return strings.ToLower(strings.TrimPrefix(p.String(), "PHASE_"))
+	return p.Name()
 }
 
 // Instant returns a time in RFC 3339 and UTC.

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"convoy/internal/bus"
+	"convoy/internal/logs"
 	"convoy/keys"
 )
 
@@ -20,9 +21,7 @@ type logger struct {
 
 func newLogger(log *zap.Logger) *logger {
 	log = log.Named("nats").WithOptions(zap.AddCallerSkip(2))
-	return &logger{log, log.WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core {
-		return zapcore.NewSamplerWithOptions(c, 10*time.Second, 1, 0)
-	}))}
+	return &logger{log, logs.Seldom(log, 10*time.Second)}
 }
 
 func (l *logger) Noticef(string, ...any)        {}
@@ -45,6 +44,6 @@ func (l *logger) write(level zapcore.Level, text string) {
 	case strings.Contains(text, "Violation"):
 		l.seldom.Warn("subject refused", zap.String("error", text))
 	default:
-		l.log.Log(level, text)
+		l.log.Log(level, "the NATS server reports a problem", zap.String("error", text))
 	}
 }

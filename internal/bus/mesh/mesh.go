@@ -23,9 +23,9 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 
 	"convoy/internal/bus"
+	"convoy/internal/logs"
 	"convoy/keys"
 )
 
@@ -93,9 +93,7 @@ func open(o Options, t timing) (*Mesh, error) {
 	if o.Log == nil {
 		o.Log = zap.NewNop()
 	}
-	o.Log = o.Log.WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core {
-		return zapcore.NewSamplerWithOptions(c, logInterval, 1, 0)
-	}))
+	o.Log = logs.Seldom(o.Log, logInterval)
 	m := &Mesh{opts: o, timing: t, peers: map[string]*peer{}, added: make(chan struct{})}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	if o.Listen != "" {
