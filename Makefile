@@ -138,6 +138,18 @@ networks: ## the large models too learn, and have one digest on clusters; some m
 browser: build ## the page in Chromium, on a cluster whose leader is killed; needs Linux
 	go -C tools/browser test -count=1 .
 
+PROMTOOL ?= $(or $(shell command -v promtool),$(CURDIR)/bin/promtool)
+
+# Installing Debian 12's package would start a server, so it is only unpacked.
+$(CURDIR)/bin/promtool:
+	mkdir -p bin
+	cd bin && apt-get download prometheus && dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x --strip-components=3 ./usr/bin/promtool && rm prometheus_*.deb
+
+.PHONY: monitoring
+monitoring: $(PROMTOOL) ## metrics, alerts and the dashboard's queries under promtool, on a real cluster
+	cd deploy/monitoring && $(PROMTOOL) check config prometheus.yml && $(PROMTOOL) check rules alerts.yml && $(PROMTOOL) test rules alerts_test.yml
+	PROMTOOL=$(PROMTOOL) go test -vet=off -count=1 ./internal/test/monitoring
+
 .PHONY: first
 first: ## README's first command, and the accuracy it promises
 	tools/first.sh

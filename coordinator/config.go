@@ -58,6 +58,7 @@ type Config struct {
 	Log        *zap.Logger   // nil means no log
 
 	Metrics *metrics.Replica // nil means none
+	Webhook Webhook          // nil means none
 
 	MinFree int64 // bytes of the disk that new jobs and data must leave free; 0 means the default of package disk
 	Reserve bool  // keep a file that is released when the disk is full

@@ -124,6 +124,10 @@ func Open(cfg Config) (_ *Server, err error) {
 		return nil, fmt.Errorf("coordinator %s: %w", s.cfg.ID, err)
 	}
 	s.newGRPC()
+	cfg.Metrics.Disk(cfg.space)
+	if cfg.Keys != nil {
+		cfg.Metrics.Key(cfg.Keys.Expires)
+	}
 	return s, nil
 }
 
@@ -259,6 +263,7 @@ func (s *Server) Run(ctx context.Context) error {
 		group.Go(func() error { s.watchVoters(ctx); return nil })
 		group.Go(func() error { s.watchSpace(ctx); return nil })
 		group.Go(func() error { s.cleanUp(ctx); return nil })
+		group.Go(func() error { s.reportEnds(ctx); return nil })
 	}
 	group.Go(func() error {
 		<-ctx.Done()

@@ -177,6 +177,7 @@ func (r *Replica) assemble() {
 		fleet: r.fleet, jobs: r.jobs, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal, completeness: r.completeness,
 	}
 	r.members.held = r.service.Held
+	cfg.Metrics.Cluster(r.clusterStatus.scrape)
 }
 
 // uid identifies the cluster, "" while it has no identity. The data folder knows it before

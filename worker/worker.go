@@ -134,6 +134,9 @@ func New(cfg Config) (*Worker, error) {
 		return nil, err
 	}
 	bus.Show(cfg.Carrier, &cfg.Metrics.Process, w.mesh)
+	if cfg.Keys != nil {
+		cfg.Metrics.Key(cfg.Keys.Expires)
+	}
 	w.machine = NewMachine(MachineConfig{
 		Memory:  uint64(cfg.Memory),
 		Cluster: cfg.Cluster, Self: cfg.ID, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,

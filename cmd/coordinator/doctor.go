@@ -168,7 +168,8 @@ func (f *doctorFlags) network(ctx context.Context, cfg coordinator.Config, clust
 }
 
 func (f *doctorFlags) ports(cfg coordinator.Config) []doctor.Port {
-	ports := []doctor.Port{{Flag: "--listen", Address: cfg.Listen}, {Flag: "--raft-listen", Address: cfg.RaftListen}, {Flag: "--metrics-listen", Address: f.metricsListen}}
+	ports := []doctor.Port{{Flag: "--listen", Address: cfg.Listen}, {Flag: "--raft-listen", Address: cfg.RaftListen}, {Flag: "--metrics-listen", Address: f.probes.Metrics}}
+	ports = append(ports, doctor.Port{Flag: "--pprof-listen", Address: f.probes.Pprof})
 	if cfg.Embedded != nil {
 		ports = append(ports, doctor.Port{Flag: "--nats-listen", Address: f.natsListen}, doctor.Port{Flag: "--nats-cluster-listen", Address: f.natsClusterListen})
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -75,11 +76,15 @@ type history struct {
 }
 
 // historyOf reads the ledger of a cluster's job.
-func historyOf(ctx context.Context, cl *client.Client, s *api.JobStatus) (h history, err error) {
+func historyOf(ctx context.Context, cl *client.Client, s *api.JobStatus) (history, error) {
+	return historyFrom(s, cl.Rows(ctx, s.GetJob(), 0))
+}
+
+func historyFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h history, err error) {
 	if h.recipe, err = job.ParseRecipe([]byte(s.GetRecipe())); err != nil {
 		return h, fmt.Errorf("job %s: %w", s.GetJob(), err)
 	}
-	h.epochs, err = ledger.History(h.recipe, cl.Rows(ctx, s.GetJob(), 0))
+	h.epochs, err = ledger.History(h.recipe, rows)
 	return h, err
 }
 

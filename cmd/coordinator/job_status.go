@@ -1,10 +1,10 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -46,7 +46,7 @@ func jobStatusCommand(r *remote) *cobra.Command {
 }
 
 func showStatus(c *cobra.Command, cl *client.Client, o output, s *api.JobStatus, about dataJSON) error {
-	w, advice := c.OutOrStdout(), adviceFor(c.Context(), cl, s)
+	w, advice := c.OutOrStdout(), adviceFor(s, cl.Rows(c.Context(), s.GetJob(), 0))
 	if o == jsonOutput {
 		j := statusOf(s)
 		j.dataJSON, j.Advice = about, advice
@@ -61,11 +61,11 @@ func showStatus(c *cobra.Command, cl *client.Client, o output, s *api.JobStatus,
 
 // adviceFor returns the advice for a cluster's job that has finished. If its record cannot
 // be read, there is none: the status is worth showing without it.
-func adviceFor(ctx context.Context, cl *client.Client, s *api.JobStatus) string {
+func adviceFor(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) string {
 	if s.GetPhase() != api.Phase_PHASE_FINISHED {
 		return ""
 	}
-	h, err := historyOf(ctx, cl, s)
+	h, err := historyFrom(s, rows)
 	if err != nil {
 		return ""
 	}

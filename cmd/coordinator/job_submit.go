@@ -17,6 +17,7 @@ import (
 
 func jobSubmitCommand(r *remote) *cobra.Command {
 	var o output
+	var x outlets
 	var sets []string
 	var dryRun, watching bool
 	c := &cobra.Command{
@@ -48,17 +49,18 @@ names a job of the cluster.`,
 			if dryRun {
 				return printDryRun(c.OutOrStdout(), o, job)
 			}
-			return r.with(func(cl *client.Client) error { return submit(c, cl, job, o, watching) })
+			return r.with(func(cl *client.Client) error { return submit(c, cl, job, o, &x, watching) })
 		},
 	}
 	c.Flags().StringArrayVar(&sets, "set", nil, "override a key of the job file, KEY=VALUE; may be given several times")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "print the resolved job file and its recipe, and submit nothing")
 	c.Flags().BoolVar(&watching, "watch", false, "follow the job until it ends")
 	o.flag(c)
+	x.attach(c)
 	return c
 }
 
-func submit(c *cobra.Command, cl *client.Client, in resolved, o output, watching bool) error {
+func submit(c *cobra.Command, cl *client.Client, in resolved, o output, x *outlets, watching bool) error {
 	s, err := cl.Submit(c.Context(), client.Submission{
 		RequestID: strings.ToLower(rand.Text()), File: in.file.YAML(), Data: in.upload(), Start: in.start, Owner: userName(),
 	})
@@ -80,7 +82,7 @@ func submit(c *cobra.Command, cl *client.Client, in resolved, o output, watching
 		if _, err := fmt.Fprintf(c.ErrOrStderr(), "job %s\n", s.GetJob()); err != nil {
 			return err
 		}
-		return watch(c, cl, s.GetJob(), o, about.TestSource)
+		return watch(c, cl, s.GetJob(), o, x, about.TestSource)
 	}
 	if o == jsonOutput {
 		return showStatus(c, cl, o, s, about)

@@ -18,6 +18,7 @@ import (
 
 func jobSweepCommand(r *remote) *cobra.Command {
 	var o output
+	var x outlets
 	var sets []string
 	var dryRun, watching bool
 	c := &cobra.Command{
@@ -49,24 +50,25 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`.",
 			if dryRun {
 				return printTrials(c.OutOrStdout(), o, sweep)
 			}
-			return r.with(func(cl *client.Client) error { return submitSweep(c, cl, sweep, o, watching) })
+			return r.with(func(cl *client.Client) error { return submitSweep(c, cl, sweep, o, &x, watching) })
 		},
 	}
 	c.Flags().StringArrayVar(&sets, "set", nil, "override a key of the file, KEY=VALUE; may be given several times")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "check and print the trials, and submit nothing")
 	c.Flags().BoolVar(&watching, "watch", false, "follow the sweep until it ends")
 	o.flag(c)
+	x.attach(c)
 	c.AddCommand(append(sweepCommands(r), jobSweepListCommand(r))...)
 	return c
 }
 
-func submitSweep(c *cobra.Command, cl *client.Client, sweep resolvedSweep, o output, watching bool) error {
+func submitSweep(c *cobra.Command, cl *client.Client, sweep resolvedSweep, o output, x *outlets, watching bool) error {
 	s, err := cl.SubmitSweep(c.Context(), sweep.submission(strings.ToLower(rand.Text()), userName()))
 	switch {
 	case err != nil:
 		return err
 	case watching:
-		return watchSweep(c, cl, s, o)
+		return watchSweep(c, cl, s, o, x)
 	case o == jsonOutput:
 		return printSweep(c.OutOrStdout(), o, s)
 	}
@@ -78,13 +80,14 @@ func submitSweep(c *cobra.Command, cl *client.Client, sweep resolvedSweep, o out
 }
 
 // watchSweep shows a sweep's progress until it ends, and then its table.
-func watchSweep(c *cobra.Command, cl *client.Client, s *api.SweepRecord, o output) error {
+func watchSweep(c *cobra.Command, cl *client.Client, s *api.SweepRecord, o output, x *outlets) error {
 	if err := announceSweep(c.ErrOrStderr(), s); err != nil {
 		return err
 	}
 	if fleet, err := cl.Cluster(c.Context()); err == nil && len(fleet.GetWorkers()) == 0 && !s.GetEnded() {
 		note(c, "the cluster has no worker yet: the trials wait until you start one")
 	}
+	defer x.followTrials(c.Context(), cl, s)()
 	s, err := followSweep(c.Context(), cl, s, c.ErrOrStderr())
 	if errors.Is(err, context.Canceled) {
 		return cli.Interruptedf("interrupted: the sweep continues; see `coordinator job sweep watch %s`", s.GetSweep())
@@ -133,6 +136,7 @@ func printTrials(w io.Writer, o output, s resolvedSweep) error {
 func sweepCommands(r *remote) []*cobra.Command {
 	command := func(name, short, long string, ask func(*client.Client, context.Context, string) (*api.SweepRecord, error), watching bool) *cobra.Command {
 		var o output
+		var x outlets
 		c := &cobra.Command{
 			Use: name + " SWEEP", Short: short, Long: long,
 			Example: "  coordinator job sweep " + name + " lenet-relu-k3v9qa",
@@ -144,13 +148,16 @@ func sweepCommands(r *remote) []*cobra.Command {
 						return err
 					}
 					if watching {
-						return watchSweep(c, cl, s, o)
+						return watchSweep(c, cl, s, o, &x)
 					}
 					return printSweep(c.OutOrStdout(), o, s)
 				})
 			},
 		}
 		o.flag(c)
+		if watching {
+			x.attach(c)
+		}
 		return c
 	}
 	return []*cobra.Command{

@@ -15,6 +15,7 @@ import (
 
 func jobWatchCommand(r *remote) *cobra.Command {
 	var o output
+	var x outlets
 	c := &cobra.Command{
 		Use:   "watch JOB",
 		Short: "Follow a job until it ends",
@@ -25,18 +26,21 @@ that it failed, was cancelled, or is suspect because its machines disagree.`,
 		Args:    one(aJob),
 		RunE: func(c *cobra.Command, args []string) error {
 			return r.with(func(cl *client.Client) error {
-				return watch(c, cl, args[0], o, "")
+				return watch(c, cl, args[0], o, &x, "")
 			})
 		},
 	}
 	o.flag(c)
+	x.attach(c)
 	return c
 }
 
 // watch shows a job's progress until it ends, and then its status. testSource says where its
 // test examples come from, which the cluster does not know.
-func watch(c *cobra.Command, cl *client.Client, job string, o output, testSource string) error {
+func watch(c *cobra.Command, cl *client.Client, job string, o output, x *outlets, testSource string) error {
+	finish := x.followJob(c.Context(), cl, job)
 	last, err := follow(c.Context(), cl, job, progress.New(c.ErrOrStderr()))
+	defer finish(last)
 	if errors.Is(err, context.Canceled) {
 		return cli.Interruptedf("interrupted: the job continues; see `coordinator job watch %s`", job)
 	}

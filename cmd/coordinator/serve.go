@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"go.uber.org/zap"
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
@@ -38,7 +40,8 @@ type serveFlags struct {
 	natsRoutes                    []string
 	minFree                       int64 // bytes
 	page                          string
-	metricsListen                 string
+	probes                        cli.Probes
+	webhook                       webhookFlags
 	security                      cli.Security
 	logFormat, logLevel           string
 }
@@ -78,12 +81,17 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 			if f.page != "" && f.page != defaultPage && (cfg.Keys != nil || !door.Loopback(f.page)) {
 				return cli.Usagef("--http %s: a coordinator serves the page only on loopback and without keys: run `coordinator job web` where the browser is", cli.Quote(f.page))
 			}
+			stopProbes, err := f.probes.Serve(cfg.Metrics.Page(), cli.LogURL(cfg.Log))
+			if err != nil {
+				return err
+			}
+			defer stopProbes()
 			host.PrivateFiles()
 			server, err := coordinator.Open(cfg)
 			if err != nil {
 				return err
 			}
-			err = cfg.Metrics.Beside(c.Context(), f.metricsListen, withOwnPage(server, cfg, f.page))
+			err = withOwnPage(server, cfg, f.page)(c.Context())
 			if errors.Is(err, ps.ErrRemoved) { // `cluster remove` stopped it
 				_, err = fmt.Fprintln(c.ErrOrStderr(), err)
 			}
@@ -107,7 +115,8 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 	flags.StringVar(&f.natsListen, "nats-listen", "127.0.0.1:4222", "address of the embedded NATS server for workers")
 	flags.StringVar(&f.natsClusterListen, "nats-cluster-listen", "", "address of the embedded NATS server for other NATS servers; use it with --nats-routes")
 	flags.StringSliceVar(&f.natsRoutes, "nats-routes", nil, "cluster addresses of the embedded NATS servers, nats://host:port")
-	flags.StringVar(&f.metricsListen, "metrics-listen", "", "address to serve metrics on, at http://host:port/metrics (default: none)")
+	f.probes.Flags(flags)
+	f.webhook.add(flags)
 	flags.StringVar(&f.logFormat, "log-format", "auto", "console, json, or auto: console on a terminal")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	return c
@@ -130,7 +139,6 @@ func (f serveFlags) config() (coordinator.Config, error) {
 	cfg := coordinator.Config{ID: f.id, Cluster: f.cluster, Release: cli.Release(), Dir: f.data, Advertise: f.advertise, Metrics: metrics.NewReplica()}
 	for flag, address := range map[string]string{
 		"--listen": f.listen, "--advertise": f.advertise, "--raft-listen": f.raftListen, "--raft-advertise": f.raftAdvertise,
-		"--metrics-listen": f.metricsListen,
 	} {
 		if err := cli.CheckAddress(flag, address); err != nil {
 			return cfg, err
@@ -158,13 +166,16 @@ func (f serveFlags) config() (coordinator.Config, error) {
 	if err != nil {
 		return cfg, err
 	}
-	cfg.Log, err = cli.NewLogger(f.logFormat, f.logLevel)
-	return cfg, cli.Usage(err)
+	if cfg.Log, err = cli.NewLogger(f.logFormat, f.logLevel); err != nil {
+		return cfg, cli.Usage(err)
+	}
+	cfg.Webhook, err = f.webhook.forCluster(cfg.Log.With(zap.String("replica", f.id)))
+	return cfg, cmp.Or(err, f.probes.Check(f.security))
 }
 
 // addresses returns all that the coordinator listens on or dials.
 func (f serveFlags) addresses(cfg coordinator.Config) []string {
-	all := slices.Concat([]string{cfg.Listen, cfg.RaftListen, f.metricsListen}, cfg.NATS, cfg.Join)
+	all := slices.Concat([]string{cfg.Listen, cfg.RaftListen, f.probes.Metrics}, cfg.NATS, cfg.Join)
 	if cfg.Embedded != nil {
 		all = append(append(all, f.natsListen), f.natsRoutes...)
 	}

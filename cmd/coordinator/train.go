@@ -30,10 +30,11 @@ type trainFlags struct {
 	out, resume     string
 	withoutProgress bool
 	output          output
+	monitor         *monitoring
 }
 
 func trainCommand() *cobra.Command {
-	f := trainFlags{settings: settings()}
+	f := trainFlags{settings: settings(), monitor: &monitoring{}}
 	c := &cobra.Command{
 		Use:   "train",
 		Short: "Train a network in this process",
@@ -64,6 +65,7 @@ nor --threads changes them.`,
 	c.Flags().BoolVar(&f.withoutProgress, "no-progress", false, "show no progress")
 	c.Flags().BoolVar(&f.web, "web", false, "serve a live page on this machine, and print its link")
 	f.output.flag(c)
+	f.monitor.attach(c)
 	return c
 }
 
@@ -101,6 +103,9 @@ func train(c *cobra.Command, f trainFlags) error {
 	}
 	if f.resume != "" {
 		done, err := printFinished(c, r)
+		if done {
+			f.monitor.incomplete = f.monitor.board.exportFolder(c.Context(), r.dir)
+		}
 		if done || err != nil {
 			return err
 		}
@@ -122,12 +127,13 @@ type trainRun struct {
 	show    bool
 	web     bool
 	output  output
+	monitor *monitoring
 }
 
 // plan checks the flags and finds the folder. It writes nothing, unless the job continues
 // another one.
 func (f trainFlags) plan(c *cobra.Command) (*trainRun, error) {
-	r := &trainRun{workers: f.workers, threads: f.threadsEach(), show: !f.withoutProgress, web: f.web, output: f.output}
+	r := &trainRun{workers: f.workers, threads: f.threadsEach(), show: !f.withoutProgress, web: f.web, output: f.output, monitor: f.monitor}
 	given := f.given(c.Flags())
 	if continued, err := f.planContinued(c, r, given); continued || err != nil {
 		return r, err

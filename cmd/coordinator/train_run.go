@@ -74,7 +74,8 @@ func (r *trainRun) withCluster(c *cobra.Command, do func(context.Context, *clien
 	if err != nil {
 		return err
 	}
-	server, err := coordinator.Open(coordinator.Config{InProcess: true, Cluster: clusterName, Dir: r.dir, Log: log})
+	r.monitor.board.within(r.dir)
+	server, err := coordinator.Open(coordinator.Config{InProcess: true, Cluster: clusterName, Dir: r.dir, Log: log, Metrics: r.monitor.metrics})
 	if err != nil {
 		return errors.Join(err, closeLog())
 	}
@@ -176,7 +177,9 @@ func (r *trainRun) runJob(ctx context.Context, c *cobra.Command, cl *client.Clie
 		shown = progress.Patient(progress.New(c.ErrOrStderr()))
 	}
 	measured := &progress.Measured{Progress: shown}
+	finish := r.monitor.followJob(ctx, cl, status.GetJob())
 	last, err := follow(watching, cl, status.GetJob(), measured)
+	defer func() { finish(last) }() // the webhook's receiver finds the model written
 	if c.Context().Err() != nil && ctx.Err() == nil {
 		last, err = r.pause(ctx, cl, status.GetJob())
 	}

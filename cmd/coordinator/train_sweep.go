@@ -10,7 +10,6 @@ import (
 	"runtime"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
 
 	"convoy/api"
 	"convoy/client"
@@ -30,7 +29,7 @@ type sweepRun struct {
 
 // trainSweep starts or resumes a sweep.
 func (f trainFlags) trainSweep(c *cobra.Command) error {
-	s := &sweepRun{trainRun: trainRun{dir: cmp.Or(f.resume, f.out), resumed: f.resume != "", show: !f.withoutProgress, web: f.web, output: f.output}}
+	s := &sweepRun{trainRun: trainRun{dir: cmp.Or(f.resume, f.out), resumed: f.resume != "", show: !f.withoutProgress, web: f.web, output: f.output, monitor: f.monitor}}
 	if err := f.planSweep(c, s); err != nil {
 		return err
 	}
@@ -117,6 +116,7 @@ func (s *sweepRun) runTrials(ctx context.Context, c *cobra.Command, cl *client.C
 		if s.show {
 			shown = c.ErrOrStderr()
 		}
+		defer s.monitor.followTrials(ctx, cl, record)()
 		record, err = followSweep(watching, cl, record, shown)
 	}
 	if err == nil || c.Context().Err() == nil {
@@ -136,7 +136,7 @@ func (s *sweepRun) begin(ctx context.Context, c *cobra.Command, cl *client.Clien
 		if err == nil {
 			return record, resumeTrials(ctx, cl, record)
 		}
-		if answer := (*client.Error)(nil); !errors.As(err, &answer) || answer.Code != codes.NotFound {
+		if !notFound(err) {
 			return nil, err
 		}
 		file, err := s.plan.sweep(s.dir)

@@ -51,7 +51,7 @@ type workerFlags struct {
 	cache                     string
 	cacheSize, memory         int64 // MiB
 	logFormat, logLevel       string
-	metricsListen             string
+	probes                    cli.Probes
 	peerListen, peerAdvertise string
 	security                  cli.Security
 }
@@ -87,7 +87,7 @@ Environment variables can set all flags: CONVOY_NATS sets --nats.`,
 	flags.Int64Var(&f.memory, "data-memory", data.MaxResidentBytes>>20, "MiB of a data set to hold in memory; jobs on larger sets need data.window")
 	flags.StringVar(&f.peerListen, "peer-listen", "", "host:port or :port for gradients from other workers, or off (default: a free port on the address that reaches NATS)")
 	flags.StringVar(&f.peerAdvertise, "peer-advertise", "", "host:port at which others reach --peer-listen, if that is another one")
-	flags.StringVar(&f.metricsListen, "metrics-listen", "", "address to serve metrics on, at http://host:port/metrics (default: none)")
+	f.probes.Flags(flags)
 	flags.StringVar(&f.logFormat, "log-format", "auto", "console, json, or auto: console on a terminal")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	return c
@@ -100,7 +100,7 @@ func (f workerFlags) run(ctx context.Context) error {
 	if f.cacheSize < 0 || f.cacheSize > 1<<30 || f.memory < 1 || f.memory > data.MaxResidentBytes>>20 {
 		return cli.Usagef("--cache-size %d --data-memory %d: want 0 to %d and 1 to %d MiB", f.cacheSize, f.memory, 1<<30, data.MaxResidentBytes>>20)
 	}
-	if err := cli.CheckAddress("--metrics-listen", f.metricsListen); err != nil {
+	if err := f.probes.Check(f.security); err != nil {
 		return err
 	}
 	if err := f.checkPeer(); err != nil {
@@ -121,6 +121,13 @@ func (f workerFlags) run(ctx context.Context) error {
 		return err
 	}
 	log = log.With(zap.String("worker", f.id))
+	count := metrics.NewWorker()
+	count.Release(cli.Release())
+	stopProbes, err := f.probes.Serve(count.Page(), cli.LogURL(log))
+	if err != nil {
+		return err
+	}
+	defer stopProbes()
 	cl, err := client.Dial(f.addr, client.Options{Keys: ring})
 	if err != nil {
 		return err
@@ -129,8 +136,6 @@ func (f workerFlags) run(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, cl.Close())
 	}
-	count := metrics.NewWorker()
-	count.Release(cli.Release())
 	w, err := worker.New(worker.Config{
 		ID: f.id, Cluster: f.cluster, Threads: f.threads, Cache: f.cache, CacheBytes: f.cacheSize << 20, DataMemory: f.memory << 20,
 		Listen: f.peerAddress(carrier.LocalHost()), Advertise: f.peerAdvertise, Keys: ring,
@@ -141,7 +146,7 @@ func (f workerFlags) run(ctx context.Context) error {
 		var keeping sync.WaitGroup
 		keeping.Go(func() { cl.KeepUp(following) })
 		keeping.Go(func() { cl.KeepKey(following, func(err error) { log.Warn("refresh the key", zap.Error(err)) }) })
-		err = count.Beside(ctx, f.metricsListen, w.Run)
+		err = w.Run(ctx)
 		stop()
 		keeping.Wait()
 	}
@@ -150,7 +155,7 @@ func (f workerFlags) run(ctx context.Context) error {
 
 // openKey returns the key or nil, and chooses a name that it allows.
 func (f *workerFlags) openKey() (*keys.Ring, error) {
-	ring, err := f.security.Open(keys.Worker, append([]string{f.addr, f.metricsListen, f.peerAddress("")}, f.nats.List...)...)
+	ring, err := f.security.Open(keys.Worker, append([]string{f.addr, f.probes.Metrics, f.peerAddress("")}, f.nats.List...)...)
 	switch {
 	case ring == nil:
 		f.id = cmp.Or(f.id, defaultID(""))

@@ -1,14 +1,17 @@
-// Package metrics has the Prometheus metrics of coordinators and workers, and serves them.
+// Package metrics has the Prometheus metrics of coordinators and workers.
 //
 // Metrics are always counted, even if no address serves them. The values of labels come from
-// fixed lists, so that no message from outside can add a time series. The names follow
+// fixed lists, or name a bounded number of jobs, so a page has a bounded size. The names follow
 // Prometheus' conventions ("Metric and label naming"). docs/metrics.md describes them. To
 // add a metric, add it here and there.
 package metrics
 
 import (
+	"net/http"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
 // The values of the label "what" of convoy_repairs_total.
@@ -36,6 +39,11 @@ func newProcess() Process {
 	}
 	p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), p.repairs, p.messages)
 	return p
+}
+
+// Page returns the handler of /metrics.
+func (p *Process) Page() http.Handler {
+	return promhttp.HandlerFor(p.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 8})
 }
 
 func vector(name, help string, labels ...string) *prometheus.CounterVec {
@@ -75,12 +83,17 @@ type Replica struct {
 	LeaderChanges prometheus.Counter
 	// CheckpointSeconds is how long checkpoints take to be durable.
 	CheckpointSeconds prometheus.Histogram
+	// Delivered and Abandoned count the ends of jobs that the webhook reported, and gave up.
+	Delivered, Abandoned prometheus.Counter
 }
 
 // NewReplica returns a coordinator's metrics, all 0.
 func NewReplica() *Replica {
+	events := vector("convoy_webhook_events_total", "Ends of jobs for which the webhook was called here.", "result")
 	r := &Replica{
 		Process:       newProcess(),
+		Delivered:     events.WithLabelValues("delivered"),
+		Abandoned:     events.WithLabelValues("abandoned"),
 		calls:         vector("convoy_refused_total", "Calls that were refused for what they say.", "method", "reason"),
 		Lag:           gauge("convoy_commit_lag_steps", "Steps held here that are not committed."),
 		Planned:       gauge("convoy_workers_planned", "Workers in the standing plans, on the leader."),
@@ -92,7 +105,7 @@ func NewReplica() *Replica {
 			Name: "convoy_checkpoint_seconds", Help: "Time until a checkpoint is durable.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}),
 	}
-	r.registry.MustRegister(r.calls, r.Lag, r.Planned, r.Active, r.Queued, r.Leads, r.LeaderChanges, r.CheckpointSeconds)
+	r.registry.MustRegister(events, r.calls, r.Lag, r.Planned, r.Active, r.Queued, r.Leads, r.LeaderChanges, r.CheckpointSeconds)
 	return r
 }
 

@@ -1,17 +1,18 @@
 package metrics
 
 import (
-	"context"
-	"errors"
-	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
+
+	"convoy/api"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -21,6 +22,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func TestPagesShowWhatTheDocsList(t *testing.T) {
 	replica, worker := NewReplica(), NewWorker()
 	replica.Refused("/a/method", "malformed")
+	replica.Disk(func() *api.DiskSpace { return &api.DiskSpace{} })
+	running := &api.JobStatus{Job: "a", Phase: api.Phase_PHASE_RUNNING, HasTrainLoss: true, HasTest: true}
+	replica.Cluster(func() *Cluster { return &Cluster{Jobs: []Job{{JobStatus: running}}, Webhook: true} })
 	text, err := os.ReadFile("../../docs/metrics.md")
 	if err != nil {
 		t.Fatal(err)
@@ -38,10 +42,11 @@ func TestPagesShowWhatTheDocsList(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.of.Release("v1")
+			c.of.Key(time.Now)
 			c.of.Repaired(State, 2)
 			c.of.RefusedMessage("partial", "step")
 			c.of.Carrier(func() Carried { return Carried{SentBytes: 7} })
-			page := pageOf(t, c.of)
+			page := pageOf(c.of)
 			shown, listed := names(page, `(?m)^# TYPE (convoy_\w+) `), names(c.listed, "(?m)^\\| `(convoy_\\w+)` ")
 			if len(shown) == 0 || !slices.Equal(shown, listed) {
 				t.Errorf("the page shows %v, the docs list %v", shown, listed)
@@ -63,45 +68,8 @@ func names(text, pattern string) (list []string) {
 	return list
 }
 
-// pageOf reads a page, which is there no longer than it should be.
-func pageOf(t *testing.T, p *Process) string {
-	t.Helper()
-	l, err := Listen("127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- p.Serve(ctx, l) }()
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	answer, err := client.Get("http://" + l.Addr().String() + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := io.ReadAll(answer.Body)
-	stop()
-	if err := errors.Join(err, answer.Body.Close(), <-ended); err != nil {
-		t.Fatal(err)
-	}
-	return string(page)
-}
-
-// TestBesideNothing: without an address the process runs alone; with one that is
-// taken it does not begin.
-func TestBesideNothing(t *testing.T) {
-	p, ran := &NewWorker().Process, 0
-	run := func(context.Context) error { ran++; return nil }
-	if err := p.Beside(t.Context(), "", run); err != nil || ran != 1 {
-		t.Errorf("ran %d times: %v", ran, err)
-	}
-	l, err := Listen("127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := p.Beside(t.Context(), l.Addr().String(), run); err == nil || ran != 1 {
-		t.Errorf("on a port that is taken it ran %d times: %v", ran, err)
-	}
-	if err := l.Close(); err != nil {
-		t.Error(err)
-	}
+func pageOf(p *Process) string {
+	page := httptest.NewRecorder()
+	p.Page().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	return page.Body.String()
 }

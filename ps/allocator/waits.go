@@ -3,6 +3,7 @@ package allocator
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"convoy/internal/host"
 )
@@ -36,12 +37,17 @@ func (s *shares) obstacle(j *claim) string {
 	return "waiting for workers" + s.users(j)
 }
 
+const inUse = ": in use by "
+
+// Displaced reports whether a job with this reason to wait only waits for other jobs.
+func Displaced(wait string) bool { return strings.Contains(wait, inUse) }
+
 // users names the jobs that run in place of j.
 func (s *shares) users(j *claim) string {
 	if len(s.chosen) == 0 {
 		return ""
 	}
-	text := ": in use by " + s.chosen[0].ID
+	text := inUse + s.chosen[0].ID
 	if n := len(s.chosen) - 1; n > 0 {
 		text += fmt.Sprintf(" and %d more", n)
 	}

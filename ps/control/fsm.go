@@ -173,6 +173,10 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 		c.end(b.JobFailed.Job, api.Phase_PHASE_FAILED, b.JobFailed.Reason, e.UnixNanos)
 	case *api.Entry_JobSuspect:
 		c.end(b.JobSuspect.Job, api.Phase_PHASE_SUSPECT, b.JobSuspect.Evidence, e.UnixNanos)
+	case *api.Entry_WebhookSwitch:
+		c.state.Webhook = b.WebhookSwitch.On
+	case *api.Entry_WebhookDone:
+		c.reported(b.WebhookDone.Job)
 	case *api.Entry_JobDelete:
 		made.Deleted = c.deleteJobs(b.JobDelete)
 	}

@@ -104,6 +104,7 @@ func (c *FSM) end(id string, phase api.Phase, reason string, now int64) {
 		deactivate(r, phase)
 		r.Reason, r.EndedUnixNanos = reason, now
 		c.jobs.put(r)
+		c.queueReport(r)
 	}
 }
 

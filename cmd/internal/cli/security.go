@@ -22,7 +22,12 @@ type Security struct {
 // Flags adds --tls and --insecure.
 func (s *Security) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&s.dir, "tls", "", "folder of this process's key, from coordinator keys add; all connections then use TLS")
-	flags.BoolVar(&s.insecure, "insecure", false, "use other addresses than loopback without --tls: anyone who reaches them may do everything")
+	s.InsecureFlag(flags, "use other addresses than loopback without --tls: anyone who reaches them may do everything")
+}
+
+// InsecureFlag adds only --insecure.
+func (s *Security) InsecureFlag(flags *pflag.FlagSet, usage string) {
+	flags.BoolVar(&s.insecure, "insecure", false, usage)
 }
 
 // Open returns the key, or nil if the process may run without one. addresses are those that it

@@ -6,8 +6,6 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
-	"net/http"
-	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strconv"
@@ -209,9 +207,7 @@ func counted(c *clustertest.Cluster, t *testing.T, sort string, kinds ...string)
 		if !strings.HasPrefix(id, sort) {
 			continue
 		}
-		answer := httptest.NewRecorder()
-		p.Metrics.Page().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-		for _, m := range regexp.MustCompile(`(?m)^convoy_bus_(malformed|refused)_total(?:\{kind="(\w+)",reason="(\w+)"\})? (\S+)$`).FindAllStringSubmatch(answer.Body.String(), -1) {
+		for _, m := range regexp.MustCompile(`(?m)^convoy_bus_(malformed|refused)_total(?:\{kind="(\w+)",reason="(\w+)"\})? (\S+)$`).FindAllStringSubmatch(p.Scrape(), -1) {
 			n, err := strconv.ParseFloat(m[4], 64)
 			if err != nil {
 				t.Fatal(err)

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"path/filepath"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/ledger"
+	"convoy/internal/rundir"
+	"convoy/internal/tensorboard"
+)
+
+// board writes the event files of --tensorboard. Without a folder it does nothing.
+type board struct {
+	dir  string
+	runs map[string]*boardRun // by the name that export was given
+}
+
+type boardRun struct {
+	*tensorboard.Run
+	job   string
+	trial *api.Trial // as its sweep had it before the last export
+}
+
+// within puts the jobs of `train` below the name of their run's folder, because all runs of one
+// recipe have the same job ID.
+func (b *board) within(run string) {
+	if whole, err := filepath.Abs(run); err == nil && b.dir != "" {
+		b.dir = filepath.Join(b.dir, filepath.Base(whole))
+	}
+}
+
+// export brings a job's file up to date.
+func (b *board) export(ctx context.Context, cl *client.Client, job string) error {
+	if b.dir == "" {
+		return nil
+	}
+	if b.runs == nil {
+		b.runs = map[string]*boardRun{}
+	}
+	if b.runs[job] == nil {
+		s, err := cl.Status(ctx, job)
+		if err != nil {
+			return err
+		}
+		run, err := tensorboard.NewRun(b.dir, s)
+		if err != nil {
+			return err
+		}
+		b.runs[job] = &boardRun{Run: run, job: s.GetJob()}
+	}
+	r := b.runs[job]
+	return r.Update(ctx, func(from uint64) iter.Seq2[*api.LedgerRow, error] { return cl.Rows(ctx, r.job, from) })
+}
+
+// exportSweep exports the trials that run, and those with a new result.
+func (b *board) exportSweep(ctx context.Context, cl *client.Client, sweep string) error {
+	if b.dir == "" {
+		return nil
+	}
+	record, err := cl.Sweep(ctx, sweep)
+	if err != nil {
+		return err
+	}
+	running, _, err := cl.Search(ctx, client.Query{Where: []string{"sweep=" + sweep, "phase=running"}})
+	if err != nil {
+		return err
+	}
+	for _, t := range record.GetTrials() {
+		news := t.GetEpochs() > 0 || t.GetOutcome().Ended()
+		if r := b.runs[t.Job]; r != nil {
+			news = !proto.Equal(t, r.trial)
+		}
+		if !news && !slices.ContainsFunc(running, func(s *api.JobStatus) bool { return s.Job == t.Job }) {
+			continue
+		}
+		if err := b.export(ctx, cl, t.Job); err == nil {
+			b.runs[t.Job].trial = t
+		} else if !notFound(err) { // trials of an ended sweep may be deleted
+			return err
+		}
+	}
+	return nil
+}
+
+// exportFolder exports a run that has finished, without starting its cluster.
+func (b *board) exportFolder(ctx context.Context, dir string) error {
+	if b.dir == "" {
+		return nil
+	}
+	folder, err := rundir.OnlyJob(dir)
+	if err != nil {
+		return fmt.Errorf("find the run's ledger: %w", err)
+	}
+	o, err := runFiles{dir: dir, home: dir, job: folder}.read()
+	if err != nil {
+		return err
+	}
+	o.status.Job = filepath.Base(folder)
+	b.within(dir)
+	run, err := tensorboard.NewRun(b.dir, o.status)
+	if err != nil {
+		return err
+	}
+	return run.Update(ctx, func(uint64) iter.Seq2[*api.LedgerRow, error] { return ledger.Read(rundir.Ledger(folder)) })
+}

@@ -1,0 +1,150 @@
+# For `promtool test rules`. Values are a minute apart, and each check lists all alerts that fire.
+rule_files: [alerts.yml]
+tests:
+  - name: a stall fires across an election, and ends with the next step
+    interval: 1m
+    input_series:
+      - {series: 'convoy_job_step{instance="a", job_id="x"}', values: 1 5x5 stale}
+      - {series: 'convoy_job_phase{instance="a", job_id="x", phase="running"}', values: 1x6 stale}
+      - {series: 'convoy_job_step{instance="b", job_id="x"}', values: _x8 5x6 6+1x9}
+      - {series: 'convoy_job_phase{instance="b", job_id="x", phase="running"}', values: _x8 1x20}
+    promql_expr_test:
+      - expr: &firing count by (alertname, cluster, instance, job_id) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="ConvoyJobStalled", job_id="x"}', value: 1}
+      - expr: *firing
+        eval_time: 16m
+        exp_samples: []
+
+  - name: slow, paused, queued, displaced and ended jobs are quiet
+    interval: 1m
+    input_series:
+      - {series: 'convoy_job_step{instance="a", job_id="slow"}', values: 1x7 2x7 3x7}
+      - {series: 'convoy_job_phase{instance="a", job_id="slow", phase="running"}', values: 1x30}
+      - {series: 'convoy_job_step{instance="a", job_id="paused"}', values: 5x30}
+      - {series: 'convoy_job_phase{instance="a", job_id="paused", phase="paused"}', values: 1x30}
+      - {series: 'convoy_job_step{instance="a", job_id="queued"}', values: 5x30}
+      - {series: 'convoy_job_phase{instance="a", job_id="queued", phase="queued"}', values: 1x30}
+      - {series: 'convoy_job_step{instance="a", job_id="finished"}', values: 5x30}
+      - {series: 'convoy_job_phase{instance="a", job_id="finished", phase="finished"}', values: 1x30}
+      - {series: 'convoy_job_step{instance="a", job_id="cancelled"}', values: 5x30}
+      - {series: 'convoy_job_phase{instance="a", job_id="cancelled", phase="cancelled"}', values: 1x30}
+      - {series: 'convoy_job_step{instance="a", job_id="low"}', values: 5x30}
+      - {series: 'convoy_job_phase{instance="a", job_id="low", phase="running"}', values: 1x30}
+      - {series: 'convoy_job_displaced{instance="a", job_id="low"}', values: 1x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 23m
+        exp_samples: []
+
+  - name: a failure fires once, though two leaders show it and none saw the job run
+    interval: 1m
+    input_series:
+      - {series: 'convoy_job_step{instance="a", job_id="x"}', values: _x2 5x3 stale}
+      - {series: 'convoy_job_phase{instance="a", job_id="x", phase="failed"}', values: _x2 1x3 stale}
+      - {series: 'convoy_job_step{instance="b", job_id="x"}', values: _x5 5x5 stale}
+      - {series: 'convoy_job_phase{instance="b", job_id="x", phase="failed"}', values: _x5 1x5 stale}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="ConvoyJobFailed", job_id="x"}', value: 1}
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="ConvoyJobFailed", job_id="x"}', value: 1}
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
+
+  - name: a restart is quiet, and another cluster's leader does not count
+    interval: 1m
+    input_series:
+      - {series: 'up{job="convoy-coordinator", cluster="c", instance="a"}', values: 1 0 1x3 0x9}
+      - {series: 'convoy_leader{cluster="c", instance="a"}', values: 1 stale 1x3 stale}
+      - {series: 'convoy_leader{cluster="d", instance="b"}', values: 1x15}
+      - {series: 'up{job="convoy-worker", cluster="c", instance="w"}', values: 0x15}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="ConvoyNoLeader", cluster="c"}', value: 1}
+          - {labels: '{alertname="ConvoyCoordinatorDown", cluster="c", instance="a"}', value: 1}
+
+  - name: a disk fills up
+    interval: 1m
+    input_series:
+      - {series: 'convoy_disk_free_bytes{instance="a"}', values: 300x9 150x9 50x9}
+      - {series: 'convoy_disk_min_free_bytes{instance="a"}', values: 100x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 19m
+        exp_samples:
+          - {labels: '{alertname="ConvoyDiskLow", instance="a"}', value: 1}
+      - expr: *firing
+        eval_time: 22m
+        exp_samples:
+          - {labels: '{alertname="ConvoyDiskLow", instance="a"}', value: 1}
+          - {labels: '{alertname="ConvoyDiskFull", instance="a"}', value: 1}
+
+  - name: only a key that is not renewed fires
+    interval: 1m
+    input_series:
+      - {series: 'convoy_key_expiry_timestamp_seconds{instance="a"}', values: 86400x20}
+      - {series: 'convoy_key_expiry_timestamp_seconds{instance="renewed"}', values: 86400x5 95000x15}
+      - {series: 'convoy_key_expiry_timestamp_seconds{instance="long"}', values: 31536000x20}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ConvoyKeyExpires", instance="a"}', value: 1}
+
+  - name: a worker is quarantined
+    interval: 1m
+    input_series:
+      - {series: 'convoy_workers{cluster="c", state="quarantined"}', values: 0x4 1x4}
+      - {series: 'convoy_workers{cluster="c", state="idle"}', values: 2x9}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="ConvoyWorkerQuarantined", cluster="c"}', value: 1}
+
+  - name: dead and refusing receivers fire, a busy one does not
+    interval: 1m
+    input_series:
+      - {series: 'convoy_webhook_pending{cluster="dead"}', values: 1x20}
+      - {series: 'convoy_webhook_pending{cluster="busy"}', values: 9x20}
+      - {series: 'convoy_webhook_events_total{cluster="busy", result="delivered"}', values: 0+9x20}
+      - {series: 'convoy_webhook_events_total{cluster="refusing", result="abandoned"}', values: 0 1x20}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ConvoyWebhookFailing", cluster="dead"}', value: 1}
+          - {labels: '{alertname="ConvoyWebhookFailing", cluster="refusing"}', value: 1}

@@ -1,0 +1,100 @@
+package tensorboard
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"convoy/api"
+	"convoy/job"
+)
+
+// The field numbers below are those of TensorBoard's event.proto, summary.proto, tensor.proto and
+// plugins/hparams/plugin_data.proto.
+
+func nested(field protowire.Number, parts ...[]byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(nil, field, protowire.BytesType), slices.Concat(parts...))
+}
+
+func text(field protowire.Number, s string) []byte { return nested(field, []byte(s)) }
+
+func integer(field protowire.Number, n int) []byte {
+	return protowire.AppendVarint(protowire.AppendTag(nil, field, protowire.VarintType), uint64(n))
+}
+
+func double(field protowire.Number, x float64) []byte {
+	return protowire.AppendFixed64(protowire.AppendTag(nil, field, protowire.Fixed64Type), math.Float64bits(x))
+}
+
+// event is an Event with wall_time, step, and the field that says what happened.
+func event(unixNanos int64, step int, what []byte) []byte {
+	return slices.Concat(double(1, float64(unixNanos)/1e9), integer(2, step), what)
+}
+
+// summary is Event.summary.
+func summary(values ...[]byte) []byte { return nested(5, values...) }
+
+// scalar is a Summary.value with tag and simple_value.
+func scalar(tag string, x float64) []byte {
+	return nested(1, text(1, tag), protowire.AppendFixed32(protowire.AppendTag(nil, 2, protowire.Fixed32Type), math.Float32bits(float32(x))))
+}
+
+// forPlugin is a Summary.value with tag, a tensor of one string, and metadata.plugin_data.
+func forPlugin(plugin, tag, value string, content []byte) []byte {
+	const dtypeString = 7
+	return nested(1, text(1, tag), nested(8, integer(1, dtypeString), nested(2), text(8, value)), nested(9, nested(1, text(1, plugin), nested(2, content))))
+}
+
+// heading returns the events before the first step: file_version, and the settings.
+func heading(s *api.JobStatus) [headingEvents][]byte {
+	code := "    " + strings.NewReplacer("\n", "\n    ", "\r", "").Replace(s.GetJobFile()) // Markdown leaves code as it is
+	return [...][]byte{
+		event(s.GetSubmittedUnixNanos(), 0, text(3, "brain.Event:2")),
+		event(s.GetSubmittedUnixNanos(), 0, summary(
+			forPlugin("text", "settings", code, nil),
+			forPlugin("hparams", "_hparams_/session_start_info", "", hyperparameters(s.GetJobFile())))),
+	}
+}
+
+// hyperparameters is HParamsPluginData.session_start_info, which maps keys to google.protobuf.Value.
+func hyperparameters(file string) []byte {
+	var entries [][]byte
+	for i, given := range job.SettingsIn([]byte(file)) {
+		value := text(3, given)
+		if x, err := strconv.ParseFloat(given, 64); err == nil && math.Abs(x) <= math.MaxFloat32 {
+			value = double(2, x)
+		}
+		if given != "" {
+			entries = append(entries, nested(1, text(1, job.Settings()[i].Name()), nested(2, value)))
+		}
+	}
+	return nested(3, entries...)
+}
+
+func publishedAt(row *api.LedgerRow) int64 {
+	return row.GetUnixNanos() - 1000*int64(row.GetPublishedUs())
+}
+
+// stepEvent describes a row. before is the previous one, or nil.
+func stepEvent(r *job.Recipe, before, row *api.LedgerRow) []byte {
+	examples, split := float64(max(1, row.Examples)), "train/"
+	if row.Evaluation {
+		split = "test/"
+	}
+	values := [][]byte{scalar(split+"loss", row.LossSum/examples), scalar(split+"accuracy", float64(row.Correct)/examples)}
+	if row.Evaluation {
+		values = append(values, scalar("epoch", float64(row.Epoch)))
+		if r.Data.Classes > 5 {
+			values = append(values, scalar("test/top5", float64(row.Top5)/examples))
+		}
+	} else {
+		values = append(values, scalar("train/lr", float64(r.LearningRate(int(row.Step)))))
+		if took := publishedAt(row) - publishedAt(before); took > 0 && row.PublishedUs > 0 && before.GetPublishedUs() > 0 {
+			values = append(values, scalar("train/images_per_second", examples*1e9/float64(took)))
+		}
+	}
+	return event(publishedAt(row), r.Sequence().TrainingBefore(int(row.Step)+1), summary(values...))
+}

@@ -1,0 +1,108 @@
+package tensorboard
+
+import (
+	"bytes"
+	"fmt"
+	"iter"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"convoy/api"
+	"convoy/internal/test/toyjob"
+)
+
+var recipe = toyjob.Recipe(4)
+
+func rowAt(step uint64) *api.LedgerRow {
+	at := recipe.Sequence().At(int(step))
+	return &api.LedgerRow{
+		Step: step, Evaluation: at.Evaluation, Epoch: uint32(at.Epoch + 1), LossSum: 5, Correct: 2, Top5: 7, Examples: 10,
+		UnixNanos: int64(step)*1e9 + 1000, PublishedUs: 1,
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+func runIn(t *testing.T, dir string) *Run {
+	r, err := NewRun(dir, &api.JobStatus{Job: "a", Recipe: string(recipe.Canonical()), JobFile: "batch: 10\n"})
+	must(t, err)
+	return r
+}
+
+// update returns the file after an update from a ledger of n rows.
+func update(t *testing.T, r *Run, n int) []byte {
+	must(t, r.Update(t.Context(), func(from uint64) iter.Seq2[*api.LedgerRow, error] {
+		return func(yield func(*api.LedgerRow, error) bool) {
+			for from < uint64(n) && yield(rowAt(from), nil) {
+				from++
+			}
+		}
+	}))
+	b, err := os.ReadFile(filepath.Join(r.dir, fileName))
+	must(t, err)
+	return b
+}
+
+func TestEveryWayGivesTheSameFile(t *testing.T) {
+	dir, steps := t.TempDir(), recipe.Sequence().Len()
+	path, want := filepath.Join(dir, "a", fileName), update(t, runIn(t, t.TempDir()), steps)
+	if n := bytes.Count(want, []byte("/loss")); n != steps {
+		t.Fatalf("%d losses in %d steps", n, steps)
+	}
+	same := func(how string, r *Run) {
+		if !bytes.Equal(update(t, r, steps), want) {
+			t.Errorf("the file differs %s", how)
+		}
+	}
+	var writers sync.WaitGroup
+	runs := []*Run{runIn(t, dir), runIn(t, dir)}
+	for _, r := range runs {
+		writers.Go(func() {
+			for n := range steps {
+				update(t, r, n)
+			}
+		})
+	}
+	writers.Wait()
+	same("after two writers", runs[0])
+	must(t, os.RemoveAll(dir))
+	same("after its removal", runs[0])
+	for cut := len(want); cut >= 0; cut -= 37 {
+		must(t, os.WriteFile(path, append(want[:cut:cut], make([]byte, cut%2*len(want))...), 0o644))
+		same(fmt.Sprint("after a crash at byte ", cut), runIn(t, dir))
+	}
+}
+
+// TensorBoard's own writer gives these bytes for step 2 at second 1, with a loss of 0.5.
+func TestFormat(t *testing.T) {
+	const want = "1a00000000000000129bd82d09000000000000f03f10022a0d0a0b0a046c6f7373150000003f9714c071"
+	if got := fmt.Sprintf("%x", record(event(1e9, 2, summary(scalar("loss", 0.5))))); got != want {
+		t.Error(got)
+	}
+	step := event(1e9, 2, summary(scalar("train/loss", 0.5), scalar("train/accuracy", 0.2),
+		scalar("train/lr", float64(recipe.LearningRate(1))), scalar("train/images_per_second", 10)))
+	if got := stepEvent(&recipe, rowAt(0), rowAt(1)); !bytes.Equal(got, step) {
+		t.Errorf("%q, want %q", got, step)
+	}
+}
+
+func TestCheck(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, "file"), nil, 0o644))
+	for path, good := range map[string]bool{".": true, "a/b": true, "file": false, "file/a": false, "a/" + strings.Repeat("x", 300): false} {
+		if err := Check(filepath.Join(dir, path)); (err == nil) != good {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+	if left, err := os.ReadDir(dir); len(left) != 1 {
+		t.Error(left, err)
+	}
+}

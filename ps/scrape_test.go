@@ -1,0 +1,60 @@
+package ps
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"convoy/api"
+	"convoy/internal/metrics"
+	"convoy/job"
+	"convoy/ps/protocol"
+)
+
+func manyJobs(now time.Time) (all []*api.JobRecord) {
+	phases := []api.Phase{api.Phase_PHASE_RUNNING, api.Phase_PHASE_QUEUED, api.Phase_PHASE_FAILED, api.Phase_PHASE_FINISHED}
+	for i := range 100_000 {
+		r := &api.JobRecord{Number: uint64(i), Phase: phases[i%4], Active: i%4 == 0}
+		if r.Phase.Ended() {
+			r.EndedUnixNanos = now.UnixNano()
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+func TestSeriesAreBoundedAndShowTheLastFailure(t *testing.T) {
+	now := time.Now()
+	all := manyJobs(now)
+	last := all[50_002]
+	last.EndedUnixNanos++
+	if shown, phases := withSeries(all, now); len(shown) != 400 || !slices.Contains(shown, last) || phases[api.Phase_PHASE_FAILED] != 25_000 {
+		t.Errorf("%d jobs are shown of %v", len(shown), phases)
+	}
+	if shown, _ := withSeries(all, now.Add(61*time.Minute)); len(shown) != 300 {
+		t.Errorf("an hour later, %d jobs are shown", len(shown))
+	}
+}
+
+func BenchmarkWithSeries(b *testing.B) {
+	all := manyJobs(time.Now())
+	for b.Loop() {
+		withSeries(all, time.Now())
+	}
+}
+
+func TestEachWorkerIsCountedOnce(t *testing.T) {
+	f := newFleet(func() time.Duration { return 0 }, newNews(), zap.NewNop())
+	for _, name := range []string{"busy", "idle", "wrong"} {
+		f.workers[name] = &protocol.Worker{Hello: &api.Hello{ArithmeticVersion: job.ArithmeticVersion}}
+	}
+	f.quarantined["wrong"], f.lost["gone"] = &api.Quarantined{}, &lost{}
+	f.report("gone", "1", "no NATS")
+	f.report("deaf", "1", "no NATS")
+	jobs := map[string]string{"busy": "a", "wrong": "a"}
+	if got := f.count(func(w string) string { return jobs[w] }); got != (metrics.Workers{Busy: 1, Idle: 1, Quarantined: 1, Unfit: 1, Lost: 1}) {
+		t.Errorf("%+v", got)
+	}
+}
