@@ -81,7 +81,7 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 			if f.page != "" && f.page != defaultPage && (cfg.Keys != nil || !door.Loopback(f.page)) {
 				return cli.Usagef("--http %s: a coordinator serves the page only on loopback and without keys: run `coordinator job web` where the browser is", cli.Quote(f.page))
 			}
-			stopProbes, err := f.probes.Serve(cfg.Metrics.Page(), cli.LogURL(cfg.Log))
+			stopProbes, err := f.probes.Serve(cfg.Metrics.Page(), cli.LogURL(cfg.Log.With(zap.String("replica", f.id))))
 			if err != nil {
 				return err
 			}

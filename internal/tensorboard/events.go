@@ -78,8 +78,24 @@ func publishedAt(row *api.LedgerRow) int64 {
 	return row.GetUnixNanos() - 1000*int64(row.GetPublishedUs())
 }
 
-// stepEvent describes a row. before is the previous one, or nil.
-func stepEvent(r *job.Recipe, before, row *api.LedgerRow) []byte {
+// speedSteps is how many steps a speed spans. The ledger's times are too coarse for one short step.
+const speedSteps = 16
+
+// speed returns the images a second from the end of the first row to that of the last, 0 if unknown.
+func speed(rows []*api.LedgerRow) float64 {
+	took, examples := publishedAt(rows[len(rows)-1])-publishedAt(rows[0]), 0.0
+	if took <= 0 || rows[0].PublishedUs == 0 {
+		return 0
+	}
+	for _, row := range rows[1:] {
+		examples += float64(row.Examples)
+	}
+	return examples * 1e9 / float64(took)
+}
+
+// stepEvent describes the last of some consecutive rows.
+func stepEvent(r *job.Recipe, recent []*api.LedgerRow) []byte {
+	row := recent[len(recent)-1]
 	examples, split := float64(max(1, row.Examples)), "train/"
 	if row.Evaluation {
 		split = "test/"
@@ -92,8 +108,8 @@ func stepEvent(r *job.Recipe, before, row *api.LedgerRow) []byte {
 		}
 	} else {
 		values = append(values, scalar("train/lr", float64(r.LearningRate(int(row.Step)))))
-		if took := publishedAt(row) - publishedAt(before); took > 0 && row.PublishedUs > 0 && before.GetPublishedUs() > 0 {
-			values = append(values, scalar("train/images_per_second", examples*1e9/float64(took)))
+		if rate := speed(recent); rate > 0 {
+			values = append(values, scalar("train/images_per_second", rate))
 		}
 	}
 	return event(publishedAt(row), r.Sequence().TrainingBefore(int(row.Step)+1), summary(values...))

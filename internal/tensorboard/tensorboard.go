@@ -132,20 +132,23 @@ func (r *Run) write(out io.Writer, rows Rows) error {
 		}
 	}
 	next := max(r.events, headingEvents) - headingEvents
-	var before *api.LedgerRow // a step's speed needs it
-	for row, err := range rows(max(next, 1) - 1) {
+	var recent []*api.LedgerRow // for the speed, which leaves out the time of evaluations
+	for row, err := range rows(max(next, speedSteps) - speedSteps) {
+		if row.GetEvaluation() {
+			recent = nil
+		}
+		recent = append(recent[max(0, len(recent)-speedSteps):], row)
 		switch {
 		case err != nil:
 			return err
 		case row.Step > next || row.Step >= uint64(r.recipe.Sequence().Len()):
 			return fmt.Errorf("the ledger has an unexpected step %d", row.Step)
 		case row.Step == next:
-			if _, err := out.Write(record(stepEvent(&r.recipe, before, row))); err != nil {
+			if _, err := out.Write(record(stepEvent(&r.recipe, recent))); err != nil {
 				return err
 			}
 			next++
 		}
-		before = row
 	}
 	return nil
 }

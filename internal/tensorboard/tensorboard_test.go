@@ -12,15 +12,21 @@ import (
 
 	"convoy/api"
 	"convoy/internal/test/toyjob"
+	"convoy/job"
 )
 
-var recipe = toyjob.Recipe(4)
+// recipe has epochs that are longer than the span of a speed.
+var recipe = func() job.Recipe {
+	r := toyjob.Recipe(2)
+	r.Data.Train = (speedSteps + 4) * r.Batch
+	return r
+}()
 
 func rowAt(step uint64) *api.LedgerRow {
 	at := recipe.Sequence().At(int(step))
 	return &api.LedgerRow{
 		Step: step, Evaluation: at.Evaluation, Epoch: uint32(at.Epoch + 1), LossSum: 5, Correct: 2, Top5: 7, Examples: 10,
-		UnixNanos: int64(step)*1e9 + 1000, PublishedUs: 1,
+		UnixNanos: int64(step*step)*1e9 + 1000, PublishedUs: 1,
 	}
 }
 
@@ -89,7 +95,7 @@ func TestFormat(t *testing.T) {
 	}
 	step := event(1e9, 2, summary(scalar("train/loss", 0.5), scalar("train/accuracy", 0.2),
 		scalar("train/lr", float64(recipe.LearningRate(1))), scalar("train/images_per_second", 10)))
-	if got := stepEvent(&recipe, rowAt(0), rowAt(1)); !bytes.Equal(got, step) {
+	if got := stepEvent(&recipe, []*api.LedgerRow{rowAt(0), rowAt(1)}); !bytes.Equal(got, step) {
 		t.Errorf("%q, want %q", got, step)
 	}
 }

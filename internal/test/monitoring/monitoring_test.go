@@ -57,9 +57,6 @@ func TestStalledAndFailedJobsAlert(t *testing.T) {
 	submit(clustertest.Job(1, 5))
 	shows(c, ofJob("workers", stalled, 0), `jobs{phase="queued"} 1`)
 	seen.scrape(c)
-	if strings.Contains(c.Replicas[c.Follower()].Scrape(), "job_id") {
-		t.Error("a follower shows jobs")
-	}
 
 	t.Run("promtool", func(t *testing.T) {
 		seen.check(t, append(dashboardQueries(t, "29m"), firing("14m"), firing("29m",

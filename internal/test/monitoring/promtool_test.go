@@ -1,6 +1,7 @@
 package monitoring
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -54,14 +55,27 @@ type history struct {
 
 var sample = regexp.MustCompile(`(?m)^(convoy_\w+|up)(?:\{(.*)\})? (\S+)$`)
 
-// scrape adds the labels of the shipped prometheus.yml.
+// scrape passes over elections, because a moment stands for so long.
 func (h *history) scrape(c *clustertest.Cluster) {
-	values := map[string]string{}
+	c.Eventually("scrape in which exactly one coordinator shows the jobs", func(context.Context) bool {
+		pages, values := scrapeAll(c)
+		all := strings.Join(pages, "")
+		if strings.Count(all, "# TYPE convoy_job_step ") != 1 || !strings.Contains(all, "\nconvoy_leader 1\n") {
+			return false
+		}
+		h.pages, h.scrapes = append(h.pages, pages...), append(h.scrapes, values)
+		return true
+	})
+}
+
+// scrapeAll adds the labels of the shipped prometheus.yml to the series.
+func scrapeAll(c *clustertest.Cluster) (pages []string, values map[string]string) {
+	values = map[string]string{}
 	take := func(job, instance string, p *clustertest.Process) {
 		page := "up 0"
 		if p != nil {
 			page = p.Scrape()
-			h.pages, page = append(h.pages, page), page+"up 1"
+			pages, page = append(pages, page), page+"up 1"
 		}
 		for _, m := range sample.FindAllStringSubmatch(page, -1) {
 			values[fmt.Sprintf(`%s{cluster="convoy",job=%q,instance=%q,%s}`, m[1], job, instance, m[2])] = m[3]
@@ -73,7 +87,7 @@ func (h *history) scrape(c *clustertest.Cluster) {
 	for id, w := range c.Workers {
 		take("convoy-worker", id, w)
 	}
-	h.scrapes = append(h.scrapes, values)
+	return pages, values
 }
 
 // check lints the pages, and evaluates the shipped rules and then the queries on them.
