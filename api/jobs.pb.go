@@ -1219,6 +1219,7 @@ type JobStatus struct {
 	Sweep              string                 `protobuf:"bytes,40,opt,name=sweep,proto3" json:"sweep,omitempty"` // ID of the sweep whose trial it is, or empty
 	Tags               []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`   // sorted
 	Notes              string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
+	Place              uint32                 `protobuf:"varint,100,opt,name=place,proto3" json:"place,omitempty"` // among the jobs that wait for workers, from 1; 0 if it does not wait, or is far back
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1552,6 +1553,13 @@ func (x *JobStatus) GetNotes() string {
 		return x.Notes
 	}
 	return ""
+}
+
+func (x *JobStatus) GetPlace() uint32 {
+	if x != nil {
+		return x.Place
+	}
+	return 0
 }
 
 type MissingShardsRequest struct {
@@ -2735,7 +2743,7 @@ const file_jobs_proto_rawDesc = "" +
 	"up_seconds\x18\b \x01(\x01R\tupSeconds\x12'\n" +
 	"\x0fcompute_seconds\x18\t \x01(\x01R\x0ecomputeSeconds\x12!\n" +
 	"\fwait_seconds\x18\n" +
-	" \x01(\x01R\vwaitSeconds\"\xaf\v\n" +
+	" \x01(\x01R\vwaitSeconds\"\xc5\v\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -2784,7 +2792,8 @@ const file_jobs_proto_rawDesc = "" +
 	"\x05owner\x18' \x01(\tR\x05owner\x12\x14\n" +
 	"\x05sweep\x18( \x01(\tR\x05sweep\x12\x12\n" +
 	"\x04tags\x18< \x03(\tR\x04tags\x12\x14\n" +
-	"\x05notes\x18= \x01(\tR\x05notes\x1a>\n" +
+	"\x05notes\x18= \x01(\tR\x05notes\x12\x14\n" +
+	"\x05place\x18d \x01(\rR\x05place\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"2\n" +

@@ -4,8 +4,22 @@ import (
 	"strings"
 )
 
+// phaseNames saves an allocation for each job that a query passes over.
+var phaseNames = func() map[Phase]string {
+	names := map[Phase]string{}
+	for p, name := range Phase_name {
+		names[Phase(p)] = strings.ToLower(strings.TrimPrefix(name, "PHASE_"))
+	}
+	return names
+}()
+
 // Name is the phase as users see it, such as "running".
-func (p Phase) Name() string { return strings.ToLower(strings.TrimPrefix(p.String(), "PHASE_")) }
+func (p Phase) Name() string {
+	if name, known := phaseNames[p]; known {
+		return name
+	}
+	return p.String()
+}
 
 // Running reports whether steps of the job are running. This includes a job
 // that is pausing.

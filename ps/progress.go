@@ -14,6 +14,7 @@ import (
 type activity struct {
 	jobs  map[string]*progress
 	waits map[string]string // why jobs get no workers
+	line  []string          // the jobs that get workers next
 	at    time.Time
 }
 
@@ -29,7 +30,7 @@ func (a *activity) stale() bool {
 
 // activity also sets the metrics of the jobs.
 func (j *jobs) activity() *activity {
-	a := &activity{jobs: map[string]*progress{}, waits: j.dispatcher.Waits(), at: time.Now()}
+	a := &activity{jobs: map[string]*progress{}, waits: j.dispatcher.Waits(), line: j.dispatcher.Line(), at: time.Now()}
 	planned, lag := 0, 0
 	for id, s := range j.shells {
 		p := s.progress()

@@ -80,6 +80,9 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	case now.jobs[j.Job] != nil && !record.Phase.Ended():
 		now.jobs[j.Job].addTo(j)
 	}
+	if !record.Phase.Ended() {
+		j.Place = uint32(slices.Index(s.activity.Load().line, j.Job) + 1)
+	}
 	j.HasTestTop5 = j.HasTest && recipe.Data.Classes > 5
 	if j.Step > 0 {
 		j.Epoch = uint32(seq.At(int(j.Step)-1).Epoch) + 1

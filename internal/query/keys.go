@@ -106,6 +106,7 @@ var results = []Key{
 	{"phase", phase, func(j subject) value { return text(j.Phase.Name()) }},
 	{"step", number, func(j subject) value { return numeric(float64(j.Committed), true) }},
 	{"epoch", number, func(j subject) value { return numeric(float64(j.status().Epoch), true) }},
+	{"place", number, func(j subject) value { n := j.status().Place; return numeric(float64(n), n > 0) }},
 	{"accuracy", share, func(j subject) value { return numeric(j.TestAccuracy, j.HasTest) }},
 	{"top5", share, func(j subject) value { s := j.status(); return numeric(s.TestTop5, s.HasTestTop5) }},
 	{"train_loss", number, func(j subject) value { return numeric(j.TrainLoss, j.HasTrainLoss) }},

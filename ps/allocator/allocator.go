@@ -74,6 +74,7 @@ type Decision struct {
 	Jobs         []string          // for each worker an active job, or ""
 	Admit, Yield []string          // jobs
 	Waits        map[string]string // why jobs get no workers, for people
+	Line         []string          // the first jobs without workers, in the order in which they would get more
 }
 
 // Decide divides the workers and the memory among the jobs.
@@ -82,6 +83,7 @@ func Decide(c Cluster) Decision {
 	s.fill()
 	d := Decision{Jobs: s.place(), Waits: s.waits()}
 	d.Admit, d.Yield = s.admissions()
+	d.Line = s.upcoming()
 	return d
 }
 

@@ -129,3 +129,14 @@ func BenchmarkDecide(b *testing.B) {
 		Decide(c)
 	}
 }
+
+func TestLineGoesByPriorityAndThenByOwner(t *testing.T) {
+	c := Cluster{Workers: []Worker{{ID: "w", Job: "a1"}}}
+	for i, id := range []string{"a1", "c1", "a2", "a3", "b1", "b2"} {
+		c.Jobs = append(c.Jobs, Job{ID: id, Owner: id[:1], Turn: Turn{Number: uint64(i)}, Least: 1, First: 1, Helps: 1})
+	}
+	c.Jobs[0].Active, c.Jobs[1].Priority = true, -1
+	if got, want := Decide(c).Line, []string{"b1", "a2", "b2", "a3", "c1"}; !slices.Equal(got, want) {
+		t.Errorf("line %v, want %v", got, want)
+	}
+}

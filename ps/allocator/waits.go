@@ -56,3 +56,19 @@ func (s *shares) users(j *claim) string {
 	}
 	return text
 }
+
+const maxLine = 32 // jobs in Decision.Line
+
+// upcoming gives an imagined worker to one waiting job after the other. That spoils the shares,
+// so it comes last.
+func (s *shares) upcoming() (line []string) {
+	for _, j := range s.claims {
+		j.closed = j.gets > 0 || j.Helps == 0
+	}
+	for j := s.next(); j != nil && len(line) < maxLine; j = s.next() {
+		line, j.closed = append(line, j.ID), true
+		j.owner.gets++
+		j.sweep.gets++
+	}
+	return line
+}

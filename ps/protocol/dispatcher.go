@@ -129,6 +129,9 @@ func (d *Dispatcher) JobOf(worker string) string {
 	return ""
 }
 
+// Line returns the first jobs that wait for workers, in their order. Do not change it.
+func (d *Dispatcher) Line() []string { return d.decision.Line }
+
 // Waits says why jobs have no workers. It leaves out those far back in the queue.
 func (d *Dispatcher) Waits() map[string]string {
 	waits := maps.Clone(d.decision.Waits)
