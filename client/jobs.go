@@ -27,6 +27,8 @@ type Submission struct {
 	File      []byte // YAML, as job.Parse reads it
 	// Data is the data set to upload; nil for a built-in set.
 	Data *data.Set
+	// Held is the manifest of a set that the cluster already has. It takes the place of Data.
+	Held *data.Manifest
 	// Start has the values that the job starts from (see weights.Load); nil if there are none.
 	Start *data.Set
 	// Owner is the user's name. Owners get equal shares of the workers.
@@ -41,7 +43,9 @@ func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 
 func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, error) {
 	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner}
-	if s.Data != nil {
+	if s.Held != nil {
+		request.Manifest = s.Held.Canonical()
+	} else if s.Data != nil {
 		request.Manifest = s.Data.Manifest.Canonical()
 		if err := c.upload(ctx, s.Data, request.Manifest); err != nil {
 			return nil, err

@@ -153,3 +153,9 @@ func (c *Client) Manifest(ctx context.Context, d job.Data) (data.Manifest, error
 	}
 	return Sets{Replicas: c.Connections}.manifest(ctx, sum)
 }
+
+// Shard downloads one of the shards that a manifest lists.
+func (c *Client) Shard(ctx context.Context, sha digest.Sum) ([]byte, error) {
+	source := shardSource{sets: Sets{Replicas: c.Connections}}
+	return source.Get(ctx, sha)
+}

@@ -79,6 +79,29 @@ func (c *Client) Search(ctx context.Context, q Query) (jobs []*api.JobStatus, to
 	}
 }
 
+// Page is a part of the jobs that a query chooses.
+type Page struct {
+	Jobs  []*api.JobStatus
+	Total int    // on all pages; only the first page has it
+	Next  string // the token of the next page, or empty
+}
+
+// SearchPage returns up to q.Limit jobs that follow a token, or the first ones if it is empty.
+// A leader of a release that cannot search gives only the first page.
+func (c *Client) SearchPage(ctx context.Context, q Query, token string) (Page, error) {
+	parsed, err := q.parse()
+	if err != nil {
+		return Page{}, err
+	}
+	asked := &api.JobQuery{Where: parsed.Where(), Sort: q.Sort, PageSize: uint32(min(max(0, q.Limit), math.MaxInt32))}
+	page, err := c.listPage(ctx, &api.ListRequest{Paged: true, Query: asked, PageToken: token})
+	if err == nil && !page.GetQueried() {
+		jobs, total, err := c.searchHere(ctx, q, page)
+		return Page{Jobs: jobs, Total: total}, err
+	}
+	return Page{page.GetJobs(), int(page.GetTotal()), page.GetNextPageToken()}, err
+}
+
 // searchHere continues after a leader has ignored a query and sent the first page of all jobs.
 func (c *Client) searchHere(ctx context.Context, q Query, page *api.ListResponse) (jobs []*api.JobStatus, total int, err error) {
 	all := page.GetJobs()
