@@ -47,20 +47,17 @@ func Comparison(runs []Compared, columns [][]string, format string) ([]byte, err
 		}
 	}
 	for k, p := range panels {
-		fitAxes(p, k < 2)
+		fitAxes(p, []Scale{Automatic, Automatic, Linear}[k])
 	}
 	return row(format, append(legend{names}, columns...), panels...)
 }
 
-// fitAxes leaves room for the rings. The scale becomes logarithmic if the loss of a run that
-// diverges would flatten the other curves.
-func fitAxes(p *plot.Plot, loss bool) {
+// fitAxes fits the axes of a panel to its curves, which go by step or epoch.
+func fitAxes(p *plot.Plot, scale Scale) {
+	a := fitAxis(p.Y.Min, p.Y.Max, scale)
 	p.X.Tick.Marker = ticks{whole: true}
-	switch y := &p.Y; {
-	case loss && y.Min > 0 && y.Max > 200*y.Min:
-		y.Min, y.Max, y.Scale, y.Tick.Marker = y.Min/1.5, y.Max*1.5, plot.LogScale{}, plot.LogTicks{Prec: -1}
-	case y.Max > y.Min:
-		room := 0.04 * (y.Max - y.Min)
-		y.Min, y.Max = y.Min-room, y.Max+room
+	p.Y.Min, p.Y.Max, p.Y.Tick.Marker = a.low, a.high, plot.ConstantTicks(a.ticks())
+	if a.log {
+		p.Y.Scale = plot.LogScale{}
 	}
 }

@@ -42,12 +42,9 @@ var colours = []color.RGBA{
 var Formats = []string{"png", "svg"}
 
 // Curves draws the training losses and the accuracies of runs side by side, and encodes the
-// picture in one of Formats. Each loss is drawn pale, with its moving average in full
-// colour.
+// picture in one of Formats. Each loss is a pale band around its moving average.
 func Curves(runs []Run, format string) ([]byte, error) {
 	loss, accuracy := panel("training loss", "training step"), panel("test accuracy, %", "epoch")
-	accuracy.X.Tick.Marker = ticks{whole: true}
-	loss.X.Tick.Marker = ticks{whole: true}
 	names := []string{"run"}
 	for i, r := range runs {
 		names = append(names, r.Name)
@@ -58,11 +55,12 @@ func Curves(runs []Run, format string) ([]byte, error) {
 			return nil, fmt.Errorf("run %s: %w", r.Name, err)
 		}
 	}
-	loss.Y.Min = 0
+	fitAxes(loss, Linear)
+	fitAxes(accuracy, Linear)
 	return row(format, legend{names}, loss, accuracy)
 }
 
-// row draws panels beside each other, above a legend that may be nil.
+// row draws panels beside each other, above a legend.
 func row(format string, below legend, panels ...*plot.Plot) ([]byte, error) {
 	canvas, encode, err := canvasOf(format, curvesHeight+below.height())
 	if err != nil {
@@ -103,41 +101,33 @@ func panel(title, x string) *plot.Plot {
 	p.X.Padding, p.Y.Padding = vg.Points(4), vg.Points(4)
 	p.X.Tick.Marker, p.Y.Tick.Marker = ticks{}, ticks{}
 	for _, text := range []*draw.TextStyle{
-		&p.Title.TextStyle, &p.X.Label.TextStyle, &p.X.Tick.Label, &p.Y.Tick.Label, &p.Legend.TextStyle,
+		&p.Title.TextStyle, &p.X.Label.TextStyle, &p.X.Tick.Label, &p.Y.Tick.Label,
 	} {
 		text.Font.Variant, text.Color = "Sans", ink
 	}
-	p.Legend.Top = true
-	p.Legend.Padding = vg.Points(3)
-	p.Legend.ThumbnailWidth = vg.Points(18)
 	grid := plotter.NewGrid()
 	grid.Vertical.Color, grid.Horizontal.Color = hair, hair
 	p.Add(grid)
 	return p
 }
 
-// smoothed is the number of windows for the moving average of a loss.
-const smoothed = 60
-
 func addLoss(p *plot.Plot, r Run, run int) error {
-	if len(r.Loss) == 0 {
+	var trace Trace
+	for _, at := range r.Loss {
+		trace.Add(at.X, 0, at.Y)
+	}
+	curve := trace.Curve(false, DefaultSmoothing)
+	if len(curve.Line) == 0 {
 		return nil
 	}
-	raw, err := plotter.NewLine(xys(r.Loss))
+	band, err := plotter.NewPolygon(xys(curve.Band))
 	if err != nil {
 		return err
 	}
 	c := colours[run%len(colours)]
-	pale := c
-	mix := func(v uint8) uint8 { return uint8((int(v) + 3*255) / 4) }
-	pale.R, pale.G, pale.B = mix(c.R), mix(c.G), mix(c.B)
-	raw.Color, raw.Width = pale, vg.Points(0.8)
-	mean, err := plotter.NewLine(xys(Smooth(r.Loss, max(1, len(r.Loss)/smoothed))))
-	if err != nil {
-		return err
-	}
-	mean.LineStyle = strokeOf(run)
-	p.Add(raw, mean)
+	band.Color = color.NRGBA{c.R, c.G, c.B, 50}
+	band.LineStyle = draw.LineStyle{Color: band.Color, Width: vg.Points(0.8)}
+	p.Add(band, &plotter.Line{XYs: xys(curve.Line), LineStyle: strokeOf(run)})
 	return nil
 }
 
@@ -171,19 +161,4 @@ func xys(points []Point) plotter.XYs {
 		list[i] = plotter.XY{X: p.X, Y: p.Y}
 	}
 	return list
-}
-
-// Smooth returns the centred moving average over a window of points. Near an end the window
-// shrinks on both sides.
-func Smooth(points []Point, window int) []Point {
-	sums := make([]float64, len(points)+1)
-	for i, p := range points {
-		sums[i+1] = sums[i] + p.Y
-	}
-	smooth := slices.Clone(points)
-	for i := range smooth {
-		half := min(window/2, i, len(points)-1-i)
-		smooth[i].Y = (sums[i+half+1] - sums[i-half]) / float64(2*half+1)
-	}
-	return smooth
 }

@@ -44,9 +44,6 @@ func columnWidth(cells []string) (w vg.Length) {
 
 // parts divides the columns among tables that fit the picture's width. Each begins with the names.
 func (l legend) parts() []legend {
-	if len(l) == 0 {
-		return nil
-	}
 	room := curvesWidth - 2*legendMargin - legendSample - columnWidth(l[0])
 	parts, used := []legend{{l[0]}}, vg.Length(0)
 	for _, column := range l[1:] {

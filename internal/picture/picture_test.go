@@ -228,11 +228,11 @@ func TestCurves(t *testing.T) {
 
 func TestSmooth(t *testing.T) {
 	points := []Point{{1, 1}, {2, 2}, {3, 6}, {4, 4}, {5, 10}}
-	got := Smooth(points, 3)
+	got := smooth(points, 3)
 	if want := []Point{{1, 1}, {2, 3}, {3, 4}, {4, 20.0 / 3}, {5, 10}}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	if got := Smooth(points, 1); !slices.Equal(got, points) {
+	if got := smooth(points, 1); !slices.Equal(got, points) {
 		t.Errorf("a window of one point gives %v", got)
 	}
 }
@@ -248,6 +248,7 @@ func TestTicks(t *testing.T) {
 		{1, 705, true, "200 400 600"},
 		{96.9, 98.86, false, "97 97.5 98 98.5"},
 		{0.031, 0.0322, false, "0.031 0.0312 0.0314 0.0316 0.0318 0.032 0.0322"},
+		{0, 100_000, true, "0 20k 40k 60k 80k 100k"},
 		{5, 5, false, "5"},
 		{-3, 3, false, "-3 -2 -1 0 1 2 3"},
 	} {

@@ -2,7 +2,6 @@ package picture
 
 import (
 	"fmt"
-	"image/color"
 	"math"
 	"strconv"
 
@@ -29,20 +28,23 @@ type Panel struct {
 	SpeedUp bool
 }
 
-// Scaling draws panels beside each other, and encodes the picture in one of Formats. The first
-// panel has the legend, so all must have their series in one order.
+// Scaling draws panels beside each other, and encodes the picture in one of Formats. They share
+// one legend, so all must have their series in one order.
 func Scaling(panels []Panel, format string) ([]byte, error) {
 	var plots []*plot.Plot
+	names := []string{" "} // no heading
 	for i, c := range panels {
 		p := panel(c.Title, "workers")
-		p.Legend.Left = true
 		if c.SpeedUp {
 			perfect := plotter.NewFunction(func(x float64) float64 { return x })
 			perfect.Color, perfect.Width = pale, vg.Points(0.6)
 			p.Add(perfect)
 		}
 		for k, s := range c.Series {
-			if err := addSeries(p, s, colours[k%len(colours)], i == 0); err != nil {
+			if i == 0 {
+				names = append(names, s.Name)
+			}
+			if err := addSeries(p, s, strokeOf(k)); err != nil {
 				return nil, fmt.Errorf("%s of %s: %w", c.Title, s.Name, err)
 			}
 		}
@@ -51,11 +53,11 @@ func Scaling(panels []Panel, format string) ([]byte, error) {
 			p.Y.Max = max(p.Y.Max, p.X.Max)
 			logarithmic(&p.Y)
 		} else {
-			p.Y.Min, p.Y.Max = 0, 1.2*p.Y.Max // room for the legend
+			p.Y.Min, p.Y.Max = 0, 1.04*p.Y.Max
 		}
 		plots = append(plots, p)
 	}
-	return row(format, nil, plots...)
+	return row(format, legend{names}, plots...)
 }
 
 // logarithmic gives each doubling of an axis's positive values the same length.
@@ -79,12 +81,13 @@ func logarithmic(a *plot.Axis) {
 	})
 }
 
-func addSeries(p *plot.Plot, s Series, c color.RGBA, legend bool) error {
+func addSeries(p *plot.Plot, s Series, stroke draw.LineStyle) error {
 	line, points, err := plotter.NewLinePoints(xys(s.Points))
 	if err != nil {
 		return err
 	}
-	style(line, points, c)
+	c := stroke.Color
+	line.LineStyle, points.GlyphStyle = stroke, draw.GlyphStyle{Color: c, Radius: 3, Shape: draw.CircleGlyph{}}
 	if len(s.Low) == len(s.Points) && len(s.High) == len(s.Points) {
 		bars, err := plotter.NewYErrorBars(spreads{xys(s.Points), s})
 		if err != nil {
@@ -102,15 +105,7 @@ func addSeries(p *plot.Plot, s Series, c color.RGBA, legend bool) error {
 		p.Add(dashed)
 	}
 	p.Add(line, points)
-	if legend {
-		p.Legend.Add(s.Name, line, points)
-	}
 	return nil
-}
-
-func style(line *plotter.Line, points *plotter.Scatter, c color.RGBA) {
-	line.Color, line.Width = c, vg.Points(1.6)
-	points.Color, points.Shape, points.Radius = c, draw.CircleGlyph{}, vg.Points(3)
 }
 
 // spreads has a series' points with the distances to their lowest and highest values.

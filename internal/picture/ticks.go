@@ -22,9 +22,22 @@ func (t ticks) Ticks(low, high float64) []plot.Tick {
 	}
 	for k := first; float64(k)*step <= high+step/1000; k++ {
 		v := float64(k) * step
-		list = append(list, plot.Tick{Value: v, Label: strconv.FormatFloat(v, 'g', 4, 64)})
+		list = append(list, plot.Tick{Value: v, Label: label(v, high)})
 	}
 	return list
+}
+
+// label writes a value briefly, in the unit that suits the largest value of its axis.
+func label(v, largest float64) string {
+	unit := ""
+	switch {
+	case v == 0 || largest >= 1e9:
+	case largest >= 1e6:
+		v, unit = v/1e6, "M"
+	case largest >= 1e4:
+		v, unit = v/1e3, "k"
+	}
+	return strconv.FormatFloat(v, 'g', 6, 64) + unit
 }
 
 // roundStep returns the smallest of 1, 2 and 5 times a power of ten that is at least at.
