@@ -13,6 +13,7 @@ FUZZTIME ?= 10s
 SEEDS ?= 10000
 FIRST ?= 1
 RACETIME ?= 10m
+PAIRS ?= 30
 
 # One way to compile for all targets, so that each finds what the others have compiled.
 export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
@@ -84,11 +85,13 @@ vet: ## go vet; for arm64, macOS and Windows what has files of its own there
 	GOARCH=arm64 go vet $(ARM64)
 	GOOS=darwin GOARCH=arm64 go vet -gcflags "$(UNRUN)" $(NATIVE)
 	GOOS=windows go vet $(NATIVE)
+	go -C tools/browser vet .
 
 .PHONY: lint
 lint: ## staticcheck and errcheck
 	$(TOOL) staticcheck ./...
 	$(TOOL) errcheck ./...
+	for name in staticcheck errcheck; do tool=$$($(TOOL) -n $$name) && (cd tools/browser && "$$tool" .) || exit 1; done
 
 .PHONY: sim
 sim: ## SEEDS simulated clusters from seed FIRST on, on all cores
@@ -136,7 +139,15 @@ networks: ## the large models too learn, and have one digest on clusters; some m
 
 .PHONY: browser
 browser: build ## the page in Chromium, on a cluster whose leader is killed; needs Linux
-	go -C tools/browser test -count=1 .
+	go -C tools/browser test -vet=off -count=1 .
+
+.PHONY: screenshots
+screenshots: build ## docs/web: pictures of the page during real training
+	go -C tools/browser test -vet=off -count=1 -run TestScreenshots . -screenshots "$(CURDIR)/docs/web"
+
+.PHONY: bench-page
+bench-page: build ## docs/web.md: first paint, the browser's memory, and a job's speed with five pages; 6 minutes
+	go -C tools/browser test -vet=off -count=1 -timeout 0 -v -run TestCost . -pairs $(PAIRS)
 
 PROMTOOL ?= $(or $(shell command -v promtool),$(CURDIR)/bin/promtool)
 

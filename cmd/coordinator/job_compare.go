@@ -95,7 +95,7 @@ func outcomesOf(c *cobra.Command, r *remote, name string) (found []outcome, err 
 			return err
 		}
 		h, err := historyOf(c.Context(), cl, s)
-		found = []outcome{{s, h.json()}}
+		found = []outcome{{status: s, epochs: h.json()}}
 		return err
 	})
 	return found, err

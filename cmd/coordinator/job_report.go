@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/web"
-	"convoy/internal/inspect"
 )
 
 func jobReportCommand(r *remote) *cobra.Command {
@@ -14,7 +16,7 @@ func jobReportCommand(r *remote) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "report JOB|RUN",
 		Short:   "Write a job's page into one HTML file",
-		Long:    "Writes results, curves and the job file into a page that opens without a server.",
+		Long:    "Writes results, curves, pictures of the network, settings, log and the end of\nthe ledger into a page that opens without a server.",
 		Example: "  coordinator job report runs/lenet-relu-1 -o run.html",
 		Args:    one(aJob + ", or a run's folder"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -38,10 +40,7 @@ func jobReportCommand(r *remote) *cobra.Command {
 func reportPage(c *cobra.Command, r *remote, name string) (content []byte, err error) {
 	if !onDisk(name) {
 		err = r.with(func(cl *client.Client) error {
-			s, err := cl.Status(c.Context(), name)
-			if err == nil {
-				content, err = web.Report(s, cl.Rows(c.Context(), s.Job, 0))
-			}
+			content, err = web.JobReport(c.Context(), cl, name)
 			return err
 		})
 		return content, err
@@ -53,9 +52,7 @@ func reportPage(c *cobra.Command, r *remote, name string) (content []byte, err e
 	if len(runs) != 1 {
 		return nil, cli.Usagef("%s has %d runs: name the folder of one", cli.Quote(name), len(runs))
 	}
-	rows, err := inspect.Rows(name)
-	if err != nil {
-		return nil, cli.Usage(err)
-	}
-	return web.Report(runs[0].status, rows)
+	folder := cmp.Or(runs[0].folder, name)
+	content, err = web.RunReport(c.Context(), folder, runs[0].status, slices.Collect(eventsIn(folder)))
+	return content, cli.Usage(err)
 }

@@ -80,7 +80,7 @@ func printSweeps(w io.Writer, sweeps []*api.SweepSummary) error {
 		r := s.GetRecord()
 		accuracy, loss := trialFigures(s.GetWinner())
 		rows = append(rows, []string{
-			r.GetSweep(), data.Printable(r.GetOwner()), sweepPhase(r), text.Of(s.GetEndedTrials(), s.GetTrials()),
+			r.GetSweep(), data.Printable(r.GetOwner()), text.SweepPhase(r), text.Of(s.GetEndedTrials(), s.GetTrials()),
 			s.GetWinner().GetJob(), accuracy, loss, timeCell(w, r.GetSubmittedUnixNanos()),
 		})
 	}

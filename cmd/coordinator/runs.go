@@ -24,6 +24,7 @@ const runsDepth = 3
 type outcome struct {
 	status *api.JobStatus
 	epochs []epochJSON
+	folder string // with the ledger and the events of a run, or ""
 }
 
 func statusesIn(list []outcome) (all []*api.JobStatus) {

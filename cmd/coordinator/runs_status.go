@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -39,7 +40,7 @@ func (run runFiles) read() (outcome, error) {
 	if !inUse(run.home) {
 		s.Phase, s.Reason = api.Phase_PHASE_PAUSED, fmt.Sprintf("interrupted: continue with `%s`", commandLine("train", "--resume", run.home))
 	}
-	o := outcome{status: s}
+	o := outcome{status: s, folder: run.job}
 	if run.job != "" {
 		o.readEvents(run.job)
 	}
@@ -76,15 +77,23 @@ var (
 	endPhases = map[string]api.Phase{"finished": api.Phase_PHASE_FINISHED, "failed": api.Phase_PHASE_FAILED, "ended": api.Phase_PHASE_SUSPECT}
 )
 
+// eventsIn returns the events in a job's folder, if there are any.
+func eventsIn(folder string) iter.Seq[*api.LogLine] {
+	return func(yield func(*api.LogLine) bool) {
+		events, _ := os.ReadFile(rundir.Events(folder))
+		for line := range bytes.Lines(events) {
+			event := &api.LogLine{}
+			if protojson.Unmarshal(line, event) == nil && !yield(event) { // a crash may have cut one off
+				return
+			}
+		}
+	}
+}
+
 // readEvents takes the times and the end from the events in a job's folder, if there are any.
 func (o *outcome) readEvents(folder string) {
-	events, _ := os.ReadFile(rundir.Events(folder)) // without them, the times of files serve
 	s := o.status
-	for line := range bytes.Lines(events) {
-		event := &api.LogLine{}
-		if protojson.Unmarshal(line, event) != nil { // a crash has cut it off
-			continue
-		}
+	for event := range eventsIn(folder) { // without them, the times of files serve
 		s.StartedUnixNanos = cmp.Or(s.StartedUnixNanos, event.UnixNanos)
 		if end := endEvent.FindStringSubmatch(event.Text); end != nil {
 			s.EndedUnixNanos = event.UnixNanos

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"convoy/api"
 	"convoy/client"
@@ -45,7 +44,7 @@ type trialJSON struct {
 func sweepOf(r *api.SweepRecord) sweepJSON {
 	plan := r.GetPlan()
 	s := sweepJSON{
-		Sweep: r.GetSweep(), Name: plan.GetName(), Phase: sweepPhase(r),
+		Sweep: r.GetSweep(), Name: plan.GetName(), Phase: text.SweepPhase(r),
 		Metric: plan.GetMetric(), Keys: plan.GetKeys(), Rungs: plan.GetRungs(),
 	}
 	for i, t := range r.GetTrials() {
@@ -59,7 +58,7 @@ func sweepOf(r *api.SweepRecord) sweepJSON {
 
 func trialOf(number int, keys []string, t *api.Trial) trialJSON {
 	j := trialJSON{
-		Trial: number, Job: t.GetJob(), Settings: settingsJSON(keys, t.GetValues()), Outcome: outcomeText(t),
+		Trial: number, Job: t.GetJob(), Settings: settingsJSON(keys, t.GetValues()), Outcome: text.Outcome(t),
 		Epochs: t.GetEpochs(), Digest: hex.EncodeToString(t.GetDigest()), Reason: t.GetReason(),
 	}
 	if j.Epochs > 0 {
@@ -85,22 +84,6 @@ func settingJSON(value string) any {
 		return json.RawMessage(value)
 	}
 	return value
-}
-
-func outcomeText(t *api.Trial) string {
-	return strings.ToLower(strings.TrimPrefix(t.GetOutcome().String(), "OUTCOME_"))
-}
-
-func sweepPhase(r *api.SweepRecord) string {
-	switch {
-	case !r.GetEnded():
-		return "running"
-	case r.GetCancelled():
-		return "cancelled"
-	case r.GetWinner() == 0:
-		return "failed"
-	}
-	return "finished"
 }
 
 // sweepEnding returns an error if a sweep has ended without a winner.
@@ -179,9 +162,9 @@ func printSweep(w io.Writer, o output, r *api.SweepRecord, more ...[]string) err
 	}
 	all := newTrialTable(r.GetPlan().GetKeys(), "EPOCHS", "ACCURACY", "LOSS", "DIGEST", "OUTCOME")
 	var failures [][]string
-	summary := [][]string{{"sweep", r.GetSweep() + ", " + sweepPhase(r)}}
+	summary := [][]string{{"sweep", r.GetSweep() + ", " + text.SweepPhase(r)}}
 	for i, t := range r.GetTrials() {
-		outcome, sum := outcomeText(t), hex.EncodeToString(t.GetDigest())
+		outcome, sum := text.Outcome(t), hex.EncodeToString(t.GetDigest())
 		if i+1 == int(r.GetWinner()) {
 			outcome = "winner"
 			summary = append(summary, []string{"winner", fmt.Sprintf("trial %d by test %s, job %s", i+1, r.GetPlan().GetMetric(), t.GetJob())}, []string{"digest", sum})

@@ -16,13 +16,13 @@ import (
 // each. Zeros fill the last leaf of a vector. The training examples are the parameters. The
 // test examples are the optimizer's slots, or one leaf of zeros if it has none.
 const (
-	piecesName = "state"
-	leafSide   = 256 // bytes; a leaf is square
+	PiecesName = "state" // of such a set
+	leafSide   = 256     // bytes; a leaf is square
 )
 
 // Pieces returns a state as a data set. Equal states have equal manifests.
 func Pieces(s *optim.State) (*data.Set, error) {
-	about := data.Manifest{Name: piecesName, Classes: 1, Channels: 1, Height: leafSide, Width: leafSide}
+	about := data.Manifest{Name: PiecesName, Classes: 1, Channels: 1, Height: leafSide, Width: leafSide}
 	set, err := data.Import(about, leaves{s.Params}, leaves(s.Slots))
 	if err != nil {
 		return nil, fmt.Errorf("cut state %s into shards: %w", s.Digest(), err)
@@ -83,7 +83,7 @@ func Start(r job.Recipe, pieces *data.Set, initial *optim.State) error {
 // join reads pieces into a state of the same shape.
 func join(from job.Start, pieces *data.Set, into *optim.State) error {
 	m, params, slots := pieces.Manifest, leaves{into.Params}, leaves(into.Slots)
-	if m.Name != piecesName || m.ImageBytes() != leafSide*leafSide || m.Train != params.Len() || m.Test != slots.Len() {
+	if m.Name != PiecesName || m.ImageBytes() != leafSide*leafSide || m.Train != params.Len() || m.Test != slots.Len() {
 		return fmt.Errorf("state %s to start from does not have the %d parameters of this network and the optimizer's values for them: name a run of the same network", from.State, len(into.Params))
 	}
 	params.take(pieces.Train)

@@ -150,3 +150,19 @@ func Roughly(d time.Duration) string {
 }
 
 func Millis(ms float64) string { return fmt.Sprintf("%.0f ms", ms) }
+
+func Outcome(t *api.Trial) string {
+	return strings.ToLower(strings.TrimPrefix(t.GetOutcome().String(), "OUTCOME_"))
+}
+
+func SweepPhase(r *api.SweepRecord) string {
+	switch {
+	case !r.GetEnded():
+		return "running"
+	case r.GetCancelled():
+		return "cancelled"
+	case r.GetWinner() == 0:
+		return "failed"
+	}
+	return "finished"
+}

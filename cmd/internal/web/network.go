@@ -1,103 +1,159 @@
 package web
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
-	"net/http"
-	"os"
-	"path/filepath"
+	"html/template"
+	"image"
+	"image/png"
+	"slices"
+	"time"
 
-	"convoy/api"
-	"convoy/data"
+	"google.golang.org/grpc/codes"
+
 	"convoy/internal/inspect"
 	"convoy/internal/picture"
 	"convoy/kernels"
+	"convoy/nn"
 )
 
-const maxCheckpointBytes = 128 << 20
+// Limits of a sheet.
+const maxTiles, maxPixels = 96, 1 << 18
 
-// network has the pictures of a job's newest checkpoint.
-type network struct {
-	Status   *api.JobStatus
-	Pictures []drawing
+type networkView struct {
+	Drawing *drawing
+	Note    string // why it is missing or old
 }
 
-type drawing struct{ Title, Base64 string }
-
-// network draws one checkpoint at a time, and keeps the last.
-func (s *Page) network(w http.ResponseWriter, r *http.Request) {
-	s.drawing.Lock()
-	j, err := s.cluster.Status(r.Context(), r.FormValue("job"))
-	if err == nil && (s.drawn == nil || s.drawn.Status.Job != j.Job || s.drawn.Status.CheckpointSha256 != j.CheckpointSha256) {
-		s.drawn, err = s.draw(r.Context(), j)
-	}
-	v := view{Served: true, Network: s.drawn}
-	s.drawing.Unlock()
-	if err != nil {
-		respond(w, view{Served: true, Problem: err.Error()}, http.StatusConflict)
-		return
-	}
-	respond(w, v, http.StatusOK)
+// A drawing shows a checkpoint.
+type drawing struct {
+	Step          int
+	Samples       []sample
+	Right         int // samples
+	Layers        []nn.Info
+	Layer         string // of Maps
+	Sample        int    // of Maps
+	Kernels, Maps sheet
 }
 
-func (s *Page) draw(ctx context.Context, j *api.JobStatus) (*network, error) {
-	if j.CheckpointSha256 == "" {
-		return nil, fmt.Errorf("job %s has no checkpoint: wait for its first one", j.Job)
-	}
-	dir, err := os.MkdirTemp("", "convoy-page-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	path := filepath.Join(dir, "model.safetensors")
-	if err := s.cluster.Checkpoint(ctx, j.Job, int(j.CheckpointStep), path); err != nil {
-		return nil, err
-	}
-	if info, err := os.Stat(path); err == nil && info.Size() > maxCheckpointBytes {
-		return nil, fmt.Errorf("the checkpoint is over %d MiB: draw it with `coordinator model features`", maxCheckpointBytes>>20)
-	}
-	grids, err := gridsOf(path)
-	if err != nil {
-		return nil, err
-	}
-	n := &network{Status: j}
-	for _, g := range grids {
-		img, err := g.Draw()
-		if err != nil {
-			return nil, err
+type sample struct {
+	Image  template.URL
+	Truth  string
+	Answer inspect.Prediction
+	Right  bool
+}
+
+// sheet has the first tiles of a picture.Grid.
+type sheet struct {
+	Title string
+	Lines []string
+	Tiles []tile
+	Total int
+}
+
+type tile struct {
+	Image template.URL
+	Label string
+}
+
+func (v *visit) network() view {
+	return v.ofJob(v.Query.Get("job"), func(d *jobView) {
+		j, p := d.Run.JobStatus, v.page
+		switch {
+		case !v.MaySee(j.Owner):
+			v.note(refusal(codes.PermissionDenied, "only the owner of job %s and admins may see its network and data", j.Job))
+			return
+		case j.CheckpointSha256 == "":
+			d.Network.Note = "The job has no checkpoint. It writes one after each epoch, or as often as checkpoint.every says."
+			return
 		}
-		content, err := picture.PNG(img)
-		if err != nil {
-			return nil, err
+		layer, chosen := v.Query.Get("layer"), v.number("sample", 0, inspect.MaxSamples-1)
+		key := fmt.Sprint(identity(j), " ", chosen, " ", layer)
+		drawn, err := p.drawings.get(v.ctx, key, j.CheckpointSha256, func(ctx context.Context, old *drawing) (*drawing, time.Duration, error) {
+			following := old != nil && j.Phase.Running()
+			drawn, err := p.painter.paint(ctx, p.cluster, j, layer, chosen, following)
+			switch {
+			case errors.Is(err, errResting):
+				return nil, 0, err
+			case err != nil:
+				return nil, seldom, err
+			}
+			return drawn, 24 * time.Hour, nil
+		})
+		switch d.Network.Drawing = drawn; {
+		case !errors.Is(err, errResting):
+			v.note(err)
+		case drawn == nil:
+			d.Network.Note = "The pictures will follow: drawing may take only a small share of this machine's time."
 		}
-		n.Pictures = append(n.Pictures, drawing{g.Title, base64.StdEncoding.EncodeToString(content)})
-	}
-	return n, nil
+	}, "network")
 }
 
-func gridsOf(checkpoint string) (grids []picture.Grid, err error) {
-	t, err := inspect.Open(checkpoint)
-	if err != nil {
-		return nil, err
-	}
-	filters, err := t.Filters()
-	if err == nil { // else the network has no convolution
-		grids = append(grids, filters)
-	}
-	if !data.Builtin(t.Recipe.Data.Name) {
-		return grids, err
-	}
-	set, err := t.Set()
-	if err != nil {
-		return nil, err
-	}
+// A model is a network with its answers to some examples.
+type model struct {
+	*inspect.Trained
+	samples []inspect.Sample
+}
+
+func classify(t *inspect.Trained, examples []inspect.Example) (model, error) {
 	pool := kernels.NewPool(1)
 	defer pool.Close()
-	samples, inputs, err := t.Samples(pool, set.Test, 16)
+	samples, err := t.Samples(pool, examples)
+	return model{t, samples}, err
+}
+
+// draw shows the feature maps of a layer for a sample. "" means the first layer.
+func (m model) draw(layer string, chosen int) (*drawing, error) {
+	pool := kernels.NewPool(1)
+	defer pool.Close()
+	d := &drawing{Step: m.Step, Sample: min(chosen, len(m.samples)-1)}
+	d.Layers = slices.DeleteFunc(m.Net.Layers(), func(l nn.Info) bool { return l.Auxiliary })
+	d.Layer = cmp.Or(layer, d.Layers[0].Name)
+	maps, err := m.FeatureGrid(pool, m.samples[d.Sample].Input, d.Layer)
 	if err != nil {
-		return nil, err
+		return nil, refusal(codes.InvalidArgument, "%v", err)
 	}
-	maps, err := t.FeatureGrid(pool, inputs[0], t.Net.Layers()[0].Name)
-	return append(grids, samples, maps), err
+	filters, err := m.Filters()
+	if err != nil {
+		filters.Title = err.Error()
+	}
+	var e encoder
+	d.Maps, d.Kernels = e.sheet(maps), e.sheet(filters)
+	for _, s := range m.samples {
+		if d.Samples = append(d.Samples, sample{e.url(s.Image), s.Truth, s.Answer, s.Right}); s.Right {
+			d.Right++
+		}
+	}
+	return d, e.err
+}
+
+// encoder writes small images as data URLs. It is a png.EncoderBufferPool, because a compressor
+// takes longer to set up than to run.
+type encoder struct {
+	buffer *png.EncoderBuffer
+	err    error
+}
+
+func (e *encoder) Get() *png.EncoderBuffer  { return e.buffer }
+func (e *encoder) Put(b *png.EncoderBuffer) { e.buffer = b }
+
+func (e *encoder) url(img image.Image) template.URL {
+	var b bytes.Buffer
+	e.err = cmp.Or(e.err, (&png.Encoder{CompressionLevel: png.BestSpeed, BufferPool: e}).Encode(&b, img))
+	return template.URL("data:image/png;base64," + base64.StdEncoding.EncodeToString(b.Bytes()))
+}
+
+func (e *encoder) sheet(g picture.Grid) sheet {
+	s := sheet{Title: g.Title, Lines: g.Lines, Total: len(g.Tiles)}
+	for i, t := range g.Tiles {
+		if size := t.Image.Bounds().Size(); i == maxTiles || i*size.X*size.Y >= maxPixels {
+			break
+		}
+		s.Tiles = append(s.Tiles, tile{e.url(t.Image), t.Label})
+	}
+	return s
 }

@@ -3,69 +3,90 @@ package web
 import (
 	"context"
 	"fmt"
-	"net/http"
-	"strconv"
-	"strings"
+	"math"
+	"slices"
+	"time"
 
 	"convoy/api"
-	"convoy/cmd/internal/text"
 )
 
-const pageRows = 100
+const (
+	pageRows = 100
+	maxLines = 500 // of a log
+)
 
-// records is one page of a log or a ledger.
-type records struct {
-	Title, Job string
-	From       uint64
-	Headings   []string
-	Rows       [][]string
-	More       bool
+// pager describes the rows [From, End) of a table. A link is empty if it would lead nowhere.
+type pager struct {
+	From, End, Total            int
+	First, Previous, Next, Last string
 }
 
-func (p *records) Previous() uint64 { return p.From - min(p.From, pageRows) }
-func (p *records) Next() uint64     { return p.From + pageRows }
-
-func (p *records) add(cells ...string) {
-	if p.More = len(p.Rows) == pageRows; !p.More {
-		p.Rows = append(p.Rows, cells)
+// pager reads the query's "from", which is a row's number or "last".
+func (v *visit) pager(total, size int) pager {
+	p := pager{From: total, Total: total}
+	if v.Query.Get("from") != "last" {
+		p.From = v.number("from", 0, math.MaxInt32)
 	}
+	if p.From >= total {
+		p.From = max(0, total-size)
+	}
+	if p.From > 0 {
+		p.First, p.Previous = v.With("from", ""), v.With("from", max(0, p.From-size))
+	}
+	if p.End = min(p.From+size, total); p.End < total {
+		p.Next, p.Last = v.With("from", p.End), v.With("from", "last")
+	}
+	return p
 }
 
-func paged(fill func(context.Context, *records) error) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		from, err := strconv.ParseUint(r.FormValue("from"), 10, 63)
-		if err != nil && r.FormValue("from") != "" {
-			respond(w, view{Served: true, Problem: "from: want a whole number, 0 or more"}, http.StatusBadRequest)
+type ledgerPage struct {
+	Pager pager
+	Rows  []*api.LedgerRow
+}
+
+func (v *visit) ledger() view {
+	return v.ofJob(v.Query.Get("job"), func(d *jobView) {
+		j := d.Run.JobStatus
+		p := v.pager(int(j.Committed), pageRows)
+		if d.Ledger.Pager = p; p.Total == 0 {
 			return
 		}
-		p := &records{Job: r.FormValue("job"), From: from}
-		if err := fill(r.Context(), p); err != nil {
-			respond(w, view{Served: true, Problem: err.Error()}, http.StatusBadGateway)
-			return
-		}
-		respond(w, view{Served: true, Records: p}, http.StatusOK)
-	}
+		key := fmt.Sprint(identity(j), " ", v.Query.Get("from"))
+		d.Ledger.Rows = ask(v, &v.page.ledgers, key, p.End, func(ctx context.Context) (rows []*api.LedgerRow, _ time.Duration, _ error) {
+			for row, err := range v.page.cluster.Rows(ctx, j.Job, uint64(p.From)) {
+				if rows = append(rows, row); err != nil || len(rows) == p.End-p.From {
+					return rows, time.Hour, err
+				}
+			}
+			return rows, often, nil
+		})
+	}, "ledger")
 }
 
-func (s *Page) ledger(ctx context.Context, p *records) error {
-	p.Title, p.Headings = "Ledger", []string{"Step", "Epoch", "Evaluation", "Loss", "Correct", "Workers", "Chain"}
-	for row, err := range s.cluster.Rows(ctx, p.Job, p.From) {
-		if err != nil || p.More {
-			return err
-		}
-		p.add(fmt.Sprint(row.Step), fmt.Sprint(row.Epoch), text.Yes(row.Evaluation), fmt.Sprintf("%.4f", row.LossSum/float64(row.Examples)),
-			text.Of(row.Correct, row.Examples), strings.Join(row.Workers, " "), text.Short(fmt.Sprintf("%x", row.Chain)))
-	}
+// eventLog has the last events of a job.
+type eventLog struct {
+	Total int
+	lines []*api.LogLine
+}
+
+func (l *eventLog) add(line *api.LogLine) error {
+	l.Total, l.lines = l.Total+1, keepLast(l.lines, line, maxLines)
 	return nil
 }
 
-func (s *Page) log(ctx context.Context, p *records) error {
-	p.Title, p.Headings = "Log", []string{"Time", "Coordinator", "Event"}
-	var n uint64
-	return s.cluster.Logs(ctx, p.Job, false, func(l *api.LogLine) error {
-		if n++; n > p.From {
-			p.add(text.Local(l.UnixNanos), l.Replica, l.Text)
-		}
-		return nil
-	})
+// NewestFirst returns the lines so that new ones appear without scrolling.
+func (l *eventLog) NewestFirst() []*api.LogLine {
+	lines := slices.Clone(l.lines)
+	slices.Reverse(lines)
+	return lines
+}
+
+func (v *visit) log() view {
+	return v.ofJob(v.Query.Get("job"), func(d *jobView) {
+		j := d.Run.JobStatus
+		d.Log = ask(v, &v.page.logs, identity(j), j.Phase, func(ctx context.Context) (l eventLog, _ time.Duration, err error) {
+			err = v.page.cluster.Logs(ctx, j.Job, false, l.add)
+			return l, often + time.Duration(l.Total)*2*time.Millisecond, err // each call reads the whole log
+		})
+	}, "log")
 }

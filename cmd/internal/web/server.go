@@ -1,127 +1,158 @@
 // Package web shows jobs in a browser, live or as one file. It reads and changes a cluster only
 // through a client, so roles and the audit log apply as they do to commands.
+//
+// A view is a function that collects data, and a file of templates that render its parts. An open
+// page's stream repeats both, and sends the parts that have changed. Views get their data from
+// memos, so the load on a cluster does not grow with the number of people who watch a job.
 package web
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
+	"iter"
 	"net/http"
-	"net/url"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"convoy/api"
+	"convoy/client"
+	"convoy/data"
+	"convoy/digest"
+	"convoy/job"
 )
 
-const maxStreams = 64
+// Cluster is the part of client.Client that the page uses.
+type Cluster interface {
+	SearchPage(ctx context.Context, q client.Query, token string) (client.Page, error)
+	Status(ctx context.Context, job string) (*api.JobStatus, error)
+	Cluster(context.Context) (*api.ClusterStatus, error)
+	Sweeps(context.Context) iter.Seq2[*api.SweepSummary, error]
+	Sweep(ctx context.Context, sweep string) (*api.SweepRecord, error)
+	Rows(ctx context.Context, job string, step uint64) iter.Seq2[*api.LedgerRow, error]
+	Logs(ctx context.Context, job string, following bool, see func(*api.LogLine) error) error
+
+	Usage(context.Context, *api.UsageRequest) (*api.UsageResponse, error)
+	Model(ctx context.Context, job, path string) (*api.JobStatus, error)
+	Manifest(context.Context, job.Data) (data.Manifest, error)
+	Shard(context.Context, digest.Sum) ([]byte, error)
+
+	Submit(context.Context, client.Submission) (*api.JobStatus, error)
+	Pause(ctx context.Context, job string) (*api.JobStatus, error)
+	Resume(ctx context.Context, job string) (*api.JobStatus, error)
+	Cancel(ctx context.Context, job string) (*api.JobStatus, error)
+	CancelSweep(ctx context.Context, sweep string) (*api.SweepRecord, error)
+}
 
 // Page serves the page at "/". Its links and redirects are relative, so any prefix may be stripped.
 type Page struct {
-	http.Handler
-	// OpenOnRun makes "/" lead to the cluster's only run or sweep. Set it before the first request.
+	// OpenOnRun is for a cluster that exists for one run or sweep: "/" shows it, and Finish says
+	// that it is over. Set it before the first request.
 	OpenOnRun bool
 
-	finish sync.Once
-	over   chan struct{}
-	source
+	cluster Cluster
+	mux     http.ServeMux
 	streams chan struct{} // an element for each open stream
+	finish  sync.Once
+	over    chan struct{}
+	changes atomic.Int64 // that visitors have made; each outdates the statuses and lists
+	painter painter
 
-	drawing sync.Mutex
-	drawn   *network
+	statuses  memo[*api.JobStatus]
+	lists     memo[list]
+	machines  memo[*api.ClusterStatus]
+	sweepList memo[[]*api.SweepSummary]
+	sweeps    memo[*api.SweepRecord]
+	sets      memo[[]*api.SetUsage]
+	histories memo[*history]
+	logs      memo[eventLog]
+	ledgers   memo[[]*api.LedgerRow]
+	drawings  memo[*drawing]
+	updates   memo[update]
+}
+
+// views has the views by their paths.
+var views = map[string]func(*visit) view{
+	"":        (*visit).home,
+	"jobs":    (*visit).overview,
+	"sweep":   (*visit).sweep,
+	"network": (*visit).network,
+	"log":     (*visit).log,
+	"ledger":  (*visit).ledger,
+	"submit":  (*visit).form,
 }
 
 // New returns the page of a cluster.
 func New(c Cluster) *Page {
-	s := &Page{source: source{cluster: c}, over: make(chan struct{}), streams: make(chan struct{}, maxStreams)}
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", s.page)
-	mux.HandleFunc("GET /events", s.events)
-	mux.HandleFunc("GET /network", s.network)
-	mux.HandleFunc("GET /log", paged(s.log))
-	mux.HandleFunc("GET /ledger", paged(s.ledger))
-	mux.HandleFunc("GET /submit", form)
-	mux.HandleFunc("POST /submit", s.submit)
-	mux.HandleFunc("POST /pause", s.action(c.Pause))
-	mux.HandleFunc("POST /resume", s.action(c.Resume))
-	mux.HandleFunc("POST /cancel", s.action(c.Cancel))
-	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Security-Policy", policy+"; frame-ancestors 'none'")
-		w.Header().Set("Referrer-Policy", "same-origin")
-		w.Header().Set("Cache-Control", "no-store")
-		mux.ServeHTTP(w, r)
-	})
-	return s
+	p := &Page{cluster: c, streams: make(chan struct{}, maxStreams), over: make(chan struct{})}
+	p.drawings.size, p.lists.size, p.logs.size, p.sweeps.size = 32, 64, 64, 64
+	p.mux.HandleFunc("GET /{$}", p.show)
+	p.mux.HandleFunc("GET /{view}", p.show)
+	p.mux.HandleFunc("GET /events", p.events)
+	p.mux.HandleFunc("POST /submit", p.submit)
+	p.mux.HandleFunc("POST /pause", action(p, "./", "job", c.Pause))
+	p.mux.HandleFunc("POST /resume", action(p, "./", "job", c.Resume))
+	p.mux.HandleFunc("POST /cancel", action(p, "./", "job", c.Cancel))
+	p.mux.HandleFunc("POST /cancel-sweep", action(p, "sweep", "sweep", c.CancelSweep))
+	return p
+}
+
+func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	visitor, _ := VisitorOf(r.Context())
+	w.Header().Set("Content-Security-Policy", policy(visitor.Elsewhere))
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	p.mux.ServeHTTP(w, r)
 }
 
 // Finish makes every stream send a last update and return. It does not wait: call it while the
 // cluster still answers, then wait for the streams with http.Server.Shutdown.
-func (s *Page) Finish() { s.finish.Do(func() { close(s.over) }) }
+func (p *Page) Finish() {
+	p.finish.Do(func() {
+		p.changes.Add(1)
+		close(p.over)
+	})
+}
 
-func redirect(w http.ResponseWriter, to string) {
+func (p *Page) finished() bool {
+	select {
+	case <-p.over:
+		return true
+	default:
+		return false
+	}
+}
+
+// paintAfter is how long a browser waits for data. Its stream brings the rest. Other clients
+// open no stream, so they wait for all.
+const paintAfter = 150 * time.Millisecond
+
+func (p *Page) show(w http.ResponseWriter, r *http.Request) {
+	ctx := r.Context()
+	if strings.Contains(r.Header.Get("Accept"), "text/html") {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, paintAfter)
+		defer cancel()
+	}
+	v := p.newVisit(ctx, r.PathValue("view"), r.URL.Query())
+	v.respond(w, v.collect())
+}
+
+// action changes the job or sweep that the query names under key, and leads to its view.
+func action[T any](p *Page, path, key string, do func(context.Context, string) (T, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		v := p.newVisit(r.Context(), path, r.URL.Query())
+		if _, err := do(r.Context(), v.Query.Get(key)); err != nil {
+			v.Static = true
+			v.respond(w, v.failed(err))
+			return
+		}
+		p.changed(w, path+"?"+v.Query.Encode())
+	}
+}
+
+// changed leads to a relative URL, which http.Redirect would make absolute.
+func (p *Page) changed(w http.ResponseWriter, to string) {
+	p.changes.Add(1)
 	w.Header().Set("Location", to)
 	w.WriteHeader(http.StatusSeeOther)
-}
-
-func (s *Page) page(w http.ResponseWriter, r *http.Request) {
-	v, code := s.view(r.Context(), r.URL.Query())
-	respond(w, v, code)
-}
-
-func respond(w http.ResponseWriter, v view, code int) {
-	content, err := render("page", v)
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.WriteHeader(code)
-	_, _ = w.Write(content) // the browser may have left
-}
-
-func (s *Page) action(do func(context.Context, string) (*api.JobStatus, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		job := r.URL.Query().Get("job")
-		if _, err := do(r.Context(), job); err != nil {
-			respond(w, view{Served: true, Problem: err.Error()}, http.StatusConflict)
-			return
-		}
-		s.expire()
-		redirect(w, "./?job="+url.QueryEscape(job))
-	}
-}
-
-// events sends the page's content whenever it has changed.
-func (s *Page) events(w http.ResponseWriter, r *http.Request) {
-	select {
-	case s.streams <- struct{}{}:
-		defer func() { <-s.streams }()
-	default:
-		http.Error(w, "too many open pages: close one", http.StatusServiceUnavailable)
-		return
-	}
-	w.Header().Set("Content-Type", "text/event-stream")
-	stream := http.NewResponseController(w)
-	for last := ""; ; {
-		v, _ := s.view(r.Context(), r.URL.Query())
-		content, err := render("main", v)
-		if err == nil && string(content) != last {
-			last = string(content)
-			line, _ := json.Marshal(last) // one line, whatever a note contains
-			deadline := stream.SetWriteDeadline(time.Now().Add(time.Minute))
-			_, err = fmt.Fprintf(w, "data: %s\n\n", line)
-			err = errors.Join(deadline, err, stream.Flush())
-		}
-		if err != nil {
-			return
-		}
-		select {
-		case <-r.Context().Done():
-			return
-		case <-s.over:
-			return
-		case <-time.After(refresh):
-		}
-	}
 }

@@ -1,115 +1,130 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"iter"
-	"maps"
+	"math"
 	"net/http"
-	"net/url"
 	"slices"
-	"sync"
 	"time"
+
+	"google.golang.org/grpc/codes"
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/internal/query"
 )
 
-// Cluster is the part of client.Client that the page uses.
-type Cluster interface {
-	List(context.Context) ([]*api.JobStatus, error)
-	Cluster(context.Context) (*api.ClusterStatus, error)
-	Rows(ctx context.Context, job string, step uint64) iter.Seq2[*api.LedgerRow, error]
-	Logs(ctx context.Context, job string, following bool, see func(*api.LogLine) error) error
-	Submit(context.Context, client.Submission) (*api.JobStatus, error)
-	Status(ctx context.Context, job string) (*api.JobStatus, error)
-	Checkpoint(ctx context.Context, job string, step int, path string) error
-	Pause(ctx context.Context, job string) (*api.JobStatus, error)
-	Resume(ctx context.Context, job string) (*api.JobStatus, error)
-	Cancel(ctx context.Context, job string) (*api.JobStatus, error)
-}
-
+// How long answers hold. Each status or list costs the cluster an entry in its Raft log.
 const (
-	refresh = 2 * time.Second
-	maxRuns = 6 // page.css has a colour and a dash for each
+	often  = tick / 2
+	seldom = 5*tick - often
 )
 
-// source shares a cluster's answers between viewers, because each List appends to the Raft log.
-type source struct {
-	cluster Cluster
-
-	mu     sync.Mutex
-	asked  time.Time
-	jobs   []*api.JobStatus // newest first
-	status *api.ClusterStatus
-	curves map[string]*curves // by job
+// ask returns a cluster's answer, or the last one if it is late or fails. An error is not kept,
+// because it may be meant for only one visitor.
+func ask[T any](v *visit, m *memo[T], key string, version any, call func(context.Context) (T, time.Duration, error)) (value T) {
+	got, err := m.get(v.ctx, key, [2]any{version, v.page.changes.Load()}, func(ctx context.Context, _ T) (T, time.Duration, error) {
+		answer, life, err := call(ctx)
+		if err != nil {
+			life = 0
+		}
+		return answer, life, err
+	})
+	if v.note(err); httpStatus(err) == http.StatusNotFound { // it may have been deleted
+		return value
+	}
+	return got
 }
 
-func (s *source) expire() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.asked = time.Time{}
-}
-
-func (s *source) update(ctx context.Context) error {
-	if time.Since(s.asked) < refresh {
+// status returns nil if there is no answer.
+func (v *visit) status(job string) *api.JobStatus {
+	if job == "" {
+		v.note(refusal(codes.InvalidArgument, "the link names no job: choose one from the list"))
 		return nil
 	}
-	jobs, err := s.cluster.List(ctx)
-	if err != nil {
-		return err
-	}
-	status, err := s.cluster.Cluster(ctx)
-	if err != nil {
-		return err
-	}
-	slices.Reverse(jobs)
-	s.jobs, s.status, s.asked = jobs, status, time.Now()
-	maps.DeleteFunc(s.curves, func(_ string, c *curves) bool { return time.Since(c.used) > time.Minute })
-	return nil
+	return ask(v, &v.page.statuses, job, nil, func(ctx context.Context) (*api.JobStatus, time.Duration, error) {
+		j, err := v.page.cluster.Status(ctx, job)
+		if j.GetPhase().Ended() {
+			return j, seldom, err
+		}
+		return j, often, err
+	})
 }
 
-// view returns what a query asks for, and an HTTP status.
-func (s *source) view(ctx context.Context, q url.Values) (view, int) {
-	if len(q["job"]) > maxRuns {
-		return view{Served: true, Problem: fmt.Sprintf("too many jobs for one chart: choose at most %d", maxRuns)}, http.StatusBadRequest
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	v, code := view{Served: true, Live: true, ByTime: q.Get("x") == "time"}, http.StatusOK
-	if err := s.update(ctx); err != nil {
-		v.Problem, code = err.Error(), http.StatusBadGateway
-	}
-	v.Jobs, v.Cluster = s.jobs, s.status
-	var all []*curves
-	for _, id := range q["job"] {
-		i := slices.IndexFunc(s.jobs, func(j *api.JobStatus) bool { return j.Job == id })
-		if i < 0 {
-			if code == http.StatusOK {
-				v.Problem, code = fmt.Sprintf("no job %q: choose one from the list", id), http.StatusNotFound
-			}
-			continue
-		}
-		c := s.curvesOf(s.jobs[i])
-		if c.next < s.jobs[i].Committed {
-			if err := c.read(s.cluster.Rows(ctx, id, c.next)); err != nil {
-				v.Problem, code = err.Error(), http.StatusBadGateway
-			}
-		}
-		v.Chosen, all = append(v.Chosen, s.jobs[i]), append(all, c)
-	}
-	v.Charts = charts(v.Chosen, all, v.ByTime)
-	return v, code
+// identity tells a job from a deleted one with the same ID.
+func identity(j *api.JobStatus) string { return fmt.Sprint(j.Job, "/", j.SubmittedUnixNanos) }
+
+// list is a page of jobs.
+type list struct {
+	client.Page
+	Known    bool        // the cluster has answered
+	Settings []query.Key // the first few that differ
 }
 
-func (s *source) curvesOf(j *api.JobStatus) *curves {
-	if s.curves == nil {
-		s.curves = map[string]*curves{}
+// search returns a page of jobs. The more jobs the leader has to sort, the longer it holds.
+func (v *visit) search(q client.Query, token string, version any, life time.Duration) list {
+	key := fmt.Sprintf("%q %q %d %s", q.Where, q.Sort, q.Limit, token)
+	return ask(v, &v.page.lists, key, version, func(ctx context.Context) (list, time.Duration, error) {
+		page, err := v.page.cluster.SearchPage(ctx, q, token)
+		settings := query.Differing(page.Jobs)
+		longer := min(time.Duration(page.Total)*5*time.Millisecond, time.Minute)
+		return list{page, true, settings[:min(len(settings), 3)]}, life + longer, err
+	})
+}
+
+// activity has the first of the jobs that have not ended.
+type activity struct {
+	Known    bool
+	Running  []run
+	Waiting  []run // in the order of the queue
+	Unlisted int
+
+	version string // changes when a job comes, goes, or gets other workers
+}
+
+const maxOpen, maxWaiting = 100, 20 // jobs
+
+func (v *visit) activity(where ...string) activity {
+	open := v.search(client.Query{
+		Where: append(where, "phase=running|queued|pausing|paused"),
+		Sort:  []string{"-phase", "-priority", "place"}, Limit: maxOpen,
+	}, "", nil, often)
+	a := activity{Known: open.Known, version: fmt.Sprint(open.Total)}
+	for _, j := range open.Jobs {
+		if j.Phase.Running() && j.Place == 0 {
+			a.Running = append(a.Running, run{JobStatus: j, Index: len(a.Running)})
+			a.version += fmt.Sprint(" ", j.Job, " ", j.Workers)
+		} else {
+			a.Waiting = append(a.Waiting, run{JobStatus: j})
+		}
 	}
-	key := fmt.Sprint(j.Job, "/", j.SubmittedUnixNanos) // a deleted job's ID may be used again
-	if s.curves[key] == nil {
-		s.curves[key] = new(curves)
+	slices.SortStableFunc(a.Waiting, inLine) // a running job that has lost its workers waits too
+	a.Waiting = a.Waiting[:min(len(a.Waiting), maxWaiting)]
+	a.Unlisted = open.Total - len(a.Running) - len(a.Waiting)
+	return a
+}
+
+func inLine(a, b run) int {
+	rank := func(r run) []int64 {
+		if r.Paused() {
+			return []int64{math.MaxInt64}
+		}
+		return []int64{-int64(r.Priority), cmp.Or(int64(r.Place), math.MaxInt64)}
 	}
-	s.curves[key].used = time.Now()
-	return s.curves[key]
+	return slices.Compare(rank(a), rank(b))
+}
+
+const maxSweeps = 10
+
+func (v *visit) newestSweeps(version string) []*api.SweepSummary {
+	return ask(v, &v.page.sweepList, "", version, func(ctx context.Context) (all []*api.SweepSummary, _ time.Duration, _ error) {
+		for s, err := range v.page.cluster.Sweeps(ctx) {
+			if all = append(all, s); err != nil || len(all) == maxSweeps {
+				return all, seldom, err
+			}
+		}
+		return all, seldom, nil
+	})
 }

@@ -1,46 +1,138 @@
 package web
 
 import (
+	"cmp"
+	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
+	"io"
 	"net/http"
 	"net/url"
-	"strings"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/data"
+	"convoy/digest"
+	"convoy/internal/resolve"
+	"convoy/internal/state"
 	"convoy/job"
 )
 
-// draft is the form for a job. Its ID makes a double click submit only one.
-type draft struct{ ID, File string }
+const (
+	maxFormBytes = 256 << 10
+	firstJob     = "model: lenet-relu\ndata: digits\nepochs: 3\noptimizer:\n  lr: 0.2\n"
+)
 
-func newDraft(file string) *draft { return &draft{strings.ToLower(rand.Text()), file} }
-
-func form(w http.ResponseWriter, _ *http.Request) {
-	respond(w, view{Served: true, Draft: newDraft("model: lenet-relu\ndata: digits\nepochs: 3\n")}, http.StatusOK)
+// draft is the form for a job.
+type draft struct {
+	*visit
+	ID   string // makes a double click submit only one job
+	File string
+	Set  string // the manifest's digest of the chosen data set, or ""
+	Sets []*api.SetUsage
 }
 
-// submit passes a job file to the cluster. It opens no path that the file names.
-func (s *Page) submit(w http.ResponseWriter, r *http.Request) {
-	r.Body = http.MaxBytesReader(w, r.Body, 256<<10)
-	if err := r.ParseForm(); err != nil {
-		respond(w, view{Served: true, Problem: err.Error() + ": send a form of at most 256 KiB"}, http.StatusBadRequest)
+var errNoSubmit = refusal(codes.PermissionDenied, "this page takes no jobs: it is only for watching, or belongs to one run")
+
+// form offers a first job, or the file of the job that the query names.
+func (v *visit) form() view {
+	v.Static, v.ctx = true, context.WithoutCancel(v.ctx) // no stream would bring late data
+	if !v.MaySubmit() {
+		return v.failed(errNoSubmit)
+	}
+	d := draft{visit: v, ID: rand.Text(), File: firstJob, Sets: v.heldSets()}
+	if id := v.Query.Get("job"); id != "" {
+		j := v.status(id)
+		if r, err := job.ParseRecipe([]byte(j.GetRecipe())); err == nil {
+			d.File, d.Set = j.JobFile, r.Data.Manifest
+		}
+	}
+	return d.view()
+}
+
+func (d draft) view() view { return view{"New job", d, []string{"submit"}} }
+
+// heldSets returns the data sets that were uploaded to the cluster.
+func (v *visit) heldSets() []*api.SetUsage {
+	return ask(v, &v.page.sets, "", nil, func(ctx context.Context) ([]*api.SetUsage, time.Duration, error) {
+		usage, err := v.page.cluster.Usage(ctx, &api.UsageRequest{Sets: true})
+		return slices.DeleteFunc(usage.GetSets(), func(s *api.SetUsage) bool {
+			return s.Name == "" || s.Name == state.PiecesName || data.Builtin(s.Name)
+		}), 0, err
+	})
+}
+
+func (p *Page) submit(w http.ResponseWriter, r *http.Request) {
+	v := p.newVisit(r.Context(), "submit", nil)
+	if v.Static = true; !v.MaySubmit() {
+		v.respond(w, v.failed(errNoSubmit))
 		return
 	}
-	file := r.PostForm.Get("file")
-	f, err := job.Parse([]byte(file), "job file")
-	if err == nil && (f.Data.Dir != "" || f.Weights.From != "") {
-		err = errors.New("the page reads no files: submit jobs with data.dir or model.weights with `coordinator job submit`")
-	}
-	var status *api.JobStatus
+	d := draft{visit: v, Sets: v.heldSets()}
+	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+	var s client.Submission
+	err := d.read(r)
 	if err == nil {
-		status, err = s.cluster.Submit(r.Context(), client.Submission{RequestID: r.PostForm.Get("id"), File: []byte(file), Owner: "web"})
+		s, err = d.submission()
 	}
 	if err != nil {
-		respond(w, view{Served: true, Problem: err.Error(), Draft: newDraft(file)}, http.StatusBadRequest)
+		v.Problem = refusal(codes.InvalidArgument, "%v", err)
+	} else if j, err := p.cluster.Submit(r.Context(), s); err != nil {
+		v.Problem = err
+	} else {
+		p.changed(w, "./?job="+url.QueryEscape(j.Job))
 		return
 	}
-	s.expire()
-	redirect(w, "./?job="+url.QueryEscape(status.Job))
+	v.respond(w, d.view())
+}
+
+// read takes a posted form. An uploaded file replaces the text.
+func (d *draft) read(r *http.Request) error {
+	if err := cmp.Or(r.ParseForm(), r.ParseMultipartForm(maxFormBytes)); err != nil && !errors.Is(err, http.ErrNotMultipart) {
+		return fmt.Errorf("%w: send a job file of less than %d KiB", err, maxFormBytes>>10)
+	}
+	d.ID, d.File, d.Set = cmp.Or(r.PostFormValue("id"), rand.Text()), r.PostFormValue("file"), r.PostFormValue("set")
+	upload, _, err := r.FormFile("upload")
+	if err != nil {
+		return nil // there is none
+	}
+	content, err := io.ReadAll(upload)
+	d.File = string(content)
+	return errors.Join(err, upload.Close())
+}
+
+// submission checks the job. Neither it nor the cluster opens a path that the file names.
+func (d *draft) submission() (client.Submission, error) {
+	s := client.Submission{
+		// The content counts, because people go back to a form and change it.
+		RequestID: digest.Of([]byte(d.ID + d.Set + d.File)).String(),
+		File:      []byte(d.File), Owner: cmp.Or(d.Visitor.Name, "web"),
+	}
+	f, err := job.Parse(s.File, "job file")
+	if err != nil || d.Set == "" && f.Data.Dir == "" && data.Builtin(f.Data.Name) {
+		return s, err
+	}
+	meant := slices.DeleteFunc(slices.Clone(d.Sets), func(set *api.SetUsage) bool {
+		named := d.Set == "" && f.Data.Dir == "" && set.Name == f.Data.Name
+		return !named && set.Manifest != d.Set
+	})
+	if len(meant) != 1 {
+		return s, f.Errorf("data", "the page reads no folders: choose one of the cluster's data sets, or upload yours with `coordinator job submit`")
+	}
+	m, err := d.page.cluster.Manifest(d.ctx, job.Data{Manifest: meant[0].Manifest})
+	if err != nil {
+		return s, fmt.Errorf("data set %s: %w", meant[0].Name, err)
+	}
+	if f.Data.Name != m.Name {
+		f.Data = job.Source{Name: m.Name, Window: f.Data.Window}
+	}
+	if f, _, err = resolve.Job(f, m); err == nil {
+		s.File, s.Held = f.YAML(), &m
+	}
+	return s, err
 }

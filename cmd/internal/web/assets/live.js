@@ -1,0 +1,131 @@
+// The stream of updates, and the move to another coordinator.
+
+const silenceMS = 10000; // five updates
+const retryMS = 1500;
+let stream, timer, over, moving;
+
+function say(text, tone) {
+  if (byID("state").textContent === text) return;
+  byID("state").textContent = text;
+  byID("state").className = tone;
+}
+
+function disconnect() {
+  stream?.close();
+  clearTimeout(timer);
+}
+
+function later(action, ms) {
+  clearTimeout(timer);
+  timer = setTimeout(action, ms);
+}
+
+function connect() {
+  if (over) return;
+  disconnect();
+  const query = new URLSearchParams(location.search);
+  query.set("view", root.dataset.view);
+  stream = new EventSource("events?" + query);
+  stream.onmessage = event => receive(JSON.parse(event.data));
+  stream.onerror = broken;
+  later(broken, silenceMS);
+}
+
+function receive(update) {
+  later(broken, silenceMS);
+  if (document.title !== update.title) document.title = update.title;
+  showParts(update.parts);
+  showReadout();
+  over = update.over;
+  if (over) say("■ over", "quiet");
+  else if (!update.lost) say("● live", "good");
+  else {
+    say("○ no leader", "bad");
+    moveElsewhere();
+  }
+}
+
+function broken() {
+  disconnect();
+  if (over) return;
+  say("○ disconnected", "bad");
+  moveElsewhere();
+  later(connect, retryMS);
+}
+
+async function moveElsewhere() {
+  if (moving) return;
+  moving = true;
+  const probe = async base => {
+    const answer = await fetch(base + "alive", { signal: AbortSignal.timeout(silenceMS / 2) });
+    return answer.ok ? base : Promise.reject();
+  };
+  const bases = root.dataset.elsewhere.split(" ").filter(Boolean);
+  const base = await Promise.any(bases.map(probe)).catch(() => null);
+  if (base) location.replace(base + root.dataset.view + location.search + displayHash());
+  else moving = false;
+}
+
+// stay shows this view with another query, without loading the page again.
+function stay(query, how) {
+  history[how](null, "", query);
+  connect();
+}
+
+function applyForm(form) {
+  const query = new URLSearchParams(location.search);
+  for (const [name, value] of new FormData(form)) {
+    if (value) query.set(name, value);
+    else query.delete(name);
+  }
+  stay("?" + query, form.matches("[data-eager]") ? "replaceState" : "pushState");
+}
+
+function followControls() {
+  addEventListener("change", ({ target }) => {
+    if (target.form?.matches("[data-eager]")) applyForm(target.form);
+  });
+  addEventListener("submit", event => {
+    if (!event.target.matches("[data-stay]")) return;
+    event.preventDefault();
+    applyForm(event.target);
+  });
+  addEventListener("click", event => {
+    const link = event.target.closest("a[data-stay][href]");
+    if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    stay(link.href, "pushState");
+    const section = link.closest("section");
+    if (section.getBoundingClientRect().top < 0) section.scrollIntoView();
+  });
+  addEventListener("popstate", () => {
+    for (const form of document.querySelectorAll("form[data-stay]")) form.reset();
+    connect();
+  });
+}
+
+// A browser has only six connections to a host, so hidden tabs give theirs up when another tab of
+// the page comes to the front. The last one keeps it, and so gets the end of a run.
+function followVisibility() {
+  const tabs = new BroadcastChannel("convoy");
+  tabs.onmessage = () => document.hidden && disconnect();
+  const wake = () => {
+    if (document.hidden) return;
+    tabs.postMessage("visible");
+    connect();
+  };
+  document.addEventListener("visibilitychange", wake);
+  addEventListener("pageshow", wake);
+  addEventListener("pagehide", disconnect);
+  // Firefox breaks the stream of a page that is left. That is no reason to move.
+  addEventListener("beforeunload", () => {
+    disconnect();
+    later(connect, silenceMS);
+  });
+}
+
+addEventListener("DOMContentLoaded", () => {
+  if (!byID("state")) return;
+  followControls();
+  followVisibility();
+});
