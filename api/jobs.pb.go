@@ -952,6 +952,7 @@ type ReplicaStatus struct {
 	Problem       string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`  // why the replica is unhealthy, empty if it is healthy
 	Stage         string                 `protobuf:"bytes,9,opt,name=stage,proto3" json:"stage,omitempty"`      // joining, ready or voter; empty if it is not a member
 	Release       string                 `protobuf:"bytes,90,opt,name=release,proto3" json:"release,omitempty"` // empty if it does not say
+	Page          *WebPage               `protobuf:"bytes,105,opt,name=page,proto3" json:"page,omitempty"`      // unset if it serves none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1056,6 +1057,74 @@ func (x *ReplicaStatus) GetRelease() string {
 	return ""
 }
 
+func (x *ReplicaStatus) GetPage() *WebPage {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
+// WebPage says where a coordinator serves the page for browsers.
+type WebPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`                 // ends in a slash
+	Local         bool                   `protobuf:"varint,2,opt,name=local,proto3" json:"local,omitempty"`            // the URL works only on the coordinator's machine
+	Fingerprint   string                 `protobuf:"bytes,3,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"` // SHA-256 of its certificate, if that is self-signed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WebPage) Reset() {
+	*x = WebPage{}
+	mi := &file_jobs_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WebPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WebPage) ProtoMessage() {}
+
+func (x *WebPage) ProtoReflect() protoreflect.Message {
+	mi := &file_jobs_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WebPage.ProtoReflect.Descriptor instead.
+func (*WebPage) Descriptor() ([]byte, []int) {
+	return file_jobs_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *WebPage) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *WebPage) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
+}
+
+func (x *WebPage) GetFingerprint() string {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return ""
+}
+
 type WorkerStatus struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1074,7 +1143,7 @@ type WorkerStatus struct {
 
 func (x *WorkerStatus) Reset() {
 	*x = WorkerStatus{}
-	mi := &file_jobs_proto_msgTypes[17]
+	mi := &file_jobs_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1155,7 @@ func (x *WorkerStatus) String() string {
 func (*WorkerStatus) ProtoMessage() {}
 
 func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[17]
+	mi := &file_jobs_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1168,7 @@ func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerStatus.ProtoReflect.Descriptor instead.
 func (*WorkerStatus) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{17}
+	return file_jobs_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *WorkerStatus) GetId() string {
@@ -1226,7 +1295,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_jobs_proto_msgTypes[18]
+	mi := &file_jobs_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1238,7 +1307,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[18]
+	mi := &file_jobs_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1251,7 +1320,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{18}
+	return file_jobs_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *JobStatus) GetJob() string {
@@ -1571,7 +1640,7 @@ type MissingShardsRequest struct {
 
 func (x *MissingShardsRequest) Reset() {
 	*x = MissingShardsRequest{}
-	mi := &file_jobs_proto_msgTypes[19]
+	mi := &file_jobs_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1583,7 +1652,7 @@ func (x *MissingShardsRequest) String() string {
 func (*MissingShardsRequest) ProtoMessage() {}
 
 func (x *MissingShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[19]
+	mi := &file_jobs_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1596,7 +1665,7 @@ func (x *MissingShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingShardsRequest.ProtoReflect.Descriptor instead.
 func (*MissingShardsRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{19}
+	return file_jobs_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *MissingShardsRequest) GetManifest() []byte {
@@ -1615,7 +1684,7 @@ type MissingShardsResponse struct {
 
 func (x *MissingShardsResponse) Reset() {
 	*x = MissingShardsResponse{}
-	mi := &file_jobs_proto_msgTypes[20]
+	mi := &file_jobs_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1627,7 +1696,7 @@ func (x *MissingShardsResponse) String() string {
 func (*MissingShardsResponse) ProtoMessage() {}
 
 func (x *MissingShardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[20]
+	mi := &file_jobs_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1640,7 +1709,7 @@ func (x *MissingShardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingShardsResponse.ProtoReflect.Descriptor instead.
 func (*MissingShardsResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{20}
+	return file_jobs_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MissingShardsResponse) GetSha256() [][]byte {
@@ -1660,7 +1729,7 @@ type PutShardRequest struct {
 
 func (x *PutShardRequest) Reset() {
 	*x = PutShardRequest{}
-	mi := &file_jobs_proto_msgTypes[21]
+	mi := &file_jobs_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1672,7 +1741,7 @@ func (x *PutShardRequest) String() string {
 func (*PutShardRequest) ProtoMessage() {}
 
 func (x *PutShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[21]
+	mi := &file_jobs_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1685,7 +1754,7 @@ func (x *PutShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutShardRequest.ProtoReflect.Descriptor instead.
 func (*PutShardRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{21}
+	return file_jobs_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PutShardRequest) GetSha256() []byte {
@@ -1710,7 +1779,7 @@ type PutShardResponse struct {
 
 func (x *PutShardResponse) Reset() {
 	*x = PutShardResponse{}
-	mi := &file_jobs_proto_msgTypes[22]
+	mi := &file_jobs_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1722,7 +1791,7 @@ func (x *PutShardResponse) String() string {
 func (*PutShardResponse) ProtoMessage() {}
 
 func (x *PutShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[22]
+	mi := &file_jobs_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1735,7 +1804,7 @@ func (x *PutShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutShardResponse.ProtoReflect.Descriptor instead.
 func (*PutShardResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{22}
+	return file_jobs_proto_rawDescGZIP(), []int{23}
 }
 
 type HeldRequest struct {
@@ -1752,7 +1821,7 @@ type HeldRequest struct {
 
 func (x *HeldRequest) Reset() {
 	*x = HeldRequest{}
-	mi := &file_jobs_proto_msgTypes[23]
+	mi := &file_jobs_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1764,7 +1833,7 @@ func (x *HeldRequest) String() string {
 func (*HeldRequest) ProtoMessage() {}
 
 func (x *HeldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[23]
+	mi := &file_jobs_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1777,7 +1846,7 @@ func (x *HeldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldRequest.ProtoReflect.Descriptor instead.
 func (*HeldRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{23}
+	return file_jobs_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *HeldRequest) GetJob() string {
@@ -1835,7 +1904,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_jobs_proto_msgTypes[24]
+	mi := &file_jobs_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1916,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[24]
+	mi := &file_jobs_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1929,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{24}
+	return file_jobs_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Member) GetId() string {
@@ -1913,13 +1982,14 @@ type HeldResponse struct {
 	LogVersion    uint32                 `protobuf:"varint,18,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`                                               // the newest that it understands; 0 means 1
 	Steps         map[string]uint64      `protobuf:"bytes,19,rep,name=steps,proto3" json:"steps,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // job → the state that it holds, for all active jobs; not for workers
 	Release       string                 `protobuf:"bytes,90,opt,name=release,proto3" json:"release,omitempty"`                                                                        // as `coordinator version` prints it
+	Page          *WebPage               `protobuf:"bytes,105,opt,name=page,proto3" json:"page,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HeldResponse) Reset() {
 	*x = HeldResponse{}
-	mi := &file_jobs_proto_msgTypes[25]
+	mi := &file_jobs_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1931,7 +2001,7 @@ func (x *HeldResponse) String() string {
 func (*HeldResponse) ProtoMessage() {}
 
 func (x *HeldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[25]
+	mi := &file_jobs_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1944,7 +2014,7 @@ func (x *HeldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldResponse.ProtoReflect.Descriptor instead.
 func (*HeldResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{25}
+	return file_jobs_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HeldResponse) GetReplica() string {
@@ -2087,6 +2157,13 @@ func (x *HeldResponse) GetRelease() string {
 	return ""
 }
 
+func (x *HeldResponse) GetPage() *WebPage {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
 type FetchCheckpointRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -2097,7 +2174,7 @@ type FetchCheckpointRequest struct {
 
 func (x *FetchCheckpointRequest) Reset() {
 	*x = FetchCheckpointRequest{}
-	mi := &file_jobs_proto_msgTypes[26]
+	mi := &file_jobs_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2109,7 +2186,7 @@ func (x *FetchCheckpointRequest) String() string {
 func (*FetchCheckpointRequest) ProtoMessage() {}
 
 func (x *FetchCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[26]
+	mi := &file_jobs_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2122,7 +2199,7 @@ func (x *FetchCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*FetchCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{26}
+	return file_jobs_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FetchCheckpointRequest) GetJob() string {
@@ -2149,7 +2226,7 @@ type FetchGradientRequest struct {
 
 func (x *FetchGradientRequest) Reset() {
 	*x = FetchGradientRequest{}
-	mi := &file_jobs_proto_msgTypes[27]
+	mi := &file_jobs_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2238,7 @@ func (x *FetchGradientRequest) String() string {
 func (*FetchGradientRequest) ProtoMessage() {}
 
 func (x *FetchGradientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[27]
+	mi := &file_jobs_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2251,7 @@ func (x *FetchGradientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchGradientRequest.ProtoReflect.Descriptor instead.
 func (*FetchGradientRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{27}
+	return file_jobs_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FetchGradientRequest) GetJob() string {
@@ -2202,7 +2279,7 @@ type GradientPiece struct {
 
 func (x *GradientPiece) Reset() {
 	*x = GradientPiece{}
-	mi := &file_jobs_proto_msgTypes[28]
+	mi := &file_jobs_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2214,7 +2291,7 @@ func (x *GradientPiece) String() string {
 func (*GradientPiece) ProtoMessage() {}
 
 func (x *GradientPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[28]
+	mi := &file_jobs_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2227,7 +2304,7 @@ func (x *GradientPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GradientPiece.ProtoReflect.Descriptor instead.
 func (*GradientPiece) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{28}
+	return file_jobs_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GradientPiece) GetRow() *StepRow {
@@ -2260,7 +2337,7 @@ type FetchStateRequest struct {
 
 func (x *FetchStateRequest) Reset() {
 	*x = FetchStateRequest{}
-	mi := &file_jobs_proto_msgTypes[29]
+	mi := &file_jobs_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2272,7 +2349,7 @@ func (x *FetchStateRequest) String() string {
 func (*FetchStateRequest) ProtoMessage() {}
 
 func (x *FetchStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[29]
+	mi := &file_jobs_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2285,7 +2362,7 @@ func (x *FetchStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchStateRequest.ProtoReflect.Descriptor instead.
 func (*FetchStateRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{29}
+	return file_jobs_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FetchStateRequest) GetJob() string {
@@ -2310,7 +2387,7 @@ type StatePiece struct {
 
 func (x *StatePiece) Reset() {
 	*x = StatePiece{}
-	mi := &file_jobs_proto_msgTypes[30]
+	mi := &file_jobs_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2322,7 +2399,7 @@ func (x *StatePiece) String() string {
 func (*StatePiece) ProtoMessage() {}
 
 func (x *StatePiece) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[30]
+	mi := &file_jobs_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2335,7 +2412,7 @@ func (x *StatePiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatePiece.ProtoReflect.Descriptor instead.
 func (*StatePiece) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{30}
+	return file_jobs_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StatePiece) GetStep() uint64 {
@@ -2395,7 +2472,7 @@ type AckResponse struct {
 
 func (x *AckResponse) Reset() {
 	*x = AckResponse{}
-	mi := &file_jobs_proto_msgTypes[31]
+	mi := &file_jobs_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +2484,7 @@ func (x *AckResponse) String() string {
 func (*AckResponse) ProtoMessage() {}
 
 func (x *AckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[31]
+	mi := &file_jobs_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +2497,7 @@ func (x *AckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckResponse.ProtoReflect.Descriptor instead.
 func (*AckResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{31}
+	return file_jobs_proto_rawDescGZIP(), []int{32}
 }
 
 type FetchManifestRequest struct {
@@ -2432,7 +2509,7 @@ type FetchManifestRequest struct {
 
 func (x *FetchManifestRequest) Reset() {
 	*x = FetchManifestRequest{}
-	mi := &file_jobs_proto_msgTypes[32]
+	mi := &file_jobs_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2444,7 +2521,7 @@ func (x *FetchManifestRequest) String() string {
 func (*FetchManifestRequest) ProtoMessage() {}
 
 func (x *FetchManifestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[32]
+	mi := &file_jobs_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2457,7 +2534,7 @@ func (x *FetchManifestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchManifestRequest.ProtoReflect.Descriptor instead.
 func (*FetchManifestRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{32}
+	return file_jobs_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FetchManifestRequest) GetDigest() []byte {
@@ -2476,7 +2553,7 @@ type FetchManifestResponse struct {
 
 func (x *FetchManifestResponse) Reset() {
 	*x = FetchManifestResponse{}
-	mi := &file_jobs_proto_msgTypes[33]
+	mi := &file_jobs_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2565,7 @@ func (x *FetchManifestResponse) String() string {
 func (*FetchManifestResponse) ProtoMessage() {}
 
 func (x *FetchManifestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[33]
+	mi := &file_jobs_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2578,7 @@ func (x *FetchManifestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchManifestResponse.ProtoReflect.Descriptor instead.
 func (*FetchManifestResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{33}
+	return file_jobs_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *FetchManifestResponse) GetManifest() []byte {
@@ -2520,7 +2597,7 @@ type FetchShardRequest struct {
 
 func (x *FetchShardRequest) Reset() {
 	*x = FetchShardRequest{}
-	mi := &file_jobs_proto_msgTypes[34]
+	mi := &file_jobs_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2532,7 +2609,7 @@ func (x *FetchShardRequest) String() string {
 func (*FetchShardRequest) ProtoMessage() {}
 
 func (x *FetchShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[34]
+	mi := &file_jobs_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2545,7 +2622,7 @@ func (x *FetchShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchShardRequest.ProtoReflect.Descriptor instead.
 func (*FetchShardRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{34}
+	return file_jobs_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *FetchShardRequest) GetSha256() []byte {
@@ -2564,7 +2641,7 @@ type FetchShardResponse struct {
 
 func (x *FetchShardResponse) Reset() {
 	*x = FetchShardResponse{}
-	mi := &file_jobs_proto_msgTypes[35]
+	mi := &file_jobs_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2576,7 +2653,7 @@ func (x *FetchShardResponse) String() string {
 func (*FetchShardResponse) ProtoMessage() {}
 
 func (x *FetchShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[35]
+	mi := &file_jobs_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2589,7 +2666,7 @@ func (x *FetchShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchShardResponse.ProtoReflect.Descriptor instead.
 func (*FetchShardResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{35}
+	return file_jobs_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FetchShardResponse) GetData() []byte {
@@ -2609,7 +2686,7 @@ type StoreManifestRequest struct {
 
 func (x *StoreManifestRequest) Reset() {
 	*x = StoreManifestRequest{}
-	mi := &file_jobs_proto_msgTypes[36]
+	mi := &file_jobs_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2621,7 +2698,7 @@ func (x *StoreManifestRequest) String() string {
 func (*StoreManifestRequest) ProtoMessage() {}
 
 func (x *StoreManifestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[36]
+	mi := &file_jobs_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2634,7 +2711,7 @@ func (x *StoreManifestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreManifestRequest.ProtoReflect.Descriptor instead.
 func (*StoreManifestRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{36}
+	return file_jobs_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StoreManifestRequest) GetManifest() []byte {
@@ -2719,7 +2796,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\";\n" +
 	"\x15TransferLeaderRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04from\x18\x02 \x01(\tR\x04from\"\xfe\x01\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\"\xa6\x02\n" +
 	"\rReplicaStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
@@ -2730,7 +2807,12 @@ const file_jobs_proto_rawDesc = "" +
 	"\x04step\x18\a \x01(\x04R\x04step\x12\x18\n" +
 	"\aproblem\x18\b \x01(\tR\aproblem\x12\x14\n" +
 	"\x05stage\x18\t \x01(\tR\x05stage\x12\x18\n" +
-	"\arelease\x18Z \x01(\tR\arelease\"\x89\x02\n" +
+	"\arelease\x18Z \x01(\tR\arelease\x12&\n" +
+	"\x04page\x18i \x01(\v2\x12.convoy.v1.WebPageR\x04page\"S\n" +
+	"\aWebPage\x12\x10\n" +
+	"\x03url\x18\x01 \x01(\tR\x03url\x12\x14\n" +
+	"\x05local\x18\x02 \x01(\bR\x05local\x12 \n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\x89\x02\n" +
 	"\fWorkerStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -2816,7 +2898,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
 	"\fraft_address\x18\x03 \x01(\tR\vraftAddress\x12\x14\n" +
-	"\x05voter\x18\x04 \x01(\bR\x05voter\"\xeb\x04\n" +
+	"\x05voter\x18\x04 \x01(\bR\x05voter\"\x93\x05\n" +
 	"\fHeldResponse\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12%\n" +
@@ -2839,7 +2921,8 @@ const file_jobs_proto_rawDesc = "" +
 	"\vlog_version\x18\x12 \x01(\rR\n" +
 	"logVersion\x128\n" +
 	"\x05steps\x18\x13 \x03(\v2\".convoy.v1.HeldResponse.StepsEntryR\x05steps\x12\x18\n" +
-	"\arelease\x18Z \x01(\tR\arelease\x1a8\n" +
+	"\arelease\x18Z \x01(\tR\arelease\x12&\n" +
+	"\x04page\x18i \x01(\v2\x12.convoy.v1.WebPageR\x04page\x1a8\n" +
 	"\n" +
 	"StepsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -2934,7 +3017,7 @@ func file_jobs_proto_rawDescGZIP() []byte {
 	return file_jobs_proto_rawDescData
 }
 
-var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_jobs_proto_goTypes = []any{
 	(*SubmitRequest)(nil),          // 0: convoy.v1.SubmitRequest
 	(*SubmitResponse)(nil),         // 1: convoy.v1.SubmitResponse
@@ -2953,128 +3036,131 @@ var file_jobs_proto_goTypes = []any{
 	(*RemoveReplicaRequest)(nil),   // 14: convoy.v1.RemoveReplicaRequest
 	(*TransferLeaderRequest)(nil),  // 15: convoy.v1.TransferLeaderRequest
 	(*ReplicaStatus)(nil),          // 16: convoy.v1.ReplicaStatus
-	(*WorkerStatus)(nil),           // 17: convoy.v1.WorkerStatus
-	(*JobStatus)(nil),              // 18: convoy.v1.JobStatus
-	(*MissingShardsRequest)(nil),   // 19: convoy.v1.MissingShardsRequest
-	(*MissingShardsResponse)(nil),  // 20: convoy.v1.MissingShardsResponse
-	(*PutShardRequest)(nil),        // 21: convoy.v1.PutShardRequest
-	(*PutShardResponse)(nil),       // 22: convoy.v1.PutShardResponse
-	(*HeldRequest)(nil),            // 23: convoy.v1.HeldRequest
-	(*Member)(nil),                 // 24: convoy.v1.Member
-	(*HeldResponse)(nil),           // 25: convoy.v1.HeldResponse
-	(*FetchCheckpointRequest)(nil), // 26: convoy.v1.FetchCheckpointRequest
-	(*FetchGradientRequest)(nil),   // 27: convoy.v1.FetchGradientRequest
-	(*GradientPiece)(nil),          // 28: convoy.v1.GradientPiece
-	(*FetchStateRequest)(nil),      // 29: convoy.v1.FetchStateRequest
-	(*StatePiece)(nil),             // 30: convoy.v1.StatePiece
-	(*AckResponse)(nil),            // 31: convoy.v1.AckResponse
-	(*FetchManifestRequest)(nil),   // 32: convoy.v1.FetchManifestRequest
-	(*FetchManifestResponse)(nil),  // 33: convoy.v1.FetchManifestResponse
-	(*FetchShardRequest)(nil),      // 34: convoy.v1.FetchShardRequest
-	(*FetchShardResponse)(nil),     // 35: convoy.v1.FetchShardResponse
-	(*StoreManifestRequest)(nil),   // 36: convoy.v1.StoreManifestRequest
-	nil,                            // 37: convoy.v1.JobStatus.WorkersUsedEntry
-	nil,                            // 38: convoy.v1.HeldResponse.StepsEntry
-	(Phase)(0),                     // 39: convoy.v1.Phase
-	(*Evaluated)(nil),              // 40: convoy.v1.Evaluated
-	(*Timing)(nil),                 // 41: convoy.v1.Timing
-	(*StepRow)(nil),                // 42: convoy.v1.StepRow
-	(*JobLabel)(nil),               // 43: convoy.v1.JobLabel
-	(*SubmitSweepRequest)(nil),     // 44: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 45: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 46: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 47: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 48: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 49: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 50: convoy.v1.ListSweepsResponse
+	(*WebPage)(nil),                // 17: convoy.v1.WebPage
+	(*WorkerStatus)(nil),           // 18: convoy.v1.WorkerStatus
+	(*JobStatus)(nil),              // 19: convoy.v1.JobStatus
+	(*MissingShardsRequest)(nil),   // 20: convoy.v1.MissingShardsRequest
+	(*MissingShardsResponse)(nil),  // 21: convoy.v1.MissingShardsResponse
+	(*PutShardRequest)(nil),        // 22: convoy.v1.PutShardRequest
+	(*PutShardResponse)(nil),       // 23: convoy.v1.PutShardResponse
+	(*HeldRequest)(nil),            // 24: convoy.v1.HeldRequest
+	(*Member)(nil),                 // 25: convoy.v1.Member
+	(*HeldResponse)(nil),           // 26: convoy.v1.HeldResponse
+	(*FetchCheckpointRequest)(nil), // 27: convoy.v1.FetchCheckpointRequest
+	(*FetchGradientRequest)(nil),   // 28: convoy.v1.FetchGradientRequest
+	(*GradientPiece)(nil),          // 29: convoy.v1.GradientPiece
+	(*FetchStateRequest)(nil),      // 30: convoy.v1.FetchStateRequest
+	(*StatePiece)(nil),             // 31: convoy.v1.StatePiece
+	(*AckResponse)(nil),            // 32: convoy.v1.AckResponse
+	(*FetchManifestRequest)(nil),   // 33: convoy.v1.FetchManifestRequest
+	(*FetchManifestResponse)(nil),  // 34: convoy.v1.FetchManifestResponse
+	(*FetchShardRequest)(nil),      // 35: convoy.v1.FetchShardRequest
+	(*FetchShardResponse)(nil),     // 36: convoy.v1.FetchShardResponse
+	(*StoreManifestRequest)(nil),   // 37: convoy.v1.StoreManifestRequest
+	nil,                            // 38: convoy.v1.JobStatus.WorkersUsedEntry
+	nil,                            // 39: convoy.v1.HeldResponse.StepsEntry
+	(Phase)(0),                     // 40: convoy.v1.Phase
+	(*Evaluated)(nil),              // 41: convoy.v1.Evaluated
+	(*Timing)(nil),                 // 42: convoy.v1.Timing
+	(*StepRow)(nil),                // 43: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 44: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 45: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 46: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 47: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 48: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 49: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 50: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 51: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
-	18, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
+	19, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
 	3,  // 1: convoy.v1.ListRequest.query:type_name -> convoy.v1.JobQuery
-	18, // 2: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
+	19, // 2: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
 	16, // 3: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
-	17, // 4: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
-	39, // 5: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
-	37, // 6: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
-	40, // 7: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
-	41, // 8: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
-	24, // 9: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	38, // 10: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	42, // 11: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	42, // 12: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	0,  // 13: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	2,  // 14: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	5,  // 15: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	5,  // 16: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	7,  // 17: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	5,  // 18: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	6,  // 19: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	6,  // 20: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	5,  // 21: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	10, // 22: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	11, // 23: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	13, // 24: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	14, // 25: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	15, // 26: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	19, // 27: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	21, // 28: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	43, // 29: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
-	44, // 30: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	45, // 31: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
-	45, // 32: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
-	46, // 33: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	45, // 34: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
-	23, // 35: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	27, // 36: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	29, // 37: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	47, // 38: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	10, // 39: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	5,  // 40: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	26, // 41: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	32, // 42: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	34, // 43: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	36, // 44: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	21, // 45: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	19, // 46: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	1,  // 47: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	4,  // 48: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	18, // 49: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	18, // 50: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	8,  // 51: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	18, // 52: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	18, // 53: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	18, // 54: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	9,  // 55: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	48, // 56: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	12, // 57: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	12, // 58: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	12, // 59: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	12, // 60: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	20, // 61: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	22, // 62: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	18, // 63: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
-	49, // 64: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	49, // 65: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
-	49, // 66: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
-	50, // 67: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	49, // 68: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
-	25, // 69: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	28, // 70: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	30, // 71: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	31, // 72: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	48, // 73: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	8,  // 74: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	9,  // 75: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	33, // 76: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	35, // 77: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	22, // 78: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	22, // 79: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	20, // 80: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	47, // [47:81] is the sub-list for method output_type
-	13, // [13:47] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	18, // 4: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
+	17, // 5: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
+	40, // 6: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
+	38, // 7: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
+	41, // 8: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
+	42, // 9: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
+	25, // 10: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	39, // 11: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	17, // 12: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
+	43, // 13: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	43, // 14: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	0,  // 15: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	2,  // 16: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	5,  // 17: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	5,  // 18: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	7,  // 19: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	5,  // 20: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	6,  // 21: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	6,  // 22: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	5,  // 23: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	10, // 24: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	11, // 25: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	13, // 26: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	14, // 27: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	15, // 28: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	20, // 29: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	22, // 30: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	44, // 31: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	45, // 32: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	46, // 33: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	46, // 34: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	47, // 35: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	46, // 36: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	24, // 37: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	28, // 38: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	30, // 39: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	48, // 40: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	10, // 41: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	5,  // 42: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	27, // 43: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	33, // 44: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	35, // 45: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	37, // 46: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	22, // 47: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	20, // 48: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	1,  // 49: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	4,  // 50: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	19, // 51: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	19, // 52: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	8,  // 53: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	19, // 54: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	19, // 55: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	19, // 56: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	9,  // 57: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	49, // 58: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	12, // 59: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	12, // 60: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	12, // 61: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	12, // 62: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	21, // 63: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	23, // 64: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	19, // 65: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	50, // 66: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	50, // 67: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	50, // 68: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	51, // 69: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	50, // 70: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	26, // 71: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	29, // 72: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	31, // 73: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	32, // 74: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	49, // 75: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	8,  // 76: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	9,  // 77: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	34, // 78: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	36, // 79: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	23, // 80: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	23, // 81: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	21, // 82: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	49, // [49:83] is the sub-list for method output_type
+	15, // [15:49] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }
@@ -3092,7 +3178,7 @@ func file_jobs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_jobs_proto_rawDesc), len(file_jobs_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -68,6 +68,9 @@ type Options struct {
 	Prompt bool
 	// Keys is the caller's key for a cluster with TLS; nil means none.
 	Keys *keys.Ring
+	// OnBehalf returns the person in whose name a call is made; nil means the holder of Keys. It
+	// needs a coordinator's key. A call for anybody but a user or an admin fails.
+	OnBehalf func(context.Context) keys.Identity
 }
 
 // Client is a connection to a cluster, safe for concurrent use.
@@ -75,6 +78,7 @@ type Client struct {
 	timeout time.Duration
 	dialer  func(context.Context, string) (net.Conn, error)
 	keys    *keys.Ring
+	behalf  onBehalf
 	known   atomic.Pointer[[]replica]
 	current atomic.Pointer[string] // address of the replica that answered last
 	prompt  atomic.Bool            // until a replica has answered
@@ -106,7 +110,10 @@ func Dial(addresses string, o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{timeout: o.Timeout, dialer: o.Dialer, keys: o.Keys, conns: map[string]replica{}, named: list}
+	if o.OnBehalf != nil && (o.Keys == nil || o.Keys.Self().Role != keys.Coordinator) {
+		return nil, errors.New("only a coordinator's key can call in another's name")
+	}
+	c := &Client{timeout: o.Timeout, dialer: o.Dialer, keys: o.Keys, behalf: o.OnBehalf, conns: map[string]replica{}, named: list}
 	if c.timeout == 0 {
 		c.timeout = DefaultTimeout
 	}
@@ -118,7 +125,8 @@ func Dial(addresses string, o Options) (*Client, error) {
 	return c, nil
 }
 
-func connect(address string, dialer func(context.Context, string) (net.Conn, error), ring *keys.Ring) (*grpc.ClientConn, error) {
+func (c *Client) connect(address string) (*grpc.ClientConn, error) {
+	dialer := c.dialer
 	if dialer == nil {
 		dialer = func(ctx context.Context, address string) (net.Conn, error) {
 			var d net.Dialer
@@ -127,7 +135,8 @@ func connect(address string, dialer func(context.Context, string) (net.Conn, err
 	}
 	// passthrough looks up the name at each attempt to connect.
 	conn, err := grpc.NewClient("passthrough:///"+address,
-		grpc.WithTransportCredentials(ring.Credentials(nil)),
+		grpc.WithTransportCredentials(c.keys.Credentials(nil)),
+		grpc.WithPerRPCCredentials(c.behalf),
 		grpc.WithContextDialer(dialer),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),
 		grpc.WithConnectParams(grpc.ConnectParams{

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"convoy/api"
 	"convoy/keys"
 )
@@ -65,6 +68,22 @@ func (c *Client) Revoke(ctx context.Context, lists [][]byte) error {
 		}
 	}
 	return nil
+}
+
+// onBehalf adds the person of Options.OnBehalf to each call.
+type onBehalf func(context.Context) keys.Identity
+
+func (person onBehalf) RequireTransportSecurity() bool { return person != nil }
+
+func (person onBehalf) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
+	if person == nil {
+		return nil, nil
+	}
+	who := person(ctx)
+	if who.Role != keys.User && who.Role != keys.Admin {
+		return nil, status.Error(codes.Unauthenticated, "the call names no user or admin")
+	}
+	return map[string]string{keys.CallerHeader: who.String()}, nil
 }
 
 // keyTrouble explains an error that keys have caused, or returns "". gRPC keeps only its text.

@@ -32,7 +32,7 @@ func (c *Client) use(addresses []string) error {
 			if c.closed || len(c.conns) >= mostReplicas {
 				continue
 			}
-			conn, err := connect(address, c.dialer, c.keys)
+			conn, err := c.connect(address)
 			if err != nil {
 				return err
 			}

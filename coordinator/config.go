@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc/test/bufconn"
 
+	"convoy/api"
 	"convoy/internal/bus"
 	"convoy/internal/bus/embedded"
 	"convoy/internal/metrics"
@@ -53,6 +54,8 @@ type Config struct {
 	Embedded *embedded.Options // run a NATS server in this process, instead of NATS
 
 	Keys *keys.Ring // of this coordinator; nil means no TLS, and that every caller may do everything
+
+	Page *api.WebPage // that this process serves, for the cluster's status; nil means none
 
 	LeaderWait time.Duration // how long a call waits for a leader; 0 means 5 s
 	Log        *zap.Logger   // nil means no log
@@ -156,7 +159,7 @@ func listen(what, address string) (net.Listener, error) {
 
 // openListeners opens the configured listeners, and sets the address that others use. raft
 // is nil for a coordinator alone.
-func (c *Config) openListeners() (api, raft net.Listener, err error) {
+func (c *Config) openListeners() (rpc, raft net.Listener, err error) {
 	if c.InProcess {
 		memory := bufconn.Listen(inProcessBuffer)
 		c.Advertise = inProcessAddress
@@ -169,20 +172,20 @@ func (c *Config) openListeners() (api, raft net.Listener, err error) {
 			return d.DialContext(ctx, "tcp", address)
 		}
 	}
-	if api = c.Listener; api == nil {
-		if api, err = listen("gRPC API", c.Listen); err != nil {
+	if rpc = c.Listener; rpc == nil {
+		if rpc, err = listen("gRPC API", c.Listen); err != nil {
 			return nil, nil, err
 		}
 	}
 	if raft = c.RaftListener; raft == nil && c.RaftListen != "" {
 		if raft, err = listen("Raft", c.RaftListen); err != nil {
-			return nil, nil, errors.Join(err, api.Close())
+			return nil, nil, errors.Join(err, rpc.Close())
 		}
 	}
 	if c.Advertise == "" {
-		c.Advertise = reachable(api.Addr().String())
+		c.Advertise = reachable(rpc.Addr().String())
 	}
-	return api, raft, nil
+	return rpc, raft, nil
 }
 
 // reachable replaces a host that means all interfaces with the machine's name.

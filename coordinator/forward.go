@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"convoy/api"
+	"convoy/keys"
 )
 
 // Metadata of calls between coordinators. A call with hopKey was forwarded by a coordinator
@@ -219,7 +220,7 @@ func (f *forwarder) remote(ctx context.Context, id, address string, call func(co
 			}
 		}
 	})
-	err = call(metadata.AppendToOutgoingContext(ctx, hopKey, "1", callerKey, caller(ctx).String()), conn)
+	err = call(metadata.AppendToOutgoingContext(ctx, hopKey, "1", keys.CallerHeader, caller(ctx).String()), conn)
 	if err != nil && errors.Is(context.Cause(ctx), errLeaderMoved) {
 		err = errLeaderMoved
 	}

@@ -21,13 +21,10 @@ import (
 	"convoy/keys"
 )
 
-// callerKey has the role and name of a forwarded call's caller. Only coordinators are believed.
-const callerKey = "convoy-caller"
-
 // caller returns who makes a call. In a cluster without keys it has no role.
 func caller(ctx context.Context) keys.Identity {
 	peer := keys.PeerOf(ctx).Identity
-	if said := metadata.ValueFromIncomingContext(ctx, callerKey); peer.Role == keys.Coordinator && len(said) > 0 {
+	if said := metadata.ValueFromIncomingContext(ctx, keys.CallerHeader); peer.Role == keys.Coordinator && len(said) > 0 {
 		role, name, _ := strings.Cut(said[0], " ")
 		return keys.Identity{Role: keys.Role(role), Name: name}
 	}

@@ -12,7 +12,7 @@ import (
 // `coordinator train` stays readable, so that its user can share the model, the result
 // and plots, which need the names of the classes in data/manifests.
 var (
-	ownEntries  = []string{rundir.Lock, rundir.Identity, rundir.Data, rundir.Jobs, rundir.Raft, rundir.RaftSeal, rundir.Snapshots, rundir.Restored, keys.RevokedFile, "lost+found"}
+	ownEntries  = []string{rundir.Lock, rundir.Identity, rundir.Data, rundir.Jobs, rundir.Raft, rundir.RaftSeal, rundir.Snapshots, rundir.Restored, keys.RevokedFile, keys.SiteFile, "lost+found"}
 	runsPrivate = []string{filepath.Join(rundir.Data, "shards"), rundir.Jobs, rundir.Raft, rundir.Snapshots, rundir.Cache}
 )
 

@@ -8,6 +8,7 @@
 #
 #   COMPOSE          the command, such as "docker compose"
 #   CONVOY_PORT_1    host ports of the coordinators, to _3; any free ones unless given
+#   CONVOY_PAGE_1    the same for their pages
 #   EPOCHS           20 unless given
 set -euo pipefail
 
@@ -47,6 +48,7 @@ free_port() {
 	local port
 	while true; do
 		port=$((20000 + RANDOM % 10000))
+		[[ $(env) != *"=$port"* ]] || continue # chosen before
 		(exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null || break
 	done
 	echo "$port"
@@ -145,8 +147,16 @@ follower() {
 }
 nats() { container nats; }
 
-for i in 1 2 3; do
-	port=CONVOY_PORT_$i
+# page URL prints the answer to a GET, with its status line.
+page() (
+	local rest=${1#http://}
+	local address=${rest%%/*}
+	exec 3<>"/dev/tcp/${address/://}"
+	printf 'GET /%s HTTP/1.0\r\nHost: %s\r\n\r\n' "${rest#*/}" "$address" >&3
+	cat <&3
+)
+
+for port in CONVOY_{PORT,PAGE}_{1,2,3}; do
 	export "$port=${!port:-$(free_port)}"
 done
 export CONVOY_ADDR=127.0.0.1:$CONVOY_PORT_1,127.0.0.1:$CONVOY_PORT_2,127.0.0.1:$CONVOY_PORT_3
@@ -168,6 +178,14 @@ if CONVOY_TLS='' coordinator job list >"$work/refusal" 2>&1 || ! grep -q -e --tl
 	die "a caller without a key is not told to bring one: $(cat "$work/refusal")"
 fi
 say "a caller without a key is refused"
+coordinator job web --link >"$work/links" 2>"$work/error" || die "no links: $(cat "$work/error")"
+[ "$(wc -l <"$work/links")" -eq 3 ] || die "$(wc -l <"$work/links") links, want 3"
+while read -r link; do
+	bare=${link%/*/}/
+	[[ $(page "$bare") == "HTTP/1.0 403"*--link* ]] || die "$bare does not ask for a link"
+	[[ $(page "$link") == "HTTP/1.0 200"* ]] || die "$bare refuses its link"
+done <"$work/links"
+say "the three pages answer only with a link"
 # Each `up` repeats this. The containers that are restarted below must still fit the others.
 docker start --attach "$(container keys)" >/dev/null || die "the keys cannot be kept"
 

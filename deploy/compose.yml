@@ -4,12 +4,14 @@
 #   docker compose -f deploy/compose.yml up --detach --scale worker=4
 #   docker compose -f deploy/compose.yml cp keys:/authority/admin/. ~/convoy-key
 #   go run ./cmd/coordinator job submit examples/lenet.yaml --watch --tls ~/convoy-key
+#   go run ./cmd/coordinator job web --link --tls ~/convoy-key
 #
 # Written for Compose v2 and docker-compose 1.29 alike, hence without a version
 # and without a name. Set from the environment:
 #
 #   CONVOY_PORT_1 to _3   the coordinators' ports on this machine's loopback:
 #                         7070 (the default of every client), 7080 and 7090
+#   CONVOY_PAGE_1 to _3   their pages' ports there: 7076, 7077 and 7078
 #   CONVOY_THREADS        goroutines of each worker; 1, since several workers
 #                         share this machine
 
@@ -31,6 +33,8 @@ x-coordinator: &coordinator
     CONVOY_TLS: /key
     CONVOY_LISTEN: 0.0.0.0:7070
     CONVOY_RAFT_LISTEN: 0.0.0.0:7071
+    CONVOY_HTTP: 0.0.0.0:7075
+    CONVOY_HTTP_PLAIN: "true" # the port is published only on loopback
     CONVOY_PEERS: c1=c1:7070/c1:7071,c2=c2:7070/c2:7071,c3=c3:7070/c3:7071
     CONVOY_NATS: nats://nats:4222
   healthcheck:
@@ -66,18 +70,18 @@ services:
 
   c1:
     <<: *coordinator
-    command: [serve, --id, c1, --data, /data, --advertise, "c1:7070", --raft-advertise, "c1:7071"]
-    ports: ["127.0.0.1:${CONVOY_PORT_1:-7070}:7070"]
+    command: [serve, --id, c1, --data, /data, --advertise, "c1:7070", --raft-advertise, "c1:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_1:-7076}"]
+    ports: ["127.0.0.1:${CONVOY_PORT_1:-7070}:7070", "127.0.0.1:${CONVOY_PAGE_1:-7076}:7075"]
     volumes: ["c1:/data", "key-c1:/key"]
   c2:
     <<: *coordinator
-    command: [serve, --id, c2, --data, /data, --advertise, "c2:7070", --raft-advertise, "c2:7071"]
-    ports: ["127.0.0.1:${CONVOY_PORT_2:-7080}:7070"]
+    command: [serve, --id, c2, --data, /data, --advertise, "c2:7070", --raft-advertise, "c2:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_2:-7077}"]
+    ports: ["127.0.0.1:${CONVOY_PORT_2:-7080}:7070", "127.0.0.1:${CONVOY_PAGE_2:-7077}:7075"]
     volumes: ["c2:/data", "key-c2:/key"]
   c3:
     <<: *coordinator
-    command: [serve, --id, c3, --data, /data, --advertise, "c3:7070", --raft-advertise, "c3:7071"]
-    ports: ["127.0.0.1:${CONVOY_PORT_3:-7090}:7070"]
+    command: [serve, --id, c3, --data, /data, --advertise, "c3:7070", --raft-advertise, "c3:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_3:-7078}"]
+    ports: ["127.0.0.1:${CONVOY_PORT_3:-7090}:7070", "127.0.0.1:${CONVOY_PAGE_3:-7078}:7075"]
     volumes: ["c3:/data", "key-c3:/key"]
 
   # It has no health check; its clients connect again and again.

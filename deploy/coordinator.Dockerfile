@@ -5,7 +5,7 @@ FROM scratch
 ADD folders.tar /
 COPY coordinator /coordinator
 USER 65532:65532
-EXPOSE 7070 7071
+EXPOSE 7070 7071 7075
 VOLUME /data
 ENTRYPOINT ["/coordinator"]
 CMD ["serve", "--data", "/data", "--listen", "0.0.0.0:7070"]

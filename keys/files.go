@@ -111,12 +111,18 @@ func readCertificate(path string) (*x509.Certificate, error) {
 	return c, nil
 }
 
-func readPair(path string) (*tls.Certificate, error) {
+func readPair(path string) (*tls.Certificate, error) { return readSplitPair(path, path) }
+
+func readSplitPair(path, keyPath string) (*tls.Certificate, error) {
 	text, err := read(path)
+	key := text
+	if err == nil && keyPath != path {
+		key, err = read(keyPath)
+	}
 	if err != nil {
 		return nil, err
 	}
-	pair, err := tls.X509KeyPair(text, text)
+	pair, err := tls.X509KeyPair(text, key)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

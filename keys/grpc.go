@@ -13,6 +13,10 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
+// CallerHeader is the gRPC metadata with the Identity in whose name a call is made: the caller of a
+// forwarded call, or a visitor of the page. Only coordinators are believed.
+const CallerHeader = "convoy-caller"
+
 // Credentials secures gRPC between a coordinator and any role. If r is nil, there is no TLS. A
 // server tells refused, which may be nil, why a handshake failed.
 func (r *Ring) Credentials(refused func(from net.Addr, err error)) credentials.TransportCredentials {

@@ -111,10 +111,14 @@ type watch struct {
 // Watch calls end once when a chain that Check accepted is revoked or expires, unless stop is
 // called first. end must not block.
 func (r *Ring) Watch(chain []*x509.Certificate, end func()) (stop func()) {
+	return r.watchUntil(chain, chain[0].NotAfter, end)
+}
+
+func (r *Ring) watchUntil(chain []*x509.Certificate, limit time.Time, end func()) (stop func()) {
 	w := &watch{original(chain).SerialNumber.String(), sync.OnceFunc(end)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	left := time.Until(chain[0].NotAfter)
+	left := min(time.Until(limit), time.Until(chain[0].NotAfter))
 	if r.revoked[w.serial] { // since Check
 		left = 0
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"convoy/api"
 	"convoy/internal/bus"
 	"convoy/internal/bus/mesh"
 	"convoy/internal/metrics"
@@ -27,9 +28,10 @@ import (
 // Config sets up a replica.
 type Config struct {
 	ID      string
-	Cluster string // its name
-	Release string // of this program
-	Dir     string // data folder, of this replica only: Raft log, ledgers, checkpoints
+	Cluster string       // its name
+	Release string       // of this program
+	Page    *api.WebPage // for the cluster's status; may be nil
+	Dir     string       // data folder, of this replica only: Raft log, ledgers, checkpoints
 	Carrier bus.Carrier
 	Raft    raftnode.Config // its Keys also secure the direct connections to workers
 	// Dial connects to another replica's gRPC API.

@@ -40,7 +40,7 @@ type service struct {
 func (s *service) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResponse, error) {
 	answer := &api.HeldResponse{
 		Replica: s.cfg.ID, Cluster: s.cfg.Cluster, Uid: s.uid(), Nats: s.cfg.Carrier.Connected(), Memory: uint64(s.cfg.Memory),
-		LogVersion: control.Version, Release: s.cfg.Release,
+		LogVersion: control.Version, Release: s.cfg.Release, Page: s.cfg.Page,
 	}
 	if req.Verify {
 		answer.Verified = s.leadership.Fresh(ctx) == nil

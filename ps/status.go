@@ -165,7 +165,7 @@ func (s *clusterStatus) replica(ctx context.Context, m raftnode.Member, running 
 		r.Problem = "does not answer: " + status.Convert(err).Message()
 		return r
 	}
-	r.Reachable, r.Nats, r.Release = true, answer.Nats, answer.Release
+	r.Reachable, r.Nats, r.Release, r.Page = true, answer.Nats, answer.Release, answer.Page
 	if answer.Ready {
 		r.Job, r.Step = running, answer.Step
 	}

@@ -93,6 +93,7 @@ type replicaJSON struct {
 	Job         string `json:"job,omitempty"`
 	Step        uint64 `json:"step"`
 	Release     string `json:"release,omitempty"`
+	Page        string `json:"page,omitempty"` // its URL
 	Problem     string `json:"problem,omitempty"`
 }
 
@@ -113,7 +114,7 @@ func clusterOf(s *api.ClusterStatus) clusterJSON {
 	}
 	for _, r := range s.GetReplicas() {
 		j.Replicas = append(j.Replicas, replicaJSON{
-			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), r.GetReachable(), r.GetNats(), r.GetJob(), r.GetStep(), r.GetRelease(), r.GetProblem(),
+			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), r.GetReachable(), r.GetNats(), r.GetJob(), r.GetStep(), r.GetRelease(), r.GetPage().GetUrl(), r.GetProblem(),
 		})
 	}
 	for _, w := range s.GetWorkers() {

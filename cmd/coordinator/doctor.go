@@ -77,6 +77,11 @@ func (f *doctorFlags) examine(c *cobra.Command) (all []doctor.Finding, err error
 		return nil, err
 	}
 	tls := c.Flag("tls").Value.String()
+	if f.hasPage() {
+		if _, err := f.page.config(tls != ""); err != nil {
+			return nil, err
+		}
+	}
 	if tls != "" {
 		cfg.Keys, all = doctor.Key(tls, keys.Identity{Role: role, Name: f.id})
 	}
@@ -169,7 +174,7 @@ func (f *doctorFlags) network(ctx context.Context, cfg coordinator.Config, clust
 
 func (f *doctorFlags) ports(cfg coordinator.Config) []doctor.Port {
 	ports := []doctor.Port{{Flag: "--listen", Address: cfg.Listen}, {Flag: "--raft-listen", Address: cfg.RaftListen}, {Flag: "--metrics-listen", Address: f.probes.Metrics}}
-	ports = append(ports, doctor.Port{Flag: "--pprof-listen", Address: f.probes.Pprof})
+	ports = append(ports, doctor.Port{Flag: "--pprof-listen", Address: f.probes.Pprof}, doctor.Port{Flag: "--http", Address: f.fixedPage()})
 	if cfg.Embedded != nil {
 		ports = append(ports, doctor.Port{Flag: "--nats-listen", Address: f.natsListen}, doctor.Port{Flag: "--nats-cluster-listen", Address: f.natsClusterListen})
 	}

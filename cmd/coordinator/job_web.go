@@ -2,108 +2,99 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
-	"fmt"
-	"net"
 
 	"github.com/spf13/cobra"
-	"go.uber.org/zap"
-	"golang.org/x/sync/errgroup"
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/web"
 	"convoy/cmd/internal/web/door"
-	"convoy/coordinator"
+	"convoy/keys"
 )
 
-const defaultPage = "127.0.0.1:7075"
+// webFlags are the flags of `job web`.
+type webFlags struct {
+	page            pageFlags
+	link, watchOnly bool
+	valid           int64 // seconds
+	output          output
+}
 
 func jobWebCommand(r *remote) *cobra.Command {
-	var address string
+	f := webFlags{valid: 12 * 3600}
 	c := &cobra.Command{
 		Use:   "web",
 		Short: "Show a cluster's jobs in a browser",
-		Long: `Serves a live page on this machine and prints its link. The page acts with your
-key, so keep the link secret. It continues when a coordinator fails.`,
-		Example: "  coordinator job web --addr 10.0.0.5:7070 --tls keys/ada",
-		Args:    cobra.NoArgs,
+		Long: `With --link, prints links to the pages that the coordinators serve. Without it,
+serves a page on this machine, and prints a full link and one that only watches.
+Either page continues when a coordinator fails. A link acts in your name, so
+keep it secret, and give others a watch-only one.`,
+		Example: `  coordinator job web --addr 10.0.0.5 --tls keys/ada --link
+  coordinator job web --tls keys/ada --link --watch-only --valid 2h
+  coordinator job web --addr 10.0.0.5`,
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return r.with(func(cl *client.Client) error {
-				if _, err := cl.Cluster(c.Context()); err != nil {
-					return err
+			ring, err := cli.OpenKey(r.tls, keys.User, keys.Admin)
+			if err == nil {
+				err = f.check(c, ring)
+			}
+			if err != nil {
+				return err
+			}
+			return r.withKey(ring, func(cl *client.Client) error {
+				if f.link {
+					return f.printLinks(c, cl, ring)
 				}
-				return withPage(c, address, func(ctx context.Context, cl *client.Client) error {
-					cl.KeepUp(ctx)
-					<-ctx.Done()
-					return nil
-				})(c.Context(), cl)
+				return f.serve(c, cl, ring)
 			})
 		},
 	}
-	c.Flags().StringVar(&address, "http", defaultPage, "loopback address of the page")
+	c.Flags().BoolVar(&f.link, "link", false, "print links to the coordinators' pages, and serve none")
+	c.Flags().BoolVar(&f.watchOnly, "watch-only", false, "with --link: the links cannot submit or change jobs")
+	c.Flags().Var(ageFlag(&f.valid), "valid", "with --link: how long the links work, such as 2h or 7d")
+	c.Flags().Bool("insecure", false, "serve the page outside loopback without keys: anyone who reads the network's traffic can use its links")
+	f.page.flags(c.Flags())
+	f.page.tlsFlags(c.Flags())
+	f.output.flag(c)
 	return c
 }
 
-// listenForPage takes a free port if the default one is taken.
-func listenForPage(address string) (net.Listener, error) {
-	if !door.Loopback(address) {
-		return nil, cli.Usagef("--http %s: want a loopback address such as %s; on other machines, run `coordinator job web`", cli.Quote(address), defaultPage)
+// check rejects flags that would have no effect.
+func (f *webFlags) check(c *cobra.Command, ring *keys.Ring) error {
+	for _, flag := range []string{"watch-only", "valid"} {
+		if c.Flags().Changed(flag) && (!f.link || ring == nil) {
+			return cli.Usagef("--%s needs --link and a key (--tls): without them, `coordinator job web` prints a watch-only link that works until it ends", flag)
+		}
 	}
-	l, err := net.Listen("tcp", address)
-	if err != nil && address == defaultPage {
-		l, err = net.Listen("tcp", "127.0.0.1:0")
+	for _, flag := range []string{"http", "http-url", "http-cert", "http-key", "http-plain", "insecure"} {
+		if c.Flags().Changed(flag) && f.link {
+			return cli.Usagef("--link serves no page: leave out --%s", flag)
+		}
 	}
+	if f.valid == 0 || f.valid > int64(keys.AuthorityLifetime.Seconds()) {
+		return cli.Usagef("--valid %v: want a time from 1s to 30 years, such as 12h", ageFlag(&f.valid))
+	}
+	return nil
+}
+
+// serve serves the page until c is interrupted.
+func (f *webFlags) serve(c *cobra.Command, cl *client.Client, ring *keys.Ring) error {
+	p, err := f.page.openPersonal(ring)
 	if err != nil {
-		return nil, cli.Usagef("--http: %w: name a free host:port", err)
+		return err
 	}
-	return l, nil
-}
-
-// withPage adds a page to do. Its random path keeps out the machine's other users. A cookie would
-// not, because browsers send it to every port of a host.
-func withPage(c *cobra.Command, address string, do func(context.Context, *client.Client) error) func(context.Context, *client.Client) error {
-	return func(ctx context.Context, cl *client.Client) error {
-		l, err := listenForPage(address)
-		if err != nil {
-			return err
-		}
-		root := "/" + rand.Text() + "/"
-		note(c, fmt.Sprintf("the page is at http://%s%s", l.Addr(), root))
-		return servePage(ctx, l, root, cl, func(ctx context.Context) error { return do(ctx, cl) })
+	defer p.Close()
+	if _, err := cl.Cluster(c.Context()); err != nil {
+		return err
 	}
-}
-
-// servePage serves the page until run returns.
-func servePage(ctx context.Context, l net.Listener, root string, cl *client.Client, run func(context.Context) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return door.Serve(ctx, l, root, cl) })
-	group.Go(func() error {
-		defer cancel()
-		return run(ctx)
-	})
-	return group.Wait()
-}
-
-// withOwnPage returns a function that runs a coordinator and its page. With keys there is no page,
-// because visitors would act with the coordinator's key. A page that cannot start stops nothing.
-func withOwnPage(server *coordinator.Server, cfg coordinator.Config, address string) func(context.Context) error {
-	if cfg.Keys != nil || address == "" {
-		return server.Run
+	if f.output != jsonOutput {
+		p.announce(c)
+	} else if err := writeJSON(c.OutOrStdout(), p.links()); err != nil {
+		return err
 	}
-	return func(ctx context.Context) error {
-		var l net.Listener
-		cl, err := client.Dial(server.Addr(), client.Options{})
-		if err == nil {
-			defer func() { _ = cl.Close() }()
-			l, err = listenForPage(address)
-		}
-		if err != nil {
-			cfg.Log.Warn("no page", zap.Error(err))
-			return server.Run(ctx)
-		}
-		cfg.Log.Info("page", zap.String("url", "http://"+l.Addr().String()))
-		return servePage(ctx, l, "/", cl, server.Run)
-	}
+	return p.Beside(c.Context(), door.ForSecrets(p.secrets, p.person, web.New(cl)), func(ctx context.Context) error {
+		cl.KeepUp(ctx)
+		<-ctx.Done()
+		return nil
+	}, nil)
 }

@@ -14,7 +14,6 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/web/door"
 	"convoy/coordinator"
 	"convoy/internal/bus/embedded"
 	"convoy/internal/failpoint"
@@ -39,7 +38,7 @@ type serveFlags struct {
 	natsListen, natsClusterListen string
 	natsRoutes                    []string
 	minFree                       int64 // bytes
-	page                          string
+	page                          pageFlags
 	probes                        cli.Probes
 	webhook                       webhookFlags
 	security                      cli.Security
@@ -78,9 +77,12 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 				return err
 			}
 			cfg.Metrics.Release(cfg.Release)
-			if f.page != "" && f.page != defaultPage && (cfg.Keys != nil || !door.Loopback(f.page)) {
-				return cli.Usagef("--http %s: a coordinator serves the page only on loopback and without keys: run `coordinator job web` where the browser is", cli.Quote(f.page))
+			page, err := f.openPage(cfg)
+			if err != nil {
+				return err
 			}
+			defer page.Close()
+			cfg.Page = page.Page()
 			stopProbes, err := f.probes.Serve(cfg.Metrics.Page(), cli.LogURL(cfg.Log.With(zap.String("replica", f.id))))
 			if err != nil {
 				return err
@@ -91,7 +93,7 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 			if err != nil {
 				return err
 			}
-			err = withOwnPage(server, cfg, f.page)(c.Context())
+			err = withOwnPage(server, cfg, page)(c.Context())
 			if errors.Is(err, ps.ErrRemoved) { // `cluster remove` stopped it
 				_, err = fmt.Fprintln(c.ErrOrStderr(), err)
 			}
@@ -104,7 +106,9 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 	flags.StringVar(&f.data, "data", "convoy-data", "folder for this coordinator's log, ledgers, checkpoints and data sets; share it with no other")
 	flags.Var(sizeFlag(&f.minFree), "min-free", "refuse new jobs and data that leave less free disk space, such as 20GB (default: a twentieth of the disk, at most 1GiB)")
 	flags.StringVar(&f.cluster, "cluster", "convoy", "name of the cluster, the same for all processes")
-	flags.StringVar(&f.page, "http", defaultPage, "loopback address of the page, or empty for none; with --tls, use coordinator job web instead")
+	f.page.flags(flags)
+	f.page.tlsFlags(flags)
+	flags.Lookup("http").Usage += "; off for no page"
 	flags.StringVar(&f.listen, "listen", client.DefaultAddress, "address to serve gRPC on")
 	flags.StringVar(&f.advertise, "advertise", "", "host:port at which others reach gRPC (default: from --peers, else from --listen)")
 	flags.StringVar(&f.raftListen, "raft-listen", "127.0.0.1:7071", "address to serve Raft on; without --peers and --join it is only used if given, and lets you add coordinators later")
@@ -139,6 +143,7 @@ func (f serveFlags) config() (coordinator.Config, error) {
 	cfg := coordinator.Config{ID: f.id, Cluster: f.cluster, Release: cli.Release(), Dir: f.data, Advertise: f.advertise, Metrics: metrics.NewReplica()}
 	for flag, address := range map[string]string{
 		"--listen": f.listen, "--advertise": f.advertise, "--raft-listen": f.raftListen, "--raft-advertise": f.raftAdvertise,
+		"--http": f.fixedPage(),
 	} {
 		if err := cli.CheckAddress(flag, address); err != nil {
 			return cfg, err
@@ -175,7 +180,7 @@ func (f serveFlags) config() (coordinator.Config, error) {
 
 // addresses returns all that the coordinator listens on or dials.
 func (f serveFlags) addresses(cfg coordinator.Config) []string {
-	all := slices.Concat([]string{cfg.Listen, cfg.RaftListen, f.probes.Metrics}, cfg.NATS, cfg.Join)
+	all := slices.Concat([]string{cfg.Listen, cfg.RaftListen, f.probes.Metrics, f.fixedPage(), f.page.url}, cfg.NATS, cfg.Join)
 	if cfg.Embedded != nil {
 		all = append(append(all, f.natsListen), f.natsRoutes...)
 	}

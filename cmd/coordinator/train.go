@@ -22,6 +22,8 @@ const defaultJob = "model: lenet-relu\ndata: digits\n"
 // trainFlags are the flags of `train` that are not part of the job file.
 type trainFlags struct {
 	web             bool
+	http            pageFlags
+	page            *personalPage // opened from web and http; nil without them
 	jobFile, sweep  string
 	sets            []string
 	settings        []*setting
@@ -63,7 +65,8 @@ nor --threads changes them.`,
 	c.Flags().StringVar(&f.out, "out", "", "folder for the run, new or empty (default runs/NAME-N)")
 	c.Flags().StringVar(&f.resume, "resume", "", "resume the run in this folder")
 	c.Flags().BoolVar(&f.withoutProgress, "no-progress", false, "show no progress")
-	c.Flags().BoolVar(&f.web, "web", false, "serve a live page on this machine, and print its link")
+	c.Flags().BoolVar(&f.web, "web", false, "serve a live page on this machine, and print its links; --http implies it")
+	f.http.flags(c.Flags())
 	f.output.flag(c)
 	f.monitor.attach(c)
 	return c
@@ -93,6 +96,13 @@ func train(c *cobra.Command, f trainFlags) error {
 	}
 	if filepath.Base(f.resume) == rundir.JobFile { // it stands for its run
 		f.resume = filepath.Dir(f.resume)
+	}
+	if f.web || f.http.fixed() {
+		var err error
+		if f.page, err = f.http.openPersonal(nil); err != nil {
+			return err
+		}
+		defer f.page.Close()
 	}
 	if f.sweep != "" || f.resume != "" && rundir.IsSweep(f.resume) {
 		return f.trainSweep(c)
@@ -125,7 +135,7 @@ type trainRun struct {
 	workers int
 	threads int // of each worker
 	show    bool
-	web     bool
+	page    *personalPage // may be nil
 	output  output
 	monitor *monitoring
 }
@@ -133,7 +143,7 @@ type trainRun struct {
 // plan checks the flags and finds the folder. It writes nothing, unless the job continues
 // another one.
 func (f trainFlags) plan(c *cobra.Command) (*trainRun, error) {
-	r := &trainRun{workers: f.workers, threads: f.threadsEach(), show: !f.withoutProgress, web: f.web, output: f.output, monitor: f.monitor}
+	r := &trainRun{workers: f.workers, threads: f.threadsEach(), show: !f.withoutProgress, page: f.page, output: f.output, monitor: f.monitor}
 	given := f.given(c.Flags())
 	if continued, err := f.planContinued(c, r, given); continued || err != nil {
 		return r, err

@@ -21,7 +21,7 @@ func (m *monitoring) attach(c *cobra.Command) {
 	var probes cli.Probes
 	var security cli.Security
 	probes.Flags(c.Flags())
-	security.InsecureFlag(c.Flags(), "allow --metrics-listen and --pprof-listen beyond loopback, where anyone can read them")
+	security.InsecureFlag(c.Flags(), "allow --http, --metrics-listen and --pprof-listen beyond loopback, without encryption or keys")
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := cmp.Or(probes.Check(security), security.CheckLocal("--metrics-listen", probes.Metrics)); err != nil {

@@ -67,8 +67,8 @@ func (r *trainRun) run(c *cobra.Command) error {
 // withCluster runs a cluster in the run's folder until do returns. An interrupt does not end
 // do's context, so that do can still save the state of its jobs.
 func (r *trainRun) withCluster(c *cobra.Command, do func(context.Context, *client.Client) error) error {
-	if r.web {
-		do = withPage(c, defaultPage, do)
+	if r.page != nil {
+		do = r.page.during(c, do)
 	}
 	log, closeLog, err := r.openLog()
 	if err != nil {

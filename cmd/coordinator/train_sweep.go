@@ -29,7 +29,7 @@ type sweepRun struct {
 
 // trainSweep starts or resumes a sweep.
 func (f trainFlags) trainSweep(c *cobra.Command) error {
-	s := &sweepRun{trainRun: trainRun{dir: cmp.Or(f.resume, f.out), resumed: f.resume != "", show: !f.withoutProgress, web: f.web, output: f.output, monitor: f.monitor}}
+	s := &sweepRun{trainRun: trainRun{dir: cmp.Or(f.resume, f.out), resumed: f.resume != "", show: !f.withoutProgress, page: f.page, output: f.output, monitor: f.monitor}}
 	if err := f.planSweep(c, s); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ spec:
     - {name: raft, port: 7071, targetPort: raft}
     - {name: nats, port: 4222, targetPort: nats}
     - {name: routes, port: 6222, targetPort: routes}
+    - {name: page, port: 7075, targetPort: page}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -67,6 +68,7 @@ spec:
             - --raft-listen=0.0.0.0:7071
             - --nats-listen=0.0.0.0:4222
             - --nats-cluster-listen=0.0.0.0:6222
+            - --http=0.0.0.0:7075
             - --metrics-listen=0.0.0.0:9090
           env:
             - name: POD_NAME
@@ -79,6 +81,7 @@ spec:
             - {name: raft, containerPort: 7071}
             - {name: nats, containerPort: 4222}
             - {name: routes, containerPort: 6222}
+            - {name: page, containerPort: 7075}
             - {name: metrics, containerPort: 9090}
           # Only readiness asks for a leader. A restart does not help a coordinator that
           # has none, and loses the states in its memory.

@@ -122,7 +122,7 @@ func TestCommands(t *testing.T) {
 	coordinators, worker := c.pods()
 	flagOf := map[string]string{
 		"grpc": "--listen", "raft": "--raft-listen", "nats": "--nats-listen", "routes": "--nats-cluster-listen",
-		"peers": "--peer-listen", "metrics": "--metrics-listen",
+		"peers": "--peer-listen", "metrics": "--metrics-listen", "page": "--http",
 	}
 	for _, p := range []pod{coordinators[0], worker} {
 		check(t, p.Image == "convoy-"+p.Name && slices.Contains(c.images, p.Image), "unknown image %s", p.Image)

@@ -1,47 +1,173 @@
 // Package door listens for the page's visitors and decides who may enter.
+//
+// A visitor's secret is the first part of the path. A cookie would not do, because browsers send
+// it to every port of a host, and to no other coordinator. So nothing here logs a path.
 package door
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"log"
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
-	"convoy/cmd/internal/web"
+	"go.uber.org/zap"
+	"golang.org/x/net/netutil"
+	"golang.org/x/sync/errgroup"
+
+	"convoy/api"
+	"convoy/keys"
 )
 
-// Loopback reports whether a host, with or without a port, can only mean this machine.
-func Loopback(address string) bool {
-	host := (&url.URL{Host: address}).Hostname()
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
+const (
+	maxConnections = 1024
+	maxHeaderBytes = 64 << 10
+
+	headerLimit   = 10 * time.Second // also for the TLS handshake
+	requestLimit  = time.Minute      // to read one, and between two
+	answerLimit   = 5 * time.Minute  // a stream extends it with each update
+	farewellLimit = 10 * time.Second // for the last updates
+)
+
+// Config says how browsers reach a listener.
+type Config struct {
+	URL  *url.URL // from ParseURL; nil means Host and the listener's port
+	Host string   // "" means the listener's address, or one of this machine if it listens on all
+
+	Site     *keys.Site // for HTTPS; may be nil
+	SelfSign bool       // without Site, use HTTPS all the same, except on loopback
+	Dir      string     // may have the self-signed certificate of an earlier start
+
+	Log *zap.Logger // nil means no log
 }
 
-// Serve serves the page until ctx ends. root is its path, and ends in a slash.
-func Serve(ctx context.Context, l net.Listener, root string, c web.Cluster) error {
+// Door is a web server's listener.
+type Door struct {
+	Site *keys.Site // nil for plain HTTP
+
+	listener net.Listener
+	url      *url.URL
+	local    bool // url works only on this machine
+	log      *zap.Logger
+	stale    atomic.Bool // the certificate's files were unreadable at the last handshake
+}
+
+// New takes over a TCP listener, also if it fails. It writes no file.
+func New(l net.Listener, cfg Config) (_ *Door, err error) {
+	at := l.Addr().(*net.TCPAddr)
+	d := &Door{Site: cfg.Site, listener: l, url: cfg.URL, log: cmp.Or(cfg.Log, zap.NewNop())}
+	selfSign := cfg.SelfSign && cfg.Site == nil && !at.IP.IsLoopback()
+	if d.url == nil {
+		host := cmp.Or(cfg.Host, specific(at.IP).String())
+		d.url = &url.URL{Scheme: "http", Host: net.JoinHostPort(host, strconv.Itoa(at.Port)), Path: "/"}
+		d.local = at.IP.IsLoopback() || Loopback(host)
+		if selfSign || d.Site != nil {
+			d.url.Scheme = "https"
+		}
+	}
+	if selfSign {
+		if d.Site, err = keys.SelfSignedSite(cfg.Dir, d.url.Hostname()); err != nil {
+			return nil, errors.Join(err, l.Close())
+		}
+	}
+	return d, nil
+}
+
+// Page says where the page is. A nil Door has none.
+func (d *Door) Page() *api.WebPage {
+	if d == nil {
+		return nil
+	}
+	return &api.WebPage{Url: d.url.String(), Local: d.local, Fingerprint: d.Site.Fingerprint()}
+}
+
+// Close stops listening, if Beside has not. d may be nil.
+func (d *Door) Close() {
+	if d != nil {
+		_ = d.listener.Close()
+	}
+}
+
+// Beside serves h until run returns. If finish is not nil, Beside then calls it, and waits for the
+// open requests unless ctx has ended.
+func (d *Door) Beside(ctx context.Context, h http.Handler, run func(context.Context) error, finish func()) error {
+	group, ctx := errgroup.WithContext(ctx)
 	s := &http.Server{
-		Handler: handler(root, c), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
+		Handler: d.ownSiteOnly(h), MaxHeaderBytes: maxHeaderBytes,
+		ReadHeaderTimeout: headerLimit, ReadTimeout: requestLimit, WriteTimeout: answerLimit,
 		BaseContext: func(net.Listener) context.Context { return ctx },
+		ErrorLog:    log.New(serverLog{d.log}, "", 0),
 	}
-	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
-	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("serve the page: %w", err)
+	l := netutil.LimitListener(d.listener, maxConnections)
+	if d.Site != nil { // HTTP/1.1, so that the limit on connections holds for requests too
+		l = tls.NewListener(l, &tls.Config{GetCertificate: d.certificate})
 	}
-	return nil
+	group.Go(func() error {
+		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+			return fmt.Errorf("serve the page: %w", err)
+		}
+		return nil
+	})
+	group.Go(func() error {
+		defer func() { _ = s.Close() }()
+		err := run(ctx)
+		if finish != nil {
+			finish()
+			ctx, cancel := context.WithTimeout(ctx, farewellLimit)
+			defer cancel()
+			_ = s.Shutdown(ctx) // a slow browser misses the last update
+		}
+		return err
+	})
+	return group.Wait()
 }
 
-func handler(root string, c web.Cluster) http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle(root, http.StripPrefix(strings.TrimSuffix(root, "/"), web.New(c)))
-	sameOrigin := http.NewCrossOriginProtection().Handler(mux)
+func (d *Door) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	pair, err := d.Site.Certificate()
+	if told := d.stale.Swap(err != nil); err != nil && !told {
+		d.log.Warn("the page keeps its previous certificate", zap.Error(err))
+	}
+	return pair, nil
+}
+
+// ownSiteOnly refuses the requests that other sites can make a browser send: their forms, and
+// requests to a name of theirs that resolves to this machine (DNS rebinding).
+func (d *Door) ownSiteOnly(next http.Handler) http.Handler {
+	forms := http.NewCrossOriginProtection()
+	_ = forms.AddTrustedOrigin(d.url.Scheme + "://" + d.url.Host) // a proxy may change Host; the URL is valid
+	next = forms.Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !Loopback(r.Host) { // a foreign site can make its own name resolve to this machine
-			http.Error(w, "unknown host: open the page at localhost or 127.0.0.1", http.StatusForbidden)
+		w.Header().Set("Referrer-Policy", "strict-origin") // with no-referrer, forms would have no Origin
+		w.Header().Set("Cache-Control", "no-store")
+		if host := hostOf(r); net.ParseIP(host) == nil && !Loopback(host) && !strings.EqualFold(host, d.url.Hostname()) {
+			refuse(w, "The page does not know this host name. Use its IP address, or give it the name with --http-url.")
 			return
 		}
-		sameOrigin.ServeHTTP(w, r.WithContext(web.WithVisitor(r.Context(), web.Visitor{})))
+		next.ServeHTTP(w, r)
 	})
+}
+
+func refuse(w http.ResponseWriter, why string) {
+	w.Header().Set("Connection", "close")
+	http.Error(w, why, http.StatusForbidden)
+}
+
+// serverLog takes the lines of net/http. Anybody can cause a failed handshake.
+type serverLog struct{ *zap.Logger }
+
+func (l serverLog) Write(line []byte) (int, error) {
+	text, level := strings.TrimSpace(string(line)), zap.ErrorLevel
+	if strings.HasPrefix(text, "http: TLS handshake error") {
+		level = zap.DebugLevel
+	}
+	l.Log(level, "a connection to the page failed", zap.String("error", text))
+	return len(line), nil
 }
