@@ -8,16 +8,15 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"time"
 
-	"github.com/rogpeppe/go-internal/robustio"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/platform"
 	"convoy/job"
 )
 
@@ -57,22 +56,21 @@ func (c *Client) model(ctx context.Context, job, path string, best bool) (*api.J
 
 // download writes the model to path if its SHA-256 is want. Otherwise it returns mismatch.
 func (c *Client) download(ctx context.Context, req *api.JobRequest, path, want string) (mismatch, err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
-	if err != nil {
+	err = platform.Replace(path, 0o644, func(f *os.File) error {
+		sum, err := c.receive(ctx, req, f)
+		if err == nil && sum != want {
+			mismatch = fmt.Errorf("the model of job %s arrived with SHA-256 %s, its status says %s: try again, and check the coordinator's disk if it stays", req.Job, sum, want)
+			return mismatch
+		}
+		return err
+	})
+	switch {
+	case mismatch != nil:
+		return mismatch, nil
+	case errors.As(err, new(platform.CreateError)):
 		return nil, fmt.Errorf("%w: choose a folder that exists and can be written", err)
 	}
-	sum, err := c.receive(ctx, req, f)
-	err = errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close())
-	switch {
-	case err != nil:
-	case sum != want:
-		mismatch = fmt.Errorf("the model of job %s arrived with SHA-256 %s, its status says %s: try again, and check the coordinator's disk if it stays", req.Job, sum, want)
-	default:
-		if err = robustio.Rename(f.Name(), path); err == nil {
-			return nil, nil
-		}
-	}
-	return mismatch, errors.Join(err, os.Remove(f.Name()))
+	return nil, err
 }
 
 // receive writes the model to f and returns its SHA-256 in hex. If the connection breaks, it

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"convoy/digest"
+	"convoy/internal/platform"
 )
 
 // counted is a split whose example i is all bytes i, of label i modulo 7.
@@ -182,7 +183,7 @@ func TestStore(t *testing.T) {
 	if b, err := store.Get(sum); err != nil || !bytes.Equal(b, content) {
 		t.Errorf("put over a damaged file: got %q, %v", b, err)
 	}
-	if files, err := filepath.Glob(filepath.Join(store.dir, "*", tempPrefix+"*")); err != nil || len(files) != 0 {
+	if files, err := filepath.Glob(filepath.Join(store.dir, "*", platform.TempPrefix+"*")); err != nil || len(files) != 0 {
 		t.Errorf("temporary files are left: %v %v", files, err)
 	}
 }
@@ -204,7 +205,7 @@ func TestStoreManifest(t *testing.T) {
 
 func TestStoreSweep(t *testing.T) {
 	store := openStore(t)
-	stale := filepath.Join(store.dir, shardFiles, tempPrefix+"123")
+	stale := filepath.Join(store.dir, shardFiles, platform.TempPrefix+"123")
 	if err := os.WriteFile(stale, []byte("half"), 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -40,7 +40,7 @@ func newStage(to string) (*stage, error) {
 	if err := os.MkdirAll(parent, 0o755); err != nil {
 		return nil, err
 	}
-	prefix := tempPrefix + filepath.Base(s.to) + "-"
+	prefix := platform.TempPrefix + filepath.Base(s.to) + "-"
 	if err := clearStages(parent, prefix); err != nil {
 		return nil, err
 	}

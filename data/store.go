@@ -141,31 +141,12 @@ func (s *Store) get(kind string, sum digest.Sum, limit int64) ([]byte, error) {
 
 // put writes b to a temporary file, syncs it, renames it and syncs the folder.
 // After a crash the file is complete or absent.
-func (s *Store) put(kind string, sum digest.Sum, b []byte) (err error) {
+func (s *Store) put(kind string, sum digest.Sum, b []byte) error {
 	if got := digest.Of(b); got != sum {
 		return fmt.Errorf("content has digest %.8s: it was damaged on the way, send it again", got)
 	}
 	path := s.path(kind, sum)
-	temp, err := os.CreateTemp(filepath.Dir(path), tempPrefix+"*")
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(temp.Name()))
-		}
-	}()
-	_, err = temp.Write(b)
-	if err == nil {
-		err = temp.Sync()
-	}
-	if err = errors.Join(err, temp.Close()); err != nil {
-		return err
-	}
-	if err = os.Chmod(temp.Name(), 0o644); err != nil {
-		return err
-	}
-	if err = robustio.Rename(temp.Name(), path); err != nil {
+	if err := platform.WriteFile(path, b, 0o644); err != nil {
 		return err
 	}
 	return platform.SyncFolder(filepath.Dir(path))
@@ -183,7 +164,7 @@ func (s *Store) Trim(limit int64) error {
 	total := int64(0)
 	for _, e := range entries {
 		// Ignore errors: another process may be trimming too.
-		if info, err := e.Info(); err == nil && !strings.HasPrefix(e.Name(), tempPrefix) {
+		if info, err := e.Info(); err == nil && !strings.HasPrefix(e.Name(), platform.TempPrefix) {
 			files = append(files, info)
 			total += info.Size()
 		}
@@ -201,8 +182,6 @@ func (s *Store) Trim(limit int64) error {
 	return nil
 }
 
-const tempPrefix = ".temp-"
-
 // Sweep removes temporary files that a crash left. No Put may be running in the
 // folder, in this process or another.
 func (s *Store) Sweep() error {
@@ -212,7 +191,7 @@ func (s *Store) Sweep() error {
 			return fmt.Errorf("sweep data store: %w", err)
 		}
 		for _, e := range entries {
-			if strings.HasPrefix(e.Name(), tempPrefix) {
+			if strings.HasPrefix(e.Name(), platform.TempPrefix) {
 				if err := os.Remove(filepath.Join(s.dir, kind, e.Name())); err != nil {
 					return fmt.Errorf("sweep data store: %w", err)
 				}

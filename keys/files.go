@@ -15,8 +15,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/rogpeppe/go-internal/robustio"
-
 	"convoy/internal/platform"
 )
 
@@ -53,16 +51,8 @@ func read(path string) ([]byte, error) {
 
 // write replaces a file as a whole. Only this user can read it.
 func write(path string, content []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
-	if err != nil {
+	if err := platform.WriteFile(path, content, 0o600); err != nil {
 		return err
-	}
-	_, err = f.Write(content)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = robustio.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return platform.SyncFolder(filepath.Dir(path))
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/rogpeppe/go-internal/robustio"
 	"github.com/spf13/cobra"
 
 	"convoy/client"
@@ -51,18 +50,17 @@ func saveBackup(ctx context.Context, cl *client.Client, path string) (c backup.C
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() || path == "-" || path == "" {
 		return c, cli.Usagef("%q is not a regular file: name one, such as convoy.tar", path)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
-	if err != nil {
+	err = platform.Replace(path, 0o600, func(f *os.File) (err error) {
+		if err = cl.Backup(ctx, f); err == nil {
+			c, err = coordinator.CheckBackup(ctx, io.NewSectionReader(f, 0, math.MaxInt64))
+		}
+		return err
+	})
+	switch {
+	case errors.As(err, new(platform.CreateError)):
 		return c, cli.Usagef("%w: choose a folder that exists and can be written", err)
-	}
-	if err = cl.Backup(ctx, f); err == nil {
-		c, err = coordinator.CheckBackup(ctx, io.NewSectionReader(f, 0, math.MaxInt64))
-	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = robustio.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return c, errors.Join(err, os.Remove(f.Name()))
+	case err != nil:
+		return c, err
 	}
 	return c, platform.SyncFolder(filepath.Dir(path))
 }

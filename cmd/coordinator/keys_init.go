@@ -13,6 +13,7 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/data"
+	"convoy/internal/platform"
 	"convoy/keys"
 )
 
@@ -122,13 +123,5 @@ func copyKeyFile(from, to string) error {
 		}
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(to), ".new-*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return os.Rename(f.Name(), to)
+	return platform.WriteFile(to, text, 0o600)
 }

@@ -9,9 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/rogpeppe/go-internal/robustio"
-
 	"convoy/cmd/internal/cli"
+	"convoy/internal/platform"
 	"convoy/internal/rundir"
 )
 
@@ -64,17 +63,5 @@ func writeJSONFile(path string, v any) error {
 
 // writeFile replaces a small file. After a crash the file is old or new, never partial.
 func writeFile(path string, content []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	err = errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close())
-	if err == nil {
-		err = robustio.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	return platform.WriteFile(path, content, 0o644)
 }

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/rogpeppe/go-internal/robustio"
+	"convoy/internal/platform"
 )
 
 // maxUnpacked is the maximum size of a file in an archive, in bytes. CIFAR's
@@ -50,19 +50,9 @@ func (f File) unpack(from, dir string) (err error) {
 }
 
 // write creates a file, which appears only when it is complete.
-func write(path string, content io.Reader) (err error) {
-	temp, err := os.CreateTemp(filepath.Dir(path), ".temp-*")
-	if err != nil {
+func write(path string, content io.Reader) error {
+	return platform.Replace(path, 0o644, func(f *os.File) error {
+		_, err := io.Copy(f, content)
 		return err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(temp.Name()))
-		}
-	}()
-	_, err = io.Copy(temp, content)
-	if err = errors.Join(err, temp.Chmod(0o644), temp.Sync(), temp.Close()); err != nil {
-		return err
-	}
-	return robustio.Rename(temp.Name(), path)
+	})
 }

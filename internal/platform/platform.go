@@ -1,4 +1,4 @@
-// Package platform hides differences between Linux, macOS and Windows: locking a file,
+// Package platform hides differences between Linux, macOS and Windows: locking or replacing a file,
 // syncing a folder, recognising refused connections, ports in use and full disks, quoting
 // commands for the shell, and escape sequences on a terminal.
 package platform
