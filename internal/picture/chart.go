@@ -64,21 +64,26 @@ func NewChart(curves []Curve, scale Scale) Chart {
 }
 
 // axesOf fits axes to curves. Only the lines decide on a logarithmic scale and its lower end,
-// because the loss of a single step may be almost 0.
+// because the loss of a single step may be almost 0. The noisy end of a line has no say in the
+// scale, which would otherwise flip back and forth as the line grows.
 func axesOf(curves []Curve, scale Scale) (x, y axis) {
 	x = axis{high: 1, whole: true}
 	low, high, lineLow, lineHigh := math.Inf(1), math.Inf(-1), math.Inf(1), 0.0
+	settledLow := math.Inf(1)
 	for _, c := range curves {
 		for _, p := range slices.Concat(c.Line, c.Band) {
 			x.high, low, high = max(x.high, p.X), min(low, p.Y), max(high, p.Y)
 		}
-		for _, p := range c.Line {
+		for i, p := range c.Line {
 			if p.Y > 0 {
 				lineLow, lineHigh = min(lineLow, p.Y), max(lineHigh, p.Y)
 			}
+			if p.Y > 0 && i < len(c.Line)-len(c.Line)/40 {
+				settledLow = min(settledLow, p.Y)
+			}
 		}
 	}
-	if lineHigh > 0 && scale.logarithmic(lineLow, lineHigh) {
+	if lineHigh > 0 && scale.logarithmic(settledLow, lineHigh) {
 		return x, fitAxis(max(low, lineLow/3, math.SmallestNonzeroFloat32), high, Logarithmic)
 	}
 	return x, fitAxis(low, high, Linear)

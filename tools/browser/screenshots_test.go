@@ -47,9 +47,9 @@ func TestScreenshots(t *testing.T) {
 		name, path, last string
 		width, height    int64
 	}{
-		{"light", "#light", ".best", 1280, 1260},
-		{"dark", "?job=" + fast + "#dark", "#timing", 1280, 930},
-		{"network", "network?layer=4&job=" + first + "#light", "#maps", 1280, 1120},
+		{"light", "#light", ".best", 1280, 1200},
+		{"dark", "?job=" + fast + "#dark", "#timing", 1280, 910},
+		{"network", "network?layer=4&job=" + first + "#light", "#maps", 1280, 1070},
 		{"phone", "?job=" + slow, ".best", 360, 780},
 		{"projector", "#projector", ".best", 1280, 720},
 	} {

@@ -3,7 +3,6 @@ package web
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -11,8 +10,12 @@ import (
 
 const fetchLimit = 2 * time.Minute
 
-// errPending says that a newer value is on its way.
-var errPending = errors.New("the answer is not ready")
+// pendingError says that a newer value is on its way.
+type pendingError struct {
+	last error // of the fetch before, or nil
+}
+
+func (pendingError) Error() string { return "the answer is not ready" }
 
 // A memo shares values between requests. It fetches each key once at a time, and holds no lock
 // meanwhile. The zero value is ready to use.
@@ -37,14 +40,14 @@ type fetcher[T any] func(ctx context.Context, old T) (T, time.Duration, error)
 // get returns the value of a key. It fetches one if it has expired or is of another version, which
 // must be comparable. With an error comes the last good value, if there is one.
 //
-// If ctx ends first, the error is that of the last fetch, or errPending. The fetch continues, with
-// the values of ctx, for later calls.
+// If ctx ends first, the error is a pendingError. The fetch continues, with the values of ctx,
+// for later calls.
 func (m *memo[T]) get(ctx context.Context, key string, version any, fetch fetcher[T]) (value T, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	e := m.entry(key)
 	if e == nil {
-		return value, errPending
+		return value, pendingError{}
 	}
 	e.used = time.Now()
 	for fresh := e.used.Before(e.expires); !fresh || e.version != version; fresh = true {
@@ -53,7 +56,7 @@ func (m *memo[T]) get(ctx context.Context, key string, version any, fetch fetche
 			go m.renew(ctx, e, e.value, version, fetch)
 		}
 		if !m.await(ctx, e.fetching) {
-			return e.value, cmp.Or(e.err, errPending)
+			return e.value, pendingError{e.err}
 		}
 	}
 	return e.value, e.err

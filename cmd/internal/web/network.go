@@ -26,7 +26,7 @@ const maxTiles, maxPixels = 96, 1 << 18
 
 type networkView struct {
 	Drawing *drawing
-	Note    string // why it is missing or old
+	Note    string // why it may be missing
 }
 
 // A drawing shows a checkpoint.
@@ -84,10 +84,8 @@ func (v *visit) network() view {
 			}
 			return drawn, 24 * time.Hour, nil
 		})
-		switch d.Network.Drawing = drawn; {
-		case !errors.Is(err, errResting):
-			v.note(err)
-		case drawn == nil:
+		v.note(err)
+		if d.Network.Drawing = drawn; errors.Is(err, errResting) {
 			d.Network.Note = "The pictures will follow: drawing may take only a small share of this machine's time."
 		}
 	}, "network")

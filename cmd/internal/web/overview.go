@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,7 +67,7 @@ func (v *visit) overview() view {
 	default:
 		o.Curves = v.curves("Curves of the first jobs in the table", o.Rows[:min(len(o.Rows), 3)])
 	}
-	return view{"Jobs", o, []string{"overview", "running", "curves", "queue", "machines", "sweeps", "ended"}}
+	return view{"Jobs", o, slices.Concat([]string{"overview"}, o.Activity.parts(), []string{"queue", "machines", "sweeps", "ended"})}
 }
 
 // conditions reads a filter. A plain word is a part of a job's ID. Without a condition on the

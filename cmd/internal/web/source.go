@@ -106,6 +106,14 @@ func (v *visit) activity(where ...string) activity {
 	return a
 }
 
+// parts puts the curves first if the running jobs would push them off the screen.
+func (a activity) parts() []string {
+	if len(a.Running) > 3 {
+		return []string{"curves", "running"}
+	}
+	return []string{"running", "curves"}
+}
+
 func inLine(a, b run) int {
 	rank := func(r run) []int64 {
 		if r.Paused() {

@@ -58,5 +58,5 @@ func (v *visit) sweepNamed(id string) view {
 		}
 	}
 	s.Curves = v.curves("Curves of the running and the best trials", drawn)
-	return view{record.Sweep, s, []string{"sweep", "running", "curves", "trials"}}
+	return view{record.Sweep, s, slices.Concat([]string{"sweep"}, s.Activity.parts(), []string{"trials"})}
 }

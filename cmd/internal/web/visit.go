@@ -56,9 +56,10 @@ func refusal(code codes.Code, format string, args ...any) error {
 
 // note takes the error of a memo, which may be nil.
 func (v *visit) note(err error) {
-	if errors.Is(err, errPending) {
-		v.Pending = true
-	} else if v.Problem == nil {
+	if pending, is := errors.AsType[pendingError](err); is {
+		v.Pending, err = true, pending.last
+	}
+	if v.Problem == nil && !errors.Is(err, errResting) {
 		v.Problem = err
 	}
 }

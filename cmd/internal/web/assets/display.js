@@ -20,8 +20,8 @@ function remember(storage, key, value) {
 function display({ theme, size }) {
   root.dataset.theme = remember("localStorage", "theme", theme ?? root.dataset.theme);
   root.className = remember("sessionStorage", "size", size ?? (root.className || undefined));
-  byID("dark")?.setAttribute("aria-pressed", isDark());
-  byID("projector")?.setAttribute("aria-pressed", isProjector());
+  byID("theme")?.setAttribute("aria-pressed", isDark());
+  byID("size")?.setAttribute("aria-pressed", isProjector());
 }
 
 // A link may end in #projector,dark. That also takes the switches to another coordinator.
@@ -35,8 +35,8 @@ display({ theme: inHash("light", "dark"), size: inHash("projector") });
 addEventListener("DOMContentLoaded", () => {
   display({});
   systemIsDark.onchange = () => display({});
-  byID("projector").onclick = () => display({ size: isProjector() ? "" : "projector" });
-  byID("dark").onclick = () => {
+  byID("size").onclick = () => display({ size: isProjector() ? "" : "projector" });
+  byID("theme").onclick = () => {
     const other = isDark() ? "light" : "dark";
     display({ theme: isDark() === systemIsDark.matches ? other : "" });
   };

@@ -1,14 +1,18 @@
 // Changes the page in place, which keeps focus, typed text, ticks, open dialogs and scrolling.
 
+const shownParts = []; // a new stream repeats them
+
 function showParts(parts) {
   const main = byID("main");
   const focused = document.activeElement;
   parts.forEach((html, i) => {
-    if (html === null) return;
+    if (html === null || html === shownParts[i]) return;
+    shownParts[i] = html;
     const fresh = document.createElement("template");
     fresh.innerHTML = html;
     patchChildren(main.children[i] ?? main.appendChild(document.createElement("div")), fresh.content);
   });
+  shownParts.length = parts.length;
   while (main.children.length > parts.length) main.lastChild.remove();
   if (document.activeElement !== focused) focused?.focus({ preventScroll: true }); // its row has moved
 }
