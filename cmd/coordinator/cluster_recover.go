@@ -18,7 +18,7 @@ func clusterRecoverCommand() *cobra.Command {
 	var o output
 	c := &cobra.Command{
 		Use:   "recover --data DIR",
-		Short: "Recover a cluster from one coordinator after a majority is lost",
+		Short: "Continue with one coordinator after a majority is lost",
 		Long: `Makes a stopped coordinator the only member of its cluster, given its data
 folder. Then start it again and add others. It keeps its jobs, data sets and
 checkpoints; whatever only the other coordinators had is lost.

@@ -1,25 +1,88 @@
 package main
 
 import (
-	"context"
-	"fmt"
-	"slices"
+	"cmp"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
-	"convoy/api"
-	"convoy/client"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/text"
+	"convoy/data"
 	"convoy/job"
-	"convoy/keys"
-	"convoy/models"
+	"convoy/nn"
+	"convoy/weights"
 )
 
-// completionTimeout is how long a press of Tab waits for the cluster.
-const completionTimeout = time.Second
+// A tab is one request for completion.
+type tab struct {
+	c     *cobra.Command
+	args  []string // before the word
+	typed string
+}
+
+// flagKinds says what flags take, in the words of a usage line: capitals are a kind, and small
+// letters are the value itself. An entry for one command comes before that for all.
+var flagKinds = map[string]string{
+	"algorithm":  anyOf(job.AlgorithmAuto, job.AlgorithmDirect),
+	"background": "white|black",
+	"columns":    "KEY,",
+	"data":       "DATA|FOLDER",
+	"data-dir":   "DIR",
+	"freeze":     "LAYER|" + nn.Backbone + ",",
+	"layer":      "LAYER",
+	"log-format": "auto|console|json",
+	"log-level":  "debug|info|warn|error",
+	"mode":       "strong|weak",
+	"model":      "MODEL",
+	"normalize":  anyOf(job.NormalizeAuto, job.NormalizeUnit, job.NormalizeSet, job.NormalizeImageNet),
+	"optimizer":  anyOf(job.OptimizerSGD, job.OptimizerAdam, job.OptimizerAdamW),
+	"output":     anyOf(cli.Formats()...),
+	"resume":     "RUN",
+	"role":       "ROLE",
+	"schedule":   anyOf(job.ScheduleConstant, job.ScheduleStep, job.ScheduleCosine, job.ScheduleLinear),
+	"set":        "SETTING",
+	"sort":       "ORDER,",
+	"split":      anyOf(data.Train, data.Test),
+	"test-split": "test|val",
+	"tls":        "DIR",
+	"where":      "CONDITION",
+	"wire":       anyOf(job.WireFloat32, job.WireBFloat16),
+
+	"cluster recover data": "DIR",
+	"cluster restore data": "DIR",
+	"data import format":   anyOf(data.Formats()...),
+	"doctor data":          "DIR",
+	"model export format":  anyOf(weights.ONNX, weights.Safetensors),
+	"serve data":           "DIR",
+	"train loss":           anyOf(job.LossAuto, job.LossCrossEntropy, job.LossSquaredDistance, job.LossRBF),
+}
+
+// argumentKinds has the words of usage lines that do not tell their kind.
+var argumentKinds = map[string]string{
+	"cluster remove ID":          "COORDINATOR",
+	"cluster transfer-leader ID": "COORDINATOR",
+	"data import SOURCE":         "DIR",
+	"data sample SET":            "DATA|FOLDER",
+	"job diff A":                 "JOB|RUN",
+	"job diff B":                 "JOB|RUN",
+	"keys revoke NAME":           "HOLDER",
+}
+
+// namesOfKind has the functions that list names. The shell completes other kinds as paths.
+var namesOfKind = map[string]func(tab) []string{
+	"CONDITION": tab.conditions, "COORDINATOR": tab.coordinators, "DATA": tab.publishedSets, "FOLDER": tab.folders,
+	"HOLDER": tab.holders, "JOB": tab.jobs, "KEY": tab.queryKeys, "LAYER": tab.layers, "MODEL": tab.models, "ORDER": tab.orders,
+	"ROLE": tab.roles, "RUN": tab.runs, "SET": tab.storedSets, "SETTING": tab.settings, "SWEEP": tab.sweeps,
+}
+
+func anyOf(values ...string) string { return strings.Join(values, "|") }
+
+// commandName returns the words of a command without the program's name.
+func commandName(c *cobra.Command) string {
+	_, name, _ := strings.Cut(c.CommandPath(), " ")
+	return name
+}
 
 // addCompletion sets up shell completion for c and its subcommands. A command's usage line
 // says what its arguments are.
@@ -27,95 +90,62 @@ func addCompletion(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		addCompletion(sub)
 	}
-	if !c.HasSubCommands() {
-		c.ValidArgsFunction = completeArgument
+	c.ValidArgsFunction = completeArgument
+	register := func(f *pflag.Flag) {
+		if kind := cmp.Or(flagKinds[commandName(c)+" "+f.Name], flagKinds[f.Name]); kind != "" {
+			// The only error here is that an inherited flag has its function already.
+			_ = c.RegisterFlagCompletionFunc(f.Name, func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+				return tab{c, args, typed}.complete(kind)
+			})
+		}
 	}
-	for flag, kind := range map[string]string{"output": "FORMAT", "model": "MODEL", "role": "ROLE", "resume": "DIR", "set": "KEY="} {
-		// The only error here is that c lacks the flag.
-		_ = c.RegisterFlagCompletionFunc(flag, func(c *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-			return completeKinds(c, kind, typed)
-		})
-	}
+	c.Flags().VisitAll(register)
+	c.PersistentFlags().VisitAll(register)
 }
 
 func completeArgument(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 	for i, word := range strings.Fields(c.Use)[1:] {
 		if i == len(args) || strings.Contains(word, "...") {
-			return completeKinds(c, strings.Trim(word, "[]."), typed)
+			word = strings.Trim(word, "[].")
+			return tab{c, args, typed}.complete(cmp.Or(argumentKinds[commandName(c)+" "+word], word))
 		}
 	}
 	return nil, cobra.ShellCompDirectiveNoFileComp
 }
 
-// completeKinds completes a word of a usage line, such as JOB|RUN. If no name fits and the
-// word may be a path, the shell completes paths.
-func completeKinds(c *cobra.Command, kinds, typed string) (names []string, then cobra.ShellCompDirective) {
+// complete completes a word such as JOB|RUN, or a list of them if it ends in a comma. If no name
+// fits and the word may be a path, the shell completes paths.
+func (t tab) complete(word string) (names []string, then cobra.ShellCompDirective) {
+	if word == "DIR" {
+		return nil, cobra.ShellCompDirectiveFilterDirs
+	}
+	word, list := strings.CutSuffix(word, ",")
+	before := ""
+	if at := strings.LastIndex(t.typed, ",") + 1; list {
+		before, t.typed = t.typed[:at], t.typed[at:]
+	}
+	var all []string
 	then = cobra.ShellCompDirectiveNoFileComp
-	for kind := range strings.SplitSeq(kinds, "|") {
-		switch {
-		case kind == "JOB":
-			names = append(names, jobCompletions(c)...)
-		case kind == "MODEL":
-			for _, m := range models.All() {
-				names = append(names, m.Name)
-			}
-		case kind == "ROLE":
-			for _, role := range keys.Roles() {
-				names = append(names, string(role))
-			}
-		case kind == "KEY=":
-			for _, s := range job.Settings() {
-				names = append(names, s.Key+"=")
-			}
-			then |= cobra.ShellCompDirectiveNoSpace
-		case kind == "FORMAT":
-			names = append(names, cli.Formats()...)
-		case kind == "DIR" || kind == "FOLDER":
-			then = cobra.ShellCompDirectiveFilterDirs
-		case kind == strings.ToLower(kind): // a literal, such as mnist
-			names = append(names, kind)
-		default:
+	for kind := range strings.SplitSeq(word, "|") {
+		if kind == strings.ToLower(kind) {
+			all = append(all, kind)
+			continue
+		}
+		if namesOfKind[kind] != nil {
+			all = append(all, namesOfKind[kind](t)...)
+		}
+		if namesOfKind[kind] == nil || kind == "RUN" || kind == "FOLDER" {
 			then = cobra.ShellCompDirectiveDefault
 		}
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, typed) }), then
-}
-
-// jobCompletions returns the cluster's jobs that c can act on, or none after an error.
-func jobCompletions(c *cobra.Command) (names []string) {
-	r := defaultRemote()
-	for name, value := range map[string]*string{"addr": &r.address, "tls": &r.tls} {
-		if f := c.Flag(name); f != nil && f.Changed {
-			*value = f.Value.String()
+	for _, name := range all {
+		if !strings.HasPrefix(name, t.typed) {
+			continue
+		}
+		names = append(names, before+name)
+		if strings.TrimRight(name, `=/\`) != name || word == "CONDITION" && !strings.Contains(name, "=") {
+			then |= cobra.ShellCompDirectiveNoSpace // the word goes on
 		}
 	}
-	r.timeout = completionTimeout
-	ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
-	defer cancel()
-	_ = r.with(func(cl *client.Client) error { // a message would garble the line being typed
-		jobs, err := cl.List(ctx)
-		for _, s := range jobs {
-			if actsOn(c.Name(), s.GetPhase()) {
-				names = append(names, fmt.Sprintf("%s\t%s", s.GetJob(), text.Phase(s.GetPhase())))
-			}
-		}
-		return err
-	})
-	return names
-}
-
-// actsOn reports whether a subcommand of job is of use for a job in phase p.
-func actsOn(command string, p api.Phase) bool {
-	paused := p == api.Phase_PHASE_PAUSED || p == api.Phase_PHASE_PAUSING
-	switch command {
-	case "cancel":
-		return !p.Ended()
-	case "pause":
-		return !p.Ended() && !paused
-	case "resume":
-		return paused
-	case "delete":
-		return p.Ended()
-	}
-	return true
+	return names, then
 }

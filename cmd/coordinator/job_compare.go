@@ -147,7 +147,7 @@ func (jobs comparison) print(w io.Writer) error {
 			rows = append(rows, line)
 		}
 	}
-	return table(w, rows)
+	return sideBySide(w, rows)
 }
 
 func (jobs comparison) draw(c *cobra.Command, path, format string) error {

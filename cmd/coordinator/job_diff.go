@@ -150,7 +150,7 @@ func (p partingJSON) print(w io.Writer) error {
 		for _, f := range pairs {
 			rows = append(rows, []string{f.Field, f.A, f.B})
 		}
-		err = errors.Join(err, table(w, rows, p.A, p.B))
+		err = errors.Join(err, sideBySide(w, rows))
 	}
 	if len(p.Recipe) > 0 {
 		say("the recipes differ\n")

@@ -84,5 +84,5 @@ func printSweeps(w io.Writer, sweeps []*api.SweepSummary) error {
 			s.GetWinner().GetJob(), accuracy, loss, timeCell(w, r.GetSubmittedUnixNanos()),
 		})
 	}
-	return (&layout.Table{Optional: []string{"SUBMITTED", "LOSS", "OWNER"}}).Print(w, rows)
+	return (&layout.Table{Optional: []string{"SUBMITTED", "LOSS", "WINNER", "OWNER"}}).Print(w, rows)
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"image"
 	"os"
@@ -16,6 +17,7 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/internal/picture"
+	"convoy/internal/test/binaries"
 )
 
 // leakChecked fails a run of tests that passed but left goroutines behind.
@@ -23,7 +25,7 @@ type leakChecked struct{ m *testing.M }
 
 func (l leakChecked) Run() int {
 	code := l.m.Run()
-	if err := goleak.Find(); code == 0 && err != nil {
+	if err := errors.Join(goleak.Find(), binaries.Clean()); code == 0 && err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}

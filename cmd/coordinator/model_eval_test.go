@@ -2,9 +2,11 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"image"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -83,6 +85,19 @@ func evaluation(t *testing.T, run string, flags ...string) evaluationJSON {
 	t.Helper()
 	out := command(t, append([]string{"model", "eval", run, "-o", "json"}, flags...)...)
 	return decode[evaluationJSON](t, out)
+}
+
+func TestEvaluationsFit(t *testing.T) {
+	for _, classes := range []int{printedClasses, 1000} {
+		r := evaluated{t: &inspect.Trained{}}
+		for i := range classes {
+			r.names = append(r.names, fmt.Sprint(i, strings.Repeat("柴犬 dog", 30)))
+			r.Confusion = append(r.Confusion, slices.Repeat([]int{12345}, classes))
+		}
+		var out strings.Builder
+		must(t, r.print(&out))
+		tour{T: t}.fits("model eval", out.String())
+	}
 }
 
 // TestPrintedEvaluation pins the tables of few and of many classes.

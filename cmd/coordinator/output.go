@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -69,6 +70,24 @@ func writeJSON(w io.Writer, v any) error { return jsonout.Write(w, v) }
 // table prints rows below the first one, which has the headings. The named columns may wrap.
 func table(w io.Writer, rows [][]string, wrapped ...string) error {
 	return (&layout.Table{Wrapped: wrapped}).Print(w, rows)
+}
+
+// sideBySide prints a table with a column for each run. If their names do not fit one line, the
+// columns get numbers, and a list above has the names.
+func sideBySide(w io.Writer, rows [][]string) error {
+	names, left := rows[0][1:], 0
+	for _, row := range rows {
+		left = max(left, layout.Width(row[0]))
+	}
+	if left+layout.Width("  "+strings.Join(names, "  ")) > layout.Room(w) {
+		for i, name := range names {
+			names[i] = fmt.Sprintf("(%d)", i+1)
+			if _, err := fmt.Fprintln(layout.Raw(w), names[i], name); err != nil {
+				return err
+			}
+		}
+	}
+	return table(w, rows, names...)
 }
 
 // pathCell returns a path as a value for layout.Pairs.

@@ -63,7 +63,8 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
 
   coordinator serve --id a --data a --listen 10.0.0.1:7070 --raft-listen 10.0.0.1:7071 \
       --tls keys/a --nats nats://10.0.0.9:4222 \
-      --peers a=10.0.0.1:7070/10.0.0.1:7071,b=10.0.0.2:7070/10.0.0.2:7071,c=10.0.0.3:7070/10.0.0.3:7071`,
+      --peers a=10.0.0.1:7070/10.0.0.1:7071,b=10.0.0.2:7070/10.0.0.2:7071 \
+      --peers c=10.0.0.3:7070/10.0.0.3:7071`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := cli.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {

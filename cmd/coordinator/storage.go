@@ -9,6 +9,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 	"convoy/data"
 	"convoy/internal/host"
@@ -104,7 +105,7 @@ func printStored(w io.Writer, jobs []*api.JobUsage, sets []*api.SetUsage) error 
 	}
 	for _, rows := range [][][]string{jobRows, setRows} {
 		if len(rows) > 1 {
-			if err := table(w, rows); err != nil {
+			if err := (&layout.Table{Optional: []string{"ENDED", "USED", "OWN"}}).Print(w, rows); err != nil {
 				return err
 			}
 		}

@@ -134,7 +134,7 @@ func (t *trialTable) add(trial any, values []string, cells ...string) {
 
 // print prints the table, and below it pairs of a label and a text.
 func (t *trialTable) print(w io.Writer, below ...[]string) error {
-	if err := (&layout.Table{Optional: []string{"DIGEST"}}).Print(w, t.rows); err != nil {
+	if err := (&layout.Table{Optional: []string{"DIGEST"}, Second: "EPOCHS"}).Print(w, t.rows); err != nil {
 		return err
 	}
 	if _, err := fmt.Fprintln(w); err != nil {

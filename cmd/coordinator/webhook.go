@@ -92,10 +92,10 @@ func (f webhookFlags) forCluster(log *zap.Logger) (coordinator.Webhook, error) {
 
 // endJSON is the body of a call. It has no field "type", which Mattermost would interpret.
 type endJSON struct {
-	ID    string     `json:"id"`
+	ID    string     `json:"event_id"`
 	Event string     `json:"event"`
 	Text  string     `json:"text"`
-	Job   statusJSON `json:"job"`
+	Job   statusJSON `json:"job_status"`
 }
 
 func postEnd(ctx context.Context, to *webhook.Sender, s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error], retries webhook.Retries) error {

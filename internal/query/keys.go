@@ -158,14 +158,20 @@ func Lookup(name string) (Key, error) {
 	return Key{}, unknown(name)
 }
 
-func unknown(name string) error {
-	var names []string
+// Names lists all keys: the results, and then the settings.
+func Names() (names []string) {
 	for _, k := range results {
 		names = append(names, k.Name)
 	}
-	near, meant := "", job.Meant(name)
 	for _, s := range job.Settings() {
 		names = append(names, s.Name())
+	}
+	return names
+}
+
+func unknown(name string) error {
+	names, near, meant := Names(), "", job.Meant(name)
+	for _, s := range job.Settings() {
 		if near == "" && strings.HasPrefix(s.Key+".", meant+".") {
 			near = s.Name()
 		}

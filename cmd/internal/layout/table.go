@@ -82,6 +82,9 @@ func (t *Table) choose(all []column, room int) []column {
 		return slices.DeleteFunc(slices.Clone(all), func(c column) bool { return slices.Contains(headings, c.heading) })
 	}
 	out := t.Optional
+	if least(without(out), readable) > room && !t.Growing {
+		return all // it takes several tables in any case
+	}
 	for i := len(out) - 1; i >= 0; i-- {
 		if fewer := slices.Concat(out[:i], out[i+1:]); least(without(fewer), readable) <= room {
 			out = fewer
