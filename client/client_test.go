@@ -295,11 +295,14 @@ func TestSubmitUploadsWhatIsMissing(t *testing.T) {
 	}
 }
 
-func TestWatchGoesOnElsewhere(t *testing.T) {
+func TestWatchGoesOnElsewhere(t *testing.T) { synctest.Test(t, testWatchGoesOnElsewhere) }
+
+func testWatchGoesOnElsewhere(t *testing.T) {
 	first := &fake{watch: func(stream grpc.ServerStreamingServer[api.JobStatus]) error {
 		if err := stream.Send(&api.JobStatus{Step: 1, Phase: api.Phase_PHASE_RUNNING}); err != nil {
 			return err
 		}
+		time.Sleep(6 * time.Second) // on the fake clock: no news for longer than the timeout
 		return status.Error(codes.Unavailable, "shutting down")
 	}}
 	second := &fake{watch: func(stream grpc.ServerStreamingServer[api.JobStatus]) error {

@@ -305,9 +305,12 @@ func (s stream[T]) read(ctx context.Context, a *attempts) (err, taken error) {
 	if err != nil {
 		return err, nil
 	}
-	for {
+	for heard := false; ; heard = true {
 		message, err := messages.Recv()
 		if err != nil {
+			if heard && s.patience.later == 0 {
+				a.answered() // its silence was no failure, so the time limit starts here
+			}
 			return err, nil
 		}
 		alarm.Reset(orForever(s.patience.later))
