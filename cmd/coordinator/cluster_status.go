@@ -47,11 +47,11 @@ func printCluster(w io.Writer, s *api.ClusterStatus) error {
 	if _, err := fmt.Fprintf(w, "cluster %s, leader %s, term %d\n\n", s.GetCluster(), leader, s.GetTerm()); err != nil {
 		return err
 	}
-	rows := [][]string{{"COORDINATOR", "ADDRESS", "RAFT", "STAGE", "REACHABLE", "NATS", "JOB", "STATE", "RELEASE", "PROBLEM"}}
+	rows := [][]string{{"COORDINATOR", "ADDRESS", "RAFT", "STAGE", "REACHABLE", "NATS", "JOB", "STATE", "RELEASE", "PAGE", "PROBLEM"}}
 	for _, r := range s.GetReplicas() {
 		rows = append(rows, []string{
 			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), text.Yes(r.GetReachable()), text.Yes(r.GetNats()),
-			r.GetJob(), text.Held(r.GetJob(), r.GetStep()), r.GetRelease(), r.GetProblem(),
+			r.GetJob(), text.Held(r.GetJob(), r.GetStep()), r.GetRelease(), r.GetPage().GetUrl(), r.GetProblem(),
 		})
 	}
 	if err := (&layout.Table{Wrapped: []string{"PROBLEM"}, Second: "JOB"}).Print(w, rows); err != nil {
@@ -93,7 +93,7 @@ type replicaJSON struct {
 	Job         string `json:"job,omitempty"`
 	Step        uint64 `json:"step"`
 	Release     string `json:"release,omitempty"`
-	Page        string `json:"page,omitempty"` // its URL
+	Page        string `json:"url,omitempty"` // its URL
 	Problem     string `json:"problem,omitempty"`
 }
 

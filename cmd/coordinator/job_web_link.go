@@ -21,7 +21,7 @@ type linksJSON struct {
 
 type linkJSON struct {
 	Replica     string `json:"replica"`
-	Link        string `json:"link"`
+	Link        string `json:"url"`
 	Fingerprint string `json:"fingerprint,omitempty"`
 }
 

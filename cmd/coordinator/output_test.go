@@ -3,6 +3,9 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
+	"math"
+	"strings"
 	"testing"
 
 	"convoy/api"
@@ -73,16 +76,30 @@ func TestTables(t *testing.T) {
 	out.Reset()
 	cluster := &api.ClusterStatus{
 		Cluster: "convoy", Leader: "a", Term: 3,
-		Replicas: []*api.ReplicaStatus{{Id: "a", Address: "h:1", RaftAddress: "h:2", Stage: "voter", Reachable: true, Job: "j", Step: 7}},
+		Replicas: []*api.ReplicaStatus{{Id: "a", Address: "h:1", RaftAddress: "h:2", Stage: "voter", Reachable: true, Job: "j", Step: 7, Page: &api.WebPage{Url: "http://h:3/"}}},
 	}
 	if err := printCluster(&out, cluster); err != nil {
 		t.Fatal(err)
 	}
 	want = "cluster convoy, leader a, term 3\n\n" +
-		"COORDINATOR  ADDRESS  RAFT  STAGE  REACHABLE  NATS  JOB  STATE  RELEASE  PROBLEM\n" +
-		"a            h:1      h:2   voter  yes        no    j    7      -        -\n" +
+		"COORDINATOR  ADDRESS  RAFT  STAGE  REACHABLE  NATS\n" +
+		"a            h:1      h:2   voter  yes        no\n\n" +
+		"COORDINATOR  JOB  STATE  PAGE\n" +
+		"a            j    7      http://h:3/\n" +
 		"\nno workers: start some with `worker`\n"
 	if out.String() != want {
 		t.Errorf("cluster\n%swant\n%s", out.String(), want)
 	}
+}
+
+func TestWhyFits(t *testing.T) {
+	const name = "workstation-17.lab.example.org-41233"
+	s := &api.JobStatus{Timing: &api.Timing{
+		Why: strings.Repeat(name+" is slow ", 5), Gain: math.NaN(), Workers: []*api.WorkerTiming{{Worker: name, WaitsFor: name, WaitSeconds: 12}},
+	}}
+	var words, object bytes.Buffer
+	tour := newTour(t)
+	must(t, errors.Join(printWhy(layout.Messages(&words), s), writeJSON(&object, statusOf(s))))
+	tour.fits("job status --why", words.String())
+	tour.valid("job-status", object.String())
 }

@@ -40,8 +40,8 @@ func (f *pageFlags) openPersonal(ring *keys.Ring) (*personalPage, error) {
 }
 
 type personalPageJSON struct {
-	Link          string `json:"link"`
-	WatchOnlyLink string `json:"watch_only_link"`
+	Link          string `json:"url"`
+	WatchOnlyLink string `json:"watch_only_url"`
 	Fingerprint   string `json:"fingerprint,omitempty"`
 }
 

@@ -36,7 +36,7 @@ var outputs = map[string]any{
 	"job-cancel job-pause job-resume job-status job-submit job-watch": statusJSON{}, "job-submit-dry-run": dryRunJSON{},
 	"job-compare": []comparedJSON{}, "job-diff": partingJSON{}, "job-history": []epochJSON{}, "job-ledger": rowJSON{},
 	"job-list": []statusJSON{}, "job-logs": logLineJSON{}, "job-model": downloadJSON{}, "job-note job-tag": labelledJSON{},
-	"job-plot job-report model-features": fileJSON{}, "job-verify": verdictJSON{},
+	"job-plot job-report model-features": fileJSON{}, "job-verify": verdictJSON{}, "job-web": personalPageJSON{}, "job-web-link": linksJSON{},
 	"job-sweep job-sweep-cancel job-sweep-status job-sweep-watch train-sweep": sweepJSON{},
 	"job-sweep-dry-run": plannedSweepJSON{}, "job-sweep-list": []sweepSummaryJSON{},
 	"keys-add": []addedKeyJSON{}, "keys-init": authorityJSON{}, "keys-list keys-revoke": []keyJSON{},

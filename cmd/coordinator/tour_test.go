@@ -105,6 +105,8 @@ func (t tour) json(code int, line string) map[string]any {
 		return t.valid(name+"-dry-run", stdout)
 	case strings.HasPrefix(line, "train --sweep"):
 		return t.valid("train-sweep", stdout)
+	case line == "job web --link":
+		return t.valid("job-web-link", stdout)
 	default:
 		return t.valid(name, stdout)
 	}
@@ -167,7 +169,7 @@ func TestEveryCommand(test *testing.T) {
 	}
 	t.Chdir(t.TempDir())
 	must(test, errors.Join(writeIDX("bars", 40, 20), os.WriteFile("job.yaml", []byte(tourJob), 0o644), os.WriteFile("sweep.yaml", []byte(tourSweep), 0o644)))
-	c := clustertest.Start(test, clustertest.Config{Replicas: 2, Workers: 2, Keys: true})
+	c := startPageCluster(test).Cluster
 	t.Setenv(client.AddressVariable, c.Addresses())
 	t.keys(c)
 	t.folders(c)
@@ -236,8 +238,24 @@ func (t tour) jobs(c *clustertest.Cluster) {
 	t.both(0, "job usage", "job delete --dry-run "+done, "data delete --dry-run bars", "cluster retention --max-jobs 1 --dry-run")
 }
 
+// interrupting ends a command when it has printed its result.
+type interrupting struct {
+	bytes.Buffer
+	interrupt func()
+}
+
+func (w *interrupting) Write(p []byte) (int, error) {
+	w.interrupt()
+	return w.Buffer.Write(p)
+}
+
 func (t tour) operations(c *clustertest.Cluster) {
-	t.both(0, "healthcheck --timeout 1m", "cluster backup all.tar", "cluster restore all.tar --check", "cluster transfer-leader r1",
+	ctx, cancel := context.WithCancel(t.Context())
+	links := &interrupting{interrupt: cancel}
+	must(t.T, run(ctx, []string{"job", "web", "--http", anyPage, "-o", "json"}, links, t.Output()))
+	t.valid("job-web", links.String())
+	t.both(0, "healthcheck --timeout 1m", "job web --link", "cluster backup all.tar", "cluster restore all.tar --check",
+		"cluster transfer-leader "+c.Leader(),
 		"cluster add third="+testports.Address(t)+"/"+testports.Address(t))
 	t.completes(c, "cluster remove ", "third")
 	t.json(0, "cluster remove third")
@@ -252,7 +270,7 @@ func (t tour) unreachable() {
 	t.both(1, "doctor", "healthcheck")
 	t.fails(3, "unreachable", "train --weights job --detailed-exit-codes")
 	special := map[string]string{
-		"cluster add": "d=" + testports.Address(t) + "/" + testports.Address(t), "job diff": "a b", "job list": " ", "job plot": "a -o a.svg",
+		"cluster add": "d=" + testports.Address(t) + "/" + testports.Address(t), "job diff": "a b", "job list": " ", "job web": "--link", "job plot": "a -o a.svg",
 		"job report": "a -o a.html", "job submit": "job.yaml", "job sweep": "sweep.yaml", "keys revoke": "first ada", "model export": "a -o a.onnx",
 	}
 	eachCommand(root(), func(c *cobra.Command) {
