@@ -137,7 +137,8 @@ func (c pageCluster) try(link, trained, waiting string) string {
 	if s, err := c.Client.Status(t.Context(), name); err == nil {
 		did = append(did, "submit:"+s.Owner)
 	}
-	if browse(t, link+"pause?job="+waiting, url.Values{}); c.Status(waiting).Phase != api.Phase_PHASE_QUEUED {
+	browse(t, link+"pause?job="+waiting, url.Values{})
+	if phase := c.Status(waiting).Phase; phase == api.Phase_PHASE_PAUSED || phase == api.Phase_PHASE_PAUSING {
 		did = append(did, "pause")
 	}
 	if browse(t, link+"cancel?job="+waiting, url.Values{}); c.Status(waiting).Phase == api.Phase_PHASE_CANCELLED {
