@@ -157,6 +157,7 @@ func (s *jobShell) step(ev protocol.Event) {
 	for ev != nil {
 		passBeforeStep(ev)
 		held := s.held()
+		now := time.Now()
 		actions := s.machine.Step(s.clock(), ev)
 		passAfterStep(ev, s.held() > held)
 		ev = nil
@@ -164,7 +165,7 @@ func (s *jobShell) step(ev protocol.Event) {
 			if _, again := a.(protocol.Again); again {
 				ev = a
 			} else {
-				s.carryOut(a)
+				s.carryOut(a, now)
 			}
 		}
 		if s.held() > held && !s.machine.Leads() {
@@ -194,7 +195,7 @@ func (s *jobShell) held() int {
 	return 0
 }
 
-func (s *jobShell) carryOut(a protocol.Action) {
+func (s *jobShell) carryOut(a protocol.Action, decided time.Time) {
 	switch a := a.(type) {
 	case protocol.Send:
 		s.send(a)
@@ -205,6 +206,7 @@ func (s *jobShell) carryOut(a protocol.Action) {
 	case bus.Refused:
 		s.messenger.refused(a)
 	case protocol.Propose:
+		a.Entry.UnixNanos = decided.UnixNano() // the ages of its rows count back from then
 		s.loop.task(func(ctx context.Context) {
 			if err := s.propose(ctx, a.Entry); err != nil {
 				s.post(protocol.ProposalFailed{Err: err})

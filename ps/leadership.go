@@ -80,7 +80,9 @@ func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 			return err
 		}
 	}
-	e.UnixNanos = time.Now().UnixNano()
+	if e.UnixNanos == 0 {
+		e.UnixNanos = time.Now().UnixNano()
+	}
 	b, err := proto.Marshal(e)
 	if err != nil {
 		return fmt.Errorf("encode an entry: %w", err)

@@ -257,7 +257,7 @@ func (p *Point) readLedger(ctx context.Context, cl *client.Client, id string, sa
 			}
 			p.chains = append(p.chains, row.GetChain())
 			if len(samples) > 0 && samples[0].rows == row.GetStep()+1 {
-				samples[0].at = time.Unix(0, row.GetUnixNanos()-1000*int64(row.GetPublishedUs()))
+				samples[0].at = time.Unix(0, row.DoneUnixNanos())
 				samples = samples[1:]
 			}
 		}

@@ -130,10 +130,6 @@ type timedRow struct {
 	took  *float64 // seconds since the previous step, nil if not known
 }
 
-// done returns the time when a step's gradient was sent or, if that is not known, when it was
-// recorded, in Unix nanoseconds.
-func done(r *api.LedgerRow) int64 { return r.GetUnixNanos() - 1000*int64(r.GetPublishedUs()) }
-
 // timed returns the wanted rows with their times. If start is 0, time starts with the first
 // row.
 func timed(rows iter.Seq2[*api.LedgerRow, error], start int64, wanted steps) iter.Seq2[timedRow, error] {
@@ -148,14 +144,14 @@ func timed(rows iter.Seq2[*api.LedgerRow, error], start int64, wanted steps) ite
 				return
 			}
 			if start == 0 {
-				start = done(row)
+				start = row.DoneUnixNanos()
 			}
-			t := timedRow{LedgerRow: row, since: seconds(done(row) - start)}
+			t := timedRow{LedgerRow: row, since: seconds(row.DoneUnixNanos() - start)}
 			switch {
 			case row.GetStep() == 0:
 				t.took = &t.since
 			case before != nil:
-				d := seconds(done(row) - done(before))
+				d := seconds(row.DoneUnixNanos() - before.DoneUnixNanos())
 				t.took = &d
 			}
 			before = row
@@ -206,7 +202,7 @@ func rowOf(r timedRow) rowJSON {
 		Audited: r.GetAudited(), RecordChain: hex.EncodeToString(r.GetRecordChain()),
 	}
 	if r.GetPublishedUs() > 0 {
-		j.Published = text.Instant(done(r.LedgerRow))
+		j.Published = text.Instant(r.DoneUnixNanos())
 	}
 	for _, s := range r.GetShares() {
 		worker := "?" // the row is damaged

@@ -40,7 +40,7 @@ func History(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]Epoch, erro
 		if int64(row.GetStep()) >= int64(r.Sequence().Len()) {
 			return nil, fmt.Errorf("the ledger has step %d of a job of %d steps: it is of another recipe", row.GetStep(), r.Sequence().Len())
 		}
-		at := row.GetUnixNanos() - 1000*int64(row.GetPublishedUs())
+		at := row.DoneUnixNanos()
 		if before == 0 {
 			before = at
 		}

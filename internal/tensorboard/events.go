@@ -74,16 +74,12 @@ func hyperparameters(file string) []byte {
 	return nested(3, entries...)
 }
 
-func publishedAt(row *api.LedgerRow) int64 {
-	return row.GetUnixNanos() - 1000*int64(row.GetPublishedUs())
-}
-
 // speedSteps is how many steps a speed spans. The ledger's times are too coarse for one short step.
 const speedSteps = 16
 
 // speed returns the images a second from the end of the first row to that of the last, 0 if unknown.
 func speed(rows []*api.LedgerRow) float64 {
-	took, examples := publishedAt(rows[len(rows)-1])-publishedAt(rows[0]), 0.0
+	took, examples := rows[len(rows)-1].DoneUnixNanos()-rows[0].DoneUnixNanos(), 0.0
 	if took <= 0 || rows[0].PublishedUs == 0 {
 		return 0
 	}
@@ -112,5 +108,5 @@ func stepEvent(r *job.Recipe, recent []*api.LedgerRow) []byte {
 			values = append(values, scalar("train/images_per_second", rate))
 		}
 	}
-	return event(publishedAt(row), r.Sequence().TrainingBefore(int(row.Step)+1), summary(values...))
+	return event(row.DoneUnixNanos(), r.Sequence().TrainingBefore(int(row.Step)+1), summary(values...))
 }

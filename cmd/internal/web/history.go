@@ -38,7 +38,7 @@ type epoch struct {
 func meanLoss(row *api.LedgerRow) float64 { return row.LossSum / float64(row.Examples) }
 
 func (h *history) add(row *api.LedgerRow) {
-	at := row.UnixNanos - 1000*int64(row.PublishedUs)
+	at := row.DoneUnixNanos()
 	h.next, h.startUnixNanos = row.Step+1, cmp.Or(h.startUnixNanos, at)
 	h.seconds = max(h.seconds, float64(at-h.startUnixNanos)/1e9) // a new leader's clock may be behind
 	n := float64(row.Examples)

@@ -77,7 +77,7 @@ var varying = []struct {
 	{regexp.MustCompile(`(%) +\d+\.\d$`), "$1 SECONDS"}, // the last column of a run's epochs
 	{regexp.MustCompile(`^real\s.*`), "real"},
 	{regexp.MustCompile(`\(partials: .*\)`), "(partials)"},
-	{regexp.MustCompile(`\d+\.\d{3} +-?\d+\.\d{3} +w\d .*$`), "SECONDS TOOK WORKERS"}, // of a ledger
+	{regexp.MustCompile(`\d+\.\d{3} +\d+\.\d{3} +w\d .*$`), "SECONDS TOOK WORKERS"}, // of a ledger
 	{regexp.MustCompile(`[ \t]+`), " "},
 }
 
