@@ -314,7 +314,7 @@ readme() {
 			;;
 		esac
 	done <"$work/typed"
-	there=$(sed -n 's/^digest  *\([0-9a-f]*\).*/\1/p' "$work/watched")
+	there=$(sed -n 's/^digest  *\([0-9a-f]*\) .*/\1/p' "$work/watched")
 	here=$(coordinator train --job examples/lenet.yaml --out "$work/run" --no-progress --output json | field digest)
 	[ -n "$here" ] && [ "$here" = "$there" ] || die "digest $there on five computers, $here in one process"
 	say "passed: digest $here on five computers and in one process"

@@ -28,7 +28,7 @@ func TestAdviceOnClusters(t *testing.T) {
 	if !found {
 		t.Fatalf("accuracy %v, advice %q", *first.TestAccuracy, first.Advice)
 	}
-	if status := command(t, "job", "status", first.Job, "-o", "wide", "--addr", address); !strings.Contains(status, first.Advice) {
+	if status := command(t, "job", "status", first.Job, "--addr", address); !strings.Contains(status, first.Advice) {
 		t.Errorf("job status prints\n%s", status)
 	}
 	better := decode[statusJSON](t, command(t, append(submit, strings.Fields(sets)...)...))

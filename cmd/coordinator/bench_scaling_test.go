@@ -24,7 +24,7 @@ func TestScalingShowsLinks(t *testing.T) {
 	r.Link, r.Loss = "1gbit", 0.5
 	r.Points[0].Traffic = &scaling.Traffic{Leader: "r1", BusiestLink: "r1 in", BusiestGradients: 15.83, CarriedNeeded: 1.556, PayloadNeeded: 1.5}
 	text := shown()
-	for _, want := range []string{"each process has a link of 1gbit that loses 0.5 %", "BUSIEST LINK GRADIENTS CARRIED/NEEDED", "leader 200 300 75 %", "r1 in, leader 15.8 1.56 1.50"} {
+	for _, want := range []string{"each process has a link of 1gbit that loses 0.5 %", "BUSIEST LINK GRADIENTS CARRIED/NEEDED", "leader 200 300 75 % r1 in, leader 15.8 1.56 1.50"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing in: %s", want, text)
 		}

@@ -84,7 +84,7 @@ func TestMembersOnTheCommandLine(t *testing.T) {
 	say(a, "^coordinator b does not vote yet", "cluster transfer-leader b")
 	b := coordinator.Config{ID: "b", Dir: t.TempDir(), Join: []string{a}, NATS: []string{one.NATSURL()}}
 	two := begin(t, b, later)
-	say(a, "^coordinator b votes in cluster convoy: two coordinators vote, so the loss of\\s+either", add+" --wait")
+	say(a, "^coordinator b votes in cluster convoy: two coordinators vote, so the loss of either", add+" --wait")
 	say(two.Addr(), "(?s)leader a.*\na .* voter .*\nb .* voter ", "cluster status")
 	say(two.Addr(), "^coordinator b leads cluster convoy in term", "cluster transfer-leader b")
 	say(a, "^coordinator a leads cluster convoy in term", "cluster transfer-leader")

@@ -10,7 +10,6 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/jsonout"
-	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 )
 
@@ -49,6 +48,6 @@ func printLogLine(w io.Writer, o output, l *api.LogLine) error {
 	if o == jsonOutput {
 		return jsonout.Line(w, logLineJSON{text.Instant(l.GetUnixNanos()), l.GetReplica(), message})
 	}
-	_, err := fmt.Fprintf(layout.Messages(w), "%s  %s  %s\n", text.Local(l.GetUnixNanos()), l.GetReplica(), message)
+	_, err := fmt.Fprintf(w, "%s  %s  %s\n", text.Local(l.GetUnixNanos()), l.GetReplica(), message)
 	return err
 }

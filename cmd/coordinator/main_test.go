@@ -33,7 +33,7 @@ func (l leakChecked) Run() int {
 }
 
 func TestMain(m *testing.M) {
-	_ = os.Unsetenv("COLUMNS") // the tests expect the standard width
+	_ = os.Unsetenv("COLUMNS") // the tests expect the output of a pipe
 	testscript.Main(leakChecked{m}, map[string]func(){"coordinator": main})
 }
 

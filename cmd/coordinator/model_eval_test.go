@@ -13,6 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"convoy/api"
+	"convoy/cmd/internal/layout"
 	"convoy/data"
 	"convoy/internal/inspect"
 	"convoy/internal/picture"
@@ -95,7 +96,7 @@ func TestEvaluationsFit(t *testing.T) {
 			r.Confusion = append(r.Confusion, slices.Repeat([]int{12345}, classes))
 		}
 		var out strings.Builder
-		must(t, r.print(&out))
+		must(t, r.print(layout.Screen{Stream: &out, Width: layout.Standard, Notes: &out}))
 		tour{T: t}.fits("model eval", out.String())
 	}
 }

@@ -78,7 +78,7 @@ func TestTables(t *testing.T) {
 		Cluster: "convoy", Leader: "a", Term: 3,
 		Replicas: []*api.ReplicaStatus{{Id: "a", Address: "h:1", RaftAddress: "h:2", Stage: "voter", Reachable: true, Job: "j", Step: 7, Page: &api.WebPage{Url: "http://h:3/"}}},
 	}
-	if err := printCluster(&out, cluster); err != nil {
+	if err := printCluster(layout.Screen{Stream: &out, Width: layout.Standard}, cluster); err != nil {
 		t.Fatal(err)
 	}
 	want = "cluster convoy, leader a, term 3\n\n" +
@@ -99,7 +99,7 @@ func TestWhyFits(t *testing.T) {
 	}}
 	var words, object bytes.Buffer
 	tour := newTour(t)
-	must(t, errors.Join(printWhy(layout.Messages(&words), s), writeJSON(&object, statusOf(s))))
+	must(t, errors.Join(printWhy(layout.Fitted(&words), s), writeJSON(&object, statusOf(s))))
 	tour.fits("job status --why", words.String())
 	tour.valid("job-status", object.String())
 }

@@ -298,7 +298,7 @@ func (t tour) processes() {
 		return string(out)
 	}
 	var out bytes.Buffer
-	w := layout.Messages(&out)
+	w := layout.Fitted(&out)
 	report := decode[chaos.Report](t.T, start("chaos", "chaos job.yaml --duplicate --times 1 --set epochs=4"))
 	report.Logs = ""
 	must(t.T, printChaos(w, report))

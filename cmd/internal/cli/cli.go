@@ -125,7 +125,7 @@ func Exit(program string, stderr io.Writer, err error) int {
 		code, message = interrupted, "interrupted"
 	}
 	// If stderr is gone too, only the exit code is left.
-	_, _ = fmt.Fprintf(layout.Messages(stderr), "%s: %s\n", program, harmless(message))
+	_, _ = fmt.Fprintf(layout.Fitted(stderr), "%s: %s\n", program, harmless(message))
 	if errors.As(err, new(jsonError)) {
 		_ = jsonout.Line(stderr, Failure{errorNames[cmp.Or(detailOf(err), code)], harmless(message), code})
 	}
@@ -213,7 +213,7 @@ func Version(program string) *cobra.Command {
 			if output == JSON {
 				return jsonout.Write(c.OutOrStdout(), b)
 			}
-			_, err := fmt.Fprintf(layout.Messages(c.OutOrStdout()), "%s %s, arithmetic version %d, %s %s/%s\n", b.Program, b.Release, b.ArithmeticVersion, b.Go, b.OS, b.Arch)
+			_, err := fmt.Fprintf(c.OutOrStdout(), "%s %s, arithmetic version %d, %s %s/%s\n", b.Program, b.Release, b.ArithmeticVersion, b.Go, b.OS, b.Arch)
 			return err
 		},
 	}

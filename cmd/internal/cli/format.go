@@ -49,7 +49,7 @@ func fit(c *cobra.Command) {
 	if f == nil {
 		return
 	}
-	width, notes := layout.Room(c.OutOrStdout()), layout.Messages(c.ErrOrStderr())
+	width, notes := layout.Room(c.OutOrStdout()), layout.Fitted(c.ErrOrStderr())
 	if f.Value.String() == Wide {
 		width, notes.Width = layout.Unlimited, layout.Unlimited
 	}

@@ -14,7 +14,7 @@ import (
 func fitHelp(root *cobra.Command) {
 	help, usage := root.HelpFunc(), root.UsageTemplate()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		width := layout.Room(c.OutOrStdout())
+		width := layout.Page(c.OutOrStdout())
 		c.Long, c.Example = refilled(c.Long, width), continued(c.Example, width)
 		c.SetUsageTemplate(strings.NewReplacer(
 			".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", width),

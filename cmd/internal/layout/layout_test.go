@@ -70,8 +70,8 @@ func TestTablesFitAndLoseNothing(t *testing.T) {
 func TestWidthOfPipes(t *testing.T) {
 	for columns, want := range map[string][2]int{"": {Standard, Unlimited}, "wide": {Standard, Unlimited}, "1": {narrowest, narrowest}, "100": {100, 100}} {
 		t.Setenv("COLUMNS", columns)
-		if got := [2]int{Room(io.Discard), Messages(io.Discard).Width}; got != want {
-			t.Errorf("COLUMNS=%s: results and messages have %v, want %v", columns, got, want)
+		if got := [2]int{Page(io.Discard), Room(io.Discard)}; got != want {
+			t.Errorf("COLUMNS=%s: help and results have %v, want %v", columns, got, want)
 		}
 	}
 }

@@ -44,21 +44,20 @@ func Raw(w io.Writer) io.Writer {
 	return w
 }
 
-// Messages returns a Screen that wraps only if the width of w is known. In a file or a pipe
-// each message stays one line, for grep and for collectors of logs.
-func Messages(w io.Writer) Screen {
-	return Screen{Raw(w), max(Room(w), measure(Raw(w), Unlimited)), io.Discard}
-}
+// Room returns the width of a Screen, or else COLUMNS or the terminal's width. In a file or a pipe
+// it is Unlimited, so that scripts get all columns, and one line for each row.
+func Room(w io.Writer) int { return measure(w, Unlimited) }
 
-// Room returns the width of a Screen, or else COLUMNS, the terminal's width, or Standard.
-func Room(w io.Writer) int {
+// Page is Room for text that only people read. In a file or a pipe it is Standard.
+func Page(w io.Writer) int { return measure(w, Standard) }
+
+// Fitted returns w as a Screen of its Room.
+func Fitted(w io.Writer) Screen { return Screen{Raw(w), Room(w), io.Discard} }
+
+func measure(w io.Writer, unknown int) int {
 	if s, ok := w.(Screen); ok {
 		return s.Width
 	}
-	return measure(w, Standard)
-}
-
-func measure(w io.Writer, unknown int) int {
 	n, _ := strconv.Atoi(os.Getenv("COLUMNS")) // like ls, ignore a wrong value
 	if f, ok := w.(*os.File); ok && n < 1 {
 		n, _, _ = term.GetSize(int(f.Fd())) // fails for files and pipes

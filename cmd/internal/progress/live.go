@@ -52,7 +52,7 @@ func (l *live) Show(s *api.JobStatus) error {
 }
 
 func (l *live) draw() {
-	width := layout.Room(l.terminal)
+	width := layout.Page(l.terminal)
 	l.mu.Lock()
 	change := l.view.redraw(width)
 	l.mu.Unlock()

@@ -178,7 +178,7 @@ func (p place) run(t *testing.T, command string) (string, error) {
 	command = strings.ReplaceAll(command, "go run ./cmd/coordinator", p.goRun)
 	c := exec.CommandContext(t.Context(), "sh", "-c", command)
 	c.Dir = p.dir
-	c.Env = append(os.Environ(), "PATH="+p.bin+string(filepath.ListSeparator)+os.Getenv("PATH"), "TERM=dumb",
+	c.Env = append(os.Environ(), "PATH="+p.bin+string(filepath.ListSeparator)+os.Getenv("PATH"), "TERM=dumb", "COLUMNS=80",
 		"GOMAXPROCS=1") // the pages run side by side
 	out, err := c.CombinedOutput()
 	return string(out), err
