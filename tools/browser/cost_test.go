@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/page"
@@ -19,8 +20,17 @@ import (
 
 var (
 	pairs     = flag.Int("pairs", 0, "pairs of periods with and without pages; 6 or more")
-	longSteps = flag.Int("steps", 100_000, "least steps of the long job, up to 120000")
+	longSteps = flag.Int("steps", 100_000, "least steps of the long job")
 )
+
+const longJob = `name: long
+model: {layers: [{type: flatten}, {type: linear, out: 10}]}
+data: digits
+epochs: 100
+batch: 2
+micro_batches: 1
+optimizer: {lr: 0.001}
+`
 
 // TestCost prints the table of docs/web.md. It needs a machine that does nothing else.
 func TestCost(t *testing.T) {
@@ -31,13 +41,12 @@ func TestCost(t *testing.T) {
 	c.startWorker("--threads", fmt.Sprint(runtime.NumCPU()))
 	tiny := tinyJob(t)
 	for seed := range 49 {
-		c.submit(tiny, "--set", fmt.Sprint("seed=", seed), "--watch")
+		c.submit(tiny, "--set", fmt.Sprint("seed=", seed))
 	}
-	const examples = 60_000
-	batch := 2 * examples / *longSteps
-	long := c.submit(fmt.Sprintf("name: long\nmodel: {layers: [{type: flatten}, {type: linear, out: 10}]}\ndata: digits\n"+
-		"epochs: 2\nbatch: %d\nmicro_batches: 1\noptimizer: {lr: 0.001}", max(1, batch)))
-	c.run("job", "watch", long)
+	long := c.submit(longJob)
+	for tick := time.Tick(time.Second); c.status(long).Step < *longSteps+1000; <-tick { // the last ones may not be committed
+	}
+	c.run("job", "cancel", long)
 
 	base := "http://" + c.pages["a"] + "/"
 	b := openBrowser(t, []string{base})
@@ -47,7 +56,7 @@ func TestCost(t *testing.T) {
 
 	running := c.submit("model: lenet-relu\ndata: digits\nepochs: 10000\noptimizer: {lr: 0.02}")
 	own := "?job=" + running
-	measureSpeed(c, b, running, base, []string{"jobs?", "jobs?x=time", own, own + "&job=" + long, "network" + own})
+	measureSpeed(c, b, running, base, []string{"network" + own, own + "&job=" + long, own, "jobs?x=time", "jobs?"})
 }
 
 func row(measure, format string, args ...any) {

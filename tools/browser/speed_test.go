@@ -49,18 +49,22 @@ func measureSpeed(c *cluster, b *tab, job, base string, views []string) {
 		w.visit(base + view)
 		w.until(`document.querySelector(".best, #maps") && !document.hidden`)
 		w.shows("#state", "live")
-		w.value("disconnect()")
 		windows = append(windows, w)
 	}
-	streams := withStreams(c.t, base, views)
+	const steady = 6 * period
+	time.Sleep(2 * period) // for the work that follows a load
 	before := b.cpuSeconds()
+	time.Sleep(steady)
+	row("Browser's CPU with five windows", "%.1f %% of a core", 100*(b.cpuSeconds()-before)/steady.Seconds())
+	for _, w := range windows {
+		w.value("disconnect()")
+	}
+	streams := withStreams(c.t, base, views)
 	browsers := withWindows(windows)
-	share := (b.cpuSeconds() - before) / (float64(*pairs) * period.Seconds())
 	c.run("job", "pause", job)
 	done := progressOf(c, job)
 	row("A job's speed with five pages on other computers ÷ with none", "%s", done.ratio(streams))
-	row("The same with the browser on the job's cores", "%s", done.ratio(browsers))
-	row("That browser's CPU", "%.1f %% of a core", 100*share)
+	row("The same with five windows on the job's cores", "%s", done.ratio(browsers))
 }
 
 // newWindow opens a tab that no other one hides.
@@ -81,23 +85,29 @@ func (b *tab) cpuSeconds() (sum float64) {
 }
 
 // withWindows lets the pages keep the plan themselves, because remote control costs CPU too.
+// A window that is behind gets every third update, so it takes part in every third pair.
 func withWindows(windows []*tab) []pair {
 	all, end := plan()
-	for _, w := range windows {
-		script := `var updates = 0;
+	for k, w := range windows {
+		behind := w.value("behind") == "true"
+		script := `var missed = 0;
 			function visit(at, ms) {
-				const begin = () => { connect(); stream.addEventListener("message", () => updates++, { once: true }) };
+				const begin = () => { connect(); stream.addEventListener("message", () => missed--, { once: true }) };
+				missed++;
 				setTimeout(begin, at - Date.now());
 				setTimeout(disconnect, at + ms - Date.now());
 			}`
-		for _, p := range all {
+		for i, p := range all {
+			if behind && (i+k)%3 != 0 {
+				continue
+			}
 			script += fmt.Sprintf("visit(%d, %d);", p.with.UnixMilli(), connected.Milliseconds())
 		}
 		w.do(chromedp.Evaluate(script, nil))
 	}
 	time.Sleep(time.Until(end))
 	for _, w := range windows {
-		w.want("!document.hidden && updates", fmt.Sprint(len(all)))
+		w.want("document.hidden || missed", "0")
 	}
 	return all
 }

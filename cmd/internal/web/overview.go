@@ -25,9 +25,9 @@ func (v *visit) home() view {
 		return v.overview()
 	}
 	newest := client.Query{Sort: []string{query.NewestFirst}, Limit: 1}
-	found := v.search(newest, "", nil, time.Hour)
+	found := v.search(newest, "", nil, pace{least: time.Hour})
 	if found.Known && len(found.Jobs) == 0 { // the run is still starting
-		found = v.search(newest, "", time.Now(), 0)
+		found = v.search(newest, "", time.Now(), pace{})
 	}
 	switch {
 	case len(found.Jobs) == 0:
@@ -45,16 +45,15 @@ type overview struct {
 	Cluster  *api.ClusterStatus
 	Sweeps   []*api.SweepSummary
 	Table    list
-	Rows     []run
 	Sort     string
 }
 
 func (v *visit) overview() view {
-	o := overview{visit: v, Activity: v.activity(), Sort: cmp.Or(v.Query.Get("sort"), "-ended")}
+	o := overview{visit: v, Activity: v.withQueue(v.activity()), Sort: cmp.Or(v.Query.Get("sort"), "-ended")}
 	version := o.Activity.version
 	q := client.Query{Where: conditions(v.Query.Get("where")), Sort: []string{o.Sort}, Limit: pageJobs}
-	o.Table = v.search(q, v.Query.Get("page"), version, seldom)
-	o.Rows, o.Sweeps = runsOf(o.Table.Jobs...), v.newestSweeps(version)
+	o.Table = v.search(q, v.Query.Get("page"), version, tablePace)
+	o.Sweeps = v.newestSweeps(version)
 	o.Cluster = ask(v, &v.page.machines, "", version, func(ctx context.Context) (*api.ClusterStatus, time.Duration, error) {
 		status, err := v.page.cluster.Cluster(ctx)
 		return status, tick + often, err
@@ -65,7 +64,7 @@ func (v *visit) overview() view {
 	case len(running) > 0:
 		o.Curves = v.curves("Curves", running)
 	default:
-		o.Curves = v.curves("Curves of the first jobs in the table", o.Rows[:min(len(o.Rows), 3)])
+		o.Curves = v.curves("Curves of the first jobs in the table", o.Table.Runs()[:min(len(o.Table.Jobs), 3)])
 	}
 	return view{"Jobs", o, slices.Concat([]string{"overview"}, o.Activity.parts(), []string{"queue", "machines", "sweeps", "ended"})}
 }

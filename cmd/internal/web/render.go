@@ -62,15 +62,21 @@ var templates = sync.OnceValue(func() *template.Template {
 	}).ParseFS(files, "templates/*.html"))
 })
 
+func fragment(name string, data any) (template.HTML, error) {
+	var b strings.Builder
+	err := templates().ExecuteTemplate(&b, name, data)
+	return template.HTML(strings.TrimSpace(b.String())), err
+}
+
 // render renders the parts of a view, behind the visit's notices.
 func (v *visit) render(shown view) (update, error) {
 	u := update{Title: strings.TrimPrefix(shown.title+" · Convoy", " · ")}
 	for _, name := range append([]string{"notices"}, shown.parts...) {
-		var b strings.Builder
-		if err := templates().ExecuteTemplate(&b, name, shown.data); err != nil {
+		part, err := fragment(name, shown.data)
+		if err != nil {
 			return u, err
 		}
-		u.Parts = append(u.Parts, new(template.HTML(strings.TrimSpace(b.String()))))
+		u.Parts = append(u.Parts, &part)
 	}
 	return u, nil
 }

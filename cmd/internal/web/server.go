@@ -56,6 +56,7 @@ type Page struct {
 	finish  sync.Once
 	over    chan struct{}
 	changes atomic.Int64 // that visitors have made; each outdates the statuses and lists
+	crowded atomic.Bool  // a list has had manyJobs
 	painter painter
 
 	statuses  memo[*api.JobStatus]

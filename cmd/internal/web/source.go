@@ -1,12 +1,11 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"math"
+	"html/template"
 	"net/http"
-	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -61,67 +60,34 @@ type list struct {
 	client.Page
 	Known    bool        // the cluster has answered
 	Settings []query.Key // the first few that differ
+
+	Rows func() (template.HTML, error) // renders them once for all viewers and updates
 }
 
-// search returns a page of jobs. The more jobs the leader has to sort, the longer it holds.
-func (v *visit) search(q client.Query, token string, version any, life time.Duration) list {
+func (l list) Runs() []run { return runsOf(l.Jobs...) }
+
+// A pace says how long a list holds: longer for each job that the leader has to sort.
+type pace struct{ least, perJob time.Duration }
+
+var (
+	runningPace = pace{often, 20 * time.Millisecond}
+	queuePace   = pace{tick + often, 30 * time.Millisecond} // the order needs each job's status
+	tablePace   = pace{seldom, 200 * time.Microsecond}
+)
+
+// search returns a page of jobs.
+func (v *visit) search(q client.Query, token string, version any, p pace) list {
 	key := fmt.Sprintf("%q %q %d %s", q.Where, q.Sort, q.Limit, token)
 	return ask(v, &v.page.lists, key, version, func(ctx context.Context) (list, time.Duration, error) {
 		page, err := v.page.cluster.SearchPage(ctx, q, token)
+		if page.Total > manyJobs {
+			v.page.crowded.Store(true)
+		}
 		settings := query.Differing(page.Jobs)
-		longer := min(time.Duration(page.Total)*5*time.Millisecond, time.Minute)
-		return list{page, true, settings[:min(len(settings), 3)]}, life + longer, err
+		l := list{Page: page, Known: true, Settings: settings[:min(len(settings), 3)]}
+		l.Rows = sync.OnceValues(func() (template.HTML, error) { return fragment("rows", l) })
+		return l, p.least + time.Duration(page.Total)*p.perJob, err
 	})
-}
-
-// activity has the first of the jobs that have not ended.
-type activity struct {
-	Known    bool
-	Running  []run
-	Waiting  []run // in the order of the queue
-	Unlisted int
-
-	version string // changes when a job comes, goes, or gets other workers
-}
-
-const maxOpen, maxWaiting = 100, 20 // jobs
-
-func (v *visit) activity(where ...string) activity {
-	open := v.search(client.Query{
-		Where: append(where, "phase=running|queued|pausing|paused"),
-		Sort:  []string{"-phase", "-priority", "place"}, Limit: maxOpen,
-	}, "", nil, often)
-	a := activity{Known: open.Known, version: fmt.Sprint(open.Total)}
-	for _, j := range open.Jobs {
-		if j.Phase.Running() && j.Place == 0 {
-			a.Running = append(a.Running, run{JobStatus: j, Index: len(a.Running)})
-			a.version += fmt.Sprint(" ", j.Job, " ", j.Workers)
-		} else {
-			a.Waiting = append(a.Waiting, run{JobStatus: j})
-		}
-	}
-	slices.SortStableFunc(a.Waiting, inLine) // a running job that has lost its workers waits too
-	a.Waiting = a.Waiting[:min(len(a.Waiting), maxWaiting)]
-	a.Unlisted = open.Total - len(a.Running) - len(a.Waiting)
-	return a
-}
-
-// parts puts the curves first if the running jobs would push them off the screen.
-func (a activity) parts() []string {
-	if len(a.Running) > 3 {
-		return []string{"curves", "running"}
-	}
-	return []string{"running", "curves"}
-}
-
-func inLine(a, b run) int {
-	rank := func(r run) []int64 {
-		if r.Paused() {
-			return []int64{math.MaxInt64}
-		}
-		return []int64{-int64(r.Priority), cmp.Or(int64(r.Place), math.MaxInt64)}
-	}
-	return slices.Compare(rank(a), rank(b))
 }
 
 const maxSweeps = 10

@@ -16,6 +16,7 @@ const (
 	maxStreams = 256
 
 	tick       = 2 * time.Second        // between updates
+	slowTick   = 3 * tick               // for a window behind another one
 	retry      = 100 * time.Millisecond // after an update that lacked data
 	writeLimit = time.Minute
 )
@@ -41,6 +42,10 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // for nginx
+	every := tick
+	if r.URL.Query().Has("behind") {
+		every = slowTick
+	}
 	var sent update
 	for r.Context().Err() == nil {
 		last := p.finished()
@@ -50,7 +55,7 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 		}
 		sent = u
 		// All streams wake together, so they share one answer of the cluster.
-		pause, over := time.Until(time.Now().Truncate(tick).Add(tick)), p.over
+		pause, over := time.Until(time.Now().Truncate(every).Add(every)), p.over
 		if u.pending {
 			pause, over = retry, nil
 		}
@@ -69,6 +74,7 @@ func (p *Page) update(r *http.Request) (update, error) {
 	query := r.URL.Query()
 	path := query.Get("view")
 	query.Del("view")
+	query.Del("behind")
 	return p.updates.get(r.Context(), key, p.changes.Load(), func(ctx context.Context, _ update) (update, time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, tick/2)
 		defer cancel()

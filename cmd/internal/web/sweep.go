@@ -51,9 +51,9 @@ func (v *visit) sweepNamed(id string) view {
 	})[s.Pager.From:s.Pager.End]
 
 	drawn := slices.Clone(s.Activity.Running[:min(len(s.Activity.Running), maxRuns/2)])
-	best := v.search(client.Query{Where: []string{own, "step>0"}, Sort: []string{sort}, Limit: maxRuns}, "", s.Activity.version, seldom)
+	best := v.search(client.Query{Where: []string{own, "step>0"}, Sort: []string{sort}, Limit: maxRuns}, "", s.Activity.version, tablePace)
 	for _, j := range best.Jobs {
-		if !slices.ContainsFunc(drawn, func(r run) bool { return r.Job == j.Job }) {
+		if !contains(drawn, j.Job) {
 			drawn = append(drawn, run{JobStatus: j, Index: len(drawn)})
 		}
 	}

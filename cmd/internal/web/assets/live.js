@@ -1,8 +1,9 @@
 // The stream of updates, and the move to another coordinator.
 
-const silenceMS = 10000; // five updates
+const silenceMS = 10000; // after which a server counts as hung
 const retryMS = 1500;
 let stream, timer, over, moving;
+let behind = false; // another window or tab of the page was used later
 
 function say(text, tone) {
   if (byID("state").textContent === text) return;
@@ -25,6 +26,7 @@ function connect() {
   disconnect();
   const query = new URLSearchParams(location.search);
   query.set("view", root.dataset.view);
+  if (behind && !isProjector()) query.set("behind", "");
   stream = new EventSource("events?" + query);
   stream.onmessage = event => receive(JSON.parse(event.data));
   stream.onerror = broken;
@@ -104,17 +106,24 @@ function followControls() {
   });
 }
 
-// A browser has only six connections to a host, so hidden tabs give theirs up when another tab of
-// the page comes to the front. The last one keeps it, and so gets the end of a run.
+// Windows that are behind ask for fewer updates, because this computer may be training too.
+// Hidden ones give up their stream, because a browser has only six connections to a host.
+// The tab that was used last keeps it even if it is hidden, and so gets the end of a run.
 function followVisibility() {
   const tabs = new BroadcastChannel("convoy");
-  tabs.onmessage = () => document.hidden && disconnect();
+  tabs.onmessage = () => {
+    behind = true;
+    if (document.hidden) disconnect();
+    else connect();
+  };
   const wake = () => {
-    if (document.hidden) return;
+    if (document.hidden) return behind && disconnect();
+    behind = false;
     tabs.postMessage("visible");
     connect();
   };
   document.addEventListener("visibilitychange", wake);
+  addEventListener("focus", () => behind && wake());
   addEventListener("pageshow", wake);
   addEventListener("pagehide", disconnect);
   // Firefox breaks the stream of a page that is left. That is no reason to move.
