@@ -64,7 +64,11 @@ func (v *visit) overview() view {
 	case len(running) > 0:
 		o.Curves = v.curves("Curves", running)
 	default:
-		o.Curves = v.curves("Curves of the first jobs in the table", o.Table.Runs()[:min(len(o.Table.Jobs), 3)])
+		heading := "Curves of the jobs that ended last"
+		if v.Query.Has("sort") || v.Query.Has("where") || v.Query.Has("page") {
+			heading = "Curves of the first jobs in the table"
+		}
+		o.Curves = v.curves(heading, o.Table.Runs()[:min(len(o.Table.Jobs), 3)])
 	}
 	return view{"Jobs", o, slices.Concat([]string{"overview"}, o.Activity.parts(), []string{"queue", "machines", "sweeps", "ended"})}
 }
