@@ -50,7 +50,7 @@ func TestCost(t *testing.T) {
 
 	base := "http://" + c.pages["a"] + "/"
 	b := openBrowser(t, []string{base})
-	row("Steps of the longest of 50 jobs", "%d", c.status(long).Steps)
+	row("Steps of the longest of 50 jobs", "%d", c.status(long).Step)
 	b.measurePaint(base)
 	b.measureMemory()
 

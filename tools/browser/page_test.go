@@ -208,7 +208,7 @@ func (b *tab) showsReport(file string) {
 	b.t.Helper()
 	b.visit("file://" + file)
 	b.shows("#samples", markup)
-	b.shows("#log", "started")
+	b.shows("#log", "test accuracy")
 	b.want(`document.querySelectorAll(".chart").length + " " + document.querySelectorAll("main a[href]").length`, "3 0")
 	b.isSound()
 }
@@ -219,7 +219,7 @@ func TestThePageOfARunShowsItsEnd(t *testing.T) {
 	dir, address := filepath.Join(t.TempDir(), "run"), reserve(t)
 	b := openBrowser(t, []string{"http://" + address, "file:"})
 	file := jobFile(t, tinyJob(t)+"epochs: 10000\nsimulate_compute_ms: 100\n")
-	train := start(t, coordinator, "train", file, "--out", dir, "--web", "--http", address)
+	train := start(t, coordinator, "train", "--job", file, "--out", dir, "--web", "--http", address)
 	b.visit(train.link())
 	b.shows("#epochs", "the best is")
 	b.press(`#tabs [href^=network]`, kb.Enter)
@@ -229,6 +229,7 @@ func TestThePageOfARunShowsItsEnd(t *testing.T) {
 	_ = train.Wait() // its exit code says that it was interrupted
 	b.shows("#over", "The run is over")
 	b.shows("h1", "paused")
+	b.until(`!document.querySelector("main a[href], main :is(input, select):enabled")`)
 	step := strings.TrimSpace(b.value(`document.querySelector("#summary .minor dd").textContent`))
 	b.shows("#samples", "at step "+step[:strings.Index(step, "/")]+" ")
 

@@ -39,12 +39,19 @@ function receive(update) {
   showParts(update.parts);
   showReadout();
   over = update.over;
-  if (over) say("■ over", "quiet");
+  if (over) freeze();
   else if (!update.lost) say("● live", "good");
   else {
     say("○ no leader", "bad");
     moveElsewhere();
   }
+}
+
+// freeze disables what needs the server. A click would replace the result with an error page.
+function freeze() {
+  say("■ over", "quiet");
+  for (const link of document.querySelectorAll("a:not(.skip)")) link.removeAttribute("href");
+  for (const control of document.querySelectorAll("input, select, form button")) control.disabled = true;
 }
 
 function broken() {
