@@ -51,20 +51,25 @@ func measureSpeed(c *cluster, b *tab, job, base string, views []string) {
 		w.shows("#state", "live")
 		windows = append(windows, w)
 	}
+	each := func(script string) {
+		for _, w := range windows {
+			w.value(script)
+		}
+	}
+	each("disconnect()")
+	streams, browsers := withStreams(c.t, base, views), withWindows(windows)
+
 	const steady = 6 * period
-	time.Sleep(2 * period) // for the work that follows a load
+	each("connect()")
+	time.Sleep(period)
 	before := b.cpuSeconds()
 	time.Sleep(steady)
 	row("Browser's CPU with five windows", "%.1f %% of a core", 100*(b.cpuSeconds()-before)/steady.Seconds())
-	for _, w := range windows {
-		w.value("disconnect()")
-	}
-	streams := withStreams(c.t, base, views)
-	browsers := withWindows(windows)
+
 	c.run("job", "pause", job)
 	done := progressOf(c, job)
-	row("A job's speed with five pages on other computers ÷ with none", "%s", done.ratio(streams))
-	row("The same with five windows on the job's cores", "%s", done.ratio(browsers))
+	done.report("five pages on other computers", streams)
+	done.report("five windows on the job's cores", browsers)
 }
 
 // newWindow opens a tab that no other one hides.
@@ -187,22 +192,40 @@ func (p progress) at(t time.Time) float64 {
 	return p.work[i-1] + share*(p.work[i]-p.work[i-1])
 }
 
-// ratio gives the median of the pairs with the confidence interval of the sign test. It also gives
-// the ratio of the sums, because a median hides a cost that falls into few periods.
-func (p progress) ratio(all []pair) string {
-	in := func(start time.Time) float64 { return p.at(start.Add(period)) - p.at(start) }
-	var ratios []float64
+func (p progress) in(start time.Time, from, to time.Duration) float64 {
+	return p.at(start.Add(to)) - p.at(start.Add(from))
+}
+
+// dip returns the share of a period's work that its first quarter lacks, compared with the time
+// just before and after. That is where an update falls. A machine's speed drifts less in so short
+// a time, but the dip misses costs that come later.
+func (p progress) dip(start time.Time) float64 {
+	const quarter = period / 4
+	around := p.in(start, -quarter/2, 0) + p.in(start, quarter, 3*quarter/2)
+	return (1 - p.in(start, 0, quarter)/around) / 4
+}
+
+// report also gives the ratio of the sums, because a median hides a cost that falls into few periods.
+func (p progress) report(pages string, all []pair) {
+	var ratios, byDips []float64
 	var with, without float64
 	for _, starts := range all {
-		a, b := in(starts.with), in(starts.without)
+		a, b := p.in(starts.with, 0, period), p.in(starts.without, 0, period)
 		ratios, with, without = append(ratios, a/b), with+a, without+b
+		byDips = append(byDips, (1-p.dip(starts.with))/(1-p.dip(starts.without)))
 	}
+	row("Speed with "+pages+" ÷ with none", "%s; in sum %.3f", median(ratios), with/without)
+	row("The same, from the dip at an update", "%s", median(byDips))
+}
+
+// median has the confidence interval of the sign test.
+func median(ratios []float64) string {
 	slices.Sort(ratios)
 	n, k := len(ratios), 0 // k becomes the least number with P(Binomial(n, ½) ≤ k) > 2.5 %
 	chance := math.Ldexp(1, -n)
 	for tail := chance; tail <= 0.025; tail += chance {
 		chance, k = chance*float64(n-k)/float64(k+1), k+1
 	}
-	return fmt.Sprintf("%.3f (median of %d pairs, 95 %% interval %.3f to %.3f); in sum %.3f",
-		(ratios[(n-1)/2]+ratios[n/2])/2, n, ratios[k-1], ratios[n-k], with/without)
+	return fmt.Sprintf("%.3f (median of %d pairs, 95 %% interval %.3f to %.3f)",
+		(ratios[(n-1)/2]+ratios[n/2])/2, n, ratios[k-1], ratios[n-k])
 }
