@@ -18,6 +18,7 @@ import (
 var cosmetic = map[string]bool{
 	"cmd": true, "bench": true, "client": true, "coordinator": true, "internal/local": true, "internal/ports": true, "internal/chaos": true, "api": true, "tools": true, ".git": true,
 	"data/internal/glyphgen": true, // draws the glyphs that are committed
+	"internal/picture":       true, // logarithmic axes
 	"internal/test":          true,
 }
 
