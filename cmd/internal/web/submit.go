@@ -117,16 +117,13 @@ func (d *draft) submission() (client.Submission, error) {
 	if err != nil || d.Set == "" && f.Data.Dir == "" && data.Builtin(f.Data.Name) {
 		return s, err
 	}
-	meant := slices.DeleteFunc(slices.Clone(d.Sets), func(set *api.SetUsage) bool {
-		named := d.Set == "" && f.Data.Dir == "" && set.Name == f.Data.Name
-		return !named && set.Manifest != d.Set
-	})
-	if len(meant) != 1 {
-		return s, f.Errorf("data", "the page reads no folders: choose one of the cluster's data sets, or upload yours with `coordinator job submit`")
-	}
-	m, err := d.page.cluster.Manifest(d.ctx, job.Data{Manifest: meant[0].Manifest})
+	set, err := d.heldSet(f.Data)
 	if err != nil {
-		return s, fmt.Errorf("data set %s: %w", meant[0].Name, err)
+		return s, f.Errorf("data", "%v: choose a data set from the list, or upload yours with `coordinator job submit`", err)
+	}
+	m, err := d.page.cluster.Manifest(d.ctx, job.Data{Manifest: set.Manifest})
+	if err != nil {
+		return s, fmt.Errorf("data set %s: %w", set.Name, err)
 	}
 	if f.Data.Name != m.Name {
 		f.Data = job.Source{Name: m.Name, Window: f.Data.Window}
@@ -135,4 +132,23 @@ func (d *draft) submission() (client.Submission, error) {
 		s.File, s.Held = f.YAML(), &m
 	}
 	return s, err
+}
+
+// heldSet returns the data set that was chosen, or else the one that the file names.
+func (d *draft) heldSet(named job.Source) (*api.SetUsage, error) {
+	if d.Set == "" && named.Dir != "" {
+		return nil, errors.New("the page reads no folders")
+	}
+	meant := slices.DeleteFunc(slices.Clone(d.Sets), func(set *api.SetUsage) bool {
+		return set.Manifest != d.Set && (d.Set != "" || set.Name != named.Name)
+	})
+	switch {
+	case len(meant) == 1:
+		return meant[0], nil
+	case len(meant) > 1:
+		return nil, fmt.Errorf("the cluster has %d data sets named %.40q", len(meant), named.Name)
+	case d.Set != "":
+		return nil, errors.New("the chosen data set was deleted")
+	}
+	return nil, fmt.Errorf("the cluster has no data set %.40q", named.Name)
 }
