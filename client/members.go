@@ -129,10 +129,14 @@ func (c *Client) TransferLeader(ctx context.Context, id string) (*api.ClusterSta
 		return nil, err
 	}
 	if now.GetLeader() == "" {
-		return nil, fmt.Errorf("the cluster has no leader to take over from: see `coordinator cluster status`")
+		return nil, fmt.Errorf("the cluster has no leader to take over from: see `coordinator cluster status`, and ask again")
+	}
+	request := &api.TransferLeaderRequest{Id: id}
+	if id == "" { // a repeated call must not move leadership twice
+		request.From = now.GetLeader()
 	}
 	return c.cluster(ctx, max(changeTimeout, c.timeout), func(ctx context.Context, jobs services) (*api.ClusterStatus, error) {
-		return jobs.TransferLeader(ctx, &api.TransferLeaderRequest{Id: id, From: now.GetLeader()})
+		return jobs.TransferLeader(ctx, request)
 	})
 }
 

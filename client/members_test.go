@@ -54,11 +54,13 @@ func TestReplicasAddedLaterAreFound(t *testing.T) {
 }
 
 // TestTransferIsAskedOnce: a call that is repeated names who led before, so that it
-// does not move leadership twice.
+// does not move leadership twice. One with a successor holds whoever leads by then.
 func TestTransferIsAskedOnce(t *testing.T) {
 	f := &fake{refusals: 2}
 	c := dialFakes(t, 5*time.Second, f)
-	if s, err := c.TransferLeader(t.Context(), "b"); err != nil || s.GetLeader() != "b instead of a" {
-		t.Errorf("TransferLeader = %v, %v", s, err)
+	for id, want := range map[string]string{"": " instead of a", "b": "b instead of "} {
+		if s, err := c.TransferLeader(t.Context(), id); err != nil || s.GetLeader() != want {
+			t.Errorf("TransferLeader(%q) = %v, %v", id, s, err)
+		}
 	}
 }
