@@ -26,7 +26,7 @@ ARM64 := ./data ./digest ./job ./kernels ./models ./nn ./optim ./internal/floats
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
-RACE := ./client ./coordinator ./ps ./ps/control ./ps/raftnode ./worker ./internal/bus/... ./internal/compute ./internal/local ./internal/state ./internal/test/faults ./internal/test/members ./internal/test/onehash
+RACE := ./client ./cmd/internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./worker ./internal/bus/... ./internal/compute ./internal/local ./internal/state ./internal/test/faults ./internal/test/members ./internal/test/onehash
 
 # Packages with files of their own for macOS or Windows.
 NATIVE := ./ps ./internal/host ./internal/local ./internal/platform

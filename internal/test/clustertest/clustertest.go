@@ -21,6 +21,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
+	"convoy/api"
 	"convoy/client"
 	"convoy/coordinator"
 	"convoy/internal/bus"
@@ -273,16 +274,18 @@ func (c *Cluster) RestartNATS() { c.startNATS() }
 // Leader waits for a leader and returns its id.
 func (c *Cluster) Leader() string {
 	c.T.Helper()
-	var id string
+	return c.led().Leader
+}
+
+// led waits for a running leader and returns the cluster's status.
+func (c *Cluster) led() (s *api.ClusterStatus) {
+	c.T.Helper()
 	c.Eventually("a leader", func(ctx context.Context) bool {
-		s, err := c.Client.Cluster(ctx)
-		if err != nil {
-			return false
-		}
-		id = s.Leader
-		return id != "" && c.Replicas[id] != nil
+		var err error
+		s, err = c.Client.Cluster(ctx)
+		return err == nil && c.Replicas[s.Leader] != nil
 	})
-	return id
+	return s
 }
 
 // Follower waits for a leader and returns the id of another replica.

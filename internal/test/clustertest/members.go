@@ -152,12 +152,21 @@ func (c *Cluster) RemoveReplica(id string) {
 	}
 }
 
-// TransferLeader hands leadership over to a replica, or with "" to any, and returns
-// who leads then.
-func (c *Cluster) TransferLeader(id string) string {
+// TransferLeader hands leadership to a replica, or with "" to any other. On a busy machine
+// another election may follow, and then it asks again.
+func (c *Cluster) TransferLeader(id string) {
 	c.T.Helper()
-	c.change("hand leadership to "+id, func(ctx context.Context) (*api.ClusterStatus, error) { return c.Client.TransferLeader(ctx, id) })
-	return c.Leader()
+	for {
+		before := c.led()
+		c.change("hand leadership to "+id, func(ctx context.Context) (*api.ClusterStatus, error) { return c.Client.TransferLeader(ctx, id) })
+		after := c.led()
+		if id == "" || after.Leader == id {
+			return
+		}
+		if after.Term <= before.Term+1 {
+			c.T.Fatalf("%s leads, want %s", after.Leader, id)
+		}
+	}
 }
 
 func (c *Cluster) change(what string, do func(context.Context) (*api.ClusterStatus, error)) {

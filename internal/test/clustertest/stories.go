@@ -10,6 +10,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"convoy/internal/test/skip"
+
 	"convoy/api"
 )
 
@@ -17,7 +19,11 @@ import (
 // side by side on two cores.
 func Main(m *testing.M) {
 	flag.Parse()
-	if err := flag.Set("test.parallel", strconv.Itoa(4*runtime.GOMAXPROCS(0))); err != nil {
+	clusters := 4 * runtime.GOMAXPROCS(0)
+	if skip.Race.On() { // one cluster fills a core there, and starved ones elect leaders all the time
+		clusters = runtime.GOMAXPROCS(0)
+	}
+	if err := flag.Set("test.parallel", strconv.Itoa(clusters)); err != nil {
 		panic(err)
 	}
 	goleak.VerifyTestMain(m)

@@ -39,9 +39,7 @@ func TestMembersChangeNothing(t *testing.T) {
 		}},
 		{"leadership goes round", func(c *clustertest.Cluster, job string) {
 			for _, id := range []string{"r1", "r2", "r3", ""} {
-				if led := c.TransferLeader(id); id != "" && led != id {
-					c.T.Errorf("%s leads, want %s", led, id)
-				}
+				c.TransferLeader(id)
 				c.WaitMore(job)
 			}
 		}},

@@ -38,7 +38,7 @@ const (
 func TestRoles(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Keys: true})
-	ctx, _ := patience.Context(t)
+	ctx, moved := patience.Context(t)
 	a, fields := c.Authority, adasThings(ctx, c)
 	follower := c.Follower()
 	at := func(ring *keys.Ring) grpc.ClientConnInterface { return c.Dial(ring).Connections()[follower[1]-'1'] }
@@ -70,6 +70,7 @@ func TestRoles(t *testing.T) {
 	} {
 		for _, m := range allCalls() {
 			err := call(ctx, test.conn, m, fields)
+			moved()
 			may := test.may == "all" || slices.Contains(strings.Fields(test.may), string(m.Name()))
 			if code := status.Code(err); (code != test.refusal) != may || code == codes.Unimplemented {
 				t.Errorf("%s, %s: %v; allowed: %v", name, m.Name(), err, may)
