@@ -116,7 +116,7 @@ cluster() {
 	background coordinator coordinator.exe serve --data cluster --listen 127.0.0.1:0 --nats-listen 127.0.0.1:0
 	local nats name
 	nats=nats://$(heard coordinator "connected to NATS")
-	address=$(heard coordinator serving)
+	address=$(heard coordinator '"msg":"serving"')
 	if wine "$there/coordinator.exe" serve --data cluster --listen 127.0.0.1:0 2>"$work/second.log"; then
 		die "two coordinators run in one folder"
 	fi
