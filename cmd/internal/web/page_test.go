@@ -190,6 +190,7 @@ func TestUploads(t *testing.T) {
 	}
 	expect(t, p, post("model: lenet\ndata: {dir: photos}\n# </textarea>"+markup), 400, "reads no folders", "{dir: photos}")
 	expect(t, p, post("model: lenet\ndata: digts"), 400, "job file:2:7: the cluster has no data set")
+	expect(t, p, post("model: lenet\ndata: {name: digits, test_split: val}"), 400, "already split")
 	expect(t, p, post(strings.Repeat("#", maxFormBytes)), 400, "256 KiB")
 	for _, file := range []string{firstJob, firstJob, firstJob + "seed: 2"} {
 		expect(t, p, post(file), 303)

@@ -114,7 +114,7 @@ func (d *draft) submission() (client.Submission, error) {
 		File:      []byte(d.File), Owner: cmp.Or(d.Visitor.Name, "web"),
 	}
 	f, err := job.Parse(s.File, "job file")
-	if err != nil || d.Set == "" && f.Data.Dir == "" && data.Builtin(f.Data.Name) {
+	if err != nil || d.Set == "" && f.Data.Dir == "" && f.Data.TestSplit == "" && data.Builtin(f.Data.Name) {
 		return s, err
 	}
 	set, err := d.heldSet(f.Data)
@@ -138,6 +138,9 @@ func (d *draft) submission() (client.Submission, error) {
 func (d *draft) heldSet(named job.Source) (*api.SetUsage, error) {
 	if d.Set == "" && named.Dir != "" {
 		return nil, errors.New("the page reads no folders")
+	}
+	if d.Set == "" && named.TestSplit != "" {
+		return nil, errors.New("test_split needs a folder, because the cluster's data sets are already split")
 	}
 	meant := slices.DeleteFunc(slices.Clone(d.Sets), func(set *api.SetUsage) bool {
 		return set.Manifest != d.Set && (d.Set != "" || set.Name != named.Name)
