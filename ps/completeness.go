@@ -78,7 +78,7 @@ func (c *completeness) run(ctx context.Context) {
 	for {
 		missing := c.complete(ctx)
 		if c.missing.Store(&missing); missing != "" && missing != logged {
-			c.log.Info("this replica is not complete yet", zap.String("text", "lacks "+missing))
+			c.log.Info("this replica is not complete yet", zap.String("text", missing))
 		}
 		logged = missing
 		select {

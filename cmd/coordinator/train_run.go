@@ -20,6 +20,7 @@ import (
 	"convoy/cmd/internal/progress"
 	"convoy/coordinator"
 	"convoy/data"
+	"convoy/internal/logs"
 	"convoy/internal/platform"
 	"convoy/internal/rundir"
 	"convoy/worker"
@@ -114,9 +115,7 @@ func (r *trainRun) openLog() (*zap.Logger, func() error, error) {
 	if err != nil {
 		return nil, nil, cli.Usagef("folder for the run: %w: name one that can be written", err)
 	}
-	settings := zap.NewProductionEncoderConfig()
-	settings.TimeKey, settings.EncodeTime = "time", zapcore.RFC3339NanoTimeEncoder
-	core := zapcore.NewCore(zapcore.NewJSONEncoder(settings), zapcore.Lock(f), zapcore.InfoLevel)
+	core := zapcore.NewCore(logs.JSON(), zapcore.Lock(f), zapcore.InfoLevel)
 	return zap.New(core), f.Close, nil
 }
 

@@ -3,11 +3,12 @@ package cli
 import (
 	"fmt"
 	"os"
-	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"golang.org/x/term"
+
+	"convoy/internal/logs"
 )
 
 // NewLogger returns a logger to stderr. Format is "console", "json", or "auto"
@@ -38,10 +39,7 @@ func newLogger(to zapcore.WriteSyncer, terminal bool, format, level string) (*za
 		c.CallerKey, c.StacktraceKey = "", ""
 		encoder = zapcore.NewConsoleEncoder(c)
 	case format == "json", format == "auto", format == "":
-		c := zap.NewProductionEncoderConfig()
-		c.EncodeTime = zapcore.TimeEncoderOfLayout(time.RFC3339Nano)
-		c.TimeKey, c.CallerKey, c.StacktraceKey = "time", "", ""
-		encoder = zapcore.NewJSONEncoder(c)
+		encoder = logs.JSON()
 	default:
 		return nil, fmt.Errorf("log format %q is unknown: use auto, console or json", format)
 	}
