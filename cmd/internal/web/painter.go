@@ -23,9 +23,11 @@ const (
 	maxMACs       = 2e9       // of an example
 
 	// A drawing is paid for when restFactor times its duration has passed. One that a visitor has
-	// chosen may be drawn on credit. One that only follows a running job may not.
-	restFactor = 50
-	maxCredit  = 10 * time.Minute
+	// chosen may be drawn on credit. One that only follows a running job may not, and costs
+	// followFactor, because an open page asks for them as long as the job runs.
+	restFactor   = 50
+	followFactor = 200
+	maxCredit    = 10 * time.Minute
 
 	keepModel = time.Minute
 )
@@ -57,7 +59,11 @@ func (p *painter) paint(ctx context.Context, c Cluster, j *api.JobStatus, layer 
 		p.paid = began.Add(debt + restFactor*min(time.Since(began), time.Second)) // it has mostly waited
 		return nil, err
 	}
-	defer func() { p.paid = began.Add(debt + restFactor*time.Since(began)) }()
+	factor := time.Duration(restFactor)
+	if following {
+		factor = followFactor
+	}
+	defer func() { p.paid = began.Add(debt + factor*time.Since(began)) }()
 	return p.loaded.model.draw(layer, chosen)
 }
 
