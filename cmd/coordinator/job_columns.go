@@ -43,7 +43,7 @@ func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, autom
 	for _, s := range jobs {
 		rows = append(rows, []string{
 			data.Printable(s.GetJob()), text.Phase(s.GetPhase()), text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()),
-			text.Loss(s), text.Accuracy(s), timeCell(w, s.GetSubmittedUnixNanos()),
+			text.TrainLoss(s), text.Accuracy(s), timeCell(w, s.GetSubmittedUnixNanos()),
 		})
 	}
 	shown := []string{"job", "phase", "epoch", "step", "train_loss", "accuracy", "submitted", "tag"}

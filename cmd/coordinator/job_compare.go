@@ -124,7 +124,7 @@ func (jobs comparison) headline() []column {
 	return []column{
 		jobs.result("best epoch", func(o outcome) string { return fmt.Sprint(o.status.Best.Epoch) }),
 		jobs.result("best accuracy", func(o outcome) string { return text.Percent(o.status.Best.TestAccuracy) }),
-		jobs.result("its test loss", func(o outcome) string { return fmt.Sprintf("%.4f", o.status.Best.TestLoss) }),
+		jobs.result("its test loss", func(o outcome) string { return text.Loss(o.status.Best.TestLoss) }),
 		jobs.result("last epoch", func(o outcome) string { return text.Of(uint32(o.last().Epoch), o.status.Epochs) }),
 		jobs.result("last accuracy", func(o outcome) string { return text.Percent(o.last().TestAccuracy) }),
 	}
@@ -134,8 +134,8 @@ func (jobs comparison) headline() []column {
 func (jobs comparison) print(w io.Writer) error {
 	all := statusesIn(jobs)
 	lines := slices.Concat([]column{columnOf("job", all, (*api.JobStatus).GetJob)}, jobs.settings(cellRoom(w)), jobs.headline(), []column{
-		jobs.result("last test loss", func(o outcome) string { return fmt.Sprintf("%.4f", o.last().TestLoss) }),
-		jobs.result("last train loss", func(o outcome) string { return fmt.Sprintf("%.4f", o.last().TrainLoss) }),
+		jobs.result("last test loss", func(o outcome) string { return text.Loss(o.last().TestLoss) }),
+		jobs.result("last train loss", func(o outcome) string { return text.Loss(o.last().TrainLoss) }),
 		jobs.result("seconds", func(o outcome) string { return fmt.Sprintf("%.1f", o.seconds()) }),
 		columnOf("phase", all, func(s *api.JobStatus) string { return text.Phase(s.Phase) }),
 		columnOf("tags", all, tagsOf).abridged(cellRoom(w)),

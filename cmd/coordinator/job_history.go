@@ -132,8 +132,8 @@ func printHistory(w io.Writer, history []epochJSON) error {
 		}
 		rows = append(rows, []string{
 			fmt.Sprint(e.Epoch), fmt.Sprintf("%.4g", e.LearningRate),
-			fmt.Sprintf("%.4f", e.TrainLoss), text.Percent(e.TrainAccuracy),
-			fmt.Sprintf("%.4f", e.TestLoss), text.Percent(e.TestAccuracy), five, fmt.Sprintf("%.1f", e.Seconds),
+			text.Loss(e.TrainLoss), text.Percent(e.TrainAccuracy),
+			text.Loss(e.TestLoss), text.Percent(e.TestAccuracy), five, fmt.Sprintf("%.1f", e.Seconds),
 		})
 	}
 	return table(w, rows)

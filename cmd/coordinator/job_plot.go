@@ -83,7 +83,7 @@ func printCurves(c *cobra.Command, out destination, runs []picture.Run) error {
 		if n := len(r.Accuracy); n > 0 {
 			accuracy = text.Percent(r.Accuracy[n-1].Y)
 		}
-		rows = append(rows, []string{r.Name, fmt.Sprint(len(r.Loss)), fmt.Sprintf("%.4f", last.Y), fmt.Sprint(len(r.Accuracy)), accuracy})
+		rows = append(rows, []string{r.Name, fmt.Sprint(len(r.Loss)), text.Loss(last.Y), fmt.Sprint(len(r.Accuracy)), accuracy})
 	}
 	if err := table(c.OutOrStdout(), rows); err != nil {
 		return err

@@ -84,7 +84,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about dataJSON) error {
 		{"epoch", text.Of(s.GetEpoch(), s.GetEpochs())},
 		{"step", text.Of(s.GetStep(), s.GetSteps())},
 		{"committed", fmt.Sprint(s.GetCommitted())},
-		{"loss", text.Loss(s)}, // of the last step; an epoch's mean is its train loss
+		{"loss", text.TrainLoss(s)}, // of the last step; an epoch's mean is its train loss
 		{"test loss", text.TestLoss(s)},
 		{"test accuracy", text.Accuracy(s)},
 		{"test top-5", text.Top5(s)},
@@ -199,7 +199,7 @@ func (b *bestJSON) String() string {
 	if b == nil {
 		return ""
 	}
-	return fmt.Sprintf("epoch %d, test accuracy %.2f %%, test loss %.4f", b.Epoch, 100*b.TestAccuracy, b.TestLoss)
+	return fmt.Sprintf("epoch %d, test accuracy %s, test loss %s", b.Epoch, text.Percent(b.TestAccuracy), text.Loss(b.TestLoss))
 }
 
 func statusOf(s *api.JobStatus) statusJSON {

@@ -196,7 +196,7 @@ func (r evaluated) print(w io.Writer) error {
 	rows := [][]string{
 		{"model", fmt.Sprintf("%s, state %d of %s", r.t.Recipe.Model, r.t.Step, r.t.File)},
 		{"data", fmt.Sprintf("%s, %d %s examples", r.data.Name, r.Examples, r.split)},
-		{"loss", fmt.Sprintf("%.4f", r.Loss())},
+		{"loss", text.Loss(r.Loss())},
 		{"accuracy", text.Percent(r.accuracy())},
 	}
 	if len(r.names) > predicted {

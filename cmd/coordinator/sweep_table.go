@@ -152,7 +152,7 @@ func trialFigures(t *api.Trial) (accuracy, loss string) {
 	if t.GetEpochs() == 0 {
 		return "", ""
 	}
-	return text.Percent(t.GetTestAccuracy()), fmt.Sprintf("%.4f", t.GetTestLoss())
+	return text.Percent(t.GetTestAccuracy()), text.Loss(t.GetTestLoss())
 }
 
 // printSweep prints a sweep's table and winner. The text ends with more.

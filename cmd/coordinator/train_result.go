@@ -119,7 +119,7 @@ func printResult(w io.Writer, r *trainRun, res result) error {
 	rows := [][]string{
 		{"data", res.dataJSON.String()},
 		{"test accuracy", fmt.Sprintf("%.2f %%", 100*res.TestAccuracy)},
-		{"train loss", fmt.Sprintf("%.4f", trainLoss)},
+		{"train loss", text.Loss(trainLoss)},
 		{"images/s", text.Rate(res.ImagesPerSecond)},
 		{"digest", res.Digest},
 		{"model", pathCell(res.ModelFile)},

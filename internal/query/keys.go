@@ -214,6 +214,8 @@ func (k Key) Show(s *api.JobStatus) string {
 		return time.Unix(int64(v.Number), 0).Format(time.DateTime)
 	case k.kind == age:
 		return time.Since(time.Unix(int64(-v.Number), 0)).Round(time.Second).String()
+	case math.Abs(v.Number) >= 1e12: // no count, but the loss of a job that diverges
+		return fmt.Sprintf("%.2e", v.Number)
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%.4f", v.Number), ".0000")
 }

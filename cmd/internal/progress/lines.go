@@ -57,7 +57,7 @@ func (l *lines) Close() error { return nil }
 // line writes how far the training is.
 func line(s *api.JobStatus, left time.Duration) string {
 	out := fmt.Sprintf("epoch %s  step %s", text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()))
-	if t := text.Loss(s); t != "" {
+	if t := text.TrainLoss(s); t != "" {
 		out += "  loss " + t
 	}
 	if t := text.Rate(s.GetImagesPerSecond()); t != "" {

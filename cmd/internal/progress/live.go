@@ -127,7 +127,7 @@ func (v *view) lines(width int) [][]span {
 	const speedWidth = len("  images/s 123456  left 10h00m")
 	speed := facts("  ", [][2]string{{"images/s", text.Rate(s.GetImagesPerSecond())}, {"left", leftText(v.pace.left(s))}})
 	lines = append(lines, append(v.bar(min(width-2-speedWidth, 60)), speed...),
-		facts("", [][2]string{{"loss", text.Loss(s)}, {"test loss", text.TestLoss(s)}, {"accuracy", text.Accuracy(s)}, {"top-5", text.Top5(s)}}))
+		facts("", [][2]string{{"loss", text.TrainLoss(s)}, {"test loss", text.TestLoss(s)}, {"accuracy", text.Accuracy(s)}, {"top-5", text.Top5(s)}}))
 	if s.GetReason() != "" {
 		for _, line := range layout.Wrap(data.Printable(s.GetReason()), width) {
 			lines = append(lines, []span{{plain, line}})

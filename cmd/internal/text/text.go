@@ -5,6 +5,7 @@ package text
 import (
 	"encoding/hex"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -14,11 +15,19 @@ import (
 
 func Of[N uint32 | uint64](n, total N) string { return fmt.Sprintf("%d/%d", n, total) }
 
-func Loss(s *api.JobStatus) string {
+// Loss returns a loss in at most nine characters, also that of a job that diverges.
+func Loss(loss float64) string {
+	if math.Abs(loss) >= 9999.5 {
+		return fmt.Sprintf("%.2e", loss)
+	}
+	return fmt.Sprintf("%.4f", loss)
+}
+
+func TrainLoss(s *api.JobStatus) string {
 	if !s.GetHasTrainLoss() {
 		return ""
 	}
-	return fmt.Sprintf("%.4f", s.GetTrainLoss())
+	return Loss(s.GetTrainLoss())
 }
 
 func Accuracy(s *api.JobStatus) string {
@@ -41,7 +50,7 @@ func TestLoss(s *api.JobStatus) string {
 	if !s.GetHasTest() {
 		return ""
 	}
-	return fmt.Sprintf("%.4f", s.GetTestLoss())
+	return Loss(s.GetTestLoss())
 }
 
 func Percent(share float64) string { return fmt.Sprintf("%.2f %%", 100*share) }

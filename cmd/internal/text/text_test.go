@@ -1,9 +1,18 @@
 package text
 
 import (
+	"math"
 	"testing"
 	"time"
 )
+
+func TestLossStaysShort(t *testing.T) {
+	for loss, want := range map[float64]string{0: "0.0000", 2.30258: "2.3026", 9999.25: "9999.2500", 9999.99999: "1.00e+04", 4.57e29: "4.57e+29", math.Inf(1): "+Inf"} {
+		if got := Loss(loss); got != want {
+			t.Errorf("Loss(%v) = %s, want %s", loss, got, want)
+		}
+	}
+}
 
 func TestRoughly(t *testing.T) {
 	for d, want := range map[time.Duration]string{

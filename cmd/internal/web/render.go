@@ -54,7 +54,7 @@ var templates = sync.OnceValue(func() *template.Template {
 		"style":  func() template.CSS { return template.CSS(style().content) },
 		"script": func() template.JS { return template.JS(script().content) },
 
-		"phase": text.Phase, "loss": text.Loss, "testLoss": text.TestLoss, "accuracy": text.Accuracy,
+		"phase": text.Phase, "loss": text.Loss, "trainLoss": text.TrainLoss, "testLoss": text.TestLoss, "accuracy": text.Accuracy,
 		"percent": text.Percent, "rate": text.Rate, "time": text.Local, "short": text.Short,
 		"outcome": text.Outcome, "sweepPhase": text.SweepPhase, "size": text.Megabytes, "join": strings.Join, "meanLoss": meanLoss,
 
