@@ -54,6 +54,9 @@ func jobToDelete(log *control.FSM, name string, byName bool) (*api.JobRecord, er
 	if r := log.Job(name); r != nil {
 		return r, nil
 	}
+	if log.Sweep(name) != nil {
+		return nil, status.Errorf(codes.NotFound, "%s is a sweep: delete its trials with `coordinator job delete --where sweep=%[1]s`", name)
+	}
 	var called []*api.JobRecord
 	for _, r := range log.Jobs() {
 		if byName && r.Submit.Name == name {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -24,12 +25,13 @@ func jobCompareCommand(r *remote) *cobra.Command {
 	var o output
 	var out string
 	c := &cobra.Command{
-		Use:   "compare JOB|RUN...",
+		Use:   "compare JOB|SWEEP|RUN...",
 		Short: "Compare the settings, results and curves of jobs or runs",
 		Long: `Prints the settings that differ between jobs, their best epochs and the results
 of their last ones. --out also draws them, with the curves by epoch, in one
-picture. JOB is a cluster's job. RUN is the folder of a run, or one with several
-runs in it. They may be mixed, and may still be training.`,
+picture. JOB is a cluster's job, and the id of a SWEEP stands for its trials. RUN
+is the folder of a run, or one with several runs in it. They may be mixed, and
+may still be training.`,
 		Example: "  coordinator job compare runs/lenet-1 runs/lenet-2 lenet-relu-k3v9qa\n  coordinator job compare runs --out runs.png",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -84,21 +86,38 @@ func readComparison(c *cobra.Command, r *remote, names []string) (jobs compariso
 	return jobs, nil
 }
 
-// outcomesOf reads the runs in a folder, or a cluster's job if there is no such folder.
+// outcomesOf reads the runs in a folder, or a cluster's jobs if there is no such folder.
 func outcomesOf(c *cobra.Command, r *remote, name string) (found []outcome, err error) {
 	if onDisk(name) {
 		return readRuns(c, name)
 	}
 	err = r.with(func(cl *client.Client) error {
-		s, err := cl.Status(c.Context(), name)
+		jobs, err := jobOrTrials(c.Context(), cl, name)
 		if err != nil {
 			return err
 		}
-		h, err := historyOf(c.Context(), cl, s)
-		found = []outcome{{status: s, epochs: h.json()}}
-		return err
+		for _, s := range jobs {
+			h, err := historyOf(c.Context(), cl, s)
+			if err != nil {
+				return err
+			}
+			found = append(found, outcome{status: s, epochs: h.json()})
+		}
+		return nil
 	})
 	return found, err
+}
+
+// jobOrTrials returns the trials of the sweep with this ID, or else the job that name means.
+func jobOrTrials(ctx context.Context, cl *client.Client, name string) (jobs []*api.JobStatus, err error) {
+	if query.Literal(name) {
+		jobs, _, err = cl.Search(ctx, client.Query{Where: []string{"sweep=" + name}})
+	}
+	if err != nil || len(jobs) > 0 {
+		return jobs, err
+	}
+	s, err := cl.Status(ctx, name)
+	return []*api.JobStatus{s}, err
 }
 
 func (jobs comparison) settings(width int) (columns []column) {

@@ -19,7 +19,8 @@ func jobDeleteCommand(r *remote) *cobra.Command {
 		Long: `Deletes jobs that have ended from all coordinators: models, checkpoints, ledgers
 and logs. This cannot be undone. Jobs that you give by their whole ids are
 deleted immediately. For names and filters, the command shows the jobs and asks.
-Filters skip unfinished jobs and sweeps, and jobs with the tag keep.`,
+Filters skip unfinished jobs and sweeps, jobs with the tag keep, and those that
+your key may not delete.`,
 		Example: `  coordinator job delete lenet-relu-k3v9qa
   coordinator job delete --where phase=failed --dry-run`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -61,7 +62,7 @@ func planJobDeletion(c *cobra.Command, cl *client.Client, names, where []string)
 	}
 	plan, err := cl.PlanJobDeletion(c.Context(), names, true)
 	if n := len(jobs) - len(plan.GetJobs()); err == nil && n > 0 {
-		note(c, "skipping "+numberOf(n, "job")+": unfinished, in an unfinished sweep, or tagged keep")
+		note(c, "skipping "+numberOf(n, "job")+": unfinished, in an unfinished sweep, tagged keep, or another user's")
 	}
 	return plan, err
 }

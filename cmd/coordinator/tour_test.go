@@ -234,6 +234,12 @@ func (t tour) jobs(c *clustertest.Cluster) {
 	t.fails(4, "cancelled", "job sweep watch --detailed-exit-codes "+lost)
 	t.both(0, "job sweep sweep.yaml --dry-run", "job sweep watch "+won, "job sweep status "+won, "job sweep list")
 	t.completes(c, "job sweep status ", won)
+	if table, _ := t.run(0, "job compare "+won); !strings.Contains(table, won+"-1") || !strings.Contains(table, won+"-2") {
+		t.Errorf("the comparison of a sweep lacks a trial:\n%s", table)
+	}
+	if _, advice := t.run(1, "job delete "+won); !strings.Contains(advice, "--where sweep="+won) {
+		t.Errorf("deleting a sweep by its id: %s", advice)
+	}
 	t.completes(c, "data delete ", "bars")
 	t.both(0, "job usage", "job delete --dry-run "+done, "data delete --dry-run bars", "cluster retention --max-jobs 1 --dry-run")
 }
