@@ -94,6 +94,11 @@ func (s *Server) checkRequest(ctx context.Context, method string, req any) error
 	switch req := req.(type) {
 	case *api.DeleteJobsRequest:
 		return nil // its handler finds the jobs, and calls mayManage
+	case *api.RetainRequest:
+		if req.Policy == nil {
+			return nil
+		}
+		return status.Errorf(codes.PermissionDenied, "%v may not change the retention: ask an admin, or tag your jobs with keep", who)
 	case *api.SweepRequest:
 		if sweep := log.Sweep(req.Sweep); sweep != nil {
 			return mayManage(ctx, "sweep "+req.Sweep, sweep.Owner)

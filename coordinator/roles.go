@@ -61,12 +61,14 @@ var permits = map[string]permit{
 	api.Storage_DeleteJobs_FullMethodName:       {roles: people, own: true, logged: true},
 	api.Replicas_FetchCheckpoint_FullMethodName: {roles: people, own: true, logged: true},
 
+	// Users may see the policy that deletes their jobs, but not change it.
+	api.Storage_Retain_FullMethodName: {roles: people, own: true, logged: true},
+
 	api.Operations_Backup_FullMethodName:   {roles: admins, logged: true},
 	api.Jobs_AddReplica_FullMethodName:     {roles: admins, logged: true},
 	api.Jobs_RemoveReplica_FullMethodName:  {roles: admins, logged: true},
 	api.Jobs_TransferLeader_FullMethodName: {roles: admins, logged: true},
 	api.Storage_DeleteData_FullMethodName:  {roles: admins, logged: true},
-	api.Storage_Retain_FullMethodName:      {roles: admins, logged: true},
 	api.Keys_Revoke_FullMethodName:         {roles: admins, logged: true},
 
 	api.Replicas_FetchGradient_FullMethodName: {roles: machines},

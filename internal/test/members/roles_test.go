@@ -107,7 +107,12 @@ func adasThings(ctx context.Context, c *clustertest.Cluster) map[protoreflect.Na
 			return err != nil
 		})
 	})
-	return map[protoreflect.Name]any{"job": j.Job, "jobs": j.Job, "sweep": sweep.Sweep, "digest": manifest[:], "dry_run": true, "id": "nobody"}
+	_, err = ada.Retain(ctx, &api.RetainRequest{})
+	c.Must(err, "show the retention")
+	return map[protoreflect.Name]any{
+		"job": j.Job, "jobs": j.Job, "sweep": sweep.Sweep, "digest": manifest[:], "dry_run": true, "id": "nobody",
+		"policy": (&api.Retention{MaxJobs: 1}).ProtoReflect(),
+	}
 }
 
 func allCalls() (all []protoreflect.MethodDescriptor) {
