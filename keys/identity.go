@@ -35,6 +35,14 @@ const (
 // Roles returns all roles.
 func Roles() []Role { return []Role{Coordinator, Worker, User, Admin} }
 
+func anyOf(roles []Role) string {
+	names := make([]string, len(roles))
+	for i, r := range roles {
+		names[i] = string(r)
+	}
+	return strings.Join(names, " or ")
+}
+
 // Identity is the holder of a key.
 type Identity struct {
 	Role Role

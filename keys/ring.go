@@ -104,7 +104,7 @@ func (r *Ring) Check(chain []*x509.Certificate, roles ...Role) (Identity, error)
 	case now.Before(leaf.NotBefore):
 		err = fmt.Errorf("the key of %v is not valid before %s: set this machine's clock", id, leaf.NotBefore.Format(time.DateOnly))
 	case !slices.Contains(roles, id.Role):
-		err = fmt.Errorf("the key is that of %v, but one of the roles %v is needed: %s", id, roles, newKey)
+		err = fmt.Errorf("the key is that of %v, but the role %s is needed: %s", id, anyOf(roles), newKey)
 	default:
 		return id, nil
 	}
