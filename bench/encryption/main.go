@@ -14,14 +14,17 @@ import (
 	"convoy/bench/report"
 	"convoy/client"
 	"convoy/internal/local"
+	"convoy/internal/local/hosts"
 )
 
 var (
 	turns = flag.Int("turns", 9, "pairs of jobs")
 	batch = flag.Int("batch", 256, "of each job")
+	link  hosts.Rate
 )
 
 func main() {
+	flag.Var(&link, "link", "give each process a host with a link of this `rate`, such as 1gbit; needs root")
 	flag.Parse()
 	if err := run(); err != nil {
 		log.Fatal(err)
@@ -33,11 +36,18 @@ func run() (err error) {
 	defer cancel()
 	clusters := map[bool]*local.Cluster{} // by whether they have keys
 	for _, keys := range []bool{false, true} {
-		o := local.Options{Replicas: 3, Workers: 2, Keys: keys, Coordinator: "bin/coordinator", Worker: "bin/worker"}
+		o := local.Options{Replicas: 3, Workers: 2, Keys: keys, Hosts: link > 0, Coordinator: "bin/coordinator", Worker: "bin/worker"}
 		if clusters[keys], err = local.Start(ctx, o); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, clusters[keys].Close()) }()
+		if o.Hosts {
+			// Who leads decides how many links a gradient crosses.
+			_, err := clusters[keys].Client().TransferLeader(ctx, "r1")
+			if err := errors.Join(err, clusters[keys].LimitLinks(link, 0)); err != nil {
+				return err
+			}
+		}
 	}
 	var ratios []float64
 	for turn := range 1 + *turns {
