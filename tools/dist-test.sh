@@ -31,7 +31,7 @@ await() {
 finish() {
 	local code=$?
 	for m in "${machines[@]}"; do
-		[ "$code" -eq 0 ] || try "$m" "journalctl --lines 20" || docker logs "$project-$m" || true
+		[ "$code" -eq 0 ] || try "$m" "for s in $services; do journalctl --lines 10 --unit \$s; done" || docker logs "$project-$m" || true
 	done >&2
 	docker rm --force "${machines[@]/#/$project-}" >/dev/null || true
 	docker network rm "$project" >/dev/null || true
@@ -86,12 +86,13 @@ on tar "systemctl stop $services; rm -r /var/lib/convoy/data"
 say "without settings the services are a cluster of one"
 
 for m in "${machines[@]}"; do
-	on "$m" "sed -i 's/^#CONVOY/CONVOY/; s/ID=a/ID=$m/; s/PEERS=.*/PEERS=deb=deb,rpm=rpm,tar=tar/; s/=10\..*/=deb,rpm,tar/' /etc/convoy/*.env
+	on "$m" "sed -i '/CONVOY_HTTP_/d; s/^#CONVOY/CONVOY/; s/ID=a/ID=$m/; s/PEERS=.*/PEERS=deb=deb,rpm=rpm,tar=tar/; s/=10\..*/=deb,rpm,tar/' /etc/convoy/*.env
 		echo CONVOY_THREADS=1 >>/etc/convoy/worker.env"
 done
 on deb "systemctl start convoy-coordinator"
 await deb "systemctl is-failed convoy-coordinator"
 [ "$(property deb ExecMainStatus) $(property deb NRestarts)" = "2 0" ] || die "without its key: want exit code 2 and no restart"
+on deb "journalctl --unit convoy-coordinator | grep -F /var/lib/convoy/key" >/dev/null
 say "a service without its key is not restarted"
 
 on deb "coordinator keys init keys; coordinator keys add keys coordinator ${machines[*]}
@@ -109,6 +110,8 @@ on deb "timeout 300 coordinator job watch $job --tls keys/ada" >/dev/null
 has_job="coordinator job status $job --tls keys/ada --output json | grep $want"
 await deb "$has_job"
 say "three coordinators and three workers reach digest $want"
+on deb "coordinator job web --link --tls keys/ada | grep -c ^https:// | grep -x 3" >/dev/null
+say "each coordinator has a page with HTTPS"
 
 on tar "systemctl kill --signal QUIT convoy-coordinator" # Go ends as after a panic
 await tar "systemctl show convoy-coordinator | grep -x NRestarts=1"
