@@ -23,6 +23,7 @@ Name any of them: the others forward calls to the leader.`,
 		jobPauseCommand(&r), jobResumeCommand(&r), jobCancelCommand(&r), jobModelCommand(&r), jobHistoryCommand(&r), jobLedgerCommand(&r), jobVerifyCommand(&r), jobDiffCommand(&r), jobPlotCommand(&r))
 	c.AddCommand(jobSweepCommand(&r), jobWebCommand(&r), jobReportCommand(&r))
 	r.flags(c, client.DefaultTimeout)
+	explainFolders(c)
 	return c
 }
 
