@@ -255,7 +255,7 @@ func ledgerCells(r rowJSON) []string {
 	}
 	mean, took := "", ""
 	if r.Examples > 0 {
-		mean = text.Loss(r.LossSum/float64(r.Examples))
+		mean = text.Loss(r.LossSum / float64(r.Examples))
 	}
 	if r.Took != nil {
 		took = fmt.Sprintf("%.3f", *r.Took)
