@@ -9,7 +9,7 @@ import (
 // TestGoldenNoticesChanges: no comparison with PyTorch lets another number pass.
 func TestGoldenNoticesChanges(t *testing.T) {
 	for test, patterns := range map[string][]string{
-		"TestGoldenConvolution":    {"conv2d_[0-9]*", "conv2d_grouped_*"},
+		"TestGoldenConvolution":    {"conv2d_[0-9]*", "conv2d_grouped_*", "conv2d_depthwise_*"},
 		"TestGoldenFullyConnected": {"linear_*"},
 		"TestGoldenMaxPool":        {"maxpool_*"},
 		"TestGoldenAvgPool":        {"avgpool_*"},

@@ -42,9 +42,9 @@ func goldenConv(c golden.Case) (s Conv, n int) {
 
 // goldenConvolutions are the patterns of the cases there are.
 func goldenConvolutions(t *testing.T) []string {
-	patterns := []string{"conv2d_[0-9]*", "conv2d_grouped_*"}
+	patterns := []string{"conv2d_[0-9]*", "conv2d_grouped_*", "conv2d_depthwise_*"}
 	if golden.Dir(t) != "testdata" {
-		patterns = append(patterns, "conv2d_wide_*", "conv2d_depthwise_*")
+		patterns = append(patterns, "conv2d_wide_*")
 	}
 	return patterns
 }
