@@ -41,3 +41,11 @@ func Large(t testing.TB) {
 		t.Skip("a smaller model has the same layers; `make networks` tests this one")
 	}
 }
+
+// Long skips a test that takes long, unless `make test-long` runs it.
+func Long(t testing.TB) {
+	t.Helper()
+	if os.Getenv("TEST_LONG") == "" {
+		t.Skip("`make test-long` runs this test")
+	}
+}
