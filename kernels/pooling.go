@@ -1,8 +1,9 @@
 package kernels
 
 import (
-	"fmt"
 	"unsafe"
+
+	"convoy/internal/floats"
 )
 
 // MaxPoolForward computes, for each channel of x,
@@ -12,32 +13,24 @@ import (
 // over the positions inside of the image. It writes the position of the maximum, kh·KW+kw, to
 // arg: the first of equal ones in row-major order. A NaN counts as greater than anything, a
 // later one than an earlier one. x is [N][H][W][C]. y and arg, which is dense, are
-// [N][OutH][OutW][C]. A window has at most 255 elements. arg may be nil if no backward pass
-// follows.
+// [N][OutH][OutW][C]. A position has one byte, or four in little-endian order if a window has
+// more than 255 elements (Pool2D.ArgBytes). arg may be nil if no backward pass follows.
 //
 // With s.ReLU, x is the output of a ReLU, and MaxPoolBackward includes the gradient of that
-// ReLU. To this end arg is 255, which is no position, unless y > 0.
+// ReLU. To this end arg has all bits set, which is no position, unless y > 0.
 func MaxPoolForward(p *Pool, s Pool2D, n int, x, y Maps, arg []uint8) {
 	const op = "MaxPoolForward"
-	s.checkMax(op)
+	must(s.Check())
 	x.check(op, "x", n*s.H*s.W, s.C)
 	y.check(op, "y", n*s.OutH()*s.OutW(), s.C)
 	if arg != nil {
-		length(op, "arg", len(arg), n*s.Out())
+		length(op, "arg", len(arg), n*s.ArgBytes())
 	}
-	p.pool(poolingJob{s: s, n: n, x: x, y: y, arg: arg, op: opMaxPool})
+	p.pool(poolingJob{s: s, n: n, x: x, y: y, arg: arg, op: opMaxPool, wide: s.wide()})
 }
 
 // noArg is the arg of an output that passes no gradient on.
 const noArg = 255
-
-// checkMax panics unless arg can hold every position of a window.
-func (s Pool2D) checkMax(op string) {
-	must(s.Check())
-	if s.KH*s.KW > noArg {
-		panic(fmt.Sprintf("kernels: %s: a window of %d×%d elements, want at most %d", op, s.KH, s.KW, noArg))
-	}
-}
 
 // MaxPoolBackward adds the gradient of each output to the input that was its maximum. For each
 // input it computes
@@ -48,11 +41,11 @@ func (s Pool2D) checkMax(op string) {
 // added to gx. gy and arg are [N][OutH][OutW][C], gx [N][H][W][C].
 func MaxPoolBackward(p *Pool, s Pool2D, n int, gy Maps, arg []uint8, gx Maps, add bool) {
 	const op = "MaxPoolBackward"
-	s.checkMax(op)
+	must(s.Check())
 	gy.check(op, "gy", n*s.OutH()*s.OutW(), s.C)
-	length(op, "arg", len(arg), n*s.Out())
+	length(op, "arg", len(arg), n*s.ArgBytes())
 	gx.check(op, "gx", n*s.H*s.W, s.C)
-	p.pool(poolingJob{s: s, n: n, x: gy, y: gx, arg: arg, add: add, op: opMaxPoolBackward, backward: true})
+	p.pool(poolingJob{s: s, n: n, x: gy, y: gx, arg: arg, add: add, op: opMaxPoolBackward, backward: true, wide: s.wide()})
 }
 
 // AvgPoolForward computes, for each channel of x,
@@ -117,16 +110,28 @@ type poolingJob struct {
 	add      bool
 	op       poolingOp
 	backward bool
-	outH     int // of the forward pass
+	wide     bool // max pooling by the loops of pooling_wide.go
+	outH     int  // of the forward pass
 	outW     int
-	batch    int // rows of a task
-	args     []windows
+	batch    int            // rows of a task
+	spaces   []poolingSpace // of the threads
+}
+
+// A poolingSpace is a thread's memory.
+type poolingSpace struct {
+	windows windows
+	where   []uint32 // of each channel's maximum in a wide window
+	sums    []sum    // of a row of the input under wide windows
 }
 
 func (p *Pool) pool(j poolingJob) {
-	j.args = p.ops.pooling.args
-	if len(j.args) < p.threads {
-		j.args = make([]windows, p.threads)
+	j.spaces = p.ops.pooling.spaces
+	if len(j.spaces) < p.threads {
+		j.spaces = make([]poolingSpace, p.threads)
+	}
+	for i := 0; j.wide && i < p.threads; i++ {
+		a := &j.spaces[i]
+		a.where, a.sums = floats.Grown(a.where, j.s.C), floats.Grown(a.sums, j.s.W*j.s.C)
 	}
 	j.outH, j.outW = j.s.OutH(), j.s.OutW()
 	j.batch = max(1, taskFloats/(j.width()*j.s.C))
@@ -135,7 +140,7 @@ func (p *Pool) pool(j poolingJob) {
 	}
 	p.ops.pooling = j
 	p.run((j.n*j.height()+j.batch-1)/j.batch, &p.ops.pooling)
-	p.ops.pooling = poolingJob{args: j.args}
+	p.ops.pooling = poolingJob{spaces: j.spaces}
 }
 
 // streamed is how many floats a result needs at least to be written past the cache, if nothing
@@ -144,8 +149,7 @@ func (p *Pool) pool(j poolingJob) {
 var streamed = 1 << 23
 
 func (j *poolingJob) streams() bool {
-	floats := j.n * j.s.In()
-	return !j.add && floats >= streamed && j.y.Pitch%vectorGroup == 0 && j.s.C%vectorGroup == 0 &&
+	return !j.add && j.n*j.s.In() >= streamed && j.y.Pitch%vectorGroup == 0 && j.s.C%vectorGroup == 0 &&
 		uintptr(unsafe.Pointer(unsafe.SliceData(j.y.V)))%alignment == 0
 }
 
@@ -165,12 +169,17 @@ func (j *poolingJob) width() int {
 }
 
 func (j *poolingJob) do(thread, task int) {
-	low := task * j.batch
+	low, a := task*j.batch, &j.spaces[thread]
 	for i := low; i < min(low+j.batch, j.n*j.height()); i++ {
-		if j.backward {
-			j.backwardRow(&j.args[thread], i/j.s.H, i%j.s.H)
-		} else {
-			j.forwardRow(&j.args[thread], i/j.outH, i%j.outH)
+		switch n, row := i/j.height(), i%j.height(); {
+		case j.wide && j.backward:
+			j.wideBackwardRow(a.sums, n, row)
+		case j.wide:
+			j.wideForwardRow(a.where, n, row)
+		case j.backward:
+			j.backwardRow(&a.windows, n, row)
+		default:
+			j.forwardRow(&a.windows, n, row)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package kernels
 
 import (
+	"encoding/binary"
 	"math"
 	"testing"
 )
@@ -18,6 +19,11 @@ var poolings = []Pool2D{
 	{C: 3, H: 4, W: 4, KH: 8, KW: 8, StrideH: 1, StrideW: 1, PadH: 4, PadW: 4},
 	{C: 20, H: 15, W: 17, KH: 15, KW: 17, StrideH: 1, StrideW: 1},
 	{C: 16, H: 20, W: 30, KH: 20, KW: 30, StrideH: 1, StrideW: 1},
+	{C: 4, H: 32, W: 33, KH: 16, KW: 16, StrideH: 16, StrideW: 16, ReLU: true},
+	{C: 17, H: 32, W: 32, KH: 32, KW: 32, StrideH: 32, StrideW: 32},
+	{C: 2, H: 18, W: 19, KH: 36, KW: 38, StrideH: 1, StrideW: 1, PadH: 18, PadW: 19}, // one input has over 256 terms
+	{C: 3, H: 21, W: 40, KH: 16, KW: 17, StrideH: 3, StrideW: 20, PadH: 5, PadW: 2, ReLU: true},
+	{C: 1, H: 2, W: 3, KH: 400, KW: 400, StrideH: 2, StrideW: 2, PadH: 200, PadW: 200}, // positions above 16 bits
 }
 
 func TestPooling(t *testing.T) {
@@ -48,11 +54,11 @@ func TestPoolingPastTheCache(t *testing.T) {
 	streamed = 1
 	eachImpl(t, func(t *testing.T) {
 		for i, s := range poolings {
-			if s.C%16 != 0 || s.KH*s.KW > noArg {
+			if s.C%16 != 0 {
 				continue
 			}
 			z := noise(i)
-			gy, arg := z.floats(2*s.Out()), make([]uint8, 2*s.Out())
+			gy, arg := z.floats(2*s.Out()), make([]uint8, 2*s.ArgBytes())
 			want := referencePooling(s, 2, z.sparse(2*s.In()), gy)
 			copy(arg, want.arg)
 			eachThreads(func(p *Pool) {
@@ -90,7 +96,7 @@ func checkPooling(t *testing.T, s Pool2D, n int, seed uint32) {
 	eachThreads(func(p *Pool) {
 		for _, dense := range []bool{true, false} {
 			in, out, g := mapsOf(x, ins, s.C, dense), mapsOf(nil, outs, s.C, !dense), mapsOf(gy, outs, s.C, dense)
-			gx, arg := mapsOf(nil, ins, s.C, !dense), make([]uint8, n*s.Out())
+			gx, arg := mapsOf(nil, ins, s.C, !dense), make([]uint8, n*s.ArgBytes())
 			AvgPoolForward(p, s, n, in, out)
 			sameNumbers(t, name(s)+" mean", out.floats(outs, s.C), want.mean)
 			AvgPoolBackward(p, s, n, g, gx, false)
@@ -98,9 +104,6 @@ func checkPooling(t *testing.T, s Pool2D, n int, seed uint32) {
 			added := mapsOf(before, ins, s.C, dense)
 			AvgPoolBackward(p, s, n, g, added, true)
 			sameNumbers(t, name(s)+" mean gx added", added.floats(ins, s.C), plusEach(before, want.meanG))
-			if s.KH*s.KW > noArg {
-				continue
-			}
 			MaxPoolForward(p, s, n, in, out, arg)
 			sameNumbers(t, name(s)+" max", out.floats(outs, s.C), want.max)
 			for i, a := range want.arg {
@@ -147,7 +150,7 @@ func sameNumbers(t *testing.T, name string, got, want []float32) {
 func referencePooling(s Pool2D, n int, x, gy []float32) pooled {
 	outs := n * s.Out()
 	r := pooled{
-		max: make([]float32, outs), mean: make([]float32, outs), arg: make([]uint8, outs),
+		max: make([]float32, outs), mean: make([]float32, outs),
 		maxTerms: make([][]float32, n*s.In()), avgTerms: make([][]float32, n*s.In()),
 	}
 	for i := range outs {
@@ -181,12 +184,13 @@ func (r *pooled) output(s Pool2D, i int, x, gy []float32) {
 	if s.CountPad {
 		count = float32(s.KH * s.KW)
 	}
-	r.max[i], r.arg[i], r.mean[i] = best, uint8(kBest), sumOf(terms)/count
+	r.max[i], r.mean[i] = best, sumOf(terms)/count
 	if s.ReLU && !(best > 0) {
-		r.arg[i] = noArg
+		kBest = -1
 	} else {
 		r.maxTerms[where] = append(r.maxTerms[where], gy[i])
 	}
+	r.arg = append(r.arg, binary.LittleEndian.AppendUint32(nil, uint32(kBest))[:s.ArgBytes()/s.Out()]...)
 	for _, j := range inside {
 		r.avgTerms[j] = append(r.avgTerms[j], gy[i]/count)
 	}

@@ -57,7 +57,7 @@ func (m *maxPool) window() (int, int) { return m.s.KH, m.s.StrideH }
 func (m *maxPool) traits() traits { return traits{windows: true, adds: true} }
 
 func (m *maxPool) memory(cuts []int) (packed, activations int) {
-	return 0, cuts[len(cuts)-1] * m.s.Out()
+	return 0, cuts[len(cuts)-1] * m.s.ArgBytes()
 }
 
 // follow takes over the derivative of the ReLU before it: no gradient passes where a
@@ -71,7 +71,7 @@ func (m *maxPool) follow(previous operator) {
 func (m *maxPool) forward(r *run, x, y kernels.Maps) {
 	var arg []uint8
 	if r.training {
-		m.arg = floats.Grown(m.arg, r.n*m.s.Out())
+		m.arg = floats.Grown(m.arg, r.n*m.s.ArgBytes())
 		arg = m.arg
 	}
 	kernels.MaxPoolForward(r.pool, m.s, r.n, x, y, arg)
