@@ -74,20 +74,28 @@ var implementations = append(machineImplementations(), generic)
 const Variable = "CONVOY_KERNELS"
 
 // active is the implementation in use. Tests change it.
-var active = choose(os.Getenv(Variable))
+var active, _ = choose(os.Getenv(Variable))
 
-func choose(name string) *isa {
+// CheckVariable returns an error if Variable names no implementation that this machine has. The
+// kernels then use the fastest one.
+func CheckVariable() error {
+	_, err := choose(os.Getenv(Variable))
+	return err
+}
+
+// choose returns the fastest implementation unless name is that of another one.
+func choose(name string) (*isa, error) {
 	if name == "" {
-		return implementations[0]
+		return implementations[0], nil
 	}
 	var names []string
 	for _, i := range implementations {
 		if i.name == name {
-			return i
+			return i, nil
 		}
 		names = append(names, i.name)
 	}
-	panic(fmt.Sprintf("kernels: %s=%s: this machine has %s", Variable, name, strings.Join(names, ", ")))
+	return implementations[0], fmt.Errorf("%s=%q: this machine has the kernels %s: name one of them, or unset the variable for the fastest", Variable, name, strings.Join(names, ", "))
 }
 
 // Implementation returns the name of the implementation in use: avx512, avx2,

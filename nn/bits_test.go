@@ -87,6 +87,9 @@ const stepGolden = "c2ec4f389b89b85be093eadcff2af1a08aee74ff07eb90f78b047a3d3d00
 // TestStepBits: one digest for every number of goroutines and every division of
 // the batch, and with every implementation of the kernels that this machine has.
 func TestStepBits(t *testing.T) {
+	if err := kernels.CheckVariable(); err != nil {
+		t.Fatal(err)
+	}
 	want := stepDigest(1, whole)
 	if os.Getenv(child) != "" {
 		fmt.Println("digest", want)

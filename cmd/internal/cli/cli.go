@@ -28,6 +28,7 @@ import (
 	"convoy/cmd/internal/jsonout"
 	"convoy/cmd/internal/layout"
 	"convoy/internal/platform"
+	"convoy/kernels"
 	"convoy/job"
 )
 
@@ -82,9 +83,10 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 		}
 	}
 	started := false
-	root.PersistentPreRun = func(c *cobra.Command, _ []string) {
+	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		started = true
 		fit(c)
+		return Usage(kernels.CheckVariable())
 	}
 	fitHelp(root)
 	root.SilenceErrors, root.SilenceUsage = true, true
