@@ -83,10 +83,25 @@ func (e changedError) Error() string {
 	return fmt.Sprintf("the state's digest is %s, the file says %s: another program changed it, or the file is damaged; go on from an older checkpoint%s", e.got, e.want, asWeights)
 }
 
+// IsExport reports whether path is a safetensors file that `coordinator model export` wrote.
+func IsExport(path string) bool {
+	f, size, err := open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }() // only read
+	h, err := readHeader(f, size)
+	return err == nil && h.exported()
+}
+
+func (h *header) exported() bool {
+	return h.Meta["format"] != "convoy" && h.Meta["recipe"] != "" && h.Meta["digest"] != ""
+}
+
 // errForeign describes a safetensors file of another program. Such a file does not say which
 // network its tensors belong to, or what it was trained on.
 func errForeign(h *header) error {
-	if h.Meta["recipe"] != "" && h.Meta["digest"] != "" {
+	if h.exported() {
 		return errors.New("no checkpoint but a file that `model export` wrote for other programs: name the run that it came from" + asWeights)
 	}
 	const named = 3

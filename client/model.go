@@ -21,7 +21,7 @@ import (
 )
 
 // Model writes a job's newest recorded checkpoint to path, and returns the status that it
-// belongs to. It checks the SHA-256, and leaves no file if it fails.
+// belongs to. It checks the SHA-256. It replaces any file at path, but only if it succeeds.
 func (c *Client) Model(ctx context.Context, job, path string) (*api.JobStatus, error) {
 	return c.model(ctx, job, path, false)
 }
@@ -31,7 +31,26 @@ func (c *Client) BestModel(ctx context.Context, job, path string) (*api.JobStatu
 	return c.model(ctx, job, path, true)
 }
 
-func (c *Client) model(ctx context.Context, job, path string, best bool) (*api.JobStatus, error) {
+func (c *Client) model(ctx context.Context, job, path string, best bool) (s *api.JobStatus, err error) {
+	err = replace(path, func(f *os.File) (err error) {
+		s, err = c.WriteModel(ctx, job, best, f)
+		return err
+	})
+	return s, err
+}
+
+// replace writes a file whole or not at all.
+func replace(path string, fill func(*os.File) error) error {
+	err := platform.Replace(path, 0o644, fill)
+	if errors.As(err, new(platform.CreateError)) {
+		return fmt.Errorf("%w: choose a folder that exists and can be written", err)
+	}
+	return err
+}
+
+// WriteModel is Model or BestModel for an open file, whose content it replaces. After an error
+// that content is of no use.
+func (c *Client) WriteModel(ctx context.Context, job string, best bool, f *os.File) (*api.JobStatus, error) {
 	// A newer checkpoint may be recorded between the status and the download.
 	var mismatch error
 	for range 3 {
@@ -46,31 +65,13 @@ func (c *Client) model(ctx context.Context, job, path string, best bool) (*api.J
 		case sum == "":
 			return nil, &Error{codes.NotFound, fmt.Sprintf("job %s has no checkpoint yet: see `coordinator job status %s`", job, job)}
 		}
-		mismatch, err = c.download(ctx, &api.JobRequest{Job: s.GetJob(), Best: best}, path, sum)
-		if err != nil || mismatch == nil {
+		got, err := c.receive(ctx, &api.JobRequest{Job: s.GetJob(), Best: best}, f)
+		if err != nil || got == sum {
 			return s, err
 		}
+		mismatch = fmt.Errorf("the model of job %s arrived with SHA-256 %s, its status says %s: try again, and check the coordinator's disk if it stays", s.GetJob(), got, sum)
 	}
 	return nil, mismatch
-}
-
-// download writes the model to path if its SHA-256 is want. Otherwise it returns mismatch.
-func (c *Client) download(ctx context.Context, req *api.JobRequest, path, want string) (mismatch, err error) {
-	err = platform.Replace(path, 0o644, func(f *os.File) error {
-		sum, err := c.receive(ctx, req, f)
-		if err == nil && sum != want {
-			mismatch = fmt.Errorf("the model of job %s arrived with SHA-256 %s, its status says %s: try again, and check the coordinator's disk if it stays", req.Job, sum, want)
-			return mismatch
-		}
-		return err
-	})
-	switch {
-	case mismatch != nil:
-		return mismatch, nil
-	case errors.As(err, new(platform.CreateError)):
-		return nil, fmt.Errorf("%w: choose a folder that exists and can be written", err)
-	}
-	return nil, err
 }
 
 // receive writes the model to f and returns its SHA-256 in hex. If the connection breaks, it
@@ -104,7 +105,8 @@ func rewind(f *os.File) error {
 const checkpointTimeout = 10 * time.Minute
 
 // Checkpoint writes a job's checkpoint of a step to path, from any coordinator that has it.
-// Unlike Model it has no SHA-256 to compare with, but reading the file checks it.
+// Unlike Model it has no SHA-256 to compare with, but reading the file checks it. It replaces
+// a file as Model does.
 func (c *Client) Checkpoint(ctx context.Context, job string, step int, path string) error {
 	s, err := c.Status(ctx, job)
 	if err != nil {
@@ -116,28 +118,25 @@ func (c *Client) Checkpoint(ctx context.Context, job string, step int, path stri
 	return err
 }
 
-func fetchCheckpoint(ctx context.Context, from api.ReplicasClient, req *api.FetchCheckpointRequest, path string) (err error) {
+func fetchCheckpoint(ctx context.Context, from api.ReplicasClient, req *api.FetchCheckpointRequest, path string) error {
 	pieces, err := from.FetchCheckpoint(ctx, req)
 	if err != nil {
 		return sentence(err)
 	}
-	f, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	for {
-		piece, err := pieces.Recv()
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
-			return sentence(err)
+	return replace(path, func(f *os.File) error {
+		for {
+			piece, err := pieces.Recv()
+			switch {
+			case errors.Is(err, io.EOF):
+				return nil
+			case err != nil:
+				return sentence(err)
+			}
+			if _, err := f.Write(piece.GetData()); err != nil {
+				return err
+			}
 		}
-		if _, err := f.Write(piece.GetData()); err != nil {
-			return err
-		}
-	}
+	})
 }
 
 // Manifest downloads the manifest of a job's data set.

@@ -16,6 +16,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/jsonout"
 	"convoy/cmd/internal/layout"
+	"convoy/cmd/internal/outfile"
 	"convoy/internal/picture"
 )
 
@@ -73,6 +74,7 @@ interfaces are not used.`,
 	flags.Float64Var(&f.o.Loss, "loss", 0, "with --link, the `percent` of packets that are lost (needs nftables)")
 	flags.StringVar(&f.o.Worker, "worker-bin", "", "the program worker (default: beside this one, else on PATH)")
 	flags.StringVar(&f.plot, "plot", "", "SVG or PNG file for a chart of the results")
+	outfile.Flag(c)
 	f.output.flag(c)
 	return c
 }
@@ -86,12 +88,9 @@ func (f *scalingFlags) run(c *cobra.Command) error {
 	if err := f.o.Check(); err != nil {
 		return cli.Usage(err)
 	}
-	var format string
-	if f.plot != "" {
-		var err error
-		if format, err = pictureFormat(f.plot, picture.Formats...); err != nil {
-			return err
-		}
+	plot, err := claimPicture(c, f.plot, picture.Formats)
+	if err != nil {
+		return err
 	}
 	for _, w := range f.o.Warnings() {
 		if _, err := fmt.Fprintf(c.ErrOrStderr(), "note: %s\n", w); err != nil {
@@ -107,12 +106,12 @@ func (f *scalingFlags) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if f.plot != "" {
-		content, err := picture.Scaling(scalingPanels(r), format)
+	if plot != nil {
+		content, err := picture.Scaling(scalingPanels(r), plot.format)
 		if err != nil {
 			return err
 		}
-		if err := writePicture(f.plot, content); err != nil {
+		if err := plot.Write(content); err != nil {
 			return err
 		}
 	}

@@ -1,10 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"runtime/pprof"
 
 	"github.com/spf13/cobra"
@@ -13,6 +13,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/jsonout"
 	"convoy/cmd/internal/layout"
+	"convoy/cmd/internal/outfile"
 	"convoy/job"
 )
 
@@ -41,7 +42,7 @@ result is the median of five measurements.`,
 			if err := o.Check(); err != nil {
 				return cli.Usage(err)
 			}
-			stop, err := startProfile(profile)
+			stop, err := startProfile(c, profile)
 			if err != nil {
 				return err
 			}
@@ -59,26 +60,25 @@ result is the median of five measurements.`,
 	c.Flags().IntVar(&o.Batch, "batch", 0, "examples of a step (default 256, 128, 32, 16 or 8, by model)")
 	c.Flags().IntVar(&o.MicroBatches, "micro-batches", 8, "slices of the batch, a power of two; with batch normalisation fewer by default, as in a job")
 	c.Flags().StringVar(&profile, "cpu-profile", "", "write a profile to this file, for go tool pprof")
+	outfile.Flag(c)
 	run.flags(c, 5)
 	return c
 }
 
 // startProfile starts a CPU profile, unless path is empty.
-func startProfile(path string) (stop func() error, err error) {
+func startProfile(c *cobra.Command, path string) (stop func() error, err error) {
 	if path == "" {
 		return func() error { return nil }, nil
 	}
-	f, err := os.Create(path)
+	file, err := outfile.Claim(c, path, outfile.Profile)
 	if err != nil {
-		return nil, cli.Usagef("--cpu-profile: %w", err)
+		return nil, err
 	}
-	if err := pprof.StartCPUProfile(f); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
+	var profile bytes.Buffer
 	return func() error {
 		pprof.StopCPUProfile()
-		return f.Close()
-	}, nil
+		return file.Write(profile.Bytes())
+	}, pprof.StartCPUProfile(&profile)
 }
 
 func printStep(w io.Writer, r bench.StepResult) error {

@@ -7,13 +7,13 @@ import (
 	"io"
 	"math"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/layout"
+	"convoy/cmd/internal/outfile"
 	"convoy/cmd/internal/text"
 	"convoy/coordinator"
 	"convoy/data"
@@ -28,13 +28,20 @@ func clusterBackupCommand(r *remote) *cobra.Command {
 		Short: "Write a cluster's jobs, models and data sets to one file",
 		Long: `Writes the jobs of a running cluster to a tar file, with their ledgers, logs,
 newest and best checkpoints, and data sets. Jobs continue meanwhile. FILE
-appears, or is replaced, only after the whole backup has been checked. It has
-no keys. "cluster restore" opens it.`,
+appears, or replaces an earlier backup, only after the whole backup has been
+checked. It has no keys. "cluster restore" opens it.`,
 		Example: "  coordinator cluster backup convoy.tar",
 		Args:    one("a file such as convoy.tar"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if args[0] == "-" {
+				return cli.Usagef("- is not a regular file: name one, such as convoy.tar, or /dev/stdout")
+			}
+			file, err := outfile.Claim(c, args[0], outfile.Backup)
+			if err != nil {
+				return err
+			}
 			return r.with(func(cl *client.Client) error {
-				contents, err := saveBackup(c.Context(), cl, args[0])
+				contents, err := saveBackup(c.Context(), cl, file)
 				if err != nil {
 					return backupError(args[0], err)
 				}
@@ -42,27 +49,19 @@ no keys. "cluster restore" opens it.`,
 			})
 		},
 	}
+	outfile.Flag(c)
 	o.flag(c)
 	return c
 }
 
-func saveBackup(ctx context.Context, cl *client.Client, path string) (c backup.Contents, err error) {
-	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() || path == "-" || path == "" {
-		return c, cli.Usagef("%q is not a regular file: name one, such as convoy.tar", path)
-	}
-	err = platform.Replace(path, 0o600, func(f *os.File) (err error) {
+func saveBackup(ctx context.Context, cl *client.Client, file *outfile.File) (c backup.Contents, err error) {
+	err = file.Fill(func(f *os.File) (err error) {
 		if err = cl.Backup(ctx, f); err == nil {
 			c, err = coordinator.CheckBackup(ctx, io.NewSectionReader(f, 0, math.MaxInt64))
 		}
 		return err
 	})
-	switch {
-	case errors.As(err, new(platform.CreateError)):
-		return c, cli.Usagef("%w: choose a folder that exists and can be written", err)
-	case err != nil:
-		return c, err
-	}
-	return c, platform.SyncFolder(filepath.Dir(path))
+	return c, err
 }
 
 func backupError(path string, err error) error {

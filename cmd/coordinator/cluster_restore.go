@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/outfile"
 	"convoy/coordinator"
 	"convoy/internal/backup"
 	"convoy/internal/host"
@@ -32,6 +33,9 @@ from their checkpoints, to the same digests.`,
 			}
 			if info, err := os.Stat(args[0]); err == nil && info.IsDir() {
 				return cli.Usagef("%s is a folder: name a file that `coordinator cluster backup` wrote", args[0])
+			}
+			if err := outfile.CheckFolder(dir); err != nil {
+				return err
 			}
 			f, err := os.Open(args[0])
 			if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/outfile"
 	"convoy/data"
 	"convoy/internal/picture"
 	"convoy/internal/rng"
@@ -53,7 +54,8 @@ an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
 			if f.out.path == "" {
 				return cli.Usagef("name the file to draw into with -o")
 			}
-			if _, err := pictureFormat(f.out.path, "png"); err != nil {
+			file, err := claimPicture(c, f.out.path, onlyPNG, args[0], f.augment)
+			if err != nil {
 				return err
 			}
 			set, err := openNamed(c.Context(), args[0], "")
@@ -68,7 +70,7 @@ an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
 			if err != nil {
 				return cli.Usage(err)
 			}
-			if err := writePNG(f.out.path, img); err != nil {
+			if err := file.writePNG(img); err != nil {
 				return err
 			}
 			if err := printNotes(c.ErrOrStderr(), set.Notes); err != nil {
@@ -83,6 +85,7 @@ an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
 	c.Flags().Uint64Var(&f.seed, "seed", 1, "seed that chooses them")
 	c.Flags().StringVar(&f.augment, "augment", "", "job file whose augmentation to apply, as in its first epoch")
 	f.out.flag(c, "file to draw into, PNG")
+	outfile.Flag(c)
 	return c
 }
 

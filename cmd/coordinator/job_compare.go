@@ -11,8 +11,8 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/outfile"
 	"convoy/cmd/internal/text"
-	"convoy/data"
 	"convoy/internal/picture"
 	"convoy/internal/query"
 	"convoy/job"
@@ -35,13 +35,13 @@ may still be training.`,
 		Example: "  coordinator job compare runs/lenet-1 runs/lenet-2 lenet-relu-k3v9qa\n  coordinator job compare runs --out runs.png",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			format, err := pictureFormat(out, picture.Formats...)
-			if out != "" && err != nil {
+			file, err := claimPicture(c, out, picture.Formats)
+			if err != nil {
 				return err
 			}
 			jobs, err := readComparison(c, r, args)
-			if err == nil && out != "" {
-				err = jobs.draw(c, out, format)
+			if err == nil && file != nil {
+				err = jobs.draw(c, file)
 			}
 			switch {
 			case err != nil:
@@ -53,6 +53,7 @@ may still be training.`,
 		},
 	}
 	c.Flags().StringVar(&out, "out", "", "`file` to draw into, SVG or PNG")
+	outfile.Flag(c)
 	o.flag(c)
 	return c
 }
@@ -169,7 +170,7 @@ func (jobs comparison) print(w io.Writer) error {
 	return sideBySide(w, rows)
 }
 
-func (jobs comparison) draw(c *cobra.Command, path, format string) error {
+func (jobs comparison) draw(c *cobra.Command, file *pictureFile) error {
 	names := columnOf("", statusesIn(jobs), (*api.JobStatus).GetJob).abridged(drawnWidth)
 	runs := make([]picture.Compared, len(jobs))
 	for i, o := range jobs {
@@ -182,14 +183,14 @@ func (jobs comparison) draw(c *cobra.Command, path, format string) error {
 	for _, more := range append(jobs.headline(), jobs.settings(drawnWidth)...) {
 		columns = append(columns, more)
 	}
-	content, err := picture.Comparison(runs, columns, format)
+	content, err := picture.Comparison(runs, columns, file.format)
 	if err != nil {
 		return cli.Usage(err)
 	}
-	if err := writePicture(path, content); err != nil {
+	if err := file.Write(content); err != nil {
 		return err
 	}
-	note(c, "drawn into "+data.Printable(path))
+	note(c, "drawn into "+file.Path)
 	return nil
 }
 

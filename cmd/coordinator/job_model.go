@@ -1,9 +1,13 @@
 package main
 
 import (
+	"os"
+
 	"github.com/spf13/cobra"
 
+	"convoy/api"
 	"convoy/client"
+	"convoy/cmd/internal/outfile"
 	"convoy/internal/rundir"
 )
 
@@ -16,19 +20,16 @@ func jobModelCommand(r *remote) *cobra.Command {
 		Short: "Download a job's newest or best checkpoint",
 		Long: `Downloads the newest recorded checkpoint of a job to a safetensors file. The
 file appears only once it is complete and its SHA-256 is right. With --best it
-is the checkpoint of the best epoch so far.`,
+is the checkpoint of the best epoch so far. Without --out it replaces only an
+earlier checkpoint of the same job.`,
 		Example: "  coordinator job model lenet-relu-k3v9qa --out model.safetensors",
 		Args:    one(aJob),
 		RunE: func(c *cobra.Command, args []string) error {
 			return r.with(func(cl *client.Client) error {
-				download := cl.Model
-				if best {
-					download = cl.BestModel
-					if !c.Flags().Changed("out") {
-						out = rundir.Best
-					}
+				if best && !c.Flags().Changed("out") {
+					out = rundir.Best
 				}
-				s, err := download(c.Context(), args[0], out)
+				s, err := downloadModel(c, cl, args[0], out, best)
 				if err != nil {
 					return err
 				}
@@ -37,10 +38,32 @@ is the checkpoint of the best epoch so far.`,
 			})
 		},
 	}
-	c.Flags().StringVar(&out, "out", "model.safetensors", "file to write")
+	c.Flags().StringVar(&out, "out", rundir.Model, "file to write")
 	c.Flags().BoolVar(&best, "best", false, "the best epoch's checkpoint, by default to "+rundir.Best)
+	outfile.Flag(c)
 	o.flag(c)
 	return c
+}
+
+func downloadModel(c *cobra.Command, cl *client.Client, job, path string, best bool) (*api.JobStatus, error) {
+	s, err := cl.Status(c.Context(), job)
+	if err != nil {
+		return nil, err
+	}
+	kind := outfile.Checkpoint
+	if !c.Flags().Changed("out") {
+		step, _ := s.Checkpoint(best)
+		kind = outfile.CheckpointOf(s.GetRecipeHash(), step)
+	}
+	file, err := outfile.Claim(c, path, kind)
+	if err != nil {
+		return nil, err
+	}
+	err = file.Fill(func(f *os.File) (err error) {
+		s, err = cl.WriteModel(c.Context(), s.GetJob(), best, f)
+		return err
+	})
+	return s, err
 }
 
 type downloadJSON struct {

@@ -8,6 +8,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/outfile"
 	"convoy/cmd/internal/text"
 	"convoy/internal/inspect"
 	"convoy/internal/picture"
@@ -29,7 +30,7 @@ is the id of a cluster's job. The file name ends in .svg or .png.`,
 			if out.path == "" {
 				return cli.Usagef("name the file to draw into with -o")
 			}
-			format, err := pictureFormat(out.path, picture.Formats...)
+			file, err := claimPicture(c, out.path, picture.Formats)
 			if err != nil {
 				return err
 			}
@@ -41,17 +42,18 @@ is the id of a cluster's job. The file name ends in .svg or .png.`,
 				}
 				runs = append(runs, run)
 			}
-			content, err := picture.Curves(runs, format)
+			content, err := picture.Curves(runs, file.format)
 			if err != nil {
 				return err
 			}
-			if err := writePicture(out.path, content); err != nil {
+			if err := file.Write(content); err != nil {
 				return err
 			}
 			return printCurves(c, out, runs)
 		},
 	}
 	out.flag(c, "file to draw into, SVG or PNG")
+	outfile.Flag(c)
 	return c
 }
 
@@ -88,6 +90,5 @@ func printCurves(c *cobra.Command, out destination, runs []picture.Run) error {
 	if err := table(c.OutOrStdout(), rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(c.OutOrStdout(), "drawn into %s\n", out.path)
-	return err
+	return out.print(c, nil, "drawn into %s", out.path)
 }

@@ -8,6 +8,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/outfile"
 	"convoy/cmd/internal/web"
 )
 
@@ -20,20 +21,25 @@ func jobReportCommand(r *remote) *cobra.Command {
 		Example: "  coordinator job report runs/lenet-relu-1 -o run.html",
 		Args:    one(aJob + ", or a run's folder"),
 		RunE: func(c *cobra.Command, args []string) error {
-			if _, err := pictureFormat(out.path, "html"); err != nil {
+			if _, err := formatOf(c, out.path, "html"); err != nil {
 				return cli.Usagef("name a file that ends in .html with -o")
+			}
+			file, err := outfile.Claim(c, out.path, outfile.Report)
+			if err != nil {
+				return err
 			}
 			content, err := reportPage(c, r, args[0])
 			if err != nil {
 				return err
 			}
-			if err := writeFile(out.path, content); err != nil || out.output != jsonOutput {
-				return cli.Usage(err)
+			if err := file.Write(content); err != nil || out.output != jsonOutput {
+				return err
 			}
 			return writeJSON(c.OutOrStdout(), fileJSON{out.path})
 		},
 	}
 	out.flag(c, "HTML file to write")
+	outfile.Flag(c)
 	return c
 }
 

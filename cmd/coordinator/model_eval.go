@@ -11,6 +11,7 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/layout"
+	"convoy/cmd/internal/outfile"
 	"convoy/cmd/internal/text"
 	"convoy/data"
 	"convoy/internal/inspect"
@@ -39,10 +40,9 @@ the text shows only the worst ones; -o json has all.`,
 			if split != data.Test && split != data.Train {
 				return cli.Usagef("--split %s: want %s or %s", split, data.Test, data.Train)
 			}
-			if confusion != "" {
-				if _, err := pictureFormat(confusion, "png"); err != nil {
-					return err
-				}
+			file, err := claimPicture(c, confusion, onlyPNG, args[0], d.name, d.dir)
+			if err != nil {
+				return err
 			}
 			t, set, err := openWithData(args[0], d)
 			if err != nil {
@@ -67,8 +67,8 @@ the text shows only the worst ones; -o json has all.`,
 				}
 			}
 			r := evaluated{t, set.Manifest, split, e, names}
-			if confusion != "" {
-				if err := r.draw(confusion); err != nil {
+			if file != nil {
+				if err := r.draw(file); err != nil {
 					return err
 				}
 			}
@@ -82,6 +82,7 @@ the text shows only the worst ones; -o json has all.`,
 	c.Flags().StringVar(&split, "split", data.Test, "examples to evaluate: test or train")
 	c.Flags().StringVar(&confusion, "confusion", "", "PNG file for the confusion matrix")
 	c.Flags().IntVar(&threads, "threads", 0, "threads (default: one for each core)")
+	outfile.Flag(c)
 	o.flag(c)
 	return c
 }
@@ -173,7 +174,7 @@ func (r evaluated) json() evaluationJSON {
 }
 
 // draw writes the confusion matrix as a PNG file.
-func (r evaluated) draw(path string) error {
+func (r evaluated) draw(file *pictureFile) error {
 	img, err := picture.Confusion{
 		Title: fmt.Sprintf("%s on %s, %s", r.t.Recipe.Model, r.data.Name, r.split),
 		Lines: []string{fmt.Sprintf("%d examples, accuracy %s", r.Examples, text.Percent(r.accuracy()))},
@@ -182,7 +183,7 @@ func (r evaluated) draw(path string) error {
 	if err != nil {
 		return cli.Usage(err)
 	}
-	return writePNG(path, img)
+	return file.writePNG(img)
 }
 
 // With up to printedClasses classes the whole matrix is printed, otherwise the worst ones.

@@ -2,16 +2,15 @@ package main
 
 import (
 	"cmp"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"convoy/checkpoint"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/outfile"
 	"convoy/data"
 	"convoy/weights"
 )
@@ -22,6 +21,8 @@ type exportFlags struct {
 	out     destination
 	data    dataChoice
 	cluster remote
+
+	file *outfile.File
 }
 
 func modelExportCommand() *cobra.Command {
@@ -41,13 +42,17 @@ only once it is complete.`,
 	}
 	c.Flags().StringVar(&f.format, "format", "", "onnx or safetensors (default: by the ending of --out)")
 	f.out.flag(c, "file to write")
+	outfile.Flag(c)
 	f.data.flags(c, "the run's own")
 	f.cluster.flags(c, client.DefaultTimeout)
 	return c
 }
 
-func (f *exportFlags) run(c *cobra.Command, name string) error {
+func (f *exportFlags) run(c *cobra.Command, name string) (err error) {
 	if err := f.check(); err != nil {
+		return err
+	}
+	if f.file, err = outfile.Claim(c, f.out.path, outfile.Export, name, f.data.name, f.data.dir); err != nil {
 		return err
 	}
 	if !onDisk(name) && !fileName.MatchString(name) {
@@ -75,12 +80,6 @@ func (f *exportFlags) check() error {
 	case slices.Contains(formats, ending) && ending != f.format:
 		return cli.Usagef("--format %s contradicts the ending of %s: change one of them", f.format, cli.Quote(f.out.path))
 	}
-	if info, err := os.Stat(f.out.path); err == nil && !info.Mode().IsRegular() {
-		return cli.Usagef("%s is a folder or a device: name a file", cli.Quote(f.out.path))
-	}
-	if _, err := checkpoint.Recipe(f.out.path); err == nil {
-		return cli.Usagef("%s is a checkpoint, and no run can continue from an exported file: name another file", cli.Quote(f.out.path))
-	}
 	return nil
 }
 
@@ -89,13 +88,13 @@ func (f *exportFlags) write(c *cobra.Command, path string, m *data.Manifest) err
 	if err != nil {
 		return cli.Usage(err)
 	}
-	if err := writeFile(f.out.path, file); err != nil {
-		return cli.Usagef("write %s: %w: name a file in a folder that can be written and has room", cli.Quote(f.out.path), err)
+	if err := f.file.Write(file); err != nil {
+		return err
 	}
 	if err := printNotes(c.ErrOrStderr(), notes); err != nil {
 		return err
 	}
-	return f.out.print(c, exportJSON{f.out.path, f.format, len(file)}, "%s: %s, %.1f MB", data.Printable(f.out.path), f.format, float64(len(file))/1e6)
+	return f.out.print(c, exportJSON{f.out.path, f.format, len(file)}, "%s: %s, %.1f MB", f.out.path, f.format, float64(len(file))/1e6)
 }
 
 type exportJSON struct {

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
-	"convoy/data"
+	"convoy/cmd/internal/outfile"
 	"convoy/internal/inspect"
 	"convoy/internal/picture"
 	"convoy/kernels"
@@ -37,6 +37,10 @@ a checkpoint's .safetensors file.`,
 			if err := f.check(args); err != nil {
 				return err
 			}
+			file, err := claimPicture(c, f.out.path, onlyPNG, append([]string{f.data.name, f.data.dir}, args...)...)
+			if err != nil {
+				return err
+			}
 			t, _, err := openRun(args[0], f.data)
 			if err != nil {
 				return err
@@ -49,10 +53,10 @@ a checkpoint's .safetensors file.`,
 			if err != nil {
 				return cli.Usage(err)
 			}
-			if err := writePNG(f.out.path, img); err != nil {
+			if err := file.writePNG(img); err != nil {
 				return err
 			}
-			return f.out.print(c, fileJSON{f.out.path}, "%s: %s; %s", data.Printable(f.out.path), g.Title, data.Printable(g.Lines[0]))
+			return f.out.print(c, fileJSON{f.out.path}, "%s: %s; %s", f.out.path, g.Title, g.Lines[0])
 		},
 	}
 	c.Flags().StringVar(&f.layer, "layer", "", "layer to draw")
@@ -60,6 +64,7 @@ a checkpoint's .safetensors file.`,
 	f.picture.flags(c)
 	f.data.flags(c, "the run's own")
 	f.out.flag(c, "file to draw into, PNG")
+	outfile.Flag(c)
 	return c
 }
 
@@ -75,8 +80,7 @@ func (f featureFlags) check(args []string) error {
 	case !f.filters && f.layer == "":
 		return cli.Usagef("name the layer to draw with --layer (see `coordinator model summary`)")
 	}
-	_, err := pictureFormat(f.out.path, "png")
-	return err
+	return nil
 }
 
 // grid draws the picture that the flags ask for.

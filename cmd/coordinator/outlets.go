@@ -13,6 +13,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/outfile"
 	"convoy/internal/tensorboard"
 	"convoy/internal/webhook"
 )
@@ -56,6 +57,9 @@ func (x *outlets) check(c *cobra.Command) (err error) {
 		return cli.Usagef("--tensorboard and --webhook work only while this command runs: add --watch")
 	}
 	if x.board.dir != "" {
+		if err := outfile.CheckFolder(x.board.dir); err != nil {
+			return err
+		}
 		if err := tensorboard.Check(x.board.dir); err != nil {
 			return cli.Usagef("--tensorboard %s: %w: name a folder that can be written", cli.Quote(x.board.dir), err)
 		}

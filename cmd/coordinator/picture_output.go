@@ -3,36 +3,52 @@ package main
 import (
 	"image"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/outfile"
 	"convoy/internal/picture"
 )
 
-// writePNG writes a picture. If it fails, it leaves no file.
-func writePNG(path string, img image.Image) error {
+// pictureFile is a file that a command may draw into.
+type pictureFile struct {
+	*outfile.File
+	format string
+}
+
+// claimPicture is outfile.Claim for a picture in one of the formats. It returns nil for no path.
+func claimPicture(c *cobra.Command, path string, formats []string, inputs ...string) (*pictureFile, error) {
+	if path == "" {
+		return nil, nil
+	}
+	format, err := formatOf(c, path, formats...)
+	if err != nil {
+		return nil, err
+	}
+	f, err := outfile.Claim(c, path, outfile.Picture, inputs...)
+	return &pictureFile{f, format}, err
+}
+
+var onlyPNG = []string{"png"}
+
+func (f *pictureFile) writePNG(img image.Image) error {
 	content, err := picture.PNG(img)
-	if err == nil {
-		err = writePicture(path, content)
+	if err != nil {
+		return err
 	}
-	return err
+	return f.Write(content)
 }
 
-// writePicture writes an encoded picture. If it fails, it leaves no file.
-func writePicture(path string, content []byte) error {
-	if err := writeFile(path, content); err != nil {
-		return cli.Usagef("picture %s: %w: name a file in a folder that can be written, not %s", path, err, filepath.Dir(path))
+// formatOf returns the format that a file's ending names. A pipe without an ending gets the first.
+func formatOf(c *cobra.Command, path string, formats ...string) (string, error) {
+	switch format := strings.TrimPrefix(strings.ToLower(filepath.Ext(path)), "."); {
+	case slices.Contains(formats, format):
+		return format, nil
+	case outfile.IsStream(c, path):
+		return formats[0], nil
 	}
-	return nil
-}
-
-// pictureFormat returns the format that a file's ending names.
-func pictureFormat(path string, formats ...string) (string, error) {
-	format := strings.TrimPrefix(strings.ToLower(filepath.Ext(path)), ".")
-	for _, f := range formats {
-		if f == format {
-			return format, nil
-		}
-	}
-	return "", cli.Usagef("%s: name a file that ends in .%s", path, strings.Join(formats, " or ."))
+	return "", cli.Usagef("%s: name a file that ends in .%s", cli.Quote(path), strings.Join(formats, " or ."))
 }

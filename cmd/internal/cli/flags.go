@@ -99,6 +99,8 @@ func nearFlag(c *cobra.Command, name string) string {
 		return key
 	case key != "" && job.Absent(name) == "" && slices.Contains(names, "set"):
 		return "set " + key + "=VALUE"
+	case plain == "force" && slices.Contains(names, "overwrite"):
+		return "overwrite"
 	case slices.Contains(names, "out") && slices.Contains([]string{"output-dir", "out-dir", "save-dir", "logdir", "log-dir", "default-root-dir"}, plain):
 		return "out"
 	}

@@ -1,0 +1,78 @@
+package outfile
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+func claimed(t *testing.T, path string, kind Kind) *File {
+	t.Helper()
+	c := &cobra.Command{}
+	Flag(c)
+	f, err := Claim(c, path, kind)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+func put(t *testing.T, path, content string, mode os.FileMode) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(content), mode); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantOnly(t *testing.T, path, content string) {
+	t.Helper()
+	entries, _ := os.ReadDir(filepath.Dir(path))
+	if got, err := os.ReadFile(path); err != nil || string(got) != content || len(entries) != 1 {
+		t.Errorf("the file has %q (%v), want %q; the folder has %v", got, err, content, entries)
+	}
+}
+
+var anything = Kind{mode: public, holds: func(string) bool { return true }}
+
+func TestAFailureLeavesTheEarlierFile(t *testing.T) {
+	path, broken := filepath.Join(t.TempDir(), "out"), errors.New("broken")
+	put(t, path, "earlier", public)
+	err := claimed(t, path, anything).Fill(func(f *os.File) error {
+		_, err := f.WriteString("half")
+		return errors.Join(err, broken)
+	})
+	if !errors.Is(err, broken) {
+		t.Errorf("got %v", err)
+	}
+	wantOnly(t, path, "earlier")
+}
+
+func TestAFileThatComesDuringTheWorkStays(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "out")
+	if err := claimed(t, path, Backup).Fill(func(*os.File) error { put(t, path, "a thesis", public); return nil }); err == nil {
+		t.Error("no error")
+	}
+	wantOnly(t, path, "a thesis")
+}
+
+func TestModes(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("files have no modes")
+	}
+	for _, c := range []struct {
+		kind         Kind
+		content      string
+		before, want os.FileMode
+	}{{Backup, "", public, private}, {anything, "", private, public}, {anything, "earlier", private, private}} {
+		path := filepath.Join(t.TempDir(), "out")
+		put(t, path, c.content, c.before)
+		err := claimed(t, path, c.kind).Write([]byte("new"))
+		if info, _ := os.Stat(path); err != nil || info.Mode() != c.want {
+			t.Errorf("%q of mode %v got %v (%v), want %v", c.content, c.before, info.Mode(), err, c.want)
+		}
+	}
+}
