@@ -2589,8 +2589,12 @@ func (x *FetchManifestResponse) GetManifest() []byte {
 }
 
 type FetchShardRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sha256        []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Sha256 []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// If length is not 0, the answer has only these bytes of the shard, unchecked.
+	// Coordinators that do not know the two fields send the whole shard.
+	Offset        uint32 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Length        uint32 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2630,6 +2634,20 @@ func (x *FetchShardRequest) GetSha256() []byte {
 		return x.Sha256
 	}
 	return nil
+}
+
+func (x *FetchShardRequest) GetOffset() uint32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *FetchShardRequest) GetLength() uint32 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
 }
 
 type FetchShardResponse struct {
@@ -2952,9 +2970,11 @@ const file_jobs_proto_rawDesc = "" +
 	"\x14FetchManifestRequest\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\"3\n" +
 	"\x15FetchManifestResponse\x12\x1a\n" +
-	"\bmanifest\x18\x01 \x01(\fR\bmanifest\"+\n" +
+	"\bmanifest\x18\x01 \x01(\fR\bmanifest\"[\n" +
 	"\x11FetchShardRequest\x12\x16\n" +
-	"\x06sha256\x18\x01 \x01(\fR\x06sha256\"(\n" +
+	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x16\n" +
+	"\x06length\x18\x03 \x01(\rR\x06length\"(\n" +
 	"\x12FetchShardResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"P\n" +
 	"\x14StoreManifestRequest\x12\x1a\n" +

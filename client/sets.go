@@ -109,6 +109,25 @@ func (s *shardSource) Get(ctx context.Context, sha digest.Sum) ([]byte, error) {
 	return b, nil
 }
 
+// ReadExample reads an example from the cache, or else from a replica. So the cache may be
+// smaller than the set.
+func (s *shardSource) ReadExample(ctx context.Context, shard data.Shard, i int, pixels []byte) error {
+	sha, offset := shard.Digest(), shard.Offset(i)
+	if s.cache != nil && s.cache.ReadAt(sha, pixels, offset) == nil {
+		return nil
+	}
+	request := &api.FetchShardRequest{Sha256: sha[:], Offset: uint32(offset), Length: uint32(len(pixels))}
+	answer, err := Ask(ctx, s.sets.Replicas, 10*time.Second, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.FetchShardResponse, error) {
+		return api.NewShardsClient(conn).FetchShard(ctx, request)
+	})
+	b := answer.GetData()
+	if len(b) == shard.Bytes { // from an older release
+		b = b[offset:]
+	}
+	copy(pixels, b)
+	return err
+}
+
 // keep writes a shard to the cache and holds that within its bound.
 func (s *shardSource) keep(sha digest.Sum, b []byte) error {
 	err := s.cache.Put(sha, b)

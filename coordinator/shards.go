@@ -61,7 +61,16 @@ func (s *shardService) FetchShard(_ context.Context, req *api.FetchShardRequest)
 	if err != nil {
 		return nil, err
 	}
-	b, err := s.store.Get(sum)
+	var b []byte
+	switch n := req.GetLength(); {
+	case n == 0:
+		b, err = s.store.Get(sum)
+	case n > maxShard:
+		return nil, status.Errorf(codes.InvalidArgument, "%d bytes of shard %.8s: want at most %d", n, sum, maxShard)
+	default:
+		b = make([]byte, n)
+		err = s.store.ReadAt(sum, b, int64(req.GetOffset()))
+	}
 	if err != nil {
 		return nil, s.missing(err)
 	}

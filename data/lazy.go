@@ -13,27 +13,18 @@ import (
 // the most recently used shards in memory, up to a limit in bytes. Shards that
 // are being loaded, or still read after their removal, need memory beyond the
 // limit.
+//
+// If its source is an ExampleSource, it loads each shard only once, to check its
+// digest and to note a checksum of each example. After that it reads single
+// examples of the shards that are not in memory, and compares their checksums.
+// So any order of the examples is cheap, and damage is found before it is used.
 type Lazy struct {
-	manifest Manifest
-	ctx      context.Context // context of all loads
-	source   Source
-	limit    int64
+	ctx    context.Context // context of all loads
+	shards *shardCache
 
 	lock   sync.Mutex
-	held   []*heldShard // by shard; nil if it is neither loaded nor being loaded
-	bytes  int64        // size of all shards in held
-	clock  int64        // counts uses
 	ahead  sync.WaitGroup
 	asking bool // a Prefetch is running
-}
-
-// heldShard is a shard in memory. Until ready is closed, it is being loaded.
-type heldShard struct {
-	ready  chan struct{}
-	part   part  // valid after ready is closed, if err is nil
-	err    error // the error of ctx
-	used   int64 // value of clock at the last use
-	loaded bool  // ready is closed; protected by lock
 }
 
 // Source provides the shards of a lazy set. Its methods must be safe for
@@ -45,25 +36,37 @@ type Source interface {
 	Trouble(error)
 }
 
+// ExampleSource is a Source that can read one example for much less than a
+// shard.
+type ExampleSource interface {
+	Source
+	// ReadExample fills pixels with example i of a shard, counted from the
+	// shard's first. It need not check them. If it fails or the pixels are
+	// wrong, Get is called.
+	ReadExample(ctx context.Context, s Shard, i int, pixels []byte) error
+}
+
 // Lazily returns a set whose shards come from source. Reading an example waits
 // for its shard until ctx ends. After that, examples are invalid, so callers
 // must check ctx after reading.
 //
-// limit is in bytes.
+// limit is in bytes. Examples are read singly only if Manifest.IndexBytes fit
+// into it.
 func Lazily(ctx context.Context, m Manifest, limit int64, source Source) (*Lazy, error) {
 	if err := m.Check(); err != nil {
 		return nil, err
 	}
-	return &Lazy{manifest: m, ctx: ctx, source: source, limit: limit, held: make([]*heldShard, len(m.Shards))}, nil
+	return &Lazy{ctx: ctx, shards: newShardCache(m, limit, source)}, nil
 }
 
 // Set returns the set. Its examples are valid until ctx ends.
 func (l *Lazy) Set() *Set {
-	train := sort.Search(len(l.manifest.Shards), func(i int) bool { return l.manifest.Shards[i].Split == Test })
+	m := l.shards.manifest
+	train := sort.Search(len(m.Shards), func(i int) bool { return m.Shards[i].Split == Test })
 	return &Set{
-		Manifest: l.manifest,
-		Train:    &lazySplit{l, 0, l.manifest.Shards[:train], l.manifest.Train},
-		Test:     &lazySplit{l, train, l.manifest.Shards[train:], l.manifest.Test},
+		Manifest: m,
+		Train:    &lazySplit{l, 0, m.Shards[:train], m.Train},
+		Test:     &lazySplit{l, train, m.Shards[train:], m.Test},
 	}
 }
 
@@ -79,11 +82,7 @@ func (s *lazySplit) Len() int { return s.n }
 
 func (s *lazySplit) Example(i int, pixels []byte) int {
 	k := sort.Search(len(s.shards), func(k int) bool { return s.shards[k].First > i }) - 1
-	p, err := s.lazy.shard(s.base + k)
-	if err != nil {
-		return 0 // ctx has ended
-	}
-	return p.example(i-p.first, s.lazy.manifest.ImageBytes(), pixels)
+	return s.lazy.shards.example(s.lazy.ctx, s.base+k, i-s.shards[k].First, pixels)
 }
 
 // Prefetch starts to load the missing shards, one after the other, and returns
@@ -98,7 +97,7 @@ func (l *Lazy) Prefetch(shards []int) bool {
 	l.asking = true
 	l.ahead.Go(func() {
 		for _, at := range shards {
-			if _, err := l.shard(at); err != nil {
+			if _, err := l.shards.whole(l.ctx, at); err != nil {
 				break
 			}
 		}
@@ -113,76 +112,12 @@ func (l *Lazy) Prefetch(shards []int) bool {
 // start.
 func (l *Lazy) Wait() { l.ahead.Wait() }
 
-// shard returns shard at. It loads the shard, or waits for it, if necessary.
-func (l *Lazy) shard(at int) (part, error) {
-	l.lock.Lock()
-	l.clock++
-	h := l.held[at]
-	if h != nil {
-		h.used = l.clock
-		l.lock.Unlock()
-		<-h.ready
-		return h.part, h.err
-	}
-	h = &heldShard{ready: make(chan struct{}), used: l.clock}
-	l.held[at] = h
-	l.bytes += int64(l.manifest.Shards[at].Bytes)
-	l.makeRoom()
-	l.lock.Unlock()
-
-	h.part, h.err = l.load(at)
-	l.lock.Lock()
-	h.loaded = true
-	l.lock.Unlock()
-	close(h.ready)
-	return h.part, h.err
-}
-
-// makeRoom removes the least recently used shards until the limit is met.
-// Goroutines that still read one of them keep its bytes.
-func (l *Lazy) makeRoom() {
-	for l.bytes > l.limit {
-		oldest := -1
-		for i, h := range l.held {
-			if h != nil && h.loaded && (oldest < 0 || h.used < l.held[oldest].used) {
-				oldest = i
-			}
-		}
-		if oldest < 0 {
-			return
-		}
-		l.held[oldest] = nil
-		l.bytes -= int64(l.manifest.Shards[oldest].Bytes)
-	}
-}
-
-// load retries until it has shard at. The only error is that of ctx.
-func (l *Lazy) load(at int) (part, error) {
-	s := l.manifest.Shards[at]
-	for {
-		b, err := l.source.Get(l.ctx, s.Digest())
-		if err == nil {
-			var pixels, labels []byte
-			if pixels, labels, err = decodeShard(b, l.manifest, s); err == nil {
-				return part{s.First, pixels, labels}, nil
-			}
-		}
-		if l.ctx.Err() != nil {
-			return part{}, l.ctx.Err()
-		}
-		l.source.Trouble(err)
-		select {
-		case <-time.After(retryPause):
-		case <-l.ctx.Done():
-		}
-	}
-}
-
 // retryPause is the pause between two attempts to load a shard.
 const retryPause = time.Second
 
 // Needs returns how many bytes of shards a worker must hold to follow an order
-// with this window: two windows and what is loaded ahead.
+// with this window without reading single examples: two windows and what is
+// loaded ahead.
 func (m Manifest) Needs(window int) int64 {
 	largest := 0
 	for _, s := range m.Shards {
@@ -190,3 +125,6 @@ func (m Manifest) Needs(window int) int64 {
 	}
 	return int64(3*window) * int64(largest)
 }
+
+// IndexBytes returns the memory that a lazy set needs to read single examples.
+func (m Manifest) IndexBytes() int64 { return int64(m.Train+m.Test) * markBytes }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -64,8 +65,8 @@ func TestLazy(t *testing.T) {
 		if n := source.gets.Load(); n != wantGets {
 			t.Errorf("limit %d: %d shards were loaded, want %d", limit, n, wantGets)
 		}
-		if l.bytes > max(limit, int64(set.Manifest.Shards[0].Bytes)) {
-			t.Errorf("limit %d: %d bytes are held", limit, l.bytes)
+		if l.shards.bytes > max(limit, int64(set.Manifest.Shards[0].Bytes)) {
+			t.Errorf("limit %d: %d bytes are held", limit, l.shards.bytes)
 		}
 	}
 }
@@ -126,4 +127,119 @@ func TestLazyTrouble(t *testing.T) {
 		l.Prefetch([]int{0})
 		l.Wait()
 	})
+}
+
+// files is a shelf that also gives single examples, from a store on disk. It
+// repairs the store when a whole shard is asked for.
+type files struct {
+	*shelf
+	store *Store
+	reads atomic.Int64
+}
+
+func (f *files) Get(ctx context.Context, sha digest.Sum) ([]byte, error) {
+	b, err := f.shelf.Get(ctx, sha)
+	if err != nil {
+		return nil, err
+	}
+	return b, f.store.Put(sha, b)
+}
+
+func (f *files) ReadExample(_ context.Context, s Shard, i int, pixels []byte) error {
+	f.reads.Add(1)
+	return f.store.ReadAt(s.Digest(), pixels, s.Offset(i))
+}
+
+// smallShards returns 60 and 10 digits in shards of five, and their files.
+func smallShards(t *testing.T, name string) (*Set, *files) {
+	t.Helper()
+	about := Manifest{Name: name, Classes: 10, Channels: 1, Height: 28, Width: 28}
+	set, err := ImportInShards(about, beginning{Digits().Train, 60}, beginning{Digits().Test, 10}, 4<<10)
+	if err != nil {
+		t.Fatal(err)
+	}
+	source := &files{shelf: &shelf{shards: map[digest.Sum][]byte{}}}
+	if source.store, err = OpenStore(t.TempDir()); err != nil {
+		t.Fatal(err)
+	}
+	for shard, b := range shardsOfSet(t, set) {
+		source.shards[shard.Digest()] = b
+	}
+	return set, source
+}
+
+// sameShuffled compares the training examples in the order of an epoch.
+func sameShuffled(t *testing.T, want, got *Set, epoch int) {
+	t.Helper()
+	order := NewOrder(want.Manifest, 0, 1, epoch)
+	a, b := make([]byte, digitsSize), make([]byte, digitsSize)
+	for k := range want.Train.Len() {
+		if i := order.At(k); want.Train.Example(i, a) != got.Train.Example(i, b) || !bytes.Equal(a, b) {
+			t.Errorf("epoch %d: example %d differs", epoch, i)
+		}
+	}
+}
+
+// TestLazySingleExamples: with room for two of twelve shards, shuffled epochs
+// load each shard once. Damaged, cut and missing files are loaded again.
+func TestLazySingleExamples(t *testing.T) {
+	set, source := smallShards(t, "some")
+	got, lazy, err := OpenShards(t.Context(), t.Context(), set.Manifest, 0, 9<<10, source)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sameShuffled(t, set, got, 0)
+	sameShuffled(t, set, got, 1)
+	if gets, held := source.gets.Load(), lazy.shards.bytes; gets != 12 || source.reads.Load() == 0 || held > 9<<10 {
+		t.Errorf("%d shards loaded, %d examples read, %d bytes held: want 12, some, and at most 9 kB", gets, source.reads.Load(), held)
+	}
+	for at, s := range set.Manifest.Shards {
+		path, b := source.store.path(shardFiles, s.Digest()), bytes.Clone(source.shards[s.Digest()])
+		b[s.Offset(at%5)+300] ^= 1
+		b[len(b)-2] ^= 1 // a label
+		switch at % 3 {
+		case 0:
+			err = os.WriteFile(path, b, 0o644)
+		case 1:
+			err = os.WriteFile(path, b[:1000], 0o644)
+		default:
+			err = os.RemoveAll(path)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	sameShuffled(t, set, got, 2)
+	sameExamples(t, set.Test, got.Test, digitsSize)
+}
+
+// TestShared: workers share a set that fits and one that does not, each for its
+// own life, and an unused set makes room for the next.
+func TestShared(t *testing.T) {
+	set, source := smallShards(t, "some")
+	other := set.Manifest
+	other.Name = "other"
+	shared := NewShared(set.Manifest.Bytes()+9<<10, source)
+	open := func(life context.Context, m Manifest, wantLazy bool) *Set {
+		got, lazy, err := shared.Open(t.Context(), life, m)
+		if err != nil || (lazy != nil) != wantLazy {
+			t.Fatalf("%s: lazy %t, %v", m.Name, lazy != nil, err)
+		}
+		return got
+	}
+	first, end := context.WithCancel(t.Context())
+	if open(first, set.Manifest, false) != open(first, set.Manifest, false) || source.gets.Load() != 14 {
+		t.Errorf("two workers loaded %d shards, want one copy of 14", source.gets.Load())
+	}
+	second, endSecond := context.WithCancel(t.Context())
+	a, b := open(first, other, true), open(second, other, true)
+	sameShuffled(t, set, a, 0)
+	end()
+	sameShuffled(t, set, b, 1)
+	if n := source.gets.Load(); n != 14+12 {
+		t.Errorf("two workers loaded %d shards of a lazy set, want 12", n-14)
+	}
+	endSecond()
+	other.Name = "third"
+	open(t.Context(), other, false)
 }

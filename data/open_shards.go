@@ -18,8 +18,17 @@ func OpenBuiltin(want digest.Sum) (*Set, error) {
 }
 
 // TooLarge returns an error, with a remedy, if a process that may hold limit
-// bytes of data cannot work on a job with a window of this many shards.
+// bytes of data cannot work on a job with a window of this many shards, even
+// with an ExampleSource.
 func (m Manifest) TooLarge(window int, limit int64) error {
+	if m.IndexBytes() <= limit {
+		return nil
+	}
+	return m.tooLargeInShards(window, limit)
+}
+
+// tooLargeInShards is TooLarge for a process that reads only whole shards.
+func (m Manifest) tooLargeInShards(window int, limit int64) error {
 	more := ""
 	if limit < MaxResidentBytes {
 		more = ", or let it hold more (--data-memory)"
@@ -37,9 +46,9 @@ func (m Manifest) TooLarge(window int, limit int64) error {
 
 // OpenShards makes a set from shards that source provides. A set of up to limit
 // bytes is held in memory, and lazy is nil. A larger set is loaded lazily,
-// which needs a job that mixes examples within windows of this many shards. The
-// lazy set is valid until life ends. A limit of 0 means MaxResidentBytes, which
-// is also the maximum.
+// which needs an ExampleSource, or a job that mixes examples within windows of
+// this many shards. The lazy set is valid until life ends. A limit of 0 means
+// MaxResidentBytes, which is also the maximum.
 func OpenShards(ctx, life context.Context, m Manifest, window int, limit int64, source Source) (set *Set, lazy *Lazy, err error) {
 	if limit == 0 {
 		limit = MaxResidentBytes
@@ -48,10 +57,10 @@ func OpenShards(ctx, life context.Context, m Manifest, window int, limit int64, 
 		set, err := FromShards(m, func(sha digest.Sum) ([]byte, error) { return source.Get(ctx, sha) })
 		return set, nil, err
 	}
-	if err := m.TooLarge(window, limit); err != nil {
+	if lazy, err = Lazily(life, m, limit, source); err != nil {
 		return nil, nil, err
 	}
-	if lazy, err = Lazily(life, m, limit, source); err != nil {
+	if err := m.tooLargeInShards(window, limit); err != nil && lazy.shards.singly == nil {
 		return nil, nil, err
 	}
 	return lazy.Set(), lazy, nil

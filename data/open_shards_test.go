@@ -73,7 +73,7 @@ func TestOpenShards(t *testing.T) {
 
 // TestTooLarge: what no worker can hold is refused without telling it to hold more.
 func TestTooLarge(t *testing.T) {
-	m := Manifest{Shards: make([]Shard, 3<<10)}
+	m := Manifest{Train: MaxResidentBytes, Shards: make([]Shard, 3<<10)}
 	for i := range m.Shards {
 		m.Shards[i] = Shard{Split: Train, Bytes: 4 << 20}
 	}

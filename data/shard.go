@@ -27,6 +27,13 @@ const (
 // shardBytes returns the size of a shard of count images of size bytes each.
 func shardBytes(size, count int) int { return shardHeader + count*(size+2) }
 
+// Offset returns where the pixels of example i begin in the shard's bytes. i
+// counts from the shard's first example.
+func (s Shard) Offset(i int) int64 {
+	size := (s.Bytes-shardHeader)/s.Count - 2
+	return int64(shardHeader + i*size)
+}
+
 // decodeShard checks b against its entry s in manifest m. It returns the pixels
 // and the labels, two bytes each. Both are slices of b.
 func decodeShard(b []byte, m Manifest, s Shard) (pixels, labels []byte, err error) {
@@ -128,8 +135,7 @@ func (r *resident) Example(i int, pixels []byte) int {
 
 func (r *resident) fetch(i int) {
 	p := r.partOf(i)
-	i -= p.first
-	fetch(p.pixels[i*r.size : (i+1)*r.size])
+	fetch(p.image(i-p.first, r.size))
 }
 
 // partOf returns the last part that begins at or before example i.
@@ -148,6 +154,10 @@ func (r *resident) partOf(i int) part {
 // example copies the part's example i, of size bytes, to pixels and returns its
 // label.
 func (p part) example(i, size int, pixels []byte) (label int) {
-	copy(pixels[:size], p.pixels[i*size:(i+1)*size])
-	return int(binary.LittleEndian.Uint16(p.labels[2*i:]))
+	copy(pixels[:size], p.image(i, size))
+	return p.label(i)
 }
+
+func (p part) image(i, size int) []byte { return p.pixels[i*size : (i+1)*size] }
+
+func (p part) label(i int) int { return int(binary.LittleEndian.Uint16(p.labels[2*i:])) }

@@ -106,6 +106,23 @@ func (s *Store) Get(sha digest.Sum) ([]byte, error) {
 	return b, nil
 }
 
+// ReadAt fills p with the bytes of a shard from offset on. It cannot check them.
+func (s *Store) ReadAt(sha digest.Sum, p []byte, offset int64) error {
+	// A file that stayed open could not be removed on Windows, and would keep its
+	// space elsewhere.
+	f, err := os.Open(s.path(shardFiles, sha))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = ErrMissing
+	} else if err == nil {
+		_, err = f.ReadAt(p, offset)
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("read shard %.8s: %w", sha, err)
+	}
+	return nil
+}
+
 // Manifest returns the manifest with this digest, checked like a shard in Get.
 func (s *Store) Manifest(sum digest.Sum) (Manifest, error) {
 	b, err := s.get(manifestFiles, sum, MaxManifestBytes)

@@ -38,6 +38,21 @@ func TestWindow(t *testing.T) {
 	}
 }
 
+// TestWithoutWindow mixes all examples of a set that is larger than the workers'
+// memory and their caches.
+func TestWithoutWindow(t *testing.T) {
+	t.Parallel()
+	set := clustertest.Sharded()
+	digest := func(cfg clustertest.Config) string {
+		c := clustertest.Start(t, cfg)
+		return c.WaitDone(c.Submit(clustertest.Job(2, 1), set)).Digest
+	}
+	want := digest(clustertest.Config{Workers: 1})
+	if got := digest(clustertest.Config{Workers: 2, Threads: 2, DataMemory: set.Manifest.Bytes() / 3}); got != want {
+		t.Errorf("digest %s, want %s", got, want)
+	}
+}
+
 // TestTooLittleMemoryIsSeen: a worker that cannot hold what a job needs says so where
 // a user looks, in the status of the job and of the cluster.
 func TestTooLittleMemoryIsSeen(t *testing.T) {

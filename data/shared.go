@@ -1,0 +1,81 @@
+package data
+
+import (
+	"context"
+	"maps"
+
+	"convoy/digest"
+)
+
+// Shared opens sets for several workers in one process, which then share one
+// copy of each. It is safe for concurrent use.
+type Shared struct {
+	memory int64
+	source ExampleSource
+	turn   chan struct{} // has an element while a goroutine uses sets
+	sets   map[digest.Sum]*sharedSet
+}
+
+// sharedSet is a set in memory, or the shards of a lazy one.
+type sharedSet struct {
+	set    *Set
+	shards *shardCache
+	bytes  int64
+	lives  []context.Context // of those who opened it
+}
+
+// NewShared returns a Shared that holds at most memory bytes of all its sets
+// together. A set always gets its IndexBytes.
+func NewShared(memory int64, source ExampleSource) *Shared {
+	return &Shared{memory: memory, source: source, turn: make(chan struct{}, 1), sets: map[digest.Sum]*sharedSet{}}
+}
+
+// Open is like OpenShards. The set stays in memory after life has ended, until
+// another set is opened.
+func (s *Shared) Open(ctx, life context.Context, m Manifest) (*Set, *Lazy, error) {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return nil, nil, ctx.Err()
+	}
+	sum := m.Digest()
+	if s.sets[sum] == nil {
+		limit := max(s.free(), m.IndexBytes())
+		set, lazy, err := OpenShards(ctx, life, m, 0, limit, s.source)
+		if err != nil {
+			return nil, nil, err
+		}
+		if lazy == nil {
+			s.sets[sum] = &sharedSet{set: set, bytes: m.Bytes()}
+		} else {
+			s.sets[sum] = &sharedSet{shards: lazy.shards, bytes: limit}
+		}
+	}
+	one := s.sets[sum]
+	one.lives = append(living(one.lives), life)
+	if one.set != nil {
+		return one.set, nil, nil
+	}
+	lazy := &Lazy{ctx: life, shards: one.shards}
+	return lazy.Set(), lazy, nil
+}
+
+// free drops the sets that are not in use, and returns the memory for another.
+func (s *Shared) free() int64 {
+	free := s.memory
+	maps.DeleteFunc(s.sets, func(_ digest.Sum, one *sharedSet) bool { return len(living(one.lives)) == 0 })
+	for _, one := range s.sets {
+		free -= one.bytes
+	}
+	return min(free, MaxResidentBytes)
+}
+
+func living(all []context.Context) (alive []context.Context) {
+	for _, life := range all {
+		if life.Err() == nil {
+			alive = append(alive, life)
+		}
+	}
+	return alive
+}
