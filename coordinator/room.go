@@ -1,8 +1,12 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
+
+	"go.uber.org/zap"
 
 	"convoy/api"
 	"convoy/internal/host"
@@ -34,47 +38,78 @@ func (c Config) fits(r job.Recipe, id string, memory int64) error {
 	return models.Fits("coordinator "+id, need.Coordinator, memory)
 }
 
-// needs returns what a job takes, beyond what a coordinator needs without any.
-func (c Config) needs(r job.Recipe) (*api.Needs, error) {
-	need, err := models.NeedOf(r)
-	if err != nil {
-		return nil, err
-	}
-	if c.InProcess {
-		need.Coordinator = need.Together(1)
-	}
-	return &api.Needs{
-		Coordinator: uint64(need.Coordinator - models.ProcessBytes), Worker: uint64(need.Worker), Blocks: uint32(r.MicroBatches / r.Unit()),
-	}, nil
+// room is the memory of a cluster's processes at one moment.
+type room struct {
+	coordinators, workers []ps.Room
+	inProcess             bool
+	log                   *zap.Logger
 }
 
-// hasRoom returns an error if a coordinator, or too many of the present workers, have no
-// memory for a job. Without workers it returns nil, because others may come.
-func (s *Server) hasRoom(ctx context.Context, r job.Recipe, least int) error {
-	rooms := s.replica.Room(ctx)
-	var workers []ps.Room
-	for _, room := range rooms {
-		if room.Worker {
-			workers = append(workers, room)
-		} else if err := s.cfg.fits(r, room.ID, room.Memory); err != nil {
-			return invalid(err)
+func (s *Server) room(ctx context.Context) room {
+	r := room{inProcess: s.cfg.InProcess, log: s.log}
+	for _, p := range s.replica.Room(ctx) {
+		if p.Worker {
+			r.workers = append(r.workers, p)
+		} else {
+			r.coordinators = append(r.coordinators, p)
 		}
 	}
-	need, err := models.NeedOf(r)
-	if err != nil || len(workers) == 0 || s.cfg.InProcess {
+	return r
+}
+
+// admit returns an error if a coordinator, or too many of the present workers, have no memory
+// for a job. Otherwise it records the job's needs, and limits its workers to those whose
+// partials fit into every coordinator. jobs is how many jobs come together and share the workers.
+func (r room) admit(submit *api.JobSubmit, recipe job.Recipe, jobs int) error {
+	need, err := models.NeedOf(recipe)
+	if err != nil {
+		return invalid(err)
+	}
+	least := max(1, int(submit.WorkersMin))
+	if submit.Audit >= 1 {
+		least = max(least, 2)
+	}
+	for _, c := range r.coordinators {
+		who, bytes := "coordinator "+c.ID, need.CoordinatorFor(least)
+		if r.inProcess {
+			who, bytes = "this machine", need.Together(1)
+		}
+		if err := models.Fits(who, bytes, c.Memory); err != nil {
+			return invalid(err)
+		}
+		if most := uint32(need.MostWorkers(c.Memory)); !r.inProcess && most > 0 && most < cmp.Or(submit.WorkersMax, math.MaxUint32) {
+			submit.WorkersMax = most
+			r.log.Warn("a coordinator's memory limits the job's workers", zap.String("job", submit.Job), zap.String("peer", c.ID), zap.Uint32("count", most))
+		}
+	}
+	expected := max(least, min(len(r.workers)/jobs, int(cmp.Or(submit.WorkersMax, math.MaxInt32))))
+	taken := need.CoordinatorFor(expected)
+	if r.inProcess { // the data set's memory is set aside for all jobs together
+		taken = need.Together(1) - need.Data
+	}
+	submit.Needs = &api.Needs{
+		Coordinator: uint64(taken - models.ProcessBytes), Worker: uint64(need.Worker), Blocks: uint32(recipe.MicroBatches / recipe.Unit()),
+	}
+	return r.hasWorkers(need.Worker, int(submit.WorkersMin))
+}
+
+// hasWorkers returns an error if too few of the present workers have so much memory. Without
+// workers it returns nil, because others may come.
+func (r room) hasWorkers(need int64, least int) error {
+	if r.inProcess {
 		return nil
 	}
 	var short error
 	fit := 0
-	for _, w := range workers {
-		if err := models.Fits("worker "+w.ID, need.Worker, w.Memory); err != nil {
+	for _, w := range r.workers {
+		if err := models.Fits("worker "+w.ID, need, w.Memory); err != nil {
 			short = err
 		} else {
 			fit++
 		}
 	}
-	if short != nil && fit < min(max(least, 1), len(workers)) {
-		return invalid(fmt.Errorf("%w; %d of %d workers have enough memory", short, fit, len(workers)))
+	if short != nil && fit < min(max(least, 1), len(r.workers)) {
+		return invalid(fmt.Errorf("%w; %d of %d workers have enough memory", short, fit, len(r.workers)))
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 		return nil, err
 	}
 	id := entry.GetJobSubmit().GetJob()
-	if err := s.hasRoom(ctx, recipe, file.Workers.Min); err != nil {
+	if err := s.room(ctx).admit(entry.GetJobSubmit(), recipe, 1); err != nil {
 		return nil, err
 	}
 	if err := s.commitData(ctx, manifest); err != nil {
@@ -129,7 +129,7 @@ func builtinManifest(file job.File, given []byte) (data.Manifest, error) {
 	return m, nil
 }
 
-// submitEntry returns the log entry that submits a job.
+// submitEntry returns the log entry that submits a job, without its needs: see room.admit.
 func (s *Server) submitEntry(ctx context.Context, requestID, owner string, file job.File, recipe job.Recipe) (*api.Entry, error) {
 	if file.Priority > 0 && caller(ctx).Role == keys.User {
 		return nil, status.Errorf(codes.PermissionDenied, "priority %d would take workers from other users: give 0 or less, or ask an admin to submit the job", file.Priority)
@@ -140,16 +140,12 @@ func (s *Server) submitEntry(ctx context.Context, requestID, owner string, file 
 	if _, deleted := s.replica.FSM().Requested(requestID); deleted {
 		return nil, status.Error(codes.AlreadyExists, "the job of this request has ended and was deleted: submit again with a new request id")
 	}
-	needs, err := s.cfg.needs(recipe)
-	if err != nil {
-		return nil, invalid(err)
-	}
 	entry := &api.Entry{Body: &api.Entry_JobSubmit{JobSubmit: &api.JobSubmit{
 		RequestId: requestID, Job: s.freeID(file.Name, requestID), Name: file.Name,
 		Recipe: recipe.Canonical(), JobFile: file.YAML(),
 		CheckpointEvery: uint64(file.Checkpoint.Every), CheckpointKeep: uint32(file.Checkpoint.Keep), CheckpointBest: file.BestBy(),
 		WorkersMin: uint32(file.Workers.Min), WorkersMax: uint32(file.Workers.Max), Audit: file.Audit,
-		Priority: int32(file.Priority), Owner: owner, Needs: needs, Tags: file.Labels.Tags, Notes: file.Labels.Notes,
+		Priority: int32(file.Priority), Owner: owner, Tags: file.Labels.Tags, Notes: file.Labels.Notes,
 	}}}
 	if n := proto.Size(entry); n > maxEntry {
 		return nil, status.Errorf(codes.InvalidArgument, "the job takes %d bytes of the log, at most %d: shorten model.layers", n, maxEntry)

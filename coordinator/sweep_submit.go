@@ -105,9 +105,9 @@ func (s *jobService) submitSweep(ctx context.Context, id string, req *api.Submit
 }
 
 // checkTrials checks each trial as Submit checks a job. It reads each manifest once, and asks
-// the cluster once about each need of memory.
+// the cluster once about its memory.
 func (s *jobService) checkTrials(ctx context.Context, id string, req *api.SubmitSweepRequest) ([]trial, error) {
-	manifests, fitting := map[uint32]data.Manifest{}, map[[3]uint64]bool{}
+	manifests, room := map[uint32]data.Manifest{}, s.room(ctx)
 	check := func(given *api.TrialRequest) (t trial, err error) {
 		file, err := job.Parse(given.GetJobFile(), "job file")
 		if err = cmp.Or(err, file.CheckTrial()); err != nil {
@@ -127,10 +127,7 @@ func (s *jobService) checkTrials(ctx context.Context, id string, req *api.Submit
 			return t, err
 		}
 		t.submit = entry.GetJobSubmit()
-		if need := [3]uint64{t.submit.Needs.Coordinator, t.submit.Needs.Worker, uint64(file.Workers.Min)}; !fitting[need] {
-			fitting[need], err = true, s.hasRoom(ctx, t.recipe, file.Workers.Min)
-		}
-		return t, err
+		return t, room.admit(t.submit, t.recipe, len(req.Trials))
 	}
 	trials := make([]trial, len(req.Trials))
 	for i, given := range req.Trials {

@@ -5,20 +5,24 @@ import (
 
 	"convoy/internal/host"
 	"convoy/job"
-	"convoy/nn"
-	"convoy/optim"
 )
 
 // Need is the memory that a process needs in all while it runs a job, in bytes.
 type Need struct {
-	Coordinator int64
-	Worker      int64 // the minimum; with more memory it computes more at once, see Widest
+	Coordinator int64 // the minimum; see CoordinatorFor
+	Worker      int64 // the minimum; a worker with more memory is faster, see BudgetOf
+
+	Data    int64 // the part of Worker for the data set, which workers in one process share
+	Set     int64 // what Data would be with the whole set in memory
+	Company int64 // the part of Worker that only a worker among others needs
+
+	FirstWorker int64 // what a coordinator needs for the partials of a worker with little memory
+	EachWorker  int64 // what it needs for each further worker
+	AllWorkers  int64 // the most that it needs for all further workers
 }
 
 // ProcessBytes is what a coordinator or worker needs without a job. Need includes it.
 const ProcessBytes = 48 << 20
-
-const floatBytes = 4
 
 // NeedOf estimates what a recipe needs: about what the processes hold when memory is
 // short.
@@ -27,61 +31,59 @@ func NeedOf(r job.Recipe) (Need, error) {
 	if err != nil {
 		return Need{}, err
 	}
-	state := stateBytes(net, r)
+	return sizesOf(net, r).need(), nil
+}
+
+// Max returns what suffices for either of two jobs.
+func (n Need) Max(o Need) Need {
+	data, company := max(n.Data, o.Data), max(n.Company, o.Company)
 	return Need{
-		// The state, a copy that is being written to disk, and part of the next copy. A
-		// gradient that arrives, one that is applied, and one that is kept for others.
-		Coordinator: ProcessBytes + state*9/4 + 3*gradientBytes(net, r, r.Batch),
-		Worker:      workerBytes(net, r, r.Unit()),
-	}, nil
-}
-
-// Widest returns how many micro-batches a worker with so much memory computes at once. It
-// is never less than the recipe's unit.
-func Widest(net *nn.Net, r job.Recipe, memory int64) int {
-	width := max(1, r.MicroBatches)
-	for width > r.Unit() && workerBytes(net, r, width) > memory {
-		width /= 2
+		Coordinator: max(n.Coordinator, o.Coordinator), Worker: max(n.Worker-n.Data-n.Company, o.Worker-o.Data-o.Company) + data + company,
+		Data: data, Set: max(n.Set, o.Set), Company: company,
+		FirstWorker: max(n.FirstWorker, o.FirstWorker), EachWorker: max(n.EachWorker, o.EachWorker), AllWorkers: max(n.AllWorkers, o.AllWorkers),
 	}
-	return width
 }
 
-// FitsCopy reports whether a worker that computes a number of micro-batches at once has memory
-// left for a copy of the state.
-func FitsCopy(net *nn.Net, r job.Recipe, microBatches int, memory int64) bool {
-	return workerBytes(net, r, microBatches)+stateBytes(net, r) <= memory
+// CoordinatorFor is what a coordinator needs if a number of workers send it their partials.
+// They do so whenever they cannot reach each other.
+func (n Need) CoordinatorFor(workers int) int64 {
+	return n.Coordinator + n.FirstWorker + min(n.AllWorkers, int64(max(workers, 1)-1)*n.EachWorker)
 }
 
-// workerBytes is what a worker needs to compute a number of micro-batches at once.
-func workerBytes(net *nn.Net, r job.Recipe, microBatches int) int64 {
-	if r.Simulated() > 0 {
-		return ProcessBytes + stateBytes(net, r) + 2*gradientBytes(net, r, r.Batch)
+// MostWorkers returns for how many workers a coordinator has memory, at least one. It is 0 if
+// there is no limit.
+func (n Need) MostWorkers(memory int64) int {
+	spare := memory - n.CoordinatorFor(1)
+	if memory == 0 || n.EachWorker == 0 || n.AllWorkers <= spare {
+		return 0
 	}
-	examples := max(1, r.Batch*microBatches/max(1, r.MicroBatches))
-	m := net.Memory(examples, microBatches)
-	m.Gradient = int(gradientBytes(net, r, examples))
-	slots := stateBytes(net, r) - int64(m.Parameters)
-	// A fifth more covers the threads' work space, the examples, and garbage.
-	return ProcessBytes + (slots+gradientBytes(net, r, r.Batch)+int64(m.Total()))/5*6
-}
-
-func stateBytes(net *nn.Net, r job.Recipe) int64 {
-	return int64(floatBytes * net.NumParams() * (1 + len(optim.RuleOf(r.Optimizer).Slots())))
-}
-
-func gradientBytes(net *nn.Net, r job.Recipe, examples int) int64 {
-	return int64(floatBytes * r.Form(net.Layout()).Len(examples))
+	return 1 + int(max(0, spare)/n.EachWorker)
 }
 
 // Together is what one process needs for a coordinator and its workers.
 func (n Need) Together(workers int) int64 {
-	return n.Coordinator + int64(workers)*(n.Worker-ProcessBytes)
+	return n.CoordinatorFor(workers) + n.Data + int64(workers)*(n.Worker-n.common(workers))
 }
 
-// Share is the memory for each of the workers in a process that is also the
-// coordinator.
+// common is the part of Worker that does not count for each of the workers in one process.
+func (n Need) common(workers int) int64 {
+	if workers == 1 {
+		return ProcessBytes + n.Data + n.Company
+	}
+	return ProcessBytes + n.Data
+}
+
+// SharedData is how many bytes of data sets the workers may hold together, in a process that
+// is also the coordinator.
+func (n Need) SharedData(memory int64, workers int) int64 {
+	return held(n.Data, n.Set, max(0, memory-n.Together(workers))/2)
+}
+
+// Share is the memory for each of the workers in a process that is also the coordinator. It
+// is at least Worker if Together fits, and leaves room for SharedData.
 func (n Need) Share(memory int64, workers int) int64 {
-	return (memory-n.Coordinator)/int64(workers) + ProcessBytes
+	spare := memory - n.Together(workers)
+	return n.Worker + (spare-max(0, min(spare/2, n.Set-n.Data)))/int64(workers)
 }
 
 // Fits returns an error with the figures and the remedies if a process, called who, has too

@@ -36,13 +36,13 @@ func TestNeed(t *testing.T) {
 		{"model: vgg11\ndata: digits\ninput: {resize: 224}\nbatch: 32\n", 2342, 3818, 0},
 	} {
 		r := recipeOf(t, c.file)
-		need, err := NeedOf(r)
-		net, nerr := ForRecipe(r)
-		if err != nil || nerr != nil {
-			t.Fatal(err, nerr)
+		net, err := ForRecipe(r)
+		if err != nil {
+			t.Fatal(err)
 		}
+		s := sizesOf(net, r)
 		for what, pair := range map[string][2]int64{
-			"coordinator": {need.Coordinator, c.coordinator}, "worker": {workerBytes(net, r, r.MicroBatches), c.all}, "small worker": {need.Worker, c.each},
+			"coordinator": {s.need().Coordinator, c.coordinator}, "worker": {ProcessBytes + s.computing(r.MicroBatches), c.all}, "small worker": {ProcessBytes + s.least, c.each},
 		} {
 			if ratio := float64(pair[0]>>20) / float64(pair[1]); pair[1] > 0 && math.Abs(ratio-1) > 0.1 {
 				t.Errorf("%q: %s needs %d MiB, measured %d", c.file, what, pair[0]>>20, pair[1])
@@ -51,29 +51,65 @@ func TestNeed(t *testing.T) {
 	}
 }
 
-// TestWidest: more memory never means smaller parts, and least memory the smallest.
-func TestWidest(t *testing.T) {
+// TestBudget gives a worker more and more memory. It never plans more than it has, and in the end
+// nothing is limited.
+func TestBudget(t *testing.T) {
 	r := recipeOf(t, "model: alexnet\ndata: digits\ninput: {resize: 227}\nbatch: 128\n")
-	need, err := NeedOf(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	r.Data.Name, r.Data.Height, r.Data.Width = "large", 256, 256
 	net, err := ForRecipe(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	last := 1
-	for memory := need.Worker; last < r.MicroBatches; memory += 64 << 20 {
-		now := Widest(net, r, memory)
-		if now < last || memory == need.Worker && now != 1 || now > 1 && workerBytes(net, r, now) > memory {
-			t.Fatalf("with %d MiB %d micro-batches at once, with less %d", memory>>20, now, last)
+	need := sizesOf(net, r).need()
+	last := BudgetOf(net, r, 2, need.Worker)
+	if last.Widest == r.MicroBatches || last.Evaluated == 0 || last.Ahead != leastAhead || last.Copy || last.Data > 16<<20 || last.Data < 2*shardBytes {
+		t.Errorf("with the least memory: %+v", last)
+	}
+	for memory := need.Worker; memory < 8<<30; memory += 128 << 20 {
+		now := BudgetOf(net, r, 2, memory)
+		if now.Widest < last.Widest || now.Bytes > memory || now.Widest != Widest(net, r, memory) || now.Copy && !FitsCopy(net, r, now.Widest, memory) {
+			t.Fatalf("with %d MiB %+v, with less %+v", memory>>20, now, last)
 		}
 		last = now
+	}
+	if last.Widest != r.MicroBatches || last.Evaluated != 0 || last.Ahead != mostAhead || !last.Copy || last.Data < 70000*256*256 {
+		t.Errorf("with much memory: %+v", last)
 	}
 	if err := Fits("worker w", need.Worker, need.Worker); err != nil {
 		t.Error(err)
 	}
-	if err := Fits("worker w", need.Worker, need.Worker-1); err == nil || !strings.Contains(err.Error(), "MiB of memory on worker w") {
+	if err := Fits("worker w", need.Worker, need.Worker-1); err == nil || !strings.Contains(err.Error(), "GiB of memory on worker w") {
 		t.Errorf("too little memory: %v", err)
+	}
+}
+
+// TestOneProcess divides a process among a coordinator, its workers and their data set.
+func TestOneProcess(t *testing.T) {
+	r := recipeOf(t, "model: resnet20\ndata: digits\ninput: {resize: 32}\n")
+	r.Data.Name, r.Data.Height, r.Data.Width = "large", 128, 128
+	need, err := NeedOf(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, workers := range []int{1, 2, 7} {
+		for _, spare := range []int64{0, 1 << 20, 1 << 30, 1 << 40} {
+			memory := need.Together(workers) + spare
+			share, data := need.Share(memory, workers), need.SharedData(memory, workers)
+			if sum := need.CoordinatorFor(workers) + data + int64(workers)*(share-need.common(workers)); share < need.Worker || sum > memory {
+				t.Errorf("%d workers in %d bytes get %d each, need %d, and all takes %d", workers, memory, share, need.Worker, sum)
+			}
+			if whole := data >= 70000*128*128; whole != (spare == 1<<40) {
+				t.Errorf("%d workers with %d spare bytes hold %d bytes of data", workers, spare, data)
+			}
+		}
+	}
+}
+
+func TestMostWorkers(t *testing.T) {
+	need := Need{Coordinator: 80, FirstWorker: 20, EachWorker: 10, AllWorkers: 35}
+	for memory, want := range map[int64]int{0: 0, 50: 1, 109: 1, 110: 2, 134: 4, 135: 0} {
+		if got := need.MostWorkers(memory); got != want || memory > 100 && need.CoordinatorFor(got) > memory {
+			t.Errorf("%d workers with %d bytes, want %d", got, memory, want)
+		}
 	}
 }

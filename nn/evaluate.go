@@ -18,6 +18,22 @@ const (
 // Piece returns how many examples an evaluation computes at once.
 func (p *Pass) Piece() int { return p.piece }
 
+// EvaluatedAtOnce returns how many examples an evaluation with so many threads holds at once,
+// unless it is limited.
+func (n *Net) EvaluatedAtOnce(threads int) int {
+	p := n.NewPass(nil)
+	if p.small() && threads > 1 {
+		return max(p.piece, threads*splitExamples)
+	}
+	return p.piece
+}
+
+// LimitEvaluation makes evaluations hold at most so many examples at once, at least one. That
+// saves memory and changes no bits.
+func (p *Pass) LimitEvaluation(examples int) {
+	p.piece, p.alone = max(1, min(p.piece, examples)), true
+}
+
 // Evaluate computes the sums that Gradient returns, without dropout.
 func (p *Pass) Evaluate(params []float32, b Batch) Sums {
 	n := p.check(params, b)
@@ -61,7 +77,7 @@ func (v *Viewer) EvaluateBlocks(params []float32, cuts []int, blocks iter.Seq[Ba
 // evaluate computes the losses of some examples, Piece of them at a time.
 func (v *Viewer) evaluate(b Batch, losses []float64) (hits kernels.Hits) {
 	p := v.pass
-	if v.views == (Views{}) && p.small() && p.run.pool.Threads() > 1 {
+	if v.views == (Views{}) && p.small() && !p.alone && p.run.pool.Threads() > 1 {
 		return p.parts().evaluate(p.run.pool, p.run.params, b, losses)
 	}
 	b.share(p.run.pool)

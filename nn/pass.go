@@ -143,7 +143,8 @@ type Pass struct {
 	net    *Net
 	op     *chain
 	run    run
-	piece  int // see Piece
+	piece  int  // see Piece
+	alone  bool // threads do not evaluate pieces of their own, see LimitEvaluation
 	losses []float64
 	images []float32 // as maps, if that is another order
 	logits []float32

@@ -27,7 +27,7 @@ type assignment struct {
 	job         *state.Job
 	net         *nn.Net
 	computer    *compute.Computer
-	widest      int // most micro-batches that fit into memory
+	budget      models.Budget
 	unsubscribe func()
 	drop        func() // ends the reuse of buffers
 
@@ -64,7 +64,7 @@ func (w *Worker) join(ctx context.Context, id string) Event {
 	if err != nil {
 		return Joined{ID: id, Err: err}
 	}
-	return prepared{Joined{ID: id, Job: a.job, Widest: a.widest, UpdateAhead: w.updatesAhead(a)}, a}
+	return prepared{Joined{ID: id, Job: a.job, Widest: a.budget.Widest, UpdateAhead: w.updatesAhead(a)}, a}
 }
 
 func (w *Worker) prepare(ctx context.Context, id string) (a *assignment, err error) {
@@ -82,7 +82,7 @@ func (w *Worker) prepare(ctx context.Context, id string) (a *assignment, err err
 	if err != nil {
 		return nil, err
 	}
-	widest, err := w.fits(net, recipe)
+	budget, err := w.budget(net, recipe)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func (w *Worker) prepare(ctx context.Context, id string) (a *assignment, err err
 			end()
 		}
 	}()
-	set, lazy, err := w.sets().Open(ctx, life, recipe)
+	set, lazy, err := w.sets(budget.Data).Open(ctx, life, recipe)
 	if err != nil {
 		return nil, fmt.Errorf("data set %s: %w", recipe.Data.Name, err)
 	}
@@ -100,7 +100,10 @@ func (w *Worker) prepare(ctx context.Context, id string) (a *assignment, err err
 	if err != nil {
 		return nil, err
 	}
-	a.ctx, a.cancel, a.widest = life, end, widest
+	a.ctx, a.cancel, a.budget = life, end, budget
+	if budget.Evaluated > 0 {
+		a.computer.LimitEvaluation(budget.Evaluated)
+	}
 	a.computer.AbandonWhen(life.Done()) // the next job waits for the cores
 	if a.unsubscribe, err = w.cfg.Carrier.Subscribe(bus.Gradients(w.cfg.Cluster, id), w.receive); err != nil {
 		return nil, fmt.Errorf("subscribe to the gradients: %w", err)
@@ -109,18 +112,17 @@ func (w *Worker) prepare(ctx context.Context, id string) (a *assignment, err err
 	return a, nil
 }
 
-// fits returns how many micro-batches this worker has memory to compute at once, or why it
-// cannot work on the job.
-func (w *Worker) fits(net *nn.Net, r job.Recipe) (widest int, err error) {
+// budget divides this worker's memory for a job, or says why it cannot work on the job.
+func (w *Worker) budget(net *nn.Net, r job.Recipe) (models.Budget, error) {
 	need, err := models.NeedOf(r)
 	if err != nil {
-		return 0, err
+		return models.Budget{}, err
 	}
 	memory := w.cfg.Memory
 	if w.cfg.Beside > 0 {
 		memory = need.Share(memory, w.cfg.Beside)
 	}
-	return models.Widest(net, r, memory), models.Fits("worker "+w.cfg.ID, need.Worker, memory)
+	return models.BudgetOf(net, r, w.cfg.Threads, memory), models.Fits("worker "+w.cfg.ID, need.Worker, memory)
 }
 
 // updatesAhead reports whether updates should begin while gradients arrive. That copies the
@@ -128,13 +130,13 @@ func (w *Worker) fits(net *nn.Net, r job.Recipe) (widest int, err error) {
 // cores move the chunks, and the copy would only slow them down.
 func (w *Worker) updatesAhead(a *assignment) bool {
 	at, err := netip.ParseAddrPort(w.mesh.Address())
-	return err == nil && !at.Addr().IsLoopback() && models.FitsCopy(a.net, a.job.Recipe, a.widest, w.cfg.Memory)
+	return err == nil && !at.Addr().IsLoopback() && a.budget.Copy
 }
 
-// sets opens data sets within the limits of this worker.
-func (w *Worker) sets() client.Sets {
+// sets opens data sets within the limits of this worker, and holds at most so many bytes.
+func (w *Worker) sets(bytes int64) client.Sets {
 	return client.Sets{
-		Replicas: w.cfg.Replicas, Cache: w.cfg.Cache, CacheBytes: w.cfg.CacheBytes, Memory: w.cfg.DataMemory,
+		Replicas: w.cfg.Replicas, Cache: w.cfg.Cache, CacheBytes: w.cfg.CacheBytes, Memory: min(bytes, w.cfg.DataMemory),
 		Trouble: func(err error) {
 			w.cfg.Log.Warn("no coordinator gives a shard, trying again: are they reachable?", zap.Error(err))
 		},

@@ -100,12 +100,12 @@ func (f *doctorFlags) examine(c *cobra.Command) (all []doctor.Finding, err error
 	all = append(all, doctor.CPU(kernels.Implementation(), os.Getenv(kernels.Variable) != "", runtime.GOMAXPROCS(0)))
 	switch role {
 	case keys.Coordinator:
-		all = append(all, doctor.Memory("a coordinator here", host.Memory(), need.Coordinator))
+		all = append(all, doctor.Memory("a coordinator here", host.Memory(), need.CoordinatorFor(1)))
 		all = append(all, doctor.Disk(f.data, f.minFree)...)
 	case keys.Worker:
 		all = append(all, doctor.Memory("a worker here", host.Memory(), need.Worker))
 	}
-	network, err := f.network(c.Context(), cfg, doctor.Cluster{Role: role, Need: need.Coordinator, Keys: cfg.Keys})
+	network, err := f.network(c.Context(), cfg, doctor.Cluster{Role: role, Need: need.CoordinatorFor(1), Keys: cfg.Keys})
 	return append(all, network...), err
 }
 

@@ -45,7 +45,7 @@ func newSweepPlan(s resolvedSweep) (sweepPlan, error) {
 		if err != nil {
 			return p, s.InTrial(i, err)
 		}
-		p.Need = models.Need{Coordinator: max(p.Need.Coordinator, need.Coordinator), Worker: max(p.Need.Worker, need.Worker)}
+		p.Need = p.Need.Max(need)
 		if d := j.recipe.Data; j.upload() != nil {
 			p.DataBytes = max(p.DataBytes, min(int64(d.Train+d.Test)*int64(d.Channels*d.Height*d.Width), data.MaxResidentBytes))
 		}

@@ -84,7 +84,7 @@ Environment variables can set all flags: CONVOY_NATS sets --nats.`,
 	flags.IntVar(&f.threads, "threads", 0, "threads (default: one for each core)")
 	flags.StringVar(&f.cache, "cache", defaultCache(), "folder for shards of data sets; several workers can share it")
 	flags.Int64Var(&f.cacheSize, "cache-size", 32<<10, "MiB of shards to keep in the cache, 0 for no limit")
-	flags.Int64Var(&f.memory, "data-memory", data.MaxResidentBytes>>20, "MiB of a data set to hold in memory; jobs on larger sets need data.window")
+	flags.Int64Var(&f.memory, "data-memory", data.MaxResidentBytes>>20, "most MiB of a data set to hold in memory; less if the job leaves less. The rest is read from --cache")
 	flags.StringVar(&f.peerListen, "peer-listen", "", "host:port or :port for gradients from other workers, or off (default: a free port on the address that reaches NATS)")
 	flags.StringVar(&f.peerAdvertise, "peer-advertise", "", "host:port at which others reach --peer-listen, if that is another one")
 	f.probes.Flags(flags)

@@ -62,6 +62,10 @@ func assemble(j *state.Job, net *nn.Net, set *data.Set, inputs *data.Preparation
 // result. Call it before the first Node.
 func (c *Computer) AbandonWhen(done <-chan struct{}) { c.pass.AbandonWhen(done) }
 
+// LimitEvaluation makes evaluations hold at most so many examples at once. Call it before the
+// first Plan.
+func (c *Computer) LimitEvaluation(examples int) { c.pass.LimitEvaluation(examples) }
+
 // Plan sets the nodes of step t that come next. All of them must have examples.
 // The caller then calls Node for each, in this order. Examples prepared for an
 // earlier plan are discarded unless this plan starts with them.

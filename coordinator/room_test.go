@@ -1,0 +1,56 @@
+package coordinator
+
+import (
+	"testing"
+
+	"go.uber.org/zap"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/job"
+	"convoy/models"
+	"convoy/ps"
+)
+
+func TestAdmissionByMemory(t *testing.T) {
+	file, err := job.Parse([]byte("model: alexnet\ndata: digits\ninput: {resize: 227}\n"), "job.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, recipe, err := resolveJob(file, data.Digits().Manifest)
+	if err != nil {
+		t.Fatal(err)
+	}
+	need, err := models.NeedOf(recipe)
+	if err != nil {
+		t.Fatal(err)
+	}
+	admit := func(submit *api.JobSubmit, coordinator int64, workers ...int64) error {
+		r := room{log: zap.NewNop(), coordinators: []ps.Room{{ID: "a", Memory: 1 << 40}, {ID: "b", Memory: coordinator}, {ID: "c"}}}
+		for _, memory := range workers {
+			r.workers = append(r.workers, ps.Room{ID: "w", Worker: true, Memory: memory})
+		}
+		return r.admit(submit, recipe, 1)
+	}
+	wantError(t, admit(&api.JobSubmit{}, need.CoordinatorFor(1)-1), "on coordinator b")
+	wantError(t, admit(&api.JobSubmit{WorkersMin: 3}, need.CoordinatorFor(2)), "on coordinator b")
+	wantError(t, admit(&api.JobSubmit{Audit: 1}, need.CoordinatorFor(1)), "on coordinator b")
+	wantError(t, admit(&api.JobSubmit{}, 1<<40, need.Worker-1), "on worker w", "0 of 1 workers")
+	wantError(t, admit(&api.JobSubmit{WorkersMin: 2}, 1<<40, need.Worker-1, need.Worker), "1 of 2 workers")
+
+	for _, c := range []struct {
+		memory       int64
+		given, limit uint32
+		reserved     int // workers
+	}{
+		{1 << 40, 0, 0, 3}, {1 << 40, 2, 2, 2}, {need.CoordinatorFor(2), 0, 2, 2}, {need.CoordinatorFor(2), 5, 2, 2}, {need.CoordinatorFor(2), 1, 1, 1},
+	} {
+		submit := &api.JobSubmit{WorkersMax: c.given}
+		if err := admit(submit, c.memory, need.Worker, need.Worker, 0); err != nil {
+			t.Fatal(err)
+		}
+		if want := need.CoordinatorFor(c.reserved) - models.ProcessBytes; submit.WorkersMax != c.limit || int64(submit.Needs.Coordinator) != want {
+			t.Errorf("%+v: at most %d workers and %d bytes, want %d bytes", c, submit.WorkersMax, submit.Needs.Coordinator, want)
+		}
+	}
+}

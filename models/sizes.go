@@ -1,0 +1,136 @@
+package models
+
+import (
+	"math/bits"
+
+	"convoy/data"
+	"convoy/job"
+	"convoy/nn"
+	"convoy/optim"
+)
+
+const floatBytes = 4
+
+// sizes are the bytes of the things that a job's processes hold. All estimates of memory are
+// made from them.
+type sizes struct {
+	net    *nn.Net
+	recipe job.Recipe
+
+	state    int64
+	gradient int64 // of a whole batch
+	partial  int64 // the sums of a node; the rows of all nodes together are those of a gradient
+	blocks   int   // the most nodes of a step
+	levels   int   // of the tree above them
+
+	thrifty int   // the micro-batches at once with which a worker needs least
+	least   int64 // computing(thrifty)
+}
+
+func sizesOf(net *nn.Net, r job.Recipe) sizes {
+	form := r.Form(net.Layout())
+	r.MicroBatches = max(1, r.MicroBatches)
+	s := sizes{
+		net: net, recipe: r, blocks: max(1, r.MicroBatches/r.Unit()),
+		state:    floatBytes * int64(net.NumParams()) * int64(1+len(optim.RuleOf(r.Optimizer).Slots())),
+		gradient: floatBytes * int64(form.Len(r.Batch)), partial: floatBytes * int64(form.Sums),
+	}
+	s.levels = bits.Len(uint(s.blocks)) - 1
+	// Narrow nodes have fewer activations, but each keeps its result until the step ends.
+	for width := r.MicroBatches; width >= min(r.Unit(), r.MicroBatches); width /= 2 {
+		if bytes := s.computing(width); s.thrifty == 0 || bytes < s.least {
+			s.thrifty, s.least = width, bytes
+		}
+	}
+	return s
+}
+
+func (s sizes) need() Need {
+	nodes, fetched := s.recipe.MicroBatches/s.thrifty, 2*s.shard()
+	n := Need{
+		// The state, a copy that is being written or sent, and part of the next copy. A
+		// gradient that arrives, one that is applied, and one that is kept for others.
+		Coordinator: ProcessBytes + s.state*9/4 + 3*s.gradient + fetched,
+		FirstWorker: int64(nodes-1) * s.partial,
+		// Each cut between two shares makes up to one more node on each level. A worker may also
+		// repeat a node of another, and fetch a shard.
+		EachWorker: int64(max(1, s.levels))*s.partial + fetched,
+		AllWorkers: int64(2*s.blocks-nodes)*s.partial + int64(s.blocks)*fetched,
+		Company:    s.company(),
+	}
+	n.Data, n.Set = s.data()
+	n.Worker = ProcessBytes + s.least + n.Company + n.Data
+	return n
+}
+
+// computing is what a worker needs to compute a whole batch alone, a number of micro-batches at
+// once.
+func (s sizes) computing(width int) int64 {
+	results := s.gradient + int64(s.recipe.MicroBatches/width-1)*s.partial
+	if s.recipe.Simulated() > 0 {
+		return s.state + s.gradient + results
+	}
+	examples := s.examples(width)
+	m := s.net.Memory(examples, width)
+	next := int64(examples) * s.input() // prepared meanwhile
+	// A fifth more covers the work space of two threads, an evaluation of a quarter as many
+	// examples, and garbage.
+	return (s.state+s.gradient+int64(m.Packed+m.Activations+m.Gradients))/5*6 + results + next
+}
+
+// company is what a worker needs because others work too: the nodes of an uneven share, the
+// addends of the chunks that it owns, and gradients that are ahead of it.
+func (s sizes) company() int64 {
+	nodes := s.recipe.MicroBatches / s.thrifty
+	uneven, addends := max(0, s.levels-nodes), min(s.blocks, nodes+s.levels)/2
+	return int64(uneven+addends)*s.partial + leastAhead*s.gradient
+}
+
+// examples is the number of examples in so many micro-batches.
+func (s sizes) examples(width int) int {
+	return max(1, (s.recipe.Batch*width+s.recipe.MicroBatches-1)/s.recipe.MicroBatches)
+}
+
+func (s sizes) input() int64 { return floatBytes * int64(s.net.Input().Len()) }
+
+// evaluated is what an evaluation needs for each example that it holds: the activations, two
+// more blocks of inputs, and the mean of the outputs over the views.
+func (s sizes) evaluated() int64 {
+	one, two := s.net.Memory(1, 1), s.net.Memory(2, 1)
+	return int64(two.Activations-one.Activations) + 2*s.input() + floatBytes*int64(s.net.Classes())
+}
+
+// These describe how package data stores a set.
+const (
+	shardBytes = 4_000_000 // unless one image is larger
+	labelBytes = 2
+	indexBytes = 8 // of each example of a set that is not held whole
+)
+
+func (s sizes) image() int64 {
+	d := s.recipe.Data
+	return int64(d.Channels)*int64(d.Height)*int64(d.Width) + labelBytes
+}
+
+func (s sizes) set() int64 { return int64(s.recipe.Data.Train+s.recipe.Data.Test) * s.image() }
+
+// shard is the size of the largest shard that travels.
+func (s sizes) shard() int64 {
+	if data.Builtin(s.recipe.Data.Name) {
+		return 0
+	}
+	return min(s.set(), max(shardBytes, s.image()))
+}
+
+// data returns what a worker needs for the data set: at least, and to hold all of it. Both
+// include two shards on their way.
+func (s sizes) data() (least, whole int64) {
+	switch builtin := data.Builtin(s.recipe.Data.Name); {
+	case builtin && s.recipe.Simulated() > 0:
+		return 0, 0
+	case builtin: // drawn once, and kept
+		return s.set(), s.set()
+	}
+	whole = s.set()/8*9 + 2*s.shard() // the collector lets a tenth of garbage pile up
+	return min(whole, int64(s.recipe.Data.Train+s.recipe.Data.Test)*indexBytes+4*s.shard()), whole
+}
