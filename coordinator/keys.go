@@ -3,6 +3,7 @@ package coordinator
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -94,7 +95,7 @@ func (s *Server) tendKeys(ctx context.Context) error {
 			if err := s.cfg.Keys.SaveRevocations(s.cfg.Dir); err != nil {
 				s.log.Warn("revocations not saved", zap.Error(err))
 			}
-			if err := s.cfg.Keys.Valid(keys.Coordinator); err != nil {
+			if err := s.cfg.Keys.Valid(keys.Coordinator); errors.Is(err, keys.ErrRevoked) {
 				return err
 			}
 		}

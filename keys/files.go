@@ -24,6 +24,7 @@ const (
 	issuedFolder  = "issued.d"      // the certificates that it has signed; only there too
 	rootFile      = "authority.crt"
 	keyFile       = "key.pem"     // a private key and its chain
+	spareFile     = "spare.pem"   // the same with a chain that ends later; only after a wrong clock
 	renewerFile   = "renewer.pem" // only for coordinators
 
 	// RevokedFile is the file of SaveRevocations.

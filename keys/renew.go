@@ -6,13 +6,29 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"path/filepath"
+	"fmt"
 	"time"
 )
 
+// early reports whether a certificate begins in the future. Either its signer's clock was ahead,
+// or this machine's is behind.
+func early(c *x509.Certificate) bool { return time.Now().Before(c.NotBefore) }
+
 // due reports whether a tenth of a certificate's lifetime has passed. So a key that is in use can
-// always rest for most of its lifetime.
-func due(c *x509.Certificate) bool { return time.Until(c.NotAfter) < lifetime(c)/10*9 }
+// always rest for most of its lifetime. An early one is due too, since other programs refuse it.
+func due(c *x509.Certificate) bool { return early(c) || time.Until(c.NotAfter) < lifetime(c)/10*9 }
+
+// better reports whether a should replace b, another certificate of the same key.
+func better(a, b *x509.Certificate) bool {
+	if early(a) == early(b) {
+		return a.NotAfter.After(b.NotAfter)
+	}
+	return early(b) && time.Now().Before(a.NotAfter) || early(a) && time.Now().After(b.NotAfter)
+}
+
+func sameKey(a, b *x509.Certificate) bool {
+	return bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo)
+}
 
 // Due reports whether this key should be renewed.
 func (r *Ring) Due() bool { return due(r.own.Load().Leaf) }
@@ -36,7 +52,8 @@ func (r *Ring) renew(first *x509.Certificate) ([][]byte, error) {
 // ErrNotSaved means that a renewal is in use, but that the key's folder could not be written.
 var ErrNotSaved = errors.New("the renewed key is not saved, so it lasts only as long as this process")
 
-// Install uses a Renewal of this key for new connections, and saves it.
+// Install uses a Renewal of this key for new connections, and saves it. It refuses one that begins
+// in the future, and passes over one that is worse than the present certificate.
 func (r *Ring) Install(renewal [][]byte) error {
 	chain, err := parseChain(renewal)
 	if err != nil {
@@ -45,44 +62,37 @@ func (r *Ring) Install(renewal [][]byte) error {
 	if _, err := r.Check(chain, r.Self().Role); err != nil {
 		return err
 	}
-	own := r.own.Load()
-	if !bytes.Equal(chain[0].RawSubjectPublicKeyInfo, own.Leaf.RawSubjectPublicKeyInfo) {
+	own, leaf := r.own.Load(), chain[0]
+	switch {
+	case !sameKey(leaf, own.Leaf):
 		return errors.New("the renewal is for another key")
+	case early(leaf):
+		return fmt.Errorf("the key is not renewed, because a coordinator's date is %s: set its clock, or this machine's",
+			leaf.NotBefore.Add(backdate).Format(time.DateOnly))
+	case better(own.Leaf, leaf):
+		return nil
 	}
-	own = &tls.Certificate{Certificate: renewal, PrivateKey: own.PrivateKey, Leaf: chain[0]}
+	own = &tls.Certificate{Certificate: renewal, PrivateKey: own.PrivateKey, Leaf: leaf}
 	if r.own.Store(own); r.dir == "" {
 		return nil
 	}
-	if err := writePair(filepath.Join(r.dir, keyFile), own); err != nil {
+	if err := r.save(own); err != nil {
 		return errors.Join(ErrNotSaved, err)
 	}
 	return nil
 }
 
 // Refresh takes a new key of the same holder and new revocations from the folder, and saves
-// those that it lacks. A coordinator also renews its own certificate, even if that has expired.
+// what that lacks. A coordinator also renews its own certificate, even if that has expired.
 func (r *Ring) Refresh() error {
 	if r.dir == "" {
 		return nil
 	}
-	failed := r.LoadRevocations(r.dir)
-	if saved, _ := read(filepath.Join(r.dir, RevokedFile)); failed == nil && !bytes.Equal(saved, encode(listBlock, r.Revocations()...)) {
-		_ = r.SaveRevocations(r.dir) // for the next start, unless the folder is read-only
-	}
-	found, err := readPair(filepath.Join(r.dir, keyFile))
-	if err == nil && r.prefers(found) {
-		r.own.Store(found)
-	}
+	err := errors.Join(r.refreshRevocations(), r.refreshPair())
 	if r.renewer != nil && r.Due() {
 		err = errors.Join(err, r.renewOwn())
 	}
-	return errors.Join(failed, err)
-}
-
-func (r *Ring) prefers(found *tls.Certificate) bool {
-	own := r.own.Load().Leaf
-	newer := found.Leaf.NotAfter.After(own.NotAfter) || !bytes.Equal(found.Leaf.RawSubjectPublicKeyInfo, own.RawSubjectPublicKeyInfo)
-	return newer && identityOf(found.Leaf) == r.Self() && r.checkPair(found, r.Self().Role) == nil
+	return err
 }
 
 func (r *Ring) renewOwn() error {

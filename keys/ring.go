@@ -51,7 +51,7 @@ func open(dir string) (*Ring, error) {
 	if err != nil {
 		return nil, err
 	}
-	own, err := readPair(filepath.Join(dir, keyFile))
+	own, err := readKey(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -83,8 +83,16 @@ func (r *Ring) checkPair(pair *tls.Certificate, roles ...Role) error {
 
 const newKey = "make a new one with `coordinator keys add`"
 
+// Errors of Check that callers tell from the others.
+var (
+	ErrRevoked = errors.New("revoked")
+	// ErrClock means that this machine's date is before the day on which a key was made.
+	ErrClock = errors.New("set this machine's clock")
+)
+
 // Check returns the holder of a chain of certificates: an original, or a renewal, the renewer and
-// the original. It fails unless the chain is valid now and has one of the roles.
+// the original. It fails unless the chain is valid now and has one of the roles. A renewal
+// counts from its original's beginning, so a signer whose clock was ahead locks no holder out.
 func (r *Ring) Check(chain []*x509.Certificate, roles ...Role) (Identity, error) {
 	if len(chain) == 0 {
 		return Identity{}, errors.New("the other side has no key: give it --tls DIR")
@@ -96,13 +104,13 @@ func (r *Ring) Check(chain []*x509.Certificate, roles ...Role) (Identity, error)
 	case !r.genuine(chain) || id.Check() != nil:
 		err = errors.New("the key is from another authority: use keys from one `coordinator keys init` everywhere")
 	case r.isRevoked(original(chain)):
-		err = fmt.Errorf("the key of %v is revoked: %s", id, newKey)
+		err = fmt.Errorf("the key of %v is %w: %s", id, ErrRevoked, newKey)
 	case now.After(r.root.NotAfter):
 		err = errors.New("the authority has expired: check the clock, or begin again with `coordinator keys init`")
 	case now.After(leaf.NotAfter):
-		err = fmt.Errorf("the key of %v expired on %s: %s", id, leaf.NotAfter.Format(time.DateOnly), newKey)
-	case now.Before(leaf.NotBefore):
-		err = fmt.Errorf("the key of %v is not valid before %s: set this machine's clock", id, leaf.NotBefore.Format(time.DateOnly))
+		err = fmt.Errorf("the key of %v expired on %s: if this machine's clock is right, %s", id, leaf.NotAfter.Format(time.DateOnly), newKey)
+	case early(original(chain)):
+		err = fmt.Errorf("the key of %v is not valid before %s: %w; if that is right, %s", id, original(chain).NotBefore.Format(time.DateOnly), ErrClock, newKey)
 	case !slices.Contains(roles, id.Role):
 		err = fmt.Errorf("the key is that of %v, but the role %s is needed: %s", id, anyOf(roles), newKey)
 	default:

@@ -36,12 +36,12 @@ func OpenSite(certFile, keyFile string) (*Site, error) {
 }
 
 // SelfSignedSite returns the certificate that was saved in dir, which may be "". If that is missing,
-// damaged, about to expire or for another host, it makes a new one. It writes nothing.
+// damaged, not valid yet, about to expire or for another host, it makes a new one. It writes nothing.
 func SelfSignedSite(dir, host string) (*Site, error) {
 	s := new(Site)
 	if dir != "" {
 		pair, err := readPair(filepath.Join(dir, SiteFile))
-		if err == nil && pair.Leaf.VerifyHostname(host) == nil && time.Until(pair.Leaf.NotAfter) > siteLifetime/10 {
+		if err == nil && pair.Leaf.VerifyHostname(host) == nil && !early(pair.Leaf) && time.Until(pair.Leaf.NotAfter) > siteLifetime/10 {
 			s.pair.Store(pair)
 			return s, nil
 		}

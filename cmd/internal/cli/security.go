@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net"
 	"net/url"
 	"slices"
@@ -59,7 +61,9 @@ func OpenKey(dir string, roles ...keys.Role) (*keys.Ring, error) {
 		_ = ring.Refresh() // a coordinator's key renews itself, even if it cannot be saved
 		err = ring.Valid(roles...)
 	}
-	if err != nil {
+	if errors.Is(err, keys.ErrClock) { // not a wrong setting: systemd tries again, until the clock is set
+		return nil, fmt.Errorf("--tls %s: %w", Quote(dir), err)
+	} else if err != nil {
 		return nil, Usagef("--tls %s: %w", Quote(dir), err)
 	}
 	return ring, nil
