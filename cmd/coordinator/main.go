@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	_ "golang.org/x/crypto/x509roots/fallback" // for https where the system has no root certificates, as in the image
 
 	"convoy/cmd/internal/cli"
 )

@@ -125,7 +125,7 @@ func (s *Sender) unreachable(err error) error {
 	case errors.As(err, &network):
 		return fmt.Errorf("%w: check the URL and the receiver", network)
 	case errors.As(err, &certificate):
-		return fmt.Errorf("%s: %w: make this machine trust the certificate", s.url.Host, certificate)
+		return fmt.Errorf("%s: %w: make this machine trust the certificate, or name its authority's file in SSL_CERT_FILE", s.url.Host, certificate)
 	}
 	return fmt.Errorf("%s gives no answer in %s: check the URL and the receiver", s.url.Host, strings.ToUpper(s.url.Scheme))
 }
