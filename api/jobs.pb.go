@@ -21,6 +21,62 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// LogState says how much of its cluster's log a replica has.
+type LogState int32
+
+const (
+	LogState_LOG_STATE_UNSPECIFIED LogState = 0 // an earlier release does not say
+	LogState_LOG_STATE_EMPTY       LogState = 1 // nothing, or a restored backup; its folder shows no cluster that has run
+	LogState_LOG_STATE_FOUNDED     LogState = 2 // the first members of a new cluster, and no election
+	LogState_LOG_STATE_PARTIAL     LogState = 3 // its folder belongs to a cluster, but it may lack committed entries
+	LogState_LOG_STATE_WHOLE       LogState = 4 // all that it has acknowledged; it has seen an election
+)
+
+// Enum value maps for LogState.
+var (
+	LogState_name = map[int32]string{
+		0: "LOG_STATE_UNSPECIFIED",
+		1: "LOG_STATE_EMPTY",
+		2: "LOG_STATE_FOUNDED",
+		3: "LOG_STATE_PARTIAL",
+		4: "LOG_STATE_WHOLE",
+	}
+	LogState_value = map[string]int32{
+		"LOG_STATE_UNSPECIFIED": 0,
+		"LOG_STATE_EMPTY":       1,
+		"LOG_STATE_FOUNDED":     2,
+		"LOG_STATE_PARTIAL":     3,
+		"LOG_STATE_WHOLE":       4,
+	}
+)
+
+func (x LogState) Enum() *LogState {
+	p := new(LogState)
+	*p = x
+	return p
+}
+
+func (x LogState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LogState) Descriptor() protoreflect.EnumDescriptor {
+	return file_jobs_proto_enumTypes[0].Descriptor()
+}
+
+func (LogState) Type() protoreflect.EnumType {
+	return &file_jobs_proto_enumTypes[0]
+}
+
+func (x LogState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LogState.Descriptor instead.
+func (LogState) EnumDescriptor() ([]byte, []int) {
+	return file_jobs_proto_rawDescGZIP(), []int{0}
+}
+
 type SubmitRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"` // 16 to 64 characters of [0-9a-z-]
@@ -1981,7 +2037,9 @@ type HeldResponse struct {
 	Memory        uint64                 `protobuf:"varint,17,opt,name=memory,proto3" json:"memory,omitempty"`                                                                         // bytes of memory that its process may use; 0 if unknown
 	LogVersion    uint32                 `protobuf:"varint,18,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`                                               // the newest that it understands; 0 means 1
 	Steps         map[string]uint64      `protobuf:"bytes,19,rep,name=steps,proto3" json:"steps,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // job → the state that it holds, for all active jobs; not for workers
-	Release       string                 `protobuf:"bytes,90,opt,name=release,proto3" json:"release,omitempty"`                                                                        // as `coordinator version` prints it
+	LogState      LogState               `protobuf:"varint,20,opt,name=log_state,json=logState,proto3,enum=convoy.v1.LogState" json:"log_state,omitempty"`
+	Unready       string                 `protobuf:"bytes,21,opt,name=unready,proto3" json:"unready,omitempty"` // why the replica is not ready, empty if it is
+	Release       string                 `protobuf:"bytes,90,opt,name=release,proto3" json:"release,omitempty"` // as `coordinator version` prints it
 	Page          *WebPage               `protobuf:"bytes,105,opt,name=page,proto3" json:"page,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2148,6 +2206,20 @@ func (x *HeldResponse) GetSteps() map[string]uint64 {
 		return x.Steps
 	}
 	return nil
+}
+
+func (x *HeldResponse) GetLogState() LogState {
+	if x != nil {
+		return x.LogState
+	}
+	return LogState_LOG_STATE_UNSPECIFIED
+}
+
+func (x *HeldResponse) GetUnready() string {
+	if x != nil {
+		return x.Unready
+	}
+	return ""
 }
 
 func (x *HeldResponse) GetRelease() string {
@@ -2916,7 +2988,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
 	"\fraft_address\x18\x03 \x01(\tR\vraftAddress\x12\x14\n" +
-	"\x05voter\x18\x04 \x01(\bR\x05voter\"\x93\x05\n" +
+	"\x05voter\x18\x04 \x01(\bR\x05voter\"\xdf\x05\n" +
 	"\fHeldResponse\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12%\n" +
@@ -2938,7 +3010,9 @@ const file_jobs_proto_rawDesc = "" +
 	"\x06memory\x18\x11 \x01(\x04R\x06memory\x12\x1f\n" +
 	"\vlog_version\x18\x12 \x01(\rR\n" +
 	"logVersion\x128\n" +
-	"\x05steps\x18\x13 \x03(\v2\".convoy.v1.HeldResponse.StepsEntryR\x05steps\x12\x18\n" +
+	"\x05steps\x18\x13 \x03(\v2\".convoy.v1.HeldResponse.StepsEntryR\x05steps\x120\n" +
+	"\tlog_state\x18\x14 \x01(\x0e2\x13.convoy.v1.LogStateR\blogState\x12\x18\n" +
+	"\aunready\x18\x15 \x01(\tR\aunready\x12\x18\n" +
 	"\arelease\x18Z \x01(\tR\arelease\x12&\n" +
 	"\x04page\x18i \x01(\v2\x12.convoy.v1.WebPageR\x04page\x1a8\n" +
 	"\n" +
@@ -2979,7 +3053,13 @@ const file_jobs_proto_rawDesc = "" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"P\n" +
 	"\x14StoreManifestRequest\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\fR\bmanifest\x12\x1c\n" +
-	"\tdeletions\x18F \x01(\x04R\tdeletions2\xee\a\n" +
+	"\tdeletions\x18F \x01(\x04R\tdeletions*}\n" +
+	"\bLogState\x12\x19\n" +
+	"\x15LOG_STATE_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fLOG_STATE_EMPTY\x10\x01\x12\x15\n" +
+	"\x11LOG_STATE_FOUNDED\x10\x02\x12\x15\n" +
+	"\x11LOG_STATE_PARTIAL\x10\x03\x12\x13\n" +
+	"\x0fLOG_STATE_WHOLE\x10\x042\xee\a\n" +
 	"\x04Jobs\x12=\n" +
 	"\x06Submit\x12\x18.convoy.v1.SubmitRequest\x1a\x19.convoy.v1.SubmitResponse\x127\n" +
 	"\x04List\x12\x16.convoy.v1.ListRequest\x1a\x17.convoy.v1.ListResponse\x125\n" +
@@ -3037,150 +3117,153 @@ func file_jobs_proto_rawDescGZIP() []byte {
 	return file_jobs_proto_rawDescData
 }
 
+var file_jobs_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_jobs_proto_goTypes = []any{
-	(*SubmitRequest)(nil),          // 0: convoy.v1.SubmitRequest
-	(*SubmitResponse)(nil),         // 1: convoy.v1.SubmitResponse
-	(*ListRequest)(nil),            // 2: convoy.v1.ListRequest
-	(*JobQuery)(nil),               // 3: convoy.v1.JobQuery
-	(*ListResponse)(nil),           // 4: convoy.v1.ListResponse
-	(*JobRequest)(nil),             // 5: convoy.v1.JobRequest
-	(*TurnRequest)(nil),            // 6: convoy.v1.TurnRequest
-	(*LogsRequest)(nil),            // 7: convoy.v1.LogsRequest
-	(*LogLine)(nil),                // 8: convoy.v1.LogLine
-	(*Piece)(nil),                  // 9: convoy.v1.Piece
-	(*RowsRequest)(nil),            // 10: convoy.v1.RowsRequest
-	(*ClusterRequest)(nil),         // 11: convoy.v1.ClusterRequest
-	(*ClusterStatus)(nil),          // 12: convoy.v1.ClusterStatus
-	(*AddReplicaRequest)(nil),      // 13: convoy.v1.AddReplicaRequest
-	(*RemoveReplicaRequest)(nil),   // 14: convoy.v1.RemoveReplicaRequest
-	(*TransferLeaderRequest)(nil),  // 15: convoy.v1.TransferLeaderRequest
-	(*ReplicaStatus)(nil),          // 16: convoy.v1.ReplicaStatus
-	(*WebPage)(nil),                // 17: convoy.v1.WebPage
-	(*WorkerStatus)(nil),           // 18: convoy.v1.WorkerStatus
-	(*JobStatus)(nil),              // 19: convoy.v1.JobStatus
-	(*MissingShardsRequest)(nil),   // 20: convoy.v1.MissingShardsRequest
-	(*MissingShardsResponse)(nil),  // 21: convoy.v1.MissingShardsResponse
-	(*PutShardRequest)(nil),        // 22: convoy.v1.PutShardRequest
-	(*PutShardResponse)(nil),       // 23: convoy.v1.PutShardResponse
-	(*HeldRequest)(nil),            // 24: convoy.v1.HeldRequest
-	(*Member)(nil),                 // 25: convoy.v1.Member
-	(*HeldResponse)(nil),           // 26: convoy.v1.HeldResponse
-	(*FetchCheckpointRequest)(nil), // 27: convoy.v1.FetchCheckpointRequest
-	(*FetchGradientRequest)(nil),   // 28: convoy.v1.FetchGradientRequest
-	(*GradientPiece)(nil),          // 29: convoy.v1.GradientPiece
-	(*FetchStateRequest)(nil),      // 30: convoy.v1.FetchStateRequest
-	(*StatePiece)(nil),             // 31: convoy.v1.StatePiece
-	(*AckResponse)(nil),            // 32: convoy.v1.AckResponse
-	(*FetchManifestRequest)(nil),   // 33: convoy.v1.FetchManifestRequest
-	(*FetchManifestResponse)(nil),  // 34: convoy.v1.FetchManifestResponse
-	(*FetchShardRequest)(nil),      // 35: convoy.v1.FetchShardRequest
-	(*FetchShardResponse)(nil),     // 36: convoy.v1.FetchShardResponse
-	(*StoreManifestRequest)(nil),   // 37: convoy.v1.StoreManifestRequest
-	nil,                            // 38: convoy.v1.JobStatus.WorkersUsedEntry
-	nil,                            // 39: convoy.v1.HeldResponse.StepsEntry
-	(Phase)(0),                     // 40: convoy.v1.Phase
-	(*Evaluated)(nil),              // 41: convoy.v1.Evaluated
-	(*Timing)(nil),                 // 42: convoy.v1.Timing
-	(*StepRow)(nil),                // 43: convoy.v1.StepRow
-	(*JobLabel)(nil),               // 44: convoy.v1.JobLabel
-	(*SubmitSweepRequest)(nil),     // 45: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 46: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 47: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 48: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 49: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 50: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 51: convoy.v1.ListSweepsResponse
+	(LogState)(0),                  // 0: convoy.v1.LogState
+	(*SubmitRequest)(nil),          // 1: convoy.v1.SubmitRequest
+	(*SubmitResponse)(nil),         // 2: convoy.v1.SubmitResponse
+	(*ListRequest)(nil),            // 3: convoy.v1.ListRequest
+	(*JobQuery)(nil),               // 4: convoy.v1.JobQuery
+	(*ListResponse)(nil),           // 5: convoy.v1.ListResponse
+	(*JobRequest)(nil),             // 6: convoy.v1.JobRequest
+	(*TurnRequest)(nil),            // 7: convoy.v1.TurnRequest
+	(*LogsRequest)(nil),            // 8: convoy.v1.LogsRequest
+	(*LogLine)(nil),                // 9: convoy.v1.LogLine
+	(*Piece)(nil),                  // 10: convoy.v1.Piece
+	(*RowsRequest)(nil),            // 11: convoy.v1.RowsRequest
+	(*ClusterRequest)(nil),         // 12: convoy.v1.ClusterRequest
+	(*ClusterStatus)(nil),          // 13: convoy.v1.ClusterStatus
+	(*AddReplicaRequest)(nil),      // 14: convoy.v1.AddReplicaRequest
+	(*RemoveReplicaRequest)(nil),   // 15: convoy.v1.RemoveReplicaRequest
+	(*TransferLeaderRequest)(nil),  // 16: convoy.v1.TransferLeaderRequest
+	(*ReplicaStatus)(nil),          // 17: convoy.v1.ReplicaStatus
+	(*WebPage)(nil),                // 18: convoy.v1.WebPage
+	(*WorkerStatus)(nil),           // 19: convoy.v1.WorkerStatus
+	(*JobStatus)(nil),              // 20: convoy.v1.JobStatus
+	(*MissingShardsRequest)(nil),   // 21: convoy.v1.MissingShardsRequest
+	(*MissingShardsResponse)(nil),  // 22: convoy.v1.MissingShardsResponse
+	(*PutShardRequest)(nil),        // 23: convoy.v1.PutShardRequest
+	(*PutShardResponse)(nil),       // 24: convoy.v1.PutShardResponse
+	(*HeldRequest)(nil),            // 25: convoy.v1.HeldRequest
+	(*Member)(nil),                 // 26: convoy.v1.Member
+	(*HeldResponse)(nil),           // 27: convoy.v1.HeldResponse
+	(*FetchCheckpointRequest)(nil), // 28: convoy.v1.FetchCheckpointRequest
+	(*FetchGradientRequest)(nil),   // 29: convoy.v1.FetchGradientRequest
+	(*GradientPiece)(nil),          // 30: convoy.v1.GradientPiece
+	(*FetchStateRequest)(nil),      // 31: convoy.v1.FetchStateRequest
+	(*StatePiece)(nil),             // 32: convoy.v1.StatePiece
+	(*AckResponse)(nil),            // 33: convoy.v1.AckResponse
+	(*FetchManifestRequest)(nil),   // 34: convoy.v1.FetchManifestRequest
+	(*FetchManifestResponse)(nil),  // 35: convoy.v1.FetchManifestResponse
+	(*FetchShardRequest)(nil),      // 36: convoy.v1.FetchShardRequest
+	(*FetchShardResponse)(nil),     // 37: convoy.v1.FetchShardResponse
+	(*StoreManifestRequest)(nil),   // 38: convoy.v1.StoreManifestRequest
+	nil,                            // 39: convoy.v1.JobStatus.WorkersUsedEntry
+	nil,                            // 40: convoy.v1.HeldResponse.StepsEntry
+	(Phase)(0),                     // 41: convoy.v1.Phase
+	(*Evaluated)(nil),              // 42: convoy.v1.Evaluated
+	(*Timing)(nil),                 // 43: convoy.v1.Timing
+	(*StepRow)(nil),                // 44: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 45: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 46: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 47: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 48: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 49: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 50: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 51: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 52: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
-	19, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
-	3,  // 1: convoy.v1.ListRequest.query:type_name -> convoy.v1.JobQuery
-	19, // 2: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
-	16, // 3: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
-	18, // 4: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
-	17, // 5: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
-	40, // 6: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
-	38, // 7: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
-	41, // 8: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
-	42, // 9: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
-	25, // 10: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	39, // 11: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	17, // 12: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
-	43, // 13: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	43, // 14: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	0,  // 15: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	2,  // 16: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	5,  // 17: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	5,  // 18: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	7,  // 19: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	5,  // 20: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	6,  // 21: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	6,  // 22: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	5,  // 23: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	10, // 24: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	11, // 25: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	13, // 26: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	14, // 27: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	15, // 28: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	20, // 29: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	22, // 30: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	44, // 31: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
-	45, // 32: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	46, // 33: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
-	46, // 34: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
-	47, // 35: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	46, // 36: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
-	24, // 37: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	28, // 38: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	30, // 39: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	48, // 40: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	10, // 41: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	5,  // 42: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	27, // 43: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	33, // 44: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	35, // 45: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	37, // 46: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	22, // 47: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	20, // 48: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	1,  // 49: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	4,  // 50: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	19, // 51: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	19, // 52: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	8,  // 53: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	19, // 54: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	19, // 55: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	19, // 56: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	9,  // 57: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	49, // 58: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	12, // 59: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	12, // 60: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	12, // 61: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	12, // 62: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	21, // 63: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	23, // 64: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	19, // 65: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
-	50, // 66: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	50, // 67: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
-	50, // 68: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
-	51, // 69: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	50, // 70: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
-	26, // 71: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	29, // 72: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	31, // 73: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	32, // 74: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	49, // 75: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	8,  // 76: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	9,  // 77: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	34, // 78: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	36, // 79: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	23, // 80: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	23, // 81: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	21, // 82: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	49, // [49:83] is the sub-list for method output_type
-	15, // [15:49] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	20, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
+	4,  // 1: convoy.v1.ListRequest.query:type_name -> convoy.v1.JobQuery
+	20, // 2: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
+	17, // 3: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
+	19, // 4: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
+	18, // 5: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
+	41, // 6: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
+	39, // 7: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
+	42, // 8: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
+	43, // 9: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
+	26, // 10: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	40, // 11: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	0,  // 12: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
+	18, // 13: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
+	44, // 14: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	44, // 15: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	1,  // 16: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	3,  // 17: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	6,  // 18: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	6,  // 19: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	8,  // 20: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	6,  // 21: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	7,  // 22: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	7,  // 23: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	6,  // 24: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	11, // 25: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	12, // 26: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	14, // 27: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	15, // 28: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	16, // 29: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	21, // 30: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	23, // 31: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	45, // 32: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	46, // 33: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	47, // 34: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	47, // 35: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	48, // 36: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	47, // 37: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	25, // 38: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	29, // 39: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	31, // 40: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	49, // 41: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	11, // 42: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	6,  // 43: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	28, // 44: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	34, // 45: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	36, // 46: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	38, // 47: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	23, // 48: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	21, // 49: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	2,  // 50: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	5,  // 51: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	20, // 52: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	20, // 53: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	9,  // 54: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	20, // 55: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	20, // 56: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	20, // 57: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	10, // 58: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	50, // 59: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	13, // 60: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	13, // 61: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 62: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 63: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	22, // 64: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	24, // 65: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	20, // 66: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	51, // 67: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	51, // 68: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	51, // 69: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	52, // 70: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	51, // 71: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	27, // 72: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	30, // 73: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	32, // 74: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	33, // 75: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	50, // 76: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	9,  // 77: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	10, // 78: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	35, // 79: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	37, // 80: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	24, // 81: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	24, // 82: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	22, // 83: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	50, // [50:84] is the sub-list for method output_type
+	16, // [16:50] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }
@@ -3197,13 +3280,14 @@ func file_jobs_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_jobs_proto_rawDesc), len(file_jobs_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   4,
 		},
 		GoTypes:           file_jobs_proto_goTypes,
 		DependencyIndexes: file_jobs_proto_depIdxs,
+		EnumInfos:         file_jobs_proto_enumTypes,
 		MessageInfos:      file_jobs_proto_msgTypes,
 	}.Build()
 	File_jobs_proto = out.File
