@@ -63,10 +63,12 @@ func TestElementsMisfits(t *testing.T) {
 	maps := func(pixels int) Maps { return Maps{make([]float32, 2*pixels), 2} }
 	big := Pool2D{C: 1, H: 16, W: 16, KH: 16, KW: 16, StrideH: 1, StrideW: 1}
 	for name, f := range map[string]func(){
-		"pooled":           func() { MaxPoolForward(p, s, 1, maps(16), maps(3), nil) },
-		"arg":              func() { MaxPoolForward(p, s, 1, maps(16), maps(4), make([]uint8, 7)) },
-		"missing arg":      func() { MaxPoolBackward(p, s, 1, maps(4), nil, maps(16), false) },
-		"large window":     func() { MaxPoolForward(p, big, 1, Maps{make([]float32, 256), 1}, Maps{make([]float32, 1), 1}, nil) },
+		"pooled":      func() { MaxPoolForward(p, s, 1, maps(16), maps(3), nil) },
+		"arg":         func() { MaxPoolForward(p, s, 1, maps(16), maps(4), make([]uint8, 7)) },
+		"missing arg": func() { MaxPoolBackward(p, s, 1, maps(4), nil, maps(16), false) },
+		"wide arg": func() {
+			MaxPoolForward(p, big, 1, Maps{make([]float32, 256), 1}, Maps{make([]float32, 1), 1}, make([]uint8, 1))
+		},
 		"shape":            func() { AvgPoolForward(p, Pool2D{}, 1, maps(16), maps(4)) },
 		"mean":             func() { AvgPoolBackward(p, s, 2, maps(4), maps(32), false) },
 		"pitch":            func() { ReLUForward(p, 1, 3, maps(16), maps(16)) },
