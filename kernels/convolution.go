@@ -4,7 +4,8 @@ import "fmt"
 
 // A Convolution is the plan of one convolution layer. It holds the algorithm, which is chosen
 // once from the geometry of one example, the packed weights, and working memory that grows to
-// the largest batch seen. It serves one caller at a time.
+// the largest batch seen. It serves one caller at a time. Until it computes, a plan takes little
+// time and memory, however large the layer: jobs are checked by planning their networks.
 //
 // All algorithms read and write maps in NHWC order and weights in PyTorch's order
 // [O][C / Groups][KH][KW]. x has a pitch of C unless the kernel is 1×1. y, gy and gx may be

@@ -19,9 +19,9 @@ type correlation struct {
 	out               lattice
 	weights           weightOrder
 
-	pieces []kernelPiece
-	panels []float32 // [outputs/cols][kh][kw][summed][cols], zeros for missing outputs
-	bias   []float32 // as wide as the panels
+	pieces []kernelPiece // unset: those of kernelPieces, from the first pack on
+	panels []float32     // [outputs/cols][kh][kw][summed][cols], zeros for missing outputs
+	bias   []float32     // as wide as the panels
 	call   correlationCall
 }
 
@@ -56,7 +56,6 @@ func (c *correlation) plan() {
 		line = manyRows
 	}
 	c.isa = active.shaped(line, c.outputs)
-	c.pieces = kernelPieces(c.kh, c.kw*c.summed())
 }
 
 // summed is the number of channels in a sum.
@@ -75,6 +74,9 @@ func (c *correlation) floats() int {
 }
 
 func (c *correlation) pack(p *Pool, w []float32) {
+	if c.pieces == nil {
+		c.pieces = kernelPieces(c.kh, c.kw*c.summed())
+	}
 	c.panels = grow(c.panels, padded(c.outputs, c.isa.cols)*c.depth())
 	c.call.pool, c.call.bias = p, w
 	p.run((c.outputs+c.isa.cols-1)/c.isa.cols, (*packJob)(c))

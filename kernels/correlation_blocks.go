@@ -9,6 +9,9 @@ const cacheFloats = 96 << 10
 // mapFloats is about how many inputs and outputs a block has if the weights stay in the cache.
 const mapFloats = 48 << 10
 
+// copyFloats is about how many inputs a block copies at most, unless one row reads more.
+const copyFloats = 1 << 22
+
 // maxLines is how many rows a block has at most.
 const maxLines = 32
 
@@ -53,6 +56,9 @@ func (c *correlation) divide(p *Pool, n, phases int) {
 		limit = mapFloats / (inputs + phases*pixels*c.outputs)
 	}
 	limit = min(max(limit, (4*maxRows+pixels-1)/pixels), maxLines)
+	if call.padded {
+		limit = min(limit, max(copyFloats/(max(c.strideH, c.kh)*c.inWidth()*c.channels), 1))
+	}
 	call.blocks = partition{units, min(units, newPartition(units, limit*p.threads).parts*p.threads)}
 	call.tasks = partition{call.blocks.parts, min(call.blocks.parts, 8*p.threads)}
 }
@@ -69,7 +75,7 @@ func (c *correlation) scratch() int {
 	if c.call.padded {
 		rows := c.call.blocks.longest()
 		examples := min(rows, rows/c.rows+2)
-		n += (rows*c.strideH + examples*c.kh) * c.inWidth() * c.channels
+		n += min(rows*c.strideH+examples*c.kh, examples*c.inRows(min(rows, c.rows))) * c.inWidth() * c.channels
 	}
 	return n
 }

@@ -22,12 +22,12 @@ package kernels
 // are spread evenly over as few pieces as have at most 256 products. If OutW is above 256 too,
 // each output row is cut evenly.
 type direct struct {
-	s       Conv
-	forth   correlation
-	back    phases // one for each phase of input pixels that the kernel reaches
-	reached bool   // whether back covers all input pixels
-	filler  zeroJob
-	weights weightGradient
+	s             Conv
+	forth         correlation
+	rows, columns []phaseOf // the phases of input pixels that the kernel reaches
+	back          phases    // one for each pair of these, from the first pack for it on
+	filler        zeroJob
+	weights       weightGradient
 }
 
 func newDirect(s Conv) *direct {
@@ -39,14 +39,7 @@ func newDirect(s Conv) *direct {
 		weights: weightOrder{0, s.Weights() / s.O, s.KH * s.KW, s.KW, 1},
 	}
 	d.forth.plan()
-	for a := range s.StrideH {
-		for b := range s.StrideW {
-			if c, ok := phase(s, a, b); ok {
-				d.back = append(d.back, c)
-			}
-		}
-	}
-	d.reached = len(d.back) == min(s.StrideH, s.H)*min(s.StrideW, s.W)
+	d.rows, d.columns = phaseLines(s.H, s.KH, s.StrideH, s.PadH), phaseLines(s.W, s.KW, s.StrideW, s.PadW)
 	d.weights = newWeightGradient(s)
 	return d
 }
@@ -63,10 +56,14 @@ func (d *direct) name() string {
 
 func (d *direct) pack(p *Pool, w []float32, backward bool) {
 	d.forth.pack(p, w)
+	if !backward {
+		return
+	}
+	if d.back == nil {
+		d.back = newPhases(d.s, d.rows, d.columns)
+	}
 	for i := range d.back {
-		if backward {
-			d.back[i].pack(p, w)
-		}
+		d.back[i].pack(p, w)
 	}
 }
 
@@ -79,7 +76,7 @@ func (d *direct) forward(p *Pool, n int, x Maps, b []float32, relu bool, y Maps)
 }
 
 func (d *direct) backwardData(p *Pool, n int, gy, gx Maps, add bool) {
-	if !d.reached && !add {
+	if reached := len(d.back) == min(d.s.StrideH, d.s.H)*min(d.s.StrideW, d.s.W); !reached && !add {
 		d.filler = zeroJob{gx, d.s.H * d.s.W, d.s.C}
 		p.run(n, &d.filler)
 		d.filler = zeroJob{}
@@ -92,11 +89,7 @@ func (d *direct) backwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []float
 }
 
 func (d *direct) bytes([]int) int {
-	n := d.forth.floats()
-	for i := range d.back {
-		n += d.back[i].floats()
-	}
-	return 4 * n
+	return 4 * (d.forth.floats() + phaseFloats(d.s, d.rows, d.columns))
 }
 
 // A zeroJob writes zeros to maps, one example per task.

@@ -3,14 +3,40 @@ package kernels
 // phases are the correlations of the direct convolution's backward-data.
 type phases []correlation
 
+// newPhases returns the phase of each row with each column.
+func newPhases(s Conv, rows, columns []phaseOf) phases {
+	all := make(phases, 0, len(rows)*len(columns))
+	for _, v := range rows {
+		for _, h := range columns {
+			all = append(all, phase(s, v, h))
+		}
+	}
+	return all
+}
+
+// phaseFloats returns the memory of newPhases without making them: a large stride has millions.
+// Rows with as many taps need the same.
+func phaseFloats(s Conv, rows, columns []phaseOf) (floats int) {
+	ofRow := 0
+	for i, v := range rows {
+		if i == 0 || v.taps != rows[i-1].taps {
+			ofRow = 0
+			for _, h := range columns {
+				c := phase(s, v, h)
+				ofRow += c.floats()
+			}
+		}
+		floats += ofRow
+	}
+	return floats
+}
+
 // phase returns backward-data for the input pixels (ih, iw) for which a = (ih+PadH) mod
 // StrideH and b = (iw+PadW) mod StrideW. Only the kernel's rows a, a+StrideH, … and columns b,
 // b+StrideW, … reach them. With these, from the last to the first, it is a correlation of
-// stride 1 over gy. ok is false if there are no such pixels, or no such rows or columns.
-func phase(s Conv, a, b int) (c correlation, ok bool) {
-	v, vOK := phaseLine(s.H, s.KH, s.StrideH, s.PadH, a)
-	h, hOK := phaseLine(s.W, s.KW, s.StrideW, s.PadW, b)
-	c = correlation{
+// stride 1 over gy. v is the phase of a, and h that of b.
+func phase(s Conv, v, h phaseOf) correlation {
+	c := correlation{
 		depthwise: s.depthwise(), channels: s.O, outputs: s.C, kh: v.taps, kw: h.taps,
 		inH: s.OutH(), inW: s.OutW(), top: v.first, left: h.first, strideH: 1, strideW: 1,
 		rows: v.n, width: h.n, out: lattice{s.H, s.W, v.to, h.to, s.StrideH, s.StrideW},
@@ -18,11 +44,8 @@ func phase(s Conv, a, b int) (c correlation, ok bool) {
 			v.lastTap*s.KW + h.lastTap, s.KH * s.KW, s.C * s.KH * s.KW, -s.StrideH * s.KW, -s.StrideW,
 		},
 	}
-	if !vOK || !hOK {
-		return c, false
-	}
 	c.plan()
-	return c, true
+	return c
 }
 
 // A phaseOf is a phase along one axis.
@@ -32,17 +55,15 @@ type phaseOf struct {
 	taps, lastTap int // kernel positions, and the last of them
 }
 
-func phaseLine(size, kernel, stride, pad, a int) (l phaseOf, ok bool) {
-	q := (pad - a + stride - 1) / stride // the first input position is q·stride+a−pad
-	l.to = q*stride + a - pad
-	if a >= kernel || l.to >= size {
-		return l, false
+// phaseLines returns the phases along one axis that have input positions and taps.
+func phaseLines(size, kernel, stride, pad int) (lines []phaseOf) {
+	for a := range min(stride, kernel) {
+		q := (pad - a + stride - 1) / stride
+		if to, taps := q*stride+a-pad, (kernel-1-a)/stride+1; to < size {
+			lines = append(lines, phaseOf{to: to, n: (size-1-to)/stride + 1, first: q - (taps - 1), taps: taps, lastTap: a + (taps-1)*stride})
+		}
 	}
-	l.n = (size-1-l.to)/stride + 1
-	l.taps = (kernel-1-a)/stride + 1
-	l.lastTap = a + (l.taps-1)*stride
-	l.first = q - (l.taps - 1)
-	return l, true
+	return lines
 }
 
 // run computes gx from gy, or adds to it.

@@ -94,7 +94,10 @@ func (j *lrnJob) whole() int { return (j.c + vectorGroup - 1) / vectorGroup * ve
 
 // row returns how many floats a row of scratch has: the channels, with zeros before and after
 // them.
-func (j *lrnJob) row() int { return j.whole() + (2*j.l.Size+vectorGroup-1)/vectorGroup*vectorGroup }
+func (j *lrnJob) row() int { return j.whole() + (2*j.taps()+vectorGroup-1)/vectorGroup*vectorGroup }
+
+// taps returns how many terms a sum has. A larger Size would only add zeros.
+func (j *lrnJob) taps() int { return min(j.l.Size, 2*j.whole()) }
 
 // lrnRows is how many rows of scratch LRN has: x, gy, the result, r and gy/d^Beta.
 const lrnRows = 5
@@ -116,14 +119,14 @@ func (j *lrnJob) do(thread, task int) {
 // pixel computes pixel i. The loops work on whole vectors. If the channels do not fill them,
 // they work on copies that are padded with zeros.
 func (j *lrnJob) pixel(a *channels, rows *[lrnRows][]float32, i int) {
-	size := j.l.Size
+	size := j.taps()
 	copy(rows[0][size:], j.x.V[i*j.x.Pitch:][:j.c])
 	*a = channels{
 		x: unsafe.Pointer(&rows[0][size]), xTaps: unsafe.Pointer(&rows[0][size-size/2]),
 		r: unsafe.Pointer(&rows[3][size]), rTaps: unsafe.Pointer(&rows[3][size-(size-1)/2]),
 		q: unsafe.Pointer(&rows[4][0]),
 		n: j.whole(), taps: size,
-		share: j.l.Alpha / float32(size), k: j.l.K, factor: -2 * float32(j.l.Alpha*j.l.Beta) / float32(size),
+		share: j.l.Alpha / float32(j.l.Size), k: j.l.K, factor: -2 * float32(j.l.Alpha*j.l.Beta) / float32(j.l.Size),
 		l: &j.l,
 	}
 	y := j.y.V[i*j.y.Pitch:][:j.c]

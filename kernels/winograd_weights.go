@@ -79,16 +79,28 @@ func (g *winogradGradient) tapsSize() int { return g.s.KH * g.s.KW * g.sumSize()
 func (g *winogradGradient) stackSize() int { return max(stackDepth(g.cuts)-1, 1) * g.tapsSize() }
 
 func (g *winogradGradient) bytes(cuts []int) int {
-	g.cuts = cuts
+	g.cuts = shortened(cuts, max(plannedTiles/(len(cuts)-1)/g.x.grid.tiles(), 1))
+	defer func() { g.cuts, g.pieces = nil, nil }()
 	g.cut()
 	if g.byBatches(1) {
 		return 4 * g.batches() * g.batchTaps()
 	}
 	g.divide(1)
 	g.measure()
-	n := 4 * g.partSize()
-	g.cuts = nil
-	return n
+	return 4 * g.partSize()
+}
+
+// plannedTiles is how many tiles bytes cuts into pieces. They fill a block in each micro-batch,
+// so more tiles need no more memory.
+const plannedTiles = 1 << 21
+
+// shortened returns the cuts of micro-batches that have at most so many of their examples.
+func shortened(cuts []int, examples int) []int {
+	short := make([]int, len(cuts))
+	for m := range len(cuts) - 1 {
+		short[m+1] = short[m] + min(cuts[m+1]-cuts[m], examples)
+	}
+	return short
 }
 
 // run computes gw and gb.

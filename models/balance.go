@@ -3,7 +3,6 @@ package models
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 
 	"convoy/gradient"
@@ -143,11 +142,15 @@ func parametersOf(net *nn.Net, layer string, params []float32) (weights, biases 
 // penalties, one that keeps its scale by normalisation, one that lacks biases, or one with
 // tables, where outputs have different numbers of inputs.
 func canBalance(net *nn.Net) error {
+	tensors := map[string]bool{}
+	for _, t := range net.Tensors() {
+		tensors[t.Name] = true
+	}
 	for _, l := range net.Layers() {
 		if l.Type == "rbf" {
 			return fmt.Errorf("init %s is for networks that end in logits: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitLeCun)
 		}
-		if l.Type == "batchnorm" || l.Type == "groupnorm" || l.MACs > 0 && !hasBias(net, l) {
+		if l.Type == "batchnorm" || l.Type == "groupnorm" || l.MACs > 0 && !tensors[l.Name+".bias"] {
 			return fmt.Errorf("init %s is for networks with biases and without normalisation: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitHe)
 		}
 		if l.Sparse {
@@ -155,8 +158,4 @@ func canBalance(net *nn.Net) error {
 		}
 	}
 	return nil
-}
-
-func hasBias(net *nn.Net, l nn.Info) bool {
-	return slices.ContainsFunc(net.Tensors(), func(t nn.Tensor) bool { return t.Name == l.Name+".bias" })
 }

@@ -71,29 +71,36 @@ func (t Table) outputs(c int) int { return strings.Count(t[c], "X") }
 type connections struct {
 	kernels []int // output · channels + channel
 	size    int   // of a kernel
+	all     int   // weights of all kernels
 
-	weights, grad []float32 // of all kernels
+	weights, grad []float32 // of all kernels, from the first expand on
 }
 
 // connect returns the connections for kernels of a size, and their initial values.
 func (t Table) connect(out, size int, i Init) (*connections, initializer) {
-	c := &connections{size: size}
-	weights := initializer{block: size}
+	c := &connections{size: size, all: out * len(t) * size}
+	weights, outputs := initializer{block: size}, make([]int, len(t))
+	for channel := range t {
+		outputs[channel] = t.outputs(channel)
+	}
 	for o := range out {
+		inputs := t.inputs(o)
 		for channel := range t {
 			if t.sees(o, channel) {
-				w, _ := i.of(t.inputs(o)*size, t.outputs(channel)*size)
+				w, _ := i.of(inputs*size, outputs[channel]*size)
 				weights.distribution, weights.scales = w.distribution, append(weights.scales, w.scale)
 				c.kernels = append(c.kernels, o*len(t)+channel)
 			}
 		}
 	}
-	c.weights, c.grad = make([]float32, out*len(t)*size), make([]float32, out*len(t)*size)
 	return c, weights
 }
 
 // expand returns the weights of all kernels.
 func (c *connections) expand(connected []float32) []float32 {
+	if c.weights == nil {
+		c.weights, c.grad = make([]float32, c.all), make([]float32, c.all)
+	}
 	for i, k := range c.kernels {
 		copy(c.weights[k*c.size:][:c.size], connected[i*c.size:])
 	}
@@ -112,5 +119,5 @@ func (c *connections) bytes() int {
 	if c == nil {
 		return 0
 	}
-	return floatBytes * (len(c.weights) + len(c.grad))
+	return 2 * floatBytes * c.all
 }
