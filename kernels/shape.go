@@ -1,8 +1,11 @@
 package kernels
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"strconv"
+	"strings"
 )
 
 // Conv is a two-dimensional cross-correlation of one example [C][H][W] with weights
@@ -46,10 +49,11 @@ func (s Conv) Check() error {
 		return fmt.Errorf("convolution padding %d×%d: each must be at least 0", s.PadH, s.PadW)
 	case s.H+2*s.PadH < s.KH || s.W+2*s.PadW < s.KW:
 		return TooSmall{"convolution kernel", s.KH, s.KW, s.H + 2*s.PadH, s.W + 2*s.PadW}
-	case !countable(piece, s.C, s.H+2*s.PadH, s.W+2*s.PadW) || !countable(s.O, s.C, s.KH, s.KW) || !countable(piece, s.O, s.OutH(), s.OutW()):
-		return fmt.Errorf("convolution %+v: the weights have more than %d elements, or an image more than %d", s, math.MaxInt32, math.MaxInt32/piece)
 	}
-	return nil
+	return cmp.Or(
+		within(maxValues, "its input with the padding", smallerInput, s.C, s.H+2*s.PadH, s.W+2*s.PadW),
+		within(maxValues, "its output", "take fewer channels, a larger stride or smaller images", s.O, s.OutH(), s.OutW()),
+		within(maxElements, "its tensor of weights", "take fewer channels or a smaller kernel", s.O, s.C/s.groups(), s.KH, s.KW))
 }
 
 // groups is the number of groups.
@@ -96,10 +100,11 @@ func (s Linear) Check() error {
 	if s.I < 1 || s.O < 1 {
 		return fmt.Errorf("fully connected layer from %d to %d values: each must be at least 1", s.I, s.O)
 	}
-	if !countable(s.I, s.O) || !countable(piece, s.I) || !countable(piece, s.O) {
-		return fmt.Errorf("fully connected layer from %d to %d values: more than %d weights, or %d values", s.I, s.O, math.MaxInt32, math.MaxInt32/piece)
-	}
-	return nil
+	const fewerInputs, fewerOutputs = "pool the maps before it", "take fewer outputs"
+	return cmp.Or(
+		within(maxValues, "its input", fewerInputs, s.I, 1, 1),
+		within(maxValues, "its output", fewerOutputs, s.O, 1, 1),
+		within(maxElements, "its tensor of weights", fewerOutputs+", or "+fewerInputs, s.O, s.I))
 }
 
 // Weights is the number of elements of the weights, without the bias.
@@ -133,10 +138,8 @@ func (s Pool2D) Check() error {
 		return fmt.Errorf("pooling padding %d×%d: each must be between 0 and half the window %d×%d", s.PadH, s.PadW, s.KH, s.KW)
 	case s.H+2*s.PadH < s.KH || s.W+2*s.PadW < s.KW:
 		return TooSmall{"pooling window", s.KH, s.KW, s.H + 2*s.PadH, s.W + 2*s.PadW}
-	case !countable(s.C, s.H+2*s.PadH, s.W+2*s.PadW):
-		return fmt.Errorf("pooling %+v: a tensor has more than %d elements", s, math.MaxInt32)
 	}
-	return nil
+	return within(maxElements, "its input with the padding", smallerInput, s.C, s.H+2*s.PadH, s.W+2*s.PadW)
 }
 
 // OutH is the height of the output.
@@ -151,18 +154,33 @@ func (s Pool2D) In() int { return s.C * s.H * s.W }
 // Out is the number of elements of one example's output.
 func (s Pool2D) Out() int { return s.C * s.OutH() * s.OutW() }
 
-// countable reports whether the product of dims fits an int32.
-func countable(dims ...int) bool {
-	n := 1
+// The limits of sizes. Only the methods Check state them: networks call these when they are
+// built, and the kernels call them again.
+const (
+	// maxElements keeps the products of sizes within an int, and a pooling's positions within
+	// 32 bits.
+	maxElements = math.MaxInt32
+	// maxValues is for one example's maps around a convolution or a fully connected layer. It
+	// bounds the copies that each thread makes of them.
+	maxValues = 1 << 27
+)
+
+const smallerInput = "take smaller images, less padding, or fewer channels before it"
+
+// within returns an error for users if the product of dims, which are positive, exceeds limit.
+func within(limit int, what, remedy string, dims ...int) error {
+	left := limit
 	for _, d := range dims {
-		if d > math.MaxInt32 {
-			return false
-		}
-		if n *= d; n > math.MaxInt32 {
-			return false
-		}
+		left /= d
 	}
-	return true
+	if left > 0 {
+		return nil
+	}
+	sides := make([]string, len(dims))
+	for i, d := range dims {
+		sides[i] = strconv.Itoa(d)
+	}
+	return fmt.Errorf("%s has %s values, the limit is %d: %s", what, strings.Join(sides, "×"), limit, remedy)
 }
 
 // examples returns how many examples of size elements there are in n elements, and panics if

@@ -2,6 +2,7 @@ package nn
 
 import (
 	"fmt"
+	"math"
 	"strings"
 
 	"convoy/gradient"
@@ -36,9 +37,10 @@ type packer interface{ pack(r *run) }
 // depends on, and how many pixels apart the squares of neighbouring values are.
 type field struct{ size, stride int }
 
-// after returns the field of a value that is computed from a window.
+// after returns the field of a value that is computed from a window. Paddings and strides can
+// make a field far larger than any image: it stops growing before it overflows.
 func (f field) after(kernel, stride int) field {
-	return field{f.size + (kernel-1)*f.stride, f.stride * stride}
+	return field{min(f.size+(kernel-1)*f.stride, math.MaxInt32), min(f.stride*stride, math.MaxInt32)}
 }
 
 // wider returns the field of a value that is computed from two others.

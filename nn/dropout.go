@@ -26,16 +26,13 @@ var dropoutForm = newForm(Dropout{Rate: 0.4}, Shape{5, 2, 3},
 // dropSteps is the resolution of a rate: each value uses 16 random bits.
 const dropSteps = 1 << 16
 
-// maxDrops keeps the random numbers of all dropout layers within one stream.
-const maxDrops = 1 << 26
-
 func (l Dropout) bind(b *binder, in Shape) (operator, error) {
 	if !(l.Rate >= 0 && l.Rate < 1) {
 		return nil, fmt.Errorf("a rate of %v: want one from 0 to below 1", l.Rate)
 	}
 	words := (in.Len() + 1) / 2
-	if words > maxDrops-b.drops {
-		return nil, fmt.Errorf("the dropout layers have more than %d values", 2*maxDrops)
+	if words > rng.MaxWords-b.drops { // all layers share an example's stream
+		return nil, fmt.Errorf("the dropout layers up to this one have %d values, the limit is %d: put them after poolings, or take fewer", 2*b.drops+in.Len(), 2*rng.MaxWords)
 	}
 	d := &dropout{shape: in, rate: l.Rate, least: uint32(l.Rate * dropSteps), words: b.drops}
 	d.drawTask = d.draw

@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 
+	"convoy/internal/rng"
+
 	"convoy/kernels"
 )
 
@@ -75,8 +77,14 @@ func TestDropoutLayersDiffer(t *testing.T) {
 			t.Errorf("layer %d begins at word %d, want %d (%v)", i, op.(*dropout).words, want, err)
 		}
 	}
-	b.drops = maxDrops - 12
+	b.drops = rng.MaxWords - 12
 	if _, err := (Dropout{Rate: 0.5}).bind(b, Shape{25, 1, 1}); err == nil {
 		t.Error("more random numbers than a stream has")
 	}
+	op, err := Dropout{Rate: 0.5}.bind(b, Shape{24, 1, 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	x := kernels.Maps{V: uniform(24, 1), Pitch: 24}
+	op.forward(&run{pool: pool(t, 1), n: 1, training: true}, x, x) // with the stream's last words
 }

@@ -35,6 +35,9 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	if err != nil {
 		return f, r, f.Errorf(f.ModelKey(), "%w", err)
 	}
+	if most := largestBatch(net); r.Batch > most {
+		return f, r, f.Errorf("batch", "batch %d: no machine has the memory for so many examples of this network: take a far smaller batch, the limit is %d", r.Batch, most)
+	}
 	input, err := models.InputOf(r)
 	if err == nil {
 		_, err = data.NewPreparation(m, input, r.Augment, r.Seed)
@@ -43,6 +46,15 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 		return f, r, f.Errorf("input.normalize", "%w", err)
 	}
 	return f, r.WithFactors(net.Layout()), nil
+}
+
+// largestBatch keeps the estimates of a job's memory within an int64.
+func largestBatch(net *nn.Net) int {
+	values := net.Input().Len()
+	for _, l := range net.Layers() {
+		values += l.Out.Len()
+	}
+	return 1 << 54 / values
 }
 
 // Model checks only the part of f that needs no data set: that its model exists. Call

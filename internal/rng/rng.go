@@ -37,7 +37,10 @@ const (
 	Sweep Purpose = 11 // i: draw, j: parameter
 )
 
-// Stream is a sequence of random numbers of its own: at most 2²⁶ words long. It
+// MaxWords is how many words a Stream has.
+const MaxWords = 4 * blockMask
+
+// Stream is a sequence of random numbers of its own, MaxWords words long. It
 // is a value; copying it repeats it.
 type Stream struct {
 	counter [4]uint32
@@ -69,7 +72,7 @@ func (s *Stream) Uint32() uint32 {
 	return v
 }
 
-const tooLong = "rng: a stream of more than 2²⁶ words: use more indices"
+const tooLong = "rng: a stream of more than MaxWords words: use more indices"
 
 // blockMask is the bits of the counter that count blocks.
 const blockMask = 1<<24 - 1
