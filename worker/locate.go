@@ -25,6 +25,7 @@ const (
 // locating is the state of the worker's questions to coordinators.
 type locating struct {
 	asking     bool // a question is under way
+	silent     bool // the last one was not answered
 	at         time.Time
 	reported   string // the problem that was last logged
 	reportedAt time.Time
@@ -65,10 +66,11 @@ func (w *Worker) answered(answer *api.HeldResponse, err error) {
 	if err != nil {
 		w.gate.Unanswered()
 		if w.ctx.Err() == nil {
-			w.report("no coordinator answers, trying again (" + err.Error() + "): start one, or name others with --addr")
+			w.unanswered(err)
 		}
 		return
 	}
+	w.locating.silent = false
 	w.gate.Located(w.clock(), answer)
 	problem := w.gate.Problem(w.clock())
 	if problem == "" {
@@ -76,6 +78,15 @@ func (w *Worker) answered(answer *api.HeldResponse, err error) {
 	}
 	w.report(problem)
 	w.step(Located{answer})
+}
+
+// unanswered logs that no coordinator answers. The cause may differ with each question, as the
+// port of a failed lookup does, so a new cause is no reason for a new line.
+func (w *Worker) unanswered(cause error) {
+	if q := &w.locating; !q.silent || time.Since(q.reportedAt) >= repeatEvery {
+		q.silent = true
+		w.report("no coordinator answers, trying again (" + cause.Error() + "): start one, or name others with --addr")
+	}
 }
 
 // report logs what keeps the worker from taking part: when it changes, and now and then

@@ -62,7 +62,8 @@ func root() *cobra.Command {
 		Use:   "worker",
 		Short: "Compute gradients for a cluster",
 		Long: `Joins a cluster and computes its share of each step. Start one on each machine,
-at any time. If a worker is interrupted, the others take over its share.
+at any time: it waits for its cluster. If a worker is interrupted, the others
+take over its share.
 Environment variables can set all flags: CONVOY_NATS sets --nats.`,
 		Example: "  worker --tls keys/lab --addr 10.0.0.1:7070,10.0.0.2:7070,10.0.0.3:7070 --nats nats://10.0.0.9:4222",
 		Args:    cobra.NoArgs,
@@ -132,25 +133,36 @@ func (f workerFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	carrier, err := bus.Dial(ctx, bus.Options{URLs: f.nats.List, Name: f.cluster + " worker " + f.id, Keys: ring, Worker: f.id, Log: log})
-	if err != nil {
-		return errors.Join(err, cl.Close())
-	}
-	w, err := worker.New(worker.Config{
+	following, stop := context.WithCancel(ctx)
+	var keeping sync.WaitGroup
+	keeping.Go(func() { cl.KeepUp(following) })
+	keeping.Go(func() { cl.KeepKey(following, func(err error) { log.Warn("refresh the key", zap.Error(err)) }) })
+	err = f.work(ctx, worker.Config{
 		ID: f.id, Cluster: f.cluster, Threads: f.threads, Cache: f.cache, CacheBytes: f.cacheSize << 20, DataMemory: f.memory << 20,
-		Listen: f.peerAddress(carrier.LocalHost()), Advertise: f.peerAdvertise, Keys: ring,
-		Carrier: carrier, Replicas: cl.Connections, Metrics: count, Log: log,
+		Advertise: f.peerAdvertise, Keys: ring, Replicas: cl.Connections, Metrics: count, Log: log,
 	})
-	if err == nil {
-		following, stop := context.WithCancel(ctx)
-		var keeping sync.WaitGroup
-		keeping.Go(func() { cl.KeepUp(following) })
-		keeping.Go(func() { cl.KeepKey(following, func(err error) { log.Warn("refresh the key", zap.Error(err)) }) })
-		err = w.Run(ctx)
-		stop()
-		keeping.Wait()
+	stop()
+	keeping.Wait()
+	return errors.Join(err, cl.Close())
+}
+
+// work waits for NATS, and then runs a worker until ctx ends.
+func (f workerFlags) work(ctx context.Context, cfg worker.Config) error {
+	if err := cfg.Check(); err != nil {
+		return err
 	}
-	return errors.Join(err, carrier.Close(), cl.Close())
+	carrier, err := bus.Await(ctx, bus.Options{URLs: f.nats.List, Name: f.cluster + " worker " + f.id, Keys: cfg.Keys, Worker: f.id, Log: cfg.Log})
+	if errors.Is(err, context.Canceled) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	cfg.Carrier, cfg.Listen = carrier, f.peerAddress(carrier.LocalHost())
+	w, err := worker.New(cfg)
+	if err == nil {
+		err = w.Run(ctx)
+	}
+	return errors.Join(err, carrier.Close())
 }
 
 // openKey returns the key or nil, and chooses a name that it allows.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"strconv"
 	"strings"
 )
 
@@ -71,7 +72,7 @@ func checkURLs(urls []string) error {
 	for i, address := range urls {
 		u, err := url.Parse(withScheme(address))
 		switch {
-		case err == nil && u.Hostname() != "":
+		case err == nil && u.Hostname() != "" && isPort(u.Port()):
 		case strings.Contains(strings.Join(urls, ""), "@"):
 			return fmt.Errorf("URL %d of %d for NATS cannot be read: want nats://user:password@host:port, where other characters than letters and digits in user and password are written as %%2C for a comma", i+1, len(urls))
 		default:
@@ -79,4 +80,10 @@ func checkURLs(urls []string) error {
 		}
 	}
 	return nil
+}
+
+// isPort reports whether a URL's port can be dialled. Without one, NATS uses its default.
+func isPort(text string) bool {
+	n, err := strconv.ParseUint(text, 10, 16)
+	return text == "" || err == nil && n > 0
 }

@@ -82,5 +82,11 @@ func (n *NATS) unreached() error {
 	if n.opts.Keys != nil && errors.Is(err, nats.ErrAuthorization) {
 		return fmt.Errorf("the server does not let %v call itself %q: correct --id, and remove user and password from --nats", n.opts.Keys.Self(), n.opts.Worker)
 	}
-	return fmt.Errorf("no connection within %v (%s): start nats-server there or give another address", n.opts.Timeout, Redact(err.Error()))
+	switch _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); {
+	case errors.Is(err, nats.ErrAuthorization):
+		return errors.New("the server refuses user and password, or wants them: correct them in --nats")
+	case untrusted || errors.Is(err, nats.ErrSecureConnWanted) || errors.Is(err, nats.ErrNoInfoReceived):
+		return fmt.Errorf("%s: correct --nats, or the server's settings", Redact(err.Error()))
+	}
+	return fmt.Errorf("%w within %v (%s): start nats-server there or give another address", errAbsent, n.opts.Timeout, Redact(err.Error()))
 }

@@ -1,0 +1,88 @@
+package bus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
+
+	"convoy/internal/test/patience"
+	"convoy/internal/test/testports"
+)
+
+// awaitAbsent calls Await for a port without a server. It returns once Await has logged that it
+// waits.
+func awaitAbsent(ctx context.Context, t *testing.T, port int) <-chan error {
+	t.Helper()
+	core, lines := observer.New(zap.WarnLevel)
+	logged, ended := make(chan struct{}, 1), make(chan error, 1)
+	log := zap.New(core, zap.Hooks(func(e zapcore.Entry) error {
+		if e.Message == "waiting for NATS" {
+			logged <- struct{}{}
+		}
+		return nil
+	}))
+	go func() {
+		n, err := Await(ctx, Options{URLs: []string{fmt.Sprintf("127.0.0.1:%d", port)}, Timeout: 300 * time.Millisecond, Log: log})
+		if err == nil {
+			err = n.Close()
+		}
+		ended <- err
+	}()
+	select {
+	case <-logged:
+	case err := <-ended:
+		t.Fatalf("it did not wait: %v", err)
+	}
+	if line := fmt.Sprint(lines.All()[0].ContextMap()); !strings.Contains(line, fmt.Sprint(port)) || !strings.Contains(line, "refused") {
+		t.Errorf("the log does not say what it waits for, and why: %s", line)
+	}
+	return ended
+}
+
+func TestAwaitConnectsToALateServer(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), patience.Limit)
+	defer cancel()
+	port := testports.Number(t)
+	ended := awaitAbsent(ctx, t, port)
+	defer startServer(t, port).stop()
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAwaitEndsWithItsContext(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := awaitAbsent(ctx, t, testports.Number(t))
+	cancel()
+	if err := <-ended; !errors.Is(err, context.Canceled) {
+		t.Error(err)
+	}
+}
+
+func TestAwaitEndsIfTheServerRefuses(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), patience.Limit)
+	defer cancel()
+	port := testports.Number(t)
+	ended := awaitAbsent(ctx, t, port)
+	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: port, NoSigs: true, NoLog: true, Username: "me", Password: "secret"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Start()
+	defer s.WaitForShutdown()
+	defer s.Shutdown()
+	if err := <-ended; err == nil || !strings.Contains(err.Error(), "correct them in --nats") {
+		t.Errorf("error %v, want the cause and the remedy", err)
+	}
+}
