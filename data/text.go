@@ -5,51 +5,34 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"convoy/internal/platform"
+	"convoy/internal/printable"
 )
 
 // Printable makes text from outside, such as the name of a class or a file,
 // safe for a terminal. It writes line breaks, escape sequences and invisible
 // characters as in a Go string.
-func Printable(text string) string {
-	const joiners = "\u200c\u200d" // used inside words of some languages, and in emoji
-	var b strings.Builder
-	for rest := text; rest != ""; {
-		r, size := utf8.DecodeRuneInString(rest)
-		switch {
-		case r == utf8.RuneError && size == 1:
-			fmt.Fprintf(&b, `\x%02x`, rest[0])
-		case strconv.IsPrint(r) || strings.ContainsRune(joiners, r):
-			b.WriteRune(r)
-		default:
-			quoted := strconv.QuoteRune(r)
-			b.WriteString(quoted[1 : len(quoted)-1])
-		}
-		rest = rest[size:]
-	}
-	return b.String()
-}
+func Printable(text string) string { return printable.Text(text) }
 
-// printable is an error whose text may contain names from outside.
-type printable struct{ error }
+// outsideError is an error whose text may contain names from outside.
+type outsideError struct{ error }
 
-func (e printable) Error() string { return Printable(e.error.Error()) }
-func (e printable) Unwrap() error { return e.error }
+func (e outsideError) Error() string { return Printable(e.error.Error()) }
+func (e outsideError) Unwrap() error { return e.error }
 
 // printed makes an error's text safe for a terminal.
 func printed(err error) error {
 	if err == nil {
 		return nil
 	}
-	return printable{err}
+	return outsideError{err}
 }
 
 // importing returns the command that imports the folder root with an additional
 // flag.
 func importing(root, flag string) string {
-	root = filepath.Clean(root)
+	root = platform.Operand(filepath.Clean(root))
 	return "`coordinator data import " + platform.Command(root, flag, "-o", root+"-imported") + "`"
 }
 

@@ -131,20 +131,8 @@ func checkDataName(f *File) error {
 	switch {
 	case f.Data.Name == "" && f.Data.Dir == "":
 		return errors.New("no data set is named: add a line such as data: digits, or data: {dir: PATH}")
-	case len(f.Data.Name) > maxPath || !printable(f.Data.Name):
+	case len(f.Data.Name) > maxPath || !printable(f.Data.Name) && !f.Overridden("data.name"): // a flag may name any folder
 		return fmt.Errorf("data.name %q is no data set's name: write one such as digits", clip(f.Data.Name))
-	}
-	return nil
-}
-
-func checkDataDir(f *File) error {
-	switch {
-	case !utf8.ValidString(f.Data.Dir):
-		return fmt.Errorf("data.dir %q is not UTF-8: save the job file as UTF-8", clip(f.Data.Dir))
-	case f.Overridden("data.dir") && !printable(f.Data.Dir):
-		return fmt.Errorf("data.dir %q has a character that no job file can hold: rename the folder", clip(f.Data.Dir))
-	case len(f.Data.Dir) > maxPath || !printable(f.Data.Dir):
-		return fmt.Errorf("data.dir %q is no folder's path: between double quotes a backslash means another character, so write the path without quotes", clip(f.Data.Dir))
 	}
 	return nil
 }

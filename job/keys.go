@@ -34,7 +34,7 @@ var keys = []key{
 	textKey("model.init", func(f *File) *string { return &f.Init }, func(f *File) error { return checkInit(f.Init) }),
 	{path: "model.layers", set: setLayers, check: func(f *File) error { _, err := networkOf(f.Layers); return err }},
 	textKey("data.name", func(f *File) *string { return &f.Data.Name }, checkDataName),
-	textKey("data.dir", func(f *File) *string { return &f.Data.Dir }, checkDataDir),
+	pathKey("data.dir", func(f *File) *string { return &f.Data.Dir }, noCheck),
 	wholeKey("data.window", func(f *File) *int { return &f.Data.Window }, 0, maxDataWindow),
 	textKey("data.test_split", func(f *File) *string { return &f.Data.TestSplit }, checkTestSplit),
 	{path: "input.resize", get: func(f *File) any { return f.Input.resize() }, set: setResize, check: checkResize},

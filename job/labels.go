@@ -79,19 +79,11 @@ func setNotes(f *File, n ast.Node) error {
 	return nil
 }
 
-// counted matches the signs that checkForm counts even between quotes.
-var counted = regexp.MustCompile(`[!&\[{?-]`)
-
 func (l Labels) write(line func(string, ...any)) {
 	if len(l.Tags) > 0 {
 		line("tags: %s", quotedList(l.Tags))
 	}
-	if l.Notes == "" {
-		return
+	if l.Notes != "" {
+		line("notes: %s", uncounted(quoted(l.Notes), maxItems/2))
 	}
-	notes := quoted(l.Notes)
-	if notes != l.Notes && len(counted.FindAllString(notes, -1)) > maxItems/2 {
-		notes = counted.ReplaceAllStringFunc(notes, func(sign string) string { return fmt.Sprintf(`\u%04x`, sign[0]) })
-	}
-	line("notes: %s", notes)
 }

@@ -25,20 +25,13 @@ var startKeys = []key{
 	textKey("schedule.start.state", func(f *File) *string { return &f.Schedule.Start.State }, noCheck),
 	textKey("schedule.start.manifest", func(f *File) *string { return &f.Schedule.Start.Manifest }, noCheck),
 	wholeKey("schedule.start.missed", func(f *File) *int { return &f.Schedule.Start.Missed }, -maxCount, maxCount),
-	textKey("schedule.start.run", func(f *File) *string { return &f.Schedule.Start.Run }, checkStartRun),
+	pathKey("schedule.start.run", func(f *File) *string { return &f.Schedule.Start.Run }, noCheck),
 }
 
 func init() { keys = append(keys, startKeys...) }
 
-// noCheck is the check of keys that Start.check checks together.
+// noCheck is the check of keys that need none of their own.
 func noCheck(*File) error { return nil }
-
-func checkStartRun(f *File) error {
-	if run := f.Schedule.Start.Run; len(run) > 4096 || !printable(run) {
-		return fmt.Errorf("schedule.start.run %q is no path of a run", clip(run))
-	}
-	return nil
-}
 
 // check returns what is wrong with the start of a job that trains up to an
 // epoch.
@@ -66,6 +59,6 @@ func (s Start) write(line func(format string, args ...any)) {
 		line("    missed: %d", s.Missed)
 	}
 	if s.Run != "" {
-		line("    run: %s", quoted(s.Run))
+		line("    run: %s", quotedPath(s.Run))
 	}
 }

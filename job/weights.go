@@ -62,7 +62,7 @@ func (w Weights) suit(s Suited) Suited {
 }
 
 var weightsKeys = []key{
-	textKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom),
+	pathKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom),
 	{path: "model.freeze", set: setFreeze, check: func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }},
 	textKey("model.loaded.digest", func(f *File) *string { return &f.Weights.Loaded.Digest }, noCheck),
 	textKey("model.loaded.manifest", func(f *File) *string { return &f.Weights.Loaded.Manifest }, noCheck),
@@ -73,8 +73,6 @@ func init() { keys = append(keys, weightsKeys...) }
 
 func checkWeightsFrom(f *File) error {
 	switch from := f.Weights.From; {
-	case len(from) > maxPath || !printable(from):
-		return fmt.Errorf("model.weights %q is no path: between double quotes a backslash means another character, so write the path without quotes", clip(from))
 	case strings.Contains(from, "://"):
 		return fmt.Errorf("model.weights %q is an address: download the file, and name it", clip(from))
 	case from != "" && f.Schedule.Start != Start{}:
@@ -137,7 +135,7 @@ func isDigest(text string) bool {
 
 func (w Weights) write(line func(format string, args ...any)) {
 	if w.From != "" {
-		line("  weights: %s", quoted(w.From))
+		line("  weights: %s", quotedPath(w.From))
 	}
 	if len(w.Freeze) > 0 {
 		line("  freeze: %s", quotedList(w.Freeze))

@@ -2,7 +2,6 @@ package job
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -66,11 +65,11 @@ func (f File) writeData(line func(format string, args ...any)) {
 		line("  name: %s", quoted(d.Name))
 	}
 	if d.Dir != "" {
-		line("  dir: %s", quoted(d.Dir))
+		line("  dir: %s", quotedPath(d.Dir))
 	}
 	line("  window: %d", d.Window)
 	if d.TestSplit != "" {
-		line("  test_split: %s", quoted(d.TestSplit))
+		line("  test_split: %s", uncounted(quoted(d.TestSplit), maxItems/8))
 	}
 }
 
@@ -125,18 +124,23 @@ var (
 )
 
 // quoted writes a text as YAML: without quotes if no parser could misread it,
-// otherwise as a JSON string, which YAML includes.
+// otherwise between double quotes, where it has all of Go's escapes for characters.
 func quoted(s string) string {
 	if plain.MatchString(s) && !reserved[strings.ToLower(s)] {
 		return s
 	}
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(s); err != nil {
-		panic(err) // a string always encodes
+	return strconv.QuoteToGraphic(strings.ToValidUTF8(s, "\ufffd"))
+}
+
+// counted matches the signs that checkForm counts even between quotes.
+var counted = regexp.MustCompile(`[!&\[{]|[?-] `)
+
+// uncounted escapes those signs in a quoted text, if it has more than most.
+func uncounted(text string, most int) string {
+	if len(counted.FindAllString(text, -1)) <= most {
+		return text
 	}
-	return strings.TrimSuffix(b.String(), "\n")
+	return counted.ReplaceAllStringFunc(text, func(sign string) string { return fmt.Sprintf(`\u%04x`, sign[0]) + sign[1:] })
 }
 
 // quotedList writes texts as a list in one line.

@@ -1,6 +1,7 @@
 package weights
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -51,8 +52,12 @@ func (s *Source) fit(net *nn.Net, params []float32, classes []string) ([]string,
 		}
 	}
 	if r.taken == 0 || 2*r.taken < len(layers)-len(r.head) {
-		return nil, fmt.Errorf("only %d of the network's %d layers with weights fit: name the model that they were trained with, or rename them as `coordinator model summary` shows\n  %s",
-			r.taken, len(layers), strings.Join(r.lines(), "\n  "))
+		err := fmt.Errorf("only %d of the network's %d layers with weights fit: name the model that they were trained with, or rename them as `coordinator model summary` shows",
+			r.taken, len(layers))
+		for _, line := range r.lines() {
+			err = errors.Join(err, errors.New("  "+line))
+		}
+		return nil, err
 	}
 	return append([]string{fmt.Sprintf("%d of %d layers start from the given weights, matched by %s", r.taken, len(layers), how)}, r.lines()...), nil
 }

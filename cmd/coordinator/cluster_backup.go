@@ -16,7 +16,6 @@ import (
 	"convoy/cmd/internal/outfile"
 	"convoy/cmd/internal/text"
 	"convoy/coordinator"
-	"convoy/data"
 	"convoy/internal/backup"
 	"convoy/internal/platform"
 )
@@ -94,8 +93,8 @@ func showBackup(w io.Writer, o output, path string, c backup.Contents, outcome s
 		return writeJSON(w, b)
 	}
 	return layout.Pairs(w, [][]string{
-		{"backup", data.Printable(path) + ": " + outcome},
-		{"cluster", data.Printable(c.Cluster) + ", " + text.Local(c.Begun.UnixNano())},
+		{"backup", path + ": " + outcome},
+		{"cluster", c.Cluster + ", " + text.Local(c.Begun.UnixNano())},
 		{"jobs", fmt.Sprintf("%d (%d unfinished)", b.Jobs, b.Unfinished)},
 		{"sweeps", fmt.Sprint(b.Sweeps)},
 		{"data sets", fmt.Sprint(b.Sets)},

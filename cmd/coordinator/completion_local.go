@@ -12,6 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/checkpoint"
+	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/text"
 	"convoy/data"
 	"convoy/internal/query"
@@ -100,7 +101,7 @@ func (t tab) paths(wanted func(path string) bool) (names []string) {
 	dir, begun := filepath.Split(t.typed)
 	entries, _ := os.ReadDir(cmp.Or(dir, ".")) // the shell takes over, also for ~
 	for _, e := range entries {
-		switch path := dir + e.Name(); {
+		switch path := cli.Operand(dir + e.Name()); {
 		case !strings.HasPrefix(e.Name(), begun), begun == "" && e.Name()[0] == '.', data.Printable(path) != path:
 		case wanted(path):
 			names = append(names, path)

@@ -10,6 +10,7 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/internal/inspect"
+	"convoy/internal/printable"
 	"convoy/internal/verify"
 )
 
@@ -164,11 +165,11 @@ func (p partingJSON) print(w io.Writer) error {
 	if p.First.Step == p.First.StepB {
 		say(fmt.Sprintf("the runs part at step %d\n", p.First.Step))
 	} else {
-		say(fmt.Sprintf("the runs part at step %d of %s, which is step %d of %s\n", p.First.Step, p.A, p.First.StepB, p.B))
+		say(printable.Sprintf("the runs part at step %d of %s, which is step %d of %s\n", p.First.Step, p.A, p.First.StepB, p.B))
 	}
 	show("FIELD", append([]pairJSON{p.First.pairJSON}, p.First.Others...))
 	if p.RecipesKnown && len(p.Recipe) == 0 {
-		say(fmt.Sprintf("\none recipe gives one result: a machine computed wrongly, or a record was altered\n`coordinator job verify %s` and `coordinator job verify %s` tell which", cli.Quote(p.A), cli.Quote(p.B)))
+		say(fmt.Sprintf("\none recipe gives one result: a machine computed wrongly, or a record was altered\n`coordinator job verify %s` and `coordinator job verify %s` tell which", cli.Quote(cli.Operand(p.A)), cli.Quote(cli.Operand(p.B))))
 	}
 	return err
 }

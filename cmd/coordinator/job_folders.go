@@ -33,7 +33,7 @@ func explainFolders(c *cobra.Command) {
 		}
 		for _, name := range args {
 			if info, failed := os.Stat(name); failed == nil && info.IsDir() {
-				return fmt.Errorf("%s is a folder, but this command is for a cluster: `%s` shows the runs in it\n%w", cli.Quote(name), commandLine("job", "list", name), err)
+				return errors.Join(fmt.Errorf("%s is a folder, but this command is for a cluster: `%s` shows the runs in it", cli.Quote(name), commandLine("job", "list", cli.Operand(name))), err)
 			}
 		}
 		return err

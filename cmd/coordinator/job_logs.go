@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"io"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/jsonout"
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
 )
 
@@ -48,6 +48,5 @@ func printLogLine(w io.Writer, o output, l *api.LogLine) error {
 	if o == jsonOutput {
 		return jsonout.Line(w, logLineJSON{text.Instant(l.GetUnixNanos()), l.GetReplica(), message})
 	}
-	_, err := fmt.Fprintf(w, "%s  %s  %s\n", text.Local(l.GetUnixNanos()), l.GetReplica(), message)
-	return err
+	return layout.Printf(w, "%s  %s  %s\n", text.Local(l.GetUnixNanos()), l.GetReplica(), message)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
-	"convoy/data"
 	"convoy/internal/platform"
 	"convoy/keys"
 )
@@ -35,7 +34,7 @@ last as long as the authority.`,
 			if err := initKeys(args[0], wanted); err != nil {
 				return cli.Usage(err)
 			}
-			return o.print(c, authorityJSON{args[0]}, "the authority is in %s: add keys with `%s ROLE NAME`", data.Printable(args[0]), commandLine("keys", "add", args[0]))
+			return o.print(c, authorityJSON{args[0]}, "the authority is in %s: add keys with `%s ROLE NAME`", args[0], commandLine("keys", "add", cli.Operand(args[0])))
 		},
 	}
 	c.Flags().StringArrayVar(&wanted, "key", nil, "also make the key `ROLE:NAME[=FOLDER]`, and copy it to the folder; can be repeated")

@@ -13,7 +13,6 @@ import (
 	"convoy/cmd/internal/jsonout"
 	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
-	"convoy/data"
 )
 
 // output is the -o flag of commands whose output programs can read.
@@ -28,8 +27,7 @@ func (o output) print(c *cobra.Command, result any, format string, args ...any) 
 	if o == jsonOutput {
 		return writeJSON(c.OutOrStdout(), result)
 	}
-	_, err := fmt.Fprintf(c.OutOrStdout(), format+"\n", args...)
-	return err
+	return layout.Printf(c.OutOrStdout(), format+"\n", args...)
 }
 
 // destination is the -o flag of commands that write a file or a folder. It takes a path, a
@@ -82,7 +80,7 @@ func sideBySide(w io.Writer, rows [][]string) error {
 	if left+layout.Width("  "+strings.Join(names, "  ")) > layout.Room(w) {
 		for i, name := range names {
 			names[i] = fmt.Sprintf("(%d)", i+1)
-			if _, err := fmt.Fprintln(layout.Raw(w), names[i], name); err != nil {
+			if err := layout.Printf(layout.Raw(w), "%s %s\n", names[i], name); err != nil {
 				return err
 			}
 		}
@@ -91,7 +89,7 @@ func sideBySide(w io.Writer, rows [][]string) error {
 }
 
 // pathCell returns a path as a value for layout.Pairs.
-func pathCell(path string) string { return layout.Whole(data.Printable(path)) }
+func pathCell(path string) string { return layout.Whole(path) }
 
 // timeCell returns a time for a table. It has seconds only with -o wide.
 func timeCell(w io.Writer, unixNanos int64) string {
@@ -106,4 +104,4 @@ func timeCell(w io.Writer, unixNanos int64) string {
 func cellRoom(w io.Writer) int { return layout.Room(w) / 5 * 2 }
 
 // note prints a note on stderr and ignores errors: a note is never worth a failure.
-func note(c *cobra.Command, text string) { _, _ = fmt.Fprintln(c.ErrOrStderr(), "note:", text) }
+func note(c *cobra.Command, text string) { _ = layout.Printf(c.ErrOrStderr(), "note: %s\n", text) }

@@ -12,7 +12,7 @@ import (
 func JSON() zapcore.Encoder {
 	c := zap.NewProductionEncoderConfig()
 	c.TimeKey, c.EncodeTime = "time", zapcore.RFC3339NanoTimeEncoder
-	return withAliases{zapcore.NewJSONEncoder(c)}
+	return Printable(withAliases{zapcore.NewJSONEncoder(c)})
 }
 
 // aliases are the names that commit ab39832 gave some fields. Users' queries may depend on them.

@@ -7,6 +7,8 @@ import (
 	"gonum.org/v1/plot/font"
 	"gonum.org/v1/plot/vg"
 	"gonum.org/v1/plot/vg/draw"
+
+	"convoy/internal/printable"
 )
 
 // Sizes in points.
@@ -37,7 +39,7 @@ func legendText() draw.TextStyle {
 
 func columnWidth(cells []string) (w vg.Length) {
 	for _, cell := range cells {
-		w = max(w, legendText().Width(cell))
+		w = max(w, legendText().Width(printable.Text(cell)))
 	}
 	return w + legendGap
 }
@@ -72,7 +74,7 @@ func (l legend) draw(page draw.Canvas) {
 			style := legendText()
 			style.Color = pale // of the heading
 			for row, cell := range column {
-				page.FillText(style, vg.Point{X: x, Y: y(row)}, cmp.Or(cell, "-"))
+				page.FillText(style, vg.Point{X: x, Y: y(row)}, cmp.Or(printable.Text(cell), "-"))
 				style.Color = ink
 			}
 			x += columnWidth(column)

@@ -19,6 +19,8 @@ import (
 	"golang.org/x/image/font/gofont/goregular"
 	"golang.org/x/image/font/opentype"
 	"golang.org/x/image/math/fixed"
+
+	"convoy/internal/printable"
 )
 
 // The colours of all pictures.
@@ -74,12 +76,12 @@ func face(ttf []byte, size float64) font.Face {
 }
 
 // width returns the width of a line of text in pixels.
-func width(f font.Face, s string) int { return font.MeasureString(f, s).Ceil() }
+func width(f font.Face, s string) int { return font.MeasureString(f, printable.Text(s)).Ceil() }
 
 // write draws s with its left end at x and its baseline at y.
 func (p *pen) write(f font.Face, c color.Color, x, y int, s string) {
 	d := font.Drawer{Dst: p.img, Src: image.NewUniform(c), Face: f, Dot: fixed.P(x, y)}
-	d.DrawString(s)
+	d.DrawString(printable.Text(s))
 }
 
 // center draws s with its middle at x.
@@ -117,7 +119,7 @@ func fit(f font.Face, s string, most int) string {
 	if width(f, s) <= most {
 		return s
 	}
-	runes := []rune(s)
+	runes := []rune(printable.Text(s))
 	for len(runes) > 0 && width(f, string(runes)+"…") > most {
 		runes = runes[:len(runes)-1]
 	}

@@ -2,9 +2,12 @@ package platform
 
 import (
 	"fmt"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"unicode"
+
+	"convoy/internal/printable"
 )
 
 // Command quotes the words of a command for the user's shell, so that a command in a message
@@ -25,6 +28,14 @@ func Quote(word string) string {
 	return quotePOSIX(word)
 }
 
+// Operand returns a path that no command takes for a flag.
+func Operand(path string) string {
+	if strings.HasPrefix(path, "-") {
+		return "." + string(filepath.Separator) + path
+	}
+	return path
+}
+
 // quoteWindows quotes a word for PowerShell and cmd. File names on Windows have no double
 // quotes. PowerShell expands $ and ` between double quotes, and cmd has no other quotes, so
 // a word with these characters is quoted for PowerShell only.
@@ -38,20 +49,20 @@ func quoteWindows(word string) string {
 	return `"` + word + `"`
 }
 
-// quotePOSIX uses single quotes (POSIX shell command language, section 2.2). Control characters
-// would act on the terminal, so it writes them as $'…', which POSIX has had since 2024 and
-// bash, zsh, ksh and busybox for much longer.
+// quotePOSIX uses single quotes (POSIX shell command language, section 2.2). Some characters
+// would act on the terminal, and a backquote would end the command in a message. It writes those
+// as $'…', which POSIX has had since 2024 and bash, zsh, ksh and busybox for much longer.
 func quotePOSIX(word string) string {
 	switch {
 	case word != "" && !strings.ContainsFunc(word, special) && word[0] != '~':
 		return word
-	case !strings.ContainsFunc(word, unicode.IsControl):
+	case printable.Is(word) && !strings.Contains(word, "`"):
 		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 	}
 	var b strings.Builder
 	for _, c := range []byte(word) {
 		switch {
-		case c < ' ' || c == 0x7f || c >= 0x80:
+		case c < ' ' || c == '`' || c >= 0x7f:
 			fmt.Fprintf(&b, `\%03o`, c)
 		case c == '\'' || c == '\\':
 			b.WriteString(`\` + string(rune(c)))

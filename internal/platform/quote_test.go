@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"convoy/internal/printable"
 )
 
 func TestCommand(t *testing.T) {
@@ -43,7 +45,11 @@ func TestShellReadsQuote(t *testing.T) {
 	if err != nil {
 		t.Skip("there is no bash here")
 	}
-	words := rapid.SliceOfN(rapid.StringOf(rapid.RuneFrom([]rune("ab '\"$`\\!~#&|;<>()[]{}*?=%^\n\t\x1b\x7fäé日"))), 200, 200).Example(1)
+	words := rapid.SliceOfN(rapid.StringOf(rapid.RuneFrom([]rune("ab '\"$`\\!~#&|;<>()[]{}*?=%^\n\t\x1b\x7fäé日\u202e\u009b\u00a0"))), 200, 200).Example(1)
+	words = append(words, "\xff'")
+	if line := Command(words...); !printable.Is(line) || strings.Contains(line, "`") {
+		t.Errorf("%q cannot stand in a message", line)
+	}
 	out, err := exec.Command(shell, "-c", `printf '%s\0' `+Command(words...)).Output()
 	if err != nil {
 		t.Fatal(err)

@@ -43,10 +43,11 @@ func FormatFlag(c *cobra.Command, value *string) {
 }
 
 // fit makes the streams of a command with --output wrap long lines. Servers and the scripts for
-// completion have no such flag.
+// completion have no such flag: only their stderr becomes a Screen.
 func fit(c *cobra.Command) {
 	f := c.Flags().Lookup("output")
 	if f == nil {
+		c.SetErr(layout.Screen{Stream: c.ErrOrStderr(), Width: layout.Unlimited})
 		return
 	}
 	width, notes := layout.Room(c.OutOrStdout()), layout.Fitted(c.ErrOrStderr())

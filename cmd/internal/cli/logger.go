@@ -37,7 +37,7 @@ func newLogger(to zapcore.WriteSyncer, terminal bool, format, level string) (*za
 		c := zap.NewDevelopmentEncoderConfig()
 		c.EncodeTime = zapcore.TimeEncoderOfLayout("15:04:05.000")
 		c.CallerKey, c.StacktraceKey = "", ""
-		encoder = zapcore.NewConsoleEncoder(c)
+		encoder = logs.Printable(zapcore.NewConsoleEncoder(c))
 	case format == "json", format == "auto", format == "":
 		encoder = logs.JSON()
 	default:

@@ -6,5 +6,8 @@ import "convoy/internal/platform"
 // works when it is pasted.
 func Command(words ...string) string { return platform.Command(words...) }
 
+// Operand returns a path that no command takes for a flag.
+func Operand(path string) string { return platform.Operand(path) }
+
 // Quote quotes one word for the user's shell.
 func Quote(word string) string { return platform.Quote(word) }

@@ -1,6 +1,7 @@
 // Package jsonout writes the JSON of docs/json.md. It differs from encoding/json, which has no
 // options for this: NaN and infinities are null, nil slices and maps are empty, times are in UTC,
-// and a deprecated field is followed by its common name. Maps must have strings as keys.
+// characters that act on a terminal are escaped, and a deprecated field is followed by its common
+// name. Maps must have strings as keys.
 package jsonout
 
 import (
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"convoy/cmd/internal/layout"
+	"convoy/internal/printable"
 )
 
 // Write prints an indented value.
@@ -32,7 +34,7 @@ func write(w io.Writer, v any, indent string) error {
 	out := json.NewEncoder(layout.Raw(w))
 	out.SetEscapeHTML(false)
 	out.SetIndent("", indent)
-	return out.Encode(json.RawMessage(e.text.Bytes()))
+	return out.Encode(json.RawMessage(printable.JSON(e.text.String())))
 }
 
 // encoder writes objects and lists, and leaves all other values to encoding/json.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"io"
 	"strings"
+
+	"convoy/internal/printable"
 )
 
 // wholeMark begins a value that must not be wrapped. No path contains it.
@@ -24,12 +26,13 @@ func Pairs(w io.Writer, rows [][]string) error {
 func pairs(rows [][]string, room int) string {
 	left := 0
 	for _, row := range rows {
-		left = max(left, Width(row[0]+gap))
+		left = max(left, Width(printable.Text(row[0])+gap))
 	}
 	var b strings.Builder
 	for _, row := range rows {
 		value, whole := strings.CutPrefix(cmp.Or(row[1], missing), wholeMark)
-		label, lines := row[0], []string{value}
+		value = printable.Text(value)
+		label, lines := printable.Text(row[0]), []string{value}
 		if !whole {
 			lines = Wrap(value, room-left)
 		}

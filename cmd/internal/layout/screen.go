@@ -1,14 +1,17 @@
 // Package layout fits tables and sentences into the width of a terminal. It never cuts an ID,
 // a number, a path or a command in backquotes: a line with a longer one is too wide instead.
+// It prints names as package printable does.
 package layout
 
 import (
-	"bytes"
 	"io"
 	"os"
 	"strconv"
+	"strings"
 
 	"golang.org/x/term"
+
+	"convoy/internal/printable"
 )
 
 // Widths in columns.
@@ -18,25 +21,34 @@ const (
 	narrowest = 40
 )
 
-// A Screen is a stream that wraps long lines.
+// A Screen is a stream that wraps long lines, and lets nothing through that acts on a terminal.
 type Screen struct {
 	Stream io.Writer
 	Width  int
 	Notes  io.Writer // learns which columns a table leaves out
 }
 
-// Write wraps whole lines. Prompts and lines that are drawn again pass unchanged.
+// Write wraps whole lines, but not prompts. It cannot tell a line break in a name from a real
+// one: print names with Printf, a Table or Pairs.
 func (s Screen) Write(p []byte) (int, error) {
-	if !bytes.HasSuffix(p, []byte("\n")) || bytes.ContainsAny(p, "\r\x1b") {
-		return s.Stream.Write(p)
+	text := printable.Lines(string(p))
+	if strings.HasSuffix(text, "\n") {
+		text = Lines(text, s.Width)
 	}
-	if _, err := io.WriteString(s.Stream, Lines(string(p), s.Width)); err != nil {
+	if _, err := io.WriteString(s.Stream, text); err != nil {
 		return 0, err
 	}
 	return len(p), nil
 }
 
-// Raw returns w without wrapping, for output that programs read or users copy.
+// Printf is fmt.Fprintf for arguments that may be names. Each stays within its line.
+func Printf(w io.Writer, format string, args ...any) error {
+	_, err := io.WriteString(w, printable.Sprintf(format, args...))
+	return err
+}
+
+// Raw returns the stream of a Screen, for output that programs read, users copy or that moves the
+// cursor. The caller escapes the names in it.
 func Raw(w io.Writer) io.Writer {
 	if s, ok := w.(Screen); ok {
 		return s.Stream

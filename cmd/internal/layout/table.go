@@ -6,6 +6,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"convoy/internal/printable"
 )
 
 const (
@@ -62,9 +64,9 @@ func (t *Table) columnsOf(rows [][]string) (all []column) {
 		if slices.Contains(t.omitted, heading) {
 			continue
 		}
-		c := column{heading: heading, wraps: slices.Contains(t.Wrapped, heading), right: t.Right && i >= t.keys()}
+		c := column{heading: printable.Text(heading), wraps: slices.Contains(t.Wrapped, heading), right: t.Right && i >= t.keys()}
 		for _, row := range rows[1:] {
-			c.add(cmp.Or(row[i], missing))
+			c.add(cmp.Or(printable.Text(row[i]), missing))
 		}
 		if c.wraps && t.Growing {
 			c.widest = max(c.widest, readable)

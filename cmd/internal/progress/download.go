@@ -5,7 +5,9 @@ import (
 	"io"
 	"time"
 
+	"convoy/cmd/internal/layout"
 	"convoy/cmd/internal/text"
+	"convoy/internal/printable"
 )
 
 // Download shows a download: in one line that is drawn again on a terminal, elsewhere in a
@@ -54,7 +56,7 @@ func (p *Download) Show(file string, done, total int64) {
 				out += "  " + text.Roughly(time.Duration(float64(total-done)/speed*float64(time.Second))) + " left"
 			}
 		}
-		p.print("\r\x1b[K" + out)
+		_ = layout.Printf(layout.Raw(p.w), "\r\x1b[K%s", out) // as in print
 	case p.tenth < 0, total >= largeDownload && done*10/total > p.tenth:
 		p.tenth = 0
 		if total > 0 {
@@ -67,7 +69,7 @@ func (p *Download) Show(file string, done, total int64) {
 // Trouble says why a download is tried again.
 func (p *Download) Trouble(why error) {
 	p.Close()
-	p.print(fmt.Sprintf("%v: trying again\n", why))
+	p.print(printable.Sprintf("%v: trying again\n", why))
 }
 
 // Close leaves the last output in place.

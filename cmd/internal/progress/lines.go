@@ -7,6 +7,7 @@ import (
 
 	"convoy/api"
 	"convoy/cmd/internal/text"
+	"convoy/internal/printable"
 )
 
 // lineInterval is the time between two lines if nothing special happens.
@@ -72,7 +73,7 @@ func line(s *api.JobStatus, left time.Duration) string {
 		out += "  " + text.Phase(s.GetPhase())
 	}
 	if s.GetReason() != "" {
-		out += "  (" + s.GetReason() + ")"
+		out += "  (" + printable.Text(s.GetReason()) + ")"
 	}
 	return out
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"convoy/cmd/internal/text"
+	"convoy/internal/printable"
 )
 
 //go:embed assets templates
@@ -57,15 +58,22 @@ var templates = sync.OnceValue(func() *template.Template {
 		"phase": text.Phase, "loss": text.Loss, "trainLoss": text.TrainLoss, "testLoss": text.TestLoss, "accuracy": text.Accuracy,
 		"percent": text.Percent, "rate": text.Rate, "time": text.Local, "short": text.Short,
 		"outcome": text.Outcome, "sweepPhase": text.SweepPhase, "size": text.Megabytes, "join": strings.Join, "meanLoss": meanLoss,
+		"name": printable.Text,
 
 		"ms": func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) },
 	}).ParseFS(files, "templates/*.html"))
 })
 
+// fragment renders a part of a view. The templates escape markup in names, and it escapes direction
+// marks and control characters.
 func fragment(name string, data any) (template.HTML, error) {
 	var b strings.Builder
 	err := templates().ExecuteTemplate(&b, name, data)
-	return template.HTML(strings.TrimSpace(b.String())), err
+	html := strings.TrimSpace(b.String())
+	if name != "submit" { // the form gives the visitor's own text back
+		html = printable.Lines(strings.ReplaceAll(html, "\r\n", "\n"))
+	}
+	return template.HTML(html), err
 }
 
 // render renders the parts of a view, behind the visit's notices.

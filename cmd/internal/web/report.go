@@ -5,8 +5,11 @@ import (
 	"errors"
 	"iter"
 
+	"google.golang.org/protobuf/proto"
+
 	"convoy/api"
 	"convoy/internal/inspect"
+	"convoy/internal/printable"
 )
 
 // JobReport returns all views of a cluster's job as one file.
@@ -55,6 +58,8 @@ func RunReport(ctx context.Context, dir string, j *api.JobStatus, events []*api.
 
 // report does not need the model: if load fails, the file says why.
 func report(ctx context.Context, j *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error], log eventLog, load func() (model, error)) ([]byte, error) {
+	j = proto.CloneOf(j)
+	j.Job = printable.Text(j.Job) // that of a run is its folder
 	v := &visit{Static: true}
 	d := &jobView{visit: v, Run: run{JobStatus: j, History: new(history)}, Log: log}
 	for row, err := range rows {
