@@ -14,6 +14,7 @@
 #   CONVOY_PAGE_1 to _3   their pages' ports there: 7076, 7077 and 7078
 #   CONVOY_THREADS        goroutines of each worker; 1, since several workers
 #                         share this machine
+#   CONVOY_WEBHOOK        and CONVOY_WEBHOOK_SECRET: see docs/monitoring.md
 
 # A coordinator that `coordinator cluster remove` has taken out ends with exit code 0,
 # and `on-failure` leaves it so. That policy does not start containers after a reboot
@@ -37,6 +38,8 @@ x-coordinator: &coordinator
     CONVOY_HTTP_PLAIN: "true" # the port is published only on loopback
     CONVOY_PEERS: c1=c1:7070/c1:7071,c2=c2:7070/c2:7071,c3=c3:7070/c3:7071
     CONVOY_NATS: nats://nats:4222
+    CONVOY_WEBHOOK:
+    CONVOY_WEBHOOK_SECRET:
   healthcheck:
     test: ["CMD", "/coordinator", "healthcheck"]
     interval: 5s

@@ -44,6 +44,13 @@ trap 'exit 130' INT TERM
 digest() { sed -n 's/^  "digest": "\(.*\)".*/\1/p'; }
 property() { on "$1" "systemctl show --value --property $2 convoy-coordinator"; }
 
+# private MACHINE FOLDER... fails if a file there admits others than its owner.
+private() {
+	local open
+	open=$(on "$1" "find ${*:2} -type f -perm /go=rwx")
+	[ -z "$open" ] || die "on $1 others can read $open"
+}
+
 # systemd must write to the container's own control group, and mount the services' sandboxes.
 boot() {
 	docker run --detach --tty --name "$project-$1" --hostname "$1" --network "$project" --network-alias "$1" \
@@ -59,6 +66,7 @@ declare -A install=(
 	[rpm]="rpm --upgrade --replacepkgs --force-debian /dist/*.\$(uname -m).rpm"
 	[tar]="tar -xf /dist/*_$arch.tar.gz -C /usr/local --strip-components 1 --keep-directory-symlink --no-overwrite-dir
 		mkdir -p /etc/convoy && cp -n /usr/local/share/doc/convoy/*.env /etc/convoy
+		chmod 600 /etc/convoy/*.env
 		systemd-sysusers && systemctl daemon-reload"
 )
 declare -A remove=(
@@ -74,6 +82,7 @@ docker network create --internal "$project" >/dev/null
 for m in "${machines[@]}"; do
 	boot "$m"
 	on "$m" "${install[$m]}" >/dev/null
+	private "$m" /etc/convoy "${prefix[$m]}/share/doc/convoy/*.env"
 	on "$m" "cd ${prefix[$m]}/share; test -s man/man1/coordinator-job-submit.1.gz; . bash-completion/completions/coordinator"
 	alone=$(on "$m" "coordinator train --out run --no-progress --output json" | digest)
 	[ -n "$alone" ] && [ "$alone" = "${want:=$alone}" ] || die "digest '$alone' on $m, want ${want:-one}"
@@ -120,10 +129,12 @@ say "a service that crashes is restarted"
 
 for m in "${machines[@]}"; do
 	process=$(property "$m" MainPID)
-	on "$m" "${install[$m]}; grep -x CONVOY_ID=$m /etc/convoy/coordinator.env" >/dev/null
+	on "$m" "chmod 644 /etc/convoy/*.env; ${install[$m]}; grep -x CONVOY_ID=$m /etc/convoy/coordinator.env" >/dev/null
+	private "$m" /etc/convoy /var/lib/convoy{,-worker}/key
+	on "$m" "stat -c %a /var/lib/convoy{,-worker} | uniq | xargs | grep -x 700" >/dev/null
 	[ "$(property "$m" MainPID)" = "$process" ] || die "an upgrade on $m stopped the service"
 done
-say "installing again keeps settings and processes"
+say "installing again keeps settings and processes; settings, keys and data are private"
 
 for m in "${machines[@]}"; do
 	on "$m" "cp -r /etc/convoy settings; ${remove[$m]}" >/dev/null

@@ -27,6 +27,7 @@ for program in coordinator worker; do
 done
 gzip -9n "$share"/man/man1/*
 chmod -R u=rwX,go=rX "$TREE"
+chmod go= "$share"/doc/convoy/*.env # their copies get tokens, and keep this mode
 
 for arch in "$@"; do
 	GOOS=linux GOARCH=$arch go build -ldflags "-s -w -X convoy/cmd/internal/cli.version=v$VERSION" -o "$TREE/bin/" ./cmd/...

@@ -76,6 +76,8 @@ spec:
                 fieldRef: {fieldPath: metadata.name}
             - name: CONVOY_TLS # not a flag, because the readiness probe needs it too
               value: /keys/$(POD_NAME)
+          envFrom: # for CONVOY_WEBHOOK and its secret
+            - secretRef: {name: coordinator-settings, optional: true}
           ports:
             - {name: grpc, containerPort: 7070}
             - {name: raft, containerPort: 7071}
