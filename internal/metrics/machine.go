@@ -10,7 +10,7 @@ var (
 	diskFree    = describe("disk_free_bytes", "Free space on the disk of the data folder.")
 	diskSize    = describe("disk_size_bytes", "Size of that disk.")
 	diskMinFree = describe("disk_min_free_bytes", "Free space below which new jobs and data are refused.")
-	keyExpiry   = describe("key_expiry_timestamp_seconds", "When this process's key expires unless it is renewed.")
+	keyExpiry   = describe("key_expiry_timestamp_seconds", "When the key in this process's folder expires unless it is renewed.")
 )
 
 // Disk shows what measure returns at each scrape. Call it once.
@@ -24,7 +24,7 @@ func (r *Replica) Disk(measure func() *api.DiskSpace) {
 	}))
 }
 
-// Key shows when the process's key expires. Call it once.
+// Key shows when the process's saved key expires. Call it once.
 func (p *Process) Key(expires func() time.Time) {
 	p.registry.MustRegister(atScrape(func(out gauges) { out.set(keyExpiry, float64(expires().Unix())) }))
 }
