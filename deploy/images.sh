@@ -1,7 +1,8 @@
 #!/bin/bash
 # Builds the images convoy-coordinator and convoy-worker FROM
 # scratch around static binaries; no registry is asked. Called by `make images`
-# from the root of the checkout.
+# from the root of the checkout. With a file's name as argument, it also saves
+# them there for tools/node.sh, with the image of the pods' sandboxes.
 set -euo pipefail
 
 # The engine's, not this machine's: a Mac builds for its Linux machine.
@@ -37,3 +38,9 @@ build=(go build -trimpath -ldflags "-s -w -X convoy/cmd/internal/cli.version=v$v
 # a folder for each volume that the service `keys` of compose.yml writes.
 image coordinator data authority key-{c1,c2,c3,nats,worker}
 image worker cache
+
+if [ "$#" -gt 0 ]; then
+	tar --create --dereference --directory "$(dirname "$(command -v catatonit)")" catatonit |
+		docker import --change 'ENTRYPOINT ["/catatonit", "-P"]' - convoy-pause
+	docker save --output "$1" convoy-{coordinator,worker,pause}
+fi
