@@ -210,9 +210,9 @@ func (s *jobService) commitStart(ctx context.Context, r job.Recipe) error {
 	if err := s.completeSet(ctx, m.Digest()); err != nil { // commitData skips a recorded set, which this replica may lack
 		return status.Errorf(codes.Unavailable, "state %s to start from: %v: submit again", start.State, err)
 	}
-	into, err := models.ZerosFor(r)
+	net, err := models.ForRecipe(r)
 	if err == nil {
-		err = state.StoredStart(r, s.store, into)
+		err = state.CheckStored(r, s.store, net.NumParams())
 	}
 	if err != nil {
 		return invalid(err)

@@ -73,16 +73,23 @@ func (n Need) common(workers int) int64 {
 	return ProcessBytes + n.Data
 }
 
+// spare is what a process has beyond Together, and negative if it has less. In a sweep each
+// worker may have a job of its own, so their states are set aside too.
+func (n Need) spare(memory int64, workers int) int64 {
+	spare := memory - n.Together(workers)
+	return max(min(spare, 0), spare-int64(workers-1)*(n.Coordinator-ProcessBytes))
+}
+
 // SharedData is how many bytes of data sets the workers may hold together, in a process that
 // is also the coordinator.
 func (n Need) SharedData(memory int64, workers int) int64 {
-	return held(n.Data, n.Set, max(0, memory-n.Together(workers))/2)
+	return held(n.Data, n.Set, max(0, n.spare(memory, workers))/2)
 }
 
 // Share is the memory for each of the workers in a process that is also the coordinator. It
 // is at least Worker if Together fits, and leaves room for SharedData.
 func (n Need) Share(memory int64, workers int) int64 {
-	spare := memory - n.Together(workers)
+	spare := n.spare(memory, workers)
 	return n.Worker + (spare-max(0, min(spare/2, n.Set-n.Data)))/int64(workers)
 }
 

@@ -45,7 +45,7 @@ func (s shardSource) Trouble(err error) { s.fail(err) }
 func ChooseExamples(ctx context.Context, m data.Manifest, get func(context.Context, digest.Sum) ([]byte, error)) ([]Example, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	lazy, err := data.Lazily(ctx, m, data.MaxShardBytes, shardSource{get, fail})
+	lazy, err := data.Lazily(ctx, m, 0, shardSource{get, fail}) // one shard at a time
 	if err != nil {
 		return nil, err
 	}

@@ -56,6 +56,10 @@ func TestPieces(t *testing.T) {
 			if err := StoredStart(start, store, into); err != nil || into.Digest() != s.Digest() {
 				t.Errorf("%d parameters: %v, digest %s, want %s", n, err, into.Digest(), s.Digest())
 			}
+			start.Optimizer = job.Optimizer{Momentum: o.Momentum}
+			if fits, longer := CheckStored(start, store, n), CheckStored(start, store, n+1); fits != nil || longer == nil {
+				t.Errorf("check %d parameters: %v, and one more: %v", n, fits, longer)
+			}
 			other := start
 			other.Schedule.Start.State = strings.Repeat("0a", 32)
 			if err := StoredStart(other, store, into); err == nil || !strings.Contains(err.Error(), "has the digest") {

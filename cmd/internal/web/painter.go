@@ -12,6 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/host"
 	"convoy/internal/inspect"
 	"convoy/job"
 	"convoy/models"
@@ -92,7 +93,13 @@ func checkSize(j *api.JobStatus) error {
 	pass := net.Memory(inspect.SamplesAtOnce, 1)
 	state := pass.Parameters * (1 + len(optim.RuleOf(r.Optimizer).Slots()))
 	examples := inspect.MaxSamples * (r.Data.Channels*r.Data.Height*r.Data.Width + 4*net.Input().Len())
-	if state+pass.Activations+examples > maxModelBytes || net.MACs() > maxMACs {
+	need, err := models.NeedOf(r)
+	if err != nil {
+		return err
+	}
+	// Jobs together leave a fifth of the memory, and a single one may leave less.
+	room := min(maxModelBytes, host.Memory()/8, host.Memory()-need.CoordinatorFor(1))
+	if int64(state+pass.Activations+examples) > room || net.MACs() > maxMACs {
 		return refusal(codes.FailedPrecondition,
 			"the network is too large to draw beside the training: draw it on your machine with `coordinator job report %s -o run.html`", j.Job)
 	}
