@@ -6,6 +6,7 @@ SHELL := /bin/bash
 
 TOOL := go tool -modfile=tools/go.mod
 COMPOSE ?= $(shell docker compose version >/dev/null 2>&1 && echo docker compose || echo docker-compose)
+ENGINE := $$(docker version >/dev/null 2>&1 || echo tools/engine.sh)
 QEMU ?= $(shell command -v qemu-aarch64-static || command -v qemu-aarch64)
 SYSTEMS := linux-amd64 linux-arm64 darwin-amd64 darwin-arm64 windows-amd64 windows-arm64
 ARCHES := amd64 arm64
@@ -53,14 +54,16 @@ dist: build ## dist: archives, .deb and .rpm for Linux on ARCHES, and their chec
 	tools/dist.sh $(ARCHES)
 
 bin/debian.tar:
+	tools/need.sh mmdebstrap
 	mkdir -p bin
 	mmdebstrap --variant=essential --include=systemd,dbus,rpm bookworm >$@.part
 	mv $@.part $@
 
 .PHONY: dist-test
 dist-test: ARCHES = $(shell go env GOARCH)
-dist-test: dist bin/debian.tar ## the packages in clean containers with systemd; needs docker and mmdebstrap
-	$$(docker version >/dev/null 2>&1 || echo tools/engine.sh) tools/dist-test.sh
+dist-test: dist bin/debian.tar ## the packages in clean containers with systemd; needs root
+	tools/need.sh dockerd:docker.io iptables ip:iproute2
+	$(ENGINE) tools/dist-test.sh
 
 .PHONY: windows
 windows: SYSTEMS := windows-amd64
@@ -210,6 +213,17 @@ images: ## the images convoy-coordinator and convoy-worker
 .PHONY: compose-test
 compose-test: build images ## a compose cluster through four kills, against one process
 	COMPOSE="$(COMPOSE)" deploy/compose-test.sh
+
+bin/kubernetes:
+	@command -v micromamba >/dev/null || { echo "install micromamba, which fetches Kubernetes from conda-forge"; exit 1; }
+	micromamba create --yes --quiet --prefix "$(CURDIR)/$@" --override-channels --channel conda-forge \
+		kubernetes-server=1.34 kubernetes-client=1.34 etcd coredns || { rm -rf $@; exit 1; }
+
+.PHONY: kubernetes-test
+kubernetes-test: build bin/kubernetes ## deploy/kubernetes on a real node, through the loss of a pod and a volume; needs root
+	tools/need.sh dockerd:docker.io iptables containerd runc /usr/lib/cni/bridge:containernetworking-plugins catatonit ip:iproute2 openssl
+	$(ENGINE) deploy/images.sh bin/images.tar
+	tools/node.sh deploy/kubernetes-test.sh
 
 .PHONY: computers
 computers: build ## README's cluster on five computers, typed into five network namespaces
