@@ -126,7 +126,7 @@ func Open(cfg Config) (_ *Server, err error) {
 	s.newGRPC()
 	cfg.Metrics.Disk(cfg.space)
 	if cfg.Keys != nil {
-		cfg.Metrics.Key(cfg.Keys.Expires)
+		cfg.Metrics.Key(cfg.Keys.SavedExpires)
 	}
 	return s, nil
 }

@@ -135,7 +135,7 @@ func New(cfg Config) (*Worker, error) {
 	}
 	bus.Show(cfg.Carrier, &cfg.Metrics.Process, w.mesh)
 	if cfg.Keys != nil {
-		cfg.Metrics.Key(cfg.Keys.Expires)
+		cfg.Metrics.Key(cfg.Keys.SavedExpires)
 	}
 	w.machine = NewMachine(MachineConfig{
 		Memory:  uint64(cfg.Memory),
