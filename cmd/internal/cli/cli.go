@@ -16,10 +16,8 @@ import (
 	"os/signal"
 	"runtime"
 	"runtime/debug"
-	"strconv"
 	"strings"
 	"syscall"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -28,8 +26,9 @@ import (
 	"convoy/cmd/internal/jsonout"
 	"convoy/cmd/internal/layout"
 	"convoy/internal/platform"
-	"convoy/kernels"
+	"convoy/internal/printable"
 	"convoy/job"
+	"convoy/kernels"
 )
 
 // The exit codes.
@@ -112,7 +111,7 @@ func Exit(program string, stderr io.Writer, err error) int {
 	if err == nil {
 		return ok
 	}
-	code, message := failed, err.Error()
+	code, message := failed, printable.Error(err)
 	var usage usageError
 	var stopped interruption
 	var detailed detailedError
@@ -127,25 +126,11 @@ func Exit(program string, stderr io.Writer, err error) int {
 		code, message = interrupted, "interrupted"
 	}
 	// If stderr is gone too, only the exit code is left.
-	_, _ = fmt.Fprintf(layout.Fitted(stderr), "%s: %s\n", program, harmless(message))
+	_, _ = fmt.Fprintf(layout.Fitted(stderr), "%s: %s\n", program, message)
 	if errors.As(err, new(jsonError)) {
-		_ = jsonout.Line(stderr, Failure{errorNames[cmp.Or(detailOf(err), code)], harmless(message), code})
+		_ = jsonout.Line(stderr, Failure{errorNames[cmp.Or(detailOf(err), code)], message, code})
 	}
 	return code
-}
-
-// harmless escapes control characters other than line breaks. A file name in an error may
-// have some, and they would act on the terminal.
-func harmless(text string) string {
-	var b strings.Builder
-	for _, r := range text {
-		if quoted := strconv.QuoteRune(r); unicode.IsControl(r) && r != '\n' {
-			b.WriteString(quoted[1 : len(quoted)-1])
-		} else {
-			b.WriteRune(r)
-		}
-	}
-	return b.String()
 }
 
 // Group returns a command that only has subcommands.
