@@ -40,10 +40,14 @@ type UnreachableError struct {
 	Reasons   []string      // one for each address; "" if it was not tried
 	Limit     time.Duration // 0 if all addresses refused and the call did not wait
 
-	remedy string // if keys are the cause
+	remedy  string // if keys are the cause
+	unready string // if a coordinator runs and does not serve
 }
 
 func (e *UnreachableError) Error() string {
+	if e.unready != "" {
+		return e.unready
+	}
 	var b strings.Builder
 	if e.remedy != "" {
 		return fmt.Sprintf("connect to %s: %s", strings.Join(e.Addresses, ", "), e.remedy)

@@ -11,9 +11,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/status"
 
 	"convoy/api"
 	"convoy/data"
@@ -162,17 +159,6 @@ func (c *Client) turn(ctx context.Context, job string,
 		return err
 	})
 	return s, err
-}
-
-// Health returns nil once a coordinator reports that it is serving.
-func (c *Client) Health(ctx context.Context) error {
-	return c.ask(ctx, c.timeout, func(ctx context.Context, r replica) error {
-		answer, err := grpc_health_v1.NewHealthClient(r.conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
-		if err == nil && answer.GetStatus() != grpc_health_v1.HealthCheckResponse_SERVING {
-			return status.Error(codes.Unavailable, "it says that it does not serve")
-		}
-		return err
-	})
 }
 
 // Watch calls see with the job's current status and after each change, until the job has

@@ -80,6 +80,10 @@ func (s *Server) watchVoters(ctx context.Context) {
 			default:
 				s.log.Info("coordinators vote", zap.Int("voters", n), zap.Int("may_be_lost", max(n-1, 0)/2))
 			}
+			if n > 1 && len(s.cfg.Members) < 2 && len(s.cfg.Join) == 0 {
+				s.log.Warn("the command line names no other coordinator: after the loss of its folder, this one begins a second cluster unless the others run",
+					zap.String("advice", "give it all coordinators in --peers, or --join"))
+			}
 		}
 		select {
 		case <-changed:

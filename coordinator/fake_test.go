@@ -97,6 +97,13 @@ func (f *fake) Leader() (id, address string, term uint64) {
 	return id, id, 1
 }
 
+func (f *fake) Unready() string {
+	if leader, _, _ := f.Leader(); leader == "" {
+		return "knows no leader"
+	}
+	return ""
+}
+
 func (f *fake) IsLeader() bool {
 	f.group.mu.Lock()
 	defer f.group.mu.Unlock()

@@ -121,8 +121,6 @@ func (s *Server) isListed(listed *api.ReplicaStatus, raft net.Listener) error {
 			self.ID, listed.Address, listed.RaftAddress, self.Address, self.RaftAddress, self.ID)
 	case listed.Reachable:
 		return fmt.Errorf("coordinator %s runs already, at %s: give this one another name", self.ID, listed.Address)
-	case listed.Stage == "voter" && !raftnode.HasLog(s.cfg.Dir):
-		return fmt.Errorf("coordinator %s is a voter, but %s has no log: it could vote twice; remove it with `coordinator cluster remove %s`, add it again, and start it again", self.ID, s.cfg.Dir, self.ID)
 	}
 	s.cfg.Advertise = listed.Address
 	s.cfg.Members = []raftnode.Member{{ID: self.ID, Address: listed.Address, RaftAddress: listed.RaftAddress}}

@@ -35,7 +35,7 @@ func TestWhoMayJoin(t *testing.T) {
 		"folder of nobody knows":    {log: true, refused: []string{"has the log", "use an empty folder"}},
 		"name taken":                {cluster: func(s *api.ClusterStatus) { s.Replicas = listed("voter", true, "elsewhere") }, refused: []string{"elsewhere:7070", "another name", "cluster remove d"}},
 		"runs already":              {cluster: func(s *api.ClusterStatus) { s.Replicas = listed("voter", true, "h") }, log: true, folder: ps.Identity{UID: "this"}, refused: []string{"runs already"}},
-		"voter that forgot":         {cluster: func(s *api.ClusterStatus) { s.Replicas = listed("voter", false, "h") }, refused: []string{"is a voter", "cluster remove d", "add it again"}},
+		"voter that forgot":         {cluster: func(s *api.ClusterStatus) { s.Replicas = listed("voter", false, "h") }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

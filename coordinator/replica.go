@@ -19,6 +19,8 @@ type replica interface {
 	// Leader returns empty strings while no leader is known.
 	Leader() (id, address string, term uint64)
 	IsLeader() bool
+	// Unready says why the replica could not stand in for one that stops, "" if it could.
+	Unready() string
 	// Fresh returns nil once a majority has confirmed, after the call, that this
 	// replica leads.
 	Fresh(ctx context.Context) error

@@ -165,7 +165,7 @@ func (s *Server) confirmRestored(ctx context.Context) error {
 		case own.UID:
 			return os.Remove(filepath.Join(s.cfg.Dir, rundir.Restored))
 		default:
-			return fmt.Errorf("the leader %s did not begin with the backup in %s: stop all coordinators, restore the same file into a new folder on each, and start them with the same --peers", leader, s.cfg.Dir)
+			return ps.OtherBackup(leader, s.cfg.Dir)
 		}
 	}
 	return err

@@ -55,11 +55,11 @@ type Server struct {
 	replica  replica
 	grpc     *grpc.Server
 	health   *health.Server
-	builtins map[digest.Sum]bool    // manifests of data that every process generates
-	recheck  chan struct{}          // something is to be fetched: see recheckShards
-	stopping chan struct{}          // closed when Run begins to stop
-	lacks    atomic.Pointer[string] // shards that are not here; see completeShards
-	release  []func() error         // called in reverse order, once everything has stopped
+	builtins map[digest.Sum]bool        // manifests of data that every process generates
+	recheck  chan struct{}              // something is to be fetched: see recheckShards
+	stopping chan struct{}              // closed when Run begins to stop
+	looked   atomic.Pointer[shardsLook] // nil until completeShards has looked
+	release  []func() error             // called in reverse order, once everything has stopped
 }
 
 // Open locks the run folder, opens the listeners, connects to NATS and opens the replica.
@@ -72,7 +72,6 @@ func Open(cfg Config) (_ *Server, err error) {
 	cfg.Log = cfg.Log.With(zap.String("replica", cfg.ID))
 	s := &Server{cfg: cfg, log: cfg.Log, stopping: make(chan struct{}), recheck: make(chan struct{}, 1), builtins: builtins()}
 	s.seldom = logs.Seldom(s.log, 10*time.Second)
-	s.lacks.Store(&shardsNotLookedYet)
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.releaseAll())
@@ -278,22 +277,27 @@ func (s *Server) Run(ctx context.Context) error {
 	return errors.Join(err, s.releaseAll())
 }
 
-// watchHealth reports "serving" while a leader is known.
+// watchHealth reports the coordinator as serving while its replica is ready. Calls about jobs
+// need only a leader.
 func (s *Server) watchHealth(ctx context.Context) {
 	for {
 		changed := s.replica.Changed()
-		state := grpc_health_v1.HealthCheckResponse_NOT_SERVING
-		if id, _, _ := s.replica.Leader(); id != "" {
-			state = grpc_health_v1.HealthCheckResponse_SERVING
-		}
-		s.health.SetServingStatus("", state)
-		s.health.SetServingStatus(api.Jobs_ServiceDesc.ServiceName, state)
+		leader, _, _ := s.replica.Leader()
+		s.health.SetServingStatus("", serving(s.replica.Unready() == ""))
+		s.health.SetServingStatus(api.Jobs_ServiceDesc.ServiceName, serving(leader != ""))
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+func serving(is bool) grpc_health_v1.HealthCheckResponse_ServingStatus {
+	if is {
+		return grpc_health_v1.HealthCheckResponse_SERVING
+	}
+	return grpc_health_v1.HealthCheckResponse_NOT_SERVING
 }
 
 // stop ends the gRPC server. If it ends gracefully, waiting calls continue at another

@@ -213,11 +213,19 @@ type storeClient interface {
 // fetchPause is the shortest pause between two looks of completeShards.
 const fetchPause = time.Second
 
-// shardsNotLookedYet is what a coordinator lacks before completeShards has looked.
-var shardsNotLookedYet = "has not looked yet which shards it lacks"
+// shardsLook is what completeShards lacked of the data sets that the log had.
+type shardsLook struct {
+	sets  map[digest.Sum]control.Set
+	lacks string
+}
 
 // lackingShards says which data set is incomplete here, "" for none.
-func (s *Server) lackingShards() string { return *s.lacks.Load() }
+func (s *Server) lackingShards() string {
+	if look := s.looked.Load(); look != nil && maps.Equal(look.sets, s.replica.FSM().Sets()) {
+		return look.lacks
+	}
+	return "a check of its data sets"
+}
 
 // recheckShards makes completeShards look at the data sets again.
 func (s *Server) recheckShards() {
@@ -272,7 +280,7 @@ func (s *Server) completeShards(ctx context.Context) error {
 				s.log.Warn("data set is not complete here yet, trying again", zap.String("manifest", sum.String()), zap.Error(err))
 			}
 		}
-		s.lacks.Store(&lacks)
+		s.looked.Store(&shardsLook{sets, lacks})
 		if complete {
 			select {
 			case <-changed:

@@ -92,12 +92,13 @@ func (c *completeness) run(ctx context.Context) {
 // complete fetches what is missing, and says what still is. Jobs that have changed come first.
 // The backlog gets half of the time.
 func (c *completeness) complete(ctx context.Context) (missing string) {
+	if c.node.Newcomer() {
+		return raftnode.LacksLog
+	}
 	if err := c.identify(); err != nil {
 		return err.Error()
 	}
-	if joined, err := c.node.HasJoined(); err != nil {
-		return err.Error()
-	} else if !joined || !c.ledgers.replayed.Load() && c.node.Replays(c.unchecked.applied.Load()) {
+	if !c.ledgers.replayed.Load() && c.node.Replays(c.unchecked.applied.Load()) {
 		return raftnode.LacksLog
 	}
 	c.ledgers.replayed.Store(true)

@@ -42,6 +42,12 @@ func ReadIdentity(dir string) (Identity, error) {
 	return id, nil
 }
 
+// hasJobs reports whether a data folder has files of jobs.
+func hasJobs(dir string) bool {
+	entries, err := os.ReadDir(filepath.Join(dir, rundir.Jobs))
+	return err == nil && len(entries) > 0
+}
+
 // identityFile keeps this replica's Identity in its data folder.
 type identityFile struct {
 	dir     string

@@ -2,6 +2,7 @@ package ps
 
 import (
 	"context"
+	"errors"
 	"net"
 	"testing"
 	"time"
@@ -60,6 +61,9 @@ func (g *group) open(id string, l net.Listener) {
 		Dial:    func(string) (grpc.ClientConnInterface, error) { return nil, errStopping },
 		Log:     zaptest.NewLogger(g.t),
 	})
+	if err == nil && r.node.Newcomer() { // it cannot ask the others
+		err = errors.Join(r.node.Found(), r.node.AllowElections())
+	}
 	if err != nil {
 		g.t.Fatal(err)
 	}

@@ -136,3 +136,12 @@ func records(all []raftnode.Member) []*api.Member {
 	}
 	return list
 }
+
+// membersOf returns the members that an answer lists.
+func membersOf(h *api.HeldResponse) []raftnode.Member {
+	list := make([]raftnode.Member, len(h.GetMembers()))
+	for i, m := range h.GetMembers() {
+		list[i] = raftnode.Member{ID: m.Id, Address: m.Address, RaftAddress: m.RaftAddress, Voter: m.Voter}
+	}
+	return list
+}

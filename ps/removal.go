@@ -72,10 +72,10 @@ func (w *removalWatch) isRemoved(ctx context.Context, known map[string]raftnode.
 	asked := slices.Collect(maps.Values(known))
 	for _, answer := range w.members.askAll(ctx, asked, &api.HeldRequest{Verify: true}) {
 		member := false
-		for _, m := range answer.GetMembers() {
-			member = member || m.Id == w.members.self
-			if m.Id != w.members.self {
-				known[m.Id] = raftnode.Member{ID: m.Id, Address: m.Address, RaftAddress: m.RaftAddress, Voter: m.Voter}
+		for _, m := range membersOf(answer) {
+			member = member || m.ID == w.members.self
+			if m.ID != w.members.self {
+				known[m.ID] = m
 			}
 		}
 		if answer.GetVerified() && !member {

@@ -22,6 +22,7 @@ import (
 	"convoy/job"
 	"convoy/optim"
 	"convoy/ps/control"
+	"convoy/ps/protocol"
 	"convoy/ps/raftnode"
 )
 
@@ -34,6 +35,8 @@ type Config struct {
 	Dir     string       // data folder, of this replica only: Raft log, ledgers, checkpoints
 	Carrier bus.Carrier
 	Raft    raftnode.Config // its Keys also secure the direct connections to workers
+	// Join has gRPC addresses of the cluster that this replica joins. With any, it founds none.
+	Join []string
 	// Dial connects to another replica's gRPC API.
 	Dial func(address string) (grpc.ClientConnInterface, error)
 	// Initial returns state 0 of a recipe. It is a pure function.
@@ -75,6 +78,7 @@ type Replica struct {
 	*checkpoints
 	*clusterStatus
 	*service
+	*readiness
 
 	cfg          Config
 	loop         *loop
@@ -84,6 +88,7 @@ type Replica struct {
 	ledgers      *ledgers
 	journal      *journal
 	completeness *completeness
+	arrival      *arrival
 	unchecked    unchecked
 	folders      *folders
 	mesh         *mesh.Mesh
@@ -109,6 +114,7 @@ func Open(cfg Config) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.Raft.Belongs = len(cfg.Join) > 0 || cfg.Raft.Seed == nil && !cfg.OneJob && (identity.UID != "" || hasJobs(cfg.Dir))
 	r := &Replica{
 		cfg: cfg, loop: newLoop(), news: newNews(), identity: identityFile{dir: cfg.Dir, first: identity},
 		removed: make(chan struct{}), broken: make(chan error, 1),
@@ -174,9 +180,18 @@ func (r *Replica) assemble() {
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.members, leadership: r.leadership, fleet: r.fleet, jobs: r.jobs,
 	}
 	r.clusterStatus.activity.Store(&activity{})
+	r.arrival = &arrival{
+		cfg: cfg, node: r.node, members: r.members,
+		rule: protocol.Arrival{
+			Self: cfg.ID, At: r.node.Self().Address + "/" + r.node.Self().RaftAddress,
+			UID: cmp.Or(r.identity.first.UID, r.control.UID()), Restored: cfg.Raft.Seed != nil,
+		},
+	}
+	r.readiness = &readiness{loop: r.loop, node: r.node, members: r.members, leadership: r.leadership, news: r.news, jobs: r.jobs, arrival: r.arrival}
 	r.service = &service{
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, uid: r.uid, members: r.members, leadership: r.leadership, messenger: r.messenger,
 		fleet: r.fleet, jobs: r.jobs, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal, completeness: r.completeness,
+		arrival: r.arrival, readiness: r.readiness,
 	}
 	r.members.held = r.service.Held
 	cfg.Metrics.Cluster(r.clusterStatus.scrape)
@@ -237,8 +252,15 @@ func (r *Replica) takePart(ctx context.Context) (broken, err error) {
 	r.jobs.follow()
 	group.Go(func() error { r.loop.run(loopCtx, r.tick, r.jobs.stopAll); return nil })
 	group.Go(func() error { r.followRaft(loopCtx); return nil })
-	watch := &removalWatch{members: r.members, leader: r.leadership.Leader, joins: r.cfg.Raft.Join, removed: r.removed}
+	watch := &removalWatch{members: r.members, leader: r.leadership.Leader, joins: len(r.cfg.Join) > 0, removed: r.removed}
 	r.loop.task(watch.run)
+	r.loop.task(func(ctx context.Context) {
+		if err := r.arrival.run(ctx); err != nil {
+			r.fail(err)
+		}
+	})
+	r.loop.task(r.readiness.run)
+	r.loop.task(r.membership.demoteForgetful)
 	r.loop.task(r.completeness.run)
 	r.loop.task(r.folders.run)
 	r.loop.task(r.node.PaceSnapshots)

@@ -34,13 +34,15 @@ type service struct {
 	checkpoints  *checkpoints
 	journal      *journal
 	completeness *completeness
+	arrival      *arrival
+	readiness    *readiness
 }
 
 // Held tells how far this replica is with a job.
 func (s *service) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResponse, error) {
 	answer := &api.HeldResponse{
 		Replica: s.cfg.ID, Cluster: s.cfg.Cluster, Uid: s.uid(), Nats: s.cfg.Carrier.Connected(), Memory: uint64(s.cfg.Memory),
-		LogVersion: control.Version, Release: s.cfg.Release, Page: s.cfg.Page,
+		LogVersion: control.Version, Release: s.cfg.Release, Page: s.cfg.Page, LogState: s.node.LogState(), Unready: s.readiness.Unready(),
 	}
 	if req.Verify {
 		answer.Verified = s.leadership.Fresh(ctx) == nil
@@ -53,7 +55,7 @@ func (s *service) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResp
 		role := s.leadership.role
 		answer.Leader, answer.Term, answer.LeaderAddress = role.Leader, role.Term, s.members.address(role.Leader)
 		if req.Worker == "" {
-			answer.Problem, answer.Steps = cmp.Or(s.messenger.problem(), s.jobs.problem()), s.jobs.held()
+			answer.Problem, answer.Steps = cmp.Or(s.arrival.problem(), s.messenger.problem(), s.jobs.problem()), s.jobs.held()
 		} else {
 			s.fleet.answer(req, answer)
 		}

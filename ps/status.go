@@ -16,6 +16,7 @@ import (
 	"convoy/api"
 	"convoy/job"
 	"convoy/ps/control"
+	"convoy/ps/protocol"
 	"convoy/ps/raftnode"
 )
 
@@ -170,6 +171,8 @@ func (s *clusterStatus) replica(ctx context.Context, m raftnode.Member, running 
 		r.Job, r.Step = running, answer.Step
 	}
 	switch {
+	case protocol.Forgot(answer):
+		r.Stage = stageJoining
 	case !answer.Nats:
 		r.Problem = "not connected to NATS"
 	case answer.LogVersion < control.Version:

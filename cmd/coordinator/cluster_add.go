@@ -16,9 +16,10 @@ func clusterAddCommand(r *remote) *cobra.Command {
 		Use:   "add ID=HOST:PORT/HOST:PORT",
 		Short: "Add a coordinator",
 		Long: `Adds a coordinator, given its name and the addresses of its gRPC API and of its
-Raft. Start it with ` + "`coordinator serve --join`" + `, before or after this command. It
-gets a vote once it has the running job's state, all ledgers, the newest
-checkpoints and the data sets. Jobs continue meanwhile.`,
+Raft. Start it before or after this command, with ` + "`coordinator serve --join`" + ` or
+with all coordinators in --peers. It gets a vote once it has the running jobs'
+states, all ledgers, the newest checkpoints and the data sets. Jobs continue
+meanwhile. A member that has lost its folder needs only a start.`,
 		Example: `  coordinator cluster add d=10.0.0.4:7070/10.0.0.4:7071
   coordinator serve --id d --data d --listen 10.0.0.4:7070 --raft-listen 10.0.0.4:7071 \
       --nats nats://10.0.0.9:4222 --join 10.0.0.1:7070`,
@@ -37,7 +38,7 @@ checkpoints and the data sets. Jobs continue meanwhile.`,
 					if stage(s, p.ID) == "voter" {
 						return fmt.Sprintf("coordinator %s votes in cluster %s%s", p.ID, s.GetCluster(), voting(s))
 					}
-					return fmt.Sprintf("coordinator %s joins cluster %s: start it with --join, and see `coordinator cluster status`", p.ID, s.GetCluster())
+					return fmt.Sprintf("coordinator %s joins cluster %s: start it with --join or --peers unless it runs, and see `coordinator cluster status`", p.ID, s.GetCluster())
 				})
 			})
 		},

@@ -15,8 +15,10 @@ func healthcheckCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "healthcheck",
 		Short: "Check that a coordinator is serving",
-		Long: `Exits with 0 if the coordinator at --addr is serving. It prints no text then.
-Containers use it as their health check.`,
+		Long: `Exits with 0 if the coordinator at --addr is serving: it knows a leader, has a
+vote, and has caught up with the log and the states of the running jobs. Another
+coordinator may then be stopped. It prints no text then, and otherwise says what
+the coordinator waits for. Containers use it as their health check.`,
 		Example: "  coordinator healthcheck --addr 127.0.0.1:7070",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

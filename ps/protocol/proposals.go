@@ -106,7 +106,7 @@ func (p *proposals) noteCheckpoint(a *api.Ack) {
 // joins again under the same name has none of its files.
 func (p *proposals) forgetOthers() {
 	for _, files := range p.checkpoints {
-		maps.DeleteFunc(files, func(id, _ string) bool { return !p.members.has(id) })
+		maps.DeleteFunc(files, func(id, _ string) bool { return !p.members.votes(id) })
 	}
 }
 

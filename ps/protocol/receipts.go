@@ -26,9 +26,9 @@ func newReceipts(m *members, r rules) receipts {
 
 func (r *receipts) add(now time.Duration, a *api.Ack) { r.acks[a.Replica], r.at[a.Replica] = a, now }
 
-// forgetOthers drops the receipts of replicas that are no longer members.
+// forgetOthers drops the receipts of replicas without a vote: they may have lost their disks.
 func (r *receipts) forgetOthers() {
-	maps.DeleteFunc(r.acks, func(id string, _ *api.Ack) bool { return !r.members.has(id) })
+	maps.DeleteFunc(r.acks, func(id string, _ *api.Ack) bool { return !r.members.votes(id) })
 }
 
 // held is the number of gradients that a majority of voters holds, with own of them here.

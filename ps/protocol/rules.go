@@ -42,6 +42,9 @@ type rules struct {
 	noTurns      bool // jobs go by submission, whoever owns them
 	anyRoom      bool // the log admits jobs whatever memory they need
 
+	foundByMajority bool // a majority of empty folders founds a cluster
+	keepVote        bool // a replica that has lost its disk follows a leader that still counts it
+
 	allocator allocator.Rules
 
 	// chunk sees each chunk of a gradient that a follower takes off the bus.

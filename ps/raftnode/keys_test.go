@@ -17,10 +17,11 @@ import (
 func keyed(t *testing.T, id string, ring *keys.Ring) *Node {
 	l := listen(t, "127.0.0.1:0")
 	self := Member{ID: id, RaftAddress: l.Addr().String()}
-	n, err := Open(Config{Members: []Member{self}, Join: true, Listener: l, Election: time.Minute, Keys: ring}, host(t.TempDir(), id, &lines{}, zap.NewNop()))
+	n, err := Open(Config{Members: []Member{self}, Listener: l, Election: time.Minute, Keys: ring}, host(t.TempDir(), id, &lines{}, zap.NewNop()))
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.Join(0, 1)
 	t.Cleanup(func() {
 		if err := n.Close(); err != nil {
 			t.Error(err)

@@ -65,7 +65,7 @@ func (n *Node) role(ctx context.Context, last Role) Role {
 	_, id := n.raft.LeaderWithID()
 	now := Role{Term: n.raft.CurrentTerm(), Leader: string(id)}
 	if now.Leader != n.host.ID || n.raft.State() != raft.Leader {
-		if now.Leader == n.host.ID {
+		if now.Leader == n.host.ID || n.leaderIsSilent() {
 			now.Leader = ""
 		}
 		return now

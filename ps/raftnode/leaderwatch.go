@@ -94,7 +94,7 @@ func (n *Node) standInTurn(ctx context.Context, gone string, refused <-chan raft
 		select {
 		case <-ctx.Done():
 		case <-refused:
-		case <-time.After(n.raft.ReloadableConfig().ElectionTimeout / 2):
+		case <-time.After(n.election() / 2):
 		}
 	}
 	if ctx.Err() != nil || n.raft.State() != raft.Follower {

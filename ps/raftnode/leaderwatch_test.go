@@ -50,6 +50,7 @@ func (g *group) open(id string, l net.Listener) {
 	if err != nil {
 		g.t.Fatal(err)
 	}
+	begin(g.t, n)
 	ctx, cancel := context.WithCancel(g.t.Context())
 	f := &follower{Node: n, roles: make(chan Role, 100)}
 	ended := make(chan struct{})

@@ -236,7 +236,7 @@ func foundIn(t *testing.T, dir, name, what string, damage func([]byte) []byte, w
 	}
 	n, c, err := raftIn(broken)
 	if err != nil {
-		if !strings.Contains(err.Error(), broken) || !strings.Contains(err.Error(), "join again") {
+		if !strings.Contains(err.Error(), broken) || !strings.Contains(err.Error(), "start again") {
 			t.Errorf("%s: %v: want the folder, and what to do", what, err)
 		}
 		return true, nil

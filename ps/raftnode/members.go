@@ -96,6 +96,12 @@ func (n *Node) PutMember(ctx context.Context, m Member) error {
 	})
 }
 
+// TakeVote leaves a member in the configuration without its vote. Raft then forgets which entries
+// that member has acknowledged.
+func (n *Node) TakeVote(ctx context.Context, id string) error {
+	return n.change(ctx, func() raft.Future { return n.raft.DemoteVoter(raft.ServerID(id), 0, changeLimit) })
+}
+
 // RemoveMember removes a member from the configuration.
 func (n *Node) RemoveMember(ctx context.Context, id string) error {
 	return n.change(ctx, func() raft.Future { return n.raft.RemoveServer(raft.ServerID(id), 0, changeLimit) })

@@ -3,12 +3,17 @@ package raftnode
 import (
 	"errors"
 	"net"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
+	"convoy/api"
+	"convoy/internal/rundir"
 	"convoy/internal/test/testports"
 )
 
@@ -32,63 +37,117 @@ func listen(t *testing.T, address string) net.Listener {
 	return l
 }
 
-// TestNewcomersDoNotVote: a node that joins with an empty log does not vote, also not after
-// a restart, until it has the log of the cluster that added it. See newcomer for the reason.
-func TestNewcomersDoNotVote(t *testing.T) {
-	at := testports.Listen(t)
-	address, dir := at.Addr().String(), t.TempDir()
-	join := Config{Join: true, Members: []Member{{ID: "b", RaftAddress: address}}}
-	leads := testports.Listen(t)
-	a := raftAt(t, t.TempDir(), "a", leads, Config{Members: []Member{{ID: "a", RaftAddress: leads.Addr().String()}}})
-	defer func() {
-		if err := a.Close(); err != nil {
-			t.Error(err)
-		}
-	}()
-	gives := func(b *Node) bool { // its vote to one whose log is as long as can be
-		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("a"), Addr: []byte(a.voice.LocalAddr())}
-		vote := &raft.RequestVoteResponse{}
-		ask := &raft.RequestVoteRequest{RPCHeader: header, Term: b.Term() + 1, LastLogIndex: 1 << 40, LastLogTerm: 1 << 40, LeadershipTransfer: true}
-		for range 5 { // the pool has connections to its earlier process
-			if a.voice.RequestVote("b", Member{ID: "b", RaftAddress: address}.logged(), ask, vote) == nil {
-				return vote.Granted
-			}
-		}
-		t.Fatal("b does not answer")
-		return false
-	}
-	b := raftAt(t, dir, "b", at, join)
-	for run := range 2 {
-		if gives(b) {
-			t.Errorf("with an empty log it votes in run %d", run+1)
-		}
-		if err := b.Close(); err != nil {
+// begin makes a newcomer a founder, as its owner does after asking the others.
+func begin(t *testing.T, n *Node) {
+	t.Helper()
+	if n.Newcomer() {
+		if err := errors.Join(n.Found(), n.AllowElections()); err != nil {
 			t.Fatal(err)
 		}
-		b = raftAt(t, dir, "b", listen(t, address), join)
+	}
+}
+
+func closeNode(t *testing.T, n *Node) {
+	t.Helper()
+	if err := n.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+// calls makes calls of Raft at a node, in another one's name.
+type calls struct{ from, to *Node }
+
+func (c calls) header() raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.from.host.ID), Addr: []byte(c.from.voice.LocalAddr())}
+}
+
+// votes asks for a candidate whose log is as long as can be.
+func (c calls) votes(t *testing.T) bool {
+	t.Helper()
+	vote := &raft.RequestVoteResponse{}
+	ask := &raft.RequestVoteRequest{RPCHeader: c.header(), Term: c.to.Term() + 1, LastLogIndex: 1 << 40, LastLogTerm: 1 << 40, LeadershipTransfer: true}
+	if err := c.from.voice.RequestVote("", c.to.Self().logged(), ask, vote); err != nil {
+		t.Fatal(err)
+	}
+	return vote.Granted
+}
+
+// follows sends a heartbeat, or with entries what must be acknowledged.
+func (c calls) follows(term uint64, entries ...*raft.Log) bool {
+	answer := &raft.AppendEntriesResponse{}
+	ask := &raft.AppendEntriesRequest{RPCHeader: c.header(), Term: term, Entries: entries}
+	return retry(func() error { return c.from.voice.AppendEntries("", c.to.Self().logged(), ask, answer) }) == nil && answer.Success
+}
+
+// TestNewcomersTakeNoPart: a node with an empty log neither votes nor acknowledges, also not after
+// a restart. It follows once its owner says so, and votes once it has the log.
+func TestNewcomersTakeNoPart(t *testing.T) {
+	at, leads := testports.Listen(t), testports.Listen(t)
+	address, dir := at.Addr().String(), t.TempDir()
+	first := Member{ID: "a", RaftAddress: leads.Addr().String()}
+	a := raftAt(t, t.TempDir(), "a", leads, Config{Members: []Member{first}})
+	defer closeNode(t, a)
+	begin(t, a)
+	own := Config{Members: []Member{{ID: "b", RaftAddress: address}}}
+	b := raftAt(t, dir, "b", at, own)
+	restart := func() calls {
+		closeNode(t, b)
+		b = raftAt(t, dir, "b", listen(t, address), own)
+		return calls{a, b}
+	}
+	defer func() { closeNode(t, b) }()
+	c := restart()
+	if c.votes(t) || c.follows(2) || c.follows(2, &raft.Log{Index: 1, Term: 2, Type: raft.LogNoop}) || b.Stand() == nil {
+		t.Error("it takes part with an empty log")
+	}
+	if got := b.Callers(); b.LogState() != api.LogState_LOG_STATE_EMPTY || len(got) != 1 || !got[0].IsAt(first) {
+		t.Errorf("it is %v, and was called by %v", b.LogState(), got)
 	}
 	if err := errors.Join(applyAll(a, "a command"), a.PutMember(t.Context(), Member{ID: "b", RaftAddress: address})); err != nil {
 		t.Fatal(err)
 	}
-	for look := time.NewTicker(10 * time.Millisecond); ; <-look.C {
-		if joined, err := b.HasJoined(); err != nil {
+	b.Join(a.Term(), 1<<40)
+	if c.follows(a.Term()-1) || !c.follows(a.Term()) || c.votes(t) {
+		t.Error("it must follow the leader, and no earlier one, and must not vote")
+	}
+	if c = restart(); c.follows(a.Term()) || b.LogState() != api.LogState_LOG_STATE_PARTIAL {
+		t.Errorf("after a restart it follows, or is %v", b.LogState())
+	}
+	b.Join(a.Term(), a.Applied())
+	for look := time.Tick(10 * time.Millisecond); b.Newcomer(); <-look {
+		if _, err := b.HasJoined(); err != nil {
 			t.Fatal(err)
-		} else if joined {
-			look.Stop()
-			break
 		}
 	}
-	if !gives(b) {
-		t.Error("with the cluster's log it does not vote")
+	if c = restart(); !c.votes(t) || b.LogState() != api.LogState_LOG_STATE_WHOLE {
+		t.Errorf("with the cluster's log it does not vote, or is %v", b.LogState())
 	}
-	if err := b.Close(); err != nil {
+}
+
+// TestSnapshotWithoutLog: a folder that has lost its log and kept a snapshot does not vote, although
+// the snapshot has it as the only voter.
+func TestSnapshotWithoutLog(t *testing.T) {
+	at, dir := testports.Listen(t), t.TempDir()
+	own := Config{Members: []Member{{ID: "a", RaftAddress: at.Addr().String()}}, Election: 20 * time.Millisecond}
+	a := raftAt(t, dir, "a", at, own)
+	begin(t, a)
+	if err := errors.Join(applyAll(a, "a command"), a.Snapshot(), a.Close(),
+		os.RemoveAll(filepath.Join(dir, rundir.Raft)), os.Remove(filepath.Join(dir, rundir.RaftSeal))); err != nil {
 		t.Fatal(err)
 	}
-	b = raftAt(t, dir, "b", listen(t, address), join)
-	if joined, err := b.HasJoined(); !joined || err != nil {
-		t.Errorf("started again it has not joined: %v", err)
+	if _, err := OpenStopped(dir); err == nil {
+		t.Error("a cluster can be recovered from it")
 	}
-	if err := b.Close(); err != nil {
-		t.Error(err)
+	a = raftAt(t, dir, "a", listen(t, at.Addr().String()), own)
+	defer closeNode(t, a)
+	if timeout := a.raft.ReloadableConfig().HeartbeatTimeout; a.LogState() != api.LogState_LOG_STATE_PARTIAL || timeout < time.Hour {
+		t.Errorf("it is %v, and stands for election after %v", a.LogState(), timeout)
+	}
+}
+
+func TestAloneBeginsNoSecondCluster(t *testing.T) {
+	_, err := Open(Config{Members: []Member{{ID: "a"}}, Belongs: true}, host(t.TempDir(), "a", &lines{}, zap.NewNop()))
+	if err == nil || !strings.Contains(err.Error(), "restore a backup") {
+		t.Errorf("a folder with the files of a cluster and no log: %v", err)
 	}
 }

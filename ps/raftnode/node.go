@@ -2,7 +2,7 @@
 // log on disk that detects damage, a transport that finds members which have moved, and
 // an election that begins as soon as the leader's process is gone.
 //
-// It promises that a node starts only with the log that it had. A damaged log is an
+// It promises that a node votes only with the log that it had. A damaged log is an
 // error and is never repaired here, because a node that has lost a part of its log could
 // vote for two leaders of one term. The first write that fails ends the node: after a
 // failed fsync nobody knows what is on the disk (Rebello et al., "Can applications
@@ -10,6 +10,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,8 +34,8 @@ type Config struct {
 	// log has begun, it lists the members; a member is then also looked for at its
 	// address here.
 	Members []Member
-	// Join leaves an empty log empty. The leader of an existing group adds this node.
-	Join bool
+	// Belongs says that this node's group exists, so that an empty log must not begin one.
+	Belongs bool
 	// Seed is the snapshot of the FSM that a new group begins with; nil means an empty FSM.
 	Seed []byte
 	// Listener takes the connections of other nodes. Nil means that this node is alone,
@@ -78,18 +79,20 @@ type Node struct {
 	snapshots *snapshotStore
 	transport interface{ Close() error }
 	voice     raft.Transport // reaches the others; nil for a node alone
-	newcomer  *newcomer      // nil for a node that may vote from the start
+	gate      *gate          // nil for a node that may vote from the start
 	addresses *addressBook
 
 	restored, opened uint64 // the last entries of the snapshot and of the log that it started with
+
+	reloading sync.Mutex // held while Raft's settings change
 
 	mu      sync.Mutex
 	closing bool           // nothing more is asked of Raft
 	asked   sync.WaitGroup // requests that Raft has not answered yet
 }
 
-// Open opens the log and joins the group. An empty log begins with the configured
-// members. A damaged log is an error.
+// Open opens the log and joins the group. With an empty log a node alone begins its group, and
+// any other is a newcomer. A damaged log is an error.
 func Open(cfg Config, host Host) (*Node, error) {
 	logger := newHCLog(host.Log.Named("raft"))
 	wal := filepath.Join(host.Dir, rundir.Raft)
@@ -98,7 +101,7 @@ func Open(cfg Config, host Host) (*Node, error) {
 	}
 	store, err := openLog(wal, logger, host.Failed)
 	if err != nil {
-		return nil, damaged(host.Dir, host.ID, fmt.Errorf("open the Raft log in %s: %w", wal, err))
+		return nil, damaged(host.Dir, fmt.Errorf("open the Raft log in %s: %w", wal, err))
 	}
 	files, err := raft.NewFileSnapshotStoreWithLogger(host.Dir, 2, logger.Named("snapshot"))
 	if err == nil {
@@ -110,7 +113,7 @@ func Open(cfg Config, host Host) (*Node, error) {
 	snapshots := &snapshotStore{files, host.Dir, host.Failed}
 	restored, opened, err := store.covers(snapshots)
 	if err != nil {
-		return nil, errors.Join(damaged(host.Dir, host.ID, err), store.Close())
+		return nil, errors.Join(damaged(host.Dir, err), store.Close())
 	}
 	n := &Node{cfg: cfg, host: host, store: store, snapshots: snapshots, restored: restored, opened: opened}
 	n.addresses = newAddressBook(n.Self(), cfg, host)
@@ -121,13 +124,17 @@ func Open(cfg Config, host Host) (*Node, error) {
 	return n, nil
 }
 
-// start begins the group if the log is empty, and starts Raft.
+// start starts Raft.
 func (n *Node) start(transport raft.Transport, snapshots *snapshotStore, logger *hcLog) (err error) {
 	started := make(chan struct{})
 	go func() { // SetUint64 ends this goroutine if the disk does not take a term
 		defer close(started)
-		if err = n.bootstrap(snapshots, transport); err == nil {
-			transport, err = n.admit(transport)
+		err = n.store.unbegin()
+		if to, others := transport.(retrying); err == nil && others {
+			transport, err = n.admit(to)
+		}
+		if err == nil {
+			err = n.bootstrap(snapshots, transport)
 		}
 		if err == nil {
 			n.raft, err = raft.NewRaft(n.settings(logger), n.host.FSM, n.store, n.store, snapshots, transport)
@@ -140,30 +147,31 @@ func (n *Node) start(transport raft.Transport, snapshots *snapshotStore, logger 
 	return err
 }
 
-// damaged says what to do about a log that is not as it was written. A replica must not
-// start with an empty log under the name that it voted with: it could vote again, for
-// another leader.
-func damaged(dir, id string, err error) error {
+// damaged says what to do about a log that is not as it was written.
+func damaged(dir string, err error) error {
 	if platform.Full(err) {
 		return fmt.Errorf("%w; free the disk, and start this coordinator again", err)
 	}
-	return fmt.Errorf("%w; if another process has it, stop that one; if the disk is damaged, take the replica out of its cluster "+
-		"(coordinator cluster remove %s), remove the data folder %s, and join again; a replica alone has what a copy of the folder has", err, id, dir)
+	return fmt.Errorf("%w; if another process has it, stop that one; if the disk is damaged, remove the data folder %s and start again: "+
+		"this coordinator then copies everything from the others; one that runs alone needs a backup or a copy of the folder", err, dir)
+}
+
+func (n *Node) election() time.Duration {
+	if n.cfg.Listener == nil {
+		return cmp.Or(n.cfg.Election, 50*time.Millisecond)
+	}
+	return cmp.Or(n.cfg.Election, 500*time.Millisecond)
 }
 
 func (n *Node) settings(logger *hcLog) *raft.Config {
-	election := n.cfg.Election
-	if election == 0 {
-		election = 500 * time.Millisecond
-		if n.cfg.Listener == nil {
-			election = 50 * time.Millisecond
-		}
-	}
-	c := raft.DefaultConfig()
+	c, election := raft.DefaultConfig(), n.election()
 	c.LocalID = raft.ServerID(n.host.ID)
 	// A leader may miss the others for as long as they may miss it. With a shorter lease, one
 	// on a busy host steps down again and again, though all the others would follow it.
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = election, election, election
+	if n.gate != nil {
+		c.HeartbeatTimeout, c.ElectionTimeout = never, never
+	}
 	c.CommitTimeout = 20 * time.Millisecond
 	c.SnapshotInterval, c.SnapshotThreshold = snapshotInterval, leastEntries
 	c.Logger = logger
@@ -172,23 +180,26 @@ func (n *Node) settings(logger *hcLog) *raft.Config {
 	return c
 }
 
+// reload changes Raft's settings.
+func (n *Node) reload(change func(*raft.ReloadableConfig)) error {
+	n.reloading.Lock()
+	defer n.reloading.Unlock()
+	c := n.raft.ReloadableConfig()
+	change(&c)
+	return n.raft.ReloadConfig(c)
+}
+
+// bootstrap writes the seed, or begins the group of a node alone.
 func (n *Node) bootstrap(snapshots *snapshotStore, transport raft.Transport) error {
 	if n.cfg.Seed != nil {
 		return n.seed(snapshots, transport)
 	}
-	err := n.store.unbegin()
-	if err != nil {
-		return err
-	}
-	has, err := raft.HasExistingState(n.store, n.store, snapshots)
-	if err != nil {
-		return fmt.Errorf("read the Raft log: %w", err)
-	}
-	if has {
+	if !n.Alone() || !n.empty() {
 		return nil
 	}
-	if n.cfg.Join {
-		return n.store.SetUint64(newcomerKey, 1)
+	if n.cfg.Belongs {
+		return fmt.Errorf("data folder %s has files of a cluster, but not its log: start this coordinator with --peers or --join to copy the log from others, "+
+			"or restore a backup into an empty folder; a new cluster needs an empty folder too", n.host.Dir)
 	}
 	boot := raft.DefaultConfig()
 	boot.LocalID = raft.ServerID(n.host.ID)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
 	"convoy/internal/disk"
@@ -42,10 +43,9 @@ func (n *Node) pace() error {
 	if len(list) > 0 {
 		size = list[0].Size
 	}
-	c := n.raft.ReloadableConfig()
-	c.SnapshotThreshold = uint64(max(leastEntries, size/bytesPerEntry))
+	threshold := uint64(max(leastEntries, size/bytesPerEntry))
 	if space, err := disk.Measure(n.host.Dir); err == nil && space.Free < 2*(size+segmentBytes) {
-		c.SnapshotThreshold = math.MaxUint64
+		threshold = math.MaxUint64
 	}
-	return n.raft.ReloadConfig(c)
+	return n.reload(func(c *raft.ReloadableConfig) { c.SnapshotThreshold = threshold })
 }

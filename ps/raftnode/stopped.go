@@ -28,14 +28,14 @@ type Stopped struct {
 	store *logStore
 }
 
-// OpenStopped opens the log of node id in a data folder. The caller closes it.
-func OpenStopped(dir, id string) (n *Stopped, err error) {
+// OpenStopped opens the log in a data folder. The caller closes it.
+func OpenStopped(dir string) (n *Stopped, err error) {
 	n = new(Stopped)
 	logger := newHCLog(zap.NewNop())
 	if n.store, err = openLog(filepath.Join(dir, rundir.Raft), logger, func(error) {}); err != nil {
-		return nil, damaged(dir, id, err)
+		return nil, damaged(dir, err)
 	}
-	if err = n.read(dir, id, logger); err != nil {
+	if err = n.read(dir, logger); err != nil {
 		return nil, errors.Join(err, n.store.Close())
 	}
 	return n, nil
@@ -46,14 +46,14 @@ func (n *Stopped) Close() error { return n.store.Close() }
 
 // read finds the last entry and the newest members. If the log begins after the entry with
 // the members, a snapshot has them.
-func (n *Stopped) read(dir, id string, logger *hcLog) error {
+func (n *Stopped) read(dir string, logger *hcLog) error {
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, logger)
 	if err != nil {
 		return err
 	}
 	snapshots := &snapshotStore{files, dir, func(error) {}}
 	if _, _, err := n.store.covers(snapshots); err != nil {
-		return damaged(dir, id, err)
+		return damaged(dir, err)
 	}
 	list, err := snapshots.List()
 	if err != nil {
@@ -77,8 +77,12 @@ func (n *Stopped) read(dir, id string, logger *hcLog) error {
 			n.take(raft.DecodeConfiguration(e.Data))
 		}
 	}
-	if newcomer, err := n.store.GetUint64(newcomerKey); err != nil || newcomer == 1 || len(n.Members) == 0 {
-		return errors.Join(fmt.Errorf("%s never had all of the cluster's log: take the folder of a coordinator that voted", dir), err)
+	term, err := n.store.GetUint64([]byte(currentTerm))
+	if err != nil {
+		return err
+	}
+	if newcomer, err := n.store.GetUint64(newcomerKey); err != nil || newcomer == 1 || term == 0 || len(n.Members) == 0 {
+		return errors.Join(fmt.Errorf("%s does not have all of the cluster's log: take the folder of a coordinator that voted", dir), err)
 	}
 	return nil
 }

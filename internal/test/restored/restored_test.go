@@ -148,7 +148,6 @@ func TestDifferentBackupsDoNotMix(t *testing.T) {
 	start := replace(c, "x", "y", "z")
 	start("x", earlier)
 	start("y", earlier)
-	c.Leader()
 	start("z", later)
 	z := c.Replicas["z"]
 	delete(c.Replicas, "z")

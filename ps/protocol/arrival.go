@@ -1,0 +1,193 @@
+package protocol
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"convoy/api"
+)
+
+// Arrival decides what a replica does that started without a log. It cannot tell the first
+// start of a cluster from the loss of its disk, so it asks the others, round after round.
+//
+// It founds a cluster only if all that it knows of answer, and none has seen an election.
+// Every vote or acknowledgement that it may have forgotten went to a replica that has. A
+// majority would not do: two lost disks of three look like a first start while the third
+// replica is away.
+//
+// Otherwise it follows a leader once a committed configuration gives it no vote. A majority
+// without it has that entry, so nothing that it promised before counts any more. It then gets
+// its vote like any replica that joins (see Readiness).
+type Arrival struct {
+	Self     string
+	At       string // its addresses, as `cluster add` takes them
+	UID      string // of the cluster that its folder belongs to, "" if the folder does not say
+	Restored bool   // its folder has a backup, with which a new cluster begins
+
+	rules   rules
+	noVote  *api.HeldResponse // a leader's answer in the last round, if it gave Self no vote
+	removed *api.Member       // its record, after Replace
+}
+
+// Peer is a coordinator that was asked in a round.
+type Peer struct {
+	ID      string // "" if only its address is known
+	Address string
+	Answer  *api.HeldResponse // nil if it did not answer
+}
+
+// Course is what to do after a round.
+type Course int
+
+const (
+	Wait    Course = iota // ask again later
+	Found                 // begin a new cluster
+	Confirm               // ask again, and have the leader confirmed by a majority
+	Follow                // take entries from Leader's term on, and vote only after Leader's applied entry
+	Replace               // have Leader remove and add Member: its release cannot take a vote away
+	Foreign               // Leader leads another cluster than that of the folder
+)
+
+// Decision is the result of a round.
+type Decision struct {
+	Course Course
+	Leader *api.HeldResponse
+	Member *api.Member // this replica, as Leader has or had it
+	Why    string      // what it waits for, and what a user can do
+}
+
+// ListenFor is how long a replica runs before it may found a cluster. In that time it is called
+// by the leader or the candidates of a cluster whose members it was not told.
+const ListenFor = time.Second
+
+// Decide takes the answers of a round that began when the replica had been running for a time.
+func (a *Arrival) Decide(running time.Duration, own api.LogState, peers []Peer) Decision {
+	before := a.noVote
+	a.noVote = nil
+	if leader := a.leader(peers); leader != nil {
+		return a.withLeader(leader, before)
+	}
+	var silent, begun, foreign []string
+	for _, p := range peers {
+		switch {
+		case p.Answer == nil:
+			silent = append(silent, strings.TrimPrefix(p.ID+" at "+p.Address, " at "))
+		case a.hasBegun(p.Answer):
+			begun = append(begun, p.Answer.Replica)
+		case a.isForeign(p.Answer):
+			foreign = append(foreign, p.Answer.Replica)
+		}
+	}
+	switch {
+	case own != api.LogState_LOG_STATE_EMPTY || len(begun) > 0:
+		return Decision{Why: withoutLeader(silent, len(peers))}
+	case len(silent) > 0 && (!a.rules.foundByMajority || 2*len(silent) > len(peers)):
+		return Decision{Why: fmt.Sprintf("has no log, and waits for %s, which may have that of a cluster: start what is missing; "+
+			"a new cluster begins once all coordinators in --peers answer", strings.Join(silent, ", "))}
+	case 2*len(foreign) > len(peers):
+		return Decision{Why: fmt.Sprintf("has another backup or other --peers than %s: restore the same file into a new folder on each, "+
+			"and start them with the same --peers", strings.Join(foreign, ", "))}
+	case running < ListenFor:
+		return Decision{Why: "has no log, and listens for a cluster before it begins one"}
+	}
+	return Decision{Course: Found}
+}
+
+func withoutLeader(silent []string, peers int) string {
+	why, lost := "lacks the log of its cluster, and waits without a vote for a leader: ",
+		"if a majority has lost its folders, run `coordinator cluster recover` on one that has not, or restore a backup into empty folders"
+	switch {
+	case peers == 0:
+		return why + "give --join with the address of another coordinator; if there is none, restore a backup into an empty folder"
+	case len(silent) > 0:
+		return why + "start " + strings.Join(silent, ", ") + "; " + lost
+	}
+	return why + lost
+}
+
+// leader returns the answer of the newest leader, or nil. One that lists this replica comes first,
+// because the others may have been recovered into a cluster of their own.
+func (a *Arrival) leader(peers []Peer) (best *api.HeldResponse) {
+	for _, p := range peers {
+		h := p.Answer
+		if h == nil || h.Leader != h.Replica {
+			continue
+		}
+		lists, listed := a.record(h) != nil, a.record(best) != nil
+		if best == nil || lists && !listed || lists == listed && h.Term > best.Term {
+			best = h
+		}
+	}
+	return best
+}
+
+// withLeader needs two answers of one leader that give this replica no vote. The first may show
+// a configuration that is not committed. The entry that confirms the second commits it.
+func (a *Arrival) withLeader(leader, before *api.HeldResponse) Decision {
+	d := Decision{Leader: leader, Member: a.record(leader)}
+	switch {
+	case a.isForeign(leader):
+		d.Course, d.Why = Foreign, fmt.Sprintf("has the folder of another cluster than the leader %s: start it with an empty folder", leader.Replica)
+	case d.Member == nil && a.removed != nil:
+		d.Course, d.Member, d.Why = Replace, a.removed, "has no log, and adds itself to the cluster again"
+	case d.Member == nil:
+		d.Why = fmt.Sprintf("waits to be added: `coordinator cluster add %s=%s --addr %s`", a.Self, a.At, leader.LeaderAddress)
+	case d.Member.Voter && !a.rules.keepVote:
+		if leader.LogState == api.LogState_LOG_STATE_UNSPECIFIED {
+			d.Course, a.removed = Replace, d.Member
+		}
+		d.Why = fmt.Sprintf("has no log, and waits until the leader %s has taken its vote away; if %s is not its address, "+
+			"give it another name, or remove and add it", leader.Replica, d.Member.Address)
+	case leader.Verified && before.GetReplica() == leader.Replica && before.GetTerm() == leader.Term:
+		d.Course = Follow
+	default:
+		d.Course, a.noVote = Confirm, leader
+		d.Why = fmt.Sprintf("has no log, and waits until a majority has confirmed the leader %s", leader.Replica)
+	}
+	return d
+}
+
+// record returns this replica among the members of an answer, or nil.
+func (a *Arrival) record(h *api.HeldResponse) *api.Member {
+	if i := slices.IndexFunc(h.GetMembers(), func(m *api.Member) bool { return m.Id == a.Self }); i >= 0 {
+		return h.Members[i]
+	}
+	return nil
+}
+
+func (a *Arrival) isForeign(h *api.HeldResponse) bool {
+	return a.UID != "" && h.Uid != "" && h.Uid != a.UID
+}
+
+// hasBegun reports whether an answer may come from a cluster that has had an election. An earlier
+// release shows only its term: 1 before the first election, or 2 with a backup, and 0 while it
+// starts.
+func (a *Arrival) hasBegun(h *api.HeldResponse) bool {
+	switch h.LogState {
+	case api.LogState_LOG_STATE_EMPTY, api.LogState_LOG_STATE_FOUNDED:
+		return false
+	case api.LogState_LOG_STATE_UNSPECIFIED:
+		return !(h.Term == 1 && h.Uid == "" || h.Term == 2 && a.Restored && h.Uid == a.UID)
+	}
+	return true
+}
+
+// foundersLimit is how long a founder waits for the others.
+const foundersLimit = 5 * time.Second
+
+// MayStand reports whether a replica that founded a cluster some time ago may stand for election.
+// It waits for peers that are about to do the same: after an election they would have to join
+// without a vote.
+func (a *Arrival) MayStand(founded time.Duration, peers []Peer) bool {
+	return founded >= foundersLimit || !slices.ContainsFunc(peers, func(p Peer) bool {
+		return p.Answer.GetLogState() == api.LogState_LOG_STATE_EMPTY && !a.isForeign(p.Answer)
+	})
+}
+
+// Forgot reports whether an answer comes from a replica that must not have a vote, because it may
+// lack entries that it has acknowledged. h is nil without an answer.
+func Forgot(h *api.HeldResponse) bool {
+	return h.GetLogState() == api.LogState_LOG_STATE_EMPTY || h.GetLogState() == api.LogState_LOG_STATE_PARTIAL
+}
