@@ -2,7 +2,6 @@ package ps
 
 import (
 	"context"
-	"errors"
 	"net"
 	"testing"
 	"time"
@@ -41,6 +40,10 @@ func startGroup(t *testing.T) *group {
 	}
 	for id, l := range listeners {
 		g.open(id, l)
+		if err := g.all[id].node.Found(); err != nil { // it cannot ask the others
+			t.Fatal(err)
+		}
+		g.restart(id) // as a voter that waits for its election timeout
 	}
 	return g
 }
@@ -61,9 +64,6 @@ func (g *group) open(id string, l net.Listener) {
 		Dial:    func(string) (grpc.ClientConnInterface, error) { return nil, errStopping },
 		Log:     zaptest.NewLogger(g.t),
 	})
-	if err == nil && r.node.Newcomer() { // it cannot ask the others
-		err = errors.Join(r.node.Found(), r.node.AllowElections())
-	}
 	if err != nil {
 		g.t.Fatal(err)
 	}

@@ -40,6 +40,10 @@ func startGroup(t *testing.T) *group {
 	}
 	for id, l := range listeners {
 		g.open(id, l)
+		if err := g.nodes[id].Found(); err != nil {
+			t.Fatal(err)
+		}
+		g.restart(id) // as a voter that waits for its election timeout
 	}
 	return g
 }
@@ -50,7 +54,6 @@ func (g *group) open(id string, l net.Listener) {
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	begin(g.t, n)
 	ctx, cancel := context.WithCancel(g.t.Context())
 	f := &follower{Node: n, roles: make(chan Role, 100)}
 	ended := make(chan struct{})

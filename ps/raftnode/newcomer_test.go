@@ -40,10 +40,8 @@ func listen(t *testing.T, address string) net.Listener {
 // begin makes a newcomer a founder, as its owner does after asking the others.
 func begin(t *testing.T, n *Node) {
 	t.Helper()
-	if n.Newcomer() {
-		if err := errors.Join(n.Found(), n.AllowElections()); err != nil {
-			t.Fatal(err)
-		}
+	if err := errors.Join(n.Found(), n.AllowElections()); err != nil {
+		t.Fatal(err)
 	}
 }
 
