@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -36,10 +37,13 @@ type entry struct {
 
 // elementBits is the size of an element of each type that the format has.
 var elementBits = map[string]int64{
-	"F4": 4, "F6_E2M3": 6, "F6_E3M2": 6, "F8_E5M2": 8, "F8_E4M3": 8, "F8_E8M0": 8,
+	"F4": 4, "F6_E2M3": 6, "F6_E3M2": 6, "F8_E5M2": 8, "F8_E4M3": 8, "F8_E8M0": 8, "F8_E5M2FNUZ": 8, "F8_E4M3FNUZ": 8,
 	"BOOL": 8, "U8": 8, "I8": 8, "U16": 16, "I16": 16, "F16": 16, "BF16": 16,
 	"U32": 32, "I32": 32, "F32": 32, "U64": 64, "I64": 64, "F64": 64, "C64": 64,
 }
+
+// typeName matches the types that later versions of the format may add.
+var typeName = regexp.MustCompile(`^(B?F|I|U|C)\d{1,3}(_[A-Z0-9]{1,12}){0,2}$`)
 
 // header is a whole file but for the tensors' bytes.
 type header struct {
@@ -181,7 +185,7 @@ func parseHeader(text []byte) (*header, error) {
 func (v description) entry(name string) (entry, error) {
 	size, known := elementBits[v.DType]
 	switch {
-	case !known:
+	case !known && !typeName.MatchString(v.DType):
 		return entry{}, fmt.Errorf("type %q is not known", v.DType)
 	case len(v.Offsets) != 2 || v.Offsets[0] < 0 || v.Offsets[1] < v.Offsets[0] || v.Offsets[1] > maxFile:
 		return entry{}, fmt.Errorf("offsets %v", v.Offsets)
@@ -189,8 +193,8 @@ func (v description) entry(name string) (entry, error) {
 		return entry{}, fmt.Errorf("%d dimensions: at most %d", len(v.Shape), maxDims)
 	}
 	bits := 8 * (v.Offsets[1] - v.Offsets[0])
-	n, ok := elements(v.Shape, bits/size)
-	if !ok || n*size != bits {
+	n, ok := elements(v.Shape, bits/max(size, 1))
+	if !ok || known && n*size != bits {
 		return entry{}, fmt.Errorf("shape %v of %s in %d bytes", v.Shape, v.DType, bits/8)
 	}
 	return entry{name, v.DType, v.Shape, v.Offsets[0], v.Offsets[1], int(n)}, nil

@@ -130,11 +130,10 @@ func readTorchLegacy(f io.ReaderAt, size int64) (Weights, error) {
 		if at += 8; err != nil || !found {
 			return Weights{}, errTorch
 		}
-		dtype, err := s.dtype()
-		if err != nil {
-			return Weights{}, err
+		n, each := little.Uint64(count), int64(s.elementBytes())
+		if each == 0 { // the later storages cannot be found
+			return Weights{}, fmt.Errorf("it has values in a %.80q: convert them to float32", s.class)
 		}
-		n, each := little.Uint64(count), int64(elementBytes(dtype))
 		if n > uint64((size-at)/each) {
 			return Weights{}, errTorch
 		}
@@ -154,6 +153,13 @@ func torchWeights(value any, size int64, read func(key string) ([]byte, error)) 
 	w, left, storages := Weights{Ordered: true}, allowanceOf(size), map[string][]byte{}
 	for _, e := range entries {
 		v, err := viewOf(e.value)
+		if errors.As(err, new(unconvertible)) {
+			if err := left.take(container); err != nil {
+				return w, err
+			}
+			w.Unread = append(w.Unread, Unread{e.key, v.dims, len(w.Tensors), err})
+			continue
+		}
 		if err == nil && storages[v.key] == nil {
 			storages[v.key], err = read(v.key)
 		}

@@ -1,16 +1,24 @@
 package checkpoint
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"convoy/internal/pickle"
 )
 
-// storageTypes maps PyTorch's classes of storages to the types of safetensors.
+// storageTypes maps PyTorch's classes of storages, and its types without one, to the types of safetensors.
 var storageTypes = map[string]string{
 	"DoubleStorage": "F64", "FloatStorage": "F32", "HalfStorage": "F16", "BFloat16Storage": "BF16",
 	"LongStorage": "I64", "IntStorage": "I32", "ShortStorage": "I16", "CharStorage": "I8", "ByteStorage": "U8", "BoolStorage": "BOOL",
+	"torch.uint16": "U16", "torch.uint32": "U32", "torch.uint64": "U64",
+}
+
+// otherStorages has the bytes of an element of the remaining classes.
+var otherStorages = map[string]int{
+	"UntypedStorage": 1, "ComplexFloatStorage": 8, "ComplexDoubleStorage": 16,
+	"QInt8Storage": 1, "QUInt8Storage": 1, "QInt32Storage": 4, "QUInt4x2Storage": 1, "QUInt2x4Storage": 1,
 }
 
 // storage is a flat array in a file of PyTorch.
@@ -36,21 +44,24 @@ func storageOf(v any) (s storage, ok bool) {
 	return s, ok
 }
 
-func (s storage) dtype() (string, error) {
-	dtype := storageTypes[string(s.class[strings.LastIndexByte(string(s.class), '.')+1:])]
-	if dtype == "" {
-		return "", fmt.Errorf("its values are in a %.80q: convert them to float32", s.class)
-	}
-	return dtype, nil
+func (s storage) className() string {
+	return string(s.class[strings.LastIndexByte(string(s.class), '.')+1:])
+}
+
+// elementBytes returns 0 for an unknown class.
+func (s storage) elementBytes() int {
+	return cmp.Or(elementBytes(storageTypes[s.className()]), otherStorages[s.className()])
 }
 
 // view says which elements of a storage a tensor has.
 type view struct {
 	storage
+	dtype         string
 	dims, strides []int
 }
 
-// viewOf reads the call that would create a tensor or a parameter.
+// viewOf reads the call that would create a tensor or a parameter. With an unconvertible error it
+// returns the dimensions, if it finds them.
 func viewOf(value any) (view, error) {
 	call, is := value.(*pickle.Call)
 	if is && strings.HasPrefix(string(call.Function), "torch._utils._rebuild_parameter") && len(call.Args) > 0 {
@@ -59,9 +70,9 @@ func viewOf(value any) (view, error) {
 	if !is {
 		return view{}, errTorch
 	}
-	// A seventh argument has flags that change the values, such as a pending negation.
-	if strings.TrimSuffix(string(call.Function), "_v2") != "torch._utils._rebuild_tensor" || len(call.Args) < 4 || len(call.Args) > 6 {
-		return view{}, fmt.Errorf("it is no plain tensor (%.80q): save a dense copy in float32", call.Function)
+	// A further argument has flags that change the values, such as a pending negation.
+	if n := len(call.Args); n < 4 || n > plainArguments[call.Function] {
+		return view{dims: dimsIn(call.Args)}, unconvertible{fmt.Errorf("it is no plain tensor (%.80q): save a dense copy in float32", call.Function)}
 	}
 	s, isStorage := storageOf(call.Args[0])
 	offset, isOffset := natural(call.Args[1])
@@ -71,20 +82,47 @@ func viewOf(value any) (view, error) {
 		return view{}, errTorch
 	}
 	s.offset += offset
-	return view{s, dims, strides}, nil
+	name := s.className()
+	if len(call.Args) == 7 { // newer types have no class of storage
+		dtype, _ := call.Args[6].(pickle.Global)
+		name = string(dtype)
+	}
+	if storageTypes[name] == "" {
+		return view{dims: dims}, otherType(name)
+	}
+	return view{s, storageTypes[name], dims, strides}, nil
 }
+
+// plainArguments is the most arguments that each function has for a plain tensor.
+var plainArguments = map[pickle.Global]int{
+	"torch._utils._rebuild_tensor": 6, "torch._utils._rebuild_tensor_v2": 6, "torch._utils._rebuild_tensor_v3": 7,
+}
+
+// dimsIn finds the size among the arguments of a quantised or a sparse tensor, nil for others.
+func dimsIn(args pickle.Tuple) []int {
+	var places []any
+	if len(args) == 2 { // a layout, and its parts
+		places = sequence(args[1])
+	} else if len(args) > 2 {
+		places = args[2:3]
+	}
+	for _, v := range places[:min(len(places), 4)] {
+		if dims, ok := naturals(v); ok {
+			return dims
+		}
+	}
+	return nil
+}
+
+// container is the memory of a tensor beside its values, in bytes.
+const container = 256
 
 // values copies the tensor out of its storage's bytes.
 func (v view) values(b []byte, left *allowance) ([]float32, error) {
-	dtype, err := v.dtype()
-	if err != nil {
-		return nil, err
-	}
 	n, ok := elements(v.dims, maxWeights)
 	if !ok {
 		return nil, errGreedy
 	}
-	const container = 256 // bytes beside the values
 	if err := left.take(4*uint64(n) + container); err != nil || n == 0 {
 		return nil, err
 	}
@@ -92,10 +130,10 @@ func (v view) values(b []byte, left *allowance) ([]float32, error) {
 	for i, d := range v.dims {
 		last += (d - 1) * v.strides[i]
 	}
-	if last >= len(b)/elementBytes(dtype) {
+	if last >= len(b)/elementBytes(v.dtype) {
 		return nil, errTorch
 	}
-	return gather(make([]float32, 0, n), b[v.offset*elementBytes(dtype):], dtype, v.dims, v.strides), nil
+	return gather(make([]float32, 0, n), b[v.offset*elementBytes(v.dtype):], v.dtype, v.dims, v.strides), nil
 }
 
 // natural reads a size, a stride or an offset. Within its bound no index overflows.

@@ -16,6 +16,16 @@ type Weights struct {
 	// PyTorch's files keep it; writers of safetensors sort by name.
 	Ordered bool
 	Meta    map[string]string
+	Unread  []Unread
+}
+
+// Unread is a tensor that cannot become an array of float32, such as a complex or a sparse one.
+// It matters only if a layer needs it.
+type Unread struct {
+	Name   string
+	Dims   []int // nil if they are unknown
+	Before int   // the index in Tensors that it would have
+	Why    error // with a remedy
 }
 
 // Named is a tensor with its name.
@@ -43,7 +53,8 @@ const wantWeights = "name a .safetensors file, or one that torch.save(model.stat
 
 // ReadWeights reads a safetensors file or a file of torch.save, whatever its name is. It runs
 // nothing that the file names, and takes memory in proportion to the file's size. It converts
-// all values to float32, and leaves out empty tensors and the optimizer's state.
+// all values to float32, leaves out empty tensors and the optimizer's state, and lists those that it
+// cannot convert.
 func ReadWeights(path string) (w Weights, err error) {
 	f, size, err := open(path)
 	if err == nil {
@@ -91,12 +102,14 @@ func (h *header) weights(f io.ReaderAt) (Weights, error) {
 		if t.count == 0 || isSlot(t.Name) {
 			continue
 		}
-		switch total += t.count; {
-		case len(t.Name) > maxName:
+		if len(t.Name) > maxName {
 			return w, fmt.Errorf("tensor %.80q has a name of more than %d bytes: rename it", t.Name, maxName)
-		case decoders[t.DType] == nil:
-			return w, fmt.Errorf("tensor %q has the type %s: convert it to float32", t.Name, t.DType)
-		case total > maxWeights:
+		}
+		if decoders[t.DType] == nil {
+			w.Unread = append(w.Unread, Unread{t.Name, t.Dims, len(w.Tensors), otherType(t.DType)})
+			continue
+		}
+		if total += t.count; total > maxWeights {
 			return w, fmt.Errorf("the file has more than %d values: save only the weights of the network", maxWeights)
 		}
 		b, err := readAt(f, h.Start+t.Low, t.High-t.Low)
@@ -107,6 +120,13 @@ func (h *header) weights(f io.ReaderAt) (Weights, error) {
 		w.Tensors = append(w.Tensors, NewNamed(t.Name, t.Dims, values))
 	}
 	return w, nil
+}
+
+// unconvertible is the error of a tensor that is intact, but not for us.
+type unconvertible struct{ error }
+
+func otherType(name string) error {
+	return unconvertible{fmt.Errorf("it has the type %.80s: convert it to float32", name)}
 }
 
 // readAt reads n bytes. The caller has compared n with the file's size.

@@ -61,6 +61,21 @@ func TestReadWeights(t *testing.T) {
 	}
 }
 
+func TestOddTensorsAreListed(t *testing.T) {
+	files := samples(t)
+	for name, unread := range map[string]int{"odd.safetensors": 2, "odd.pt": 5, "odd-legacy.pt": 5} {
+		w, err := readWeights(strings.NewReader(files[name]), int64(len(files[name])))
+		if err != nil || len(w.Unread) != unread || len(w.Tensors) != 1 || fmt.Sprint(w.Tensors[0].Value.Float32s()) != "[3 65535]" {
+			t.Errorf("%s: %+v, %v", name, w, err)
+		}
+		for _, u := range w.Unread {
+			if fmt.Sprint(u.Dims) != "[2 3]" || !strings.HasSuffix(u.Why.Error(), "float32") {
+				t.Errorf("%s: %+v", name, u)
+			}
+		}
+	}
+}
+
 // zipped returns an archive of names and contents.
 func zipped(t *testing.T, files ...string) string {
 	t.Helper()
@@ -97,7 +112,6 @@ func TestRefusedWeights(t *testing.T) {
 		"a whole model":     {files["module.pt"], "whole pickled model"},
 		"two models":        {files["two.pt"], `["student" "teacher"]`},
 		"strides of 0":      {files["greedy.pt"], "far more memory"},
-		"a sparse tensor":   {files["sparse.pt"], "save a dense copy"},
 		"a flipped bit":     {strings.Replace(files["good.pt"], "\x00\x00\x30\x41", "\x01\x00\x30\x41", 1), "damaged"},
 		"compressed zeros":  {zipped(t, "data.pkl", python2, "data/0", strings.Repeat("\x00", 2<<20)), "far more memory"},
 		"a short storage":   {zipped(t, "data.pkl", python2, "data/0", "ab"), "damaged"},

@@ -87,7 +87,7 @@ func (p predictor) stateDict() []checkpoint.Named {
 		if l.tensor("running_mean") != nil {
 			counters = append(counters, checkpoint.Named{Name: prefix + counter, Value: tensor.New(tensor.FromScalar(int64(0)))})
 			if l.tensor("weight") == nil { // PyTorch has no shift without a scale
-				l.tensors = append(l.tensors, array{"weight", l.dims(), slices.Repeat([]float32{1}, l.dims()[0])})
+				l.tensors = append(l.tensors, array{name: "weight", dims: l.dims(), values: slices.Repeat([]float32{1}, l.dims()[0])})
 			}
 		}
 		for _, a := range l.tensors {

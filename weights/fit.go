@@ -1,6 +1,7 @@
 package weights
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -22,7 +23,7 @@ type report struct {
 // fit copies the source's layers that fit into a network's params, and returns notes for the
 // user. classes are the names of the network's.
 func (s *Source) fit(net *nn.Net, params []float32, classes []string) ([]string, error) {
-	layers, file := layersOf(net, params), layersIn(s.Tensors)
+	layers, file := layersOf(net, params), layersIn(s.Weights)
 	p, how, err := match(net, layers, file, s.Ordered)
 	if err != nil {
 		return nil, err
@@ -36,6 +37,8 @@ func (s *Source) fit(net *nn.Net, params []float32, classes []string) ([]string,
 		switch {
 		case from == nil:
 			r.missing = append(r.missing, l.name)
+		case from.tensor("weight") != nil && slices.Equal(from.dims(), unknownDims): // it may fit
+			return nil, from.refuse(*from.tensor("weight"))
 		case l.head && (otherClasses || from.dims()[0] != net.Classes()):
 			r.head = append(r.head, l.name)
 		case !l.fits(from):
@@ -47,7 +50,13 @@ func (s *Source) fit(net *nn.Net, params []float32, classes []string) ([]string,
 		}
 	}
 	for _, l := range file {
-		if !paired[l] {
+		switch {
+		case paired[l]:
+		case l.name == "": // tensors of the network itself, such as n_averaged
+			for _, a := range l.tensors {
+				r.unused = append(r.unused, cmp.Or(a.name, `""`))
+			}
+		default:
 			r.unused = append(r.unused, l.name)
 		}
 	}
@@ -77,6 +86,9 @@ func (s *Source) check() error {
 	return nil
 }
 
+// refuse returns the error for an unread tensor that the network needs.
+func (l *layer) refuse(a array) error { return fmt.Errorf("tensor %q: %w", l.fullName(a), a.unread) }
+
 // take copies a layer that fits.
 func (r *report) take(l, from *layer) error {
 	r.taken++
@@ -85,6 +97,8 @@ func (r *report) take(l, from *layer) error {
 		case a == nil:
 			r.missing = append(r.missing, l.name+"."+to.name)
 			continue
+		case a.unread != nil:
+			return from.refuse(*a)
 		case len(a.values) != len(to.values):
 			adapt(to, *a)
 			r.adapted = append(r.adapted, fmt.Sprintf("%s (from %d to %d)", l.name, a.dims[1], to.dims[1]))
@@ -97,13 +111,13 @@ func (r *report) take(l, from *layer) error {
 		}
 		for _, v := range to.values {
 			if !(v >= least && v <= math.MaxFloat32) {
-				return fmt.Errorf("tensor %q has the value %v: the file is damaged or its training diverged; name an earlier checkpoint", from.name+"."+to.name, v)
+				return fmt.Errorf("tensor %q has the value %v: the file is damaged or its training diverged; name an earlier checkpoint", from.fullName(to), v)
 			}
 		}
 	}
 	for _, a := range from.tensors {
 		if l.tensor(a.name) == nil {
-			r.unused = append(r.unused, from.name+"."+a.name)
+			r.unused = append(r.unused, from.fullName(a))
 		}
 	}
 	return nil

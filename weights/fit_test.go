@@ -1,6 +1,7 @@
 package weights
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -58,6 +59,15 @@ func TestFit(t *testing.T) {
 	named := nn.Chain{nn.Named{Name: "a", Layer: conv}, nn.Named{Name: "b", Layer: conv}, nn.Named{Name: "denselayer1.conv2", Layer: conv}, nn.Linear{Out: 2}}
 	const own = "0=F 2=C 3=C 5=2x4"
 	ordered := func(s *Source) { s.Ordered = true }
+	unread := func(name string, dims ...int) func(*Source) { // instead of any tensor of that name
+		return func(s *Source) {
+			at := slices.IndexFunc(s.Tensors, func(t checkpoint.Named) bool { return t.Name == name })
+			if at >= 0 {
+				s.Tensors = slices.Delete(s.Tensors, at, at+1)
+			}
+			s.Ordered, s.Unread = true, []checkpoint.Unread{{Name: name, Dims: dims, Before: max(at, 0), Why: errors.New("convert it")}}
+		}
+	}
 	for name, c := range map[string]struct {
 		model  nn.Chain
 		layers string
@@ -78,6 +88,11 @@ func TestFit(t *testing.T) {
 		"another size":       {flat, "0=F 2=C 3=C 5=2x16", nil, "[1 2 3 0] new, because the shapes differ: 5 (2×4, given 2×16)."},
 		"colour":             {flat, "0=4x3x1x1 2=C 3=C 5=2x4", nil, "[3 2 3 4] adapted"},
 		"no bias":            {flat, own, func(s *Source) { s.Tensors[1].Name = "0.\x1b" }, `are given: 0.bias; given, but not used: 0.\x1b.`},
+		"unread buffer":      {flat, own, unread("2.phase", 3), "[1 2 3 4] given, but not used: 2.phase."},
+		"no layer's tensor":  {flat, own, unread("n_averaged"), "[1 2 3 4] given, but not used: n_averaged."},
+		"unread old head":    {flat, "0=F 2=C 3=C 5=9x4", unread("5.weight", 9, 4), "[1 2 3 0] new, because the classes differ: 5."},
+		"unread weights":     {flat, "in=F up=C down=C out=2x4", unread("up.weight", 4, 4, 1, 1), `tensor "up.weight": convert it`},
+		"unknown shape":      {flat, own, unread("2.weight"), `tensor "2.weight": convert it`},
 		"twice":              {flat, own + " module.2=C", nil, "name the same layer"},
 		"NaN":                {flat, own, func(s *Source) { s.Tensors[3].Value.Float32s()[2] = float32(math.NaN()) }, `"2.bias" has the value NaN`},
 	} {

@@ -26,6 +26,7 @@ type array struct {
 	name   string // such as "bias"
 	dims   []int
 	values []float32
+	unread error // why a file's tensor has no values
 }
 
 // counter is a tensor of PyTorch's batch normalisation that no result depends on.
@@ -38,21 +39,38 @@ func split(name string) (layer, tensor string) {
 }
 
 // layersIn groups tensors by layer, in their order.
-func layersIn(tensors []checkpoint.Named) (layers []*layer) {
+func layersIn(w checkpoint.Weights) (layers []*layer) {
 	named := map[string]*layer{}
-	for _, t := range tensors {
-		name, own := split(t.Name)
-		if own == counter {
-			continue
+	add := func(full string, a array) {
+		var name string
+		if name, a.name = split(full); a.name == counter {
+			return
 		}
 		if named[name] == nil {
 			named[name] = &layer{name: name}
 			layers = append(layers, named[name])
 		}
-		named[name].tensors = append(named[name].tensors, array{own, t.Value.Shape(), t.Value.Float32s()})
+		named[name].tensors = append(named[name].tensors, a)
+	}
+	unread := w.Unread
+	for i := range len(w.Tensors) + 1 {
+		for ; len(unread) > 0 && unread[0].Before <= i; unread = unread[1:] {
+			a := array{dims: unread[0].Dims, unread: unread[0].Why}
+			if len(a.dims) == 0 {
+				a.dims = unknownDims
+			}
+			add(unread[0].Name, a)
+		}
+		if i < len(w.Tensors) {
+			t := w.Tensors[i]
+			add(t.Name, array{dims: t.Value.Shape(), values: t.Value.Float32s()})
+		}
 	}
 	return layers
 }
+
+// unknownDims stands for the shape of an unread tensor whose file does not tell it.
+var unknownDims = []int{0}
 
 func tensorsOf(net *nn.Net, params []float32) (tensors []checkpoint.Named) {
 	for _, t := range net.Tensors() {
@@ -68,7 +86,7 @@ func layersOf(net *nn.Net, params []float32) []*layer {
 	for _, i := range net.Layers() {
 		infos[i.Name] = i
 	}
-	layers, head := layersIn(tensorsOf(net, params)), true
+	layers, head := layersIn(checkpoint.Weights{Tensors: tensorsOf(net, params)}), true
 	for i, l := range slices.Backward(layers) {
 		dims := l.dims()
 		head = head && dims[0] == net.Classes()
@@ -85,6 +103,9 @@ func (l *layer) tensor(name string) *array {
 	}
 	return nil
 }
+
+// fullName returns the name that one of the layer's tensors has in a file.
+func (l *layer) fullName(a array) string { return strings.TrimPrefix(l.name+"."+a.name, ".") }
 
 // dims returns the shape of the layer's weights, or of its first tensor if it has none.
 func (l *layer) dims() []int {

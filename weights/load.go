@@ -125,7 +125,7 @@ func (s *Source) suit(f *job.File, channels int) (notes []string, err error) {
 // ofImageNet reports whether the weights take colour images, and have a fully connected layer
 // for ImageNet's 1000 classes or none at all.
 func (s *Source) ofImageNet() bool {
-	layers := layersIn(s.Tensors)
+	layers := layersIn(s.Weights)
 	linear := ofRank(layers, 2)
 	return slices.ContainsFunc(ofRank(layers, 4), func(l *layer) bool { return l.dims()[1] == 3 }) &&
 		(len(linear) == 0 || slices.ContainsFunc(linear, func(l *layer) bool { return l.dims()[0] == 1000 }))

@@ -39,4 +39,22 @@ torch.save(training, out / "good-legacy.pt", _use_new_zipfile_serialization=Fals
 torch.save(layer, out / "module.pt")
 torch.save({"student": layer.state_dict(), "teacher": layer.state_dict()}, out / "two.pt")
 torch.save({"a.weight": torch.zeros(1).expand(2**14, 2**14)}, out / "greedy.pt")
-torch.save({"a.weight": torch.eye(2).to_sparse()}, out / "sparse.pt")
+
+
+class Keywords:
+    """Pickled with NEWOBJ_EX."""
+
+    def __getnewargs_ex__(self):
+        return (), {"size": 1}
+
+
+cycle = ([],)
+cycle[0].append(cycle)
+plain = {"odd.complex64": torch.ones(2, 3, dtype=torch.complex64), "odd.float8": torch.ones(2, 3).to(torch.float8_e4m3fnuz),
+         "good.uint16": torch.tensor([3, 65535], dtype=torch.uint16)}
+odd = {"odd.coo": torch.ones(2, 3).to_sparse(), "odd.csr": torch.ones(2, 3).to_sparse_csr(),
+       "odd.quantised": torch.quantize_per_tensor(torch.ones(2, 3), 0.5, 0, torch.qint8), **plain}
+training = {"config": Keywords(), "random": 2**3000, "cycle": cycle, "state_dict": odd}
+save_file(plain, out / "odd.safetensors")
+torch.save(training, out / "odd.pt", pickle_protocol=5)
+torch.save(training, out / "odd-legacy.pt", _use_new_zipfile_serialization=False)

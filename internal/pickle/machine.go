@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"strings"
+	"strconv"
 )
 
 // maxName is the longest name of a module or a function, in bytes.
@@ -41,25 +41,25 @@ func (u *unpickler) number(n int) int {
 	return int(v)
 }
 
-func (u *unpickler) line() string {
-	at := strings.IndexByte(string(u.b[:min(len(u.b), maxName)]), '\n')
-	if at < 0 {
-		panic(ErrDamaged)
-	}
-	return string(u.take(at + 1)[:at])
-}
-
 func (u *unpickler) push(v any) { u.stack = append(u.stack, v) }
 
-func (u *unpickler) pop() any {
-	low := 0
-	if len(u.marks) > 0 {
-		low = u.marks[len(u.marks)-1]
+// height returns the number of values since the last mark.
+func (u *unpickler) height() int {
+	if len(u.marks) == 0 {
+		return len(u.stack)
 	}
-	if len(u.stack) <= low {
+	return len(u.stack) - u.marks[len(u.marks)-1]
+}
+
+func (u *unpickler) top() any {
+	if u.height() == 0 {
 		panic(ErrDamaged)
 	}
-	v := u.stack[len(u.stack)-1]
+	return u.stack[len(u.stack)-1]
+}
+
+func (u *unpickler) pop() any {
+	v := u.top()
 	u.stack = u.stack[:len(u.stack)-1]
 	return v
 }
@@ -94,6 +94,18 @@ func (u *unpickler) step(op byte) error {
 		u.take(8)
 	case '(':
 		u.marks = append(u.marks, len(u.stack))
+	case '0', '1': // POP and POP_MARK, which end a tuple that contains itself
+		if op == '0' && u.height() > 0 {
+			u.pop()
+		} else {
+			u.popMark()
+		}
+	case '2': // DUP
+		u.push(u.top())
+	case 0x97: // NEXT_BUFFER
+		u.push(Reference{})
+	case 0x98: // READONLY_BUFFER
+		u.top()
 	case 'N':
 		u.push(nil)
 	case 0x88, 0x89:
@@ -106,6 +118,10 @@ func (u *unpickler) step(op byte) error {
 		u.push(int(int32(u.number(4))))
 	case 0x8a:
 		u.push(long(u.take(u.number(1))))
+	case 0x8b:
+		u.push(long(u.take(u.number(4))))
+	case 'I', 'L', 'F', 'S', 'V':
+		u.push(u.literal(op))
 	case 'G':
 		u.push(math.Float64frombits(binary.BigEndian.Uint64(u.take(8))))
 	case 'U', 'C':
@@ -120,7 +136,7 @@ func (u *unpickler) step(op byte) error {
 		u.push(string(u.take(u.number(4))))
 	case 0x8d:
 		u.push(string(u.take(u.number(8))))
-	case 'q', 'r', 0x94, 'h', 'j':
+	case 'p', 'q', 'r', 0x94, 'g', 'h', 'j':
 		u.remember(op)
 	default:
 		return u.build(op)
@@ -132,12 +148,17 @@ func (u *unpickler) step(op byte) error {
 func (u *unpickler) remember(op byte) {
 	at := len(u.memo)
 	switch op {
+	case 'p', 'g':
+		var err error
+		if at, err = strconv.Atoi(u.line()); err != nil {
+			panic(ErrDamaged)
+		}
 	case 'q', 'h':
 		at = u.number(1)
 	case 'r', 'j':
 		at = u.number(4)
 	}
-	if op == 'h' || op == 'j' {
+	if op == 'g' || op == 'h' || op == 'j' {
 		v, found := u.memo[at]
 		if !found {
 			panic(ErrDamaged)
@@ -145,9 +166,7 @@ func (u *unpickler) remember(op byte) {
 		u.push(v)
 		return
 	}
-	v := u.pop()
-	u.push(v)
-	u.memo[at] = v
+	u.memo[at] = u.top()
 }
 
 // build executes an instruction that combines values.
@@ -157,6 +176,12 @@ func (u *unpickler) build(op byte) error {
 		u.push(&List{})
 	case '}':
 		u.push(&Dict{})
+	case 'l':
+		u.push(&List{u.popMark()})
+	case 'd':
+		items := u.popMark()
+		u.push(&Dict{})
+		return u.add(items, true)
 	case ')':
 		u.push(Tuple{})
 	case 0x85, 0x86, 0x87:
@@ -179,8 +204,7 @@ func (u *unpickler) build(op byte) error {
 
 // add adds items, or pairs of keys and values, to the last value.
 func (u *unpickler) add(items []any, pairs bool) error {
-	v := u.pop()
-	u.push(v)
+	v := u.top()
 	list, isList := v.(*List)
 	dict, isDict := v.(*Dict)
 	call, isCall := v.(*Call)
@@ -209,17 +233,33 @@ func (u *unpickler) object(op byte) error {
 		name, _ := u.pop().(string)
 		module, _ := u.pop().(string)
 		return u.global(module, name)
+	case 0x82, 0x83, 0x84: // EXT1, EXT2 and EXT4 name a function by a number that Python's copyreg knows
+		return u.global("copyreg", fmt.Sprint("extension", u.number(1<<(op-0x82))))
+	case 'P':
+		u.refer(u.line())
 	case 'Q':
-		r := Reference{u.pop()}
-		u.references = append(u.references, r)
-		u.push(r)
+		u.refer(u.pop())
+	case 'i': // INST and OBJ create objects of Python 2's old classes
+		args := u.popMark()
+		if err := u.global(u.line(), u.line()); err != nil {
+			return err
+		}
+		u.call(u.pop(), args)
+	case 'o':
+		items := u.popMark()
+		if len(items) == 0 {
+			return ErrDamaged
+		}
+		u.call(items[0], items[1:])
+	case 0x92: // NEWOBJ_EX; no caller needs its keyword arguments
+		u.pop()
+		fallthrough
 	case 'R', 0x81:
 		args, is := u.pop().(Tuple)
 		if !is {
 			return ErrDamaged
 		}
-		f, _ := u.pop().(Global)
-		u.push(&Call{Function: f, Args: args})
+		u.call(u.pop(), args)
 	case 'b':
 		state := u.pop()
 		call, is := u.pop().(*Call)
@@ -229,9 +269,19 @@ func (u *unpickler) object(op byte) error {
 		call.State = state
 		u.push(call)
 	default:
-		return fmt.Errorf("the pickle has an instruction %#02x that arrays of numbers do not need: take the publisher's file", op)
+		return fmt.Errorf("instruction %#02x is unknown, so %w", op, ErrDamaged)
 	}
 	return nil
+}
+
+func (u *unpickler) refer(id any) {
+	u.references = append(u.references, Reference{id})
+	u.push(Reference{id})
+}
+
+func (u *unpickler) call(function any, args Tuple) {
+	name, _ := function.(Global)
+	u.push(&Call{Function: name, Args: args})
 }
 
 func (u *unpickler) global(module, name string) error {

@@ -2,7 +2,7 @@
 //
 // A pickle is a program for a small stack machine, and Python's reader calls any function
 // that it names. This reader calls nothing: it records each call as a value, which the
-// caller interprets. It knows the binary instructions of protocols 2 to 5 (PEP 307, 3154
+// caller interprets. It knows all instructions of protocols 0 to 5 (PEP 307, 3154
 // and 574). Its memory is in proportion to the input. Values can contain themselves.
 package pickle
 

@@ -11,8 +11,17 @@ var examples = map[string]any{
 	"\x8a\x09123456789.":                 Long("123456789"),
 	"G\x3f\xe0\x00\x00\x00\x00\x00\x00.": 0.5,
 	"\x8f(K\x01K\x02\x90.":               &List{[]any{1, 2}},
-	"K\x07Q.":                            Reference{7},
-	"ca\nB\nN\x85\x81K\x01K\x02s\x88b.":  &Call{Function: "a.B", Args: Tuple{nil}, State: true, Items: []any{1, 2}},
+	"\x8b\x09\x00\x00\x00123456789.":     Long("123456789"),
+	"ca\nB\nN\x85}\x92.":                 &Call{Function: "a.B", Args: Tuple{nil}},
+	"(K\x01ia\nB\n.":                     &Call{Function: "a.B", Args: Tuple{1}},
+	"(\x83\x07\x01K\x01o.":               &Call{Function: "copyreg.extension263", Args: Tuple{1}},
+	"K\x012\x86K\x020(0(NN1.":            Tuple{1, 1},
+	"\x97\x98.":                          Reference{},
+	"Pkey\n.":                            Reference{"key"},
+	"(I01\nI4294967296\nL-18446744073709551616L\nF0.5\nl.": &List{[]any{true, 1 << 32, Long("\x00\x00\x00\x00\x00\x00\x00\x00\xff"), 0.5}},
+	"(S'\\'\\xff'\np1\nV\xe4\\u732b\ng1\nNd.":              &Dict{[]any{[]byte("'\xff"), "ä猫", []byte("'\xff"), nil}},
+	"K\x07Q.":                           Reference{7},
+	"ca\nB\nN\x85\x81K\x01K\x02s\x88b.": &Call{Function: "a.B", Args: Tuple{nil}, State: true, Items: []any{1, 2}},
 }
 
 func TestRead(t *testing.T) {
