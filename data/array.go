@@ -4,9 +4,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 	"strconv"
+
+	"convoy/internal/host"
 )
 
 // array is an array of numbers in numpy's format.
@@ -14,7 +17,7 @@ type array struct {
 	kind    string // numpy's name of the type: byte order, letter and number of bytes, as in <f4
 	fortran bool   // the first axis varies fastest, not the last
 	shape   []int
-	data    []byte
+	data    *io.SectionReader
 }
 
 // width returns the size of an element in bytes, or 0 for an unsupported type.
@@ -40,13 +43,13 @@ func (a array) width() int {
 func (a array) count() (int, error) {
 	n := 1
 	for _, side := range a.shape {
-		if side < 0 || side > 0 && n > maxIDXBytes/side {
-			return 0, fmt.Errorf("an array of %v is too large: at most %d bytes are read", a.shape, int64(maxIDXBytes))
+		if side < 0 || side > 0 && n > maxFileBytes/side {
+			return 0, fmt.Errorf("an array of %v is too large: at most %d bytes are read", a.shape, int64(maxFileBytes))
 		}
 		n *= side
 	}
-	if n > maxIDXBytes/max(1, a.width()) {
-		return 0, fmt.Errorf("an array of %v is too large: at most %d bytes are read", a.shape, int64(maxIDXBytes))
+	if n > maxFileBytes/max(1, a.width()) {
+		return 0, fmt.Errorf("an array of %v is too large: at most %d bytes are read", a.shape, int64(maxFileBytes))
 	}
 	return n, nil
 }
@@ -57,25 +60,55 @@ func (a array) check() error {
 		return fmt.Errorf("its type is %.20q: save it as whole numbers, with x.astype('uint8')", a.kind)
 	}
 	n, err := a.count()
-	if err == nil && n*a.width() != len(a.data) {
-		return fmt.Errorf("an array of %v holds %d bytes instead of %d: the file is damaged, fetch it again", a.shape, len(a.data), n*a.width())
+	if err == nil && int64(n*a.width()) != a.data.Size() {
+		return fmt.Errorf("an array of %v holds %d bytes instead of %d: the file is damaged, fetch it again", a.shape, a.data.Size(), n*a.width())
 	}
 	return err
 }
 
-// ordered returns a with the last axis varying fastest.
-func (a array) ordered() array {
-	if !a.fortran || len(a.shape) < 2 {
-		return a
+// len returns the number of elements of an array that passed check.
+func (a array) len() int { return int(a.data.Size()) / a.width() }
+
+// long returns the sides that are not 1.
+func (a array) long() []int {
+	return slices.DeleteFunc(slices.Clone(a.shape), func(side int) bool { return side == 1 })
+}
+
+// ordered returns a with the last axis varying fastest. If that needs a copy, it
+// goes to b.
+func (a array) ordered(b *bulk) (array, error) {
+	shape, width := a.long(), a.width()
+	if !a.fortran || len(shape) < 2 || a.len() == 0 {
+		return a, nil
 	}
-	strides, step := make([]int, len(a.shape)), a.width()
-	for i, side := range a.shape {
-		strides[i] = step
-		step *= side
+	// A block of the first axis is one run of bytes for each index of the others.
+	n, runs := shape[0], a.len()/shape[0]
+	block := min(n, max(1, int(smallBytes()/2)/(runs*width)))
+	if err := host.Afford("an array in Fortran's order", int64(2*block*runs*width), "save it with numpy.ascontiguousarray"); err != nil {
+		return a, err
 	}
-	data := make([]byte, 0, len(a.data))
-	a.data, a.fortran = gather(data, a.data, a.width(), a.shape, strides), false
-	return a
+	strides, step := []int{width}, block*width
+	for _, side := range shape[1:] {
+		strides, step = append(strides, step), step*side
+	}
+	start, in := b.size(), make([]byte, step)
+	var out []byte
+	for first := 0; first < n; first += block {
+		count := min(block, n-first)
+		for run := range runs {
+			if _, err := a.data.ReadAt(in[run*block*width:][:count*width], int64((run*n+first)*width)); err != nil {
+				return a, err
+			}
+		}
+		for i := range count {
+			out = gather(out[:0], in[i*width:], width, shape[1:], strides[1:])
+			if _, err := b.Write(out); err != nil {
+				return a, err
+			}
+		}
+	}
+	a.data, a.fortran = b.since(start), false
+	return a, nil
 }
 
 // gather appends elements of size bytes from data to out, with the last axis
@@ -91,86 +124,116 @@ func gather(out, data []byte, size int, shape, strides []int) []byte {
 	return out
 }
 
-// at returns element i.
-func (a array) at(i int) float64 {
+// element returns the function that reads an element.
+func (a array) element() func(b []byte) float64 {
 	order := binary.ByteOrder(binary.LittleEndian)
 	if a.kind[0] == '>' {
 		order = binary.BigEndian
 	}
-	width := a.width()
-	b := a.data[i*width : (i+1)*width]
-	switch a.kind[1:] {
-	case "u1":
-		return float64(b[0])
-	case "b1":
-		return min(1, float64(b[0]))
-	case "i1":
-		return float64(int8(b[0]))
-	case "u2":
-		return float64(order.Uint16(b))
-	case "i2":
-		return float64(int16(order.Uint16(b)))
-	case "u4":
-		return float64(order.Uint32(b))
-	case "i4":
-		return float64(int32(order.Uint32(b)))
-	case "f4":
-		return float64(math.Float32frombits(order.Uint32(b)))
-	case "u8":
-		return float64(order.Uint64(b))
-	case "i8":
-		return float64(int64(order.Uint64(b)))
-	}
-	return math.Float64frombits(order.Uint64(b))
+	return map[string]func([]byte) float64{
+		"u1": func(b []byte) float64 { return float64(b[0]) },
+		"b1": func(b []byte) float64 { return min(1, float64(b[0])) },
+		"i1": func(b []byte) float64 { return float64(int8(b[0])) },
+		"u2": func(b []byte) float64 { return float64(order.Uint16(b)) },
+		"i2": func(b []byte) float64 { return float64(int16(order.Uint16(b))) },
+		"u4": func(b []byte) float64 { return float64(order.Uint32(b)) },
+		"i4": func(b []byte) float64 { return float64(int32(order.Uint32(b))) },
+		"f4": func(b []byte) float64 { return float64(math.Float32frombits(order.Uint32(b))) },
+		"u8": func(b []byte) float64 { return float64(order.Uint64(b)) },
+		"i8": func(b []byte) float64 { return float64(int64(order.Uint64(b))) },
+		"f8": func(b []byte) float64 { return math.Float64frombits(order.Uint64(b)) },
+	}[a.kind[1:]]
 }
 
-// bytes returns the elements as pixels. Floats up to 1, and booleans, are
-// multiplied by 255, because programs often store pixels divided by 255.
-func (a array) bytes() ([]byte, error) {
-	a = a.ordered()
-	if a.kind[1:] == "u1" {
-		return a.data, nil
-	}
-	n, unit := len(a.data)/a.width(), 1.0
-	if a.kind[1] == 'f' || a.kind[1] == 'b' {
-		unit = 255
+// arrayChunk is the number of elements that are converted at once.
+const arrayChunk = 1 << 13
+
+// chunks calls do with the elements, some at a time, until it returns an error.
+// first is the index of the first one.
+func (a array) chunks(do func(first int, values []float64) error) error {
+	element, width := a.element(), a.width()
+	content, values := make([]byte, arrayChunk*width), make([]float64, arrayChunk)
+	for first := 0; first < a.len(); first += arrayChunk {
+		n := min(arrayChunk, a.len()-first)
+		if _, err := a.data.ReadAt(content[:n*width], int64(first*width)); err != nil {
+			return err
+		}
 		for i := range n {
-			if v := a.at(i); v > 1 {
-				unit = 1
-				break
+			values[i] = element(content[i*width:])
+		}
+		if err := do(first, values[:n]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unit returns what pixels are multiplied by: 255 for floats up to 1 and for
+// booleans, because programs often store pixels divided by 255.
+func (a array) unit() (float64, error) {
+	if a.kind[1] != 'f' && a.kind[1] != 'b' {
+		return 1, nil
+	}
+	above := errors.New("above 1")
+	err := a.chunks(func(_ int, values []float64) error {
+		if slices.ContainsFunc(values, func(v float64) bool { return v > 1 }) {
+			return above
+		}
+		return nil
+	})
+	if err == above {
+		return 1, nil
+	}
+	return 255, err
+}
+
+// bytes returns the elements as pixels. If they must be converted, they go to b.
+func (a array) bytes(b *bulk) (*io.SectionReader, error) {
+	a, err := a.ordered(b)
+	if err != nil || a.kind[1:] == "u1" {
+		return a.data, err
+	}
+	unit, err := a.unit()
+	if err != nil {
+		return nil, err
+	}
+	start, pixels := b.size(), make([]byte, arrayChunk)
+	err = a.chunks(func(first int, values []float64) error {
+		for i, value := range values {
+			v := float64(value*unit) + 0.5
+			if !(v >= 0.5 && v < 256) {
+				return fmt.Errorf("element %d is %s: want pixels from 0 to 255, or from 0 to 1: save them before they are normalised", first+i, strconv.FormatFloat(value, 'g', 6, 64))
 			}
+			pixels[i] = byte(v)
 		}
-	}
-	pixels := make([]byte, n)
-	for i := range pixels {
-		v := float64(a.at(i)*unit) + 0.5
-		if !(v >= 0.5 && v < 256) {
-			return nil, fmt.Errorf("element %d is %s: want pixels from 0 to 255, or from 0 to 1: save them before they are normalised", i, strconv.FormatFloat(a.at(i), 'g', 6, 64))
-		}
-		pixels[i] = byte(v)
-	}
-	return pixels, nil
+		_, err := b.Write(pixels[:len(values)])
+		return err
+	})
+	return b.since(start), err
 }
 
 // numbers returns the labels. The array has one label for each example, or a
 // one-hot row.
-func (a array) numbers() ([]int, error) {
-	a = a.ordered()
-	n := len(a.data) / a.width()
-	shape := slices.DeleteFunc(slices.Clone(a.shape), func(side int) bool { return side == 1 })
-	row := 1
+func (a array) numbers(b *bulk) (labels []int, err error) {
+	shape, row := a.long(), 1
 	if len(shape) == 2 {
-		row = shape[1]
+		row = max(1, shape[1])
 	} else if len(shape) > 2 {
 		return nil, fmt.Errorf("labels of %v: want one a picture", a.shape)
 	}
-	var labels []int
-	for i := 0; i < n; i += row {
-		label, ones := 0, 0
-		for k := range row {
-			switch v := a.at(i + k); {
+	if err := affordExamples(a.len()/row, labelBytes); err != nil {
+		return nil, err
+	}
+	if a, err = a.ordered(b); err != nil {
+		return nil, err
+	}
+	label, ones := 0, 0
+	err = a.chunks(func(first int, values []float64) error {
+		for i, v := range values {
+			k := (first + i) % row
+			switch {
 			case row == 1 && (v != math.Trunc(v) || math.Abs(v) > 1<<31):
-				return nil, fmt.Errorf("label %d is %g: want a whole number", i, v)
+				return fmt.Errorf("label %d is %g: want a whole number", first+i, v)
 			case row == 1:
 				label, ones = int(v), 1
 			case v == 1:
@@ -179,11 +242,15 @@ func (a array) numbers() ([]int, error) {
 			case v != 0:
 				ones = 2
 			}
+			if k < row-1 {
+				continue
+			}
+			if ones != 1 {
+				return errors.New("its labels have several values a picture: want one, y.argmax(1)")
+			}
+			labels, ones = append(labels, label), 0
 		}
-		if ones != 1 {
-			return nil, errors.New("its labels have several values a picture: want one, y.argmax(1)")
-		}
-		labels = append(labels, label)
-	}
-	return labels, nil
+		return nil
+	})
+	return labels, err
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"convoy/digest"
+	"convoy/internal/host"
 )
 
 // examples is a list of labelled images from which shards are made. Reading one
@@ -28,6 +29,14 @@ type source struct {
 	notes       []string // see Set
 	testFolder  string   // see Set
 	shard       int      // maximum bytes of a shard, unless one example has more; 0 means shardTarget
+	bulk        *bulk    // has the pixels; set by openSource
+}
+
+func (s source) split(name string) examples {
+	if name == Train {
+		return s.train
+	}
+	return s.test
 }
 
 // build reads every example once, passes the shards to sink and returns the
@@ -43,7 +52,7 @@ func (s source) build(ctx context.Context, sink func(at int, shard Shard, b []by
 		return Manifest{}, err
 	}
 	sums := make([][]PixelSums, len(m.Shards))
-	err := inOrder(ctx, len(m.Shards), func(at int) (err error) {
+	err := eachShard(ctx, m, func(at int) (err error) {
 		sums[at], err = s.buildShard(m, at, sink)
 		return err
 	})
@@ -58,14 +67,21 @@ func (s source) build(ctx context.Context, sink func(at int, shard Shard, b []by
 	return m, m.Check()
 }
 
-// inOrder calls do for 0…n−1 on all cores. Like a sequential loop, it returns
-// the error of the lowest index that fails. It stops when ctx ends.
-func inOrder(ctx context.Context, n int, do func(i int) error) error {
+// eachShard is inOrder for the shards of m, on as many cores as have memory for
+// a few copies of one.
+func eachShard(ctx context.Context, m Manifest, do func(at int) error) error {
+	return inOrder(ctx, len(m.Shards), int(max(1, host.Memory()/16/int64(m.Shards[0].Bytes))), do)
+}
+
+// inOrder calls do for 0…n−1 on all cores, but at most on this many. Like a
+// sequential loop, it returns the error of the lowest index that fails. It stops
+// when ctx ends.
+func inOrder(ctx context.Context, n, cores int, do func(i int) error) error {
 	errs := make([]error, n)
 	var next atomic.Int64
 	var stop atomic.Bool
 	var all sync.WaitGroup
-	for range min(n, runtime.GOMAXPROCS(0)) {
+	for range min(n, cores, runtime.GOMAXPROCS(0)) {
 		all.Go(func() {
 			// Goroutines take indices in order and finish each one that they
 			// take. So the lowest index that fails is always tried.
@@ -95,11 +111,8 @@ func inOrder(ctx context.Context, n int, do func(i int) error) error {
 // buildShard builds shard at of the manifest and sets its digest. For training
 // examples it also returns the sums of their pixels.
 func (s source) buildShard(m Manifest, at int, sink func(int, Shard, []byte) error) (sums []PixelSums, err error) {
-	shard, from := &m.Shards[at], s.train
-	if shard.Split == Test {
-		from = s.test
-	}
-	b, err := encodeShard(m, *shard, from)
+	shard := &m.Shards[at]
+	b, err := encodeShard(m, *shard, s.split(shard.Split))
 	if err != nil {
 		return nil, err
 	}

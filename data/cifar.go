@@ -1,13 +1,11 @@
 package data
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 )
@@ -19,8 +17,6 @@ import (
 const (
 	cifarSide  = 32 // pixels
 	cifarImage = 3 * cifarSide * cifarSide
-	// maxCIFARBytes is far above the 154 MB of CIFAR-100's training file.
-	maxCIFARBytes = 1 << 30
 )
 
 var cifar10Classes = strings.Fields("airplane automobile bird cat deer dog frog horse ship truck")
@@ -75,8 +71,8 @@ func isCIFAR100(at place) bool {
 	return slices.Contains(at.files, "train.bin") || slices.Contains(at.files, "train") && slices.Contains(at.files, "test") && slices.Contains(at.files, "meta")
 }
 
-func readCIFAR10(_ context.Context, _ string, at place, _ Options) (source, error) {
-	return cifar10Form.set(at, cifar10Classes, []string{"data_batch_1", "data_batch_2", "data_batch_3", "data_batch_4", "data_batch_5"}, "test_batch")
+func readCIFAR10(_ context.Context, _ string, at place, o Options) (source, error) {
+	return cifar10Form.set(at, cifar10Classes, []string{"data_batch_1", "data_batch_2", "data_batch_3", "data_batch_4", "data_batch_5"}, "test_batch", o.bulk)
 }
 
 func readCIFAR100(_ context.Context, _ string, at place, o Options) (source, error) {
@@ -84,83 +80,87 @@ func readCIFAR100(_ context.Context, _ string, at place, o Options) (source, err
 	if o.Coarse {
 		f.label, names = 0, cifar100Coarse
 	}
-	return f.set(at, names, []string{"train"}, "test")
+	return f.set(at, names, []string{"train"}, "test", o.bulk)
 }
 
 // set reads the files with the given names, or with .bin appended.
-func (f cifarForm) set(at place, classes, train []string, test string) (source, error) {
-	s := source{about: Manifest{Classes: len(classes), ClassNames: classes, Channels: 3, Height: cifarSide, Width: cifarSide}}
+func (f cifarForm) set(at place, classes, train []string, test string, b *bulk) (source, error) {
 	read, ending := f.parse, ".bin"
 	if !slices.Contains(at.files, train[0]+ending) && slices.Contains(at.files, train[0]) {
-		read, ending = f.records, ""
+		read, ending = func(file *io.SectionReader) (held, error) { return f.unpickled(file, b) }, ""
 	}
-	var trained []byte
-	for _, name := range train {
-		b, err := readCIFARFile(at.join(name+ending), read)
+	var files joined
+	for _, name := range append(train, test) {
+		path := at.join(name + ending)
+		file, err := b.open(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			return source{}, fmt.Errorf("%s is missing: put all files of one version of CIFAR into one folder", path)
+		}
 		if err != nil {
 			return source{}, err
 		}
-		trained = append(trained, b...)
+		records, err := read(file)
+		if err != nil {
+			return source{}, fmt.Errorf("%s: %w", path, err)
+		}
+		files = append(files, records)
 	}
-	tested, err := readCIFARFile(at.join(test+ending), read)
-	s.train, s.test = cifarRecords{f, trained}, cifarRecords{f, tested}
-	return s, err
+	about := Manifest{Classes: len(classes), ClassNames: classes, Channels: 3, Height: cifarSide, Width: cifarSide}
+	return source{about: about, train: files[:len(train)], test: files[len(train)]}, nil
 }
 
-// readCIFARFile reads a file of records.
-func readCIFARFile(path string, read func(io.Reader) ([]byte, error)) ([]byte, error) {
-	file, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s is missing: put all files of one version of CIFAR into one folder", path)
-	}
-	if err != nil {
-		return nil, err
-	}
-	b, err := read(file)
-	if err = errors.Join(err, file.Close()); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return b, nil
-}
-
-func (f cifarForm) parse(r io.Reader) ([]byte, error) {
-	var body bytes.Buffer
-	if _, err := body.ReadFrom(io.LimitReader(r, maxCIFARBytes+1)); err != nil {
-		return nil, err
-	}
-	b, size := body.Bytes(), f.record()
+// parse reads the labels of a file of the binary version.
+func (f cifarForm) parse(file *io.SectionReader) (held, error) {
+	size := int64(f.record())
 	switch {
-	case bytes.HasPrefix(b, []byte("\x1f\x8b")):
-		return nil, errors.New("is packed: unpack it with gunzip")
-	case len(b) == 0 || len(b)%size != 0 || len(b) > maxCIFARBytes:
-		return nil, fmt.Errorf("has %d bytes, want records of %d: it is truncated or of another set, fetch it again", len(b), size)
+	case isPacked(file):
+		return held{}, errors.New("is packed: unpack it with gunzip")
+	case file.Size() == 0 || file.Size()%size != 0:
+		return held{}, fmt.Errorf("has %d bytes, want records of %d: it is truncated or of another set, fetch it again", file.Size(), size)
 	}
-	return b, f.check(b)
-}
-
-// check returns an error if a record has a label out of range.
-func (f cifarForm) check(b []byte) error {
-	size := f.record()
-	for i := range len(b) / size {
-		for k, limit := range f.limits {
-			if label := int(b[i*size+k]); label >= limit {
-				return fmt.Errorf("label %d of record %d is %d, want 0 to %d: the file is damaged or of another set, fetch it again", k, i, label, limit-1)
+	n := int(file.Size() / size)
+	if err := affordExamples(n, labelBytes); err != nil {
+		return held{}, err
+	}
+	h := held{rows{from: rest(file, int64(len(f.limits))), width: f.record()}, make([]uint16, n)}
+	labels := make([]byte, len(f.limits))
+	for i := range h.labels {
+		if _, err := file.ReadAt(labels, int64(i)*size); err != nil {
+			return held{}, err
+		}
+		for k, label := range labels {
+			if err := f.take(h, i, k, int(label)); err != nil {
+				return held{}, err
 			}
 		}
+	}
+	return h, nil
+}
+
+// take checks label k of record i, and stores it in h if it is the class.
+func (f cifarForm) take(h held, i, k, label int) error {
+	if limit := f.limits[k]; label < 0 || label >= limit {
+		return fmt.Errorf("label %d of record %d is %d, want 0 to %d: the file is damaged or of another set, fetch it again", k, i, label, limit-1)
+	}
+	if k == f.label {
+		h.labels[i] = uint16(label)
 	}
 	return nil
 }
 
-// cifarRecords holds examples in memory, in the form of their files.
-type cifarRecords struct {
-	cifarForm
-	b []byte
+// joined holds the examples of several files, one after the other.
+type joined []held
+
+func (j joined) Len() (n int) {
+	for _, h := range j {
+		n += h.Len()
+	}
+	return n
 }
 
-func (r cifarRecords) Len() int { return len(r.b) / r.record() }
-
-func (r cifarRecords) read(i int, pixels []byte) (int, error) {
-	record := r.b[i*r.record() : (i+1)*r.record()]
-	copy(pixels, record[len(r.limits):])
-	return int(record[r.label]), nil
+func (j joined) read(i int, pixels []byte) (int, error) {
+	for i >= j[0].Len() {
+		i, j = i-j[0].Len(), j[1:]
+	}
+	return j[0].read(i, pixels)
 }

@@ -6,28 +6,55 @@ import (
 	"io"
 	"slices"
 
+	"convoy/internal/host"
 	"convoy/internal/pickle"
 )
 
-// records reads a file of CIFAR's Python version: a pickled dictionary with the
-// pixels, in the binary version's order, and lists of labels. It returns
-// records of the binary version, so that both versions give the same set.
-func (f cifarForm) records(r io.Reader) ([]byte, error) {
-	b, err := io.ReadAll(io.LimitReader(r, maxCIFARBytes+1))
-	if err != nil {
-		return nil, err
+// pickleCopies is how often a pickle's bytes are in memory while it is read:
+// protocol 2 of Python 3 stores them as text, which is copied and converted.
+const pickleCopies = 3
+
+// unpickled reads a file of CIFAR's Python version: a pickled dictionary with
+// the pixels, in the binary version's order, and lists of labels. The pixels go
+// to b.
+func (f cifarForm) unpickled(file *io.SectionReader, b *bulk) (held, error) {
+	if err := host.Afford("a pickle is read whole, and this one", pickleCopies*file.Size(), "take the set's binary version"); err != nil {
+		return held{}, err
 	}
-	if len(b) > maxCIFARBytes {
-		return nil, fmt.Errorf("has more than %d bytes: fetch it again", maxCIFARBytes)
+	content := make([]byte, file.Size())
+	if _, err := io.ReadFull(file, content); err != nil {
+		return held{}, err
 	}
-	value, err := unpickle(b)
+	value, err := unpickle(content)
 	if err != nil {
-		return nil, err
+		return held{}, err
 	}
 	dict, is := value.(*pickle.Dict)
 	if !is {
-		return nil, errors.New("holds no dictionary: take the publisher's file")
+		return held{}, errors.New("holds no dictionary: take the publisher's file")
 	}
+	pixels, err := pickledPixels(dict, b)
+	if err != nil {
+		return held{}, err
+	}
+	h := held{rows{from: pixels, width: cifarImage}, make([]uint16, pixels.Size()/cifarImage)}
+	for k, key := range f.keys {
+		labels, err := pickledLabels(dict, key, h.Len(), b)
+		if err != nil {
+			return held{}, err
+		}
+		for i, label := range labels {
+			if err := f.take(h, i, k, label); err != nil {
+				return held{}, err
+			}
+		}
+	}
+	return h, nil
+}
+
+// pickledPixels copies the dictionary's pixels to b, so that the pickle need not
+// stay in memory.
+func pickledPixels(dict *pickle.Dict, b *bulk) (*io.SectionReader, error) {
 	content, found := dict.Get("data")
 	if !found {
 		return nil, errors.New("has no data: take the publisher's file")
@@ -36,32 +63,21 @@ func (f cifarForm) records(r io.Reader) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	pixels, err := images.bytes()
+	pixels, err := images.bytes(b)
 	if err != nil {
 		return nil, err
 	}
-	n := len(pixels) / cifarImage
-	if n == 0 || len(pixels) != n*cifarImage || !slices.Equal(images.shape, []int{n, cifarImage}) {
+	if n := int(pixels.Size() / cifarImage); n == 0 || !slices.Equal(images.shape, []int{n, cifarImage}) {
 		return nil, fmt.Errorf("holds an array of %v: want pictures of %d bytes", images.shape, cifarImage)
 	}
-	records := make([]byte, n*f.record())
-	for k, key := range f.keys {
-		labels, err := pickledLabels(dict, key, n)
-		if err != nil {
-			return nil, err
-		}
-		for i, label := range labels {
-			records[i*f.record()+k] = byte(min(uint(label), 0xff)) // 255 is out of range in every set, so check rejects it
-		}
+	if pixels == images.data {
+		return b.keep(pixels)
 	}
-	for i := range n {
-		copy(records[i*f.record()+len(f.keys):], pixels[i*cifarImage:(i+1)*cifarImage])
-	}
-	return records, f.check(records)
+	return pixels, nil
 }
 
 // pickledLabels returns the n labels under a key, from a list or an array.
-func pickledLabels(dict *pickle.Dict, key string, n int) (labels []int, err error) {
+func pickledLabels(dict *pickle.Dict, key string, n int, b *bulk) (labels []int, err error) {
 	value, found := dict.Get(key)
 	if !found {
 		return nil, fmt.Errorf("has no %s: take the publisher's file", key)
@@ -79,7 +95,7 @@ func pickledLabels(dict *pickle.Dict, key string, n int) (labels []int, err erro
 		if err != nil {
 			return nil, err
 		}
-		if labels, err = a.numbers(); err != nil {
+		if labels, err = a.numbers(b); err != nil {
 			return nil, err
 		}
 	}

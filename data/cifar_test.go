@@ -87,9 +87,9 @@ func FuzzCIFAR(f *testing.F) {
 	f.Add(cifarFile(1, "\x00\x63"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, form := range []cifarForm{cifar10Form, cifar100Form} {
-			got, err := form.parse(bytes.NewReader(b))
-			if err == nil && !bytes.Equal(got, b) {
-				t.Errorf("%d bytes read as %d", len(b), len(got))
+			got, err := form.parse(fileOf(b))
+			if err == nil && got.Len()*form.record() != len(b) {
+				t.Errorf("%d bytes read as %d records", len(b), got.Len())
 			}
 		}
 	})

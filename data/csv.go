@@ -96,7 +96,7 @@ func readCSV(ctx context.Context, _ string, at place, o Options) (source, error)
 		if name == "" {
 			continue
 		}
-		read, err := readTable(ctx, at.join(name))
+		read, err := readTable(ctx, at.join(name), o.bulk)
 		switch {
 		case err != nil:
 			return source{}, fmt.Errorf("%s: %w", at.join(name), err)
@@ -119,18 +119,20 @@ func readCSV(ctx context.Context, _ string, at place, o Options) (source, error)
 	return s, nil
 }
 
-func readTable(ctx context.Context, path string) (tabled, error) {
+// readTable reads a table, whose cells go to b.
+func readTable(ctx context.Context, path string, b *bulk) (tabled, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return tabled{}, err
 	}
+	start := b.size()
 	t, err := openTable(f)
 	if err == nil {
 		err = t.begin()
 	}
 	for err == nil {
 		if err = ctx.Err(); err == nil {
-			err = t.row()
+			err = t.row(b)
 		}
 	}
 	if err == io.EOF {
@@ -139,5 +141,5 @@ func readTable(ctx context.Context, path string) (tabled, error) {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return tabled{}, err
 	}
-	return t.finish()
+	return t.finish(b.since(start))
 }

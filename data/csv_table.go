@@ -16,6 +16,8 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"convoy/internal/host"
 )
 
 // table reads rows of numbers as pictures. Sometimes only the end of the file
@@ -30,7 +32,8 @@ type table struct {
 	outer  []int
 	kept   [][]int // the numbers in the outer columns
 	lines  []int   // each row's line in the file
-	cells  []byte  // all columns, row by row; an outer column's values are cut to a byte
+	cells  []byte  // of the last row; an outer column's values are cut to a byte
+	text   *rowLimit
 }
 
 // openTable decodes and unpacks r, and finds the separator of its columns.
@@ -69,7 +72,8 @@ func openTable(r io.Reader) (*table, error) {
 	if !bytes.ContainsRune(start, t.comma) && bytes.Count(start, []byte(" ")) > 1 {
 		t.comma = ' '
 	}
-	t.rows = csv.NewReader(text)
+	t.text = &rowLimit{Reader: text}
+	t.rows = csv.NewReader(t.text)
 	t.rows.Comma, t.rows.FieldsPerRecord, t.rows.LazyQuotes, t.rows.ReuseRecord = t.comma, -1, true, true
 	return t, nil
 }
@@ -87,9 +91,28 @@ func (r lineFeeds) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// rowLimit fails if a row, which is read whole, does not fit into memory.
+type rowLimit struct {
+	io.Reader
+	bytes int64 // since the row began
+}
+
+// textCopies is about the bytes of memory for a byte of a row with short cells.
+const textCopies = 48
+
+func (r *rowLimit) Read(b []byte) (int, error) {
+	if err := host.Afford("a row of this table", textCopies*r.bytes, "check that its rows and quotes end"); err != nil {
+		return 0, err
+	}
+	n, err := r.Reader.Read(b)
+	r.bytes += int64(n)
+	return n, err
+}
+
 // read returns the next row that is not blank.
 func (t *table) read() ([]string, error) {
 	for {
+		t.text.bytes = 0
 		row, err := t.rows.Read()
 		if err != nil {
 			return nil, err
@@ -176,8 +199,8 @@ func (t *table) plausible() bool {
 	return false
 }
 
-// row reads the next row into cells.
-func (t *table) row() (err error) {
+// row reads the next row, and writes a byte for each cell.
+func (t *table) row(to io.Writer) (err error) {
 	row := t.first
 	if t.first = nil; row == nil {
 		if row, err = t.read(); err != nil {
@@ -191,10 +214,11 @@ func (t *table) row() (err error) {
 	if len(row) != t.width {
 		return fmt.Errorf("row %d has %d values, the first has %d: the file is damaged there, or cut off", line, len(row), t.width)
 	}
-	if len(t.cells) > maxIDXBytes-t.width {
-		return fmt.Errorf("more than %d pixels: use a smaller set", int64(maxIDXBytes))
+	if t.lines, t.cells = append(t.lines, line), t.cells[:0]; len(t.lines)%1024 == 0 {
+		if err := affordExamples(len(t.lines), rowBytes); err != nil {
+			return err
+		}
 	}
-	t.lines = append(t.lines, line)
 	outer := 0
 	for i, cell := range row {
 		v, whole := number(cell, t.comma)
@@ -209,7 +233,8 @@ func (t *table) row() (err error) {
 		}
 		t.cells = append(t.cells, byte(v))
 	}
-	return nil
+	_, err = to.Write(t.cells)
+	return err
 }
 
 // wrong returns the error for an invalid cell.
@@ -248,8 +273,8 @@ func parsed(cell string, comma rune) (v int, whole bool) {
 	return int(f), err == nil && f == math.Trunc(f) && math.Abs(f) <= 1<<31
 }
 
-// finish separates the labels from the pixels.
-func (t *table) finish() (tabled, error) {
+// finish separates the labels from the pixels. cells has what row wrote.
+func (t *table) finish(cells io.ReaderAt) (tabled, error) {
 	label, drop := t.columns()
 	if label >= 0 {
 		drop = append(drop, label)
@@ -268,24 +293,15 @@ func (t *table) finish() (tabled, error) {
 			}
 		}
 	}
-	slices.Sort(drop)
-	order := t.pixelOrder(drop)
-	done.pixels = t.cells[:0]
-	for i := range len(t.cells) / t.width {
-		row, from := t.cells[i*t.width:(i+1)*t.width], 0
-		for _, column := range append(drop, t.width) {
-			done.pixels = append(done.pixels, row[from:column]...)
-			from = column + 1
+	var columns []int32
+	for column := range t.width {
+		if !slices.Contains(drop, column) {
+			columns = append(columns, int32(column))
 		}
 	}
-	if order != nil {
-		row := make([]byte, done.size)
-		for at := 0; at < len(done.pixels); at += done.size {
-			copy(row, done.pixels[at:])
-			for i, from := range order {
-				done.pixels[at+i] = row[from]
-			}
-		}
+	done.pixels = rows{from: cells, width: t.width, order: slices.Clone(columns)}
+	for i, from := range t.pixelOrder(drop) {
+		done.pixels.order[i] = columns[from]
 	}
 	return done, nil
 }

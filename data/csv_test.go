@@ -223,9 +223,9 @@ func FuzzTable(f *testing.F) {
 	f.Add([]byte("1;2;3;4;5\r\n6;7;8;9;0"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		dir := writeFiles(t, map[string][]byte{"train.csv": b})
-		read, err := readTable(t.Context(), dir+"/train.csv")
-		if err == nil && len(read.numbers) > 0 && len(read.pixels) != read.size*len(read.numbers) {
-			t.Errorf("%d pixels for %d pictures of %d", len(read.pixels), len(read.numbers), read.size)
+		read, err := readTable(t.Context(), dir+"/train.csv", newBulk(t.Context(), dir))
+		if n := len(read.numbers); err == nil && n > 0 && (len(read.pixels.order) != read.size || read.pixels.image(n-1, make([]byte, read.size)) != nil) {
+			t.Errorf("the last of %d pictures of %d is not whole", n, read.size)
 		}
 	})
 }

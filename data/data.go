@@ -16,8 +16,10 @@ package data
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"convoy/internal/host"
 	"convoy/internal/suggest"
 )
 
@@ -42,6 +44,27 @@ type Set struct {
 	// stored reads a shard that is already stored. If it is nil, Shard builds
 	// the shard from the examples.
 	stored func(Shard) ([]byte, error)
+	life   context.Context // of a lazy set; nil if the set is in memory
+	source *fileSource     // nil unless a lazy set reads this machine's files
+	bulk   *bulk           // the files that are open; may be nil
+}
+
+// Err returns why examples could not be read, or nil. It is always nil for a set
+// in memory. After an error, all examples that were read are invalid.
+func (s *Set) Err() error {
+	if s.life == nil {
+		return nil
+	}
+	return context.Cause(s.life)
+}
+
+// Close closes the files of a set that is not in memory. Only its description
+// may be used afterwards. The garbage collector also closes them.
+func (s *Set) Close() error {
+	if s.bulk == nil {
+		return nil
+	}
+	return s.bulk.close()
 }
 
 // Shard returns the bytes of one of the manifest's shards, in the form that a
@@ -78,24 +101,52 @@ func Open(name, dir string) (*Set, error) {
 // files. They do not affect built-in or imported sets.
 //
 // OpenWith checks all examples and holds them in memory, so later reads cannot
-// fail. The exception is an imported set of more than MaxResidentBytes: its
-// shards are read when they are needed, and a damaged or missing one causes a
-// panic.
+// fail. The exception is a set of more than MaxResidentBytes, or than half of
+// the process's memory: its examples are read when they are needed, and a file
+// that was damaged or removed causes a panic.
 func OpenWith(ctx context.Context, name, dir string, o Options) (*Set, error) {
+	set, err := open(ctx, name, dir, o, min(MaxResidentBytes, host.Memory()/2))
+	return orPanic(set), err
+}
+
+// orPanic makes a failed read of set panic, for callers that do not check Err.
+func orPanic(set *Set) *Set {
+	if set != nil && set.source != nil {
+		set.source.fail = func(err error) { panic("data: " + err.Error()) }
+	}
+	return set
+}
+
+// Stream is like OpenWith, but needs little memory. It holds at most 64 MiB of
+// a set, and reads other examples when they are needed. Check Set.Err after
+// reading examples.
+func Stream(ctx context.Context, name, dir string, o Options) (*Set, error) {
+	return open(ctx, name, dir, o, smallBytes())
+}
+
+// open holds a set in memory if it has at most memory bytes.
+func open(ctx context.Context, name, dir string, o Options, memory int64) (*Set, error) {
 	switch {
 	case Builtin(name):
 		return Digits(), nil
 	case dir == "":
 		return nil, NeedsFolder(name)
 	case IsImported(dir):
-		return openImported(name, dir)
+		return openImported(ctx, name, dir, memory)
 	}
-	o.inMemory = true
 	s, err := openSource(ctx, name, dir, o)
 	if err != nil {
 		return nil, err
 	}
-	set, err := s.resident(ctx)
+	var set *Set
+	if int64(s.train.Len()+s.test.Len())*int64(s.about.ImageBytes()) <= memory {
+		set, err = s.resident(ctx)
+	} else {
+		set, err = s.large(ctx, memory)
+	}
+	if err != nil || set.bulk == nil {
+		err = errors.Join(err, s.bulk.close())
+	}
 	if err != nil {
 		return nil, err
 	}

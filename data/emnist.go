@@ -41,7 +41,7 @@ func emnistOf(name string) (e emnist, found bool) {
 // numbers labels from 0.
 func (e emnist) source(about Manifest, train, test held) (source, error) {
 	about.Classes, about.ClassNames = len(e.classes), strings.Split(e.classes, "")
-	for _, split := range []held{train, test} {
+	for _, split := range []*held{&train, &test} {
 		for i, label := range split.labels {
 			class := int(label) - e.first
 			if class < 0 || class >= about.Classes {
@@ -49,21 +49,8 @@ func (e emnist) source(about Manifest, train, test held) (source, error) {
 			}
 			split.labels[i] = uint16(class)
 		}
-		transpose(split.pixels, about.Height, about.Width)
+		split.rows = split.transposed(about.Height, about.Width)
 	}
 	about.Height, about.Width = about.Width, about.Height
 	return source{about: about, train: train, test: test}, nil
-}
-
-// transpose swaps the rows and columns of every image.
-func transpose(pixels []byte, height, width int) {
-	image := make([]byte, height*width)
-	for ; len(pixels) > 0; pixels = pixels[len(image):] {
-		copy(image, pixels)
-		for y := range height {
-			for x := range width {
-				pixels[x*height+y] = image[y*width+x]
-			}
-		}
-	}
 }

@@ -1,15 +1,54 @@
 package data
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 )
 
-// held is a split in memory. Each image has size bytes.
+// rows are images in a file, one after the other.
+type rows struct {
+	from  io.ReaderAt
+	width int     // bytes from one image to the next
+	order []int32 // where each pixel is in its row; nil if they are in order
+}
+
+var errChanged = errors.New("its files have changed while they were read: do not change them meanwhile")
+
+func (r rows) image(i int, pixels []byte) error {
+	row := pixels
+	if r.order != nil {
+		row = make([]byte, r.width)
+	}
+	if n, err := r.from.ReadAt(row, int64(i)*int64(r.width)); n < len(row) && err == io.EOF {
+		return errChanged
+	} else if n < len(row) {
+		return err
+	}
+	for k, at := range r.order {
+		pixels[k] = row[at]
+	}
+	return nil
+}
+
+// transposed returns r with each image read as a matrix of a × b values, and
+// transposed.
+func (r rows) transposed(a, b int) rows {
+	order := make([]int32, a*b)
+	for i := range order {
+		if order[i] = int32(i%a*b + i/a); r.order != nil {
+			order[i] = r.order[order[i]]
+		}
+	}
+	r.order = order
+	return r
+}
+
+// held is a split whose labels are in memory.
 type held struct {
-	size   int
-	pixels []byte
+	rows
 	labels []uint16
 }
 
@@ -17,10 +56,7 @@ func (h held) Len() int { return len(h.labels) }
 
 func (h held) label(i int) int { return int(h.labels[i]) }
 
-func (h held) read(i int, pixels []byte) (int, error) {
-	copy(pixels, h.pixels[i*h.size:(i+1)*h.size])
-	return int(h.labels[i]), nil
-}
+func (h held) read(i int, pixels []byte) (int, error) { return h.label(i), h.image(i, pixels) }
 
 // fashionSums holds the sums of Fashion-MNIST's training pixels. They do not
 // depend on the order of the images, which differs between its files.
@@ -31,11 +67,16 @@ var fashionClasses = []string{"T-shirt/top", "Trouser", "Pullover", "Dress", "Co
 // knownClasses returns the class names of a set whose files lack them. It
 // recognises the set by its training images and returns nil for an unknown set.
 func knownClasses(about Manifest, train held) []string {
-	if about.Classes != 10 || about.Channels != 1 || train.size != 28*28 || train.Len() != 60_000 {
+	if about.Classes != 10 || about.Channels != 1 || about.ImageBytes() != 28*28 || train.Len() != 60_000 {
 		return nil
 	}
-	sums := make([]PixelSums, 1)
-	addPixels(sums, train.pixels, train.size)
+	sums, pixels := make([]PixelSums, 1), make([]byte, 28*28)
+	for i := range train.Len() {
+		if train.image(i, pixels) != nil {
+			return nil // building the shards reports it
+		}
+		addPixels(sums, pixels, len(pixels))
+	}
 	if sums[0] == fashionSums {
 		return fashionClasses
 	}

@@ -2,7 +2,6 @@ package data
 
 import (
 	"bufio"
-	"bytes"
 	"compress/gzip"
 	"encoding/binary"
 	"errors"
@@ -22,8 +21,10 @@ const (
 const (
 	maxIDXExamples = 1 << 24
 	maxIDXSide     = 1 << 11 // pixels
-	maxIDXBytes    = 4 << 30
 )
+
+// maxFileBytes limits what the header of an IDX file or an array may announce.
+const maxFileBytes = 1 << 40
 
 // idxClasses is the number of classes in sets read from IDX files, except
 // EMNIST's.
@@ -36,7 +37,7 @@ func unpacked(r io.Reader) (io.Reader, error) {
 	for range most {
 		buffered := bufio.NewReaderSize(r, 1<<16)
 		r = buffered
-		if start, err := buffered.Peek(2); err != nil || start[0] != 0x1f || start[1] != 0x8b {
+		if start, err := buffered.Peek(2); err != nil || string(start) != gzipMagic {
 			return r, nil // callers reject empty files
 		}
 		packed, err := gzip.NewReader(buffered)
@@ -48,10 +49,20 @@ func unpacked(r io.Reader) (io.Reader, error) {
 	return r, nil
 }
 
-// readIDX reads an IDX file with the given magic number from r. It never
-// allocates much more than r holds, whatever the header announces.
-func readIDX(r io.Reader, magic uint32) (dims []int, elements []byte, err error) {
-	if r, err = unpacked(r); err != nil {
+// isPacked reports whether a file is packed with gzip.
+func isPacked(file io.ReaderAt) bool {
+	start := make([]byte, 2)
+	_, err := file.ReadAt(start, 0)
+	return err == nil && string(start) == gzipMagic
+}
+
+const gzipMagic = "\x1f\x8b"
+
+// readIDX reads an IDX file with the given magic number. A packed file's
+// elements go to b.
+func readIDX(file *io.SectionReader, magic uint32, b *bulk) (dims []int, elements *io.SectionReader, err error) {
+	r, err := unpacked(file)
+	if err != nil {
 		return nil, nil, idxReadError(err)
 	}
 	header := make([]byte, 4+4*int(magic&0xff))
@@ -74,18 +85,19 @@ func readIDX(r io.Reader, magic uint32) (dims []int, elements []byte, err error)
 	if err != nil {
 		return nil, nil, err
 	}
-	var body bytes.Buffer
-	body.Grow(min(want, 64<<20) + bytes.MinRead)
-	if _, err := body.ReadFrom(io.LimitReader(r, int64(want)+1)); err != nil {
-		return nil, nil, idxReadError(err)
+	elements = rest(file, int64(len(header)))
+	if isPacked(file) {
+		if elements, err = b.keep(io.LimitReader(r, int64(want)+1)); err != nil {
+			return nil, nil, idxReadError(err)
+		}
 	}
 	switch {
-	case body.Len() < want:
-		return nil, nil, fmt.Errorf("truncated: %d of %d bytes follow the header, fetch the file again", body.Len(), want)
-	case body.Len() > want:
+	case elements.Size() < int64(want):
+		return nil, nil, fmt.Errorf("truncated: %d of %d bytes follow the header, fetch the file again", elements.Size(), want)
+	case elements.Size() > int64(want):
 		return nil, nil, fmt.Errorf("bytes follow the %d that its header announces: the file is damaged, fetch it again", want)
 	}
-	return dims, body.Bytes(), nil
+	return dims, elements, nil
 }
 
 // idxReadError explains an error from the file or from gzip.
@@ -113,8 +125,8 @@ func idxDims(header []byte) (dims []int, product int, err error) {
 		dims = append(dims, int(d))
 		product *= int(d) // at most 2^46
 	}
-	if product > maxIDXBytes {
-		return nil, 0, fmt.Errorf("its header announces %d bytes, at most %d are read: use a smaller set", product, int64(maxIDXBytes))
+	if product > maxFileBytes {
+		return nil, 0, fmt.Errorf("its header announces %d bytes, at most %d are read: use a smaller set", product, int64(maxFileBytes))
 	}
 	return dims, product, nil
 }

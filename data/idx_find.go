@@ -3,8 +3,10 @@ package data
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -96,7 +98,7 @@ var idxFormat = format{name: FormatIDX, files: "MNIST's or EMNIST's IDX files", 
 func isIDX(at place) bool { return len(idxFiles(at)) > 0 }
 
 // readIDXSet reads a set in MNIST's form.
-func readIDXSet(_ context.Context, name string, at place, _ Options) (source, error) {
+func readIDXSet(_ context.Context, name string, at place, o Options) (source, error) {
 	files := idxFiles(at)
 	set := ""
 	if at.named != "" { // the user named one of the set's files: the others lie next to it
@@ -113,11 +115,11 @@ func readIDXSet(_ context.Context, name string, at place, _ Options) (source, er
 		}
 	}
 	files = slices.DeleteFunc(files, func(f idxFile) bool { return f.set != set })
-	train, height, width, err := readIDXSplit(at.path, set, files, true)
+	train, height, width, err := readIDXSplit(at.path, set, files, true, o.bulk)
 	if err != nil {
 		return source{}, err
 	}
-	test, testHeight, testWidth, err := readIDXSplit(at.path, set, files, false)
+	test, testHeight, testWidth, err := readIDXSplit(at.path, set, files, false, o.bulk)
 	if err != nil {
 		return source{}, err
 	}
@@ -167,7 +169,7 @@ func chooseIDX(name, dir string, files []idxFile) (string, error) {
 }
 
 // readIDXSplit reads the images and labels of a split.
-func readIDXSplit(dir, set string, files []idxFile, train bool) (split held, height, width int, err error) {
+func readIDXSplit(dir, set string, files []idxFile, train bool, b *bulk) (split held, height, width int, err error) {
 	stem := "t10k"
 	if train {
 		stem = "train"
@@ -176,11 +178,18 @@ func readIDXSplit(dir, set string, files []idxFile, train bool) (split held, hei
 		stem = set + "-" + map[bool]string{true: "train", false: "test"}[train]
 	}
 	files = slices.DeleteFunc(slices.Clone(files), func(f idxFile) bool { return f.train != train })
-	imagesFile, dims, pixels, err := readIDXOne(dir, stem+"-images", files, idxImages)
+	imagesFile, dims, pixels, err := readIDXOne(dir, stem+"-images", files, idxImages, b)
 	if err != nil {
 		return held{}, 0, 0, err
 	}
-	labelsFile, _, labels, err := readIDXOne(dir, stem+"-labels", files, idxLabels)
+	labelsFile, _, content, err := readIDXOne(dir, stem+"-labels", files, idxLabels, b)
+	if err == nil {
+		err = affordExamples(int(content.Size()), labelBytes)
+	}
+	if err != nil {
+		return held{}, 0, 0, err
+	}
+	labels, err := io.ReadAll(content)
 	if err != nil {
 		return held{}, 0, 0, err
 	}
@@ -188,7 +197,7 @@ func readIDXSplit(dir, set string, files []idxFile, train bool) (split held, hei
 		return held{}, 0, 0, fmt.Errorf("%s has %d images, %s has %d labels: take both files from one set",
 			imagesFile, dims[0], labelsFile, len(labels))
 	}
-	split = held{size: dims[1] * dims[2], pixels: pixels, labels: make([]uint16, len(labels))}
+	split = held{rows: rows{from: pixels, width: dims[1] * dims[2]}, labels: make([]uint16, len(labels))}
 	for i, label := range labels {
 		split.labels[i] = uint16(label)
 	}
@@ -199,20 +208,20 @@ func readIDXSplit(dir, set string, files []idxFile, train bool) (split held, hei
 // copies, they must be equal: some people keep MNIST and Fashion-MNIST, whose
 // files have the same names, in one folder. Damaged copies are ignored if one
 // is intact.
-func readIDXOne(dir, stem string, files []idxFile, magic uint32) (path string, dims []int, elements []byte, err error) {
+func readIDXOne(dir, stem string, files []idxFile, magic uint32, b *bulk) (path string, dims []int, elements *io.SectionReader, err error) {
 	var first error
 	for _, f := range files {
 		if f.images != (magic == idxImages) {
 			continue
 		}
-		d, e, err := openIDX(f.path, magic)
+		d, e, err := openIDX(f.path, magic, b)
 		switch {
 		case err != nil && first == nil:
 			first = err
 		case err != nil:
 		case path == "":
 			path, dims, elements = f.path, d, e
-		case !slices.Equal(d, dims) || !bytes.Equal(e, elements):
+		case !slices.Equal(d, dims) || !sameContent(e, elements):
 			return "", nil, nil, fmt.Errorf("%s and %s hold different data: move the files of one set into a folder of their own", path, f.path)
 		}
 	}
@@ -226,13 +235,20 @@ func readIDXOne(dir, stem string, files []idxFile, magic uint32) (path string, d
 	return "", nil, nil, fmt.Errorf("%s has no %s-%s: put it there, as %s-%s.gz or %s.%s", dir, stem, kind, stem, kind, stem, kind)
 }
 
-func openIDX(path string, magic uint32) (dims []int, elements []byte, err error) {
-	file, err := os.Open(path)
+// sameContent reports whether both can be read and are equal.
+func sameContent(a, b *io.SectionReader) bool {
+	x, y := sha256.New(), sha256.New()
+	_, errX := io.Copy(x, rest(a, 0))
+	_, errY := io.Copy(y, rest(b, 0))
+	return errX == nil && errY == nil && bytes.Equal(x.Sum(nil), y.Sum(nil))
+}
+
+func openIDX(path string, magic uint32, b *bulk) (dims []int, elements *io.SectionReader, err error) {
+	file, err := b.open(path)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: check the file's permissions", err)
 	}
-	dims, elements, err = readIDX(file, magic)
-	if err = errors.Join(err, file.Close()); err != nil {
+	if dims, elements, err = readIDX(file, magic, b); err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return dims, elements, nil

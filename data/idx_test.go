@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -203,9 +204,13 @@ func FuzzIDX(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, magic := range []uint32{idxImages, idxLabels} {
-			dims, elements, err := readIDX(bytes.NewReader(b), magic)
+			dims, content, err := readIDX(fileOf(b), magic, newBulk(t.Context(), ""))
 			if err != nil {
 				continue
+			}
+			elements, err := io.ReadAll(content)
+			if err != nil {
+				t.Fatal(err)
 			}
 			if again := idxBytes(magic, elements, dims...); b[0] == 0 && !bytes.Equal(again, b) {
 				t.Errorf("%x reads as dimensions %d and elements %x", b, dims, elements)

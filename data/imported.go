@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,12 +38,13 @@ func ImportFiles(ctx context.Context, name, from, to string, o Options) (done Im
 		return Imported{}, err
 	}
 	defer func() { err = errors.Join(err, stage.close()) }()
+	o.Scratch = cmp.Or(o.Scratch, filepath.Dir(stage.dir))
 	s, err := openSource(ctx, name, from, o)
 	if err != nil {
 		return Imported{}, err
 	}
 	m, err := s.write(ctx, stage.dir)
-	if err != nil {
+	if err = errors.Join(err, s.bulk.close()); err != nil {
 		return Imported{}, fmt.Errorf("data set %q: %w", name, err)
 	}
 	return Imported{m, s.skipped, s.notes, testFrom(m, s.testFolder)}, stage.finish()
@@ -110,8 +112,9 @@ func readBounded(path string, limit int64) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// openImported opens the imported set in dir. The set must be called name.
-func openImported(name, dir string) (*Set, error) {
+// openImported opens the imported set in dir, which must be called name. It
+// holds the set in memory if it has at most memory bytes.
+func openImported(ctx context.Context, name, dir string, memory int64) (*Set, error) {
 	m, err := importedManifest(dir)
 	if err != nil {
 		return nil, fmt.Errorf("data set %q: %w", name, err)
@@ -119,48 +122,56 @@ func openImported(name, dir string) (*Set, error) {
 	if m.Name != name {
 		return nil, fmt.Errorf("%s holds data set %q, not %q: give it by that name", dir, m.Name, name)
 	}
-	if m.Bytes() > MaxResidentBytes {
-		return openLarge(m, dir)
+	folder := importedFiles{dir, m}
+	switch {
+	case m.Bytes() <= memory:
+		set, err := FromShards(m, func(sha digest.Sum) ([]byte, error) { return importedShard(dir, sha) })
+		return set, folder.explain(err)
+	case m.Bytes() <= MaxResidentBytes:
+		err = eachShard(ctx, m, func(at int) error {
+			_, err := folder.shard(m.Shards[at])
+			return err
+		})
+	default: // checking would take minutes, so shards are checked when they are read
+		if lacking := (&Store{dir}).Lacking(m); len(lacking) > 0 {
+			err = fmt.Errorf("%s lacks %d of the %d shards of %q: import the data set again", dir, len(lacking), len(m.Shards), m.Name)
+		}
 	}
-	set, err := FromShards(m, func(sha digest.Sum) ([]byte, error) { return importedShard(dir, sha) })
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w; `coordinator data verify %s` lists all that is damaged", dir, err, platform.Quote(dir))
-	}
-	return set, nil
-}
-
-// openLarge opens a set without holding it in memory. It checks immediately
-// that no shard is missing. Each shard's content is checked when it is read.
-func openLarge(m Manifest, dir string) (*Set, error) {
-	if lacking := (&Store{dir}).Lacking(m); len(lacking) > 0 {
-		return nil, fmt.Errorf("%s lacks %d of the %d shards of %q: import the data set again", dir, len(lacking), len(m.Shards), m.Name)
-	}
-	lazy, err := Lazily(context.Background(), m, MaxResidentBytes/4, folderSource(dir))
 	if err != nil {
 		return nil, err
 	}
-	set := lazy.Set()
-	set.stored = func(s Shard) ([]byte, error) {
-		b, err := importedShard(dir, s.Digest())
-		if err == nil {
-			_, _, err = decodeShard(b, m, s)
-		}
-		return b, err
+	return openLarge(m, memory, folder)
+}
+
+// importedFiles reads shards from an imported set's folder. Unlike a Store, it
+// never removes one.
+type importedFiles struct {
+	dir      string
+	manifest Manifest
+}
+
+func (f importedFiles) shard(s Shard) ([]byte, error) {
+	b, err := checkedShard(f.dir, f.manifest, s)
+	return b, f.explain(err)
+}
+
+func (f importedFiles) example(s Shard, i int, pixels []byte) error {
+	return (&Store{f.dir}).ReadAt(s.Digest(), pixels, s.Offset(i))
+}
+
+func (f importedFiles) explain(err error) error {
+	if err == nil {
+		return nil
 	}
-	return set, nil
+	return fmt.Errorf("%s: %w; `coordinator data verify %s` lists all that is damaged", f.dir, err, platform.Quote(f.dir))
 }
 
-// folderSource reads shards from an imported set's folder.
-type folderSource string
-
-func (dir folderSource) Get(_ context.Context, sha digest.Sum) ([]byte, error) {
-	return importedShard(string(dir), sha)
-}
-
-// Trouble panics. The shard existed when the set was opened, and nobody will
-// restore it while this process runs.
-func (dir folderSource) Trouble(err error) {
-	panic(fmt.Sprintf("data: %s: %v: `coordinator data verify` lists all that is damaged", string(dir), err))
+func checkedShard(dir string, m Manifest, s Shard) ([]byte, error) {
+	b, err := importedShard(dir, s.Digest())
+	if err == nil {
+		_, _, err = decodeShard(b, m, s)
+	}
+	return b, err
 }
 
 func importedShard(dir string, sha digest.Sum) ([]byte, error) {
@@ -182,11 +193,7 @@ func Verify(ctx context.Context, dir string, damaged func(at int, s Shard, err e
 		if err := ctx.Err(); err != nil {
 			return m, err
 		}
-		b, err := importedShard(dir, s.Digest())
-		if err == nil {
-			_, _, err = decodeShard(b, m, s)
-		}
-		if err != nil {
+		if _, err := checkedShard(dir, m, s); err != nil {
 			damaged(at, s, err)
 		}
 	}

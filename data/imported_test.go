@@ -48,7 +48,11 @@ func TestOpenLarge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	set, err := openLarge(done.Manifest, to)
+	unread, err := openImported(t.Context(), "cifar10", to, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	set, err := openImported(t.Context(), "cifar10", to, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,8 +75,10 @@ func TestOpenLarge(t *testing.T) {
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	_, err = openLarge(done.Manifest, to)
-	checkError(t, err, []string{to, "lacks 1 of the 2 shards"})
+	unread.Test.Example(0, make([]byte, cifarImage))
+	checkError(t, unread.Err(), []string{to, "data verify"})
+	_, err = openImported(t.Context(), "cifar10", to, 1)
+	checkError(t, err, []string{to, "data verify"})
 }
 
 // TestImportLeavesNothing checks that an import that fails, at the first file or

@@ -65,6 +65,7 @@ func (l *Lazy) Set() *Set {
 	train := sort.Search(len(m.Shards), func(i int) bool { return m.Shards[i].Split == Test })
 	return &Set{
 		Manifest: m,
+		life:     l.ctx,
 		Train:    &lazySplit{l, 0, m.Shards[:train], m.Train},
 		Test:     &lazySplit{l, train, m.Shards[train:], m.Test},
 	}

@@ -219,9 +219,9 @@ func TestShared(t *testing.T) {
 	set, source := smallShards(t, "some")
 	other := set.Manifest
 	other.Name = "other"
-	shared := NewShared(set.Manifest.Bytes()+9<<10, source)
+	shared := NewShared(source)
 	open := func(life context.Context, m Manifest, wantLazy bool) *Set {
-		got, lazy, err := shared.Open(t.Context(), life, m)
+		got, lazy, err := shared.Open(t.Context(), life, m, set.Manifest.Bytes()+9<<10)
 		if err != nil || (lazy != nil) != wantLazy {
 			t.Fatalf("%s: lazy %t, %v", m.Name, lazy != nil, err)
 		}

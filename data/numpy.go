@@ -2,14 +2,12 @@ package data
 
 import (
 	"archive/zip"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -68,13 +66,13 @@ func readNumpy(_ context.Context, _ string, at place, o Options) (source, error)
 		switch strings.ToLower(filepath.Ext(name)) {
 		case ".npz":
 			where = at.join(name)
-			found, err = readNPZ(where)
+			found, err = readNPZ(where, o.bulk)
 		case ".npy":
-			var f *os.File
-			if f, err = os.Open(at.join(name)); err == nil {
+			var f *io.SectionReader
+			if f, err = o.bulk.open(at.join(name)); err == nil {
 				var a array
-				a, err = readNPY(f)
-				found, err = []namedArray{nameArray(name, a)}, errors.Join(err, f.Close())
+				a, err = readNPY(f, o.bulk)
+				found = []namedArray{nameArray(name, a)}
 			}
 		}
 		if err != nil {
@@ -98,7 +96,7 @@ func readNumpy(_ context.Context, _ string, at place, o Options) (source, error)
 }
 
 // readNPZ reads the arrays of an archive.
-func readNPZ(path string) (list []namedArray, err error) {
+func readNPZ(path string, b *bulk) (list []namedArray, err error) {
 	archive, err := zip.OpenReader(path)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the file is damaged, fetch it again", err)
@@ -109,7 +107,7 @@ func readNPZ(path string) (list []namedArray, err error) {
 		if err != nil {
 			return nil, err
 		}
-		a, err := readNPY(r)
+		a, err := readNPY(r, b)
 		if err = errors.Join(err, r.Close()); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.Name, err)
 		}
@@ -127,8 +125,8 @@ var (
 )
 
 // readNPY reads an array. It leaves out the content if it does not consist of
-// numbers. It never allocates much more than r holds.
-func readNPY(r io.Reader) (array, error) {
+// numbers. The content stays in r if that is a file, and otherwise goes to b.
+func readNPY(r io.Reader, b *bulk) (array, error) {
 	head := make([]byte, 10)
 	if _, err := io.ReadFull(r, head); err != nil || string(head[:6]) != "\x93NUMPY" {
 		return array{}, errors.New("is no .npy file: fetch it again")
@@ -139,6 +137,7 @@ func readNPY(r io.Reader) (array, error) {
 		if _, err := io.ReadFull(r, more); err != nil || more[0]|more[1] != 0 {
 			return array{}, errors.New("its header is damaged: fetch it again")
 		}
+		head = append(head, more...)
 	}
 	text := make([]byte, length)
 	if _, err := io.ReadFull(r, text); err != nil {
@@ -165,11 +164,11 @@ func readNPY(r io.Reader) (array, error) {
 	if err != nil {
 		return array{}, err
 	}
-	var body bytes.Buffer
-	if _, err := body.ReadFrom(io.LimitReader(r, int64(n*a.width())+1)); err != nil {
+	if file, is := r.(*io.SectionReader); is {
+		a.data = rest(file, int64(len(head)+len(text)))
+	} else if a.data, err = b.keep(io.LimitReader(r, int64(n*a.width())+1)); err != nil {
 		return array{}, fmt.Errorf("%w: the file is damaged, fetch it again", err)
 	}
-	a.data = body.Bytes()
 	return a, a.check()
 }
 
@@ -192,7 +191,7 @@ func arrayRole(name string) (split string, labels bool) {
 // only labels have one number for each picture.
 func nameArray(name string, a array) namedArray {
 	split, labels := arrayRole(name)
-	long := slices.DeleteFunc(slices.Clone(a.shape), func(side int) bool { return side == 1 })
+	long := a.long()
 	return namedArray{array: a, name: strings.TrimSuffix(name, ".npy"), split: split, labels: labels && len(long) < 3 || len(long) < 2}
 }
 
@@ -238,8 +237,8 @@ func arraySet(list []namedArray, o Options) (source, error) {
 		t.leftOut(other.images.name+" and "+other.labels.name, test.images.name+" has the test examples")
 	}
 	var err error
-	if t.train, err = arraySplit(splits[Train].images, splits[Train].labels); err == nil && test.images != nil {
-		t.test, err = arraySplit(test.images, test.labels)
+	if t.train, err = arraySplit(splits[Train].images, splits[Train].labels, o.bulk); err == nil && test.images != nil {
+		t.test, err = arraySplit(test.images, test.labels, o.bulk)
 	}
 	if err != nil {
 		return source{}, err
@@ -248,17 +247,18 @@ func arraySet(list []namedArray, o Options) (source, error) {
 }
 
 // arraySplit combines pictures and labels to a split.
-func arraySplit(images, labels *namedArray) (t tabled, err error) {
-	if t.numbers, err = labels.numbers(); err != nil {
+func arraySplit(images, labels *namedArray, b *bulk) (t tabled, err error) {
+	if t.numbers, err = labels.numbers(b); err != nil {
 		return t, fmt.Errorf("%s: %w", labels.name, err)
 	}
-	if t.pixels, err = images.bytes(); err != nil {
+	if t.pixels.from, err = images.bytes(b); err != nil {
 		return t, fmt.Errorf("%s: %w", images.name, err)
 	}
 	n := len(t.numbers)
 	if n == 0 || images.shape[0] != n {
 		return t, fmt.Errorf("%s is %v and %s has %d: want as many pictures as labels", images.name, images.shape, labels.name, n)
 	}
+	t.pixels.width = images.len() / n
 	isColour := func(side int) bool { return side == 1 || side == 3 }
 	switch shape := images.shape; {
 	case len(shape) == 2:

@@ -164,15 +164,15 @@ func FuzzNPY(f *testing.F) {
 	f.Add(npy("|u1", false, []byte("abcdef"), 2, 1, 3))
 	f.Add(npy("<f4", true, make([]byte, 24), 2, 3))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		a, err := readNPY(bytes.NewReader(b))
+		a, err := readNPY(fileOf(b), newBulk(t.Context(), ""))
 		if err != nil || a.width() == 0 {
 			return
 		}
-		if pixels, err := a.bytes(); err == nil && len(pixels)*a.width() != len(a.data) {
-			t.Errorf("%d pixels of %v", len(pixels), a.shape)
+		if pixels, err := a.bytes(newBulk(t.Context(), "")); err == nil && int(pixels.Size()) != a.len() {
+			t.Errorf("%d pixels of %v", pixels.Size(), a.shape)
 		}
-		if _, err := a.numbers(); err == nil && len(a.data) == 0 {
-			return
+		if labels, err := a.numbers(newBulk(t.Context(), "")); err == nil && len(labels) > a.len() {
+			t.Errorf("%d labels of %v", len(labels), a.shape)
 		}
 	})
 }

@@ -9,14 +9,20 @@ import (
 // OpenFolder calls Open for a folder whose set has no given name. An imported
 // set has its own name. Other files get DefaultName.
 func OpenFolder(dir string) (*Set, error) {
-	if IsImported(dir) {
-		m, err := importedManifest(dir)
-		if err != nil {
-			return nil, err
-		}
-		return openImported(m.Name, dir)
+	name, err := FolderName(dir)
+	if err != nil {
+		return nil, err
 	}
-	return Open(DefaultName(dir, FormatAuto), dir)
+	return Open(name, dir)
+}
+
+// FolderName returns the name that OpenFolder gives the set in dir.
+func FolderName(dir string) (string, error) {
+	if !IsImported(dir) {
+		return DefaultName(dir, FormatAuto), nil
+	}
+	m, err := importedManifest(dir)
+	return m.Name, err
 }
 
 // DefaultName returns the name of the set in dir if the user gives none:

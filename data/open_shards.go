@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"convoy/digest"
+	"convoy/internal/host"
 )
 
 // OpenBuiltin returns the built-in set. want is the manifest's digest in the
@@ -48,10 +49,10 @@ func (m Manifest) tooLargeInShards(window int, limit int64) error {
 // bytes is held in memory, and lazy is nil. A larger set is loaded lazily,
 // which needs an ExampleSource, or a job that mixes examples within windows of
 // this many shards. The lazy set is valid until life ends. A limit of 0 means
-// MaxResidentBytes, which is also the maximum.
+// a quarter of the process's memory. The maximum is MaxResidentBytes.
 func OpenShards(ctx, life context.Context, m Manifest, window int, limit int64, source Source) (set *Set, lazy *Lazy, err error) {
 	if limit == 0 {
-		limit = MaxResidentBytes
+		limit = min(MaxResidentBytes, host.Memory()/4)
 	}
 	if m.Bytes() <= limit {
 		set, err := FromShards(m, func(sha digest.Sum) ([]byte, error) { return source.Get(ctx, sha) })

@@ -39,7 +39,11 @@ type Options struct {
 	Shuffle    bool // mix the training examples, by Seed, before dividing them into shards
 	Seed       uint64
 
-	inMemory bool // the whole set must fit into memory
+	// Scratch is the folder for a temporary file, if a large set's pixels must be
+	// unpacked, parsed or decoded. "" is the system's.
+	Scratch string
+
+	bulk *bulk // set by openSource
 }
 
 // ValidationUnit is the total that Options.Validation refers to.

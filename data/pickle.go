@@ -1,7 +1,9 @@
 package data
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 
 	"convoy/internal/pickle"
 )
@@ -53,7 +55,7 @@ func pickledArray(v any) (array, error) {
 	if !isBytes || !isTuple || !isType {
 		return array{}, pickle.ErrDamaged
 	}
-	a := array{kind: descr, fortran: fortran, data: b}
+	a := array{kind: descr, fortran: fortran, data: io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b)))}
 	for _, side := range sides {
 		n, is := side.(int)
 		if !is {

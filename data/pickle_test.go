@@ -90,7 +90,7 @@ func TestPickleErrors(t *testing.T) {
 		"another shape":  {strings.Replace(string(published), "K\x02M\x00\x0c\x86", "K\x04M\x00\x0c\x86", 1), "12288"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := cifar10Form.records(strings.NewReader(c.b))
+			_, err := cifar10Form.unpickled(fileOf([]byte(c.b)), newBulk(t.Context(), ""))
 			checkError(t, err, []string{c.want})
 		})
 	}
@@ -104,9 +104,9 @@ func FuzzPickle(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, form := range []cifarForm{cifar10Form, cifar100Form} {
-			records, err := form.records(bytes.NewReader(b))
-			if err == nil && (len(records) == 0 || len(records)%form.record() != 0) {
-				t.Errorf("%d bytes of records", len(records))
+			records, err := form.unpickled(fileOf(b), newBulk(t.Context(), ""))
+			if err == nil && (records.Len() == 0 || records.image(records.Len()-1, make([]byte, cifarImage)) != nil) {
+				t.Errorf("the last of %d records is not whole", records.Len())
 			}
 		}
 	})

@@ -4,28 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
+	"sync"
+
+	"convoy/internal/disk"
+	"convoy/internal/host"
 )
-
-// keptPixels is the number of bytes of pixels that scan keeps in memory, so
-// that files are not decoded twice. Later images are read again when their
-// shard is built.
-const keptPixels = 1 << 28
-
-// maxImageFile is the maximum size of an image's file in bytes.
-const maxImageFile = 64 << 20
 
 // pictures holds the images of a list of files, all of one kind.
 type pictures struct {
-	root   string
-	kind   kind
-	o      Options
-	files  []file
-	pixels [][]byte // nil if the image must be read again
+	root  string
+	kind  kind
+	o     Options
+	files []file
+	kept  []decoded
 }
 
 func (p pictures) Len() int { return len(p.files) }
@@ -33,42 +26,53 @@ func (p pictures) Len() int { return len(p.files) }
 func (p pictures) label(i int) int { return p.files[i].class }
 
 func (p pictures) read(i int, pixels []byte) (int, error) {
-	kept := p.pixels[i]
-	if kept == nil {
-		var found kind
-		var err error
-		kept, found, err = readImage(filepath.Join(p.root, p.files[i].path), p.o)
-		if err == nil && found != p.kind {
-			err = fmt.Errorf("is %v now and was %v: do not change the files meanwhile", found, p.kind)
+	if k := p.kept[i]; k.size > 0 {
+		_, err := p.o.bulk.ReadAt(pixels[:k.size], k.offset)
+		for at := k.size; at < len(pixels); at += k.size { // a grey image among RGB ones
+			copy(pixels[at:], pixels[:k.size])
 		}
-		if err != nil {
-			return 0, printed(fmt.Errorf("%s: %w", filepath.Join(p.root, p.files[i].path), err))
-		}
+		return p.files[i].class, err
 	}
-	copy(pixels, kept)
+	path := filepath.Join(p.root, p.files[i].path)
+	again, found, err := readImage(path, p.o)
+	if err == nil && found != p.kind {
+		err = fmt.Errorf("is %v now and was %v: do not change the files meanwhile", found, p.kind)
+	}
+	if err != nil {
+		return 0, printed(fmt.Errorf("%s: %w", path, err))
+	}
+	copy(pixels, again)
 	return p.files[i].class, nil
 }
 
-// readImage reads a file and converts the image as o says.
-func readImage(path string, o Options) ([]byte, kind, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, kind{}, err
-	}
-	b, err := io.ReadAll(io.LimitReader(f, maxImageFile+1))
-	if err = errors.Join(err, f.Close()); err != nil {
-		return nil, kind{}, err
-	}
-	if len(b) > maxImageFile {
-		return nil, kind{}, fmt.Errorf("more than %d bytes", maxImageFile)
-	}
-	form := ImageForm{Background: o.Background, RGB: o.RGB, Height: o.Height, Width: o.Width}
-	pixels, channels, height, width, err := DecodeImageAs(b, form)
-	return pixels, kind{height, width, channels}, err
+// decoded says where a decoded image is in the bulk. If size is 0, its file must be
+// decoded again.
+type decoded struct {
+	offset int64
+	size   int
 }
 
-// threeTimes converts a grey image to RGB.
-func threeTimes(pixels []byte) []byte { return slices.Concat(pixels, pixels, pixels) }
+// keeper returns a function that adds images to b, so that their files are not
+// decoded twice. It writes to the disk only if that has room for n such images
+// three times, because the shards need room too. It is safe for concurrent use.
+func keeper(b *bulk, n int) func(pixels []byte) decoded {
+	var lock sync.Mutex
+	space, err := disk.Measure(b.dir)
+	writable := err == nil
+	return func(pixels []byte) decoded {
+		lock.Lock()
+		defer lock.Unlock()
+		k, size := decoded{b.size(), len(pixels)}, int64(len(pixels))
+		if k.offset+size > smallBytes() && (!writable || size*int64(n) > space.Free/3) {
+			return decoded{}
+		}
+		if b.add(pixels) != nil {
+			writable = false
+			return decoded{}
+		}
+		return k
+	}
+}
 
 // scanned describes a folder's content. scan fills in the rest.
 type scanned struct {
@@ -82,9 +86,9 @@ type scanned struct {
 
 // look is the result of reading a file.
 type look struct {
-	pixels []byte
-	kind   kind
-	err    error
+	kept decoded
+	kind kind
+	err  error
 }
 
 // scan decodes every file on all cores. First it rejects everything that is
@@ -97,13 +101,14 @@ func (s *scanned) scan(ctx context.Context, o Options) (source, error) {
 		return source{}, err
 	}
 	looks := make([]look, len(s.files))
-	var kept atomic.Int64
-	err := inOrder(ctx, len(s.files), func(i int) error {
-		l := &looks[i]
-		l.pixels, l.kind, l.err = readImage(filepath.Join(s.root, s.files[i].path), o)
-		if kept.Add(int64(len(l.pixels))) > keptPixels {
-			l.pixels = nil
+	keep := keeper(o.bulk, len(s.files))
+	err := inOrder(ctx, len(s.files), len(s.files), func(i int) error {
+		path := filepath.Join(s.root, s.files[i].path)
+		pixels, found, err := readImage(path, o)
+		if errors.As(err, &host.Shortage{}) { // the file is not broken, and other machines would not skip it
+			return fmt.Errorf("%s: %w", path, err)
 		}
+		looks[i] = look{keep(pixels), found, err}
 		return nil
 	})
 	if err != nil {
@@ -121,14 +126,14 @@ func (s *scanned) scan(ctx context.Context, o Options) (source, error) {
 		if l.kind != all.kind {
 			return source{}, fmt.Errorf("%s is %v and %s is %v: bring them to one size with --resize", s.files[0].path, all.kind, s.files[i].path, l.kind)
 		}
-		all.pixels = append(all.pixels, l.pixels)
+		all.kept = append(all.kept, l.kept)
 	}
 	found := source{about: s.about(all.kind), skipped: skipped, notes: s.notes, testFolder: s.testFolder}
 	train, test := all, all
-	train.files, train.pixels = all.files[:s.train], all.pixels[:s.train]
+	train.files, train.kept = all.files[:s.train], all.kept[:s.train]
 	found.train = train
 	if s.testFolder != "" {
-		test.files, test.pixels = all.files[s.train:], all.pixels[s.train:]
+		test.files, test.kept = all.files[s.train:], all.kept[s.train:]
 		found.test = test
 	}
 	return found, nil
@@ -153,12 +158,7 @@ func (s *scanned) mixesGrey(looks []look) bool {
 		return false
 	}
 	for i := range looks {
-		if l := &looks[i]; l.kind.channels == 1 {
-			l.kind.channels = 3
-			if l.pixels != nil {
-				l.pixels = threeTimes(l.pixels)
-			}
-		}
+		looks[i].kind.channels = 3
 	}
 	s.notes = append(s.notes, fmt.Sprintf("%d of %d images are grey and become RGB like the others", grey, len(looks)))
 	return true
@@ -167,8 +167,7 @@ func (s *scanned) mixesGrey(looks []look) bool {
 // leaveOutBroken removes the files that could not be read and returns them. It
 // returns an error if skip is false.
 func (s *scanned) leaveOutBroken(looks *[]look, skip bool) (skipped []string, err error) {
-	var files []file
-	var whole []look
+	files, whole := s.files[:0], (*looks)[:0] // errors below do not need what is overwritten
 	train := 0
 	for i, l := range *looks {
 		switch {

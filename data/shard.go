@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"convoy/digest"
+	"convoy/internal/host"
 )
 
 // A shard has this form. All numbers are little-endian.
@@ -94,6 +95,9 @@ func FromShards(m Manifest, get func(sha digest.Sum) ([]byte, error)) (*Set, err
 	}
 	if n := m.Bytes(); n > MaxResidentBytes {
 		return nil, fmt.Errorf("data set %q has %d bytes: at most %d are held in memory, use a smaller set", m.Name, n, int64(MaxResidentBytes))
+	}
+	if err := host.Afford(fmt.Sprintf("data set %q", m.Name), m.Bytes(), ""); err != nil {
+		return nil, err
 	}
 	train, test := &resident{size: m.ImageBytes()}, &resident{size: m.ImageBytes()}
 	for _, s := range m.Shards {

@@ -10,7 +10,6 @@ import (
 // Shared opens sets for several workers in one process, which then share one
 // copy of each. It is safe for concurrent use.
 type Shared struct {
-	memory int64
 	source ExampleSource
 	turn   chan struct{} // has an element while a goroutine uses sets
 	sets   map[digest.Sum]*sharedSet
@@ -24,15 +23,15 @@ type sharedSet struct {
 	lives  []context.Context // of those who opened it
 }
 
-// NewShared returns a Shared that holds at most memory bytes of all its sets
-// together. A set always gets its IndexBytes.
-func NewShared(memory int64, source ExampleSource) *Shared {
-	return &Shared{memory: memory, source: source, turn: make(chan struct{}, 1), sets: map[digest.Sum]*sharedSet{}}
+// NewShared returns a Shared whose sets come from source.
+func NewShared(source ExampleSource) *Shared {
+	return &Shared{source: source, turn: make(chan struct{}, 1), sets: map[digest.Sum]*sharedSet{}}
 }
 
-// Open is like OpenShards. The set stays in memory after life has ended, until
-// another set is opened.
-func (s *Shared) Open(ctx, life context.Context, m Manifest) (*Set, *Lazy, error) {
+// Open is like OpenShards. memory is the bytes that all sets may have together,
+// but each gets its IndexBytes. A set stays in memory after life has ended,
+// until another one is opened.
+func (s *Shared) Open(ctx, life context.Context, m Manifest, memory int64) (*Set, *Lazy, error) {
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
@@ -41,7 +40,7 @@ func (s *Shared) Open(ctx, life context.Context, m Manifest) (*Set, *Lazy, error
 	}
 	sum := m.Digest()
 	if s.sets[sum] == nil {
-		limit := max(s.free(), m.IndexBytes())
+		limit := max(s.free(memory), m.IndexBytes())
 		set, lazy, err := OpenShards(ctx, life, m, 0, limit, s.source)
 		if err != nil {
 			return nil, nil, err
@@ -62,13 +61,12 @@ func (s *Shared) Open(ctx, life context.Context, m Manifest) (*Set, *Lazy, error
 }
 
 // free drops the sets that are not in use, and returns the memory for another.
-func (s *Shared) free() int64 {
-	free := s.memory
+func (s *Shared) free(memory int64) int64 {
 	maps.DeleteFunc(s.sets, func(_ digest.Sum, one *sharedSet) bool { return len(living(one.lives)) == 0 })
 	for _, one := range s.sets {
-		free -= one.bytes
+		memory -= one.bytes
 	}
-	return min(free, MaxResidentBytes)
+	return min(memory, MaxResidentBytes)
 }
 
 func living(all []context.Context) (alive []context.Context) {

@@ -26,7 +26,7 @@ type sized struct {
 // reports the error.
 func (s *scanned) sizes(ctx context.Context) ([]sized, error) {
 	each := make([]size, len(s.files))
-	err := inOrder(ctx, len(s.files), func(i int) error {
+	err := inOrder(ctx, len(s.files), len(s.files), func(i int) error {
 		if height, width, err := ImageSize(filepath.Join(s.root, s.files[i].path)); err == nil {
 			each[i] = size{height, width}
 		}
@@ -71,17 +71,17 @@ func (s *scanned) chooseSize(ctx context.Context, o *Options) error {
 			return fmt.Errorf("the %d images in %s are of different sizes, height×width: %s: bring them to one with --resize, such as --resize 64", len(s.files), s.root, listSizes(found))
 		}
 		if o.Height == 0 {
-			return s.checkTotal(largest, *o)
+			return s.checkTotal(largest)
 		}
 	}
-	return s.checkTotal(kind{o.Height, o.Width, 1}, *o)
+	return s.checkTotal(kind{o.Height, o.Width, 1})
 }
 
 // kindOf returns the kind of the images of a size. A header does not tell
 // whether an image is grey, so kindOf decodes one image if the answer matters.
 func (s *scanned) kindOf(images sized, o Options) kind {
 	k := kind{images.size.height, images.size.width, 3}
-	if s.about(k).ImageBytes() > maxImageBytes || o.inMemory && s.pixels(k) > MaxResidentBytes {
+	if s.about(k).ImageBytes() > maxImageBytes {
 		if _, found, err := readImage(filepath.Join(s.root, images.first), o); err == nil {
 			return found
 		}
@@ -89,16 +89,8 @@ func (s *scanned) kindOf(images sized, o Options) kind {
 	return k
 }
 
-// pixels returns the total size of all images in bytes.
-func (s *scanned) pixels(k kind) int64 {
-	return int64(len(s.files)) * int64(s.about(k).ImageBytes())
-}
-
 // checkTotal returns an error if the whole set is too large.
-func (s *scanned) checkTotal(k kind, o Options) error {
-	if all := s.pixels(k); o.inMemory && all > MaxResidentBytes {
-		return fmt.Errorf("%s has %d bytes of pixels, and at most %d are read from their own files: import it with `coordinator data import`, or make the images smaller with --resize", s.root, all, int64(MaxResidentBytes))
-	}
+func (s *scanned) checkTotal(k kind) error {
 	m := s.about(k)
 	m.Train = len(s.files)
 	return m.divide(0)

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,17 +49,19 @@ func Formats() []string {
 	return names
 }
 
-// openSource finds the set called name in dir.
+// openSource finds the set called name in dir. After it succeeds, close the
+// source's bulk.
 func openSource(ctx context.Context, name, dir string, o Options) (source, error) {
+	o.bulk = newBulk(ctx, o.Scratch)
 	s, err := findSource(ctx, name, dir, o)
-	if err != nil {
-		return source{}, fmt.Errorf("data set %q: %w", name, err)
+	if err == nil && s.test != nil && o.Validation != 0 {
+		err = fmt.Errorf("%s has its own test examples: leave out the validation part", dir)
 	}
-	s.about.Name = name
-	switch {
-	case s.test != nil && o.Validation != 0:
-		return source{}, fmt.Errorf("data set %q: %s has its own test examples: leave out the validation part", name, dir)
-	case s.test == nil:
+	if err = cmp.Or(o.bulk.failed, err); err != nil {
+		return source{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), o.bulk.close())
+	}
+	s.about.Name, s.bulk = name, o.bulk
+	if s.test == nil {
 		whole := s
 		if s = s.setAside(o); s.test.Len() == 0 {
 			s = whole.setAnyAside(o)
@@ -180,10 +183,6 @@ var pictureFile = regexp.MustCompile(`(?i)\.(?:jpe?g|png|bmp|gif|webp|tiff?|p[bg
 
 // resident reads the whole set into memory.
 func (s source) resident(ctx context.Context) (*Set, error) {
-	size := int64(s.train.Len()+s.test.Len()) * int64(s.about.ImageBytes())
-	if size > MaxResidentBytes {
-		return nil, fmt.Errorf("data set %q has %d bytes of pixels: at most %d are read from their own files, import it with `coordinator data import`", s.about.Name, size, int64(MaxResidentBytes))
-	}
 	var lock sync.Mutex
 	parts := map[string][]byte{}
 	m, err := s.build(ctx, func(_ int, shard Shard, b []byte) error {
@@ -196,4 +195,18 @@ func (s source) resident(ctx context.Context) (*Set, error) {
 		return nil, err
 	}
 	return FromShards(m, func(sha digest.Sum) ([]byte, error) { return parts[sha.String()], nil })
+}
+
+// large reads the whole set once for its manifest, and again when examples are
+// needed.
+func (s source) large(ctx context.Context, memory int64) (*Set, error) {
+	m, err := s.build(ctx, func(int, Shard, []byte) error { return nil })
+	if err != nil {
+		return nil, err
+	}
+	set, err := openLarge(m, memory, ownFiles{s, m})
+	if err == nil {
+		set.bulk = s.bulk
+	}
+	return set, err
 }

@@ -10,7 +10,7 @@ import (
 // picture's class.
 type tabled struct {
 	numbers []int
-	pixels  []byte
+	pixels  rows
 	// shape is channels, height and width. If it is unknown, size is their
 	// product.
 	shape       [3]int
@@ -42,38 +42,44 @@ func (t tables) set() (source, error) {
 		return source{}, fmt.Errorf("training pictures are %v, test pictures %v (channels, height, width): take both from one set", shape, t.test.shape)
 	}
 	size := shape[0] * shape[1] * shape[2]
+	if size > maxImageBytes {
+		return source{}, errLargeImages(size)
+	}
 	classes, names, class, err := numbered(t.train.numbers, t.test.numbers, size)
 	if err != nil {
 		return source{}, err
 	}
 	s := source{about: Manifest{Classes: classes, ClassNames: names, Channels: shape[0], Height: shape[1], Width: shape[2]}, notes: t.notes}
-	train := t.train.held(size, class)
+	train := t.train.held(class)
 	if names == nil {
 		s.about.ClassNames = knownClasses(s.about, train)
 	}
 	s.train = train
 	if len(t.test.numbers) > 0 {
-		s.test = t.test.held(size, class)
+		s.test = t.test.held(class)
 	}
 	return s, nil
 }
 
+func errLargeImages(size int) error {
+	return fmt.Errorf("its pictures have %d values, and an example has at most %d: make them smaller", size, maxImageBytes)
+}
+
 // held converts the pixels to the order of a set.
-func (t tabled) held(size int, class func(int) uint16) held {
-	h := held{size: size, pixels: t.pixels, labels: make([]uint16, len(t.numbers))}
+func (t tabled) held(class func(int) uint16) held {
+	h := held{rows: t.pixels, labels: make([]uint16, len(t.numbers))}
 	for i, n := range t.numbers {
 		h.labels[i] = class(n)
 	}
 	if c, height, width := t.shape[0], t.shape[1], t.shape[2]; t.interleaved && c > 1 {
-		h.pixels = gather(make([]byte, 0, len(t.pixels)), t.pixels, 1,
-			[]int{len(t.numbers), c, height, width}, []int{size, 1, width * c, c})
+		h.rows = h.transposed(height*width, c)
 	}
 	return h
 }
 
 // findShape determines the pictures' shape from their number of values. They
 // must be square, in grey or RGB.
-func (t *tables) findShape() error {
+func (t *tables) findShape() (err error) {
 	size := t.train.size
 	if len(t.test.numbers) > 0 && t.test.size != size {
 		return fmt.Errorf("training pictures have %d values, test pictures %d: take both from one set", size, t.test.size)
@@ -82,12 +88,15 @@ func (t *tables) findShape() error {
 	if !found {
 		return errors.New("its pictures have " + fmt.Sprint(size) + " values: want a square, such as 28×28 or 32×32×3")
 	}
+	if size > maxImageBytes {
+		return errLargeImages(size)
+	}
 	t.train.shape, t.test.shape = shape, shape
 	if shape[0] == 3 {
-		t.train.interleaved = t.train.looksInterleaved()
+		t.train.interleaved, err = t.train.looksInterleaved()
 		t.test.interleaved = t.train.interleaved
 	}
-	return nil
+	return err
 }
 
 // squareOf returns the shape of the square picture with this number of values.
@@ -104,17 +113,19 @@ func squareOf(size int) (shape [3]int, found bool) {
 // numpy and Keras flatten pictures, or in separate planes, as in CIFAR.
 // Neighbouring pixels are similar, so it chooses the interpretation with the
 // smaller differences.
-func (t tabled) looksInterleaved() bool {
+func (t tabled) looksInterleaved() (bool, error) {
 	const enough = 1000 // pictures
 	side := t.shape[1]
-	size := 3 * side * side
+	picture := make([]byte, 3*side*side)
 	var planes, together int
 	for i := range min(enough, len(t.numbers)) {
-		picture := t.pixels[i*size : (i+1)*size]
+		if err := t.pixels.image(i, picture); err != nil {
+			return false, err
+		}
 		planes += apart(picture, 1) + apart(picture, side)
 		together += apart(picture, 3) + apart(picture, 3*side)
 	}
-	return together <= planes
+	return together <= planes, nil
 }
 
 // apart returns the sum of the differences between values at distance step.

@@ -38,6 +38,7 @@ type lister struct {
 	ctx     context.Context
 	root    string
 	folders int
+	files   int
 	notes   []string
 }
 
@@ -80,6 +81,11 @@ func (l *lister) list(path string, above []fs.FileInfo) (*folder, error) {
 	for _, e := range entries {
 		if leftover(e.Name(), !e.Type().IsRegular()) {
 			continue
+		}
+		if l.files++; l.files%1024 == 0 {
+			if err := affordExamples(l.files, fileBytes); err != nil {
+				return nil, err
+			}
 		}
 		if err := l.entry(f, e, append(above, info)); err != nil {
 			return nil, err

@@ -31,6 +31,9 @@ func whiten(kernels []float32, k int, in nn.Shape, r job.Recipe, set *data.Set) 
 		return err
 	}
 	moments := secondMoments(p, set.Train, k, in)
+	if err := set.Err(); err != nil {
+		return err
+	}
 	vectors := diagonalise(moments)
 	order := make([]int, n)
 	for i := range order {

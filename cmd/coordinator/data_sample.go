@@ -118,7 +118,7 @@ func (f sampleFlags) grid(set *data.Set) (picture.Grid, error) {
 		}
 		g.Tiles = append(g.Tiles, picture.Tile{Image: tile(pixels, m), Label: label})
 	}
-	return g, nil
+	return g, set.Err()
 }
 
 // changes returns a function that augments example i as the job file of --augment does in

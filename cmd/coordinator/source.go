@@ -19,6 +19,7 @@ import (
 
 // openData opens the data set of f, and stores its name and folder in f. If only a folder is
 // given, the set is named after it. If only a name is given, it may be a folder's path.
+// A large set is not in memory: check its Err after reading examples.
 func openData(ctx context.Context, f *job.File) (*data.Set, error) {
 	if err := chooseData(f); err != nil {
 		return nil, err
@@ -39,27 +40,43 @@ func openData(ctx context.Context, f *job.File) (*data.Set, error) {
 		return nil, cli.Usage(f.Errorf("data.dir", "%w", err))
 	}
 	f.Data.Dir = dir
-	var set *data.Set
 	switch {
 	case f.Data.TestSplit != "" && data.IsImported(dir):
 		return nil, cli.Usage(settled)
 	case f.Data.Name == "" && data.IsImported(dir):
-		set, err = data.OpenFolder(dir) // it has a name
+		if f.Data.Name, err = data.FolderName(dir); err != nil {
+			return nil, cli.Usage(f.Errorf("data.dir", "%w", err))
+		}
 	default:
 		if f.Data.Name == "" {
 			f.Data.Name = data.DefaultName(dir, data.FormatAuto)
 		}
 		f.Data.Name = strings.NewReplacer(" ", "-", "_", "-").Replace(strings.ToLower(f.Data.Name)) // as in --data MNIST
-		set, err = data.OpenWith(ctx, f.Data.Name, dir, data.Options{TestSplit: f.Data.TestSplit, FitHeight: f.Input.Height, FitWidth: f.Input.Width})
 	}
+	scratch, _ := ctx.Value(scratchKey{}).(string)
+	set, err := data.Stream(ctx, f.Data.Name, dir, data.Options{TestSplit: f.Data.TestSplit, FitHeight: f.Input.Height, FitWidth: f.Input.Width, Scratch: scratch})
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	if err != nil {
 		return nil, cli.Usage(f.Errorf("data.dir", "%w", err))
 	}
-	f.Data.Name = set.Manifest.Name
 	return set, nil
+}
+
+type scratchKey struct{}
+
+// withScratch makes openData unpack large sets on the disk of dir, which need not exist yet. The
+// system's folder for temporary files may be small, or in memory.
+func withScratch(ctx context.Context, dir string) context.Context {
+	dir = filepath.Clean(dir)
+	for dir != filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err == nil && info.IsDir() {
+			break
+		}
+		dir = filepath.Dir(dir)
+	}
+	return context.WithValue(ctx, scratchKey{}, dir)
 }
 
 // openNamed opens a data set by its name, its folder or both, without a job file.
