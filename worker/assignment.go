@@ -92,7 +92,11 @@ func (w *Worker) prepare(ctx context.Context, id string) (a *assignment, err err
 			end()
 		}
 	}()
-	set, lazy, err := w.sets(budget.Data).Open(ctx, life, recipe)
+	open := w.cfg.Data
+	if open == nil {
+		open = w.sets(budget.Data).Open
+	}
+	set, lazy, err := open(ctx, life, recipe)
 	if err != nil {
 		return nil, fmt.Errorf("data set %s: %w", recipe.Data.Name, err)
 	}

@@ -30,6 +30,7 @@ import (
 	"convoy/internal/host"
 	"convoy/internal/metrics"
 	"convoy/internal/state"
+	"convoy/job"
 	"convoy/kernels"
 	"convoy/keys"
 	"convoy/ps/wire"
@@ -47,6 +48,9 @@ type Config struct {
 	// data.MaxResidentBytes, which is also the most. A larger set is loaded
 	// piece by piece, for which its job needs data.window.
 	DataMemory int64
+	// Data opens the data sets of jobs like client.Sets.Open, in place of Cache and
+	// DataMemory. It may be nil.
+	Data func(ctx, life context.Context, r job.Recipe) (*data.Set, *data.Lazy, error)
 	// Memory is how many bytes this process may have; 0: what the system says. Beside is
 	// the number of workers in it where it coordinates too, and 0 where this worker has it
 	// to itself.

@@ -73,12 +73,16 @@ type dataKey struct {
 	height, width        int
 }
 
+func dataKeyOf(f job.File) dataKey {
+	return dataKey{f.Data.Name, f.Data.Dir, f.Data.TestSplit, f.Input.Height, f.Input.Width}
+}
+
 func (o *trialOpener) open(c *cobra.Command, f job.File) (resolved, error) {
 	source, err := o.source(c, &f)
 	if err != nil {
 		return resolved{}, cli.Usage(f.Errorf("model.weights", "%w", err))
 	}
-	key := dataKey{f.Data.Name, f.Data.Dir, f.Data.TestSplit, f.Input.Height, f.Input.Width}
+	key := dataKeyOf(f)
 	first, ok := o.data[key]
 	if !ok {
 		if err := offerData(c, &f); err != nil {

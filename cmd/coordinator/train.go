@@ -97,6 +97,7 @@ func train(c *cobra.Command, f trainFlags) error {
 	if filepath.Base(f.resume) == rundir.JobFile { // it stands for its run
 		f.resume = filepath.Dir(f.resume)
 	}
+	c.SetContext(withScratch(c.Context(), cmp.Or(f.out, f.resume, runsFolder)))
 	if f.web || f.http.fixed() {
 		var err error
 		if f.page, err = f.http.openPersonal(nil); err != nil {
@@ -130,7 +131,8 @@ func (f trainFlags) threadsEach() int { return cmp.Or(f.threads, runtime.GOMAXPR
 type trainRun struct {
 	file    job.File
 	about   dataJSON
-	dir     string // "" means a new folder in runs/
+	opened  resolved // until it is submitted
+	dir     string   // "" means a new folder in runs/
 	resumed bool
 	workers int
 	threads int // of each worker

@@ -35,16 +35,18 @@ func checkFree(out string) error {
 	return cli.Usagef("--out %s: the folder is not empty: name one that is new or empty", cli.Quote(out))
 }
 
+// runsFolder has the runs for which no folder is named.
+const runsFolder = "runs"
+
 // newFolder makes the first of runs/NAME-1, runs/NAME-2 and so on that does not exist. Making
 // the folder claims it, so runs that start together get different ones.
 func newFolder(name string) (string, error) {
-	const where = "runs"
-	if err := os.MkdirAll(where, 0o755); err != nil {
+	if err := os.MkdirAll(runsFolder, 0o755); err != nil {
 		return "", cli.Usagef("folder for the run: %w: name one with --out", err)
 	}
 	name = strings.ReplaceAll(name, "/", "-") // as in vgg11/4
 	for n := 1; ; n++ {
-		dir := filepath.Join(where, fmt.Sprintf("%s-%d", name, n))
+		dir := filepath.Join(runsFolder, fmt.Sprintf("%s-%d", name, n))
 		if err := os.Mkdir(dir, 0o755); err == nil {
 			return dir, nil
 		} else if !errors.Is(err, fs.ErrExist) {

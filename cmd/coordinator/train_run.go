@@ -23,6 +23,8 @@ import (
 	"convoy/internal/logs"
 	"convoy/internal/platform"
 	"convoy/internal/rundir"
+	"convoy/job"
+	"convoy/models"
 	"convoy/worker"
 )
 
@@ -42,10 +44,9 @@ func (r *trainRun) diskFull(err error) error {
 
 // run opens a coordinator in the run's folder and runs the job on it.
 func (r *trainRun) run(c *cobra.Command) error {
-	var job resolved
 	if !r.resumed { // a resumed run may have its data already
 		var err error
-		if job, err = r.prepare(c); err != nil {
+		if r.opened, err = r.prepare(c); err != nil {
 			return err
 		}
 	}
@@ -55,8 +56,8 @@ func (r *trainRun) run(c *cobra.Command) error {
 		}
 	}
 	var result *result
-	err := r.withCluster(c, func(ctx context.Context, cl *client.Client) (err error) {
-		result, err = r.runJob(ctx, c, cl, job)
+	err := r.withCluster(c, []job.File{r.file}, models.Need{}, func(ctx context.Context, cl *client.Client) (err error) {
+		result, err = r.runJob(ctx, c, cl)
 		return err
 	})
 	if err != nil {
@@ -66,8 +67,9 @@ func (r *trainRun) run(c *cobra.Command) error {
 }
 
 // withCluster runs a cluster in the run's folder until do returns. An interrupt does not end
-// do's context, so that do can still save the state of its jobs.
-func (r *trainRun) withCluster(c *cobra.Command, do func(context.Context, *client.Client) error) error {
+// do's context, so that do can still save the state of its jobs. files are the jobs', and
+// need is the most that one of several needs.
+func (r *trainRun) withCluster(c *cobra.Command, files []job.File, need models.Need, do func(context.Context, *client.Client) error) error {
 	if r.page != nil {
 		do = r.page.during(c, do)
 	}
@@ -80,7 +82,17 @@ func (r *trainRun) withCluster(c *cobra.Command, do func(context.Context, *clien
 	if err != nil {
 		return errors.Join(err, closeLog())
 	}
-	return errors.Join(r.serve(context.WithoutCancel(c.Context()), server, log, do), closeLog())
+	outer := c.Context()
+	defer c.SetContext(outer)
+	ctx, interrupt := context.WithCancelCause(outer)
+	defer interrupt(nil)
+	c.SetContext(ctx) // lost data ends the run like an interrupt, which saves its state
+	sets := newRunData(outer, r, files, need, log, interrupt)
+	err = r.serve(context.WithoutCancel(ctx), server, sets, log, do)
+	if lost := (lostData{}); err != nil && errors.As(context.Cause(ctx), &lost) {
+		err = lost
+	}
+	return errors.Join(err, sets.close(), closeLog())
 }
 
 // prepare opens the data of a new run and makes its folder.
@@ -120,7 +132,7 @@ func (r *trainRun) openLog() (*zap.Logger, func() error, error) {
 }
 
 // serve runs the server and the workers until do returns.
-func (r *trainRun) serve(ctx context.Context, server *coordinator.Server, log *zap.Logger, do func(context.Context, *client.Client) error) error {
+func (r *trainRun) serve(ctx context.Context, server *coordinator.Server, sets *runData, log *zap.Logger, do func(context.Context, *client.Client) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
@@ -131,7 +143,7 @@ func (r *trainRun) serve(ctx context.Context, server *coordinator.Server, log *z
 		return errors.Join(err, group.Wait())
 	}
 	for n := range r.workers {
-		group.Go(func() error { return r.work(ctx, fmt.Sprintf("w%d", n+1), server, cl, log) })
+		group.Go(func() error { return r.work(ctx, fmt.Sprintf("w%d", n+1), server, cl, sets, log) })
 	}
 	group.Go(func() error {
 		defer cancel()
@@ -141,10 +153,10 @@ func (r *trainRun) serve(ctx context.Context, server *coordinator.Server, log *z
 }
 
 // work runs one worker of this process.
-func (r *trainRun) work(ctx context.Context, id string, server *coordinator.Server, cl *client.Client, log *zap.Logger) error {
+func (r *trainRun) work(ctx context.Context, id string, server *coordinator.Server, cl *client.Client, sets *runData, log *zap.Logger) error {
 	w, err := worker.New(worker.Config{
 		ID: id, Cluster: clusterName, Threads: r.threads, Beside: r.workers,
-		Cache:    filepath.Join(r.dir, rundir.Cache),
+		Data:     sets.open,
 		Carrier:  server.Carrier(),
 		Replicas: cl.Connections,
 		Log:      log.With(zap.String("worker", id)),
@@ -157,11 +169,11 @@ func (r *trainRun) work(ctx context.Context, id string, server *coordinator.Serv
 
 // runJob submits or resumes the job, follows it until it ends, and writes the model and the
 // result. If c is interrupted, it pauses the job.
-func (r *trainRun) runJob(ctx context.Context, c *cobra.Command, cl *client.Client, job resolved) (*result, error) {
+func (r *trainRun) runJob(ctx context.Context, c *cobra.Command, cl *client.Client) (*result, error) {
 	watching, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.Context(), cancel)()
-	status, err := r.submit(watching, c, cl, job)
+	status, err := r.submit(watching, c, cl)
 	if err != nil {
 		if c.Context().Err() != nil {
 			err = r.interrupted(nil)
@@ -219,7 +231,9 @@ func (r *trainRun) finish(ctx context.Context, cl *client.Client, s *api.JobStat
 
 // submit resumes the folder's job, or submits it if the folder has none yet. A folder has one
 // job, so the request ID can follow from the recipe.
-func (r *trainRun) submit(ctx context.Context, c *cobra.Command, cl *client.Client, job resolved) (*api.JobStatus, error) {
+func (r *trainRun) submit(ctx context.Context, c *cobra.Command, cl *client.Client) (*api.JobStatus, error) {
+	job := r.opened
+	r.opened = resolved{}
 	if r.resumed {
 		jobs, err := cl.List(ctx)
 		if err != nil {
@@ -242,6 +256,7 @@ func (r *trainRun) submit(ctx context.Context, c *cobra.Command, cl *client.Clie
 	if err != nil {
 		return nil, err
 	}
+	defer release(job.upload())
 	return cl.Submit(ctx, client.Submission{
 		RequestID: "train-" + job.recipe.Hash().String()[:32], File: job.file.YAML(), Data: job.upload(), Start: job.start,
 	})

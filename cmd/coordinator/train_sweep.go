@@ -17,6 +17,7 @@ import (
 	"convoy/data"
 	"convoy/internal/host"
 	"convoy/internal/rundir"
+	"convoy/job"
 	"convoy/models"
 )
 
@@ -75,9 +76,17 @@ func (s *sweepRun) runSweep(c *cobra.Command) error {
 			return err
 		}
 	}
+	planned, err := s.plan.sweep(s.dir)
+	if err != nil {
+		return err
+	}
+	var jobs []job.File
+	for _, t := range planned.Trials {
+		jobs = append(jobs, t.File)
+	}
 	var record *api.SweepRecord
 	var trials []endedTrial
-	err := s.withCluster(c, func(ctx context.Context, cl *client.Client) (err error) {
+	err = s.withCluster(c, jobs, s.plan.Need, func(ctx context.Context, cl *client.Client) (err error) {
 		if record, err = s.runTrials(ctx, c, cl); err == nil {
 			trials, err = s.results(ctx, cl, record)
 		}
@@ -148,7 +157,8 @@ func (s *sweepRun) begin(ctx context.Context, c *cobra.Command, cl *client.Clien
 		}
 	}
 	submission := s.opened.submission(s.plan.RequestID, "")
-	s.opened = resolvedSweep{} // the workers have their own copies of the data
+	s.opened = resolvedSweep{}
+	defer release(submission.Data...)
 	return cl.SubmitSweep(ctx, submission)
 }
 

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"convoy/cmd/internal/cli"
-	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/rundir"
 	"convoy/job"
@@ -27,7 +26,6 @@ type sweepPlan struct {
 	Trials       []plannedTrial
 	// The rest are the largest needs of any trial.
 	Need       models.Need
-	DataBytes  int64 // that each worker holds
 	MinWorkers int
 }
 
@@ -46,9 +44,6 @@ func newSweepPlan(s resolvedSweep) (sweepPlan, error) {
 			return p, s.InTrial(i, err)
 		}
 		p.Need = p.Need.Max(need)
-		if d := j.recipe.Data; j.upload() != nil {
-			p.DataBytes = max(p.DataBytes, min(int64(d.Train+d.Test)*int64(d.Channels*d.Height*d.Width), data.MaxResidentBytes))
-		}
 		if p.MinWorkers = max(p.MinWorkers, j.file.Workers.Min); j.file.Audit == 1 {
 			p.MinWorkers = max(p.MinWorkers, 2)
 		}
@@ -93,7 +88,7 @@ func (p sweepPlan) sweep(dir string) (job.Sweep, error) {
 // trials, or if a trial for each does not fit into memory. threads and memory are 0 if unknown.
 func (p sweepPlan) workers(cores, threads int, memory int64) int {
 	n := cores / cmp.Or(threads, cores/len(p.Trials), 1)
-	if each := p.Need.Together(1) - models.ProcessBytes + p.DataBytes; memory > 0 && each > 0 {
+	if each := p.Need.Together(1) - models.ProcessBytes; memory > 0 && each > 0 {
 		n = min(n, int((memory-models.ProcessBytes)/each))
 	}
 	return max(n, p.MinWorkers, 1)

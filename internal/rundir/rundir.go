@@ -9,7 +9,7 @@
 //	model.safetensors            the last checkpoint of a finished job
 //	best.safetensors             the checkpoint of its best epoch
 //	log.jsonl                    the log of the process
-//	cache/                       the workers' shards
+//	cache/                       a copy of the shards, in folders of older releases
 //	lock, identity.json          the process that owns the folder, and its cluster
 //	raft/, raft.seal, snapshots/ Raft's log and snapshots
 //	reserve                      space that `serve` releases when the disk is full
