@@ -398,9 +398,12 @@ func (x *ListResponse) GetTotal() uint64 {
 }
 
 type JobRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Best          bool                   `protobuf:"varint,2,opt,name=best,proto3" json:"best,omitempty"` // for Model: the best checkpoint instead of the newest
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Job   string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Best  bool                   `protobuf:"varint,2,opt,name=best,proto3" json:"best,omitempty"` // for Model: the best checkpoint instead of the newest
+	// For Cancel: near the call's deadline, answer with a job that is still saving
+	// its state. The caller then asks again. Otherwise the job ends there unsaved.
+	Patient       bool `protobuf:"varint,3,opt,name=patient,proto3" json:"patient,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -445,6 +448,13 @@ func (x *JobRequest) GetJob() string {
 func (x *JobRequest) GetBest() bool {
 	if x != nil {
 		return x.Best
+	}
+	return false
+}
+
+func (x *JobRequest) GetPatient() bool {
+	if x != nil {
+		return x.Patient
 	}
 	return false
 }
@@ -2041,6 +2051,7 @@ type HeldResponse struct {
 	Unready       string                 `protobuf:"bytes,21,opt,name=unready,proto3" json:"unready,omitempty"` // why the replica is not ready, empty if it is
 	Release       string                 `protobuf:"bytes,90,opt,name=release,proto3" json:"release,omitempty"` // as `coordinator version` prints it
 	Page          *WebPage               `protobuf:"bytes,105,opt,name=page,proto3" json:"page,omitempty"`
+	Panicked      bool                   `protobuf:"varint,120,opt,name=panicked,proto3" json:"panicked,omitempty"` // the job has panicked on this replica, which has not got past that point since
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2234,6 +2245,13 @@ func (x *HeldResponse) GetPage() *WebPage {
 		return x.Page
 	}
 	return nil
+}
+
+func (x *HeldResponse) GetPanicked() bool {
+	if x != nil {
+		return x.Panicked
+	}
+	return false
 }
 
 type FetchCheckpointRequest struct {
@@ -2847,11 +2865,12 @@ const file_jobs_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x18\n" +
 	"\aqueried\x18< \x01(\bR\aqueried\x12&\n" +
 	"\x0fnext_page_token\x18= \x01(\tR\rnextPageToken\x12\x14\n" +
-	"\x05total\x18> \x01(\x04R\x05total\"2\n" +
+	"\x05total\x18> \x01(\x04R\x05total\"L\n" +
 	"\n" +
 	"JobRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
-	"\x04best\x18\x02 \x01(\bR\x04best\"A\n" +
+	"\x04best\x18\x02 \x01(\bR\x04best\x12\x18\n" +
+	"\apatient\x18\x03 \x01(\bR\apatient\"A\n" +
 	"\vTurnRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x17\n" +
 	"\x04turn\x18\x02 \x01(\x04H\x00R\x04turn\x88\x01\x01B\a\n" +
@@ -2988,7 +3007,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
 	"\fraft_address\x18\x03 \x01(\tR\vraftAddress\x12\x14\n" +
-	"\x05voter\x18\x04 \x01(\bR\x05voter\"\xdf\x05\n" +
+	"\x05voter\x18\x04 \x01(\bR\x05voter\"\xfb\x05\n" +
 	"\fHeldResponse\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12%\n" +
@@ -3014,7 +3033,8 @@ const file_jobs_proto_rawDesc = "" +
 	"\tlog_state\x18\x14 \x01(\x0e2\x13.convoy.v1.LogStateR\blogState\x12\x18\n" +
 	"\aunready\x18\x15 \x01(\tR\aunready\x12\x18\n" +
 	"\arelease\x18Z \x01(\tR\arelease\x12&\n" +
-	"\x04page\x18i \x01(\v2\x12.convoy.v1.WebPageR\x04page\x1a8\n" +
+	"\x04page\x18i \x01(\v2\x12.convoy.v1.WebPageR\x04page\x12\x1a\n" +
+	"\bpanicked\x18x \x01(\bR\bpanicked\x1a8\n" +
 	"\n" +
 	"StepsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -122,6 +122,8 @@ type Entry struct {
 	//	*Entry_Retention
 	//	*Entry_WebhookSwitch
 	//	*Entry_WebhookDone
+	//	*Entry_JobEnd
+	//	*Entry_JobLosses
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -403,6 +405,24 @@ func (x *Entry) GetWebhookDone() *WebhookDone {
 	return nil
 }
 
+func (x *Entry) GetJobEnd() *JobEnd {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_JobEnd); ok {
+			return x.JobEnd
+		}
+	}
+	return nil
+}
+
+func (x *Entry) GetJobLosses() *JobLosses {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_JobLosses); ok {
+			return x.JobLosses
+		}
+	}
+	return nil
+}
+
 type isEntry_Body interface {
 	isEntry_Body()
 }
@@ -508,6 +528,15 @@ type Entry_WebhookDone struct {
 	WebhookDone *WebhookDone `protobuf:"bytes,111,opt,name=webhook_done,json=webhookDone,proto3,oneof"`
 }
 
+type Entry_JobEnd struct {
+	// The entries from here on need version 3.
+	JobEnd *JobEnd `protobuf:"bytes,120,opt,name=job_end,json=jobEnd,proto3,oneof"`
+}
+
+type Entry_JobLosses struct {
+	JobLosses *JobLosses `protobuf:"bytes,121,opt,name=job_losses,json=jobLosses,proto3,oneof"`
+}
+
 func (*Entry_JobSubmit) isEntry_Body() {}
 
 func (*Entry_DataCommit) isEntry_Body() {}
@@ -557,6 +586,10 @@ func (*Entry_Retention) isEntry_Body() {}
 func (*Entry_WebhookSwitch) isEntry_Body() {}
 
 func (*Entry_WebhookDone) isEntry_Body() {}
+
+func (*Entry_JobEnd) isEntry_Body() {}
+
+func (*Entry_JobLosses) isEntry_Body() {}
 
 // JobSubmit adds a job. Its ID follows from the name and request_id.
 type JobSubmit struct {
@@ -1667,6 +1700,8 @@ func (x *CheckpointRecord) GetSha256() []byte {
 	return nil
 }
 
+// JobCancel ends a job. From version 3 on, a running job first comes to rest:
+// see Ending.
 type JobCancel struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -1775,6 +1810,7 @@ type JobFailed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Save          bool                   `protobuf:"varint,3,opt,name=save,proto3" json:"save,omitempty"` // its state is sound, so it first comes to rest: see Ending
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1823,6 +1859,234 @@ func (x *JobFailed) GetReason() string {
 	return ""
 }
 
+func (x *JobFailed) GetSave() bool {
+	if x != nil {
+		return x.Save
+	}
+	return false
+}
+
+// Ending is the end that is decided for a running job. The job publishes no new
+// steps, commits the published ones and saves its state, like a pausing one.
+type Ending struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Phase         Phase                  `protobuf:"varint,1,opt,name=phase,proto3,enum=convoy.v1.Phase" json:"phase,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ending) Reset() {
+	*x = Ending{}
+	mi := &file_log_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ending) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ending) ProtoMessage() {}
+
+func (x *Ending) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ending.ProtoReflect.Descriptor instead.
+func (*Ending) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Ending) GetPhase() Phase {
+	if x != nil {
+		return x.Phase
+	}
+	return Phase_PHASE_UNSPECIFIED
+}
+
+func (x *Ending) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// JobEnd completes an Ending: the state is saved, or cannot be saved in time.
+type JobEnd struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobEnd) Reset() {
+	*x = JobEnd{}
+	mi := &file_log_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobEnd) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobEnd) ProtoMessage() {}
+
+func (x *JobEnd) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobEnd.ProtoReflect.Descriptor instead.
+func (*JobEnd) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *JobEnd) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+// JobLosses replaces a job's list of workers that vanished, one after the
+// other, while they loaded or computed one step. So a new leader counts on.
+type JobLosses struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Step          uint64                 `protobuf:"varint,2,opt,name=step,proto3" json:"step,omitempty"`
+	Losses        []*Loss                `protobuf:"bytes,3,rep,name=losses,proto3" json:"losses,omitempty"` // the newest ones, oldest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobLosses) Reset() {
+	*x = JobLosses{}
+	mi := &file_log_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobLosses) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobLosses) ProtoMessage() {}
+
+func (x *JobLosses) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobLosses.ProtoReflect.Descriptor instead.
+func (*JobLosses) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *JobLosses) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *JobLosses) GetStep() uint64 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *JobLosses) GetLosses() []*Loss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
+type Loss struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
+	Incarnation   string                 `protobuf:"bytes,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Loading       bool                   `protobuf:"varint,3,opt,name=loading,proto3" json:"loading,omitempty"` // it held no state of the job yet
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Loss) Reset() {
+	*x = Loss{}
+	mi := &file_log_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Loss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Loss) ProtoMessage() {}
+
+func (x *Loss) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Loss.ProtoReflect.Descriptor instead.
+func (*Loss) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Loss) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *Loss) GetIncarnation() string {
+	if x != nil {
+		return x.Incarnation
+	}
+	return ""
+}
+
+func (x *Loss) GetLoading() bool {
+	if x != nil {
+		return x.Loading
+	}
+	return false
+}
+
 // JobLabel changes a job's tags and notes, in any phase. It does not apply if
 // the job would have too many tags.
 type JobLabel struct {
@@ -1837,7 +2101,7 @@ type JobLabel struct {
 
 func (x *JobLabel) Reset() {
 	*x = JobLabel{}
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1849,7 +2113,7 @@ func (x *JobLabel) String() string {
 func (*JobLabel) ProtoMessage() {}
 
 func (x *JobLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1862,7 +2126,7 @@ func (x *JobLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLabel.ProtoReflect.Descriptor instead.
 func (*JobLabel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{19}
+	return file_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JobLabel) GetJob() string {
@@ -1906,7 +2170,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +2182,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2195,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20}
+	return file_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -1968,7 +2232,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1980,7 +2244,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1993,7 +2257,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{21}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *JobPause) GetJob() string {
@@ -2024,7 +2288,7 @@ type JobPaused struct {
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2036,7 +2300,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2049,7 +2313,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -2085,7 +2349,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2097,7 +2361,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2110,7 +2374,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *JobResume) GetJob() string {
@@ -2140,7 +2404,7 @@ type ClusterBegin struct {
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2416,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2429,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{24}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -2199,7 +2463,7 @@ type KeysRevoke struct {
 
 func (x *KeysRevoke) Reset() {
 	*x = KeysRevoke{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2211,7 +2475,7 @@ func (x *KeysRevoke) String() string {
 func (*KeysRevoke) ProtoMessage() {}
 
 func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2224,7 +2488,7 @@ func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRevoke.ProtoReflect.Descriptor instead.
 func (*KeysRevoke) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *KeysRevoke) GetList() []byte {
@@ -2244,7 +2508,7 @@ type WebhookSwitch struct {
 
 func (x *WebhookSwitch) Reset() {
 	*x = WebhookSwitch{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2256,7 +2520,7 @@ func (x *WebhookSwitch) String() string {
 func (*WebhookSwitch) ProtoMessage() {}
 
 func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2269,7 +2533,7 @@ func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSwitch.ProtoReflect.Descriptor instead.
 func (*WebhookSwitch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *WebhookSwitch) GetOn() bool {
@@ -2289,7 +2553,7 @@ type WebhookDone struct {
 
 func (x *WebhookDone) Reset() {
 	*x = WebhookDone{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2565,7 @@ func (x *WebhookDone) String() string {
 func (*WebhookDone) ProtoMessage() {}
 
 func (x *WebhookDone) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2578,7 @@ func (x *WebhookDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDone.ProtoReflect.Descriptor instead.
 func (*WebhookDone) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *WebhookDone) GetJob() string {
@@ -2334,7 +2598,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2346,7 +2610,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2359,7 +2623,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -2392,7 +2656,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2404,7 +2668,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2417,7 +2681,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -2549,13 +2813,15 @@ type JobRecord struct {
 	Notes              string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
 	DataSet            string                 `protobuf:"bytes,70,opt,name=data_set,json=dataSet,proto3" json:"data_set,omitempty"`    // from the recipe: the manifest of the data
 	StartSet           string                 `protobuf:"bytes,71,opt,name=start_set,json=startSet,proto3" json:"start_set,omitempty"` // and that of given weights or a start state, or empty
+	Ending             *Ending                `protobuf:"bytes,120,opt,name=ending,proto3" json:"ending,omitempty"`                    // until the job has ended
+	Losses             *JobLosses             `protobuf:"bytes,121,opt,name=losses,proto3" json:"losses,omitempty"`                    // until their step is committed
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2567,7 +2833,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2580,7 +2846,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -2835,6 +3101,20 @@ func (x *JobRecord) GetStartSet() string {
 	return ""
 }
 
+func (x *JobRecord) GetEnding() *Ending {
+	if x != nil {
+		return x.Ending
+	}
+	return nil
+}
+
+func (x *JobRecord) GetLosses() *JobLosses {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
 // Standing is what a job's evaluations so far decide.
 type Standing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2847,7 +3127,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2859,7 +3139,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2872,7 +3152,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -2909,7 +3189,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2921,7 +3201,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2934,7 +3214,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -2991,7 +3271,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3003,7 +3283,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3016,7 +3296,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -3151,7 +3431,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3163,7 +3443,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3176,7 +3456,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Ack) GetJob() string {
@@ -3274,7 +3554,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3286,7 +3566,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3299,7 +3579,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -3418,7 +3698,7 @@ var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\x1a\vsweep.proto\"\xe7\v\n" +
+	"\tlog.proto\x12\tconvoy.v1\x1a\vsweep.proto\"\xcc\f\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x0e\n" +
@@ -3460,7 +3740,10 @@ const file_log_proto_rawDesc = "" +
 	"dataDelete\x124\n" +
 	"\tretention\x18G \x01(\v2\x14.convoy.v1.RetentionH\x00R\tretention\x12A\n" +
 	"\x0ewebhook_switch\x18n \x01(\v2\x18.convoy.v1.WebhookSwitchH\x00R\rwebhookSwitch\x12;\n" +
-	"\fwebhook_done\x18o \x01(\v2\x16.convoy.v1.WebhookDoneH\x00R\vwebhookDoneB\x06\n" +
+	"\fwebhook_done\x18o \x01(\v2\x16.convoy.v1.WebhookDoneH\x00R\vwebhookDone\x12,\n" +
+	"\ajob_end\x18x \x01(\v2\x11.convoy.v1.JobEndH\x00R\x06jobEnd\x125\n" +
+	"\n" +
+	"job_losses\x18y \x01(\v2\x14.convoy.v1.JobLossesH\x00R\tjobLossesB\x06\n" +
 	"\x04body\"\xf2\x03\n" +
 	"\tJobSubmit\x12\x1d\n" +
 	"\n" +
@@ -3563,10 +3846,24 @@ const file_log_proto_rawDesc = "" +
 	"\vJobFinished\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\x04R\x04step\x12!\n" +
-	"\fstate_digest\x18\x03 \x01(\fR\vstateDigest\"5\n" +
+	"\fstate_digest\x18\x03 \x01(\fR\vstateDigest\"I\n" +
 	"\tJobFailed\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"k\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
+	"\x04save\x18\x03 \x01(\bR\x04save\"H\n" +
+	"\x06Ending\x12&\n" +
+	"\x05phase\x18\x01 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x1a\n" +
+	"\x06JobEnd\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\"Z\n" +
+	"\tJobLosses\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
+	"\x04step\x18\x02 \x01(\x04R\x04step\x12'\n" +
+	"\x06losses\x18\x03 \x03(\v2\x0f.convoy.v1.LossR\x06losses\"Z\n" +
+	"\x04Loss\x12\x16\n" +
+	"\x06worker\x18\x01 \x01(\tR\x06worker\x12 \n" +
+	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x18\n" +
+	"\aloading\x18\x03 \x01(\bR\aloading\"k\n" +
 	"\bJobLabel\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x10\n" +
 	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
@@ -3622,8 +3919,7 @@ const file_log_proto_rawDesc = "" +
 	"unreported\x1aN\n" +
 	"\tSetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xe5\n" +
-	"\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xbe\v\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -3668,7 +3964,9 @@ const file_log_proto_rawDesc = "" +
 	"\x04tags\x18< \x03(\tR\x04tags\x12\x14\n" +
 	"\x05notes\x18= \x01(\tR\x05notes\x12\x19\n" +
 	"\bdata_set\x18F \x01(\tR\adataSet\x12\x1b\n" +
-	"\tstart_set\x18G \x01(\tR\bstartSet\x1a>\n" +
+	"\tstart_set\x18G \x01(\tR\bstartSet\x12)\n" +
+	"\x06ending\x18x \x01(\v2\x11.convoy.v1.EndingR\x06ending\x12,\n" +
+	"\x06losses\x18y \x01(\v2\x14.convoy.v1.JobLossesR\x06losses\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
@@ -3759,7 +4057,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_log_proto_goTypes = []any{
 	(Phase)(0),               // 0: convoy.v1.Phase
 	(*Entry)(nil),            // 1: convoy.v1.Entry
@@ -3781,27 +4079,31 @@ var file_log_proto_goTypes = []any{
 	(*JobCancel)(nil),        // 17: convoy.v1.JobCancel
 	(*JobFinished)(nil),      // 18: convoy.v1.JobFinished
 	(*JobFailed)(nil),        // 19: convoy.v1.JobFailed
-	(*JobLabel)(nil),         // 20: convoy.v1.JobLabel
-	(*JobSuspect)(nil),       // 21: convoy.v1.JobSuspect
-	(*JobPause)(nil),         // 22: convoy.v1.JobPause
-	(*JobPaused)(nil),        // 23: convoy.v1.JobPaused
-	(*JobResume)(nil),        // 24: convoy.v1.JobResume
-	(*ClusterBegin)(nil),     // 25: convoy.v1.ClusterBegin
-	(*KeysRevoke)(nil),       // 26: convoy.v1.KeysRevoke
-	(*WebhookSwitch)(nil),    // 27: convoy.v1.WebhookSwitch
-	(*WebhookDone)(nil),      // 28: convoy.v1.WebhookDone
-	(*ClusterUpgrade)(nil),   // 29: convoy.v1.ClusterUpgrade
-	(*Control)(nil),          // 30: convoy.v1.Control
-	(*JobRecord)(nil),        // 31: convoy.v1.JobRecord
-	(*Standing)(nil),         // 32: convoy.v1.Standing
-	(*Evaluated)(nil),        // 33: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 34: convoy.v1.StepRow
-	(*Ack)(nil),              // 35: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 36: convoy.v1.LedgerRow
-	nil,                      // 37: convoy.v1.Control.SetsEntry
-	nil,                      // 38: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),      // 39: convoy.v1.SweepCancel
-	(*SweepRecord)(nil),      // 40: convoy.v1.SweepRecord
+	(*Ending)(nil),           // 20: convoy.v1.Ending
+	(*JobEnd)(nil),           // 21: convoy.v1.JobEnd
+	(*JobLosses)(nil),        // 22: convoy.v1.JobLosses
+	(*Loss)(nil),             // 23: convoy.v1.Loss
+	(*JobLabel)(nil),         // 24: convoy.v1.JobLabel
+	(*JobSuspect)(nil),       // 25: convoy.v1.JobSuspect
+	(*JobPause)(nil),         // 26: convoy.v1.JobPause
+	(*JobPaused)(nil),        // 27: convoy.v1.JobPaused
+	(*JobResume)(nil),        // 28: convoy.v1.JobResume
+	(*ClusterBegin)(nil),     // 29: convoy.v1.ClusterBegin
+	(*KeysRevoke)(nil),       // 30: convoy.v1.KeysRevoke
+	(*WebhookSwitch)(nil),    // 31: convoy.v1.WebhookSwitch
+	(*WebhookDone)(nil),      // 32: convoy.v1.WebhookDone
+	(*ClusterUpgrade)(nil),   // 33: convoy.v1.ClusterUpgrade
+	(*Control)(nil),          // 34: convoy.v1.Control
+	(*JobRecord)(nil),        // 35: convoy.v1.JobRecord
+	(*Standing)(nil),         // 36: convoy.v1.Standing
+	(*Evaluated)(nil),        // 37: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 38: convoy.v1.StepRow
+	(*Ack)(nil),              // 39: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 40: convoy.v1.LedgerRow
+	nil,                      // 41: convoy.v1.Control.SetsEntry
+	nil,                      // 42: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),      // 43: convoy.v1.SweepCancel
+	(*SweepRecord)(nil),      // 44: convoy.v1.SweepRecord
 }
 var file_log_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -3812,55 +4114,61 @@ var file_log_proto_depIdxs = []int32{
 	17, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
 	18, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
 	19, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	22, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	23, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	24, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	21, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	25, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	29, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	26, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	27, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	28, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	25, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	29, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	33, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
 	5,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
 	6,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
 	3,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	39, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	43, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
 	7,  // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	26, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
-	20, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	30, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
+	24, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
 	10, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
 	8,  // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	27, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
-	28, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
-	4,  // 25: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	40, // 26: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	2,  // 27: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	8,  // 28: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	8,  // 29: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	14, // 30: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	15, // 31: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	40, // 32: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	3,  // 33: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	31, // 34: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	37, // 35: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	8,  // 36: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	31, // 37: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	2,  // 38: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	0,  // 39: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	12, // 40: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	16, // 41: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	38, // 42: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	32, // 43: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	33, // 44: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	16, // 45: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	33, // 46: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	33, // 47: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	15, // 48: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	16, // 49: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	15, // 50: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	11, // 51: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	31, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
+	32, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
+	21, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
+	22, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
+	4,  // 27: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	44, // 28: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	2,  // 29: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	8,  // 30: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	8,  // 31: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	14, // 32: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	15, // 33: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	0,  // 34: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
+	23, // 35: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
+	44, // 36: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	3,  // 37: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	35, // 38: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	41, // 39: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	8,  // 40: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	35, // 41: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	2,  // 42: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	0,  // 43: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	12, // 44: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	16, // 45: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	42, // 46: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	36, // 47: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	37, // 48: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	16, // 49: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	20, // 50: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	22, // 51: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
+	37, // 52: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	37, // 53: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	15, // 54: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	16, // 55: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	15, // 56: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	11, // 57: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -3895,15 +4203,17 @@ func file_log_proto_init() {
 		(*Entry_Retention)(nil),
 		(*Entry_WebhookSwitch)(nil),
 		(*Entry_WebhookDone)(nil),
+		(*Entry_JobEnd)(nil),
+		(*Entry_JobLosses)(nil),
 	}
-	file_log_proto_msgTypes[19].OneofWrappers = []any{}
+	file_log_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   38,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -623,6 +623,7 @@ func (x *TrialRequest) GetManifest() uint32 {
 type SweepRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sweep         string                 `protobuf:"bytes,1,opt,name=sweep,proto3" json:"sweep,omitempty"`
+	Patient       bool                   `protobuf:"varint,2,opt,name=patient,proto3" json:"patient,omitempty"` // for CancelSweep: see JobRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -662,6 +663,13 @@ func (x *SweepRequest) GetSweep() string {
 		return x.Sweep
 	}
 	return ""
+}
+
+func (x *SweepRequest) GetPatient() bool {
+	if x != nil {
+		return x.Patient
+	}
+	return false
 }
 
 type ListSweepsRequest struct {
@@ -877,9 +885,10 @@ const file_sweep_proto_rawDesc = "" +
 	"\fTrialRequest\x12\x19\n" +
 	"\bjob_file\x18\x01 \x01(\fR\ajobFile\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x1a\n" +
-	"\bmanifest\x18\x03 \x01(\rR\bmanifest\"$\n" +
+	"\bmanifest\x18\x03 \x01(\rR\bmanifest\">\n" +
 	"\fSweepRequest\x12\x14\n" +
-	"\x05sweep\x18\x01 \x01(\tR\x05sweep\"+\n" +
+	"\x05sweep\x18\x01 \x01(\tR\x05sweep\x12\x18\n" +
+	"\apatient\x18\x02 \x01(\bR\apatient\"+\n" +
 	"\x11ListSweepsRequest\x12\x16\n" +
 	"\x06before\x18\x01 \x01(\x04R\x06before\"Y\n" +
 	"\x12ListSweepsResponse\x12/\n" +

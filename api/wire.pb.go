@@ -387,6 +387,7 @@ type Hello struct {
 	Widest            uint32                 `protobuf:"varint,15,opt,name=widest,proto3" json:"widest,omitempty"`                                 // most micro-batches in one of its nodes; 0 if there is no limit
 	Address           string                 `protobuf:"bytes,16,opt,name=address,proto3" json:"address,omitempty"`                                // host:port at which it accepts direct connections, empty if it does not
 	Unreached         []string               `protobuf:"bytes,17,rep,name=unreached,proto3" json:"unreached,omitempty"`                            // inboxes of some peers of its Exchange to which it has no connection
+	Panicked          bool                   `protobuf:"varint,18,opt,name=panicked,proto3" json:"panicked,omitempty"`                             // the problem is that the job's computation has panicked repeatedly
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -538,6 +539,13 @@ func (x *Hello) GetUnreached() []string {
 		return x.Unreached
 	}
 	return nil
+}
+
+func (x *Hello) GetPanicked() bool {
+	if x != nil {
+		return x.Panicked
+	}
+	return false
 }
 
 // Plan is valid until a plan with a higher term or version replaces it, even
@@ -1581,7 +1589,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04body\"5\n" +
 	"\x05Exact\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\x02R\x06values\"\xd6\x03\n" +
+	"\x06values\x18\x02 \x03(\x02R\x06values\"\xf2\x03\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12-\n" +
 	"\x12arithmetic_version\x18\x02 \x01(\rR\x11arithmeticVersion\x12\x18\n" +
@@ -1600,7 +1608,8 @@ const file_wire_proto_rawDesc = "" +
 	"\breceived\x18\x0e \x01(\x04R\breceived\x12\x16\n" +
 	"\x06widest\x18\x0f \x01(\rR\x06widest\x12\x18\n" +
 	"\aaddress\x18\x10 \x01(\tR\aaddress\x12\x1c\n" +
-	"\tunreached\x18\x11 \x03(\tR\tunreached\"\xe6\x01\n" +
+	"\tunreached\x18\x11 \x03(\tR\tunreached\x12\x1a\n" +
+	"\bpanicked\x18\x12 \x01(\bR\bpanicked\"\xe6\x01\n" +
 	"\x04Plan\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x10\n" +

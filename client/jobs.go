@@ -107,9 +107,18 @@ func (c *Client) Status(ctx context.Context, job string) (*api.JobStatus, error)
 	return c.about(ctx, job, services.Status)
 }
 
-// Cancel cancels a job. It does nothing if the job has ended.
+// Cancel cancels a job, and returns once the job has saved its current step and ended. It does
+// nothing if the job has ended. If ctx ends first, the job may end all the same.
 func (c *Client) Cancel(ctx context.Context, job string) (*api.JobStatus, error) {
-	return c.about(ctx, job, services.Cancel)
+	for {
+		s, err := c.about(ctx, job, func(jobs services, ctx context.Context, r *api.JobRequest, _ ...grpc.CallOption) (*api.JobStatus, error) {
+			return jobs.Cancel(ctx, &api.JobRequest{Job: r.Job, Patient: true})
+		})
+		if err != nil || s.GetPhase().Ended() {
+			return s, err
+		}
+		job = s.GetJob()
+	}
 }
 
 // Label adds and removes tags of a job, and replaces its notes unless notes is nil.

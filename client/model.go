@@ -63,7 +63,7 @@ func (c *Client) WriteModel(ctx context.Context, job string, best bool, f *os.Fi
 		case sum == "" && best:
 			return nil, &Error{codes.NotFound, fmt.Sprintf("job %s has no best checkpoint: it has not ended an epoch, or keeps none (checkpoint.best); ask for its newest checkpoint", job)}
 		case sum == "":
-			return nil, &Error{codes.NotFound, fmt.Sprintf("job %s has no checkpoint yet: see `coordinator job status %s`", job, job)}
+			return nil, &Error{codes.NotFound, s.NoCheckpoint()}
 		}
 		got, err := c.receive(ctx, &api.JobRequest{Job: s.GetJob(), Best: best}, f)
 		if err != nil || got == sum {

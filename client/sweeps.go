@@ -81,13 +81,18 @@ func (c *Client) Sweep(ctx context.Context, sweep string) (r *api.SweepRecord, e
 	return r, err
 }
 
-// CancelSweep cancels a sweep and its trials. It does nothing if the sweep has ended.
+// CancelSweep is Cancel for a sweep and its trials.
 func (c *Client) CancelSweep(ctx context.Context, sweep string) (r *api.SweepRecord, err error) {
-	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs services) (err error) {
-		r, err = jobs.CancelSweep(ctx, &api.SweepRequest{Sweep: sweep})
-		return err
-	})
-	return r, err
+	for {
+		err = c.call(ctx, c.timeout, func(ctx context.Context, jobs services) (err error) {
+			r, err = jobs.CancelSweep(ctx, &api.SweepRequest{Sweep: sweep, Patient: true})
+			return err
+		})
+		if err != nil || r.GetEnded() {
+			return r, err
+		}
+		sweep = r.GetSweep()
+	}
 }
 
 // WatchSweep is Watch for a sweep.

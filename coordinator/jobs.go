@@ -29,14 +29,6 @@ func (s *jobService) Status(_ context.Context, req *api.JobRequest) (*api.JobSta
 	return s.job(req.GetJob())
 }
 
-func (s *jobService) Cancel(ctx context.Context, req *api.JobRequest) (*api.JobStatus, error) {
-	j, err := s.job(req.GetJob())
-	if err != nil || j.GetPhase().Ended() {
-		return j, err
-	}
-	return s.decide(ctx, j, &api.Entry{Body: &api.Entry_JobCancel{JobCancel: &api.JobCancel{Job: j.GetJob()}}})
-}
-
 func (s *jobService) Pause(ctx context.Context, req *api.TurnRequest) (*api.JobStatus, error) {
 	j, turn, err := s.turn(req, "paused")
 	if err != nil || turn != j.GetTurn() || onHold(j) {
@@ -73,9 +65,13 @@ func onHold(j *api.JobStatus) bool {
 	return j.GetPhase() == api.Phase_PHASE_PAUSED || j.GetPhase() == api.Phase_PHASE_PAUSING
 }
 
-// decide writes a decision about a job to the log, and returns the job's new status.
+// decide writes a decision about a job to the log, and returns the job's new status. An
+// ending job takes no more decisions, so decide waits for its end, as long as the call allows.
 func (s *jobService) decide(ctx context.Context, j *api.JobStatus, e *api.Entry) (*api.JobStatus, error) {
 	if err := s.propose(ctx, e); err != nil {
+		return nil, err
+	}
+	if _, err := s.awaitEnds(ctx, j.GetJob()); err != nil {
 		return nil, err
 	}
 	return s.job(j.GetJob())

@@ -231,7 +231,7 @@ func (s *jobService) Model(req *api.JobRequest, ss grpc.ServerStreamingServer[ap
 		return s.sendFile(path, record.GetSha256(), ss)
 	}
 	if sum == "" && !here {
-		return status.Errorf(codes.FailedPrecondition, "job %s has no checkpoint yet: try again after its first epoch", j.GetJob())
+		return status.Errorf(codes.FailedPrecondition, "%s", j.NoCheckpoint())
 	}
 	if marked(ss.Context(), localKey) {
 		return status.Errorf(codes.NotFound, "coordinator %s has no checkpoint of job %s", s.cfg.ID, j.GetJob())

@@ -37,17 +37,6 @@ func (s *Server) sweep(name string) (*api.SweepRecord, error) {
 	return nil, status.Errorf(codes.NotFound, "%q matches %d sweeps, of which %s is the newest: type more of the id", name, len(fits), fits[len(fits)-1].Sweep)
 }
 
-func (s *jobService) CancelSweep(ctx context.Context, req *api.SweepRequest) (*api.SweepRecord, error) {
-	r, err := s.sweep(req.GetSweep())
-	if err != nil || r.Ended {
-		return r, err
-	}
-	if err := s.propose(ctx, &api.Entry{Body: &api.Entry_SweepCancel{SweepCancel: &api.SweepCancel{Sweep: r.Sweep}}}); err != nil {
-		return nil, err
-	}
-	return s.sweep(r.Sweep)
-}
-
 // WatchSweep is Watch for a sweep.
 func (s *jobService) WatchSweep(req *api.SweepRequest, ss grpc.ServerStreamingServer[api.SweepRecord]) error {
 	name := req.GetSweep()

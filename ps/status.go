@@ -72,6 +72,8 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	switch now := s.activity.Load(); {
 	case record.Phase == api.Phase_PHASE_FINISHED:
 		j.Reason = remarks(record, recipe.EarlyStop)
+	case record.Phase == api.Phase_PHASE_CANCELLED && record.Checkpoint.GetStep() < record.Committed:
+		j.Reason += fmt.Sprintf("; the steps after step %d were not saved", record.Checkpoint.GetStep())
 	case record.Phase == api.Phase_PHASE_PAUSED:
 		j.Reason = fmt.Sprintf("paused: `coordinator job resume %s` lets it go on", j.Job)
 	case record.Phase == api.Phase_PHASE_QUEUED && control.Held(record):

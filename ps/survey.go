@@ -32,7 +32,7 @@ const notUpgraded = "a coordinator has an earlier release or has not answered si
 // surveyMembers runs at each tick. Followers ask too, since they may lead at any moment.
 func (j *jobs) surveyMembers() {
 	role, every := j.leadership.role, surveyEvery
-	upgrades := role.Leading && !j.control.Upgraded()
+	upgrades := role.Leading && !j.control.Newest()
 	if upgrades {
 		every = upgradeEvery
 	}
@@ -72,7 +72,7 @@ func (j *jobs) setRoom(others map[string]int64) {
 	}
 }
 
-// awaitUpgrade returns nil once the log has the newest version.
+// awaitUpgrade returns nil once the log has left version 1.
 func (l *leadership) awaitUpgrade(ctx context.Context) error {
 	limit := time.After(upgradeLimit)
 	for {

@@ -87,8 +87,9 @@ func Decide(c Cluster) Decision {
 	return d
 }
 
-func (j *Job) takes(w *Worker) bool {
-	return !w.Unfit && !j.exceeds(w) && !slices.Contains(j.Unable, w.ID)
-}
+// Suits reports whether a worker is fit and large enough for the job.
+func (j *Job) Suits(w *Worker) bool { return !w.Unfit && !j.exceeds(w) }
+
+func (j *Job) takes(w *Worker) bool { return j.Suits(w) && !slices.Contains(j.Unable, w.ID) }
 
 func (j *Job) exceeds(w *Worker) bool { return w.Memory > 0 && w.Memory < j.WorkerMemory }

@@ -29,6 +29,9 @@ func (c *FSM) commit(s *api.StepCommit, now int64) []*api.LedgerRow {
 	}
 	r.Committed += uint64(len(rows))
 	r.Chain = rows[len(rows)-1].Chain
+	if r.Committed > r.Losses.GetStep() {
+		r.Losses = nil
+	}
 	c.jobs.put(r)
 	return rows
 }

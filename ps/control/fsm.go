@@ -168,11 +168,15 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 	case *api.Entry_JobFinished:
 		c.finish(b.JobFinished, e.UnixNanos)
 	case *api.Entry_JobCancel:
-		c.end(b.JobCancel.Job, api.Phase_PHASE_CANCELLED, "cancelled by "+cmp.Or(e.By, "a user"), e.UnixNanos)
+		c.windUp(b.JobCancel.Job, api.Phase_PHASE_CANCELLED, "cancelled by "+cmp.Or(e.By, "a user"), e.UnixNanos)
 	case *api.Entry_JobFailed:
-		c.end(b.JobFailed.Job, api.Phase_PHASE_FAILED, b.JobFailed.Reason, e.UnixNanos)
+		c.fail(b.JobFailed, e.UnixNanos)
 	case *api.Entry_JobSuspect:
-		c.end(b.JobSuspect.Job, api.Phase_PHASE_SUSPECT, b.JobSuspect.Evidence, e.UnixNanos)
+		c.suspect(b.JobSuspect, e.UnixNanos)
+	case *api.Entry_JobEnd:
+		c.completeEnding(b.JobEnd.Job, e.UnixNanos)
+	case *api.Entry_JobLosses:
+		c.noteLosses(b.JobLosses)
 	case *api.Entry_WebhookSwitch:
 		c.state.Webhook = b.WebhookSwitch.On
 	case *api.Entry_WebhookDone:

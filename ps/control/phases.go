@@ -8,9 +8,9 @@ import (
 func Held(r *api.JobRecord) bool { return r.HoldStep > 0 && r.Committed >= r.HoldStep }
 
 // Resting reports whether a running job is to take no more steps and leave the replicas'
-// memory: because a user pauses it, because it yields, or because it is held.
+// memory: because a user pauses it, because it yields, is held, or is ending.
 func Resting(r *api.JobRecord) bool {
-	return r.Phase == api.Phase_PHASE_PAUSING || r.Phase == api.Phase_PHASE_RUNNING && (r.Yielding || Held(r))
+	return r.Phase == api.Phase_PHASE_PAUSING || r.Phase == api.Phase_PHASE_RUNNING && (r.Yielding || Held(r) || r.Ending != nil)
 }
 
 func admissible(r *api.JobRecord) bool {
@@ -99,21 +99,12 @@ func (c *FSM) finish(f *api.JobFinished, now int64) {
 	}
 }
 
-func (c *FSM) end(id string, phase api.Phase, reason string, now int64) {
-	if r := c.jobs.draft(id); r != nil && !r.Phase.Ended() {
-		deactivate(r, phase)
-		r.Reason, r.EndedUnixNanos = reason, now
-		c.jobs.put(r)
-		c.queueReport(r)
-	}
-}
-
 // pause pauses a job, unless its turn has changed since the user decided that. A job with
 // steps under way is first PAUSING.
 func (c *FSM) pause(p *api.JobPause) {
 	r := c.jobs.draft(p.Job)
 	switch {
-	case r == nil || r.Turn != p.Turn:
+	case r == nil || r.Turn != p.Turn || r.Ending != nil:
 		return
 	case r.Phase == api.Phase_PHASE_QUEUED:
 		deactivate(r, api.Phase_PHASE_PAUSED)
@@ -142,10 +133,11 @@ func (c *FSM) paused(p *api.JobPaused) {
 }
 
 // settleRest takes a resting job out of memory once a majority has written the state where
-// it stops. A job without steps stops at its initial state, which nobody writes.
+// it stops. A job without steps stops at its initial state, which nobody writes. An ending
+// job waits for its JobEnd, because its best checkpoint may not be recorded yet.
 func settleRest(r *api.JobRecord) {
 	switch {
-	case !Resting(r) || r.RestStep != r.Committed || r.Checkpoint.GetStep() != r.Committed:
+	case !Resting(r) || r.Ending != nil || r.RestStep != r.Committed || r.Checkpoint.GetStep() != r.Committed:
 	case r.Phase == api.Phase_PHASE_PAUSING:
 		deactivate(r, api.Phase_PHASE_PAUSED)
 	default:
@@ -158,7 +150,7 @@ func settleRest(r *api.JobRecord) {
 func (c *FSM) resume(p *api.JobResume) {
 	r := c.jobs.draft(p.Job)
 	switch {
-	case r == nil || r.Turn != p.Turn:
+	case r == nil || r.Turn != p.Turn || r.Ending != nil:
 		return
 	case r.Phase == api.Phase_PHASE_PAUSED:
 		r.Phase = api.Phase_PHASE_QUEUED

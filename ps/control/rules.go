@@ -6,4 +6,5 @@ type Rules struct {
 	DeleteRunning bool // jobs are deleted although they have not ended
 	DeleteTrials  bool // trials are deleted although their sweep has not
 	DecideEarly   bool // a rung is decided while trials are on their way to it
+	EndUnsaved    bool // jobs end without coming to rest
 }

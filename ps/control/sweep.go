@@ -76,7 +76,7 @@ func (c *FSM) decide(s *api.SweepRecord, now int64) {
 	waiting := ranked(s, api.Outcome_OUTCOME_WAITING)
 	if len(waiting) == 0 {
 		s.Ended, s.EndedUnixNanos = true, now
-		if finished := ranked(s, api.Outcome_OUTCOME_FINISHED); len(finished) > 0 {
+		if finished := ranked(s, api.Outcome_OUTCOME_FINISHED); len(finished) > 0 && !s.Cancelled {
 			s.Winner = uint32(slices.Index(s.Trials, finished[0]) + 1)
 		}
 		return
@@ -137,18 +137,23 @@ func (c *FSM) stop(t *api.Trial, now int64, reason string) {
 	c.end(t.Job, api.Phase_PHASE_FINISHED, reason, now)
 }
 
+// cancelSweep cancels the trials. The sweep ends with the last of them.
 func (c *FSM) cancelSweep(id string, now int64) {
 	s := proto.CloneOf(c.sweeps.byID[id])
 	if s == nil || s.Ended {
 		return
 	}
-	s.Ended, s.Cancelled, s.EndedUnixNanos = true, true, now
+	s.Cancelled = true
 	for _, t := range s.Trials {
-		if !t.Outcome.Ended() {
+		if t.Outcome.Ended() {
+			continue
+		}
+		c.windUp(t.Job, api.Phase_PHASE_CANCELLED, "cancelled with its sweep", now)
+		if c.jobs.find(t.Job).GetEnding() == nil {
 			t.Outcome = api.Outcome_OUTCOME_CANCELLED
-			c.end(t.Job, api.Phase_PHASE_CANCELLED, "cancelled with its sweep", now)
 		}
 	}
+	c.decide(s, now)
 	c.sweeps.put(s)
 }
 

@@ -5,15 +5,21 @@ import (
 )
 
 // Version is the newest version of the log. In version 1, one job is active at a time, and no
-// entry says which. A replica passes over entries that it does not know, and its state would
-// differ from then on. So a cluster keeps its version until all members know the next one.
-const Version = 2
+// entry says which. In versions 1 and 2, a job ends without saving its state. A replica passes
+// over entries that it does not know, and its state would differ from then on. So a cluster
+// keeps its version until all members know the next one.
+const Version = 3
 
-// Upgraded reports whether the log has the newest version.
-func (c *FSM) Upgraded() bool {
+// Upgraded reports whether the log has left version 1.
+func (c *FSM) Upgraded() bool { return c.version() > 1 }
+
+// Newest reports whether the log has the newest version.
+func (c *FSM) Newest() bool { return c.version() >= Version }
+
+func (c *FSM) version() uint32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.state.Version >= Version
+	return c.state.Version
 }
 
 // Mixed reports whether processes of the release with version 1 may take part: until all
@@ -26,7 +32,7 @@ func (c *FSM) Mixed() bool {
 	if len(next) == 0 {
 		next = c.jobs.queue
 	}
-	return c.state.Uid != "" && (c.state.Version < Version || len(next) > 0 && next[0].Submit.Needs == nil)
+	return c.state.Uid != "" && (c.state.Version < 2 || len(next) > 0 && next[0].Submit.Needs == nil)
 }
 
 // NeedsUpgrade reports whether version 1 lacks an entry's kind.

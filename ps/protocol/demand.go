@@ -2,8 +2,6 @@ package protocol
 
 import (
 	"cmp"
-	"maps"
-	"slices"
 
 	"convoy/api"
 	"convoy/job"
@@ -18,9 +16,7 @@ func (d *Dispatcher) describe(records map[string]*api.JobRecord) allocator.Clust
 		if d.silent(id, replaceAfter) && !d.cfg.rules.countSilent {
 			continue
 		}
-		w := d.workers[id]
-		_, quarantined := d.cfg.Quarantined.Has(id, w)
-		own := allocator.Worker{ID: id, Memory: int64(w.Hello.Memory), Unfit: quarantined || w.Hello.ArithmeticVersion != job.ArithmeticVersion}
+		own := d.supply(id)
 		if m := d.seats[id]; m != nil {
 			low, high, _ := m.Assigned(id)
 			own.Job, own.Spare = m.job.ID, low == high
@@ -31,10 +27,17 @@ func (d *Dispatcher) describe(records map[string]*api.JobRecord) allocator.Clust
 		r := records[id]
 		j := demand(r, d.cfg.Machine(id))
 		j.Turn, j.Memory = d.line.turn(r), int64(control.Memory(r, uint64(d.room)))
-		j.Unable = slices.Sorted(maps.Keys(d.refusals[id]))
+		j.Unable = d.unable(id)
 		c.Jobs = append(c.Jobs, j)
 	}
 	return c
+}
+
+// supply says what a worker has to offer.
+func (d *Dispatcher) supply(id string) allocator.Worker {
+	w := d.workers[id]
+	_, quarantined := d.cfg.Quarantined.Has(id, w)
+	return allocator.Worker{ID: id, Memory: int64(w.Hello.Memory), Unfit: quarantined || w.Hello.ArithmeticVersion != job.ArithmeticVersion}
 }
 
 // works reports whether an active job has new steps to compute.

@@ -19,7 +19,6 @@ const (
 	// longer than a new plan, because another job may lose a worker for it.
 	replaceAfter = time.Second
 	forgetAfter  = time.Minute
-	refusalFor   = 10 * time.Second // a job does not claim a worker that could not join it
 	proposeAgain = 500 * time.Millisecond
 	anyRoom      = 1 << 50 // bytes
 )
@@ -30,6 +29,9 @@ type (
 	JobsChanged struct{}
 	// Room is how many bytes each coordinator has for jobs; 0 if unknown.
 	Room struct{ Bytes int64 }
+	// Offline says that this replica has no connection to the bus, so the silence of workers
+	// means nothing. It comes before each such Tick.
+	Offline struct{}
 )
 
 // Tell gives an event to the machine of a job. A Dispatcher asks for it, and for Send and
@@ -58,23 +60,21 @@ type Dispatcher struct {
 	cfg     DispatcherConfig
 	out     wire.Outbox
 	leading bool
+	led     bool // some replica is known to lead
 	room    int64
 
 	workers  Workers
-	seats    map[string]*Machine           // by worker
-	refusals map[string]map[string]refusal // by job and worker
+	seats    map[string]*Machine // by worker
+	refusals jobRefusals
+	watches  map[string]*watch  // by job, while this replica leads
+	endings  map[string]*ending // by job
+	tickedAt time.Duration
 	line     line
 
 	decidedAt time.Duration
 	cluster   allocator.Cluster // of the last decision
 	decision  allocator.Decision
 	proposed  map[admission]time.Duration
-}
-
-// refusal is why a worker could not join a job.
-type refusal struct {
-	problem string
-	at      time.Duration
 }
 
 // admission names a JobAdmit or JobYield.
@@ -88,7 +88,8 @@ type admission struct {
 func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 	return &Dispatcher{
 		cfg: cfg, out: wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self}, room: anyRoom, workers: Workers{},
-		seats: map[string]*Machine{}, refusals: map[string]map[string]refusal{}, proposed: map[admission]time.Duration{},
+		seats: map[string]*Machine{}, refusals: jobRefusals{}, proposed: map[admission]time.Duration{},
+		watches: map[string]*watch{}, endings: map[string]*ending{},
 		line: line{turns: map[string]allocator.Turn{}, noTurns: cfg.rules.noTurns},
 	}
 }
@@ -98,6 +99,10 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 	d.out.Begin(now)
 	switch ev := ev.(type) {
 	case Tick:
+		active := d.cfg.Log.Active()
+		d.limitEndings(active)
+		d.judge(active)
+		d.tickedAt = now
 		if now-d.decidedAt >= decideEvery || d.leading && d.line.outdated(d.cfg.Log, d.works) {
 			d.forget()
 			d.decide()
@@ -107,10 +112,18 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 	case JobsChanged:
 		d.decide()
 	case Leading:
-		d.leading, d.out.Term = true, ev.Term
+		d.leading, d.led, d.out.Term = true, true, ev.Term
 		d.decide()
 	case Following:
 		d.leading, d.cluster, d.decision = false, allocator.Cluster{}, allocator.Decision{}
+		d.led = ev.Leader != ""
+		clear(d.watches)
+	case Offline:
+		for _, w := range d.watches {
+			if !d.cfg.rules.noOffline {
+				w.suspend()
+			}
+		}
 	case Room:
 		if d.room = ev.Bytes; d.room <= 0 || d.room > anyRoom {
 			d.room = anyRoom
@@ -135,12 +148,9 @@ func (d *Dispatcher) Line() []string { return d.decision.Line }
 // Waits says why jobs have no workers. It leaves out those far back in the queue.
 func (d *Dispatcher) Waits() map[string]string {
 	waits := maps.Clone(d.decision.Waits)
-	for job, workers := range d.refusals {
-		if waits[job] != "" {
-			for id := range sorted(workers) {
-				waits[job] += fmt.Sprintf("; %s cannot work on it: %s", id, workers[id].problem)
-				break
-			}
+	for job := range d.refusals {
+		if ids := d.refusals.of(job, d.out.Now); waits[job] != "" && len(ids) > 0 {
+			waits[job] += fmt.Sprintf("; %s cannot work on it: %s", ids[0], d.refusals[job][ids[0]].problem)
 		}
 	}
 	return waits
@@ -156,7 +166,7 @@ func (d *Dispatcher) hello(msg bus.Message) {
 		d.decide()
 		return
 	}
-	d.noteRefusal(id, msg.Job, h)
+	d.noteRefusal(id, msg.Job, h, before)
 	seat := d.seats[id]
 	if (!d.leading || before == nil) && !d.cfg.rules.forgetSeats {
 		d.move(id, d.cfg.Machine(msg.Job))
@@ -169,18 +179,6 @@ func (d *Dispatcher) hello(msg bus.Message) {
 		d.out.Do(Tell{now.job.ID, Received{msg}})
 	case now == nil && d.leading && msg.Job != "":
 		d.release(id, h)
-	}
-}
-
-func (d *Dispatcher) noteRefusal(worker, job string, h *api.Hello) {
-	switch {
-	case h.Problem != "" && d.cfg.Machine(job) != nil && !d.cfg.rules.noRefusals:
-		if d.refusals[job] == nil {
-			d.refusals[job] = map[string]refusal{}
-		}
-		d.refusals[job][worker] = refusal{h.Problem, d.out.Now}
-	case h.Ready:
-		delete(d.refusals[job], worker)
 	}
 }
 
@@ -218,12 +216,7 @@ func (d *Dispatcher) forget() {
 			delete(d.workers, id)
 		}
 	}
-	for job, workers := range d.refusals {
-		maps.DeleteFunc(workers, func(_ string, r refusal) bool { return d.out.Now-r.at > refusalFor })
-		if len(workers) == 0 {
-			delete(d.refusals, job)
-		}
-	}
+	d.refusals.forget(d.cfg.Log, d.workers, d.out.Now)
 	maps.DeleteFunc(d.proposed, func(_ admission, at time.Duration) bool { return d.out.Now-at > proposeAgain })
 }
 

@@ -314,6 +314,8 @@ func (m *Machine) recorded(r *api.JobRecord) {
 // notePhase logs a change of the job's phase.
 func (m *Machine) notePhase(r *api.JobRecord) {
 	switch before := m.record.Phase; {
+	case r.Ending != nil && m.record.Ending == nil:
+		m.out.Note(logs.Event("job ending", zap.Uint64("step", r.Committed)), "saving the state before the job ends")
 	case r.Yielding && !m.record.Yielding:
 		m.out.Note(logs.Event("job yields", zap.Uint64("step", r.Committed)),
 			"another job needs the coordinators' memory: saving the state and returning to the queue")

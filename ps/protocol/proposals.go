@@ -117,7 +117,7 @@ func (p *proposals) propose(k *state.Keeper, r *api.JobRecord) {
 		return
 	}
 	switch {
-	case p.ending != nil:
+	case p.ending != nil && r.Ending == nil:
 		p.append(p.ending)
 	case r.Phase == api.Phase_PHASE_QUEUED:
 		p.start(k)
@@ -129,6 +129,8 @@ func (p *proposals) propose(k *state.Keeper, r *api.JobRecord) {
 			p.append(&api.Entry{Body: &api.Entry_CheckpointRecord{CheckpointRecord: c}})
 		} else if f := p.finish(k, r); f != nil {
 			p.append(&api.Entry{Body: &api.Entry_JobFinished{JobFinished: f}})
+		} else if p.saved(k, r) {
+			p.append(endEntry(p.job.ID))
 		} else if rest := p.rest(k, r); rest != nil {
 			p.append(&api.Entry{Body: &api.Entry_JobPaused{JobPaused: rest}})
 		}
@@ -290,13 +292,22 @@ func (p *proposals) rest(k *state.Keeper, r *api.JobRecord) *api.JobPaused {
 	return &api.JobPaused{Job: p.job.ID, Step: at, StateDigest: d[:]}
 }
 
-// waitingToRest says what a pausing job waits for.
+// saved reports whether an ending job has all its steps committed and on disk.
+func (p *proposals) saved(k *state.Keeper, r *api.JobRecord) bool {
+	return r.Ending != nil && uint64(k.Step()) <= r.Committed && r.Checkpoint.GetStep() == r.Committed && !p.awaitsBest(r)
+}
+
+// waitingToRest says what a pausing or ending job waits for.
 func (p *proposals) waitingToRest(k *state.Keeper, r *api.JobRecord) string {
+	doing := "pausing"
+	if r.Ending != nil {
+		doing = "ending"
+	}
 	switch step := k.Step(); {
 	case step > int(r.Committed) && p.receipts.held(step) < step:
-		return "pausing: waiting for replicas to hold the last gradient: " + strings.Join(p.receipts.lacking(step), ", ")
+		return doing + ": waiting for replicas to hold the last gradient: " + strings.Join(p.receipts.lacking(step), ", ")
 	case step > int(r.Committed) || r.RestStep == 0:
-		return "pausing: waiting for the Raft log to commit"
+		return doing + ": waiting for the Raft log to commit"
 	}
-	return fmt.Sprintf("pausing: waiting for a majority to have the checkpoint at step %d", r.RestStep)
+	return fmt.Sprintf("%s: waiting for a majority to have the checkpoint at step %d", doing, r.RestStep)
 }

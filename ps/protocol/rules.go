@@ -41,6 +41,14 @@ type rules struct {
 	noRefusals   bool // so does a worker that cannot join the job
 	noTurns      bool // jobs go by submission, whoever owns them
 	anyRoom      bool // the log admits jobs whatever memory they need
+	endlessEnd   bool // an ending job waits for its checkpoint without a limit
+	noVerdicts   bool // a job goes on however many workers panic or die of it
+	firstPanic   bool // one worker's panic fails a job
+	countEach    bool // workers that vanish together count one by one
+	noGrace      bool // a job fails with the third loss
+	forgetLosses bool // a new leader counts losses from 0
+	keepLosses   bool // a worker that returns still counts as lost
+	noOffline    bool // a leader without NATS takes its workers for lost
 
 	foundByMajority bool // a majority of empty folders founds a cluster
 	keepVote        bool // a replica that has lost its disk follows a leader that still counts it

@@ -22,7 +22,7 @@ func (l *leader) quarantined(id, reason string) {
 // suspect ends the job: machines compute differently, and none can be shown to be wrong.
 func (l *leader) suspect(evidence string) {
 	l.log.suspect(l.collect.step, fmt.Sprintf("suspect at step %d: %s. Test the memory and processors of these machines, leave out the faulty one and submit the job again; "+
-		"`coordinator job model %s` has the last recorded checkpoint, of step %d", l.collect.step, evidence, l.m.job.ID, l.m.record.Checkpoint.GetStep()))
+		"`coordinator job model %s` has the last checkpoint before that step", l.collect.step, evidence, l.m.job.ID))
 }
 
 // recorded reports whether a sum of the whole step gives the chain that the log has.
