@@ -116,6 +116,14 @@ func (p *Pool) Close() {
 	p.exited.Wait()
 }
 
+// Reset discards the scratch memory and tables, which an operation that panicked may have left
+// half made. No operation may run during Reset.
+func (p *Pool) Reset() {
+	clear(p.scratch)
+	clear(p.locals)
+	p.shared, p.ops = nil, operations{}
+}
+
 // Run calls f(0) … f(tasks−1), in any order and several at a time, and returns after the last.
 // If a task panics, Run skips the tasks that have not begun and panics with the same value.
 func (p *Pool) Run(tasks int, f func(task int)) {

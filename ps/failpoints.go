@@ -24,9 +24,10 @@ func passBeforeStep(ev protocol.Event) {
 
 // passAfterStep passes the failpoints between the machine's step and its actions. applied
 // says that the step has moved the state.
-func passAfterStep(ev protocol.Event, applied bool) {
+func passAfterStep(job string, ev protocol.Event, applied bool) {
 	if applied {
 		failpoint.Pass(failpoint.AfterApply)
+		failpoint.PassIn(job, failpoint.Update)
 	}
 	if received, ok := ev.(protocol.Received); ok && received.GetPartial() != nil {
 		failpoint.Pass(failpoint.AfterPartial)

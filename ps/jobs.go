@@ -12,6 +12,7 @@ import (
 	"convoy/api"
 	"convoy/internal/bus"
 	"convoy/internal/logs"
+	"convoy/internal/panics"
 	"convoy/ps/control"
 	"convoy/ps/protocol"
 )
@@ -58,7 +59,9 @@ func (j *jobs) follow() {
 	for _, record := range j.control.Active() {
 		switch s := j.shells[record.Submit.Job]; {
 		case s == nil && time.Now().After(j.setbacks[record.Submit.Job].retryAt):
-			j.start(record)
+			if err := panics.Catch(func() { j.start(record) }); err != nil {
+				j.unable(record.Submit.Job, err)
+			}
 			changed = true
 		case s != nil && s.record != record:
 			s.step(protocol.Recorded{Job: record})
@@ -170,6 +173,9 @@ func (j *jobs) tick() {
 		s.step(protocol.Tick{Received: j.messenger.received(id)})
 	}
 	j.follow()
+	if !j.cfg.Carrier.Connected() {
+		j.dispatch(protocol.Offline{})
+	}
 	j.dispatch(protocol.Tick{})
 	j.surveyMembers()
 }

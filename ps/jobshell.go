@@ -17,6 +17,7 @@ import (
 	"convoy/internal/failpoint"
 	"convoy/internal/floats"
 	"convoy/internal/metrics"
+	"convoy/internal/panics"
 	"convoy/internal/rundir"
 	"convoy/internal/state"
 	"convoy/job"
@@ -97,7 +98,7 @@ func newJobShell(cfg shellConfig, record *api.JobRecord, unable func(job string,
 	}
 	s.ctx, s.stop = context.WithCancel(s.loop.ctx)
 	s.drop = floats.Keep()
-	s.loop.task(func(context.Context) { s.writeCheckpoints() })
+	s.task(s.writeCheckpoints)
 	return s, nil
 }
 
@@ -111,6 +112,24 @@ func (s *jobShell) close() {
 	s.drop()
 	s.messenger.connect(s.id(), nil)
 	s.loop.task(func(context.Context) { s.leave() })
+}
+
+// task runs f beside the loop. If f panics, the job cannot go on here.
+func (s *jobShell) task(f func()) {
+	s.loop.task(func(context.Context) {
+		if err := panics.Catch(f); err != nil {
+			s.giveUp(err)
+		}
+	})
+}
+
+// giveUp tells the loop from a task that the job cannot go on here.
+func (s *jobShell) giveUp(err error) {
+	s.loop.post(func() {
+		if !s.closed {
+			s.unable(s.id(), err)
+		}
+	})
 }
 
 // post hands an event from a task to the loop. A closed shell drops it.
@@ -128,7 +147,7 @@ func (s *jobShell) lead(role raftnode.Role) {
 	if role.Leader != "" && !s.preparing {
 		s.preparing = true
 		record := s.record
-		s.loop.task(func(context.Context) { s.prepare(record) })
+		s.task(func() { s.prepare(record) })
 	}
 	s.step(roleEvent(role))
 }
@@ -154,12 +173,19 @@ func (s *jobShell) step(ev protocol.Event) {
 			s.metrics.Repaired(metrics.State, 1)
 		}
 	}
-	for ev != nil {
+	for ev != nil && !s.closed {
 		passBeforeStep(ev)
 		held := s.held()
 		now := time.Now()
-		actions := s.machine.Step(s.clock(), ev)
-		passAfterStep(ev, s.held() > held)
+		var actions []protocol.Action
+		err := panics.Catch(func() {
+			actions = s.machine.Step(s.clock(), ev)
+			passAfterStep(s.id(), ev, s.held() > held)
+		})
+		if err != nil {
+			s.unable(s.id(), err)
+			return
+		}
 		ev = nil
 		for _, a := range actions {
 			if _, again := a.(protocol.Again); again {
@@ -241,7 +267,7 @@ func (s *jobShell) carryOut(a protocol.Action, decided time.Time) {
 			return protocol.FetchedState{Copy: got, Err: err}
 		}, func(err error) protocol.Event { return protocol.FetchedState{Err: err} })
 	case protocol.CopyState:
-		s.loop.task(func(context.Context) { a.State.State() })
+		s.task(func() { a.State.State() })
 	case protocol.WriteCheckpoint:
 		s.saves <- a // never waits: the machine asks for one at a time
 	default:
@@ -256,7 +282,7 @@ const askLimit = time.Second
 // cannot be dialled, it posts what failed returns. Calls without a limit have limits of
 // their own.
 func (s *jobShell) ask(replica string, limit time.Duration, call func(context.Context, api.ReplicasClient) protocol.Event, failed func(error) protocol.Event) {
-	s.loop.task(func(context.Context) {
+	s.task(func() {
 		ctx, cancel := s.ctx, context.CancelFunc(func() {})
 		if limit > 0 {
 			ctx, cancel = context.WithTimeout(ctx, limit)

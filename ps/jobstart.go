@@ -14,6 +14,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/failpoint"
 	"convoy/internal/logs"
 	"convoy/internal/rundir"
 	"convoy/internal/state"
@@ -32,11 +33,7 @@ func (s *jobShell) prepare(record *api.JobRecord) {
 	if keeper == nil {
 		var err error
 		if keeper, err = s.fromStart(record); err != nil {
-			s.loop.post(func() {
-				if !s.closed {
-					s.unable(s.id(), err)
-				}
-			})
+			s.giveUp(err)
 			return
 		}
 	}
@@ -136,6 +133,7 @@ func (s *jobShell) fromStart(record *api.JobRecord) (*state.Keeper, error) {
 // given weights, the recipe names values that every replica has in its store, or is
 // about to have.
 func (s *jobShell) initial() (*optim.State, error) {
+	failpoint.PassIn(s.id(), failpoint.Initialise)
 	first, err := s.cfg.Initial(s.job.Recipe)
 	if err != nil || s.job.Recipe.Stored() == (job.Start{}) {
 		return first, err

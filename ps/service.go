@@ -73,6 +73,7 @@ func (s *service) holds(req *api.HeldRequest, answer *api.HeldResponse) {
 		chain := k.Chain()
 		answer.Ready, answer.Step, answer.Chain = true, uint64(k.Step()), chain[:]
 	}
+	answer.Panicked = s.jobs.panicked(req.Job)
 	if req.Complete && answer.Lacks == "" {
 		answer.Lacks = s.jobs.lacks()
 	}

@@ -2,6 +2,7 @@ package ps
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -12,6 +13,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/logs"
+	"convoy/internal/panics"
 	"convoy/job"
 	"convoy/ps/wire"
 )
@@ -20,22 +22,56 @@ import (
 type setback struct {
 	retryAt time.Time
 	noRoom  string // why it does not fit into this process, or ""
+	panics  bool   // its computation has panicked here
+	held    int    // the state that was here then, -1 for none
 }
 
 // unable stops a job that this replica cannot run, and schedules a retry. Another replica
-// then leads the job. If there is none, the job fails.
+// then leads the job. If there is none, the job fails. So it does if it panics on two replicas.
 func (j *jobs) unable(id string, err error) {
+	var caught *panics.Error
+	back := setback{retryAt: time.Now().Add(handOverPause), panics: errors.As(err, &caught), held: -1}
+	if k := j.find(id).keeper(); k != nil {
+		back.held = k.Step()
+	}
+	if back.panics {
+		j.log.Error("a job has panicked: please report it", zap.String("job", id), zap.Error(err), zap.String("text", caught.Stack))
+		err = fmt.Errorf("%w. Please report this with the job file and the log of coordinator %s", err, j.cfg.ID)
+	}
 	j.stop(id)
 	j.journal.write(id, logs.Event("this replica cannot take part", zap.Error(err)),
 		fmt.Sprintf("replica %s cannot take part: %v", j.cfg.ID, err))
-	j.setbacks[id] = setback{retryAt: time.Now().Add(handOverPause)}
-	switch {
-	case !j.leadership.role.Leading:
-	case len(j.members.otherVoters()) > 0:
-		j.loop.task(func(context.Context) { j.leadership.handOver() })
-	default:
-		j.loop.task(func(ctx context.Context) { j.recordFailure(ctx, id, err) })
+	j.setbacks[id] = back
+	if !j.leadership.role.Leading {
+		return
 	}
+	j.loop.task(func(ctx context.Context) {
+		if len(j.members.otherVoters()) == 0 || back.panics && j.panicsElsewhere(ctx, id) {
+			j.recordFailure(ctx, id, err)
+		} else {
+			j.leadership.handOver()
+		}
+	})
+}
+
+// samePanicWithin is how long other replicas may take to reach the same panic. If they take
+// longer, the next leader fails the job.
+const samePanicWithin = 500 * time.Millisecond
+
+// panicsElsewhere reports whether a job has panicked on another voter too.
+func (j *jobs) panicsElsewhere(ctx context.Context, id string) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(samePanicWithin):
+	}
+	return slices.ContainsFunc(j.members.askAll(ctx, j.members.otherVoters(), &api.HeldRequest{Job: id}), (*api.HeldResponse).GetPanicked)
+}
+
+// panicked reports whether a job has panicked here, and has not got past that point since.
+func (j *jobs) panicked(id string) bool {
+	back, k := j.setbacks[id], j.find(id).keeper()
+	return back.panics && (k == nil || k.Step() <= back.held)
 }
 
 func (j *jobs) recordFailure(ctx context.Context, id string, reason error) {
@@ -71,10 +107,10 @@ func (j *jobs) tooLarge(record *api.JobRecord, reason error) {
 			"replica "+j.cfg.ID+" cannot take part: "+reason.Error())
 	}
 	if !j.leadership.role.Leading {
-		j.setbacks[id] = setback{time.Now().Add(wire.TickEvery), reason.Error()} // it may lead at any time
+		j.setbacks[id] = setback{retryAt: time.Now().Add(wire.TickEvery), noRoom: reason.Error()} // it may lead at any time
 		return
 	}
-	j.setbacks[id] = setback{time.Now().Add(handOverPause), reason.Error()}
+	j.setbacks[id] = setback{retryAt: time.Now().Add(handOverPause), noRoom: reason.Error()}
 	j.loop.task(func(ctx context.Context) {
 		recipe, err := job.ParseRecipe(record.Submit.Recipe)
 		voters, room := j.members.otherVoters(), 0

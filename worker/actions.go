@@ -27,7 +27,10 @@ func (w *Worker) carryOut(a Action) {
 	case bus.Refused:
 		w.refused(a)
 	case Join:
-		w.task(func(ctx context.Context) { w.post(w.join(ctx, a.Job)) })
+		w.answer(a.Job, func(ctx context.Context) Event {
+			failpoint.PassIn(a.Job, failpoint.Build)
+			return w.join(ctx, a.Job)
+		})
 	case Drop:
 		if current := w.current; current != nil {
 			// Beside the loop: close waits for a delivery, which may wait for the loop.
@@ -37,15 +40,15 @@ func (w *Worker) carryOut(a Action) {
 		}
 	case FetchState:
 		current := w.current
-		w.task(func(ctx context.Context) { w.post(w.fetchState(ctx, a.Job, current)) })
+		w.answer(a.Job, func(ctx context.Context) Event { return w.fetchState(ctx, a.Job, current) })
 	case Locate:
 		w.locate(a.Job)
 	case FetchGradient:
-		w.task(func(ctx context.Context) { w.post(w.fetchGradient(ctx, a)) })
+		w.answer(a.Job, func(ctx context.Context) Event { return w.fetchGradient(ctx, a) })
 	case Compute:
 		w.counts.begins(a.Step)
 		current := w.current
-		w.task(func(context.Context) { current.work(current.ctx, a, w.post) })
+		w.task(func(context.Context) { w.work(current, a) })
 	default:
 		panic(fmt.Sprintf("worker: unknown action %T", a))
 	}

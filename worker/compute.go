@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"convoy/internal/floats"
+	"convoy/internal/panics"
 	"convoy/internal/state"
 )
 
@@ -58,19 +59,40 @@ func (t *poolLock) yield() bool {
 
 // work computes nodes. Then, while the leader finishes the step, it prepares the inputs
 // that the same plan needs in the next one.
-func (a *assignment) work(ctx context.Context, c Compute, post func(Event)) {
+func (w *Worker) work(a *assignment, c Compute) {
 	a.poolLock.acquire()
 	defer a.poolLock.release()
-	a.computer.Plan(c.Step, c.Nodes)
-	a.compute(ctx, c, post)
-	post(Idle{})
+	w.onPool(a, func() {
+		a.computer.Plan(c.Step, c.Nodes)
+		a.compute(a.ctx, c, w.post)
+	})
+	w.post(Idle{})
 	runtime.Gosched() // with one core, the results leave before inputs are prepared
-	if ctx.Err() != nil {
+	if a.ctx.Err() != nil {
 		a.computer.Stop()
 		return
 	}
 	if !a.poolLock.yield() {
-		a.computer.Rest(a.poolLock.contended)
+		w.onPool(a, func() { a.computer.Rest(a.poolLock.contended) })
+	}
+}
+
+// onPool runs f, which uses the pool, unless the job was dropped. After a panic the assignment
+// computes nothing more, and the pool is ready for the next one.
+func (w *Worker) onPool(a *assignment, f func()) {
+	if a.ctx.Err() != nil {
+		return
+	}
+	err := panics.Catch(f)
+	if err == nil {
+		return
+	}
+	dropped := a.ctx.Err() != nil // then its inputs were invalid
+	a.cancel()
+	a.computer.Stop()
+	w.pool.Reset()
+	if !dropped {
+		w.post(w.caught(a.job.ID, err))
 	}
 }
 

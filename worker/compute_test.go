@@ -56,16 +56,20 @@ func TestJobsTakeTurns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		a.ctx, a.cancel = context.WithCancel(t.Context())
 		s := models.Zeros(net, j.Rule)
 		all.Go(func() {
 			<-ready
 			for range 50 {
-				a.work(context.Background(), Compute{Step: 0, Nodes: []tree.Node{{Low: 0, High: 4}}, State: s, ChunkFloats: 1}, func(Event) {})
+				w.work(a, Compute{Step: 0, Nodes: []tree.Node{{Low: 0, High: 4}}, State: s, ChunkFloats: 1})
 			}
 		})
 	}
 	close(ready)
 	all.Wait()
+	if got, want := len(w.inbox), 2*50*2; got != want {
+		t.Errorf("%d events, want %d: a result and an Idle for each computation", got, want)
+	}
 }
 
 // TestPoolLock: the holder of the lock sees that another goroutine waits. Once that one has

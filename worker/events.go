@@ -59,6 +59,12 @@ type (
 	}
 	// Idle says that the Compute is done, and no longer reads the state.
 	Idle struct{}
+	// Panicked says that something that the worker did for a job has panicked. It takes the place
+	// of the answer to a Join or a fetch, and comes before the Idle of a Compute.
+	Panicked struct {
+		Job string
+		Err error
+	}
 	// Located answers Locate with what a replica knows.
 	Located struct{ Response *api.HeldResponse }
 	// Warned has a problem that does not keep the worker from working, or "".

@@ -42,6 +42,9 @@ func (m *Machine) apply() {
 		}
 		m.keeper.Apply(g)
 		m.keeper.Committed(m.keeper.Step()) // a worker answers for no rows
+		if len(m.results.done) > 0 && m.keeper.Step() > m.joinedAt+1 {
+			m.panics = 0
+		}
 	}
 }
 

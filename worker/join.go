@@ -88,7 +88,7 @@ func (m *Machine) drop() {
 	}
 	m.out.Job, m.job, m.keeper, m.early, m.fetched = "", nil, nil, nil, nil
 	m.joining, m.fetching, m.refetch, m.problem, m.differs = false, false, false, "", 0
-	m.headStep, m.headSent = 0, 0
+	m.headStep, m.headSent, m.panics, m.ofPanic = 0, 0, 0, false
 	m.missing = wire.Missing{}
 	m.results, m.requests, m.exchange, m.addends = results{}, nil, exchange{}, nil
 }
@@ -100,7 +100,8 @@ func (m *Machine) joined(ev Joined) {
 	case ev.Err != nil:
 		m.failed(ev.Err)
 	default:
-		m.job, m.widest, m.problem = ev.Job, cmp.Or(ev.Widest, ev.Job.Recipe.MicroBatches), ""
+		m.job, m.widest = ev.Job, cmp.Or(ev.Widest, ev.Job.Recipe.MicroBatches)
+		m.problem, m.ofPanic = "", false
 		m.mayUpdateAhead = ev.UpdateAhead
 		m.out.Do(FetchState{m.out.Job})
 	}
@@ -113,7 +114,7 @@ func cut(text string) string { return strings.ToValidUTF8(text[:min(len(text), w
 func (m *Machine) failed(err error) {
 	m.joining, m.retryAt = false, m.out.Now+rejoinAfter
 	if text := cut(err.Error()); text != m.problem {
-		m.problem = text
+		m.problem, m.ofPanic = text, false
 		m.out.Do(logs.Event("cannot work on the job", zap.String("job", m.out.Job), zap.Error(err)))
 	}
 }
@@ -138,7 +139,7 @@ func (m *Machine) takeState() {
 	c := m.fetched
 	m.fetched, m.joining = nil, false
 	if m.keeper == nil {
-		m.keeper = state.NewKeeper(m.job, c.State, c.Step, c.Chain)
+		m.keeper, m.joinedAt = state.NewKeeper(m.job, c.State, c.Step, c.Chain), c.Step
 		m.keeper.Share(m.cfg.Runner)
 		m.out.Carry(m.keeper)
 		m.problem = "" // a fetch that failed before

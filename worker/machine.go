@@ -59,15 +59,18 @@ type Machine struct {
 	cfg MachineConfig
 	out wire.Outbox // Job is the one that was joined, or is being joined
 
-	plan    plan
-	joining bool          // a Join, or the first FetchState, is under way
-	retryAt time.Duration // when to try joining again
-	job     *state.Job    // nil until Joined
-	widest  int           // most micro-batches that are computed at once
-	keeper  *state.Keeper
-	early   []bus.Message // from before the first state
-	problem string
-	warning string // a problem that does not keep it from working
+	plan     plan
+	joining  bool          // a Join, or the first FetchState, is under way
+	retryAt  time.Duration // when to try joining again
+	job      *state.Job    // nil until Joined
+	widest   int           // most micro-batches that are computed at once
+	keeper   *state.Keeper
+	joinedAt int           // the keeper's first step
+	early    []bus.Message // from before the first state
+	problem  string
+	ofPanic  bool   // the problem is a panic
+	panics   int    // of the job, since this worker last got through a whole step
+	warning  string // a problem that does not keep it from working
 
 	peers          []mesh.Peer // of the plan
 	links          Tick        // the last one
@@ -137,6 +140,8 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	case Idle:
 		m.computing = nil
 		m.computeTime += m.out.Now - m.computeBegun
+	case Panicked:
+		m.panicked(ev)
 	case Located:
 		m.located(ev.Response)
 		m.hello(false) // the first one that the Gate lets through
@@ -174,7 +179,7 @@ func (m *Machine) hello(leaving bool) {
 	}
 	h := &api.Hello{
 		Incarnation: m.cfg.Incarnation, ArithmeticVersion: job.ArithmeticVersion, Threads: uint32(m.cfg.Threads),
-		Plan: m.plan.version, Leaving: leaving, Problem: m.problem, Warning: m.warning,
+		Plan: m.plan.version, Leaving: leaving, Problem: m.problem, Panicked: m.ofPanic && m.problem != "", Warning: m.warning,
 		UpNanos: uint64(m.out.Now), ComputeNanos: uint64(spent), Memory: m.cfg.Memory,
 		Received: m.bytesIn + m.links.Received, Widest: uint32(m.widest),
 		Address: m.cfg.Address, Unreached: m.links.Unreached[:min(len(m.links.Unreached), wire.MaxUnreached)],

@@ -323,7 +323,7 @@ func (w *Worker) step(ev Event) {
 	if row {
 		failpoint.Pass(failpoint.WorkerBeforeApply)
 	}
-	actions := w.machine.Step(w.clock(), ev)
+	actions := w.decide(ev)
 	if row {
 		failpoint.Pass(failpoint.WorkerAfterApply)
 	}

@@ -8,6 +8,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	_ "golang.org/x/crypto/x509roots/fallback" // for https where the system has no root certificates, as in the image
 
 	"convoy/cmd/internal/cli"
+	"convoy/internal/panics"
 )
 
 func main() {
@@ -31,7 +33,12 @@ func main() {
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	c := root()
 	addCompletion(c)
-	return cli.WithDetailedCodes(c, func() error { return cli.Execute(ctx, c, args, stdout, stderr) })
+	return cli.WithDetailedCodes(c, func() (err error) {
+		if caught := panics.Catch(func() { err = cli.Execute(ctx, c, args, stdout, stderr) }); caught != nil {
+			return fmt.Errorf("%w: please report this with the command and its job file", caught)
+		}
+		return err
+	})
 }
 
 func root() *cobra.Command {

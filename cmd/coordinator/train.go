@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/internal/failpoint"
 	"convoy/internal/rundir"
 	"convoy/job"
 )
@@ -93,6 +94,9 @@ func noTrainArgument(_ *cobra.Command, args []string) error {
 func train(c *cobra.Command, f trainFlags) error {
 	if f.workers < 1 || f.threads < 0 {
 		return cli.Usagef("--workers %d --threads %d: want at least 1 worker, and 0 threads (the default) or more", f.workers, f.threads)
+	}
+	if err := cli.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
+		return err
 	}
 	if filepath.Base(f.resume) == rundir.JobFile { // it stands for its run
 		f.resume = filepath.Dir(f.resume)

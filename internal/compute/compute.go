@@ -13,6 +13,7 @@ import (
 	"convoy/data"
 	"convoy/digest"
 	"convoy/gradient"
+	"convoy/internal/failpoint"
 	"convoy/internal/state"
 	"convoy/internal/tree"
 	"convoy/kernels"
@@ -50,7 +51,7 @@ func New(j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernel
 		return nil, err
 	}
 	c := assemble(j, net, set, inputs, pool)
-	c.feed.lazy = lazy
+	c.feed.job, c.feed.lazy = j.ID, lazy
 	return c, nil
 }
 
@@ -107,8 +108,11 @@ func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, fi
 	case c.job.Recipe.Simulated() > 0:
 		return c.simulated(t, n, grad)
 	case c.job.Sequence.At(t).Evaluation:
+		failpoint.PassIn(c.job.ID, failpoint.Evaluate)
 		return digest.Sums(c.evaluate(params, t, n))
-	case c.job.Recipe.Rounds():
+	}
+	failpoint.PassIn(c.job.ID, failpoint.Compute)
+	if c.job.Recipe.Rounds() {
 		return c.rounded(params, t, n, grad, final)
 	}
 	b := c.batch(t, n)
@@ -122,8 +126,12 @@ func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, fi
 func (c *Computer) Rest(enough func() bool) { c.feed.rest(enough) }
 
 // Stop cancels the preparation of examples. After it returns, nothing reads the
-// data set until the next plan.
-func (c *Computer) Stop() { c.feed.stop() }
+// data set until the next plan. It is the only call that may follow a panic.
+func (c *Computer) Stop() {
+	c.feed.now.over.Store(true) // a node may have left it unfinished
+	c.feed.now.beside.Wait()
+	c.feed.stop()
+}
 
 // batch returns the examples of node n of training step t, which must be the
 // plan's next node.

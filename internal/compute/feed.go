@@ -7,7 +7,9 @@ import (
 	"sync/atomic"
 
 	"convoy/data"
+	"convoy/internal/failpoint"
 	"convoy/internal/floats"
+	"convoy/internal/panics"
 	"convoy/internal/tree"
 	"convoy/job"
 	"convoy/kernels"
@@ -21,6 +23,7 @@ import (
 // in time, the thread that needs them prepares them, which also puts them in
 // that core's cache.
 type feed struct {
+	job      string // its ID
 	sequence job.Sequence
 	set      *data.Set
 	inputs   *data.Preparation
@@ -34,6 +37,8 @@ type feed struct {
 	plan       []block
 	next       int // index in plan
 	now, ahead *prepared
+
+	failed atomic.Pointer[panics.Error] // of a task, on whichever goroutine; the feed is then of no use
 }
 
 // A block is the unit of preparation and computation: examples [low, high) of a
@@ -177,7 +182,7 @@ const (
 )
 
 // ready returns after examples [low, high) of p are prepared. It prepares those
-// that no other goroutine has started.
+// that no other goroutine has started. It passes on the panic of any task.
 func (f *feed) ready(p *prepared, low, high int) {
 	first, end := low/nn.AtOnce, (high+nn.AtOnce-1)/nn.AtOnce
 	f.prepare(p, first, end, never)
@@ -186,16 +191,21 @@ func (f *feed) ready(p *prepared, low, high int) {
 			runtime.Gosched()
 		}
 	}
+	if err := f.failed.Load(); err != nil {
+		panic(err)
+	}
 }
 
 func never() bool { return false }
 
 // prepare executes the open tasks among [first, end) of p, until enough returns
-// true.
+// true. A task that panics counts as done, since others may wait for it.
 func (f *feed) prepare(p *prepared, first, end int, enough func() bool) {
 	for i := first; i < end && !enough(); i++ {
 		if p.tasks[i].CompareAndSwap(open, taken) {
-			f.fill(p, i*nn.AtOnce, min((i+1)*nn.AtOnce, len(p.labels)))
+			if err := panics.Catch(func() { f.fill(p, i*nn.AtOnce, min((i+1)*nn.AtOnce, len(p.labels))) }); err != nil {
+				f.failed.CompareAndSwap(nil, err)
+			}
 			p.tasks[i].Store(done)
 		}
 	}
@@ -203,6 +213,7 @@ func (f *feed) prepare(p *prepared, first, end int, enough func() bool) {
 
 // fill prepares examples [low, high) of p.
 func (f *feed) fill(p *prepared, low, high int) {
+	failpoint.PassIn(f.job, failpoint.Examples)
 	for k := low; k < high; k++ {
 		p.indices[k] = p.first + k
 		if !p.step.Evaluation {

@@ -80,18 +80,14 @@ type armament struct {
 // Arm arms the point in the environment variable's value. If the value is
 // invalid, the error lists the points.
 func Arm(value string) error {
-	if value == "" {
-		armed.Store(nil)
+	armed.Store(nil)
+	traps.Store(nil)
+	if value == "" || armInJobs(value) {
 		return nil
 	}
-	name, count, counted := strings.Cut(value, ":")
-	n := 1
-	var err error
-	if counted {
-		n, err = strconv.Atoi(count)
-	}
+	name, n := counted(value)
 	all := slices.Concat(Coordinators, Workers, Owners)
-	if err != nil || n < 1 || !slices.Contains(all, Point(name)) {
+	if n < 1 || !slices.Contains(all, Point(name)) {
 		return fmt.Errorf("%s=%s: want one of %v, and :2 behind it for the second time that it is passed", Variable, value, all)
 	}
 	a := &armament{point: Point(name)}
@@ -100,10 +96,23 @@ func Arm(value string) error {
 	return nil
 }
 
+// counted splits "name:3". The count is 1 without a colon, and 0 if it is not a number.
+func counted(value string) (name string, n int) {
+	name, count, has := strings.Cut(value, ":")
+	if !has {
+		return name, 1
+	}
+	n, err := strconv.Atoi(count)
+	if err != nil {
+		return name, 0
+	}
+	return name, n
+}
+
 // Pass ends the process if p is armed and this is the chosen pass.
 func Pass(p Point) {
 	if a := armed.Load(); a != nil && a.point == p && a.left.Add(-1) == 0 {
-		die()
+		die(p)
 	}
 }
 
@@ -112,8 +121,8 @@ func (p Point) LastWords() string { return fmt.Sprintf("failpoint %s: killed\n",
 
 // die kills the process immediately. No other code runs, not even deferred
 // functions.
-func die() {
-	_, _ = fmt.Fprint(os.Stderr, armed.Load().point.LastWords()) // for readers of the log
+func die(p Point) {
+	_, _ = fmt.Fprint(os.Stderr, p.LastWords()) // for readers of the log
 	if self, err := os.FindProcess(os.Getpid()); err == nil {
 		_ = self.Kill() // a process may always kill itself
 	}

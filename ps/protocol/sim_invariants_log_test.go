@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"time"
+
 	"convoy/api"
 	"convoy/internal/bus"
 	"convoy/ps/control"
@@ -14,6 +16,9 @@ func (v *invariants) decided(r *simReplica, c control.Change) {
 		v.sim.violated("I1: %s takes %d steps into a job that is %v", r.id, len(c.Rows), c.Jobs[0].Phase)
 	}
 	for _, j := range c.Jobs {
+		if own := r.shell(j.Submit.Job).job; j.Ending != nil && own.endingSince == 0 {
+			own.endingSince = v.sim.now
+		}
 		if !j.Active && !j.Phase.Ended() && j.Committed != j.Checkpoint.GetStep() {
 			v.sim.violated("pause: %s rests at step %d with the checkpoint of step %d on a majority's disks", j.Submit.Job, j.Committed, j.Checkpoint.GetStep())
 		}
@@ -51,7 +56,15 @@ func (v *invariants) seated(r *simReplica, worker string) {
 // that is published already may still be sent.
 func (v *invariants) rests(r *simShell, m bus.Message) {
 	record, k := r.machine.record, r.machine.Keeper()
-	if row := m.ClosingRow(); row != nil && (record.Phase == api.Phase_PHASE_PAUSING || record.Yielding) && row.Step == uint64(k.Step()) && row.Step >= record.Committed {
+	if row := m.ClosingRow(); row != nil && (record.Phase == api.Phase_PHASE_PAUSING || record.Yielding || record.Ending != nil) && row.Step == uint64(k.Step()) && row.Step >= record.Committed {
 		v.sim.violated("pause: %s publishes step %d of a job that is pausing with %d committed", r.id, row.Step, record.Committed)
+	}
+}
+
+// saved is I11.
+func (v *invariants) saved(j *simJob, r *api.JobRecord) {
+	late := j.endingSince > 0 && time.Duration(r.EndedUnixNanos)-j.endingSince >= endWithin
+	if r.Checkpoint.GetStep() != r.Committed && !late {
+		v.sim.violated("I11: %s ends at step %d with the checkpoint of step %d", j.id, r.Committed, r.Checkpoint.GetStep())
 	}
 }

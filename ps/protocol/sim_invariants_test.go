@@ -28,6 +28,7 @@ import (
 //	I8  the best state's checkpoint is recorded, unless a majority passed over it or lost files
 //	I9  a worker has one job, and the active jobs fit into memory
 //	I10 only jobs that have ended are deleted, and trials only after their sweep
+//	I11 a job that is cancelled, or fails for its workers, saves its last step unless its time is over
 //
 // The memory of every machine is bounded too.
 type invariants struct {
@@ -232,7 +233,8 @@ func (sim *simulation) String() string {
 func (v *invariants) end(r *simShell) {
 	j, record := r.job, r.final
 	switch last := j.truth[len(j.truth)-1].digest; {
-	case record.Phase == api.Phase_PHASE_CANCELLED && j.cancelled:
+	case record.Phase == api.Phase_PHASE_CANCELLED && j.cancelled, record.Phase == api.Phase_PHASE_FAILED && j.fails != "" && strings.Contains(record.Reason, j.fails):
+		v.saved(j, record)
 		if int(record.Committed) != len(j.rows) {
 			v.sim.violated("I1: %s has cancelled %s at step %d, others at %d", r.id, j.id, record.Committed, len(j.rows))
 		}

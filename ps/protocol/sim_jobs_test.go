@@ -24,6 +24,8 @@ type simJob struct {
 
 	inLog, cancelled bool
 	submittedAt      time.Duration
+	endingSince      time.Duration // when a replica first applied its Ending
+	fails            string        // a part of the reason with which it must fail, or ""
 	rows             []*api.LedgerRow
 	publishedAt      []time.Duration     // when each gradient was first available
 	publishedBy      [][]string          // the voters of that moment

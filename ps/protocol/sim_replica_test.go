@@ -210,6 +210,9 @@ func (r *simReplica) tick() {
 			s.step(Tick{Received: s.partBytes})
 		}
 	}
+	if r.sim.natsDown || r.deaf {
+		r.dispatch(Offline{})
+	}
 	r.dispatch(Tick{})
 	r.handOverIfCutOff()
 }

@@ -33,6 +33,7 @@ type simWorker struct {
 	errors      int        // number of those
 	addsWrongly bool       // as an owner
 	hangs       bool       // its next gradient is wrong, and the last element takes a second
+	bane        *bane      // what a job does to it, or nil
 }
 
 func newSimWorker(sim *simulation, id string) *simWorker {
@@ -122,7 +123,9 @@ func (k *simWorker) carryOut(a worker.Action) {
 	case worker.Note:
 		sim.trace("%v: %s notes: %s", sim.now, k.id, a.Message)
 	case worker.Join:
-		k.join(a.Job)
+		if !k.suffers(a.Job, joining) {
+			k.join(a.Job)
+		}
 	case worker.Drop:
 		k.job, k.wants = nil, ""
 	case worker.FetchState:
@@ -143,7 +146,9 @@ func (k *simWorker) carryOut(a worker.Action) {
 		if k.onOther = k.onOther && !same; !same && !k.onOther {
 			sim.violated("I2: %s computes on another state %d", k.id, a.Step)
 		}
-		k.compute(a, 0)
+		if !k.suffers(k.job.ID, a.Step) {
+			k.compute(a, 0)
+		}
 	default:
 		panic(fmt.Sprintf("sim: unknown action %T", a))
 	}
