@@ -77,7 +77,7 @@ func TestPickleErrors(t *testing.T) {
 		"a call":         {"\x80\x02cos\nsystem\n(U\x02lstR.", `wants to call "os.system"`},
 		"a call, by 4":   {"\x80\x04\x8c\x02os\x8c\x06system\x93)R.", `wants to call "os.system"`},
 		"another object": {"\x80\x02ccollections\nOrderedDict\n)R.", "wants to call"},
-		"an instruction": {"\x80\x02I1\n.", "an instruction 0x49"},
+		"an instruction": {"\x80\x02\xff.", "instruction 0xff is unknown"},
 		"empty":          {"", "damaged"},
 		"cut":            {string(published[:5000]), "damaged"},
 		"no dictionary":  {"K\x01.", "holds no dictionary"},

@@ -52,9 +52,9 @@ func (s *Source) fit(net *nn.Net, params []float32, classes []string) ([]string,
 	for _, l := range file {
 		switch {
 		case paired[l]:
-		case l.name == "": // tensors of the network itself, such as n_averaged
+		case l.name == "" || l.tensor("weight") == nil: // such as n_averaged, or a buffer of a whole block
 			for _, a := range l.tensors {
-				r.unused = append(r.unused, cmp.Or(a.name, `""`))
+				r.unused = append(r.unused, cmp.Or(l.fullName(a), `""`))
 			}
 		default:
 			r.unused = append(r.unused, l.name)
