@@ -80,7 +80,7 @@ func classesOf(w io.Writer, m data.Manifest) string {
 // printNotes prints the decisions that were made while the set's files were read.
 func printNotes(w io.Writer, notes []string) error {
 	for _, note := range notes {
-		if _, err := fmt.Fprintln(w, "note:", note); err != nil {
+		if err := layout.Printf(w, "note: %s\n", note); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/layout"
+	"convoy/cmd/internal/outfile"
 	"convoy/cmd/internal/progress"
 	"convoy/cmd/internal/text"
 	"convoy/data/fetch"
@@ -81,6 +82,9 @@ func (f fetchFlags) run(c *cobra.Command, name string) error {
 			name, did, strings.Join(fetchNames(), ", "))
 	}
 	dir := f.out.path
+	if err := outfile.CheckFolder(dir); err != nil {
+		return err
+	}
 	if dir == "" {
 		var err error
 		if dir, err = fetchedDir(set.Name); err != nil {

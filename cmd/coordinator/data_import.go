@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/outfile"
 	"convoy/data"
 )
 
@@ -63,7 +65,7 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	if f.out.path == "" {
 		return cli.Usagef("data import writes a folder: name one with -o, for example -o %s", cli.Quote(filepath.Join("sets", filepath.Base(from))))
 	}
-	if err := f.parse(); err != nil {
+	if err := cmp.Or(f.parse(), outfile.CheckFolder(f.out.path)); err != nil {
 		return cli.Usage(err)
 	}
 	name := f.name

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/cmd/internal/layout"
 	"convoy/data"
 )
 
@@ -23,7 +24,7 @@ and exits with 1 if it found any.`,
 			m, err := data.Verify(c.Context(), args[0], func(at int, s data.Shard, err error) {
 				bad = append(bad, fmt.Sprintf("shard %d, %s examples %d to %d: %v", at, s.Split, s.First, s.First+s.Count-1, err))
 				// If stderr is gone, the exit code still reports the damage.
-				_, _ = fmt.Fprintln(c.ErrOrStderr(), bad[len(bad)-1])
+				_ = layout.Printf(c.ErrOrStderr(), "%s\n", bad[len(bad)-1])
 			})
 			if err != nil {
 				return err

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/outfile"
 	"convoy/internal/platform"
 	"convoy/keys"
 )
@@ -58,10 +60,13 @@ func initKeys(dir string, flags []string) error {
 		who, folder, _ := strings.Cut(text, "=")
 		role, name, _ := strings.Cut(who, ":")
 		k := wantedKey{keys.Identity{Role: keys.Role(role), Name: name}, folder}
-		if err := k.Check(); err != nil {
+		if err := cmp.Or(k.Check(), outfile.CheckFolder(folder)); err != nil {
 			return fmt.Errorf("--key %q as ROLE:NAME[=FOLDER]: %w", text, err)
 		}
 		wanted = append(wanted, k)
+	}
+	if err := outfile.CheckFolder(dir); err != nil {
+		return err
 	}
 	a, err := keys.Init(dir)
 	if errors.Is(err, fs.ErrExist) && len(wanted) > 0 {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/outfile"
 	"convoy/internal/platform"
 	"convoy/internal/rundir"
 )
@@ -20,6 +21,9 @@ func resumable(dir string) bool { return rundir.IsRun(dir) || rundir.IsSweep(dir
 func checkFree(out string) error {
 	if out == "" {
 		return nil
+	}
+	if err := outfile.CheckFolder(out); err != nil {
+		return err
 	}
 	entries, err := os.ReadDir(out)
 	switch {

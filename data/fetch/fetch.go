@@ -104,9 +104,13 @@ func (f File) whole(dir string) error {
 	path := filepath.Join(dir, f.Name)
 	sum, err := f.digest(path)
 	if err != nil || sum != f.SHA256 {
-		return fmt.Errorf("%s is there and is not the published file: move it away, or name another folder", path)
+		return errNotPublished(path)
 	}
 	return nil
+}
+
+func errNotPublished(path string) error {
+	return fmt.Errorf("%s is there and is not the published file: move it away, or name another folder", path)
 }
 
 // fetch tries the hosts in order and returns the size of the download.

@@ -322,6 +322,22 @@ func TestUnpackStays(t *testing.T) {
 	}
 }
 
+func TestUnpackReplacesNoOtherFile(t *testing.T) {
+	box := archive(t, map[string]string{"b.bin": "bbb", "c.bin": "cc"})
+	s := newSite(t, map[string][]byte{"box.tar.gz": box})
+	set := Set{Name: "box", Hosts: []string{s.address()}, Files: []File{{Name: "box.tar.gz", Bytes: int64(len(box)), SHA256: sum(box), Holds: []string{"b.bin", "c.bin"}}}}
+	for _, content := range []string{"mine", "bbb"} {
+		path := filepath.Join(t.TempDir(), "b.bin")
+		if err := os.WriteFile(path, []byte(content), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		_, err := set.Fetch(t.Context(), filepath.Dir(path), quick())
+		if after, _ := os.ReadFile(path); string(after) != content || (err == nil) != (content == "bbb") {
+			t.Errorf("%q became %q: %v", content, after, err)
+		}
+	}
+}
+
 func TestFind(t *testing.T) {
 	for name, want := range map[string]string{"mnist": "mnist", "FashionMNIST": "fashion-mnist", "fashion_mnist": "fashion-mnist", "CIFAR-10": "cifar10", "cifar": ""} {
 		if got, found := Find(Sets(), name); got.Name != want || found != (want != "") {

@@ -2,10 +2,13 @@ package fetch
 
 import (
 	"archive/tar"
+	"bytes"
 	"compress/gzip"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -49,10 +52,24 @@ func (f File) unpack(from, dir string) (err error) {
 	return nil
 }
 
-// write creates a file, which appears only when it is complete.
+// write creates a file, which appears only when it is complete. It replaces none, but accepts the
+// same content, which an interrupted call leaves.
 func write(path string, content io.Reader) error {
 	return platform.Replace(path, 0o644, func(f *os.File) error {
-		_, err := io.Copy(f, content)
-		return err
+		want, got := sha256.New(), sha256.New()
+		if _, err := io.Copy(io.MultiWriter(f, want), content); err != nil {
+			return err
+		}
+		there, err := os.Open(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		n, err := io.Copy(got, there)
+		if err == nil && n > 0 && !bytes.Equal(got.Sum(nil), want.Sum(nil)) {
+			err = errNotPublished(path)
+		}
+		return errors.Join(err, there.Close())
 	})
 }
