@@ -135,6 +135,7 @@ func (c *Client) connect(address string) (*grpc.ClientConn, error) {
 	}
 	// passthrough looks up the name at each attempt to connect.
 	conn, err := grpc.NewClient("passthrough:///"+address,
+		grpc.WithChainUnaryInterceptor(explainCalls), grpc.WithChainStreamInterceptor(explainStreams),
 		grpc.WithTransportCredentials(c.keys.Credentials(nil)),
 		grpc.WithPerRPCCredentials(c.behalf),
 		grpc.WithContextDialer(dialer),

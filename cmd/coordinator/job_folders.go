@@ -28,7 +28,7 @@ func explainFolders(c *cobra.Command) {
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		err := run(c, args)
-		if !foundNothing(err) {
+		if !foundNothing(err) && !client.BadInput(err) {
 			return err
 		}
 		for _, name := range args {

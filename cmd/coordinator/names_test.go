@@ -139,6 +139,16 @@ func wantFile(t *testing.T, path string) {
 	}
 }
 
+func TestNamesThatNoClusterHas(t *testing.T) {
+	address, _ := served(t)
+	for _, line := range []string{"job status", "job logs", "data delete --yes"} {
+		shown(t, 1, append(strings.Fields(line), "--addr", address, "--", odd)...)
+		if text := shown(t, 2, append(strings.Fields(line), "--addr", address, "--", odder)...); !strings.Contains(text, "a name is not UTF-8") {
+			t.Errorf("%s: %s", line, text)
+		}
+	}
+}
+
 func TestNamesInErrorsStayText(t *testing.T) {
 	picture := inOddFolder(t)
 	for _, name := range []string{"./" + odder + "/absent", "./" + odder, picture} {
