@@ -100,6 +100,10 @@ lint: ## staticcheck and errcheck
 sim: ## SEEDS simulated clusters from seed FIRST on, on all cores
 	GOGC=400 go test ./ps/protocol -count=1 -timeout 0 -run '^TestSimulatedFaults$$' -sim.first $(FIRST) -sim.seeds $(SEEDS)
 
+.PHONY: random-jobs
+random-jobs: ## SEEDS random job files from seed FIRST on: each is rejected, or trains, evaluates and exports
+	go test ./internal/test/randomjobs -count=1 -timeout 0 -v -run '^TestRandomJobs$$' -jobs.first $(FIRST) -jobs.seeds $(SEEDS)
+
 .PHONY: layers
 layers: ## imports point down; bits are the same on arm64: no inexact function, nothing fused
 	TEST_FUSED=1 go test ./internal/test/archtest

@@ -1,0 +1,129 @@
+package randomjobs
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+
+	"convoy/checkpoint"
+	"convoy/digest"
+	"convoy/internal/compute"
+	"convoy/internal/floats"
+	"convoy/internal/state"
+	"convoy/internal/tree"
+	"convoy/kernels"
+	"convoy/models"
+	"convoy/nn"
+	"convoy/weights"
+)
+
+var errNotFinite = errors.New("the loss or the gradient is not finite")
+
+// run trains an accepted job to its end, as workers and replicas do, and exports the result.
+func (s *sample) run(net *nn.Net, dir string) error {
+	loaded, err := weights.Load(s.file, s.set, nil)
+	if err != nil {
+		return err
+	}
+	r := loaded.Recipe
+	initial, err := models.Initial(r)
+	if err == nil && loaded.Start != nil {
+		err = state.Start(r, loaded.Start, initial)
+	}
+	if err != nil {
+		return err
+	}
+	pool := kernels.NewPool(s.threads)
+	defer pool.Close()
+	if !s.extreme {
+		if err := compareApart(r, net, initial.Params, pool); err != nil {
+			return err
+		}
+	}
+	keeper := state.NewKeeper(state.NewJob("", r), initial, 0, digest.Sum{})
+	keeper.Share(pool)
+	if err := s.train(keeper, net, pool); err != nil {
+		return err
+	}
+	path := filepath.Join(dir, "model.safetensors")
+	meta := checkpoint.Meta{Recipe: r, Step: keeper.Step(), Chain: keeper.Chain(), Digest: keeper.State().Digest()}
+	if _, err := checkpoint.Write(path, keeper.State(), meta); err != nil {
+		return err
+	}
+	for _, format := range []string{weights.ONNX, weights.Safetensors} {
+		file, _, err := weights.Export(path, format, &s.set.Manifest)
+		if err != nil || len(file) < 4*net.NumParams() {
+			return fmt.Errorf("%d bytes of %s for %d parameters: %v", len(file), format, net.NumParams(), err)
+		}
+	}
+	return nil
+}
+
+// train computes each step twice, and compares the bits: whole on one thread, and in halves on
+// the pool's threads.
+func (s *sample) train(keeper *state.Keeper, net *nn.Net, pool *kernels.Pool) error {
+	j := keeper.Job()
+	alone, err := compute.New(j, net, s.set, nil, kernels.NewPool(1))
+	if err != nil {
+		return err
+	}
+	defer alone.Stop()
+	shared, err := compute.New(j, net, s.set, nil, pool)
+	if err != nil {
+		return err
+	}
+	defer shared.Stop()
+	root := tree.Node{High: j.Recipe.MicroBatches}
+	for t := range j.Sequence.Len() {
+		halves := []tree.Node{root}
+		if root.High > j.Recipe.Unit() {
+			left, right := root.Children()
+			halves = slices.DeleteFunc([]tree.Node{left, right}, func(n tree.Node) bool { return state.Examples(j.Sequence, t, n.Low, n.High) == 0 })
+		}
+		grad, sums := gradientOf(alone, keeper, root)
+		other, otherSums := gradientOf(shared, keeper, halves...)
+		if math.IsNaN(sums.Loss-sums.Loss) || slices.ContainsFunc(grad, func(v float32) bool { return math.IsNaN(float64(v - v)) }) {
+			return fmt.Errorf("step %d: %w", t, errNotFinite)
+		}
+		if sums != otherSums || !bytes.Equal(floats.Bytes(grad), floats.Bytes(other)) {
+			return fmt.Errorf("step %d: the whole gives %+v, the halves %+v, and gradients %g apart", t, sums, otherSums, distance(grad, other))
+		}
+		row := keeper.NewRow(nil, sums)
+		if len(grad) > 0 {
+			row, _ = keeper.Mean(grad, nil, sums) // it is finite
+		}
+		keeper.Apply(&state.Gradient{Row: row, Data: grad})
+	}
+	return nil
+}
+
+// gradientOf computes one or two nodes of the keeper's step, and adds them. Like a worker, it
+// takes each part of a gradient as soon as that is final.
+func gradientOf(c *compute.Computer, keeper *state.Keeper, nodes ...tree.Node) (total []float32, sums digest.Sums) {
+	t, form := keeper.Step(), keeper.Form()
+	c.Plan(t, nodes)
+	for _, n := range nodes {
+		grad := slices.Repeat([]float32{float32(math.NaN())}, c.GradientLen(t, n))
+		sent, end := make([]float32, len(grad)), len(grad)
+		send := func(from int) {
+			from = min(from, end)
+			copy(sent[from:end], grad[from:])
+			end = from
+		}
+		s := c.Node(c.Params(keeper.State(), t), t, n, grad, send)
+		send(0)
+		sums = digest.Sums{Loss: sums.Loss + s.Loss, Correct: sums.Correct + s.Correct, Top5: sums.Top5 + s.Top5, Examples: sums.Examples + s.Examples}
+		if len(total) == 0 {
+			total = sent
+			continue
+		}
+		tree.Add(total[:form.Sums], sent[:form.Sums])
+		if total = append(total, form.Rows(sent)...); keeper.Job().Recipe.Rounds() {
+			form.RoundBF16(total, 0)
+		}
+	}
+	return total, sums
+}
