@@ -192,6 +192,7 @@ func (r *Replica) assemble() {
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, uid: r.uid, members: r.members, leadership: r.leadership, messenger: r.messenger,
 		fleet: r.fleet, jobs: r.jobs, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal, completeness: r.completeness,
 		arrival: r.arrival, readiness: r.readiness,
+		sending: newSending(cfg.Memory),
 	}
 	r.members.held = r.service.Held
 	cfg.Metrics.Cluster(r.clusterStatus.scrape)

@@ -34,6 +34,7 @@ type service struct {
 	checkpoints  *checkpoints
 	journal      *journal
 	completeness *completeness
+	sending      sending
 	arrival      *arrival
 	readiness    *readiness
 }
@@ -99,8 +100,13 @@ func (s *service) FetchGradient(req *api.FetchGradientRequest, out grpc.ServerSt
 
 // FetchState sends a consistent copy of the state.
 func (s *service) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamingServer[api.StatePiece]) error {
+	done, err := s.roomForState(out.Context(), req.Job)
+	if err != nil {
+		return status.Error(codes.Unavailable, err.Error())
+	}
+	defer done()
 	var snapshot func() *state.Copy
-	err := s.loop.call(out.Context(), func() {
+	err = s.loop.call(out.Context(), func() {
 		if k := s.jobs.find(req.Job).keeper(); k != nil {
 			snapshot = k.Snapshot()
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"runtime/debug"
+	"runtime/metrics"
 	"sync"
 )
 
@@ -13,6 +14,16 @@ import (
 var Memory = sync.OnceValue(func() int64 {
 	return min(systemMemory(), debug.SetMemoryLimit(-1))
 })
+
+// MakeRoom returns garbage to the system if so many more bytes would not fit otherwise. Call it
+// before a large allocation: the collector reacts only afterwards.
+func MakeRoom(bytes int64) {
+	use := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(use)
+	if int64(use[0].Value.Uint64()-use[1].Value.Uint64()) > Memory()/10*9-bytes {
+		debug.FreeOSMemory()
+	}
+}
 
 // Bytes formats a number of bytes for people.
 func Bytes(n int64) string {

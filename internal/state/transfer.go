@@ -39,6 +39,11 @@ func (k *Keeper) Snapshot() func() *Copy {
 	}
 }
 
+// StateBytes is the size of a copy's state.
+func (k *Keeper) StateBytes() int64 {
+	return 4 * int64(len(k.state.Params)) * int64(1+len(k.state.Slots))
+}
+
 // Blank is an empty state of the same shape, to fetch another one into.
 func (k *Keeper) Blank() *optim.State { return k.state.Blank() }
 
