@@ -7,9 +7,11 @@ import (
 
 // Budget says how a worker uses its memory for a job. Nothing in it changes the model's bits.
 type Budget struct {
+	Threads   int   // that compute
 	Widest    int   // micro-batches that it computes at once
 	Evaluated int   // examples that an evaluation holds at once; 0 means no limit
 	Ahead     int   // gradients beyond the next one that it has room for
+	Early     int   // likewise while it fetches the first state, and computes nothing yet
 	Copy      bool  // whether it has room for a second state
 	Data      int64 // bytes of the data set that it may hold
 	Bytes     int64 // about what all this takes, with ProcessBytes
@@ -23,31 +25,28 @@ const leastAhead, mostAhead = 1, 8
 func BudgetOf(net *nn.Net, r job.Recipe, threads int, memory int64) Budget {
 	s := sizesOf(net, r)
 	need := s.need()
-	spare := max(0, memory-need.Worker-s.workSpace(threads))
-	b := Budget{Widest: s.recipe.MicroBatches, Bytes: need.Worker + s.workSpace(threads)}
+	spare := max(0, memory-need.Worker)
+	b := Budget{Widest: s.recipe.MicroBatches, Bytes: need.Worker}
 	// take returns how many of most things fit, and counts them.
 	take := func(most int, each int64) int {
 		n := max(0, min(int64(most), spare/max(1, each)))
 		spare, b.Bytes = spare-n*each, b.Bytes+n*each
 		return int(n)
 	}
+	b.Threads = min(threads, 2) + take(threads-2, s.workSpace())
 	for b.Widest > s.thrifty && take(1, s.computing(b.Widest)-s.least) == 0 {
 		b.Widest /= 2
 	}
-	included, wanted := max(1, s.examples(b.Widest)/4), min(net.EvaluatedAtOnce(threads), r.Data.Test)
+	included, wanted := max(1, s.examples(b.Widest)/4), min(net.EvaluatedAtOnce(b.Threads), r.Data.Test)
 	if n := included + take(wanted-included, s.evaluated()); n < wanted {
 		b.Evaluated = n
 	}
 	b.Ahead = leastAhead + take(mostAhead-leastAhead, s.gradient)
+	b.Early = int(min(mostAhead, int64(b.Ahead)+max(0, s.computing(b.Widest)-s.state-2*s.gradient)/max(1, s.gradient)))
 	b.Copy = take(1, s.state) == 1
 	b.Data = held(need.Data, need.Set, spare)
 	b.Bytes += min(spare, need.Set-need.Data)
 	return b
-}
-
-// workSpace is what the threads beyond two need.
-func (s sizes) workSpace(threads int) int64 {
-	return int64(max(0, threads-2)) * min(50<<20, 2*int64(s.net.Memory(1, 1).Gradients))
 }
 
 // held returns how many bytes of a data set may be held. least and whole are those of Need, and

@@ -61,6 +61,9 @@ func TestBudget(t *testing.T) {
 		t.Fatal(err)
 	}
 	need := sizesOf(net, r).need()
+	if few, all := BudgetOf(net, r, 64, need.Worker+100<<20), BudgetOf(net, r, 64, 8<<30); few.Threads <= 2 || few.Threads > 12 || all.Threads != 64 {
+		t.Errorf("of 64 threads, %d compute with little memory and %d with much", few.Threads, all.Threads)
+	}
 	last := BudgetOf(net, r, 2, need.Worker)
 	if last.Widest == r.MicroBatches || last.Evaluated == 0 || last.Ahead != leastAhead || last.Copy || last.Data > 16<<20 || last.Data < 2*shardBytes {
 		t.Errorf("with the least memory: %+v", last)

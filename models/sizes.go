@@ -93,6 +93,18 @@ func (s sizes) examples(width int) int {
 
 func (s sizes) input() int64 { return floatBytes * int64(s.net.Input().Len()) }
 
+// workSpace is about what a thread needs. Most of it is for partial sums of a convolution's
+// weights: measured are 39 MiB for vgg11, 28 for resnet18, 11 for alexnet and 0.7 for resnet20.
+func (s sizes) workSpace() int64 {
+	largest := 0
+	for _, t := range s.net.Layout() {
+		if len(t.Dims) == 4 {
+			largest = max(largest, t.Len())
+		}
+	}
+	return 2<<20 + 4*floatBytes*int64(largest)
+}
+
 // evaluated is what an evaluation needs for each example that it holds: the activations, two
 // more blocks of inputs, and the mean of the outputs over the views.
 func (s sizes) evaluated() int64 {

@@ -27,11 +27,13 @@ func (w *Worker) carryOut(a Action) {
 	case bus.Refused:
 		w.refused(a)
 	case Join:
-		w.answer(a.Job, func(ctx context.Context) Event {
+		wanted := w.turn.want(w.ctx)
+		w.answer(a.Job, func(context.Context) Event {
 			failpoint.PassIn(a.Job, failpoint.Build)
-			return w.join(ctx, a.Job)
+			return w.join(wanted, a.Job)
 		})
 	case Drop:
+		w.turn.giveUp()
 		if current := w.current; current != nil {
 			// Beside the loop: close waits for a delivery, which may wait for the loop.
 			w.task(func(context.Context) { current.close() })

@@ -15,8 +15,10 @@ import (
 	"convoy/internal/bus"
 	"convoy/internal/compute"
 	"convoy/internal/floats"
+	"convoy/internal/host"
 	"convoy/internal/state"
 	"convoy/job"
+	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
 )
@@ -36,45 +38,59 @@ type assignment struct {
 	lazy   *data.Lazy // nil if the whole data set is in memory
 
 	poolLock *poolLock // the worker's, for the pool and the computer
+	free     func()    // frees the work space of the pool, and ends the job's turn
 }
 
-// assign binds a job's network and data to the worker's pool.
-func (w *Worker) assign(j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy) (*assignment, error) {
-	c, err := compute.New(j, net, set, lazy, w.pool)
+// assign binds a job's network and data to a pool.
+func (w *Worker) assign(j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*assignment, error) {
+	c, err := compute.New(j, net, set, lazy, pool)
 	if err != nil {
 		return nil, err
 	}
 	return &assignment{job: j, net: net, computer: c, lazy: lazy, poolLock: &w.poolLock}, nil
 }
 
+// close returns once the job computes and loads nothing more.
 func (a *assignment) close() {
 	a.cancel()
 	a.unsubscribe()
-	a.drop()
+	a.poolLock.acquire()
+	defer a.poolLock.release()
+	a.computer.Stop()
 	if a.lazy != nil {
 		a.lazy.Wait()
 	}
+	a.drop()
+	a.free()
 }
 
 // join prepares a job. It subscribes to the gradients before it fetches the state, so that
 // none is missed between the two. If the NATS servers do not know of the subscription in
-// time, the machine fetches what it missed.
+// time, the machine fetches what it missed. It returns nil if ctx ends first.
 func (w *Worker) join(ctx context.Context, id string) Event {
 	a, err := w.prepare(ctx, id)
-	if err != nil {
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil
+	case err != nil:
 		return Joined{ID: id, Err: err}
 	}
-	return prepared{Joined{ID: id, Job: a.job, Widest: a.budget.Widest, UpdateAhead: w.updatesAhead(a)}, a}
+	b := a.budget
+	return prepared{Joined{ID: id, Job: a.job, Widest: b.Widest, UpdateAhead: w.updatesAhead(a), Limits: Limits{b.Ahead, b.Early, !b.Copy}}, a}
 }
 
-func (w *Worker) prepare(ctx context.Context, id string) (a *assignment, err error) {
+func (w *Worker) recipe(ctx context.Context, id string) (job.Recipe, error) {
 	status, err := client.Ask(ctx, w.cfg.Replicas, 5*time.Second, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.JobStatus, error) {
 		return api.NewJobsClient(conn).Status(ctx, &api.JobRequest{Job: id}, grpc.WaitForReady(true))
 	})
 	if err != nil {
-		return nil, fmt.Errorf("ask for the job: %w", err)
+		return job.Recipe{}, fmt.Errorf("ask for the job: %w", err)
 	}
-	recipe, err := job.ParseRecipe([]byte(status.Recipe))
+	return job.ParseRecipe([]byte(status.Recipe))
+}
+
+func (w *Worker) prepare(ctx context.Context, id string) (*assignment, error) {
+	recipe, err := w.recipe(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -82,16 +98,22 @@ func (w *Worker) prepare(ctx context.Context, id string) (a *assignment, err err
 	if err != nil {
 		return nil, err
 	}
+	if err := w.turn.await(ctx); err != nil {
+		return nil, err
+	}
+	life, end := context.WithCancel(w.ctx)
+	free, done := w.turn.end, false
+	defer func() { // also after a panic
+		if !done {
+			end()
+			free()
+		}
+	}()
 	budget, err := w.budget(net, recipe)
 	if err != nil {
 		return nil, err
 	}
-	life, end := context.WithCancel(w.ctx)
-	defer func() {
-		if err != nil {
-			end()
-		}
-	}()
+	host.MakeRoom(budget.Bytes - models.ProcessBytes)
 	open := w.cfg.Data
 	if open == nil {
 		open = w.sets(budget.Data).Open
@@ -100,11 +122,13 @@ func (w *Worker) prepare(ctx context.Context, id string) (a *assignment, err err
 	if err != nil {
 		return nil, fmt.Errorf("data set %s: %w", recipe.Data.Name, err)
 	}
-	a, err = w.assign(state.NewJob(id, recipe), net, set, lazy)
+	pool, leave := w.poolOf(id, budget.Threads)
+	free = func() { leave(); w.turn.end() }
+	a, err := w.assign(state.NewJob(id, recipe), net, set, lazy, pool)
 	if err != nil {
 		return nil, err
 	}
-	a.ctx, a.cancel, a.budget = life, end, budget
+	a.ctx, a.cancel, a.budget, a.free = life, end, budget, free
 	if budget.Evaluated > 0 {
 		a.computer.LimitEvaluation(budget.Evaluated)
 	}
@@ -112,21 +136,41 @@ func (w *Worker) prepare(ctx context.Context, id string) (a *assignment, err err
 	if a.unsubscribe, err = w.cfg.Carrier.Subscribe(bus.Gradients(w.cfg.Cluster, id), w.receive); err != nil {
 		return nil, fmt.Errorf("subscribe to the gradients: %w", err)
 	}
-	a.drop = floats.Keep()
+	a.drop, done = floats.Keep(), true
 	return a, nil
 }
 
-// budget divides this worker's memory for a job, or says why it cannot work on the job.
+// poolOf returns a pool with so many threads for a job, and a function that frees its work space.
+func (w *Worker) poolOf(id string, threads int) (pool *kernels.Pool, leave func()) {
+	if threads == w.pool.Threads() {
+		return w.pool, w.pool.Reset
+	}
+	w.cfg.Log.Warn("memory is short, so fewer threads compute", zap.String("job", id), zap.Int("count", threads))
+	pool = kernels.NewPool(threads)
+	return pool, pool.Close
+}
+
+// budget divides this worker's memory for a job, or says why it cannot work on the job. The
+// caller has the turn.
 func (w *Worker) budget(net *nn.Net, r job.Recipe) (models.Budget, error) {
 	need, err := models.NeedOf(r)
 	if err != nil {
 		return models.Budget{}, err
 	}
-	memory := w.cfg.Memory
-	if w.cfg.Beside > 0 {
+	who, memory, builtin := "worker "+w.cfg.ID, w.cfg.Memory, data.Builtin(r.Data.Name)
+	switch {
+	case w.cfg.Beside > 0:
 		memory = need.Share(memory, w.cfg.Beside)
+	case !builtin && w.turn.kept > 0:
+		who, memory = who+" (without the built-in digits, which it keeps until it is restarted)", memory-w.turn.kept
 	}
-	return models.BudgetOf(net, r, w.cfg.Threads, memory), models.Fits("worker "+w.cfg.ID, need.Worker, memory)
+	if err := models.Fits(who, need.Worker, memory); err != nil {
+		return models.Budget{}, err
+	}
+	if builtin {
+		w.turn.kept = max(w.turn.kept, need.Data)
+	}
+	return models.BudgetOf(net, r, w.cfg.Threads, memory), nil
 }
 
 // updatesAhead reports whether updates should begin while gradients arrive. That copies the
@@ -148,8 +192,15 @@ func (w *Worker) sets(bytes int64) client.Sets {
 	}
 }
 
-// fetchState gets the job's state from one replica.
+// fetchState gets the job's state from one replica. It gives up if the job is dropped.
 func (a *assignment) fetchState(ctx context.Context, from api.ReplicasClient) (*state.Copy, error) {
+	if err := a.ctx.Err(); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(a.ctx, cancel)()
+	host.MakeRoom(int64(4 * a.net.NumParams() * (1 + len(a.job.Rule.Slots()))))
 	return state.FetchState(ctx, from, a.job.ID, models.Zeros(a.net, a.job.Rule))
 }
 

@@ -33,6 +33,7 @@ type (
 		Widest int // most micro-batches that fit into memory; 0: all
 		// UpdateAhead lets updates begin while the gradient arrives, which takes memory.
 		UpdateAhead bool
+		Limits      Limits
 		Err         error
 	}
 	// FetchedState answers FetchState.

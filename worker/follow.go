@@ -153,7 +153,11 @@ func (m *Machine) repairIfBehind() {
 }
 
 func (m *Machine) fetchState() {
-	if m.keeper != nil && !m.fetching {
+	switch {
+	case m.keeper == nil || m.fetching:
+	case m.limits.OneState && m.problem == "": // joining would clear a problem
+		m.startOver()
+	default:
 		m.fetching = true
 		m.out.Do(FetchState{m.out.Job})
 	}

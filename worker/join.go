@@ -15,6 +15,12 @@ import (
 	"convoy/ps/wire"
 )
 
+// Limits say what a worker lacks the memory for. The zero value limits nothing.
+type Limits struct {
+	Ahead, Early int  // gradients beyond the next one: with a state, and before the first
+	OneState     bool // it cannot fetch a state beside its own
+}
+
 // keepEarly keeps gradients that arrive before the first state, as far back as that state
 // can need them.
 func (m *Machine) keepEarly(msg bus.Message) error {
@@ -35,7 +41,7 @@ func (m *Machine) keepEarly(msg bus.Message) error {
 	m.early = append(m.early, msg)
 	m.early = slices.DeleteFunc(m.early, func(old bus.Message) bool {
 		_, s, _ := streamed(old)
-		return s < step && step-s > state.MaxAhead
+		return s < step && step-s > uint64(cmp.Or(m.limits.Early, state.MaxAhead))
 	})
 	return nil
 }
@@ -93,6 +99,13 @@ func (m *Machine) drop() {
 	m.results, m.requests, m.exchange, m.addends = results{}, nil, exchange{}, nil
 }
 
+// startOver leaves the job and joins it again, which frees its memory before a state is fetched.
+func (m *Machine) startOver() {
+	job, differs := m.out.Job, m.differs
+	m.drop()
+	m.out.Job, m.differs, m.retryAt = job, differs, m.out.Now
+}
+
 func (m *Machine) joined(ev Joined) {
 	switch {
 	case ev.ID != m.out.Job: // another plan has come meanwhile
@@ -102,7 +115,7 @@ func (m *Machine) joined(ev Joined) {
 	default:
 		m.job, m.widest = ev.Job, cmp.Or(ev.Widest, ev.Job.Recipe.MicroBatches)
 		m.problem, m.ofPanic = "", false
-		m.mayUpdateAhead = ev.UpdateAhead
+		m.mayUpdateAhead, m.limits = ev.UpdateAhead, ev.Limits
 		m.out.Do(FetchState{m.out.Job})
 	}
 }
@@ -141,13 +154,16 @@ func (m *Machine) takeState() {
 	if m.keeper == nil {
 		m.keeper, m.joinedAt = state.NewKeeper(m.job, c.State, c.Step, c.Chain), c.Step
 		m.keeper.Share(m.cfg.Runner)
+		m.keeper.LimitAhead(cmp.Or(m.limits.Ahead, state.MaxAhead))
 		m.out.Carry(m.keeper)
 		m.problem = "" // a fetch that failed before
 		m.out.Do(logs.Event("job joined", zap.String("job", m.out.Job), zap.Int("step", c.Step)))
 		early := m.early
 		m.early = nil
-		for _, msg := range early {
-			m.received(msg)
+		for i := 0; i < len(early) && m.keeper != nil; i++ {
+			m.received(early[i])
+			early[i] = bus.Message{}
+			m.apply() // so that the keeper has room for the next
 		}
 		m.hello(false)
 		return

@@ -64,6 +64,7 @@ type Machine struct {
 	retryAt  time.Duration // when to try joining again
 	job      *state.Job    // nil until Joined
 	widest   int           // most micro-batches that are computed at once
+	limits   Limits
 	keeper   *state.Keeper
 	joinedAt int           // the keeper's first step
 	early    []bus.Message // from before the first state
@@ -246,7 +247,9 @@ func (m *Machine) advance() {
 	if m.keeper == nil {
 		return
 	}
-	m.apply()
+	if m.apply(); m.keeper == nil { // it has started over
+		return
+	}
 	m.nextStep()
 	m.sendResults()
 	m.compute()

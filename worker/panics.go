@@ -37,14 +37,16 @@ func (w *Worker) caught(job string, err *panics.Error) Event {
 	return Panicked{Job: job, Err: err}
 }
 
-// answer runs f beside the loop, and posts its event or that of its panic.
+// answer runs f beside the loop, and posts its event, if any, or that of its panic.
 func (w *Worker) answer(job string, f func(context.Context) Event) {
 	w.task(func(ctx context.Context) {
 		var ev Event
 		if err := panics.Catch(func() { ev = f(ctx) }); err != nil {
 			ev = w.caught(job, err)
 		}
-		w.post(ev)
+		if ev != nil {
+			w.post(ev)
+		}
 	})
 }
 

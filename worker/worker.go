@@ -105,6 +105,7 @@ type Worker struct {
 	locating locating
 	pool     *kernels.Pool
 	poolLock poolLock
+	turn     *turn
 	inbox    chan func()
 	done     chan struct{}
 	started  time.Time
@@ -131,7 +132,7 @@ func New(cfg Config) (*Worker, error) {
 		cfg.Metrics = metrics.NewWorker()
 	}
 	cfg.ChunkFloats = bus.FitChunk(cfg.Carrier, cmp.Or(cfg.ChunkFloats, state.ChunkFloats))
-	w := &Worker{poolLock: newPoolLock(), counts: counts{metrics: cfg.Metrics}, cfg: cfg, inbox: make(chan func(), 1024), done: make(chan struct{}), started: time.Now()}
+	w := &Worker{poolLock: newPoolLock(), turn: newTurn(), counts: counts{metrics: cfg.Metrics}, cfg: cfg, inbox: make(chan func(), 1024), done: make(chan struct{}), started: time.Now()}
 	w.gate = &Gate{Cluster: cfg.Cluster, Self: cfg.ID, Incarnation: fmt.Sprintf("%016x-%s", w.started.UnixNano(), rand.Text())}
 	var err error
 	if w.mesh, err = mesh.Open(mesh.Options{Name: bus.WorkerIn(cfg.Cluster, cfg.ID), Listen: cfg.Listen, Receive: w.receive, Keys: cfg.Keys, Log: cfg.Log}); err != nil {

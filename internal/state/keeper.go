@@ -46,6 +46,7 @@ type Keeper struct {
 	digest    digest.Sum // of the state, where it is due; else zero
 
 	incoming map[int]*incoming
+	window   int            // see LimitAhead
 	ahead    *floats.Buffer // the vector by which UpdateAhead has changed the state, or nil
 	last     *Gradient      // of step−1, to help others with
 	rows     []*api.StepRow // of the steps before step that are not committed, in order
@@ -71,7 +72,7 @@ func (in *incoming) whole() ([]float32, *floats.Buffer) {
 // NewKeeper starts from a state: the initial one, a checkpoint, or one fetched from a
 // replica. The keeper owns it from then on.
 func NewKeeper(j *Job, s *optim.State, step int, chain digest.Sum) *Keeper {
-	k := &Keeper{job: j, form: j.Recipe.Form(s.Tensors()), optimizer: optim.New(j.Rule, nil), incoming: map[int]*incoming{}}
+	k := &Keeper{job: j, form: j.Recipe.Form(s.Tensors()), optimizer: optim.New(j.Rule, nil), incoming: map[int]*incoming{}, window: MaxAhead}
 	k.Adopt(s, step, chain, nil)
 	return k
 }
@@ -79,6 +80,9 @@ func NewKeeper(j *Job, s *optim.State, step int, chain digest.Sum) *Keeper {
 // Share divides the arithmetic on states and gradients among r's threads. The bits do not
 // change. Nobody else may use r during a call of the keeper.
 func (k *Keeper) Share(r optim.Runner) { k.optimizer = optim.New(k.job.Rule, r) }
+
+// LimitAhead makes the keeper buffer fewer gradients beyond the next one than MaxAhead.
+func (k *Keeper) LimitAhead(gradients int) { k.window = min(gradients, MaxAhead) }
 
 // Adopt replaces the state by a later one that was fetched. It keeps the gradients that have
 // arrived since.
@@ -209,7 +213,7 @@ func (k *Keeper) useless(recipe []byte, t uint64) error {
 }
 
 func (k *Keeper) wanted(t uint64) bool {
-	return t >= uint64(k.step) && t <= uint64(k.step+MaxAhead) && t < uint64(k.job.Sequence.Len())
+	return t >= uint64(k.step) && t <= uint64(k.step+k.window) && t < uint64(k.job.Sequence.Len())
 }
 
 func (k *Keeper) at(t int) *incoming {
