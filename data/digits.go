@@ -64,7 +64,7 @@ type drawn struct {
 	split  uint64
 	there  []atomic.Uint64 // a bit for each example that is drawn; the bits fit in the cache, once does not
 	once   []sync.Once
-	pixels []byte
+	pixels func() []byte // made on first use: most processes want only the manifest
 	labels []uint8
 
 	ahead atomic.Int64 // number of examples that drawAhead has started
@@ -72,7 +72,9 @@ type drawn struct {
 }
 
 func newDrawn(split uint64, n int) *drawn {
-	pixels := floats.Bytes(floats.Make(n * digitsSize / 4)) // huge pages, since they are first written to between steps
+	pixels := sync.OnceValue(func() []byte {
+		return floats.Bytes(floats.Make(n * digitsSize / 4)) // huge pages, since they are first written to between steps
+	})
 	return &drawn{split: split, there: make([]atomic.Uint64, (n+63)/64), once: make([]sync.Once, n), pixels: pixels, labels: make([]uint8, n)}
 }
 
@@ -87,13 +89,13 @@ func (d *drawn) Example(i int, pixels []byte) int {
 }
 
 func (d *drawn) fetch(i int) {
-	fetch(d.pixels[i*digitsSize : (i+1)*digitsSize])
+	fetch(d.pixels()[i*digitsSize : (i+1)*digitsSize])
 	fetch(d.labels[i : i+1])
 }
 
 // draw returns example i. It draws the example if that has not happened yet.
 func (d *drawn) draw(i int) []byte {
-	kept := d.pixels[i*digitsSize : (i+1)*digitsSize]
+	kept := d.pixels()[i*digitsSize : (i+1)*digitsSize]
 	there, bit := &d.there[i/64], uint64(1)<<(i%64)
 	if there.Load()&bit == 0 {
 		d.once[i].Do(func() {

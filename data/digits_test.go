@@ -106,7 +106,7 @@ func TestDigitsConcurrently(t *testing.T) {
 func TestDrawAhead(t *testing.T) {
 	split := newDrawn(1, 64)
 	split.drawAhead()
-	got, want := slices.Clone(split.pixels), make([]byte, digitsSize)
+	got, want := slices.Clone(split.pixels()), make([]byte, digitsSize)
 	for i := range split.Len() {
 		Digits().Test.Example(i, want)
 		if !slices.Equal(got[i*digitsSize:(i+1)*digitsSize], want) {
@@ -116,7 +116,7 @@ func TestDrawAhead(t *testing.T) {
 	split = newDrawn(1, 64)
 	split.Example(0, want)
 	split.drawAhead()
-	if slices.ContainsFunc(split.pixels[digitsSize:], func(p byte) bool { return p > 0 }) {
+	if slices.ContainsFunc(split.pixels()[digitsSize:], func(p byte) bool { return p > 0 }) {
 		t.Error("examples are drawn ahead of whoever asks for them")
 	}
 }

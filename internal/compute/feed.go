@@ -84,9 +84,13 @@ func newFeed(r job.Recipe, set *data.Set, inputs *data.Preparation, pool *kernel
 // still in the cache when they are computed.
 const evaluationBytes = 2 << 20
 
+// largestBlockBytes limits those inputs even if a piece has more examples. Each
+// worker of a process would otherwise hold hundreds of MB of large images.
+const largestBlockBytes = 19 << 20
+
 // follow plans the blocks for nodes of step t, and last the first block that
 // the same plan needs in the next step. The blocks of an evaluation have a
-// multiple of piece examples.
+// multiple of piece examples, unless that is too large.
 func (f *feed) follow(t int, nodes []tree.Node, piece int) {
 	f.plan, f.next = f.plan[:0], 0
 	for _, n := range nodes {
@@ -105,6 +109,7 @@ func (f *feed) add(t int, n tree.Node, piece int) {
 	size := count
 	if f.sequence.At(t).Evaluation {
 		size = max(1, evaluationBytes/4/f.inputs.Len()/piece) * piece
+		size = min(size, max(1, largestBlockBytes/4/f.inputs.Len()))
 	}
 	for low := 0; low < count; low += size {
 		f.plan = append(f.plan, block{t, n, low, min(low+size, count)})
