@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"time"
@@ -81,6 +82,15 @@ func (o KernelOptions) Check() error {
 func Kernels(ctx context.Context, o KernelOptions, report Report) error {
 	if err := o.Check(); err != nil {
 		return err
+	}
+	for _, name := range names(o.Model) { // a step has all that its layers have
+		net, err := build(name, o.Direct)
+		if batch := cmp.Or(o.Batch, DefaultBatch(name)); err == nil {
+			err = afford(name, batch, net.Memory(batch, 1).Total())
+		}
+		if err != nil {
+			return err
+		}
 	}
 	p := Peak{Implementation: kernels.Implementation(), Threads: o.Threads}
 	p.GFLOPS, p.GHz = kernels.Peak(o.Threads, time.Second)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"convoy/digest"
+	"convoy/internal/host"
 	"convoy/internal/state"
 	"convoy/job"
 	"convoy/kernels"
@@ -83,6 +84,10 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 	if err != nil {
 		return StepResult{}, err
 	}
+	m := net.Memory(o.Batch, o.MicroBatches) // the optimizer's velocity and work space come on top
+	if err := afford(o.Model, o.Batch, (m.Total()+m.Parameters)/5*6); err != nil {
+		return StepResult{}, err
+	}
 	pool := kernels.NewPool(o.Threads)
 	defer pool.Close()
 	s := newStepper(net, pool, o)
@@ -103,6 +108,11 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 		GFLOPS: float64(stepFLOPs(net)) * images / median / 1e9,
 		MS:     1000 * median, Loss: s.loss,
 	}, nil
+}
+
+// afford returns an error if a measurement of so many bytes does not fit into memory.
+func afford(model string, batch, bytes int) error {
+	return host.Afford(fmt.Sprintf("measuring %s with %d examples", model, batch), int64(bytes), "take a smaller batch or model")
 }
 
 // All measurements use these classes and this seed.

@@ -26,16 +26,18 @@ var (
 
 // allowance is the number of bytes that a file may still ask for. Compression, shared storages
 // and strides of 0 all let a small file describe large tensors.
-type allowance int64
+type allowance struct{ left, taken uint64 }
 
-func allowanceOf(size int64) allowance { return allowance(min(16*size+1<<20, 4*maxWeights)) }
+func allowanceOf(size int64) allowance {
+	return allowance{left: uint64(min(16*size+1<<20, 4*maxWeights))}
+}
 
 func (a *allowance) take(bytes uint64) error {
-	if bytes > uint64(*a) {
+	if bytes > a.left {
 		return errGreedy
 	}
-	*a -= allowance(bytes)
-	return nil
+	a.left, a.taken = a.left-bytes, a.taken+bytes
+	return afford(2 * int64(a.taken)) // the storages, and the tensors that are made from them
 }
 
 // torchZip is an archive's files by their paths in its one folder.

@@ -7,6 +7,8 @@ import (
 	"io"
 
 	"gorgonia.org/tensor"
+
+	"convoy/internal/host"
 )
 
 // Weights are the tensors of a file that any program may have written.
@@ -98,6 +100,15 @@ func readWeights(f io.ReaderAt, size int64) (Weights, error) {
 // weights reads the tensors of a safetensors file.
 func (h *header) weights(f io.ReaderAt) (Weights, error) {
 	w, total := Weights{Meta: h.Meta}, 0
+	var values, largest int64
+	for _, t := range h.Tensors {
+		if decoders[t.DType] != nil && !isSlot(t.Name) {
+			values, largest = values+int64(t.count), max(largest, t.High-t.Low)
+		}
+	}
+	if err := afford(4*values + largest); err != nil {
+		return w, err
+	}
 	for _, t := range h.Tensors {
 		if t.count == 0 || isSlot(t.Name) {
 			continue
@@ -129,8 +140,14 @@ func otherType(name string) error {
 	return unconvertible{fmt.Errorf("it has the type %.80s: convert it to float32", name)}
 }
 
+// afford returns an error if so many bytes of weights do not fit into memory.
+func afford(bytes int64) error { return host.Afford("reading the weights", bytes, "") }
+
 // readAt reads n bytes. The caller has compared n with the file's size.
 func readAt(f io.ReaderAt, at, n int64) ([]byte, error) {
+	if err := afford(n); err != nil {
+		return nil, err
+	}
 	b := make([]byte, n)
 	_, err := io.ReadFull(io.NewSectionReader(f, at, n), b)
 	return b, err

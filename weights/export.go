@@ -23,6 +23,10 @@ const (
 	Safetensors = "safetensors"
 )
 
+// exportCopies is how often the weights are in memory besides the checkpoint: without auxiliary
+// layers, in the format's order, and in its file.
+const exportCopies = 3
+
 // Export returns the network of a run's folder or a checkpoint as a file for other programs,
 // and notes for the user. m describes the data that it was trained on; nil takes that from the
 // run's folder.
@@ -34,7 +38,7 @@ func Export(path, format string, m *data.Manifest) (file []byte, notes []string,
 	if err != nil {
 		return nil, nil, err
 	}
-	p, err := predictorOf(t)
+	p, err := predictorOf(t, exportCopies)
 	if err != nil {
 		return nil, nil, err
 	}

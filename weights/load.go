@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"convoy/data"
+	"convoy/internal/host"
 	"convoy/internal/inspect"
 	"convoy/internal/resolve"
 	"convoy/internal/state"
@@ -54,6 +55,10 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	}
 	if s == nil && !resolve.Whitens(net) {
 		return j, nil
+	}
+	// The parameters, and a tensor in another order on its way to them.
+	if err := host.Afford("loading the weights", s.bytes()+8*int64(net.NumParams()), ""); err != nil {
+		return j, f.Errorf("model.weights", "%w", err)
 	}
 	given := &optim.State{Params: slices.Repeat([]float32{state.Absent}, net.NumParams())}
 	if err := j.fill(net, given.Params, set, s); err != nil {

@@ -15,7 +15,11 @@ type predictor struct {
 	params []float32
 }
 
-func predictorOf(t *inspect.Trained) (p predictor, err error) {
+// predictorOf returns an error if so many copies of the weights do not fit into memory.
+func predictorOf(t *inspect.Trained, copies int) (p predictor, err error) {
+	if err := t.Afford("converting the weights", int64(4*copies*len(t.Params)), ""); err != nil {
+		return p, err
+	}
 	r := t.Recipe
 	r.Auxiliary, r.Weights = false, job.Weights{}
 	if p.model, err = models.Of(r); err != nil {

@@ -8,10 +8,12 @@ package weights
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 
 	"convoy/checkpoint"
 	"convoy/data"
+	"convoy/internal/host"
 	"convoy/internal/inspect"
 	"convoy/job"
 	"convoy/models"
@@ -40,7 +42,7 @@ func Open(path string) (*Source, error) {
 	if notOurs == nil {
 		return sourceOf(t)
 	}
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
+	if info, err := os.Stat(path); err == nil && info.IsDir() || errors.As(notOurs, &host.Shortage{}) {
 		return nil, notOurs
 	}
 	w, err := checkpoint.ReadWeights(path)
@@ -61,7 +63,7 @@ func Open(path string) (*Source, error) {
 }
 
 func sourceOf(t *inspect.Trained) (*Source, error) {
-	p, err := predictorOf(t)
+	p, err := predictorOf(t, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -71,6 +73,17 @@ func sourceOf(t *inspect.Trained) (*Source, error) {
 	}
 	s.input, err = models.InputOf(t.Recipe)
 	return s, err
+}
+
+// bytes returns the memory of the tensors. s may be nil.
+func (s *Source) bytes() (n int64) {
+	if s == nil {
+		return 0
+	}
+	for _, t := range s.Tensors {
+		n += int64(t.Value.MemSize())
+	}
+	return n
 }
 
 // Meet tells the source which data set it was trained on.

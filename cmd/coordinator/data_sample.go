@@ -11,6 +11,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/outfile"
 	"convoy/data"
+	"convoy/internal/host"
 	"convoy/internal/picture"
 	"convoy/internal/rng"
 	"convoy/job"
@@ -99,6 +100,9 @@ func (f sampleFlags) grid(set *data.Set) (picture.Grid, error) {
 		return picture.Grid{}, fmt.Errorf("data set %q has images of %d channels: only grey and RGB ones can be drawn", m.Name, m.Channels)
 	}
 	n := min(f.n, from.Len())
+	if err := host.Afford(fmt.Sprintf("a picture of %d examples", n), 12*int64(n*m.Height*m.Width), "draw fewer with -n"); err != nil {
+		return picture.Grid{}, err
+	}
 	change, err := f.changes(m)
 	if err != nil {
 		return picture.Grid{}, err

@@ -48,6 +48,11 @@ the text shows only the worst ones; -o json has all.`,
 			if err != nil {
 				return err
 			}
+			if o == jsonOutput {
+				if err := affordJSON(t); err != nil {
+					return err
+				}
+			}
 			examples := set.Test
 			if split == data.Train {
 				examples = set.Train
@@ -57,7 +62,7 @@ the text shows only the worst ones; -o json has all.`,
 				e, err = t.Evaluate(c.Context(), pool, set.Manifest, examples)
 				return err
 			})
-			if err != nil {
+			if err = cmp.Or(err, cli.Usage(set.Err())); err != nil {
 				return err
 			}
 			names := t.ClassNames()
@@ -95,6 +100,13 @@ func openWithData(run string, d dataChoice) (*inspect.Trained, *data.Set, error)
 		set, err = t.Set()
 	}
 	return t, set, cli.Usage(err)
+}
+
+// affordJSON returns an error if the whole confusion matrix does not fit into memory as JSON.
+func affordJSON(t *inspect.Trained) error {
+	const perCell = 40 // bytes: the number, and its text with and without indentation
+	n := int64(t.Net.Classes())
+	return t.Afford(fmt.Sprintf("the confusion matrix of %d classes in JSON", n), perCell*n*n, "leave out -o json")
 }
 
 // evaluated is the result of `model eval`.
@@ -149,7 +161,7 @@ func (r evaluated) json() evaluationJSON {
 		Model: r.t.Recipe.Model, Checkpoint: r.t.File, Step: r.t.Step, Digest: r.t.Digest.String(),
 		Data: r.data.Name, Manifest: r.data.Digest().String(), Split: r.split,
 		Examples: r.Examples, Loss: r.Loss(), LossSum: r.LossSum, Correct: r.Correct,
-		Accuracy: r.accuracy(), Top5: r.top5(), Confusion: r.Confusion,
+		Accuracy: r.accuracy(), Top5: r.top5(), Confusion: r.Confusion.Matrix(1),
 	}
 	var top5 *float64
 	if len(r.names) > predicted {
@@ -173,13 +185,23 @@ func (r evaluated) json() evaluationJSON {
 	return j
 }
 
+// drawnClasses is the most rows of a drawn matrix. Of more classes, a row has several.
+const drawnClasses = 1000
+
 // draw writes the confusion matrix as a PNG file.
 func (r evaluated) draw(file *pictureFile) error {
-	img, err := picture.Confusion{
+	c := picture.Confusion{
 		Title: fmt.Sprintf("%s on %s, %s", r.t.Recipe.Model, r.data.Name, r.split),
 		Lines: []string{fmt.Sprintf("%d examples, accuracy %s", r.Examples, text.Percent(r.accuracy()))},
-		Names: r.names, Counts: r.Confusion,
-	}.Draw()
+	}
+	group := (len(r.names) + drawnClasses - 1) / drawnClasses
+	if c.Names, c.Counts = r.names, r.Confusion.Matrix(group); group > 1 {
+		c.Names, c.Lines = make([]string, len(c.Counts)), append(c.Lines, fmt.Sprintf("each row and column is a group of %d classes", group))
+		for i := range c.Names {
+			c.Names[i] = "from " + r.names[i*group]
+		}
+	}
+	img, err := c.Draw()
 	if err != nil {
 		return cli.Usage(err)
 	}
@@ -257,7 +279,7 @@ func percentOf(part float64, ok bool) string {
 // printMatrix prints the confusion matrix.
 func (r evaluated) printMatrix(w io.Writer) error {
 	rows := [][]string{{""}}
-	for i, counts := range r.Confusion {
+	for i, counts := range r.Confusion.Matrix(1) {
 		rows[0] = append(rows[0], fmt.Sprintf("%2d", i))
 		row := []string{r.label(i)}
 		for _, n := range counts {
@@ -295,7 +317,7 @@ func (r evaluated) printPairs(w io.Writer) error {
 			}
 		}
 	}
-	slices.SortStableFunc(pairs, func(a, b pair) int { return cmp.Compare(b.n, a.n) })
+	slices.SortFunc(pairs, func(a, b pair) int { return cmp.Or(b.n-a.n, a.class-b.class, a.taken-b.taken) })
 	if _, err := fmt.Fprintln(w, "\nthe most frequent confusions"); err != nil {
 		return err
 	}

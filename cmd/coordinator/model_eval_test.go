@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"image"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -93,7 +94,7 @@ func TestEvaluationsFit(t *testing.T) {
 		r := evaluated{t: &inspect.Trained{}}
 		for i := range classes {
 			r.names = append(r.names, fmt.Sprint(i, strings.Repeat("柴犬 dog", 30)))
-			r.Confusion = append(r.Confusion, slices.Repeat([]int{12345}, classes))
+			r.Confusion = append(r.Confusion, maps.Collect(slices.All(slices.Repeat([]int{12345}, classes))))
 		}
 		var out strings.Builder
 		must(t, r.print(layout.Screen{Stream: &out, Width: layout.Standard, Notes: &out}))
@@ -103,7 +104,7 @@ func TestEvaluationsFit(t *testing.T) {
 
 // TestPrintedEvaluation pins the tables of few and of many classes.
 func TestPrintedEvaluation(t *testing.T) {
-	e := inspect.Evaluation{Examples: 10, LossSum: 5, Correct: 7, Top5: 10, Confusion: [][]int{{4, 0, 1}, {1, 3, 1}, {0, 0, 0}}}
+	e := inspect.Evaluation{Examples: 10, LossSum: 5, Correct: 7, Top5: 10, Confusion: inspect.Confusion{{0: 4, 2: 1}, {0: 1, 1: 3, 2: 1}, nil}}
 	r := evaluated{
 		t: &inspect.Trained{File: "model.safetensors", Step: 12}, data: data.Manifest{Name: "pets"}, split: "test",
 		Evaluation: e, names: []string{"cat", "dog", "2"},
@@ -133,11 +134,10 @@ rows are the classes, columns the predictions
 		t.Errorf("printed\n%s\nwant\n%s", out.String(), want)
 	}
 	const n = 21
-	r.Evaluation, r.names = inspect.Evaluation{Examples: n, Confusion: make([][]int, n)}, make([]string, n)
+	r.Evaluation, r.names = inspect.Evaluation{Examples: n, Confusion: make(inspect.Confusion, n)}, make([]string, n)
 	for i := range n {
 		r.names[i] = string(rune('a' + i))
-		r.Confusion[i] = make([]int, n)
-		r.Confusion[i][i] = 20 + i
+		r.Confusion[i] = map[int]int{i: 20 + i}
 	}
 	r.Confusion[3][4], r.Confusion[7][9] = 2, 5
 	out.Reset()

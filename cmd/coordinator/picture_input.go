@@ -40,6 +40,10 @@ func (f pictureFlags) open(c *cobra.Command, t *inspect.Trained, paths []string)
 		if err != nil {
 			wrong = append(wrong, err)
 		}
+		n := len(pictures) + len(files)
+		if err := t.Afford(fmt.Sprintf("the input of %d pictures", n), int64(n)*int64(5*t.Net.Input().Len()), "name fewer at a time"); err != nil {
+			return nil, err
+		}
 		for _, file := range files {
 			p, err := t.Picture(file, inspect.PictureOptions{Invert: f.invert, Whole: f.asIs})
 			if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/cmd/internal/cli"
+	"convoy/coordinator"
 	"convoy/data"
 	"convoy/internal/inspect"
 	"convoy/internal/rundir"
@@ -172,6 +173,9 @@ func endOf(run, path string) (e *former, err error) {
 		if path == run && filepath.Ext(path) != ".safetensors" {
 			return nil, fmt.Errorf("%s is neither the folder of a run nor a checkpoint: name one of them, such as model.safetensors in the folder that `train` printed", cli.Quote(path))
 		}
+		return nil, err
+	}
+	if err := coordinator.CheckMemory(e.about.Recipe, 1); err != nil {
 		return nil, err
 	}
 	if e.state, err = models.ZerosFor(e.about.Recipe); err != nil {

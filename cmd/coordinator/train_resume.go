@@ -14,6 +14,7 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/advice"
 	"convoy/cmd/internal/cli"
+	"convoy/coordinator"
 	"convoy/internal/rundir"
 	"convoy/job"
 )
@@ -68,6 +69,11 @@ func (r *trainRun) resume(ctx context.Context, cl *client.Client, s *api.JobStat
 	}
 	if err := r.ending(s); err != nil {
 		return nil, err
+	}
+	if recipe, err := job.ParseRecipe([]byte(s.GetRecipe())); err == nil && !s.GetPhase().Ended() {
+		if err := coordinator.CheckMemory(recipe, r.workers); err != nil {
+			return nil, err
+		}
 	}
 	if s.GetPhase() == api.Phase_PHASE_PAUSED || s.GetPhase() == api.Phase_PHASE_PAUSING {
 		return cl.Resume(ctx, s.GetJob())

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -12,6 +13,7 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/progress"
+	"convoy/internal/platform"
 	"convoy/internal/rundir"
 	"convoy/job"
 )
@@ -114,9 +116,12 @@ func linkFile(from, to string) error {
 	if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), robustio.RemoveAll(to)); err != nil || os.Link(from, to) == nil {
 		return err
 	}
-	content, err := os.ReadFile(from)
+	content, err := os.Open(from)
 	if err != nil {
 		return err
 	}
-	return writeFile(to, content)
+	return errors.Join(platform.Replace(to, 0o644, func(f *os.File) error {
+		_, err := io.Copy(f, content)
+		return err
+	}), content.Close())
 }

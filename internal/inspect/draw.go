@@ -14,6 +14,10 @@ import (
 
 // Features returns the output of a layer for a picture, float32 [C][H][W] (see nn.Net.Observe).
 func (t *Trained) Features(pool *kernels.Pool, p *Picture, layer string) (*tensor.Dense, error) {
+	// No layers are fused, and the result is copied and drawn.
+	if err := t.Afford("the output of a layer", 3*t.footprint.example, ""); err != nil {
+		return nil, err
+	}
 	shape, values, err := t.Net.Observe(pool, t.Params, p.values(), layer)
 	if err != nil {
 		return nil, fmt.Errorf("model %s: %w", t.Recipe.Model, err)

@@ -15,17 +15,11 @@ type Evaluation struct {
 	LossSum   float64 // the same bits as in the ledger
 	Correct   int     // examples whose label has the highest score (the first of equal ones)
 	Top5      int     // examples in which fewer than five scores are higher than the label's
-	Confusion [][]int // [class][class predicted]
+	Confusion Confusion
 }
 
 // Loss returns the mean over the examples.
 func (e Evaluation) Loss() float64 { return e.LossSum / float64(e.Examples) }
-
-// Limits for the examples that are prepared together: their number and their memory.
-const (
-	evaluationBlock = 512
-	evaluationBytes = 256 << 20
-)
 
 // topN is the number of highest scores that count for Top5.
 const topN = 5
@@ -42,12 +36,12 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, m data.Manif
 		return Evaluation{}, err
 	}
 	n, size, classes := split.Len(), t.Net.Input().Len(), t.Net.Classes()
-	e := Evaluation{Examples: n, Confusion: make([][]int, classes)}
-	for i := range e.Confusion {
-		e.Confusion[i] = make([]int, classes)
+	if err := t.Afford("the evaluation", 8*int64(n), "take fewer examples"); err != nil {
+		return Evaluation{}, err
 	}
+	e := Evaluation{Examples: n, Confusion: make(Confusion, classes)}
 	losses := make([]float64, n)
-	block := min(n, max(1, min(evaluationBlock, evaluationBytes/(4*size))))
+	block := t.atOnce(n)
 	labels, images, scores := make([]int32, block), make([]float32, block*size), make([]float32, block*classes)
 	pass := t.viewer(pool)
 	for low := 0; low < n; low += block {
@@ -85,7 +79,7 @@ func (e *Evaluation) count(scores []float32, label int) {
 			greater++
 		}
 	}
-	e.Confusion[label][greatest]++
+	e.Confusion.add(label, greatest)
 	if greatest == label {
 		e.Correct++
 	}

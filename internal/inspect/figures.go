@@ -1,11 +1,9 @@
 package inspect
 
 import (
-	"context"
 	"slices"
 
 	"convoy/data"
-	"convoy/digest"
 	"convoy/internal/inspect/figure"
 )
 
@@ -59,35 +57,13 @@ func boxOf(form figure.Form, s data.Split) (side int, ok bool) {
 // whether they could be read. For a set in a run's folder it only reads the shards that
 // look uses.
 func (t *Trained) someExamples(look func(data.Split)) bool {
-	if t.examples != nil {
-		look(t.examples)
-		return true
+	set, err := t.examples, error(nil)
+	if set == nil {
+		set, err = t.Set()
 	}
-	if data.Builtin(t.Recipe.Data.Name) {
-		look(data.Digits().Test)
-		return true
-	}
-	store, m, err := t.store()
-	if err != nil || m == nil {
-		return false
-	}
-	ctx, stop := context.WithCancel(context.Background())
-	defer stop()
-	set, err := data.Lazily(ctx, *m, data.MaxShardBytes, fromStore{store, stop})
 	if err != nil {
 		return false
 	}
-	look(set.Set().Test)
-	return ctx.Err() == nil
+	look(set.Test)
+	return set.Err() == nil
 }
-
-// fromStore reads shards from a run's store. If a shard cannot be read it gives up, since
-// another attempt would fail too.
-type fromStore struct {
-	*data.Store
-	stop func()
-}
-
-func (s fromStore) Get(_ context.Context, sha digest.Sum) ([]byte, error) { return s.Store.Get(sha) }
-
-func (s fromStore) Trouble(error) { s.stop() }

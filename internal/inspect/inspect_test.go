@@ -169,7 +169,7 @@ func TestPenalties(t *testing.T) {
 }
 
 func TestCount(t *testing.T) {
-	e := Evaluation{Confusion: [][]int{make([]int, 7), make([]int, 7), make([]int, 7), make([]int, 7), make([]int, 7), make([]int, 7), make([]int, 7)}}
+	e := Evaluation{Confusion: make(Confusion, 7)}
 	for _, c := range []struct {
 		scores []float32
 		label  int
@@ -183,6 +183,9 @@ func TestCount(t *testing.T) {
 	}
 	if e.Correct != 1 || e.Top5 != 3 || e.Confusion[1][1] != 1 || e.Confusion[2][1] != 1 || e.Confusion[0][4] != 2 {
 		t.Errorf("%+v", e)
+	}
+	if got := fmt.Sprint(e.Confusion.Matrix(3)); got != "[[2 2 0] [0 0 0] [0 0 0]]" {
+		t.Errorf("in groups of three classes: %s", got)
 	}
 	scores := e.Scores()
 	if s := scores[1]; s != (ClassScore{Examples: 1, Predicted: 2, Correct: 1}) {

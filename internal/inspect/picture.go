@@ -76,7 +76,7 @@ func (t *Trained) Picture(path string, o PictureOptions) (*Picture, error) {
 	if d.Channels != 1 && d.Channels != 3 {
 		return nil, fmt.Errorf("picture %s: the network takes images of %d channels: pictures have 1 or 3", path, d.Channels)
 	}
-	file, err := readPicture(path)
+	file, err := t.readPicture(path)
 	if err != nil {
 		return nil, fmt.Errorf("picture %s: %w", path, err)
 	}
@@ -143,14 +143,20 @@ func (t *Trained) example(p *Picture, read *imagefile.Picture, o PictureOptions)
 // maxFile is the largest size of a picture's file in bytes.
 const maxFile = 512 << 20
 
-// readPicture reads a file, up to maxFile.
-func readPicture(path string) ([]byte, error) {
+// readPicture reads a file, up to maxFile, if there is memory to decode it.
+func (t *Trained) readPicture(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, errors.Unwrap(err) // the caller adds the path
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxFile {
 		return nil, fmt.Errorf("no file of at most %d bytes: name a picture file", maxFile)
+	}
+	const perPixel = 12 // bytes, for decoding and for finding the figure
+	if height, width, err := data.ImageSize(path); err != nil {
+		return nil, err
+	} else if err := t.Afford("decoding it", info.Size()+perPixel*int64(height*width), "make it smaller"); err != nil {
+		return nil, err
 	}
 	return os.ReadFile(path)
 }

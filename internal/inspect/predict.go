@@ -17,18 +17,23 @@ type Prediction struct {
 // Predict returns the at most n most probable classes of each picture, the most probable
 // first and of equals the first class: the softmax of the scores (see nn.Pass.Examine).
 func (t *Trained) Predict(pool *kernels.Pool, pictures []*Picture, n int) [][]Prediction {
-	size, classes := t.Net.Input().Len(), t.Net.Classes()
-	images, scores := make([]float32, 0, len(pictures)*size), make([]float32, len(pictures)*classes)
-	for _, p := range pictures {
-		images = append(images, p.values()...)
-	}
-	t.viewer(pool).Examine(t.Params, images, nil, nil, scores)
-	names := t.ClassNames()
-	all := make([][]Prediction, len(pictures))
-	for i := range all {
-		probabilities := softmax(scores[i*classes : (i+1)*classes])
-		for _, c := range greatest(probabilities, n) {
-			all[i] = append(all[i], Prediction{c, names[c], probabilities[c]})
+	classes, block := t.Net.Classes(), t.atOnce(len(pictures))
+	images, scores := make([]float32, 0, block*t.Net.Input().Len()), make([]float32, block*classes)
+	viewer := t.viewer(pool)
+	all := make([][]Prediction, 0, len(pictures))
+	for some := range slices.Chunk(pictures, block) {
+		images = images[:0]
+		for _, p := range some {
+			images = append(images, p.values()...)
+		}
+		viewer.Examine(t.Params, images, nil, nil, scores[:len(some)*classes])
+		for row := range slices.Chunk(scores[:len(some)*classes], classes) {
+			probabilities := softmax(row)
+			var best []Prediction
+			for _, c := range greatest(probabilities, n) {
+				best = append(best, Prediction{c, t.names[c], probabilities[c]})
+			}
+			all = append(all, best)
 		}
 	}
 	return all

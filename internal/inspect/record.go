@@ -179,4 +179,8 @@ type folder struct {
 
 func (f folder) Get(_ context.Context, sha digest.Sum) ([]byte, error) { return f.store.Get(sha) }
 
+func (f folder) ReadExample(_ context.Context, s data.Shard, i int, pixels []byte) error {
+	return f.store.ReadAt(s.Digest(), pixels, s.Offset(i))
+}
+
 func (f folder) Trouble(err error) { f.fail(err) }

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -59,6 +60,7 @@ func (t *Trained) findManifest() (*data.Manifest, error) {
 }
 
 // Set opens the data set that the network was trained on: built in, or from the run's shards.
+// Those are read when they are needed, so check the set's Err afterwards.
 func (t *Trained) Set() (*data.Set, error) {
 	d := t.Recipe.Data
 	if data.Builtin(d.Name) {
@@ -75,7 +77,17 @@ func (t *Trained) Set() (*data.Set, error) {
 	if m == nil {
 		return nil, fmt.Errorf("data set %s is not in a run's folder around %s: name it with --data", d.Name, t.File)
 	}
-	return data.FromShards(*m, store.Get)
+	return lazily(store, *m)
+}
+
+// lazily opens a set in a store for reading in order. It ends at its first error.
+func lazily(store *data.Store, m data.Manifest) (*data.Set, error) {
+	life, fail := context.WithCancelCause(context.Background())
+	lazy, err := data.Lazily(life, m, m.IndexBytes()+m.Needs(1), folder{store, fail})
+	if err != nil {
+		return nil, err
+	}
+	return lazy.Set(), nil
 }
 
 // Accepts returns an error if the network cannot classify a data set's examples.
@@ -111,7 +123,7 @@ func (t *Trained) Show(set *data.Set) error {
 		return err
 	}
 	if t.manifest != nil && t.manifest.Digest() == set.Manifest.Digest() {
-		t.examples = set.Test
+		t.examples = set
 	}
 	return nil
 }

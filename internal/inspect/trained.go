@@ -40,10 +40,11 @@ type Trained struct {
 	Net    *nn.Net
 	Params []float32 // as Net wants them; their average if the job keeps one
 
-	manifest *data.Manifest // of the data that it was trained on, nil if it was not found
-	names    []string       // of the classes
-	examples data.Split     // of the data set passed to Show
-	form     *figure.Form   // of the examples' figures, nil until it is needed
+	footprint footprint
+	manifest  *data.Manifest // of the data that it was trained on, nil if it was not found
+	names     []string       // of the classes
+	examples  *data.Set      // passed to Show
+	form      *figure.Form   // of the examples' figures, nil until it is needed
 }
 
 // Open reads a trained network from a checkpoint's file, or from the newest checkpoint in the
@@ -61,11 +62,15 @@ func Open(run string) (*Trained, error) {
 	if err != nil {
 		return nil, fmt.Errorf("checkpoint %s: %w", file, err)
 	}
+	t := &Trained{File: file, Recipe: about.Recipe, Step: about.Step, Digest: about.Digest, Net: net, footprint: footprintOf(net, about.Recipe)}
+	if err := t.Afford("the network", 0, ""); err != nil {
+		return nil, fmt.Errorf("checkpoint %s: %w", file, err)
+	}
 	state := models.Zeros(net, optim.RuleOf(about.Recipe.Optimizer))
 	if _, err := checkpoint.Load(file, state); err != nil {
 		return nil, err
 	}
-	t := &Trained{File: file, Recipe: about.Recipe, Step: about.Step, Digest: about.Digest, Net: net, Params: state.Model()}
+	t.Params = state.Model()
 	if t.manifest, err = t.findManifest(); err != nil {
 		return nil, err
 	}

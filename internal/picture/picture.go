@@ -20,6 +20,7 @@ import (
 	"golang.org/x/image/font/opentype"
 	"golang.org/x/image/math/fixed"
 
+	"convoy/internal/host"
 	"convoy/internal/printable"
 )
 
@@ -50,6 +51,10 @@ type pen struct {
 func newPen(width, height int) (*pen, error) {
 	if width < 1 || height < 1 || width > maxPixels/height {
 		return nil, fmt.Errorf("a picture of %d×%d pixels is too large: at most %d pixels", width, height, maxPixels)
+	}
+	const perPixel = 8 // bytes, with what is drawn into it and its file
+	if err := host.Afford(fmt.Sprintf("a picture of %d×%d pixels", width, height), perPixel*int64(width*height), "draw less"); err != nil {
+		return nil, err
 	}
 	p := tools()
 	p.img = image.NewRGBA(image.Rect(0, 0, width, height))

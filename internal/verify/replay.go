@@ -7,11 +7,13 @@ import (
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/compute"
+	"convoy/internal/host"
 	"convoy/internal/state"
 	"convoy/internal/tree"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
+	"convoy/optim"
 )
 
 // machine is a cluster in one process: it computes all micro-batches as a worker does, and
@@ -23,6 +25,23 @@ type machine struct {
 	grad     []float32
 }
 
+// afford returns an error if a machine for a recipe does not fit into memory, with state 0, the
+// state that it starts from, and as much of the data set as data.OpenShards holds.
+func afford(r job.Recipe) error {
+	net, err := models.ForRecipe(r)
+	if err != nil {
+		return err
+	}
+	need, err := models.NeedOf(r)
+	if err != nil {
+		return err
+	}
+	m := net.Memory(r.Batch, max(1, r.MicroBatches))
+	state := m.Parameters * (1 + len(optim.RuleOf(r.Optimizer).Slots()))
+	bytes := int64(2*state+m.Total())/5*6 + max(need.Data, min(need.Set, host.Memory()/4))
+	return host.Afford("computing a whole batch", bytes, "")
+}
+
 func newMachine(j *state.Job, from begin, chain digest.Sum, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*machine, error) {
 	net, err := models.ForRecipe(j.Recipe)
 	if err != nil {
@@ -32,6 +51,7 @@ func newMachine(j *state.Job, from begin, chain digest.Sum, set *data.Set, lazy 
 	if err != nil {
 		return nil, err
 	}
+	computer.LimitEvaluation(j.Recipe.Batch) // so that afford covers it
 	keeper := state.NewKeeper(j, from.state, from.step, chain)
 	keeper.Share(pool)
 	return &machine{

@@ -7,6 +7,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -80,6 +81,9 @@ func (r Run) Verify(ctx context.Context, o Options) (Report, error) {
 	}
 	if o.Note == nil {
 		o.Note = func(string) {}
+	}
+	if err := afford(r.Recipe); err != nil {
+		return Report{}, err
 	}
 	initial, err := r.initial(ctx)
 	if err != nil {
@@ -263,7 +267,7 @@ func (r Run) replay(ctx context.Context, rec *record, from begin, report *Report
 	defer m.computer.Stop() // before the data's life ends
 	for t := from.step; t < report.To; t++ {
 		row := m.compute()
-		if err := context.Cause(life); err != nil { // the lazy set failed, so its examples are invalid
+		if err := cmp.Or(context.Cause(life), set.Err()); err != nil { // the lazy set failed, so its examples are invalid
 			return fmt.Errorf("step %d: %w", t, err)
 		}
 		computed := ledgerRow(row, r.Recipe.Sequence().At(t))
