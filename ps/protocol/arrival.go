@@ -64,6 +64,9 @@ const ListenFor = time.Second
 
 // Decide takes the answers of a round that began when the replica had been running for a time.
 func (a *Arrival) Decide(running time.Duration, own api.LogState, peers []Peer) Decision {
+	if a.rules.foundAtOnce {
+		return Decision{Course: Found}
+	}
 	before := a.noVote
 	a.noVote = nil
 	if leader := a.leader(peers); leader != nil {
@@ -134,7 +137,7 @@ func (a *Arrival) withLeader(leader, before *api.HeldResponse) Decision {
 		d.Course, d.Member, d.Why = Replace, a.removed, "has no log, and adds itself to the cluster again"
 	case d.Member == nil:
 		d.Why = fmt.Sprintf("waits to be added: `coordinator cluster add %s=%s --addr %s`", a.Self, a.At, leader.LeaderAddress)
-	case d.Member.Voter && !a.rules.keepVote:
+	case d.Member.Voter:
 		if leader.LogState == api.LogState_LOG_STATE_UNSPECIFIED {
 			d.Course, a.removed = Replace, d.Member
 		}
@@ -143,7 +146,7 @@ func (a *Arrival) withLeader(leader, before *api.HeldResponse) Decision {
 	case leader.Verified && before.GetReplica() == leader.Replica && before.GetTerm() == leader.Term:
 		d.Course = Follow
 	default:
-		d.Course, a.noVote = Confirm, leader
+		d.Course, a.noVote, a.removed = Confirm, leader, nil
 		d.Why = fmt.Sprintf("has no log, and waits until a majority has confirmed the leader %s", leader.Replica)
 	}
 	return d

@@ -51,7 +51,7 @@ type rules struct {
 	noOffline    bool // a leader without NATS takes its workers for lost
 
 	foundByMajority bool // a majority of empty folders founds a cluster
-	keepVote        bool // a replica that has lost its disk follows a leader that still counts it
+	foundAtOnce     bool // an empty folder founds a cluster, and so votes, whatever the others have
 
 	allocator allocator.Rules
 

@@ -34,18 +34,20 @@ type simulation struct {
 	faultKind  int                                       // that kind
 	bitFlips   bool                                      // fetched gradients may have a bit flipped
 
-	*simJob    // the first one, at which scenarios aim
-	jobs       []*simJob
-	room       int64 // for the jobs on each replica; 0: any
-	chunk      int
-	replicas   []*simReplica
-	byName     map[string]*simReplica // with those that were removed
-	byInbox    map[string]*process
-	traffic    traffic
-	freeNames  []string // of removed replicas
-	workers    []*simWorker
-	invariants *invariants
-	trace      func(format string, args ...any)
+	*simJob     // the first one, at which scenarios aim
+	jobs        []*simJob
+	room        int64 // for the jobs on each replica; 0: any
+	chunk       int
+	replicas    []*simReplica
+	byName      map[string]*simReplica // with those that were removed
+	byInbox     map[string]*process
+	traffic     traffic
+	firstLog    []simEntry
+	disksToLose int
+	freeNames   []string // of removed replicas
+	workers     []*simWorker
+	invariants  *invariants
+	trace       func(format string, args ...any)
 }
 
 const simCluster, simUID = "sim", "uid-1"

@@ -29,13 +29,16 @@ import (
 //	I9  a worker has one job, and the active jobs fit into memory
 //	I10 only jobs that have ended are deleted, and trials only after their sweep
 //	I11 a job that is cancelled, or fails for its workers, saves its last step unless its time is over
+//	I12 no committed entry is lost or replaced, and so no accepted job
 //
 // The memory of every machine is bounded too.
 type invariants struct {
 	sim        *simulation
 	violations []string // those that did not hold
 
-	log         []simEntry    // committed by any leader
+	log         []simEntry // committed by any leader
+	term        uint64     // of the newest leader that has committed
+	lostDisks   int
 	overwritten int           // entries of a minority that were lost
 	redone      int           // steps computed again after their gradient was published
 	lostBest    bool          // the job ended without its best checkpoint

@@ -72,6 +72,11 @@ func (n *simRaft) change(to []simMember, answer func(error)) {
 			n.next[m.id], n.heardAt[m.id] = len(n.log)+1, n.r.sim.now
 		}
 	}
+	for _, m := range before {
+		if m.voter && slices.Contains(to, simMember{m.id, false}) {
+			delete(n.match, m.id)
+		}
+	}
 	n.extend(simEntry{term: n.term, members: to}, answer)
 	for _, m := range before {
 		if !n.has(m.id) {
@@ -211,16 +216,28 @@ func (sim *simulation) join() *simReplica {
 		id, sim.freeNames = sim.freeNames[0], sim.freeNames[1:]
 	}
 	r := newSimReplica(sim, id)
-	r.raft.young = true
+	r.raft.young, r.joins = true, true // the leader calls it
 	r.start()
+	sim.add(r)
+	return r
+}
+
+// add has a replica added without a vote.
+func (sim *simulation) add(r *simReplica) {
 	sim.until(func(l *simReplica) bool {
-		if r.gone || l.raft.has(id) {
+		if r.gone || l.raft.has(r.id) {
 			return r.gone || l.raft.settled()
 		}
-		l.change(append(slices.Clone(l.raft.members), simMember{id, false}))
+		l.change(append(slices.Clone(l.raft.members), simMember{r.id, false}))
 		return false
 	})
-	return r
+}
+
+// couldElect reports whether a majority of the next members runs and knows the present ones.
+func (r *simReplica) couldElect(next []simMember) bool {
+	return majorityOf(next, func(id string) bool {
+		return r.sim.replica(id).up && slices.Equal(r.sim.replica(id).raft.members, r.raft.members)
+	})
 }
 
 // remove has a replica removed once a majority of the others is running and knows the
@@ -238,9 +255,7 @@ func (sim *simulation) remove(r *simReplica, then func()) {
 			}
 			then()
 			return true
-		case !majorityOf(left, func(id string) bool {
-			return sim.replica(id).up && slices.Equal(sim.replica(id).raft.members, l.raft.members)
-		}):
+		case !l.couldElect(left):
 		case l == r:
 			l.handOver()
 		default:

@@ -85,6 +85,10 @@ var mutations = map[string]mutation{
 		"leader dies before it records the best checkpoint",
 		func(p *scenario) { p.rules.newestOnly = true }, "I8: ",
 	},
+	"a new leader ends a job before any receipt": {
+		"a replica without the best checkpoint is elected at the end",
+		func(p *scenario) { p.rules.hastyEnd = true }, "I8: ",
+	},
 	"no terms": {
 		"leader dies and is back with nothing before the election",
 		func(p *scenario) { p.rules.noTerms = true }, "I6: nothing has moved",
@@ -104,6 +108,14 @@ var mutations = map[string]mutation{
 	"joining replicas counted before they vote": {
 		"a joining replica hears the leader, and none that votes does",
 		func(p *scenario) { p.rules.countJoining = true }, "I3: ",
+	},
+	"an empty folder votes at once": {
+		"a replica loses its disk while one lags and one is away",
+		func(p *scenario) { p.rules.foundAtOnce = true }, "I12: ",
+	},
+	"a majority of empty folders founds a cluster": {
+		"two replicas lose their disks while the third is away",
+		func(p *scenario) { p.rules.foundByMajority = true }, "I12: ",
 	},
 	"chunks sent before they are computed": {
 		"", func(p *scenario) { p.workerRules = worker.Rules{SendEarly: true} }, "I7: ",

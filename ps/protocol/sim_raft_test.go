@@ -12,8 +12,8 @@ import (
 // understandable consensus algorithm", 2014, with the leader's lease of hashicorp/raft.
 // Votes split, a later leader overwrites entries that only a minority has, a leader that
 // is cut off continues until its lease ends, and the control state lags behind the log.
-// Term, vote and log are on disk and survive a crash. A replica that loses them must join
-// as a new one (sim_members_test.go). There are no snapshots and no pre-votes, so that a
+// Term, vote and log are on disk and survive a crash. A replica without them takes no part at
+// first (sim_arrival_test.go). There are no snapshots and no pre-votes, so that a
 // replica that was cut off disturbs more than a real one.
 type simRaft struct {
 	r *simReplica
@@ -22,7 +22,7 @@ type simRaft struct {
 	term  uint64
 	voted string
 	log   []simEntry // the first has index 1
-	young bool       // it joined, and has not yet had all committed entries
+	young bool       // it started without a log, and has not founded a cluster or caught up
 
 	// In memory.
 	members    []simMember // by the newest configuration in the log
@@ -33,7 +33,6 @@ type simRaft struct {
 	match      map[string]int           // leader: the last entry known to be there
 	heardAt    map[string]time.Duration // leader: the last answer
 	commit     int
-	told       int // the last entry that a leader said is committed
 	barrier    int // leader: it decides once this entry is applied
 	campaignAt time.Duration
 	sentAt     time.Duration
@@ -133,7 +132,7 @@ func (n *simRaft) last() (index int, term uint64) {
 
 // campaign starts an election if this replica has a vote.
 func (n *simRaft) campaign() {
-	if !n.votes(n.r.id) {
+	if !n.votes(n.r.id) || n.young || n.r.arrival.founding || n.term == 1 && !n.founded() {
 		n.follow(n.term, "")
 		n.wait()
 		return
@@ -151,7 +150,13 @@ func (n *simRaft) campaign() {
 	n.counted()
 }
 
+// founded stands for the pre-vote of the first election: a majority has begun its log.
+func (n *simRaft) founded() bool {
+	return n.majority(func(id string) bool { return !n.r.sim.replica(id).raft.young })
+}
+
 func (n *simRaft) asked(term uint64, from *simReplica, index int, lastTerm uint64) {
+	n.r.arrival.known[from.id] = true
 	if n.young || (len(n.members) > 0 && !n.has(from.id)) {
 		return // this node is new (see raftnode), or the other one was removed and does not know it
 	}
@@ -182,6 +187,7 @@ func (n *simRaft) counted() {
 		return
 	}
 	n.r.sim.trace("%v: %s is elected in term %d", n.r.sim.now, n.r.id, n.term)
+	n.r.sim.invariants.complete(n)
 	n.role, n.leader = raftLeader, n.r.id
 	n.next, n.match, n.heardAt = map[string]int{}, map[string]int{}, map[string]time.Duration{}
 	n.others(func(o *simReplica) { n.next[o.id], n.heardAt[o.id] = len(n.log)+1, n.r.sim.now })
@@ -241,6 +247,9 @@ func (n *simRaft) replicate(to *simReplica) {
 
 // appended handles the leader's entries after prev.
 func (n *simRaft) appended(term uint64, from *simReplica, prev int, prevTerm uint64, entries []simEntry, commit int) {
+	if n.r.refuses(term, from) {
+		return
+	}
 	if term > n.term || (term == n.term && (n.role != raftFollower || n.leader != from.id)) {
 		n.follow(term, from.id)
 	}
@@ -250,11 +259,11 @@ func (n *simRaft) appended(term uint64, from *simReplica, prev int, prevTerm uin
 		n.wait()
 	}
 	if fits {
-		n.told = max(n.told, commit)
 		for i, e := range entries {
 			if at := prev + i; at < len(n.log) && n.log[at].term != e.term {
 				if at < n.commit {
-					panic("sim: the model of Raft overwrites a committed entry")
+					n.r.sim.violated("I12: %s overwrites committed entry %d", n.r.id, at+1)
+					return
 				}
 				n.r.sim.invariants.overwritten += len(n.log) - at
 				n.log = slices.Clone(n.log[:at])
@@ -296,7 +305,7 @@ func (n *simRaft) advance() {
 	for at := len(n.log); at > n.commit && n.log[at-1].term == n.term; at-- {
 		if n.majority(func(id string) bool { return n.match[id] >= at }) {
 			n.commit = at
-			n.r.sim.invariants.agreed(n.log[:at])
+			n.r.sim.invariants.agreed(n.term, n.log[:at])
 			n.r.pump()
 			return
 		}
@@ -332,14 +341,16 @@ func (n *simRaft) seen() leadership {
 	return now
 }
 
-// agreed checks the one promise of Raft: all nodes commit the same log.
-func (v *invariants) agreed(log []simEntry) {
+// agreed is I12, the one promise of Raft: all nodes commit the same log.
+func (v *invariants) agreed(term uint64, log []simEntry) {
+	v.term = max(v.term, term)
 	for i := len(v.log); i < len(log); i++ {
 		v.log = append(v.log, log[i])
 	}
 	for i, e := range log {
 		if e.term != v.log[i].term || !bytes.Equal(e.data, v.log[i].data) || !slices.Equal(e.members, v.log[i].members) {
-			panic("sim: the model of Raft commits two logs")
+			v.sim.violated("I12: another entry %d is committed", i+1)
+			return
 		}
 	}
 }

@@ -19,6 +19,7 @@ const (
 	simNATSLostFor   = time.Second
 	simHandOverAtMin = 5 * time.Second
 	simPromoteEvery  = 300 * time.Millisecond
+	simDemoteEvery   = time.Second
 	simRemovalEvery  = 500 * time.Millisecond
 	simLonelyAfter   = 2 * time.Second
 )
@@ -60,6 +61,10 @@ type simReplica struct {
 	changing        bool        // a change is under way
 	asked           uint64      // what was committed when joining replicas were last asked
 	leaderlessSince time.Duration
+
+	told    []simMember // its command line has them as peers
+	joins   bool        // or has it join
+	arrival simArrival
 }
 
 func newSimReplica(sim *simulation, id string) *simReplica {
@@ -98,6 +103,8 @@ func (r *simReplica) start() {
 	r.every(100*time.Millisecond, r.noteMembers)
 	r.every(simPromoteEvery, r.promoteReady)
 	r.every(simRemovalEvery, r.watchRemoval)
+	r.every(simDemoteEvery, r.demoteForgetful)
+	r.arrive()
 	r.pump()
 	r.learnRole()
 }
@@ -120,7 +127,7 @@ func (r *simReplica) pump() {
 			r.learnRole()
 		}
 		r.raft.applied(r.applied)
-		r.raft.young = r.raft.young && r.applied < r.raft.told
+		r.raft.young = r.raft.young && uint64(r.applied) < r.arrival.index
 		r.pump()
 	})
 }
@@ -284,7 +291,7 @@ func (r *simReplica) received(m bus.Message) {
 // about answers Held without a job.
 func (r *simReplica) about() *api.HeldResponse {
 	h := &api.HeldResponse{Cluster: simCluster, Uid: simUID, Heard: true, Replica: r.id, Leader: r.role.leader, Term: r.role.term, Applied: uint64(r.applied)}
-	if r.raft.young {
+	if h.LogState = r.logState(); r.raft.young {
 		h.Lacks = "the log"
 	}
 	return h

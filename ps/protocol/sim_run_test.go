@@ -39,6 +39,7 @@ type scenario struct {
 	replicas, workers, microBatches, chunk int
 	stopsEarly                             bool
 	diskTime                               time.Duration // that a checkpoint takes longer
+	losesDisks                             bool          // the cluster has three or five replicas, and may start with empty folders
 	noClip                                 bool
 	calm                                   bool          // no faults but the script's, and no message lost by chance
 	bitFlips                               bool          // fetched gradients may have a bit flipped
@@ -99,7 +100,11 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	if p.jobs != nil {
 		p.jobs(sim)
 	}
-	sim.startReplicas(pick(p.replicas, 1, 2, 3, 3, 3, 5))
+	if p.losesDisks {
+		sim.startReplicas(pick(p.replicas, 3, 3, 5), sim.chance(1.0/3))
+	} else {
+		sim.startReplicas(pick(p.replicas, 1, 2, 3, 3, 3, 5), false)
+	}
 	for i, k := range sim.workers {
 		from := 300 * time.Millisecond
 		if i >= least && sim.chance(0.2) {
@@ -115,8 +120,9 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	return sim
 }
 
-// startReplicas starts a cluster that has the first job in its log.
-func (sim *simulation) startReplicas(n int) {
+// startReplicas starts a cluster that has the first job in its log. With empty, its replicas
+// must first found it, and some start late.
+func (sim *simulation) startReplicas(n int, empty bool) {
 	for _, j := range sim.jobs {
 		j.complete()
 	}
@@ -125,9 +131,17 @@ func (sim *simulation) startReplicas(n int) {
 		members = append(members, simMember{newSimReplica(sim, fmt.Sprintf("r%d", i+1)).id, true})
 	}
 	begin := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: simUID, Version: control.Version}}}
+	sim.firstLog = []simEntry{{term: 1, members: members}, {term: 1, data: encode(begin)}, {term: 1, data: encode(sim.entry())}}
 	for _, r := range sim.replicas {
-		r.raft.log, r.raft.term = []simEntry{{term: 1, members: members}, {term: 1, data: encode(begin)}, {term: 1, data: encode(sim.entry())}}, 1
+		if r.told, r.raft.young = members, empty; !empty {
+			r.found()
+		}
 		r.start()
+	}
+	for _, r := range sim.replicas {
+		if empty && sim.chance(0.5) {
+			r.crash(sim.between(0, 2*time.Second))
+		}
 	}
 }
 
@@ -192,7 +206,7 @@ func (sim *simulation) ended() bool {
 			return false
 		}
 	}
-	return true
+	return sim.disksToLose <= 0
 }
 
 func silent(string, ...any) {}
@@ -200,28 +214,28 @@ func silent(string, ...any) {}
 // TestSimulatedFaults runs clusters from seeds. Whatever goes wrong on the way, each ends
 // with the state of the run without faults. `make sim SEEDS=n` runs more of them.
 func TestSimulatedFaults(t *testing.T) {
+	simulate(t, scenario{jobs: randomJobs}, *simSeeds)
+}
+
+// simulate runs count seeds on all cores, and shows the progress of a long run.
+func simulate(t *testing.T, s scenario, count uint64) {
 	if *simSeed != 0 {
-		if failure := newSimulation(*simSeed, scenario{jobs: randomJobs}, t.Logf).run(); failure != "" {
+		if failure := newSimulation(*simSeed, s, t.Logf).run(); failure != "" {
 			t.Fatal(failure)
 		}
 		return
 	}
-	count := *simSeeds
 	if testing.Short() {
 		count /= 5
 	}
-	simulate(t, *simFirst, count)
-}
-
-// simulate runs count seeds on all cores, and shows the progress of a long run.
-func simulate(t *testing.T, first, count uint64) {
+	first := *simFirst
 	var next, failed atomic.Uint64
 	next.Store(first)
 	begun, told := time.Now(), time.Now()
 	var mu sync.Mutex
 	var longest time.Duration
 	var slowest uint64
-	redone, lostBest := 0, 0
+	redone, lostBest, lostDisks, withLoss := 0, 0, 0, 0
 	var group sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		group.Go(func() {
@@ -230,10 +244,11 @@ func simulate(t *testing.T, first, count uint64) {
 				if seed >= first+count {
 					return
 				}
-				sim := newSimulation(seed, scenario{jobs: randomJobs}, silent)
+				sim := newSimulation(seed, s, silent)
 				failure := sim.run()
 				mu.Lock()
 				redone += sim.invariants.redone
+				lostDisks, withLoss = lostDisks+sim.invariants.lostDisks, withLoss+min(sim.invariants.lostDisks, 1)
 				if sim.invariants.lostBest {
 					lostBest++
 				}
@@ -242,7 +257,7 @@ func simulate(t *testing.T, first, count uint64) {
 				}
 				if failure != "" {
 					failed.Add(1)
-					t.Errorf("seed %d: %s\nreplay it with: go test ./ps/protocol -run TestSimulatedFaults -v -sim.seed %d", seed, failure, seed)
+					t.Errorf("seed %d: %s\nreplay it with: go test ./ps/protocol -run %s -v -sim.seed %d", seed, failure, t.Name(), seed)
 				}
 				if now := time.Now(); now.Sub(told) > 10*time.Second {
 					told = now
@@ -253,6 +268,7 @@ func simulate(t *testing.T, first, count uint64) {
 		})
 	}
 	group.Wait()
+	t.Logf("%d disks were lost in %d of %d runs", lostDisks, withLoss, count)
 	t.Logf("%d jobs ended without their best checkpoint", lostBest)
 	t.Logf("%d steps were done again; once all was well the longest wait for the next step was %v, in seed %d", redone, longest, slowest)
 }
@@ -261,9 +277,10 @@ func simulate(t *testing.T, first, count uint64) {
 // depended on the order of a map.
 func TestSimulationReplays(t *testing.T) {
 	for seed := uint64(1); seed <= 15; seed++ {
+		s := []scenario{{jobs: randomJobs}, {jobs: randomJobs}, withLostDisks}[seed%3]
 		var stories [2]strings.Builder
 		for i := range stories {
-			newSimulation(seed, scenario{jobs: randomJobs}, func(format string, args ...any) { fmt.Fprintf(&stories[i], format+"\n", args...) }).run()
+			newSimulation(seed, s, func(format string, args ...any) { fmt.Fprintf(&stories[i], format+"\n", args...) }).run()
 		}
 		if a, b := stories[0].String(), stories[1].String(); a != b {
 			t.Errorf("seed %d tells two stories:\n%s\n---\n%s", seed, a, b)

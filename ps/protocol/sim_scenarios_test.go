@@ -46,6 +46,14 @@ var scenarios = map[string]scenario{
 			sim.atLeader(func(l *simReplica) { sim.forget(l, 100*time.Millisecond) })
 		},
 	},
+	"a replica loses its disk while one lags and one is away": {
+		replicas: 3, calm: true, script: func(sim *simulation) {
+			sim.atLeader(func(l *simReplica) { sim.loseWitness(l, 300*time.Millisecond, 3*time.Second) })
+		},
+	},
+	"two replicas lose their disks while the third is away": {
+		replicas: 3, calm: true, script: func(sim *simulation) { sim.atLeader(sim.loseMajority) },
+	},
 	"leader is cut off from Raft alone and leads on for its lease": {
 		replicas: 3, calm: true, script: func(sim *simulation) {
 			sim.atLeader(func(l *simReplica) { sim.isolate(&l.process, 1500*time.Millisecond, raftNet) })
@@ -135,6 +143,9 @@ var scenarios = map[string]scenario{
 				return true
 			}
 		},
+	},
+	"a replica without the best checkpoint is elected at the end": {
+		replicas: 5, calm: true, diskTime: 700 * time.Millisecond, script: electWithoutBest,
 	},
 	"every disk is full for a while": {
 		replicas: 3, calm: true, script: func(sim *simulation) {

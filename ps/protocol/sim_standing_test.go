@@ -2,8 +2,7 @@ package protocol
 
 import (
 	"bytes"
-	"strings"
-	"testing"
+	"time"
 
 	"convoy/internal/test/toyjob"
 	"convoy/job"
@@ -54,14 +53,28 @@ func (v *invariants) best(r *simShell) {
 	}
 }
 
-// In this run a replica that lacks the best state's file is elected just before the job's end. If
-// the simulation changes, look for another seed that fails with hastyEnd.
-func TestANewLeaderWaitsForTheBestCheckpoint(t *testing.T) {
-	const seed = 30483
-	if failure, _ := (scenario{jobs: randomJobs}).check(seed, silent); failure != "" {
-		t.Error(failure)
+// electWithoutBest has a replica pass over the best state. Each leader that proposes that state's
+// record dies, until the last checkpoint is recorded. Then that replica is elected, and gets no
+// receipts for a moment.
+func electWithoutBest(sim *simulation) {
+	late := sim.replicas[sim.rng.IntN(len(sim.replicas))]
+	var keepAway func()
+	keepAway = func() {
+		if sim.mostAdvanced() < len(sim.truth)-1 {
+			late.crash(20 * time.Millisecond)
+			sim.after(time.Millisecond, keepAway)
+		}
 	}
-	if failure, _ := (scenario{jobs: randomJobs, rules: rules{hastyEnd: true}}).check(seed, silent); !strings.Contains(failure, "I8: ") {
-		t.Errorf("without the rule: %q, want a violation of I8", failure)
+	keepAway()
+	sim.inject = func(p *process, a any) bool {
+		if e, _ := a.(Propose); int(e.Entry.GetCheckpointRecord().GetStep()) != sim.bestStep() {
+			return false
+		}
+		if p.downtime = time.Second; int(sim.replica(p.id).fsm.Job(sim.id).Checkpoint.GetStep()) == len(sim.truth)-1 {
+			sim.occurred, sim.inject = 1, nil
+			sim.cutNATS(&late.process, 200*time.Millisecond, true, false)
+			sim.after(5*time.Millisecond, func() { sim.campaign(late) })
+		}
+		return true
 	}
 }

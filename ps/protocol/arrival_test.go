@@ -1,0 +1,117 @@
+package protocol
+
+import (
+	"strings"
+	"testing"
+
+	"convoy/api"
+	"convoy/internal/state"
+)
+
+const (
+	released = api.LogState_LOG_STATE_UNSPECIFIED
+	emptyLog = api.LogState_LOG_STATE_EMPTY
+	founded  = api.LogState_LOG_STATE_FOUNDED
+	partLog  = api.LogState_LOG_STATE_PARTIAL
+	wholeLog = api.LogState_LOG_STATE_WHOLE
+)
+
+func peersWith(answers ...*api.HeldResponse) (peers []Peer) {
+	for i, h := range answers {
+		id := string(rune('b' + i))
+		if h != nil {
+			h.Replica = id
+		}
+		peers = append(peers, Peer{ID: id, Address: id + ":7070", Answer: h})
+	}
+	return peers
+}
+
+func TestWhoFounds(t *testing.T) {
+	type held = api.HeldResponse
+	for name, c := range map[string]struct {
+		uid     string // of its backup
+		own     api.LogState
+		answers []*held
+		waits   string // "" if it founds
+	}{
+		"alone":                         {"", emptyLog, nil, ""},
+		"all are empty":                 {"", emptyLog, []*held{{LogState: emptyLog}, {LogState: emptyLog}}, ""},
+		"others have just founded":      {"", emptyLog, []*held{{LogState: founded}, {Term: 1}}, ""},
+		"one is away":                   {"", emptyLog, []*held{{LogState: emptyLog}, nil}, "waits for c at c:7070"},
+		"one has voted":                 {"", emptyLog, []*held{{LogState: wholeLog}, nil}, "start c at c:7070"},
+		"one has a cluster's folder":    {"", emptyLog, []*held{{LogState: partLog}}, "cluster recover"},
+		"it has a cluster's folder":     {"", partLog, []*held{{LogState: emptyLog}}, "restore a backup"},
+		"the same, and no peers":        {"", partLog, nil, "--join"},
+		"an earlier release has voted":  {"", emptyLog, []*held{{Term: 2}}, "for a leader"},
+		"an earlier release starts":     {"", emptyLog, []*held{{}}, "for a leader"},
+		"an earlier release's backup":   {"u", emptyLog, []*held{{Term: 2, Uid: "u"}}, ""},
+		"one has another backup":        {"u", emptyLog, []*held{{LogState: emptyLog, Uid: "u"}, {LogState: emptyLog, Uid: "v"}}, ""},
+		"it has another backup":         {"u", emptyLog, []*held{{LogState: emptyLog, Uid: "v"}, {LogState: founded, Uid: "v"}}, "the same file"},
+		"its backup was restored again": {"u", emptyLog, []*held{{LogState: wholeLog, Uid: "u"}, {LogState: founded, Uid: "u"}}, "for a leader"},
+	} {
+		a := Arrival{Self: "a", UID: c.uid, Restored: c.uid != ""}
+		if d := a.Decide(ListenFor-1, c.own, peersWith(c.answers...)); d.Course != Wait {
+			t.Errorf("%s: it does not listen first", name)
+		}
+		d := a.Decide(ListenFor, c.own, peersWith(c.answers...))
+		if (d.Course == Found) != (c.waits == "") || !strings.Contains(d.Why, c.waits) {
+			t.Errorf("%s: course %d, %q", name, d.Course, d.Why)
+		}
+	}
+}
+
+func TestWayBackIntoACluster(t *testing.T) {
+	type round struct {
+		term     uint64
+		record   *api.Member
+		verified bool
+		want     Course
+	}
+	voter, joining := &api.Member{Id: "a", Voter: true}, &api.Member{Id: "a"}
+	for name, c := range map[string]struct {
+		leader api.LogState
+		uid    string
+		rounds []round
+	}{
+		"it was a voter":         {wholeLog, "", []round{{2, voter, true, Wait}, {2, joining, true, Confirm}, {2, joining, false, Confirm}, {2, joining, true, Follow}}},
+		"the leader changes":     {wholeLog, "u", []round{{2, joining, false, Confirm}, {3, joining, true, Confirm}, {3, joining, true, Follow}}},
+		"the change is undone":   {wholeLog, "", []round{{2, joining, false, Confirm}, {2, voter, true, Wait}, {2, joining, true, Confirm}}},
+		"it was removed":         {released, "", []round{{2, nil, true, Wait}}},
+		"an earlier release":     {released, "", []round{{2, voter, false, Replace}, {2, nil, false, Replace}, {2, joining, false, Confirm}, {2, nil, false, Wait}}},
+		"another cluster's disk": {wholeLog, "v", []round{{2, joining, true, Foreign}}},
+	} {
+		a := Arrival{Self: "a", UID: c.uid}
+		for i, r := range c.rounds {
+			h := &api.HeldResponse{Leader: "b", Uid: "u", LogState: c.leader, Term: r.term, Verified: r.verified}
+			if r.record != nil {
+				h.Members = []*api.Member{r.record}
+			}
+			if d := a.Decide(ListenFor, emptyLog, peersWith(h, nil)); d.Course != r.want {
+				t.Errorf("%s: course %d in round %d, want %d", name, d.Course, i+1, r.want)
+			}
+		}
+	}
+}
+
+// TestLostDisksCountNoMore: what a voter acknowledged before it lost its vote does not count once
+// it has the vote again.
+func TestLostDisksCountNoMore(t *testing.T) {
+	m := &Machine{members: members{self: "a", voters: []string{"a", "b", "c"}}}
+	l := &leader{m: m, receipts: newReceipts(&m.members, rules{})}
+	l.log = proposals{job: &state.Job{}, members: &m.members, checkpoints: map[uint64]map[string]string{4: {"a": "file", "c": "file"}}}
+	l.receipts.add(0, &api.Ack{Replica: "c", Received: 5})
+	counts := func() (receipt, file bool) {
+		l.membersChanged()
+		return l.receipts.held(5) == 5, l.log.checkpoint(&api.JobRecord{Committed: 5}) != nil
+	}
+	if receipt, file := counts(); !receipt || !file {
+		t.Fatalf("a voter's receipt counts: %v, its file: %v", receipt, file)
+	}
+	m.members.voters, m.members.joining = []string{"a", "b"}, []string{"c"}
+	counts()
+	m.members.voters, m.members.joining = []string{"a", "b", "c"}, nil
+	if receipt, file := counts(); receipt || file {
+		t.Errorf("the lost receipt counts: %v, the lost file: %v", receipt, file)
+	}
+}

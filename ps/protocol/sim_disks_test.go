@@ -1,0 +1,119 @@
+package protocol
+
+import (
+	"flag"
+	"slices"
+	"testing"
+	"time"
+)
+
+var simDisks = flag.Uint64("sim.disks", 40, "simulated runs with lost disks")
+
+// withLostDisks has the faults of any random run, and lost disks. A third of its clusters start with
+// empty folders.
+var withLostDisks = scenario{jobs: randomJobs, losesDisks: true, script: func(sim *simulation) {
+	for range 1 + sim.rng.IntN(3) {
+		sim.disksToLose++
+		sim.after(sim.between(100*time.Millisecond, simFaulty), sim.loseSomeDisk)
+	}
+}}
+
+// TestSimulatedLostDisks: no accepted job is lost while the disks of a majority survive, and the
+// replicas that lost theirs return by themselves.
+func TestSimulatedLostDisks(t *testing.T) { simulate(t, withLostDisks, *simDisks) }
+
+// loseSomeDisk takes the disk of any replica that the cluster can spare. Half of the time the
+// others then lag or are away.
+func (sim *simulation) loseSomeDisk() {
+	r := sim.replicas[sim.rng.IntN(len(sim.replicas))]
+	switch {
+	case sim.now > sim.repairedAt:
+	case !sim.canSpare(r):
+		sim.after(50*time.Millisecond, sim.loseSomeDisk)
+		return
+	case sim.chance(0.5) && sim.now < simFaulty:
+		sim.loseWitness(r, sim.between(50*time.Millisecond, time.Second), sim.between(time.Second, 3*time.Second))
+		return
+	default:
+		sim.loseDisk(r, sim.between(time.Millisecond, time.Second))
+	}
+	sim.disksToLose--
+}
+
+// loseDisk crashes a replica, which starts again with an empty folder and the same command line.
+func (sim *simulation) loseDisk(r *simReplica, back time.Duration) {
+	sim.trace("%v: %s loses its disk", sim.now, r.id)
+	sim.occurred++
+	sim.invariants.lostDisks++
+	sim.forget(r, back)
+	r.raft = simRaft{r: r, young: true}
+	for _, s := range r.shells {
+		s.final = nil
+	}
+}
+
+// loseWitness cuts a minority off for a while, so that r is needed for what is committed meanwhile.
+// Then r loses its disk, and the others that have those entries are away.
+func (sim *simulation) loseWitness(r *simReplica, lag, away time.Duration) {
+	others := slices.DeleteFunc(slices.Clone(sim.replicas), func(o *simReplica) bool { return o == r })
+	sim.rng.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	for _, o := range others[:len(others)/2] {
+		sim.isolate(&o.process, lag, raftNet)
+	}
+	sim.after(lag, func() {
+		if !sim.canSpare(r) {
+			sim.loseSomeDisk()
+			return
+		}
+		sim.disksToLose--
+		sim.loseDisk(r, sim.between(time.Millisecond, 100*time.Millisecond))
+		for _, o := range others[len(others)/2:] {
+			o.crash(away)
+		}
+	})
+}
+
+// canSpare reports whether a majority keeps its disks without that of a member. That must hold for
+// the members in every log, also if those without a log are about to get a vote.
+func (sim *simulation) canSpare(r *simReplica) bool {
+	lost := func(id string) bool { return id == r.id || sim.replica(id).raft.young || sim.replica(id).gone }
+	committed := simRaft{log: sim.invariants.log}
+	if len(committed.log) == 0 {
+		committed.log = sim.firstLog
+	}
+	committed.readMembers()
+	lists := [][]simMember{committed.members}
+	for _, o := range sim.replicas {
+		if !o.raft.young && committed.has(o.id) {
+			lists = append(lists, o.raft.members)
+		}
+	}
+	return !r.gone && committed.has(r.id) && !slices.ContainsFunc(lists, func(list []simMember) bool {
+		list = slices.Clone(list)
+		for i, m := range list {
+			list[i].voter = m.voter || lost(m.id)
+		}
+		return !majorityOf(list, func(id string) bool { return !lost(id) })
+	})
+}
+
+// loseMajority leaves only the leader's disk, and that replica is away for a while. A user then
+// recovers the cluster from it, and adds the others again.
+func (sim *simulation) loseMajority(l *simReplica) {
+	const away = 4 * time.Second
+	l.crash(away)
+	for _, r := range sim.replicas {
+		if r != l {
+			sim.loseDisk(r, 10*time.Millisecond)
+			sim.after(away, func() { sim.add(r) })
+		}
+	}
+	l.raft.log = append(l.raft.log, simEntry{term: l.raft.term, members: []simMember{{l.id, true}}})
+}
+
+// complete is I12 for a new leader.
+func (v *invariants) complete(n *simRaft) {
+	if last := len(v.log); n.term > v.term && last > 0 && (len(n.log) < last || n.log[last-1].term != v.log[last-1].term) {
+		v.sim.violated("I12: %s is elected in term %d without committed entry %d", n.r.id, n.term, last)
+	}
+}
