@@ -27,6 +27,7 @@ var kindUsage = map[chaos.Kind]string{
 	chaos.Corrupt:     "flip bits of messages",
 	chaos.KillAll:     "kill all coordinators at once; only if this flag is given",
 	chaos.KillOwner:   "kill a worker in the middle of a sum that workers add; only if this flag is given",
+	chaos.LoseDisk:    "kill a coordinator and delete its folder; only if this flag is given",
 }
 
 func chaosCommand() *cobra.Command {
@@ -42,8 +43,8 @@ func chaosCommand() *cobra.Command {
 runs the job again and injects faults. The test passes, with exit code 0, if the
 two digests are equal, the ledger has every step once, and each kind of fault
 happened three times while the job ran. By default all kinds are injected but
---kill-all and --kill-owner. The order and the steps of the faults follow from
---seed.`,
+--kill-all, --kill-owner and --lose-disk. The order and the steps of the faults
+follow from --seed.`,
 		Example: `  coordinator chaos examples/lenet.yaml
   coordinator chaos --kill-leader --kill-worker --seed 7 --workers 2 examples/lenet.yaml
   coordinator chaos -o json examples/lenet.yaml | jq .recovery`,

@@ -30,6 +30,12 @@ func (in *injector) action(f fault) (action, error) {
 		return in.kill(f)
 	case KillOwner:
 		return in.killOwner(f)
+	case LoseDisk:
+		target, err := in.target([]role{leader, follower}[f.nth%2], f.roll)
+		return action{
+			target: target, begin: func() error { return c.LoseDisk(target) },
+			lasts: in.untilRecovered, heal: func() error { return c.Restart(target) },
+		}, err
 	case Pause:
 		target, err := in.target([]role{leader, busyWorker, follower}[(f.nth+int(f.roll%3))%3], f.roll)
 		return action{

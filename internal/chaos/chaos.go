@@ -41,15 +41,16 @@ const (
 	Corrupt     Kind = "corrupt"      // bits of messages are flipped
 	KillAll     Kind = "kill-all"     // SIGKILL to all coordinators at once
 	KillOwner   Kind = "kill-owner"   // a worker dies in the middle of a sum that workers add
+	LoseDisk    Kind = "lose-disk"    // a coordinator is killed, and starts again with an empty folder
 )
 
 // Kinds are the default. KillAll is not one of them: it erases every copy of the job's
 // state in memory, so that steps must be computed again. Nor is KillOwner, which needs a
-// large gradient.
+// large gradient, or LoseDisk, whose repair takes seconds.
 var Kinds = []Kind{KillLeader, KillWorker, KillReplica, Pause, RestartNATS, Partition, Duplicate, Corrupt}
 
 // All has every kind.
-var All = append(slices.Clone(Kinds), KillAll, KillOwner)
+var All = append(slices.Clone(Kinds), KillAll, KillOwner, LoseDisk)
 
 // Options set up Run.
 type Options struct {
@@ -95,6 +96,9 @@ func (o *Options) check() error {
 	}
 	if slices.Contains(o.Kinds, KillReplica) && o.Cluster.Replicas == 1 {
 		return fmt.Errorf("%s with one replica, which leads: use %s, or more replicas", KillReplica, KillLeader)
+	}
+	if slices.Contains(o.Kinds, LoseDisk) && o.Cluster.Replicas < 3 {
+		return fmt.Errorf("%s with fewer than three replicas would leave no majority: use more replicas", LoseDisk)
 	}
 	if o.needsOwners() && o.Cluster.Workers == 1 {
 		return fmt.Errorf("%s with one worker, which adds no sums: use %s, or more workers", KillOwner, KillWorker)

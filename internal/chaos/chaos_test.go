@@ -17,6 +17,7 @@ import (
 	"convoy/internal/local"
 	"convoy/internal/test/binaries"
 	test "convoy/internal/test/patience"
+	"convoy/internal/test/skip"
 )
 
 func TestMain(m *testing.M) {
@@ -67,6 +68,7 @@ func TestScheduleNeedsRoom(t *testing.T) {
 func TestOptionsRefused(t *testing.T) {
 	for want, o := range map[string]Options{
 		"give at least 1": {},
+		"no majority":     {Kinds: []Kind{LoseDisk}, Cluster: local.Options{Replicas: 2, Workers: 1}},
 		"use kill-worker": {Kinds: []Kind{KillOwner}, Cluster: local.Options{Workers: 1}},
 		"use kill-leader": {Kinds: []Kind{KillReplica}, Cluster: local.Options{Replicas: 1, Workers: 1}},
 	} {
@@ -187,6 +189,16 @@ func TestChaos(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a quarter of a minute")
 	}
+	passes(t, "batch: 500", []Kind{KillLeader, KillWorker, Partition, Corrupt}, 1)
+}
+
+// TestLostDisks deletes the folder of the leader, and then that of a follower.
+func TestLostDisks(t *testing.T) {
+	skip.Long(t)
+	passes(t, "batch: 25", []Kind{LoseDisk}, 2)
+}
+
+func passes(t *testing.T, batch string, kinds []Kind, times int) {
 	dir := binaries.Build(t)
 	ctx, moved := test.Context(t)
 	r, err := Run(ctx, Options{
@@ -195,8 +207,8 @@ func TestChaos(t *testing.T) {
 			Coordinator: filepath.Join(dir, "coordinator"), Worker: filepath.Join(dir, "worker"),
 			Environment: func(string) []string { moved(); return nil }, // a process starts
 		},
-		File:  []byte("model: lenet-relu\ndata: digits\nepochs: 1\nbatch: 500\n"),
-		Kinds: []Kind{KillLeader, KillWorker, Partition, Corrupt}, Times: 1, Seed: 3,
+		File:  []byte("model: lenet-relu\ndata: digits\nepochs: 1\n" + batch),
+		Kinds: kinds, Times: times, Seed: 3,
 		Notify: func(text string) {
 			moved()
 			t.Log(text)

@@ -80,7 +80,7 @@ func (in *injector) awaitHealthy() error {
 	}
 }
 
-// healthy reports whether all coordinators hold the job's state and are connected to
+// healthy reports whether all coordinators vote, hold the job's state and are connected to
 // NATS, and all workers have joined the job.
 func (in *injector) healthy(ctx context.Context) (bool, string) {
 	s, err := in.cluster.Client().Cluster(ctx)
@@ -91,7 +91,7 @@ func (in *injector) healthy(ctx context.Context) (bool, string) {
 		return false, "no coordinator leads"
 	}
 	for _, r := range s.GetReplicas() {
-		if !r.GetReachable() || !r.GetNats() || r.GetJob() != in.job {
+		if !r.GetReachable() || !r.GetNats() || r.GetJob() != in.job || r.GetStage() != "voter" {
 			return false, fmt.Sprintf("%s is not ready: %s", r.GetId(), r.GetProblem())
 		}
 	}

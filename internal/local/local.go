@@ -242,6 +242,14 @@ func (c *Cluster) serveFlags(id string) []string {
 	return flags
 }
 
+// LoseDisk kills a process and deletes its folder.
+func (c *Cluster) LoseDisk(name string) error {
+	if err := c.Kill(name); err != nil {
+		return err
+	}
+	return robustio.RemoveAll(filepath.Join(c.o.Dir, name))
+}
+
 // Client returns a client that reaches the coordinators without proxies. Close closes it.
 func (c *Cluster) Client() *client.Client { return c.client }
 
