@@ -317,8 +317,9 @@ func (a *attempts) next(ctx context.Context, reason error) error {
 }
 
 func (a *attempts) unreachable() error {
-	e := &UnreachableError{Limit: a.limit, remedy: a.remedy}
+	e := &UnreachableError{Limit: a.limit, remedy: a.remedy, allRun: true}
 	for i, r := range a.replicas {
+		e.allRun = e.allRun && r.conn.GetState() == connectivity.Ready
 		e.Addresses = append(e.Addresses, r.address)
 		e.Reasons = append(e.Reasons, a.reasons[i])
 	}

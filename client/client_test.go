@@ -253,7 +253,7 @@ func testHealth(t *testing.T) {
 		t.Error(err)
 	}
 	f.health.Shutdown()
-	if err := c.Health(t.Context()); err == nil || !strings.Contains(err.Error(), "does not serve") {
+	if err := c.Health(t.Context()); err == nil || !strings.Contains(err.Error(), "does not serve") || strings.Contains(err.Error(), "start one") {
 		t.Errorf("Health = %v of a replica that stops", err)
 	}
 }

@@ -42,6 +42,7 @@ type UnreachableError struct {
 
 	remedy  string // if keys are the cause
 	unready string // if a coordinator runs and does not serve
+	allRun  bool   // a coordinator has taken the connection at each address
 }
 
 func (e *UnreachableError) Error() string {
@@ -66,7 +67,9 @@ func (e *UnreachableError) Error() string {
 			b.WriteString(" (" + e.Reasons[i] + ")")
 		}
 	}
-	fmt.Fprintf(&b, "; start one with `coordinator serve`, or name another with --addr or %s", AddressVariable)
+	if !e.allRun {
+		fmt.Fprintf(&b, "; start one with `coordinator serve`, or name another with --addr or %s", AddressVariable)
+	}
 	return b.String()
 }
 

@@ -99,7 +99,7 @@ func (f *fake) Leader() (id, address string, term uint64) {
 
 func (f *fake) Unready() string {
 	if leader, _, _ := f.Leader(); leader == "" {
-		return "knows no leader"
+		return "knows no leader: start those that are missing"
 	}
 	return ""
 }

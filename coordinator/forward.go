@@ -82,6 +82,7 @@ type forwarder struct {
 	replica interface {
 		Leader() (id, address string, term uint64)
 		IsLeader() bool
+		Unready() string
 		Fresh(ctx context.Context) error
 		Changed() <-chan struct{}
 	}
@@ -245,6 +246,9 @@ func (f *forwarder) notLeader(format string, args ...any) error {
 }
 
 func (f *forwarder) noLeader(id, address string, wait time.Duration, err error) error {
+	if why := f.replica.Unready(); id == "" && why != "" {
+		return f.notLeader("coordinator %s %s", f.id, why)
+	}
 	if id == "" || errors.Is(err, errLeaderMoved) {
 		return f.notLeader("coordinator %s has known no leader for %v: a majority of the coordinators must run and reach each other; start those that are missing and ask again", f.id, wait.Round(time.Millisecond))
 	}

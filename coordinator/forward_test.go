@@ -106,7 +106,7 @@ func TestNoLeader(t *testing.T) {
 	c.group.lead("")
 	_, err := c.jobs("r1").List(c.ctx(), &api.ListRequest{})
 	wantCode(t, err, codes.Unavailable)
-	if text := status.Convert(err).Message(); !strings.Contains(text, "coordinator r1 has known no leader") || !strings.Contains(text, "start those") {
+	if text := status.Convert(err).Message(); !strings.Contains(text, "coordinator r1 knows no leader") || !strings.Contains(text, "start those") {
 		t.Errorf("error %q: want who was asked and what to do", text)
 	}
 	reply, err := c.jobs("r1").Cluster(c.ctx(), &api.ClusterRequest{})

@@ -51,7 +51,7 @@ func (r *readiness) outside() string {
 	case leader == "" && waits != "":
 		return "knows no leader; it " + waits
 	case leader == "":
-		return "knows no leader: a majority of the coordinators must run and reach each other"
+		return "knows no leader: a majority of the coordinators must run and reach each other; start those that are missing"
 	case waits != "":
 		return waits
 	case !self.Voter:

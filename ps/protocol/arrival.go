@@ -184,8 +184,9 @@ const foundersLimit = 5 * time.Second
 // It waits for peers that are about to do the same: after an election they would have to join
 // without a vote.
 func (a *Arrival) MayStand(founded time.Duration, peers []Peer) bool {
-	return founded >= foundersLimit || !slices.ContainsFunc(peers, func(p Peer) bool {
-		return p.Answer.GetLogState() == api.LogState_LOG_STATE_EMPTY && !a.isForeign(p.Answer)
+	elected := slices.ContainsFunc(peers, func(p Peer) bool { return p.Answer.GetLogState() == api.LogState_LOG_STATE_WHOLE })
+	return elected || founded >= foundersLimit || !slices.ContainsFunc(peers, func(p Peer) bool {
+		return p.Answer == nil || p.Answer.LogState == api.LogState_LOG_STATE_EMPTY && !a.isForeign(p.Answer)
 	})
 }
 

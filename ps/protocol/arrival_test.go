@@ -61,6 +61,18 @@ func TestWhoFounds(t *testing.T) {
 	}
 }
 
+func TestFoundersWaitForEachOther(t *testing.T) {
+	a, done := Arrival{Self: "a"}, &api.HeldResponse{LogState: founded}
+	for _, slow := range []*api.HeldResponse{nil, {LogState: emptyLog}} {
+		if a.MayStand(0, peersWith(done, slow)) || !a.MayStand(foundersLimit, peersWith(done, slow)) {
+			t.Errorf("it does not wait for %v, or for ever", slow)
+		}
+		if !a.MayStand(0, peersWith(&api.HeldResponse{LogState: wholeLog}, slow)) || !a.MayStand(0, peersWith(done)) {
+			t.Error("it waits after an election, or for nobody")
+		}
+	}
+}
+
 func TestWayBackIntoACluster(t *testing.T) {
 	type round struct {
 		term     uint64

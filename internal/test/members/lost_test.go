@@ -16,6 +16,7 @@ import (
 	"convoy/internal/rundir"
 	"convoy/internal/state"
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
 	"convoy/keys"
 	"convoy/ps/protocol"
 	"convoy/ps/raftnode"
@@ -63,9 +64,37 @@ func waitSaying(c *clustertest.Cluster, id, text string) {
 	})
 }
 
+// wantHolder wants a replica to vote, and to hold a job's state near a step.
+func wantHolder(c *clustertest.Cluster, id, job string, step uint64) {
+	s, err := c.Client.Cluster(c.T.Context())
+	c.Must(err, "status")
+	for _, r := range s.Replicas {
+		if r.Id == id && (r.Stage != "voter" || r.Job != job || r.Step+state.MaxAhead < step) {
+			c.T.Errorf("healthy, with %d steps committed: %v", step, r)
+		}
+	}
+}
+
+// TestHealthWaitsForTheState: a replica that restarts knows its leader long before it has the
+// state, if that must come without NATS. No worker runs meanwhile.
+func TestHealthWaitsForTheState(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1, Links: true})
+	job := c.Submit(clustertest.Job(1000, 1)+"checkpoint: {every: 100000}\n", clustertest.Small())
+	held := c.WaitFor(job, func(s *api.JobStatus) bool { return s.Committed > state.MaxAhead }).Committed
+	c.KillWorker("w1")
+	id := c.Follower()
+	c.Kill(id)
+	c.Restart(id)
+	c.CutNATS(id)
+	waitHealthy(c, id)
+	wantHolder(c, id, job, held)
+}
+
 // TestDisksAreLostInTurn: each replica loses its folder, or its log, and returns with the same
 // settings. It is healthy only once it has everything, so the job outlives all three disks.
 func TestDisksAreLostInTurn(t *testing.T) {
+	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1, Keys: true})
 	job := c.Submit(clustertest.FaultJob(), clustertest.Sharded())
@@ -81,13 +110,7 @@ func TestDisksAreLostInTurn(t *testing.T) {
 		if lacks := store.Lacking(clustertest.Sharded().Manifest); len(lacks) > 0 {
 			t.Errorf("%s is healthy without %d shards", id, len(lacks))
 		}
-		s, err := c.Client.Cluster(t.Context())
-		c.Must(err, "status")
-		for _, r := range s.Replicas {
-			if r.Id == id && (r.Stage != "voter" || r.Job != job || r.Step+state.MaxAhead < held) {
-				t.Errorf("healthy, with %d steps committed: %v", held, r)
-			}
-		}
+		wantHolder(c, id, job, held)
 	}
 	c.AddWorker()
 	if done, want := c.WaitDone(job), clustertest.Alone(t, clustertest.FaultJob()); done.Digest != want {
