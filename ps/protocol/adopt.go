@@ -24,7 +24,7 @@ func newAdoption(now time.Duration) adoption {
 }
 
 func (a *adoption) forgetOthers(m *members) {
-	maps.DeleteFunc(a.answers, func(id string, _ *api.HeldResponse) bool { return !m.has(id) })
+	maps.DeleteFunc(a.answers, func(id string, _ *api.HeldResponse) bool { return !m.votes(id) })
 }
 
 // reopen has the leader join from a replica that turns out to be ahead.
