@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"convoy/digest"
+	"convoy/internal/panics"
 )
 
 // Lazy is a set that loads a shard when one of its examples is needed. It keeps
@@ -97,11 +98,13 @@ func (l *Lazy) Prefetch(shards []int) bool {
 	}
 	l.asking = true
 	l.ahead.Go(func() {
-		for _, at := range shards {
-			if _, err := l.shards.whole(l.ctx, at); err != nil {
-				break
+		_ = panics.Catch(func() { // the goroutine that needs the shard meets it again
+			for _, at := range shards {
+				if _, err := l.shards.whole(l.ctx, at); err != nil {
+					break
+				}
 			}
-		}
+		})
 		l.lock.Lock()
 		l.asking = false
 		l.lock.Unlock()

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"convoy/internal/panics"
 )
 
 // shardCache holds the shards of a lazy set that are in memory, and the marks
@@ -124,7 +126,10 @@ func (c *shardCache) use(at int) (h *heldShard, first bool) {
 // fill loads shard at into h.
 func (c *shardCache) fill(ctx context.Context, at int, h *heldShard) {
 	defer close(h.ready)
-	h.part, h.err = c.load(ctx, at)
+	if caught := panics.Catch(func() { h.part, h.err = c.load(ctx, at) }); caught != nil {
+		h.err = caught
+		defer panic(caught) // once the shard is dropped, since other jobs may share the cache
+	}
 	var marks []mark
 	if h.err == nil && c.singly != nil {
 		marks = make([]mark, c.manifest.Shards[at].Count)

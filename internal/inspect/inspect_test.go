@@ -250,7 +250,7 @@ func TestOpenRefuses(t *testing.T) {
 	for path, want := range map[string]string{
 		"nowhere":                           "name the folder of a run",
 		empty:                               "holds no run",
-		filepath.Dir(filepath.Dir(waiting)): "has no checkpoint yet",
+		filepath.Dir(filepath.Dir(waiting)): "has no checkpoint: if it is training",
 		both:                                "holds 2 jobs: name one of their folders",
 		text:                                "no safetensors file",
 	} {

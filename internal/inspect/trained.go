@@ -134,7 +134,7 @@ func checkpointOf(run string) (string, error) {
 	}
 	files := newestFirst(dir)
 	if len(files) == 0 {
-		return "", fmt.Errorf("run %s has no checkpoint yet: its first epoch has not ended; if it is not training, continue it or see why it failed with `coordinator train %s`", run, platform.Command("--resume", run))
+		return "", fmt.Errorf("run %s has no checkpoint: if it is training, wait for its first one; otherwise continue it or see why it failed with `coordinator train %s`", run, platform.Command("--resume", run))
 	}
 	return files[0], nil
 }

@@ -88,9 +88,13 @@ func (d *Dispatcher) judgeLosses(r *api.JobRecord, m *Machine, w *watch) string 
 			doing = "computing it"
 		}
 	}
-	return fmt.Sprintf("at step %d, workers died %d times in a row while %s (%s): the job probably needs more memory than they have. "+
+	times := fmt.Sprint(len(l.all))
+	if len(l.all) == maxLosses {
+		times += " or more"
+	}
+	return fmt.Sprintf("at step %d, workers died %s times in a row while %s (%s): the job probably needs more memory than they have. "+
 		"See their logs and the system's, then give them more memory or make the job smaller, and submit it again%s",
-		w.step, len(l.all), doing, some(names), trainedSoFar(r, w.step))
+		w.step, times, doing, some(names), trainedSoFar(r, w.step))
 }
 
 // countLosses ends the attempts of workers that have vanished or have another job. It returns

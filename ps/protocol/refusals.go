@@ -60,7 +60,7 @@ func (d *Dispatcher) noteRefusal(worker, job string, h *api.Hello, before *Worke
 			d.refusals[job] = map[string]refusal{}
 		}
 		r, known := d.refusals[job][worker]
-		if known && d.out.Now > r.until {
+		if known && d.out.Now > r.until && !d.cfg.rules.noBackOff {
 			r.doublings = min(r.doublings+1, maxDoublings)
 		}
 		r.problem, r.until = h.Problem, d.out.Now+refusalFor<<r.doublings

@@ -49,6 +49,7 @@ type rules struct {
 	forgetLosses bool // a new leader counts losses from 0
 	keepLosses   bool // a worker that returns still counts as lost
 	noOffline    bool // a leader without NATS takes its workers for lost
+	noBackOff    bool // a job tries a worker that cannot join it equally often for ever
 
 	foundByMajority bool // a majority of empty folders founds a cluster
 	foundAtOnce     bool // an empty folder founds a cluster, and so votes, whatever the others have

@@ -185,6 +185,22 @@ var endingScenarios = map[string]scenario{
 			sim.after(24*time.Second, func() { k.mute, k.deaf = false, false })
 		})
 	}, nil)),
+	"no worker can join an urgent job, and there is memory for one job": sharing(1, func(sim *simulation) {
+		sim.room, sim.submit.Priority, sim.workers[0].refuses = 1, 1, sim.id
+		sim.addJob(1, 4).submitAfter(busyAt)
+		sim.after(5*time.Second, sim.cancelJob)
+	}, lastStartsWithin(time.Second)),
+	"an urgent job that cannot be joined waits beside a long one": sharing(1, func(sim *simulation) {
+		k, long := sim.workers[0], sim.addJob(8, 4).submitAfter(busyAt)
+		sim.submit.Priority, k.refuses, k.slow = 1, sim.id, 100
+		sim.after(busyAt+time.Second, func() { k.joins = 0 })
+		sim.after(25*time.Second, func() { long.cancelJob(); sim.cancelJob() })
+	}, func(sim *simulation) string {
+		if joins := sim.workers[0].joins; joins != 2 {
+			return fmt.Sprintf("churn: the worker changes its job %d times, want one attempt and its return", joins)
+		}
+		return ""
+	}),
 	"NATS fails for long after two crashes at one step": baneful(1, func(sim *simulation) {
 		k := sim.workers[0]
 		k.bane = &bane{from: 3, times: 2, back: 400 * time.Millisecond}
@@ -225,6 +241,9 @@ var endingMutations = map[string]mutation{
 	},
 	"a worker that returns counted as lost": {
 		"the only worker is cut off four times at one step", func(p *scenario) { p.rules.keepLosses = true }, "I7: ",
+	},
+	"a job that cannot be joined tried equally often": {
+		"an urgent job that cannot be joined waits beside a long one", func(p *scenario) { p.rules.noBackOff = true }, "churn: ",
 	},
 	"losses counted without NATS": {
 		"NATS fails for long after two crashes at one step", func(p *scenario) { p.rules.noOffline = true }, "I7: ",

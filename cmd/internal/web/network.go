@@ -67,6 +67,9 @@ func (v *visit) network() view {
 		case !v.MaySee(j.Owner):
 			v.note(refusal(codes.PermissionDenied, "only the owner of job %s and admins may see its network and data", j.Job))
 			return
+		case j.CheckpointSha256 == "" && j.Phase.Ended():
+			d.Network.Note = "The job ended without a checkpoint."
+			return
 		case j.CheckpointSha256 == "":
 			d.Network.Note = "The job has no checkpoint. It writes one after each epoch, or as often as checkpoint.every says."
 			return
