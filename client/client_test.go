@@ -39,6 +39,7 @@ type fake struct {
 	missing  [][]byte
 	watch    func(stream grpc.ServerStreamingServer[api.JobStatus]) error
 	model    []byte
+	excess   string // sent after the model
 	health   *health.Server
 	breaks   int // model and row streams to break in the middle
 	keeper   *keeper
@@ -115,7 +116,7 @@ func (f *fake) Model(_ *api.JobRequest, stream grpc.ServerStreamingServer[api.Pi
 	if f.breaking() {
 		return status.Error(codes.Unavailable, "shutting down")
 	}
-	return stream.Send(&api.Piece{Data: f.model[half:]})
+	return stream.Send(&api.Piece{Data: []byte(string(f.model[half:]) + f.excess)})
 }
 
 func (f *fake) Rows(r *api.RowsRequest, stream grpc.ServerStreamingServer[api.LedgerRow]) error {
@@ -378,9 +379,9 @@ func TestModelIsWholeOrNotThere(t *testing.T) {
 	if _, err := c.Model(t.Context(), "other", filepath.Join(folder, "other")); err == nil {
 		t.Error("a job that is not there has a model")
 	}
-	mismatch, err := c.download(t.Context(), &api.JobRequest{Job: "known"}, filepath.Join(folder, "third"), strings.Repeat("0", 64))
-	if err != nil || mismatch == nil {
-		t.Errorf("a model with another SHA-256: %v, %v", mismatch, err)
+	damaging := dialFakes(t, 5*time.Second, &fake{model: f.model, excess: "!"})
+	if _, err := damaging.Model(t.Context(), "known", filepath.Join(folder, "third")); err == nil || !strings.Contains(err.Error(), "arrived with SHA-256") {
+		t.Errorf("a model with another SHA-256: %v", err)
 	}
 	entries, err := os.ReadDir(folder)
 	if err != nil || len(entries) != 1 {

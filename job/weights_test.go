@@ -24,7 +24,7 @@ func TestWeightsInAJobFile(t *testing.T) {
 	for override, want := range map[string]string{
 		"model.freeze=true":       "want backbone",
 		"model.freeze=a,,b":       "no layer's name",
-		"model.weights=\x1b":      "no path",
+		"model.weights=\x00":      "no path",
 		"model.weights=s3://a/b":  "download the file",
 		"schedule.start.epochs=1": "leave out model.weights",
 	} {
