@@ -90,9 +90,9 @@ func (g *winogradGradient) bytes(cuts []int) int {
 	return 4 * g.partSize()
 }
 
-// plannedTiles is how many tiles bytes cuts into pieces. They fill a block in each micro-batch,
-// so more tiles need no more memory.
-const plannedTiles = 1 << 21
+// plannedTiles is how many tiles bytes cuts into pieces. They fill many blocks, and further
+// blocks use the same memory.
+const plannedTiles = 1 << 18
 
 // shortened returns the cuts of micro-batches that have at most so many of their examples.
 func shortened(cuts []int, examples int) []int {
