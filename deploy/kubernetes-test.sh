@@ -41,7 +41,7 @@ await() {
 	shift
 	until "$@" 2>error; do
 		[ "$SECONDS" -lt "$end" ] || die "no $what within $PATIENCE s: $(cat error)"
-		sleep 0.5
+		sleep 1
 	done
 }
 
@@ -123,7 +123,6 @@ name: kubernetes-test
 model: lenet-relu
 data: digits
 epochs: $EPOCHS
-workers: {min: 2}
 JOB
 job=$(coordinator job submit job.yaml 2>>typed) step=0
 strike "the loss of the leader's pod" kube delete pod
@@ -133,7 +132,8 @@ await resumption ask job resume "$job"
 strike "the loss of the leader's volume" lose_volume
 await "whole cluster with the new volume" whole
 say "all three vote again, and $leader leads"
-await "end of the job" past 1000000000
+phase= # ask again, since the last answer was the cluster's
+until [ "$phase" = finished ]; do await progress past $((step + 100)); done
 there=$(field digest <answer) steps=$(field steps <answer)
 await ledger ask job ledger "$job"
 [ "$(wc -l <answer)" -eq "$steps" ] || die "the ledger has $(wc -l <answer) rows, want $steps"

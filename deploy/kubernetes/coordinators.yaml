@@ -31,7 +31,7 @@ spec:
   serviceName: coordinators
   replicas: 3 # as in --peers; scaling does not change who is a member
   podManagementPolicy: Parallel # the first cannot become ready alone
-  minReadySeconds: 30 # time to fetch the jobs' states before an upgrade stops the next one
+  minReadySeconds: 30 # time for its new address to pass DNS caches before an upgrade stops the next one
   selector:
     matchLabels: {app.kubernetes.io/name: convoy-coordinator}
   template:
@@ -85,8 +85,8 @@ spec:
             - {name: routes, containerPort: 6222}
             - {name: page, containerPort: 7075}
             - {name: metrics, containerPort: 9090}
-          # Only readiness asks for a leader. A restart does not help a coordinator that
-          # has none, and loses the states in its memory.
+          # Only readiness asks for a leader and the jobs' states. A restart does not help a
+          # coordinator that waits for them, and loses the states in its memory.
           startupProbe:
             tcpSocket: {port: grpc}
             periodSeconds: 5

@@ -29,7 +29,6 @@ spec: # without replicas, which the autoscaler sets
             - --metrics-listen=0.0.0.0:9090
             - --cache=/cache
             - --cache-size=8192
-            - --data-memory=2048
           env:
             - name: POD_IP
               valueFrom:
