@@ -12,6 +12,7 @@ import (
 func TestJob(t *testing.T) {
 	digits := data.Digits().Manifest
 	huge := digits
+	huge.Train = 2e9 // not even their index fits into memory
 	huge.Shards = make([]data.Shard, 3<<10)
 	for i := range huge.Shards {
 		huge.Shards[i] = data.Shard{Split: data.Train, Bytes: 4 << 20}
