@@ -86,7 +86,7 @@ const evaluationBytes = 2 << 20
 
 // largestBlockBytes limits those inputs even if a piece has more examples. Each
 // worker of a process would otherwise hold hundreds of MB of large images.
-const largestBlockBytes = 19 << 20
+const largestBlockBytes = 10_000_000
 
 // follow plans the blocks for nodes of step t, and last the first block that
 // the same plan needs in the next step. The blocks of an evaluation have a
