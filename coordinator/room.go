@@ -61,7 +61,7 @@ func (s *Server) room(ctx context.Context) room {
 // for a job. Otherwise it records the job's needs, and limits its workers to those whose
 // partials fit into every coordinator. jobs is how many jobs come together and share the workers.
 func (r room) admit(submit *api.JobSubmit, recipe job.Recipe, jobs int) error {
-	need, err := models.NeedOf(recipe)
+	need, err := models.NeedWithCheckpoints(recipe, int(submit.CheckpointEvery))
 	if err != nil {
 		return invalid(err)
 	}

@@ -16,6 +16,7 @@ type Need struct {
 	Set     int64 // what Data would be with the whole set in memory
 	Company int64 // the part of Worker that only a worker among others needs
 
+	Backlog     int64 // what a coordinator needs for states that wait for its disk
 	FirstWorker int64 // what a coordinator needs for the partials of a worker with little memory
 	EachWorker  int64 // what it needs for each further worker
 	AllWorkers  int64 // the most that it needs for all further workers
@@ -26,12 +27,19 @@ const ProcessBytes = 48 << 20
 
 // NeedOf estimates what a recipe needs: about what the processes hold when memory is
 // short.
-func NeedOf(r job.Recipe) (Need, error) {
+func NeedOf(r job.Recipe) (Need, error) { return NeedWithCheckpoints(r, 0) }
+
+// NeedWithCheckpoints is NeedOf for a job with a checkpoint every so many steps, where 0 means
+// after each epoch.
+func NeedWithCheckpoints(r job.Recipe, every int) (Need, error) {
 	net, err := ForRecipe(r)
 	if err != nil {
 		return Need{}, err
 	}
-	return sizesOf(net, r).need(), nil
+	s := sizesOf(net, r)
+	n := s.need()
+	n.Backlog = s.backlog(every)
+	return n, nil
 }
 
 // Max returns what suffices for either of two jobs.
@@ -40,14 +48,14 @@ func (n Need) Max(o Need) Need {
 	return Need{
 		Coordinator: max(n.Coordinator, o.Coordinator), Worker: max(n.Worker-n.Data-n.Company, o.Worker-o.Data-o.Company) + data + company,
 		Data: data, Set: max(n.Set, o.Set), Company: company,
-		FirstWorker: max(n.FirstWorker, o.FirstWorker), EachWorker: max(n.EachWorker, o.EachWorker), AllWorkers: max(n.AllWorkers, o.AllWorkers),
+		Backlog: max(n.Backlog, o.Backlog), FirstWorker: max(n.FirstWorker, o.FirstWorker), EachWorker: max(n.EachWorker, o.EachWorker), AllWorkers: max(n.AllWorkers, o.AllWorkers),
 	}
 }
 
 // CoordinatorFor is what a coordinator needs if a number of workers send it their partials.
 // They do so whenever they cannot reach each other.
 func (n Need) CoordinatorFor(workers int) int64 {
-	return n.Coordinator + n.FirstWorker + min(n.AllWorkers, int64(max(workers, 1)-1)*n.EachWorker)
+	return n.Coordinator + n.Backlog + n.FirstWorker + min(n.AllWorkers, int64(max(workers, 1)-1)*n.EachWorker)
 }
 
 // MostWorkers returns for how many workers a coordinator has memory, at least one. It is 0 if
@@ -77,7 +85,7 @@ func (n Need) common(workers int) int64 {
 // worker may have a job of its own, so their states are set aside too.
 func (n Need) spare(memory int64, workers int) int64 {
 	spare := memory - n.Together(workers)
-	return max(min(spare, 0), spare-int64(workers-1)*(n.Coordinator-ProcessBytes))
+	return max(min(spare, 0), spare-int64(workers-1)*(n.Coordinator+n.Backlog-ProcessBytes))
 }
 
 // SharedData is how many bytes of data sets the workers may hold together, in a process that

@@ -116,3 +116,18 @@ func TestMostWorkers(t *testing.T) {
 		}
 	}
 }
+
+// States pile up only if checkpoints follow each other faster than a disk writes them.
+func TestBacklog(t *testing.T) {
+	r := recipeOf(t, "model: alexnet\ndata: digits\ninput: {resize: 227}\nbatch: 32\nepochs: 2\n")
+	net, err := ForRecipe(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ train, every, states int }{{60000, 0, 0}, {60000, 1000, 0}, {60000, 2, 2}, {64, 0, 1}, {64, 4, 0}} {
+		r.Data.Train = c.train
+		if s := sizesOf(net, r); s.backlog(c.every) != int64(c.states)*s.state {
+			t.Errorf("%+v: %d bytes, a state has %d", c, s.backlog(c.every), s.state)
+		}
+	}
+}

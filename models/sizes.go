@@ -49,8 +49,9 @@ func (s sizes) need() Need {
 	nodes, fetched := s.recipe.MicroBatches/s.thrifty, 2*s.shard()
 	n := Need{
 		// The state, a copy that is being written or sent, and part of the next copy. A
-		// gradient that arrives, one that is applied, and one that is kept for others.
-		Coordinator: ProcessBytes + s.state*9/4 + 3*s.gradient + fetched,
+		// gradient that arrives, one that is applied, and one that is kept for others. The
+		// copies of a shard that is uploaded.
+		Coordinator: ProcessBytes + s.state*9/4 + 3*s.gradient + 5*s.shard(),
 		FirstWorker: int64(nodes-1) * s.partial,
 		// Each cut between two shares makes up to one more node on each level. A worker may also
 		// repeat a node of another, and fetch a shard.
@@ -61,6 +62,22 @@ func (s sizes) need() Need {
 	n.Data, n.Set = s.data()
 	n.Worker = ProcessBytes + s.least + n.Company + n.Data
 	return n
+}
+
+// backlog is the size of the states that wait while a checkpoint is written: up to two, since no
+// step waits for a disk. There are none if the arithmetic between two checkpoints takes longer
+// than writing one, with 200·10⁹ multiply-adds and 100 MB a second.
+func (s sizes) backlog(every int) int64 {
+	r := s.recipe
+	between := int64(r.Data.Train) // examples
+	if every > 0 {
+		between = max(1, int64(every)*int64(r.Batch))
+	}
+	if 3*float64(between)*float64(s.net.MACs()) > 2000*float64(s.state) {
+		return 0
+	}
+	later := (int64(r.Epochs)*int64(r.Data.Train) - 1) / max(1, between)
+	return min(2, max(0, later)) * s.state
 }
 
 // computing is what a worker needs to compute a whole batch alone, a number of micro-batches at

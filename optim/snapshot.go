@@ -28,6 +28,7 @@ const (
 // Snapshot returns the state at this moment. Do not call it during an update. The methods
 // of the result may run beside updates.
 func (s *State) Snapshot() *Snapshot {
+	s.forget() // without updates, earlier snapshots would stay in memory
 	n := len(s.Params)
 	c := &Snapshot{from: s, to: &State{Layout: s.Layout, Names: s.Names}, leaves: make([]atomic.Uint32, digest.Leaves(n))}
 	c.left.Store(int64(len(c.leaves)))

@@ -5,8 +5,6 @@ import (
 	"math"
 
 	"golang.org/x/sync/semaphore"
-
-	"convoy/internal/host"
 )
 
 // sending bounds the copies of states that are on their way to other processes. Each receiver
@@ -31,7 +29,6 @@ func (s sending) await(ctx context.Context, bytes int64) (done func(), err error
 	if err := s.free.Acquire(ctx, taken); err != nil {
 		return nil, err
 	}
-	host.MakeRoom(bytes)
 	return func() { s.free.Release(taken) }, nil
 }
 

@@ -200,7 +200,6 @@ func (a *assignment) fetchState(ctx context.Context, from api.ReplicasClient) (*
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(a.ctx, cancel)()
-	host.MakeRoom(int64(4 * a.net.NumParams() * (1 + len(a.job.Rule.Slots()))))
 	return state.FetchState(ctx, from, a.job.ID, models.Zeros(a.net, a.job.Rule))
 }
 

@@ -121,7 +121,7 @@ func (f *doctorFlags) need(ctx context.Context) (models.Need, error) {
 	if err != nil {
 		return models.Need{}, err
 	}
-	return models.NeedOf(j.recipe)
+	return models.NeedWithCheckpoints(j.recipe, j.file.Checkpoint.Every)
 }
 
 // withoutKey says whether a server would start without --tls.

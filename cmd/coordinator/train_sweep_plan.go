@@ -39,7 +39,7 @@ func newSweepPlan(s resolvedSweep) (sweepPlan, error) {
 	p := sweepPlan{Name: s.Name, Metric: s.Metric, Keys: s.Keys, Rungs: s.Rungs}
 	identity := fmt.Append(nil, s.Metric, s.Rungs)
 	for i, j := range s.jobs {
-		need, err := models.NeedOf(j.recipe)
+		need, err := models.NeedWithCheckpoints(j.recipe, j.file.Checkpoint.Every)
 		if err != nil {
 			return p, s.InTrial(i, err)
 		}

@@ -21,6 +21,9 @@ const leastHeap = 4 << 20
 // counts stacks, files and the runtime's own memory.
 const headroom = 20
 
+// leastHeadroom is for the shards and chunks that are allocated while a collection runs.
+const leastHeadroom = 16 << 20
+
 // TendMemory makes Go collect garbage at a fixed amount instead of in proportion to the bytes
 // in use. A state and its gradients can take a gigabyte without any pointers to follow, and a
 // NATS server with an almost empty heap would collect a hundred times a step. It also sets a
@@ -28,7 +31,7 @@ const headroom = 20
 // if the user has set them.
 func TendMemory() {
 	if limit := host.Memory(); os.Getenv("GOMEMLIMIT") == "" && limit < math.MaxInt64 {
-		debug.SetMemoryLimit(limit - limit/headroom)
+		debug.SetMemoryLimit(limit - max(limit/headroom, min(leastHeadroom, limit/4)))
 	}
 	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
 		tend(&mark{percent: 100})

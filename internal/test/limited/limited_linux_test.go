@@ -38,19 +38,19 @@ func TestMain(m *testing.M) {
 type shape struct {
 	name                       string
 	train, test, side, classes int
-	workers, threads           int
+	workers, threads, epochs   int
 	job                        string
 	weights                    bool // it starts from the model of the same job
 }
 
 var shapes = []shape{
-	{name: "large set", train: 4000, test: 200, side: 256, classes: 4, workers: 1, threads: 2,
+	{name: "large set", train: 3200, test: 200, side: 256, classes: 4, workers: 1, threads: 2,
 		job: "batch: 16\nmodel: {layers: [{type: avgpool, kernel: 16}, {type: flatten}, {type: linear, out: 4}]}"},
-	{name: "given weights", train: 32, test: 16, side: 64, classes: 4, workers: 3, threads: 1, weights: true,
+	{name: "given weights", train: 32, test: 16, side: 64, classes: 4, workers: 3, threads: 1, epochs: 3, weights: true,
 		job: "batch: 16\nmodel: {layers: [{type: flatten}, {type: linear, out: 4096}, {type: relu}, {type: linear, out: 4}]}"},
 	{name: "workers add", train: 64, test: 16, side: 5, classes: 4, workers: 3, threads: 1,
 		job: "batch: 16\nmicro_batches: 8\nmodel: {layers: [{type: conv, out: 768, kernel: 3}, {type: relu}, {type: conv, out: 1024, kernel: 3}, {type: flatten}, {type: linear, out: 4}]}"},
-	{name: "many classes", train: 2048, test: 512, side: 4, classes: 20000, workers: 2, threads: 2,
+	{name: "many classes", train: 20000, test: 512, side: 4, classes: 20000, workers: 2, threads: 2,
 		job: "batch: 1024\nmodel: {layers: [{type: flatten}, {type: linear, out: 20000}]}"},
 	{name: "large activations", train: 64, test: 260, side: 128, classes: 4, workers: 1, threads: 8,
 		job: "batch: 32\nmodel: {layers: [{type: conv, out: 32, kernel: 3}, {type: relu}, {type: conv, out: 16, kernel: 1}, {type: gap}, {type: linear, out: 4}]}"},
@@ -91,7 +91,7 @@ func (r *run) coordinator() string { return filepath.Join(r.bin, "coordinator") 
 func (r *run) prepare() {
 	r.writeSplit("train", r.train)
 	r.writeSplit("test", r.test)
-	file := fmt.Sprintf("name: limited\ndata: {dir: set}\nepochs: 1\noptimizer: {lr: 0.001, momentum: 0.9}\nworkers: {min: %d}\n%s\n", r.workers, r.job)
+	file := fmt.Sprintf("name: limited\ndata: {dir: set}\nepochs: %d\noptimizer: {lr: 0.001, momentum: 0.9}\nworkers: {min: %d}\n%s\n", max(1, r.epochs), r.workers, r.job)
 	train := func(out string) {
 		must(r.t, os.WriteFile(r.path("job.yaml"), []byte(file), 0o600))
 		if output, err := exec.Command(r.coordinator(), r.training(out)...).CombinedOutput(); err != nil {
@@ -175,7 +175,7 @@ func (r *run) writeSplit(split string, n int) {
 	r.writeArray("x_"+split, fmt.Sprintf("'descr': '|u1', 'shape': (%d, %d, %[2]d)", n, r.side), pixels)
 	var labels []byte
 	for i := range n {
-		labels = binary.LittleEndian.AppendUint32(labels, uint32(r.classes-1-i%r.classes))
+		labels = binary.LittleEndian.AppendUint32(labels, uint32(i%r.classes))
 	}
 	r.writeArray("y_"+split, fmt.Sprintf("'descr': '<i4', 'shape': (%d,)", n), strings.NewReader(string(labels)))
 }

@@ -1,0 +1,14 @@
+package optim
+
+import "testing"
+
+// A state that waits for its first step is copied once for each worker.
+func TestFinishedSnapshotsAreForgottenWithoutAnUpdate(t *testing.T) {
+	s := StateOf(SGD{}, []Tensor{{Name: "w", Dims: []int{3}}}, make([]float32, 3))
+	for range 5 {
+		s.Snapshot().State()
+	}
+	if len(s.snapshots) > 1 {
+		t.Errorf("the state keeps %d copies alive", len(s.snapshots))
+	}
+}
