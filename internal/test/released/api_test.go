@@ -24,8 +24,13 @@ import (
 // exported are the packages that other programs may import.
 var exported = []string{"api", "client", "job", "models", "nn", "optim", "data", "kernels", "checkpoint"}
 
+// exportedLater are those that format 2 added.
+var exportedLater = []string{"weights", "keys", "digest", "gradient"}
+
 // TestGoAPI lets apidiff look for changes that break a program that imports Convoy.
-func TestGoAPI(t *testing.T) {
+func TestGoAPI(t *testing.T) { each(t, testGoAPI) }
+
+func testGoAPI(t *testing.T, old *release) {
 	top, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
@@ -40,9 +45,13 @@ func TestGoAPI(t *testing.T) {
 		}
 		return string(out)
 	}
-	for _, name := range exported {
+	names := exported
+	if old.format >= 2 {
+		names = slices.Concat(exported, exportedLater)
+	}
+	for _, name := range names {
 		before := filepath.Join(t.TempDir(), name)
-		tool(source, "-w", before, "convoy/"+name)
+		tool(old.source, "-w", before, "convoy/"+name)
 		if out := strings.TrimSpace(tool(top, "-incompatible", before, "convoy/"+name)); out != "" {
 			t.Errorf("package %s breaks programs that import it:\n%s", name, out)
 		}
@@ -89,10 +98,15 @@ func messages(files *protoregistry.Files) map[string]bool {
 	return all
 }
 
-func TestGRPC(t *testing.T) {
+func TestGRPC(t *testing.T) { each(t, testGRPC) }
+
+func testGRPC(t *testing.T, old *release) {
 	set := filepath.Join(t.TempDir(), "set")
-	c := exec.Command("protoc", "--include_imports", "--descriptor_set_out="+set, "-I", filepath.Join(source, "api"),
-		"jobs.proto", "log.proto", "wire.proto")
+	protos, err := filepath.Glob(filepath.Join(old.source, "api", "*.proto"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := exec.Command("protoc", append([]string{"--include_imports", "--descriptor_set_out=" + set, "-I", filepath.Join(old.source, "api")}, protos...)...)
 	if out, err := c.CombinedOutput(); err != nil {
 		t.Fatalf("protoc: %v\n%s", err, out)
 	}
@@ -100,11 +114,11 @@ func TestGRPC(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var old descriptorpb.FileDescriptorSet
-	if err := proto.Unmarshal(text, &old); err != nil {
+	var described descriptorpb.FileDescriptorSet
+	if err := proto.Unmarshal(text, &described); err != nil {
 		t.Fatal(err)
 	}
-	files, err := protodesc.NewFiles(&old)
+	files, err := protodesc.NewFiles(&described)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,15 +12,15 @@ import (
 	"convoy/internal/test/binaries"
 )
 
-// changed are defaults that were wrong in the release, with what is right about the
-// new ones. The key is command and flag.
+// changed are defaults that were wrong in a release, with why. The key is commit, command
+// and flag.
 var changed = map[string]string{
-	"coordinator train --lr":        "one rate for all models taught most of them nothing",
-	"coordinator train --momentum":  "the same",
-	"coordinator train --clip-norm": "the same",
-	"coordinator train --schedule":  "the same",
-	"coordinator train --normalize": "the same",
-	"coordinator train --batch":     "a small data set had a dozen steps",
+	"ab39832 coordinator train --lr":        "one rate for all models taught most of them nothing",
+	"ab39832 coordinator train --momentum":  "the same",
+	"ab39832 coordinator train --clip-norm": "the same",
+	"ab39832 coordinator train --schedule":  "the same",
+	"ab39832 coordinator train --normalize": "the same",
+	"ab39832 coordinator train --batch":     "a small data set had a dozen steps",
 }
 
 // reworded has defaults that are the same in other words, by their text in the release.
@@ -43,13 +43,16 @@ var flagLine = regexp.MustCompile(`(?m)^ +(?:-(\w), |    )--([\w-]+)(?: (\w+))? 
 // standard is the default that a flag's text names.
 var standard = regexp.MustCompile(`\(default:? "?([^",)]*)"?`)
 
+// variable is an environment variable that the help names.
+var variable = regexp.MustCompile(`CONVOY_[A-Z_]+`)
+
 // commandLine is a subcommand in the help of a command.
 var commandLine = regexp.MustCompile(`(?m)^  ([a-z][\w-]*)  +\S`)
 
 type flag struct{ letter, kind, standard string }
 
 // offers returns the flags of a program's commands, by command and flag, and a key
-// without a flag for each command.
+// without a flag for each command and each of its variables.
 func offers(t *testing.T, bin, program string) map[string]flag {
 	t.Helper()
 	all := map[string]flag{}
@@ -60,6 +63,9 @@ func offers(t *testing.T, bin, program string) map[string]flag {
 		name := strings.Join(append([]string{program}, path...), " ")
 		help := succeed(t, bin, program, t.TempDir(), append(slices.Clone(path), "--help")...)
 		all[name] = flag{}
+		for _, v := range variable.FindAllString(help, -1) {
+			all[name+" "+v] = flag{}
+		}
 		for _, f := range flagLine.FindAllStringSubmatch(help, -1) {
 			offered := flag{letter: f[1], kind: f[3]}
 			if d := standard.FindStringSubmatch(f[4]); d != nil {
@@ -79,10 +85,11 @@ func offers(t *testing.T, bin, program string) map[string]flag {
 	return all
 }
 
-func TestCommandsAndFlags(t *testing.T) {
-	t.Setenv("COLUMNS", "10000") // one line for each flag
+func TestCommandsAndFlags(t *testing.T) { each(t, testCommandsAndFlags) }
+
+func testCommandsAndFlags(t *testing.T, old *release) {
 	for _, program := range []string{"coordinator", "worker"} {
-		before, now := offers(t, programs, program), offers(t, binaries.Build(t), program)
+		before, now := offers(t, old.programs, program), offers(t, binaries.Build(t), program)
 		if len(before) < 10 {
 			t.Fatalf("%s offered %d commands and flags: the help is not understood", program, len(before))
 		}
@@ -94,7 +101,7 @@ func TestCommandsAndFlags(t *testing.T) {
 				t.Errorf("%s is gone", key)
 			case is.letter != was.letter || (is.kind == "") != (was.kind == ""):
 				t.Errorf("%s was %+v and is %+v", key, was, is)
-			case is.standard != was.standard && is.standard != reworded[was.standard] && changed[key] == "" && !strings.HasSuffix(key, "--id"): // the process's number
+			case is.standard != was.standard && is.standard != reworded[was.standard] && changed[old.commit+" "+key] == "" && !strings.HasSuffix(key, "--id"): // the process's number
 				t.Errorf("the default of %s was %q and is %q", key, was.standard, is.standard)
 			}
 		}

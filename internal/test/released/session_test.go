@@ -12,80 +12,15 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/testports"
 )
-
-// cluster is one coordinator with NATS inside and one worker. Its addresses stay
-// when other programs open its folder.
-type cluster struct {
-	dir, addr, raft, nats  string
-	metrics, workerMetrics string
-	coordinator, worker    *exec.Cmd
-}
-
-func newCluster(t *testing.T) *cluster {
-	t.Helper()
-	return &cluster{dir: t.TempDir(), addr: testports.Address(t), raft: testports.Address(t), nats: testports.Address(t), metrics: testports.Address(t), workerMetrics: testports.Address(t)}
-}
-
-// start starts the cluster with one release's programs.
-func (c *cluster) start(t *testing.T, bin string) {
-	t.Helper()
-	c.coordinator = c.process(t, bin, "coordinator", "serve", "--data", "data", "--listen", c.addr, "--raft-listen", c.raft,
-		"--nats-listen", c.nats, "--metrics-listen", c.metrics)
-	c.worker = c.process(t, bin, "worker", "--addr", c.addr, "--nats", "nats://"+c.nats, "--id", "w1", "--threads", "1",
-		"--cache", filepath.Join(c.dir, "cache"), "--metrics-listen", c.workerMetrics)
-	for ask(t, bin, "coordinator", c.dir, "healthcheck", "--addr", c.addr).code != 0 {
-		if c.coordinator.ProcessState != nil || t.Context().Err() != nil {
-			t.Fatal("the coordinator does not serve")
-		}
-	}
-}
-
-func (c *cluster) process(t *testing.T, bin, name string, args ...string) *exec.Cmd {
-	t.Helper()
-	p := exec.Command(filepath.Join(bin, name), args...)
-	log, err := os.OpenFile(filepath.Join(c.dir, name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.Dir, p.Stdout, p.Stderr = c.dir, log, log
-	if err := p.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = p.Process.Kill() // it has ended if the test went well
-		_ = p.Wait()
-		_ = log.Close()
-		if t.Failed() {
-			text, _ := os.ReadFile(log.Name()) //nolint:errcheck // an empty log is shown as one
-			t.Logf("%s:\n%s", name, text[max(0, len(text)-3000):])
-		}
-	})
-	return p
-}
-
-// stop ends both processes as a service manager does.
-func (c *cluster) stop(t *testing.T) {
-	t.Helper()
-	for _, p := range []*exec.Cmd{c.worker, c.coordinator} {
-		if err := p.Process.Signal(syscall.SIGTERM); err != nil {
-			t.Fatal(err)
-		}
-		if err := p.Wait(); err != nil {
-			t.Errorf("%s: %v", p.Path, err)
-		}
-	}
-}
 
 // shape collects the fields of JSON text, each with the kinds of value that it had.
 func shape(t *testing.T, command, text string, into map[string]bool) {
@@ -186,14 +121,66 @@ func picture(t *testing.T, path string) {
 
 const jobFile = "name: small\nmodel: lenet-relu\ndata: digits\nepochs: 1\n"
 
+// laterCommands are those of format 2. Some write the same file twice, as scripts do.
+var laterCommands = []string{
+	"job status FIRST --why -o json",
+	"job tag FIRST kept -o json",
+	"job note FIRST good -o json",
+	"job compare FIRST SECOND -o json",
+	"job logs FIRST -o json",
+	"job usage -o json",
+	"job model FIRST --best --out best.safetensors -o json",
+	"job model FIRST --best --out best.safetensors",
+	"job report FIRST -o report.html",
+	"job report FIRST -o report.html",
+	"job plot run --out curves.svg",
+	"job sweep sweep.yaml --dry-run -o json",
+	"job sweep sweep.yaml --watch -o json",
+	"job sweep list -o json",
+	"job delete SECOND --yes -o json",
+	"cluster retention --max-jobs 100 --yes -o json",
+	"cluster backup backup.tar -o json",
+	"cluster backup backup.tar",
+	"model export run -o model.onnx -o json",
+	"model export run -o model.onnx",
+	"data sample digits -n 4 -o four.png -o json",
+	"data sample digits -n 4 -o four.png",
+	"keys init keys -o json",
+	"keys add keys user ada -o json",
+	"keys list keys -o json",
+	"version -o json",
+}
+
+// visit notes how the page answers at each of its routes.
+func visit(t *testing.T, page, job string, into map[string]bool) {
+	t.Helper()
+	for _, route := range []string{
+		"GET /", "GET /jobs", "GET /sweep", "GET /network", "GET /log", "GET /ledger", "GET /submit", "GET /events", "GET /absent",
+		"POST /submit", "POST /pause", "POST /resume", "POST /cancel", "POST /cancel-sweep",
+	} {
+		method, path, _ := strings.Cut(route, " ")
+		request, err := http.NewRequestWithContext(t.Context(), method, "http://"+page+path+"?job="+job, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = answer.Body.Close() // only the head is compared
+		into[fmt.Sprintf("%s: %d %s", route, answer.StatusCode, answer.Header.Get("Content-Type"))] = true
+	}
+}
+
 // session uses a release as people and their scripts do, and returns the fields of
 // its JSON, its metrics, and its exit codes.
-func session(t *testing.T, bin string) map[string]bool {
-	c, got := newCluster(t), map[string]bool{}
-	c.start(t, bin)
-	if err := os.WriteFile(filepath.Join(c.dir, "job.yaml"), []byte(jobFile), 0o600); err != nil {
-		t.Fatal(err)
+func session(t *testing.T, bin string, format int) map[string]bool {
+	c, got, page := newCluster(t), map[string]bool{}, testports.Address(t)
+	if format >= 2 {
+		c.flags = []string{"--http", page}
 	}
+	c.start(t, bin)
+	write(t, c.dir, "job.yaml", jobFile)
 	picture(t, filepath.Join(c.dir, "seven.png"))
 	var ids []string // of the jobs, which the commands name FIRST and SECOND
 	use := func(args ...string) string {
@@ -256,6 +243,13 @@ func session(t *testing.T, bin string) map[string]bool {
 	use("model", "summary", "lenet", "-o", "json")
 	use("model", "list", "-o", "json")
 	use("bench", "step", "--model", "lenet", "-o", "json")
+	if format >= 2 {
+		write(t, c.dir, "sweep.yaml", sweepFile)
+		for _, command := range laterCommands {
+			use(strings.Fields(command)...)
+		}
+		visit(t, page, ids[0], got)
+	}
 	scrape(t, c.metrics, got)
 	scrape(t, c.workerMetrics, got)
 	// What does not.
@@ -274,8 +268,10 @@ func session(t *testing.T, bin string) map[string]bool {
 	return got
 }
 
-func TestJSONExitCodesAndMetrics(t *testing.T) {
-	before, now := session(t, programs), session(t, binaries.Build(t))
+func TestJSONExitCodesAndMetrics(t *testing.T) { each(t, testJSONExitCodesAndMetrics) }
+
+func testJSONExitCodesAndMetrics(t *testing.T, old *release) {
+	before, now := session(t, old.programs, old.format), session(t, binaries.Build(t), old.format)
 	t.Logf("%d fields, metrics and exit codes:\n%s", len(before), strings.Join(slices.Sorted(maps.Keys(before)), "\n"))
 	if len(before) < 200 {
 		t.Errorf("only %d fields, metrics and exit codes were seen", len(before))

@@ -31,7 +31,9 @@ func parse(t *testing.T, text string) (r result) {
 
 // TestStoredRuns opens what the release wrote: a run that finished, one that was
 // interrupted, and a data set that was imported.
-func TestStoredRuns(t *testing.T) {
+func TestStoredRuns(t *testing.T) { each(t, testStoredRuns) }
+
+func testStoredRuns(t *testing.T, old *release) {
 	now, dir := binaries.Build(t), t.TempDir()
 	for _, class := range []string{"left", "right"} {
 		for _, split := range []string{"train", "test"} {
@@ -43,9 +45,9 @@ func TestStoredRuns(t *testing.T) {
 			picture(t, filepath.Join(folder, "b.png"))
 		}
 	}
-	succeed(t, programs, "coordinator", dir, "data", "import", "pictures", "--out", "set")
+	succeed(t, old.programs, "coordinator", dir, "data", "import", "pictures", "--out", "set")
 	train := []string{"train", "--data", "pictures", "--data-dir", "set", "--batch", "2", "--micro-batches", "2", "--epochs", "2", "--lr", "0.2", "--no-progress", "-o", "json", "--out"}
-	before := parse(t, succeed(t, programs, "coordinator", dir, append(train, "before")...))
+	before := parse(t, succeed(t, old.programs, "coordinator", dir, append(train, "before")...))
 	succeed(t, now, "coordinator", dir, "data", "verify", "set")
 	if got := parse(t, succeed(t, now, "coordinator", dir, append(train, "now")...)); got.Digest != before.Digest || got.Digest == "" {
 		t.Errorf("the imported set gave %s and gives %s", before.Digest, got.Digest)
@@ -63,15 +65,15 @@ func TestStoredRuns(t *testing.T) {
 }
 
 // interrupt leaves an interrupted run of the release in dir/run.
-func interrupt(t *testing.T, dir string, flags ...string) {
+func interrupt(t *testing.T, old *release, dir string, flags ...string) {
 	t.Helper()
-	c := exec.Command(filepath.Join(programs, "coordinator"), append([]string{"train", "--no-progress", "--out", "run"}, flags...)...)
+	c := exec.Command(filepath.Join(old.programs, "coordinator"), append([]string{"train", "--no-progress", "--out", "run"}, flags...)...)
 	c.Dir = dir
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
 	// The first epoch's line in the history shows that there is something to go on from.
-	for ask(t, programs, "coordinator", dir, "model", "eval", "run").code != 0 {
+	for ask(t, old.programs, "coordinator", dir, "model", "eval", "run").code != 0 {
 		if t.Context().Err() != nil {
 			t.Fatal("the run stores nothing")
 		}
@@ -84,18 +86,20 @@ func interrupt(t *testing.T, dir string, flags ...string) {
 	}
 }
 
-func TestInterruptedRun(t *testing.T) {
+func TestInterruptedRun(t *testing.T) { each(t, testInterruptedRun) }
+
+func testInterruptedRun(t *testing.T, old *release) {
 	now, dir := binaries.Build(t), t.TempDir()
 	const epochs = "3"
-	interrupt(t, dir, "--epochs", epochs)
+	interrupt(t, old, dir, "--epochs", epochs)
 	got := parse(t, succeed(t, now, "coordinator", dir, "train", "--resume", "run", "--no-progress", "-o", "json"))
-	want := parse(t, succeed(t, programs, "coordinator", dir, "train", "--epochs", epochs, "--no-progress", "--out", "whole", "-o", "json"))
+	want := parse(t, succeed(t, old.programs, "coordinator", dir, "train", "--epochs", epochs, "--no-progress", "--out", "whole", "-o", "json"))
 	if got.Digest != want.Digest || got.Digest == "" {
 		t.Errorf("the resumed run has digest %s, a whole one %s", got.Digest, want.Digest)
 	}
 }
 
-// largeBatch has a layer whose gradient the release writes out, and new jobs send as factors.
+// largeBatch has a layer whose gradient the first release writes out, and new jobs send as factors.
 const largeBatch = `name: wide
 model:
   layers: [{type: flatten}, {type: linear, out: 1200}, {type: relu}, {type: linear, out: 10}]
@@ -105,14 +109,13 @@ batch: 320
 
 // TestRunsOfBothForms: a run keeps the form of its gradients, and both give the same model.
 func TestRunsOfBothForms(t *testing.T) {
-	now, dir := binaries.Build(t), t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "job.yaml"), []byte(largeBatch+"epochs: 1\ncheckpoint: {every: 20}\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	t.Parallel()
+	old, now, dir := releases[0], binaries.Build(t), t.TempDir()
+	write(t, dir, "job.yaml", largeBatch+"epochs: 1\ncheckpoint: {every: 20}\n")
 	train := func(flags ...string) result {
 		return parse(t, succeed(t, now, "coordinator", dir, append([]string{"train", "--no-progress", "-o", "json"}, flags...)...))
 	}
-	interrupt(t, dir, "--job", "job.yaml")
+	interrupt(t, old, dir, "--job", "job.yaml")
 	stored, fresh := train("--resume", "run"), train("--job", "job.yaml", "--out", "fresh")
 	if stored.Digest != fresh.Digest || stored.RecipeHash == fresh.RecipeHash {
 		t.Errorf("stored %+v, new %+v: want one digest of two recipes", stored, fresh)
@@ -141,27 +144,27 @@ func TestRunsOfBothForms(t *testing.T) {
 
 // TestStoredCluster has the new programs take over a cluster's folder in the middle
 // of a job.
-func TestStoredCluster(t *testing.T) {
-	t.Run("small", func(t *testing.T) { takeOver(t, jobFile) })
-	t.Run("large batch", func(t *testing.T) { takeOver(t, largeBatch+"epochs: 1\nwire: {format: bf16, unit: 8}\n") })
+func TestStoredCluster(t *testing.T) { each(t, testStoredCluster) }
+
+func testStoredCluster(t *testing.T, old *release) {
+	t.Run("small", func(t *testing.T) { takeOver(t, old, jobFile) })
+	t.Run("large batch", func(t *testing.T) { takeOver(t, old, largeBatch+"epochs: 1\nwire: {format: bf16, unit: 8}\n") })
 }
 
-func takeOver(t *testing.T, jobFile string) {
+func takeOver(t *testing.T, old *release, jobFile string) {
 	now, c := binaries.Build(t), newCluster(t)
-	if err := os.WriteFile(filepath.Join(c.dir, "job.yaml"), []byte(jobFile), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c.start(t, programs)
+	write(t, c.dir, "job.yaml", jobFile)
+	c.start(t, old.programs)
 	var ids [2]string
 	for i := range ids {
 		var job struct{ Job string }
-		out := succeed(t, programs, "coordinator", c.dir, "job", "submit", "job.yaml", "-o", "json", "--addr", c.addr)
+		out := succeed(t, old.programs, "coordinator", c.dir, "job", "submit", "job.yaml", "-o", "json", "--addr", c.addr)
 		if err := json.Unmarshal([]byte(out), &job); err != nil {
 			t.Fatal(err)
 		}
 		ids[i] = job.Job
 	}
-	succeed(t, programs, "coordinator", c.dir, "job", "watch", ids[0], "--addr", c.addr)
+	succeed(t, old.programs, "coordinator", c.dir, "job", "watch", ids[0], "--addr", c.addr)
 	c.stop(t) // the second job has begun or waits
 
 	c.start(t, now)
@@ -180,23 +183,30 @@ func takeOver(t *testing.T, jobFile string) {
 }
 
 // TestJobFiles resolves the release's job files with both programs.
-func TestJobFiles(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(source, "examples", "*.yaml"))
+func TestJobFiles(t *testing.T) { each(t, testJobFiles) }
+
+func testJobFiles(t *testing.T, old *release) {
+	files, err := filepath.Glob(filepath.Join(old.source, "examples", "*.yaml"))
 	if err != nil || len(files) < 5 {
 		t.Fatalf("%d job files, %v", len(files), err)
 	}
 	for _, file := range files {
 		// The built-in set stands in for those that are not here.
 		args := []string{"job", "submit", file, "--dry-run", "-o", "json", "--set", "data=digits"}
-		if strings.HasPrefix(filepath.Base(file), "cifar") {
+		switch name := filepath.Base(file); {
+		case strings.HasPrefix(name, "cifar"):
 			args = append(args, "--set", "input.resize=224") // for larger images
+		case name == "airbench.yaml":
+			args = append(args, "--set", "input.resize=32")
+		case name == "sweep.yaml":
+			continue // TestStoredSweeps compares a sweep's trials
 		}
 		var recipes [2]result
-		for i, bin := range []string{programs, binaries.Build(t)} {
-			recipes[i] = parse(t, succeed(t, bin, "coordinator", source, args...))
+		for i, bin := range []string{old.programs, binaries.Build(t)} {
+			recipes[i] = parse(t, succeed(t, bin, "coordinator", old.source, args...))
 		}
 		if recipes[0] != recipes[1] || recipes[0].RecipeHash == "" {
-			t.Errorf("%s: recipe %s was %s", strings.TrimPrefix(file, source), recipes[1].RecipeHash, recipes[0].RecipeHash)
+			t.Errorf("%s: recipe %s was %s", strings.TrimPrefix(file, old.source), recipes[1].RecipeHash, recipes[0].RecipeHash)
 		}
 	}
 }

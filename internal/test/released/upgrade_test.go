@@ -49,7 +49,7 @@ type rolling struct {
 	running map[string]*exec.Cmd
 }
 
-func startRolling(t *testing.T) *rolling {
+func startRolling(t *testing.T, old *release) *rolling {
 	r := &rolling{t: t, dir: t.TempDir(), addr: map[string]string{}, args: map[string][]string{}, running: map[string]*exec.Cmd{}}
 	var addrs, peers, nats, routes []string
 	for _, id := range []string{"a", "b", "c"} {
@@ -61,15 +61,15 @@ func startRolling(t *testing.T) *rolling {
 	}
 	for id := range r.addr {
 		r.args[id] = append(r.args[id], "--peers", strings.Join(peers, ","), "--nats-routes", strings.Join(routes, ","))
-		r.start(id, programs)
+		r.start(id, old.programs)
 	}
 	r.client = r.dial(strings.Join(addrs, ","))
 	r.await("a leader", func() bool { return r.cluster().Leader != "" })
 	for _, id := range []string{"w1", "w2"} {
 		r.args[id] = []string{"worker", "--id", id, "--threads", "1", "--cache", id, "--addr", strings.Join(addrs, ","), "--nats", strings.Join(nats, ",")}
-		r.start(id, programs)
+		r.start(id, old.programs)
 	}
-	r.must(os.WriteFile(filepath.Join(r.dir, "job.yaml"), []byte(longJob), 0o600))
+	write(t, r.dir, "job.yaml", longJob)
 	return r
 }
 
@@ -184,14 +184,16 @@ func (r *rolling) agree(job string) {
 }
 
 // TestRollingUpgrade replaces each process of a released cluster while a job runs.
-func TestRollingUpgrade(t *testing.T) {
-	now, r := binaries.Build(t), startRolling(t)
-	want := parse(t, succeed(t, programs, "coordinator", r.dir, "train", "--job", "job.yaml", "--out", "alone", "--no-progress", "-o", "json"))
-	job := r.command(programs, "job", "submit", "job.yaml")
+func TestRollingUpgrade(t *testing.T) { each(t, testRollingUpgrade) }
+
+func testRollingUpgrade(t *testing.T, old *release) {
+	now, r := binaries.Build(t), startRolling(t, old)
+	want := parse(t, succeed(t, old.programs, "coordinator", r.dir, "train", "--job", "job.yaml", "--out", "alone", "--no-progress", "-o", "json"))
+	job := r.command(old.programs, "job", "submit", "job.yaml")
 	braking, release := context.WithCancel(t.Context())
 	defer release()
 	go r.brake(braking, job)
-	queued := r.command(programs, "job", "submit", "job.yaml", "--set", "batch=2000")
+	queued := r.command(old.programs, "job", "submit", "job.yaml", "--set", "batch=2000")
 	r.goesOn(job, "before the upgrade")
 	for _, id := range []string{"a", "b"} {
 		r.upgrade(id)
@@ -202,8 +204,15 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 	}
 	adam := []string{"job", "submit", "job.yaml", "--set", "optimizer.type=adam", "--set", "epochs=1000", "--set", "workers.max=1"}
-	if s := ask(t, now, "coordinator", r.dir, append(adam, "--addr", r.addr["c"])...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
-		t.Fatalf("a job that c cannot run: %+v", s)
+	if old.format == 1 {
+		if s := ask(t, now, "coordinator", r.dir, append(adam, "--addr", r.addr["c"])...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
+			t.Fatalf("a job that c cannot run: %+v", s)
+		}
+	} else { // a cluster of both releases takes jobs and cancels them, and all agree on that
+		cancelled := r.command(now, append(adam, "--set", "name=cancelled")...)
+		r.await("a step of another job", func() bool { return r.job(cancelled).Committed > 0 })
+		r.command(now, "job", "cancel", cancelled)
+		r.agree(cancelled)
 	}
 	r.upgrade("c")
 	r.await("version 2 of the log, which tags need", func() bool {

@@ -1,0 +1,130 @@
+//go:build released
+
+package released
+
+import (
+	"encoding/json"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"convoy/internal/test/binaries"
+)
+
+// The tests of this file open what only releases of format 2 store.
+
+const sweepFile = `model:
+  layers: [{type: flatten}, {type: linear, out: 10}]
+data: digits
+batch: 500
+micro_batches: 2
+epochs: 3
+sweep:
+  method: halving
+  parameters:
+    optimizer.lr: [0.001, 0.01, 0.1]
+`
+
+// trials returns the results of a sweep's trials from its JSON.
+func trials(t *testing.T, text string) []result {
+	t.Helper()
+	var sweep struct{ Trials []result }
+	if err := json.Unmarshal([]byte(text), &sweep); err != nil || len(sweep.Trials) != 3 || sweep.Trials[2].Digest == "" {
+		t.Fatalf("want three trials with digests: %v in\n%s", err, text)
+	}
+	return sweep.Trials
+}
+
+// TestStoredSweeps opens a sweep that finished, and continues one that was killed.
+func TestStoredSweeps(t *testing.T) { since(t, 2, testStoredSweeps) }
+
+func testStoredSweeps(t *testing.T, old *release) {
+	now, dir := binaries.Build(t), t.TempDir()
+	write(t, dir, "sweep.yaml", sweepFile)
+	sweep := []string{"train", "--sweep", "sweep.yaml", "--no-progress", "-o", "json", "--out"}
+	want := trials(t, succeed(t, old.programs, "coordinator", dir, append(sweep, "whole")...))
+	killed := (&cluster{dir: dir}).process(t, old.programs, "coordinator", append(sweep, "killed")...)
+	killAtCheckpoint(t, killed, filepath.Join(dir, "killed"))
+	for _, args := range [][]string{
+		append(sweep, "new"),
+		{"train", "--resume", "whole", "--no-progress", "-o", "json"},
+		{"train", "--resume", "killed", "--no-progress", "-o", "json"},
+	} {
+		if got := trials(t, succeed(t, now, "coordinator", dir, args...)); !reflect.DeepEqual(got, want) {
+			t.Errorf("%v gives %+v, the release %+v", args, got, want)
+		}
+	}
+	succeed(t, now, "coordinator", dir, "job", "compare", "whole")
+	succeed(t, now, "coordinator", dir, "model", "eval", "whole/trial-1")
+}
+
+// killAtCheckpoint kills a process as soon as a job in its folder has a checkpoint.
+func killAtCheckpoint(t *testing.T, p *exec.Cmd, dir string) {
+	t.Helper()
+	for again := time.Tick(2 * time.Millisecond); ; <-again {
+		found, err := filepath.Glob(filepath.Join(dir, "jobs", "*", "*", "*.safetensors"))
+		if err != nil || p.Process.Signal(syscall.Signal(0)) != nil {
+			t.Fatalf("no checkpoint in %s: %v", dir, err)
+		}
+		if len(found) > 0 {
+			break
+		}
+	}
+	if err := p.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.Wait(); err == nil {
+		t.Fatal("it was done before it was killed")
+	}
+}
+
+// TestBackupAndKeys restores a backup of the release, and runs the new cluster with the release's
+// keys. The backup has a finished job and a paused one that started from given weights.
+func TestBackupAndKeys(t *testing.T) { since(t, 2, testBackupAndKeys) }
+
+func testBackupAndKeys(t *testing.T, old *release) {
+	now, c := binaries.Build(t), newCluster(t)
+	for _, command := range []string{"init keys", "add keys coordinator a", "add keys worker lab", "add keys admin ada"} {
+		succeed(t, old.programs, "coordinator", c.dir, append([]string{"keys"}, strings.Fields(command)...)...)
+	}
+	write(t, c.dir, "job.yaml", longJob)
+	c.flags, c.workerFlags = []string{"--id", "a", "--tls", "keys/a", "--http", "off"}, []string{"--tls", "keys/lab"}
+	command := func(bin string, args ...string) string {
+		t.Helper()
+		return strings.TrimSpace(succeed(t, bin, "coordinator", c.dir, append(args, "--addr", c.addr, "--tls", "keys/ada")...))
+	}
+	c.start(t, old.programs)
+	finished := command(old.programs, "job", "submit", "job.yaml", "--set", "batch=2000")
+	command(old.programs, "job", "watch", finished)
+	succeed(t, old.programs, "coordinator", c.dir, "model", "export", finished, "-o", "given.safetensors", "--addr", c.addr, "--tls", "keys/ada")
+	write(t, c.dir, "tuned.yaml", strings.NewReplacer("epochs: 2", "epochs: 1", "model:\n", "model:\n  weights: given.safetensors\n").Replace(longJob))
+	paused := command(old.programs, "job", "submit", "tuned.yaml")
+	command(old.programs, "job", "pause", paused)
+	command(old.programs, "cluster", "backup", "backup.tar")
+	want := []result{
+		parse(t, command(old.programs, "job", "status", finished, "-o", "json")),
+		parse(t, succeed(t, old.programs, "coordinator", c.dir, "train", "--job", "tuned.yaml", "--out", "run", "--no-progress", "-o", "json")),
+	}
+	c.stop(t)
+
+	succeed(t, now, "coordinator", c.dir, "cluster", "restore", "backup.tar", "--data", "restored")
+	succeed(t, now, "coordinator", c.dir, "keys", "add", "keys", "user", "bob")
+	succeed(t, now, "coordinator", c.dir, "job", "verify", "run", "--steps", "0:30")
+	c.flags = append(slices.Clone(c.flags), "--data", "restored")
+	c.start(t, now)
+	command(now, "job", "resume", paused)
+	for i, job := range []string{finished, paused} {
+		command(now, "job", "watch", job)
+		if got := parse(t, command(now, "job", "status", job, "-o", "json")); got.Digest != want[i].Digest || got.Digest == "" {
+			t.Errorf("job %s has digest %s, in the release %s", job, got.Digest, want[i].Digest)
+		}
+		command(now, "job", "verify", job, "--steps", "0:30")
+	}
+	succeed(t, now, "coordinator", c.dir, "job", "list", "--addr", c.addr, "--tls", "keys/bob")
+	c.stop(t)
+}
