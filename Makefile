@@ -1,5 +1,5 @@
-# What a developer types; `make help` lists it. .ci/run calls check and
-# compose-test.
+# What a developer types; `make help` lists it. .ci/run and release-check together
+# run every test.
 
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
@@ -71,8 +71,17 @@ windows: build platforms ## the Windows programs under wine compute what this ma
 	tools/windows.sh
 
 .PHONY: test
-test: ## all tests, without the race detector
+test: ## the tests, without the long ones and the race detector
 	go test ./...
+
+# GOLDEN_DIR, MNIST_DIR and CIFAR_DIR name more results of PyTorch, and real data.
+.PHONY: test-long
+test-long: ## the tests with the long ones, and at their full sizes
+	TEST_LONG=1 go test -vet=off -timeout 30m ./...
+
+.PHONY: release-check
+release-check: ## all that CI does not run; needs root, and about half an hour
+	$(MAKE) --keep-going faults networks interop fuzz dist-test kubernetes-test
 
 .PHONY: check
 check: format vet lint layers generated manifests released purego arm64 race ## everything that has to hold before a commit is pushed
@@ -117,9 +126,9 @@ manifests: build ## the files for Kubernetes and systemd fit the API's types and
 	go -C tools test -vet=off -count=1 -gcflags "k8s.io/...=-l -N -dwarf=false" ./...
 
 .PHONY: released
-released: ## what commit ab39832 offered keeps working, and what it stored opens
+released: ## what the released commits offered keeps working, and what they stored opens
 	go vet -tags released ./internal/test/released
-	go test -vet=off -tags released -count=1 ./internal/test/released
+	go test -vet=off -tags released -count=1 -timeout 20m ./internal/test/released
 
 .PHONY: purego
 purego: ## the kernels without assembly
@@ -168,9 +177,9 @@ monitoring: $(PROMTOOL) ## metrics, alerts and the dashboard's queries under pro
 	cd deploy/monitoring && $(PROMTOOL) check config prometheus.yml && $(PROMTOOL) check rules alerts.yml && $(PROMTOOL) test rules alerts_test.yml
 	PROMTOOL=$(PROMTOOL) go test -vet=off -count=1 ./internal/test/monitoring
 
-.PHONY: first
-first: ## README's first command, and the accuracy it promises
-	tools/first.sh
+.PHONY: readme
+readme: ## README's two commands as a stranger runs them, in a copy of this checkout
+	tools/readme.sh
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME (10s)

@@ -1,0 +1,33 @@
+#!/bin/bash
+# Runs README's two commands as a stranger does: as they stand there, in a copy of the
+# checkout with nothing beside it, and without variables but those that find Go and its
+# modules. The first must end between 97 and 99.5 %, as README promises.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/convoy"
+git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -T - -c | tar -x -C "$work/convoy"
+cd "$work/convoy"
+
+stranger=(env -i "PATH=$PATH" "HOME=$HOME")
+for name in GOPROXY GOSUMDB GOMODCACHE GOCACHE TMPDIR SSL_CERT_FILE SSL_CERT_DIR HTTPS_PROXY https_proxy; do
+	[ -z "${!name:-}" ] || stranger+=("$name=${!name}")
+done
+mapfile -t commands < <(awk '/^```/ { if (seen++) exit; next } seen' README.md)
+if [ "${#commands[@]}" -ne 2 ]; then
+	echo "README's first block has ${#commands[@]} commands, want 2" >&2
+	exit 1
+fi
+
+for command in "${commands[@]}"; do
+	echo "\$ $command"
+	begin=$SECONDS
+	"${stranger[@]}" sh -c "$command" | tee -a "$work/output"
+	echo "$((SECONDS - begin)) s with compiling"
+done
+awk '/^test accuracy/ { good = $3 >= 97 && $3 <= 99.5 } END { exit !good }' "$work/output" || {
+	echo "the first command: want a test accuracy from 97 to 99.5 %" >&2
+	exit 1
+}
