@@ -1,6 +1,7 @@
 package models
 
 import (
+	"strings"
 	"testing"
 
 	"convoy/gradient"
@@ -21,6 +22,9 @@ func TestEveryModelHasOneDigest(t *testing.T) {
 			continue // vgg11/4 has the same layers
 		}
 		t.Run(m.name, func(t *testing.T) {
+			if strings.HasPrefix(m.name, "alexnet") || strings.HasPrefix(m.name, "vgg") {
+				skip.Long(t) // 20 million parameters at any size of the input
+			}
 			workers, initial := newWorkers(t, m.name, m.little, len(three))
 			whole := threeSteps(workers, initial, one, false)
 			if got := threeSteps(workers, initial, three, false); got != whole {

@@ -93,7 +93,7 @@ func TestStepAllocatesNothing(t *testing.T) {
 	skip.Under(t, skip.Emulation, "memory is allocated alike everywhere")
 	for _, m := range measured {
 		side, examples := m.side, min(m.examples, 9)
-		if testing.Short() {
+		if !skip.Full() {
 			if m.name == "vgg11" {
 				continue // twice 500 MB, and vgg11/4 has the same layers
 			}

@@ -16,6 +16,7 @@ import (
 	"convoy/api"
 	"convoy/internal/local"
 	"convoy/internal/test/binaries"
+	"convoy/internal/test/clustertest"
 	test "convoy/internal/test/patience"
 	"convoy/internal/test/skip"
 )
@@ -207,7 +208,7 @@ func passes(t *testing.T, batch string, kinds []Kind, times int) {
 			Coordinator: filepath.Join(dir, "coordinator"), Worker: filepath.Join(dir, "worker"),
 			Environment: func(string) []string { moved(); return nil }, // a process starts
 		},
-		File:  []byte("model: lenet-relu\ndata: digits\nepochs: 1\n" + batch),
+		File:  []byte("model: " + clustertest.Network + "\ndata: digits\nepochs: 1\n" + batch),
 		Kinds: kinds, Times: times, Seed: 3,
 		Notify: func(text string) {
 			moved()

@@ -19,7 +19,7 @@ import (
 
 // smallJob has a last batch of 3 examples for 8 micro-batches, and checkpoints at
 // steps that no epoch ends with.
-const smallJob = "model: lenet-relu\ndata: {name: small, dir: .}\nepochs: 40\nbatch: 8\noptimizer: {lr: 0.05, momentum: 0.5}\ncheckpoint: {every: 100}\n"
+const smallJob = "model: " + clustertest.Network + "\ndata: {name: small, dir: .}\nepochs: 40\nbatch: 8\noptimizer: {lr: 0.05, momentum: 0.5}\ncheckpoint: {every: 100}\n"
 
 // cluster is one of real processes, whose folder stays until the test ends.
 func cluster(t *testing.T, replicas, workers int) local.Options {

@@ -10,6 +10,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/bus"
+	"convoy/internal/test/skip"
 	"convoy/internal/test/patience"
 )
 
@@ -68,7 +69,7 @@ func throttled(t *testing.T, s *Server, d time.Duration) string {
 // for longer than nats-server's default write deadline.
 func TestSlowLinkLosesNothing(t *testing.T) {
 	slow := 16 * time.Second
-	if testing.Short() {
+	if !skip.Full() {
 		slow = 5 * time.Second // longer than a silent server is tolerated
 	}
 	const chunks = 32

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"convoy/internal/test/skip"
 )
 
 var once struct {
@@ -36,7 +38,10 @@ func build() (string, error) {
 		return "", err
 	}
 	c := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir+string(filepath.Separator), "convoy/cmd/coordinator", "convoy/cmd/worker")
-	c.Env = append(os.Environ(), "CGO_ENABLED=0") // as make builds them, also where the race detector needs 1
+	// The test's own settings find everything compiled. The race detector's differ from make's.
+	if skip.Race.On() {
+		c.Env = append(os.Environ(), "CGO_ENABLED=0")
+	}
 	c.Stderr = os.Stderr
 	return dir, c.Run()
 }

@@ -207,7 +207,7 @@ func (c *Cluster) AddWorkerWith(change func(*worker.Config)) string {
 		var err error
 		own, err = bus.Dial(context.Background(), bus.Options{URLs: []string{c.NATS.ClientURL()}, Name: id, Keys: cfg.Keys, Worker: id, Log: c.log})
 		c.Must(err, "dial NATS")
-		cfg.Carrier, cfg.Listen = own, "127.0.0.1:0"
+		cfg.Carrier, cfg.Listen = paced{own}, "127.0.0.1:0"
 	}
 	if c.cfg.Wrap != nil {
 		cfg.Carrier = c.cfg.Wrap(id, cfg.Carrier)

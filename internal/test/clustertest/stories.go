@@ -29,10 +29,14 @@ func Main(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
+// Network has the layers of LeNet and a sixth of its parameters: three chunks of 4,096.
+const Network = "{layers: [{type: conv, out: 4, kernel: 5, stride: 2}, {type: relu}, {type: maxpool, kernel: 2}, " +
+	"{type: flatten}, {type: linear, out: 64}, {type: relu}, {type: linear, out: 10}]}"
+
 // Job is a job on Small whose epochs have 13 training steps (6 with -short), the last
 // of 3 examples for 8 micro-batches, and an evaluation.
 func Job(epochs int, seed int) string {
-	return fmt.Sprintf("model: lenet-relu\ndata: {name: small, dir: .}\nepochs: %d\nbatch: 8\nseed: %d\noptimizer: {lr: 0.05, momentum: 0.5}\n", epochs, seed)
+	return fmt.Sprintf("model: %s\ndata: {name: small, dir: .}\nepochs: %d\nbatch: 8\nseed: %d\noptimizer: {lr: 0.05, momentum: 0.5}\n", Network, epochs, seed)
 }
 
 // SpreadJob is a job on Small with little arithmetic, but a gradient that two or more

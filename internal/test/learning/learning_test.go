@@ -65,11 +65,10 @@ func TestDefaultsLearn(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.model, func(t *testing.T) {
-			if testing.Short() && c.side > 28 {
-				t.Skip("takes seconds")
-			}
 			if slices.Contains(large, c) {
 				skip.Large(t)
+			} else if c.side > 28 {
+				skip.Long(t)
 			}
 			t.Parallel()
 			file := fmt.Sprintf("model: %s\ndata: digits\ninput: {resize: %d}\nbatch: %d\nepochs: 1\n", c.model, c.side, batch)

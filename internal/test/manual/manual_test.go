@@ -20,6 +20,7 @@ import (
 	"testing"
 
 	"convoy/internal/test/binaries"
+	"convoy/internal/test/skip"
 )
 
 func TestMain(m *testing.M) {
@@ -72,9 +73,7 @@ func rewrite(t *testing.T, page, text string, edits []edit) {
 // TestTranscripts runs each page's console blocks in one folder, one after the other,
 // and wants every line that the page shows.
 func TestTranscripts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the commands train for a minute")
-	}
+	skip.Long(t) // the commands train for a minute
 	if runtime.GOOS == "windows" {
 		t.Skip("the commands are a shell's")
 	}

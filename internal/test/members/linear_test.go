@@ -289,7 +289,7 @@ func newPerson(c *clustertest.Cluster, h *history, number int) *person {
 // The jobs are long enough not to end by themselves.
 const (
 	linearName = "linear"
-	linearFile = "name: " + linearName + "\nmodel: lenet-relu\ndata: {name: small, dir: .}\nepochs: 10000\nbatch: 8\noptimizer: {lr: 0.01, momentum: 0}\n"
+	linearFile = "name: " + linearName + "\nmodel: " + clustertest.Network + "\ndata: {name: small, dir: .}\nepochs: 10000\nbatch: 8\noptimizer: {lr: 0.01, momentum: 0}\n"
 )
 
 func (p *person) id(request string) string { return jobfile.ID(linearName, request) }

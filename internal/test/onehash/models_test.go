@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
 )
 
 // networks are a list of layers and models with what others lack, at an input that is
@@ -34,8 +35,8 @@ func TestNetworksHaveOneHash(t *testing.T) {
 	for _, m := range networks {
 		t.Run(fmt.Sprintf("%.40s", m.model), func(t *testing.T) {
 			t.Parallel()
-			if m.slow && testing.Short() {
-				t.Skip("millions of parameters")
+			if m.slow {
+				skip.Long(t)
 			}
 			hash := func(workers int) string {
 				c := clustertest.Start(t, clustertest.Config{Workers: workers})

@@ -11,7 +11,7 @@ import (
 
 // scheduledJob uses all of the optimizer at once: steps of the warm-up, of the
 // cosine behind it, and gradients that are clipped and others that are not.
-const scheduledJob = `model: lenet-relu
+const scheduledJob = "model: " + clustertest.Network + `
 data: {name: small, dir: .}
 epochs: 6
 batch: 8

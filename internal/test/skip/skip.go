@@ -42,10 +42,13 @@ func Large(t testing.TB) {
 	}
 }
 
+// Full reports whether `make test-long` runs the tests. They then use their full sizes.
+func Full() bool { return os.Getenv("TEST_LONG") != "" }
+
 // Long skips a test that takes long, unless `make test-long` runs it.
 func Long(t testing.TB) {
 	t.Helper()
-	if os.Getenv("TEST_LONG") == "" {
+	if !Full() {
 		t.Skip("`make test-long` runs this test")
 	}
 }
