@@ -81,7 +81,7 @@ test-long: ## the tests with the long ones, and at their full sizes
 
 .PHONY: release-check
 release-check: ## all that CI does not run; needs root, and about half an hour
-	$(MAKE) --keep-going faults networks interop fuzz dist-test kubernetes-test
+	$(MAKE) --keep-going faults networks random-jobs interop fuzz dist-test kubernetes-test
 
 .PHONY: check
 check: format vet lint layers generated manifests released purego arm64 race ## everything that has to hold before a commit is pushed
