@@ -4,6 +4,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -24,7 +25,11 @@ func TestFolderIsPrivate(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.cfg.Dir = filepath.Join(t.TempDir(), "run")
-			if err := os.MkdirAll(filepath.Join(c.cfg.Dir, "jobs"), 0o755); err != nil {
+			if !c.cfg.InProcess { // it refuses a folder that has jobs and no log
+				openAndStop(t, c.cfg)
+			}
+			jobs := filepath.Join(c.cfg.Dir, "jobs")
+			if err := errors.Join(os.MkdirAll(jobs, 0o755), os.Chmod(jobs, 0o755), os.Chmod(c.cfg.Dir, 0o755)); err != nil {
 				t.Fatal(err)
 			}
 			files := []string{"jobs/old"}
@@ -36,21 +41,26 @@ func TestFolderIsPrivate(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			s, err := Open(c.cfg)
-			if err != nil {
-				t.Fatal(err)
-			}
+			openAndStop(t, c.cfg)
 			for name, want := range c.want {
 				info, err := os.Stat(filepath.Join(c.cfg.Dir, name))
 				if err != nil || info.Mode().Perm() != want {
 					t.Errorf("%s: %v, %v; want mode %v", name, info.Mode(), err, want)
 				}
 			}
-			stopped, cancel := context.WithCancel(t.Context())
-			cancel()
-			if err := s.Run(stopped); err != nil {
-				t.Error(err)
-			}
 		})
+	}
+}
+
+func openAndStop(t *testing.T, cfg Config) {
+	t.Helper()
+	s, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stopped, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := s.Run(stopped); err != nil {
+		t.Error(err)
 	}
 }
