@@ -44,16 +44,26 @@ type shape struct {
 }
 
 var shapes = []shape{
-	{name: "large set", train: 3200, test: 200, side: 256, classes: 4, workers: 1, threads: 2,
-		job: "batch: 16\nmodel: {layers: [{type: avgpool, kernel: 16}, {type: flatten}, {type: linear, out: 4}]}"},
-	{name: "given weights", train: 32, test: 16, side: 64, classes: 4, workers: 3, threads: 1, epochs: 3, weights: true,
-		job: "batch: 16\nmodel: {layers: [{type: flatten}, {type: linear, out: 4096}, {type: relu}, {type: linear, out: 4}]}"},
-	{name: "workers add", train: 64, test: 16, side: 5, classes: 4, workers: 3, threads: 1,
-		job: "batch: 16\nmicro_batches: 8\nmodel: {layers: [{type: conv, out: 768, kernel: 3}, {type: relu}, {type: conv, out: 1024, kernel: 3}, {type: flatten}, {type: linear, out: 4}]}"},
-	{name: "many classes", train: 20000, test: 512, side: 4, classes: 20000, workers: 2, threads: 2,
-		job: "batch: 1024\nmodel: {layers: [{type: flatten}, {type: linear, out: 20000}]}"},
-	{name: "large activations", train: 64, test: 260, side: 128, classes: 4, workers: 1, threads: 8,
-		job: "batch: 32\nmodel: {layers: [{type: conv, out: 32, kernel: 3}, {type: relu}, {type: conv, out: 16, kernel: 1}, {type: gap}, {type: linear, out: 4}]}"},
+	{
+		name: "large set", train: 3200, test: 200, side: 256, classes: 4, workers: 1, threads: 2,
+		job: "batch: 16\nmodel: {layers: [{type: avgpool, kernel: 16}, {type: flatten}, {type: linear, out: 4}]}",
+	},
+	{
+		name: "given weights", train: 32, test: 16, side: 64, classes: 4, workers: 3, threads: 1, epochs: 3, weights: true,
+		job: "batch: 16\nmodel: {layers: [{type: flatten}, {type: linear, out: 4096}, {type: relu}, {type: linear, out: 4}]}",
+	},
+	{
+		name: "workers add", train: 64, test: 16, side: 5, classes: 4, workers: 3, threads: 1,
+		job: "batch: 16\nmicro_batches: 8\nmodel: {layers: [{type: conv, out: 768, kernel: 3}, {type: relu}, {type: conv, out: 1024, kernel: 3}, {type: flatten}, {type: linear, out: 4}]}",
+	},
+	{
+		name: "many classes", train: 20000, test: 512, side: 4, classes: 20000, workers: 2, threads: 2,
+		job: "batch: 1024\nmodel: {layers: [{type: flatten}, {type: linear, out: 20000}]}",
+	},
+	{
+		name: "large activations", train: 64, test: 260, side: 128, classes: 4, workers: 1, threads: 8,
+		job: "batch: 32\nmodel: {layers: [{type: conv, out: 32, kernel: 3}, {type: relu}, {type: conv, out: 16, kernel: 1}, {type: gap}, {type: linear, out: 4}]}",
+	},
 }
 
 // TestTheNeedSuffices gives train, and each process of a cluster, exactly what the job is said
