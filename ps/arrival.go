@@ -3,10 +3,10 @@ package ps
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -91,9 +91,11 @@ func (a *arrival) run(ctx context.Context) error {
 
 // pause waits at least d. Its length varies, so that founders do not all stand for election at once.
 func pause(ctx context.Context, d time.Duration) {
+	var share [1]byte
+	_, _ = rand.Read(share[:]) // it never fails
 	select {
 	case <-ctx.Done():
-	case <-time.After(d + arrivalPause + rand.N(arrivalPause)):
+	case <-time.After(d + arrivalPause + arrivalPause*time.Duration(share[0])/256):
 	}
 }
 
