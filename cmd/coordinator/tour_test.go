@@ -24,6 +24,7 @@ import (
 	"convoy/internal/chaos"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"
 	"convoy/keys"
 )
@@ -162,7 +163,7 @@ const tourSweep = tourJob + `sweep:
 // TestEveryCommand fails for a command without -o json, or that no part of the tour runs.
 func TestEveryCommand(test *testing.T) {
 	t := newTour(test)
-	if testing.Short() {
+	if !skip.Full() {
 		t.seen["chaos"], t.seen["bench-scaling"] = true, true
 	} else {
 		t.processes()

@@ -187,9 +187,7 @@ func TestJudge(t *testing.T) {
 // TestChaos runs kinds of faults once, on real processes with keys; `make faults` has them
 // all.
 func TestChaos(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a quarter of a minute")
-	}
+	skip.Long(t)
 	passes(t, "batch: 500", []Kind{KillLeader, KillWorker, Partition, Corrupt}, 1)
 }
 

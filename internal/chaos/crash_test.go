@@ -15,6 +15,7 @@ import (
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/clustertest"
 	test "convoy/internal/test/patience"
+	"convoy/internal/test/skip"
 )
 
 // smallJob has a last batch of 3 examples for 8 micro-batches, and checkpoints at
@@ -151,9 +152,7 @@ func killed(t *testing.T, dir string, p failpoint.Point) int {
 
 // TestCrashesAtPoints is a sample; `make faults` tries every point.
 func TestCrashesAtPoints(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a quarter of a minute")
-	}
+	skip.Long(t)
 	for _, p := range []failpoint.Point{failpoint.BeforePublish, failpoint.AfterRename, failpoint.WorkerAfterPartial} {
 		t.Run(string(p), func(t *testing.T) { crash(t, p) })
 	}

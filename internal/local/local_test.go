@@ -64,7 +64,7 @@ func (s *story) must(err error) {
 }
 
 // job is longer than any test looks at it.
-const job = "model: {layers: [{type: maxpool, kernel: 4}, {type: flatten}, {type: linear, out: 10}]}\ndata: digits\nepochs: 1000\nbatch: 64\n"
+const job = "model: lenet-relu\ndata: digits\nepochs: 1000\nbatch: 64\n"
 
 func (s *story) submit() string {
 	s.t.Helper()

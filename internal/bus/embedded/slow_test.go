@@ -10,8 +10,8 @@ import (
 
 	"convoy/api"
 	"convoy/internal/bus"
-	"convoy/internal/test/skip"
 	"convoy/internal/test/patience"
+	"convoy/internal/test/skip"
 )
 
 // cable is one direction of a link that connections share. It carries 10 Mbit/s until a

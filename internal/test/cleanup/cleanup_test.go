@@ -57,7 +57,7 @@ func TestEveryReplicaRemovesFiles(t *testing.T) {
 	both, file := len(a.Manifest.Shards)+1, clustertest.Job(1, 1)
 	first, second := c.Submit(file, a), c.Submit(file, b)
 	setA := []string{a.Manifest.Digest().String()[:8]}
-	for name, want := range map[string]string{first: "job cancel", first[:len(first)-1]: "whole id", "lenet-relu": "2 jobs"} {
+	for name, want := range map[string]string{first: "job cancel", first[:len(first)-1]: "whole id", c.Status(first).Name: "2 jobs"} {
 		_, err := c.Client.PlanJobDeletion(ctx, []string{name}, false)
 		refused(t, err, want)
 	}
