@@ -228,7 +228,7 @@ func TestShared(t *testing.T) {
 		return got
 	}
 	first, end := context.WithCancel(t.Context())
-	if open(first, set.Manifest, false) != open(first, set.Manifest, false) || source.gets.Load() != 14 {
+	if one, other := open(first, set.Manifest, false), open(first, set.Manifest, false); one != other || source.gets.Load() != 14 {
 		t.Errorf("two workers loaded %d shards, want one copy of 14", source.gets.Load())
 	}
 	second, endSecond := context.WithCancel(t.Context())

@@ -30,7 +30,7 @@ func resolve(path string) (string, error) {
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}
-		dir, name := filepath.Split(strings.TrimRight(path, separator+"/"))
+		dir, name := filepath.Split(strings.TrimRight(filepath.FromSlash(path), separator))
 		if name == "" || path == "." {
 			return "", syscall.ENOENT
 		}

@@ -204,10 +204,9 @@ func (c *Cluster) AddWorkerWith(change func(*worker.Config)) string {
 	if c.cfg.Replicas == 1 {
 		cfg.Carrier = c.Replicas["r1"].server.Carrier()
 	} else {
-		var err error
-		own, err = bus.Dial(context.Background(), bus.Options{URLs: []string{c.NATS.ClientURL()}, Name: id, Keys: cfg.Keys, Worker: id, Log: c.log})
+		nats, err := bus.Dial(context.Background(), bus.Options{URLs: []string{c.NATS.ClientURL()}, Name: id, Keys: cfg.Keys, Worker: id, Log: c.log})
 		c.Must(err, "dial NATS")
-		cfg.Carrier, cfg.Listen = paced{own}, "127.0.0.1:0"
+		own, cfg.Carrier, cfg.Listen = nats, &paced{NATS: nats}, "127.0.0.1:0"
 	}
 	if c.cfg.Wrap != nil {
 		cfg.Carrier = c.cfg.Wrap(id, cfg.Carrier)
