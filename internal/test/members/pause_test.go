@@ -149,7 +149,8 @@ func TestQueueAroundPausedJobs(t *testing.T) {
 func TestJobWaitsForItsWorkers(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
-	job := c.Submit(clustertest.FaultJob()+"workers: {min: 3, max: 3}\n", clustertest.Small())
+	file := strings.Replace(clustertest.FaultJob(), clustertest.Network, "lenet-relu", 1) // enough arithmetic for three
+	job := c.Submit(file+"workers: {min: 3, max: 3}\n", clustertest.Small())
 	for _, ready := range []int{1, 2} {
 		s := c.WaitFor(job, func(s *api.JobStatus) bool {
 			return s.Reason == fmt.Sprintf("waiting for workers: %d of 3 are ready", ready)
@@ -163,7 +164,7 @@ func TestJobWaitsForItsWorkers(t *testing.T) {
 	c.KillWorker("w1")
 	c.StopWorker("w3")
 	c.Kill(c.Leader()) // the next one does not wait for three either
-	if got, want := c.WaitDone(job).Digest, clustertest.Alone(t, clustertest.FaultJob()); got != want {
+	if got, want := c.WaitDone(job).Digest, clustertest.Alone(t, file); got != want {
 		t.Errorf("digest %s, want %s", got, want)
 	}
 }
