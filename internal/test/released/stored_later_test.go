@@ -89,11 +89,11 @@ func TestBackupAndKeys(t *testing.T) { since(t, 2, testBackupAndKeys) }
 
 func testBackupAndKeys(t *testing.T, old *release) {
 	now, c := binaries.Build(t), newCluster(t)
-	for _, command := range []string{"init keys", "add keys coordinator a", "add keys worker lab", "add keys admin ada"} {
+	for _, command := range []string{"init keys", "add keys coordinator a", "add keys worker w1", "add keys admin ada"} {
 		succeed(t, old.programs, "coordinator", c.dir, append([]string{"keys"}, strings.Fields(command)...)...)
 	}
 	write(t, c.dir, "job.yaml", longJob)
-	c.flags, c.workerFlags = []string{"--id", "a", "--tls", "keys/a", "--http", "off"}, []string{"--tls", "keys/lab"}
+	c.flags, c.workerFlags = []string{"--id", "a", "--tls", "keys/a", "--http", "off"}, []string{"--tls", "keys/w1"}
 	command := func(bin string, args ...string) string {
 		t.Helper()
 		return strings.TrimSpace(succeed(t, bin, "coordinator", c.dir, append(args, "--addr", c.addr, "--tls", "keys/ada")...))

@@ -44,13 +44,14 @@ type rolling struct {
 	addr   map[string]string   // of the coordinators
 	args   map[string][]string // of all processes, the program first
 	client *client.Client
+	direct map[string]api.JobsClient // see own
 
 	mu      sync.Mutex // for writing running, and for brake
 	running map[string]*exec.Cmd
 }
 
 func startRolling(t *testing.T, old *release) *rolling {
-	r := &rolling{t: t, dir: t.TempDir(), addr: map[string]string{}, args: map[string][]string{}, running: map[string]*exec.Cmd{}}
+	r := &rolling{t: t, dir: t.TempDir(), addr: map[string]string{}, args: map[string][]string{}, running: map[string]*exec.Cmd{}, direct: map[string]api.JobsClient{}}
 	var addrs, peers, nats, routes []string
 	for _, id := range []string{"a", "b", "c"} {
 		addr, raft, bus, route := testports.Address(t), testports.Address(t), testports.Address(t), testports.Address(t)
@@ -167,18 +168,24 @@ func (r *rolling) lead(id string) {
 	})
 }
 
+// own returns the status of a job as one coordinator has it, or nil.
+func (r *rolling) own(id, job string) *api.JobStatus {
+	if r.direct[id] == nil {
+		r.direct[id] = api.NewJobsClient(r.dial(r.addr[id]).Connections()[0])
+	}
+	s, _ := r.direct[id].Status(metadata.AppendToOutgoingContext(r.t.Context(), "convoy-local", "1"), &api.JobRequest{Job: job}) // it may be starting
+	return s
+}
+
 // agree waits until all coordinators have the same status and ledger of a job.
 func (r *rolling) agree(job string) {
-	local := metadata.AppendToOutgoingContext(r.t.Context(), "convoy-local", "1")
 	ledger := func(id string) []byte {
 		b, _ := os.ReadFile(rundir.Ledger(rundir.Job(filepath.Join(r.dir, id), job))) // it may still come
 		return b
 	}
-	for id, addr := range r.addr {
-		jobs := api.NewJobsClient(r.dial(addr).Connections()[0])
+	for id := range r.addr {
 		r.await(id+" to agree on "+job, func() bool {
-			own, err := jobs.Status(local, &api.JobRequest{Job: job})
-			return err == nil && proto.Equal(own, r.job(job)) && len(ledger(id)) > 0 && bytes.Equal(ledger(id), ledger("a"))
+			return proto.Equal(r.own(id, job), r.job(job)) && len(ledger(id)) > 0 && bytes.Equal(ledger(id), ledger("a"))
 		})
 	}
 }
@@ -212,7 +219,10 @@ func testRollingUpgrade(t *testing.T, old *release) {
 		cancelled := r.command(now, append(adam, "--set", "name=cancelled")...)
 		r.await("a step of another job", func() bool { return r.job(cancelled).Committed > 0 })
 		r.command(now, "job", "cancel", cancelled)
-		r.agree(cancelled)
+		r.await("c to end the job at the same step", func() bool { // the releases word the reason differently
+			own, want := r.own("c", cancelled), r.job(cancelled)
+			return own.GetPhase() == want.Phase && own.GetCommitted() == want.Committed && own.GetCheckpointStep() == want.CheckpointStep
+		})
 	}
 	r.upgrade("c")
 	r.await("version 2 of the log, which tags need", func() bool {
