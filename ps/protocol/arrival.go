@@ -100,7 +100,7 @@ func (a *Arrival) Decide(running time.Duration, own api.LogState, peers []Peer) 
 
 func withoutLeader(silent []string, peers int) string {
 	why, lost := "lacks the log of its cluster, and waits without a vote for a leader: ",
-		"if a majority has lost its folders, run `coordinator cluster recover` on one that has not, or restore a backup into empty folders"
+		"if those with a log can elect none, run `coordinator cluster recover` on the one with the newest, or restore a backup into empty folders"
 	switch {
 	case peers == 0:
 		return why + "give --join with the address of another coordinator; if there is none, restore a backup into an empty folder"

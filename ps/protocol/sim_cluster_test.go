@@ -44,6 +44,7 @@ type simulation struct {
 	traffic     traffic
 	firstLog    []simEntry
 	disksToLose int
+	mustRecover bool     // the run ends in a stalemate
 	freeNames   []string // of removed replicas
 	workers     []*simWorker
 	invariants  *invariants

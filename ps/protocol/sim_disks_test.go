@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"flag"
 	"slices"
 	"testing"
@@ -16,6 +17,7 @@ var withLostDisks = scenario{jobs: randomJobs, losesDisks: true, script: func(si
 		sim.disksToLose++
 		sim.after(sim.between(100*time.Millisecond, simFaulty), sim.loseSomeDisk)
 	}
+	sim.after(simFaulty+stall, func() { sim.mustRecover = sim.leader() == nil && sim.stalemate() })
 }}
 
 // TestSimulatedLostDisks: no accepted job is lost while the disks of a majority survive, and the
@@ -111,9 +113,43 @@ func (sim *simulation) loseMajority(l *simReplica) {
 	l.raft.log = append(l.raft.log, simEntry{term: l.raft.term, members: []simMember{{l.id, true}}})
 }
 
+// stalemate reports whether a disk was lost during a change of members, so that nobody can be
+// elected. As in hashicorp/raft, a replica votes only for the voters of its own log, and that may
+// lag. It is the same if the replica never returns. A user must recover the cluster from the newest
+// log, which must have all committed entries.
+func (sim *simulation) stalemate() bool {
+	kept := slices.DeleteFunc(slices.Clone(sim.replicas), func(r *simReplica) bool { return r.raft.young })
+	if sim.invariants.lostDisks == 0 || !slices.ContainsFunc(kept, func(r *simReplica) bool { return !slices.Equal(r.raft.members, kept[0].raft.members) }) {
+		return false
+	}
+	byLog := func(a, b *simReplica) int {
+		aIndex, aTerm := a.raft.last()
+		bIndex, bTerm := b.raft.last()
+		return cmp.Or(cmp.Compare(aTerm, bTerm), cmp.Compare(aIndex, bIndex))
+	}
+	for _, r := range kept {
+		if r.raft.votes(r.id) && r.raft.majority(func(id string) bool {
+			o := sim.replica(id)
+			return slices.Contains(kept, o) && o.raft.votes(r.id) && byLog(r, o) >= 0
+		}) {
+			return false
+		}
+	}
+	if newest := slices.MaxFunc(kept, byLog); !sim.invariants.isIn(newest.raft.log) {
+		sim.violated("I12: the newest log, that of %s, lacks committed entries", newest.id)
+	}
+	return true
+}
+
+// isIn reports whether a log has all committed entries.
+func (v *invariants) isIn(log []simEntry) bool {
+	last := len(v.log)
+	return last == 0 || len(log) >= last && log[last-1].term == v.log[last-1].term
+}
+
 // complete is I12 for a new leader.
 func (v *invariants) complete(n *simRaft) {
-	if last := len(v.log); n.term > v.term && last > 0 && (len(n.log) < last || n.log[last-1].term != v.log[last-1].term) {
-		v.sim.violated("I12: %s is elected in term %d without committed entry %d", n.r.id, n.term, last)
+	if n.term > v.term && !v.isIn(n.log) {
+		v.sim.violated("I12: %s is elected in term %d without committed entry %d", n.r.id, n.term, len(v.log))
 	}
 }

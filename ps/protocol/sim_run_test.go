@@ -184,6 +184,9 @@ func (sim *simulation) run() string {
 		t := heap.Pop(&sim.queue).(task)
 		sim.now = t.at
 		t.do()
+		if sim.mustRecover {
+			return strings.Join(sim.invariants.violations, "\n")
+		}
 		sim.invariants.progress()
 		if sim.ended() {
 			for _, r := range sim.replicas {
@@ -235,7 +238,7 @@ func simulate(t *testing.T, s scenario, count uint64) {
 	var mu sync.Mutex
 	var longest time.Duration
 	var slowest uint64
-	redone, lostBest, lostDisks, withLoss := 0, 0, 0, 0
+	redone, lostBest, lostDisks, withLoss, stalemates := 0, 0, 0, 0, 0
 	var group sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		group.Go(func() {
@@ -249,6 +252,9 @@ func simulate(t *testing.T, s scenario, count uint64) {
 				mu.Lock()
 				redone += sim.invariants.redone
 				lostDisks, withLoss = lostDisks+sim.invariants.lostDisks, withLoss+min(sim.invariants.lostDisks, 1)
+				if sim.mustRecover {
+					stalemates++
+				}
 				if sim.invariants.lostBest {
 					lostBest++
 				}
@@ -268,7 +274,7 @@ func simulate(t *testing.T, s scenario, count uint64) {
 		})
 	}
 	group.Wait()
-	t.Logf("%d disks were lost in %d of %d runs", lostDisks, withLoss, count)
+	t.Logf("%d disks were lost in %d of %d runs; %d runs ended without a leader, and with all committed entries in the newest log", lostDisks, withLoss, count, stalemates)
 	t.Logf("%d jobs ended without their best checkpoint", lostBest)
 	t.Logf("%d steps were done again; once all was well the longest wait for the next step was %v, in seed %d", redone, longest, slowest)
 }
