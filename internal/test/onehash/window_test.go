@@ -57,7 +57,7 @@ func TestWithoutWindow(t *testing.T) {
 // a user looks, in the status of the job and of the cluster.
 func TestTooLittleMemoryIsSeen(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Config{Workers: 1, DataMemory: 1000})
+	c := clustertest.Start(t, clustertest.Config{Workers: 1, DataMemory: clustertest.Sharded().Manifest.IndexBytes() - 1})
 	job := c.Submit(clustertest.Job(1, 1), clustertest.Sharded())
 	const advice = "set data.window in the job file, or let it hold more (--data-memory)"
 	c.Eventually("reason in the job's status", func(context.Context) bool { return strings.Contains(c.Status(job).Reason, advice) })
