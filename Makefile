@@ -23,14 +23,14 @@ export CGO_ENABLED := 0
 # Packages whose bits have to be those of amd64 on arm64 too. Their tests pin digests.
 # Those that are left out under emulation or the race detector say so themselves:
 # internal/test/skip.
-ARM64 := ./data ./digest ./job ./kernels ./models ./nn ./optim ./internal/floats ./internal/fmath ./internal/rng ./internal/tree
+ARM64 := ./data ./digest ./job ./kernels ./models ./nn ./optim ./internal/numeric/floats ./internal/numeric/fmath ./internal/numeric/rng ./internal/numeric/tree
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
-RACE := ./client ./cmd/internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./worker ./internal/bus/... ./internal/compute ./internal/local ./internal/state ./internal/test/faults ./internal/test/members ./internal/test/onehash
+RACE := ./client ./internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./worker ./internal/cluster/bus/... ./internal/cluster/compute ./internal/lab/local ./internal/cluster/state ./internal/test/faults ./internal/test/members ./internal/test/onehash
 
 # Packages with files of their own for macOS or Windows.
-NATIVE := ./ps ./internal/host ./internal/local ./internal/platform
+NATIVE := ./ps ./internal/system/host ./internal/lab/local ./internal/system/platform
 
 .PHONY: help
 help: ## list the targets
@@ -244,7 +244,7 @@ computers: build ## README's cluster on five computers, typed into five network 
 
 .PHONY: faults
 faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at every failpoint, links cut; up to 10 minutes
-	go test -tags faults -count=1 -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./internal/chaos
+	go test -tags faults -count=1 -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./internal/lab/chaos
 	@if [ "$$(id -u)" -eq 0 ] && ip netns list >/dev/null 2>&1; then tools/netns.sh && tools/netns.sh sums; else \
 		echo "LEFT OUT: links cut between network namespaces, which needs root and iproute2"; fi
 

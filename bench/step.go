@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"convoy/digest"
-	"convoy/internal/host"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
+	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"

@@ -28,8 +28,8 @@ import (
 	"strconv"
 
 	"convoy/digest"
-	"convoy/internal/failpoint"
-	"convoy/internal/floats"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/numeric/floats"
 	"convoy/job"
 	"convoy/optim"
 )

@@ -8,7 +8,7 @@ import (
 
 	"gorgonia.org/tensor"
 
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 )
 
 // Tensors reads any safetensors file of F32 and I64 tensors, and its metadata. The tensors'

@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"convoy/internal/pickle"
+	"convoy/internal/formats/pickle"
 )
 
 // torch.save writes a pickle in which each tensor is a view of a storage, and the storages'

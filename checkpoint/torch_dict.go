@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/pickle"
+	"convoy/internal/formats/pickle"
 )
 
 // modelKeys are the keys under which training scripts save a state_dict, by preference.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"convoy/internal/pickle"
+	"convoy/internal/formats/pickle"
 )
 
 // storageTypes maps PyTorch's classes of storages, and its types without one, to the types of safetensors.

@@ -8,7 +8,7 @@ import (
 
 	"gorgonia.org/tensor"
 
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 )
 
 // Weights are the tensors of a file that any program may have written.

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/internal/query"
-	"convoy/internal/suggest"
+	"convoy/internal/jobs/query"
+	"convoy/internal/text/suggest"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 	"convoy/job"
 )
 

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/internal/query"
+	"convoy/internal/jobs/query"
 )
 
 // Query chooses jobs and their order. The zero value is all jobs in the order of submission.

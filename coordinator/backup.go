@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/internal/backup"
-	"convoy/internal/rundir"
+	"convoy/internal/cluster/backup"
+	"convoy/internal/runs/rundir"
 	"convoy/ps/raftnode"
 )
 

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc/codes"
 
-	"convoy/internal/logs"
+	"convoy/internal/system/logs"
 )
 
 // callFields has our names for the fields of the logging interceptor.

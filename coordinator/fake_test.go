@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/test/patience"
 	"convoy/ps"
 	"convoy/ps/control"

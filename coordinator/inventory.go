@@ -13,8 +13,8 @@ import (
 
 	"convoy/api"
 	"convoy/data"
-	"convoy/internal/disk"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/disk"
 	"convoy/ps/control"
 )
 

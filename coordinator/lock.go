@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"convoy/internal/platform"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 )
 
 // lockFolder creates dir and locks it for this process. The kernel releases the lock when

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"net"
 
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 	"convoy/models"
 	"convoy/ps"
 	"convoy/ps/raftnode"

@@ -3,8 +3,8 @@ package coordinator
 import (
 	"path/filepath"
 
-	"convoy/internal/host"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/host"
 	"convoy/keys"
 )
 

@@ -17,9 +17,9 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/backup"
-	"convoy/internal/platform"
-	"convoy/internal/rundir"
+	"convoy/internal/cluster/backup"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 	"convoy/ps"
 	"convoy/ps/control"
 )

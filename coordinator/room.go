@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"
 	"convoy/ps"

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/reflection/grpc_reflection_v1"
 
 	"convoy/api"
-	"convoy/internal/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/test/testports"
 	"convoy/ps/raftnode"
 )

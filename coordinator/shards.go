@@ -17,8 +17,8 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/disk"
-	"convoy/internal/metrics"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/system/disk"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )

@@ -16,10 +16,10 @@ import (
 
 	"convoy/api"
 	"convoy/data"
-	"convoy/internal/disk"
-	"convoy/internal/host"
-	"convoy/internal/logs"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/disk"
+	"convoy/internal/system/host"
+	"convoy/internal/system/logs"
 )
 
 const (

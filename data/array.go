@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 )
 
 // array is an array of numbers in numpy's format.

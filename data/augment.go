@@ -3,7 +3,7 @@ package data
 import (
 	"math"
 
-	"convoy/internal/rng"
+	"convoy/internal/numeric/rng"
 	"convoy/job"
 )
 

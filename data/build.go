@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"convoy/digest"
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 )
 
 // examples is a list of labelled images from which shards are made. Reading one

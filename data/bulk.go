@@ -8,8 +8,8 @@ import (
 	"io"
 	"os"
 
-	"convoy/internal/host"
-	"convoy/internal/platform"
+	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
 )
 
 // bulk gives the readers of formats access to pixels that may not fit into

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 )
 
 func fileOf(b []byte) *io.SectionReader {

@@ -6,8 +6,8 @@ import (
 	"io"
 	"slices"
 
-	"convoy/internal/host"
-	"convoy/internal/pickle"
+	"convoy/internal/formats/pickle"
+	"convoy/internal/system/host"
 )
 
 // pickleCopies is how often a pickle's bytes are in memory while it is read:

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 )
 
 // table reads rows of numbers as pictures. Sometimes only the end of the file

@@ -19,8 +19,8 @@ import (
 	"errors"
 	"fmt"
 
-	"convoy/internal/host"
-	"convoy/internal/suggest"
+	"convoy/internal/system/host"
+	"convoy/internal/text/suggest"
 )
 
 // Split is a numbered list of labelled images. It is safe for concurrent use.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"convoy/internal/floats"
-	"convoy/internal/rng"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/rng"
 )
 
 //go:generate go run ./internal/glyphgen glyphs.bin

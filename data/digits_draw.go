@@ -4,8 +4,8 @@ import (
 	_ "embed"
 	"encoding/binary"
 
-	"convoy/internal/fmath"
-	"convoy/internal/rng"
+	"convoy/internal/numeric/fmath"
+	"convoy/internal/numeric/rng"
 )
 
 // glyphs holds one byte, the number of glyphs for each digit, and then for each

@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"testing"
 
-	"convoy/internal/rng"
+	"convoy/internal/numeric/rng"
 )
 
 // TestRowVectors: with vectors and without examples are the same.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
-	"convoy/internal/fmath"
-	"convoy/internal/rng"
+	"convoy/internal/numeric/fmath"
+	"convoy/internal/numeric/rng"
 	"convoy/internal/test/skip"
 	"convoy/job"
 )

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"convoy/data/imagefile"
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 )
 
 // kind holds the properties that all images of a set must share.

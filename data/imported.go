@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"convoy/digest"
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // An imported set is a Store that holds one manifest and its shards. Its folder

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // class is a class of a folder of images.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/digest"
-	"convoy/internal/panics"
+	"convoy/internal/system/panics"
 )
 
 // Lazy is a set that loads a shard when one of its examples is needed. It keeps

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"convoy/digest"
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 )
 
 // OpenBuiltin returns the built-in set. want is the manifest's digest in the

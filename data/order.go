@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"sort"
 
-	"convoy/internal/rng"
+	"convoy/internal/numeric/rng"
 )
 
 // Order gives the training example at each position of an epoch. It is a

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"convoy/internal/pickle"
+	"convoy/internal/formats/pickle"
 )
 
 // numpyFunctions lists the only functions that a pickled data set may name. numpy 2 has

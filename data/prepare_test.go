@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"convoy/digest"
-	"convoy/internal/floats"
-	"convoy/internal/rng"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/rng"
 	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
 	"convoy/job"

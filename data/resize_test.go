@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/digest"
-	"convoy/internal/rng"
+	"convoy/internal/numeric/rng"
 )
 
 // TestResizeByHand: sums that can be done on paper. Growing, a new pixel lies

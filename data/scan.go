@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 
-	"convoy/internal/disk"
-	"convoy/internal/host"
+	"convoy/internal/system/disk"
+	"convoy/internal/system/host"
 )
 
 // pictures holds the images of a list of files, all of one kind.

@@ -3,7 +3,7 @@ package data
 import (
 	"fmt"
 
-	"convoy/internal/rng"
+	"convoy/internal/numeric/rng"
 )
 
 // Aside says how test examples were chosen from a set that came without any.

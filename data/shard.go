@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"convoy/digest"
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 )
 
 // A shard has this form. All numbers are little-endian.

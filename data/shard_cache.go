@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"convoy/internal/panics"
+	"convoy/internal/system/panics"
 )
 
 // shardCache holds the shards of a lazy set that are in memory, and the marks

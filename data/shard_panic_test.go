@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"convoy/digest"
-	"convoy/internal/panics"
+	"convoy/internal/system/panics"
 )
 
 // buggy is the source of a set's first shard. It panics while bug is set.

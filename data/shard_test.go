@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"convoy/digest"
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // counted is a split whose example i is all bytes i, of label i modulo 7.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/robustio"
 
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // stage is a temporary folder next to its destination. finish gives it the

@@ -12,7 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/robustio"
 
 	"convoy/digest"
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // ErrMissing is wrapped by every error about content that a Store does not

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"convoy/digest"
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // pinFiles has an empty file DIGEST-N for a set that was stored again after N deletions.

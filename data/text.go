@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"convoy/internal/platform"
-	"convoy/internal/printable"
+	"convoy/internal/system/platform"
+	"convoy/internal/text/printable"
 )
 
 // Printable makes text from outside, such as the name of a class or a file,

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // unread describes a form of data sets that Convoy does not read: a pattern for

@@ -30,7 +30,7 @@ image() {
 rm -rf bin/image
 mkdir -p bin/image/{coordinator,worker}
 version=$(tools/version.sh)
-build=(go build -trimpath -ldflags "-s -w -X convoy/cmd/internal/cli.version=v$version")
+build=(go build -trimpath -ldflags "-s -w -X convoy/internal/cli.version=v$version")
 "${build[@]}" -o bin/image/coordinator/ ./cmd/coordinator
 "${build[@]}" -o bin/image/worker/ ./cmd/worker
 

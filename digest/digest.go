@@ -16,7 +16,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 )
 
 // LeafFloats is the number of float32 values in a leaf. Changing it changes

@@ -8,7 +8,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 )
 
 // ramp is a vector of n floats, all different.

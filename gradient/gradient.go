@@ -15,7 +15,7 @@ import (
 	"fmt"
 	"sort"
 
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 )
 
 // A Form is the layout of the gradients of a job. The gradient over some examples is

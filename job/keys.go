@@ -13,7 +13,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
 
-	"convoy/internal/suggest"
+	"convoy/internal/text/suggest"
 )
 
 // key describes one key of a job file: the field that it sets and its valid

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"convoy/internal/suggest"
+	"convoy/internal/text/suggest"
 	"convoy/nn"
 )
 

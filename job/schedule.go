@@ -7,7 +7,7 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"convoy/internal/fmath"
+	"convoy/internal/numeric/fmath"
 )
 
 // These are the types of schedules.

@@ -11,8 +11,8 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
 
-	"convoy/internal/fmath"
-	"convoy/internal/rng"
+	"convoy/internal/numeric/fmath"
+	"convoy/internal/numeric/rng"
 )
 
 // parameter is a key of a job with the values that a sweep tries.

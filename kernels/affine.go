@@ -1,6 +1,6 @@
 package kernels
 
-import "convoy/internal/floats"
+import "convoy/internal/numeric/floats"
 
 // AffineForward computes y = scale[c]·x + shift[c] for each channel c of each
 // pixel, and rounds both the product and the sum. y may be x.

@@ -1,6 +1,6 @@
 package kernels
 
-import "convoy/internal/tree"
+import "convoy/internal/numeric/tree"
 
 // laneReference is the doc comment of Lanes written out, one example at a time.
 type laneReference struct {

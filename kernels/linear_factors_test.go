@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 )
 
 // TestLinearFactors: whatever windows it is computed in, the gradient and the update by

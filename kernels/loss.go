@@ -3,8 +3,8 @@ package kernels
 import (
 	"fmt"
 
-	"convoy/internal/floats"
-	"convoy/internal/fmath"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/fmath"
 )
 
 // SoftmaxCrossEntropy computes, for each example n of logits [N][classes],

@@ -1,6 +1,6 @@
 package kernels
 
-import "convoy/internal/fmath"
+import "convoy/internal/numeric/fmath"
 
 // The outputs of these losses are penalties: the smaller, the likelier the class. They are
 // from LeCun, Bottou, Bengio and Haffner, "Gradient-based learning applied to document

@@ -5,7 +5,7 @@ import (
 	"math"
 	"unsafe"
 
-	"convoy/internal/fmath"
+	"convoy/internal/numeric/fmath"
 )
 
 // LRN is local response normalisation across channels (Krizhevsky, Sutskever and Hinton,

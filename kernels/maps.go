@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"unsafe"
 
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 )
 
 // Maps are the feature maps of some examples in NHWC order. Channel c of pixel p is

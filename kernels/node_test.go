@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"convoy/internal/tree"
+	"convoy/internal/numeric/tree"
 )
 
 // nodeCuts are divisions into micro-batches with absent ones in all kinds of

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 )
 
 // Norm describes a normalisation of examples with C channels and Pixels pixels.

@@ -3,7 +3,7 @@ package kernels
 import (
 	"unsafe"
 
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 )
 
 // MaxPoolForward computes, for each channel of x,

@@ -3,7 +3,7 @@ package kernels
 import (
 	"testing"
 
-	"convoy/internal/tree"
+	"convoy/internal/numeric/tree"
 )
 
 // sumOfMicros adds f of each example up as the doc comments say: float64 within a

@@ -15,7 +15,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // The files of the folders. A key's name has no dot, so its folder cannot collide with them.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"convoy/gradient"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/skip"
-	"convoy/internal/tree"
 	"convoy/nn"
 	"convoy/optim"
 )

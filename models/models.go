@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"convoy/internal/suggest"
+	"convoy/internal/text/suggest"
 	"convoy/nn"
 )
 

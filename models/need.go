@@ -3,7 +3,7 @@ package models
 import (
 	"fmt"
 
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 	"convoy/job"
 )
 

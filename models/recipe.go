@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 	"convoy/job"
 	"convoy/nn"
 	"convoy/optim"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/rng"
+	"convoy/internal/numeric/rng"
 	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
 	"convoy/kernels"

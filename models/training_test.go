@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"convoy/gradient"
-	"convoy/internal/rng"
-	"convoy/internal/tree"
+	"convoy/internal/numeric/rng"
+	"convoy/internal/numeric/tree"
 	"convoy/kernels"
 	"convoy/nn"
 	"convoy/optim"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
 

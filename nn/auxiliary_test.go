@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
-	"convoy/internal/tree"
 )
 
 // The two networks are the same, but for two classifiers: trunk's tensors are

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"convoy/digest"
-	"convoy/internal/tree"
+	"convoy/internal/numeric/tree"
 	"convoy/kernels"
 )
 

@@ -6,7 +6,7 @@ import (
 	"math/bits"
 
 	"convoy/gradient"
-	"convoy/internal/tree"
+	"convoy/internal/numeric/tree"
 	"convoy/kernels"
 )
 

@@ -3,8 +3,8 @@ package nn
 import (
 	"fmt"
 
-	"convoy/internal/floats"
-	"convoy/internal/rng"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/rng"
 	"convoy/kernels"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"convoy/internal/rng"
+	"convoy/internal/numeric/rng"
 
 	"convoy/kernels"
 )

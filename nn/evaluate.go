@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"iter"
 
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"convoy/gradient"
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
 

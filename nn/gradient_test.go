@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"convoy/gradient"
-	"convoy/internal/rng"
+	"convoy/internal/numeric/rng"
 	"convoy/kernels"
 )
 

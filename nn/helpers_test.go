@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"convoy/gradient"
-	"convoy/internal/rng"
+	"convoy/internal/numeric/rng"
 	"convoy/kernels"
 )
 

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"slices"
 
-	"convoy/internal/rng"
+	"convoy/internal/numeric/rng"
 	"convoy/kernels"
 )
 

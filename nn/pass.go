@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"convoy/gradient"
-	"convoy/internal/floats"
-	"convoy/internal/tree"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/tree"
 	"convoy/kernels"
 )
 

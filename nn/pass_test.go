@@ -5,9 +5,9 @@ import (
 	"math"
 	"testing"
 
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
-	"convoy/internal/tree"
 )
 
 var smallInput = Shape{2, 9, 8}

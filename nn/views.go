@@ -1,7 +1,7 @@
 package nn
 
 import (
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"convoy/gradient"
-	"convoy/internal/fmath"
+	"convoy/internal/numeric/fmath"
 	"convoy/job"
 	"convoy/kernels"
 )

@@ -5,7 +5,7 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 )
 
 // ahead is an update that began before its gradient was whole. It has the tasks of Apply.

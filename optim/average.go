@@ -3,7 +3,7 @@ package optim
 import (
 	"slices"
 
-	"convoy/internal/fmath"
+	"convoy/internal/numeric/fmath"
 	"convoy/job"
 	"convoy/kernels"
 )

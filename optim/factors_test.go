@@ -8,7 +8,7 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
 	"convoy/kernels"

@@ -7,7 +7,7 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
 

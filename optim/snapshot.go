@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"convoy/digest"
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 )
 
 // A Snapshot is a state as it was at one moment. Taking it copies nothing. Each leaf is

@@ -6,7 +6,7 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 )
 
 // DigestTag is the format under which a state's digest is taken.

@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/logs"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/system/logs"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )

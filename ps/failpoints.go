@@ -1,7 +1,7 @@
 package ps
 
 import (
-	"convoy/internal/failpoint"
+	"convoy/internal/cluster/failpoint"
 	"convoy/ps/protocol"
 )
 

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/ps/protocol"
 	"convoy/ps/wire"
 )

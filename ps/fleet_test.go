@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/job"
 )
 

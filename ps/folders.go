@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/checkpoint"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 	"convoy/ps/control"
 )
 

@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/failpoint"
-	"convoy/internal/rundir"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/test/toyjob"
 	"convoy/ps/raftnode"
 )

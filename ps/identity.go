@@ -11,8 +11,8 @@ import (
 	"github.com/rogpeppe/go-internal/robustio"
 
 	"convoy/checkpoint"
-	"convoy/internal/failpoint"
-	"convoy/internal/rundir"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/runs/rundir"
 )
 
 // Identity says whose data a folder holds. A replica that joined a cluster with the folder

@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/logs"
-	"convoy/internal/panics"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/system/logs"
+	"convoy/internal/system/panics"
 	"convoy/ps/control"
 	"convoy/ps/protocol"
 )

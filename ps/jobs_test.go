@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testports"
 	"convoy/internal/test/toyjob"

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"convoy/api"
-	"convoy/internal/logs"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/logs"
 )
 
 // journal writes the events of each job into the job's folder, one line of JSON each.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/metrics"
+	"convoy/internal/cluster/metrics"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )

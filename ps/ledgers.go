@@ -17,9 +17,9 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/ledger"
-	"convoy/internal/metrics"
-	"convoy/internal/rundir"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/runs/rundir"
 	"convoy/ps/control"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/ledger"
+	"convoy/internal/cluster/ledger"
 )
 
 // fetch gets rows [from, to) of a job from the first other replica whose rows take accepts.

@@ -9,9 +9,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/bus/mesh"
-	"convoy/internal/metrics"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/metrics"
 )
 
 // messenger sends this replica's messages, and counts those that are of no use.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/why"
+	"convoy/internal/jobs/why"
 	"convoy/job"
 	"convoy/ps/protocol"
 )

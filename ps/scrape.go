@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/metrics"
+	"convoy/internal/cluster/metrics"
 	"convoy/ps/allocator"
 )
 

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/metrics"
+	"convoy/internal/cluster/metrics"
 	"convoy/job"
 	"convoy/ps/protocol"
 )

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
 	"convoy/ps/control"
 	"convoy/ps/protocol"
 	"convoy/ps/raftnode"

@@ -12,8 +12,8 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/logs"
-	"convoy/internal/panics"
+	"convoy/internal/system/logs"
+	"convoy/internal/system/panics"
 	"convoy/job"
 	"convoy/ps/wire"
 )

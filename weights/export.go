@@ -11,8 +11,8 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/data"
+	"convoy/internal/formats/onnx"
 	"convoy/internal/inspect"
-	"convoy/internal/onnx"
 	"convoy/job"
 	"convoy/models"
 )

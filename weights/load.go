@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"convoy/data"
-	"convoy/internal/host"
+	"convoy/internal/cluster/state"
 	"convoy/internal/inspect"
-	"convoy/internal/resolve"
-	"convoy/internal/state"
+	"convoy/internal/jobs/resolve"
+	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
 	"convoy/job"
 	"convoy/models"
 )

@@ -13,8 +13,8 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/data"
-	"convoy/internal/host"
 	"convoy/internal/inspect"
+	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"
 )

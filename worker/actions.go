@@ -6,8 +6,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/internal/bus"
-	"convoy/internal/failpoint"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/failpoint"
 )
 
 // carryOut does what the machine asks for. What takes long runs beside the loop, and returns

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // probeBytes is how much is written to test the cache: little, because a run's folder may

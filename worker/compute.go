@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"convoy/internal/floats"
-	"convoy/internal/panics"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/system/panics"
 )
 
 // poolLock is held by the job that uses the worker's pool. A job that was dropped may

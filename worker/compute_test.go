@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/data"
-	"convoy/internal/state"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"

@@ -3,11 +3,11 @@ package worker
 import (
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/bus"
-	"convoy/internal/floats"
-	"convoy/internal/logs"
-	"convoy/internal/state"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/tree"
+	"convoy/internal/system/logs"
 	"convoy/optim"
 	"convoy/ps/wire"
 )

@@ -6,11 +6,11 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/bus"
-	"convoy/internal/bus/mesh"
-	"convoy/internal/floats"
-	"convoy/internal/state"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/tree"
 )
 
 // exchange is a worker's part in the sums of one step under one plan: a reduce-scatter and

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 )
 
 const (

@@ -8,10 +8,10 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/bus"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/wiretest"
-	"convoy/internal/tree"
 	"convoy/ps/wire"
 )
 

@@ -9,9 +9,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/logs"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
+	"convoy/internal/system/logs"
 	"convoy/ps/wire"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/bus"
-	"convoy/internal/state"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/optim"
 	"convoy/ps/wire"

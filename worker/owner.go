@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/floats"
-	"convoy/internal/state"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/tree"
 )
 
 // owner adds the chunks that belong to this worker. It adds element by element in the fixed

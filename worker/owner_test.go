@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/floats"
-	"convoy/internal/state"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/tree"
 )
 
 // randomCover divides n into nodes.

@@ -5,9 +5,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/internal/failpoint"
-	"convoy/internal/logs"
-	"convoy/internal/panics"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/logs"
+	"convoy/internal/system/panics"
 )
 
 // maxRetryDoublings bounds the pause before a job that has panicked is tried again, to 4 minutes.

@@ -6,10 +6,10 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/bus"
-	"convoy/internal/floats"
-	"convoy/internal/state"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/ps/wire"
 )

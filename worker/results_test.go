@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/ps/wire"
 )

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"math"
 
-	"convoy/internal/ledger"
-	"convoy/internal/rundir"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/runs/rundir"
 )
 
 // trained has the fields of `coordinator train -o json` that are compared; raw has all.

@@ -20,7 +20,7 @@ import (
 
 	"convoy/bench/report"
 	"convoy/data"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 	"convoy/job"
 )
 

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"convoy/client"
-	"convoy/internal/local"
-	"convoy/internal/local/hosts"
-	"convoy/internal/why"
+	"convoy/internal/jobs/why"
+	"convoy/internal/lab/local"
+	"convoy/internal/lab/local/hosts"
 )
 
 // A story is a cluster with one cause.

@@ -9,7 +9,7 @@ import (
 
 	"convoy/bench"
 	"convoy/bench/report"
-	"convoy/internal/floats"
+	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
 

@@ -13,8 +13,8 @@ import (
 	"convoy/api"
 	"convoy/bench/report"
 	"convoy/client"
-	"convoy/internal/local"
-	"convoy/internal/local/hosts"
+	"convoy/internal/lab/local"
+	"convoy/internal/lab/local/hosts"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 
 	"convoy/bench/report"
 	"convoy/bench/scaling"
-	"convoy/internal/picture"
+	"convoy/internal/formats/picture"
 )
 
 // A line is a measured point beside its prediction.

@@ -5,8 +5,8 @@ import (
 
 	"convoy/bench/report"
 	"convoy/bench/scaling"
-	"convoy/internal/local/hosts"
-	"convoy/internal/picture"
+	"convoy/internal/formats/picture"
+	"convoy/internal/lab/local/hosts"
 )
 
 // The model's assumptions. docs/scaling.md states them too.

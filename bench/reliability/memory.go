@@ -11,7 +11,7 @@ import (
 
 	"convoy/bench/report"
 	"convoy/bench/scaling"
-	"convoy/internal/local"
+	"convoy/internal/lab/local"
 )
 
 // memoryFile is the most that each process has held in memory.

@@ -13,7 +13,7 @@ import (
 	"convoy/bench/report"
 	"convoy/bench/scaling"
 	"convoy/client"
-	"convoy/internal/local"
+	"convoy/internal/lab/local"
 )
 
 // A fault is one way to disturb a cluster of three replicas and two workers.

@@ -1,6 +1,6 @@
 package scaling
 
-import "convoy/internal/local/hosts"
+import "convoy/internal/lab/local/hosts"
 
 // Host is a computer in the model. Each process has one of its own.
 type Host struct {

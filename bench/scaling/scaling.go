@@ -17,8 +17,8 @@ import (
 	"slices"
 	"time"
 
-	"convoy/internal/local"
-	"convoy/internal/local/hosts"
+	"convoy/internal/lab/local"
+	"convoy/internal/lab/local/hosts"
 	"convoy/job"
 	"convoy/models"
 )

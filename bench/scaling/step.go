@@ -5,7 +5,7 @@ import (
 
 	"convoy/data"
 	"convoy/gradient"
-	"convoy/internal/tree"
+	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"

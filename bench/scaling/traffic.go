@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"convoy/internal/local/hosts"
+	"convoy/internal/lab/local/hosts"
 )
 
 // Traffic is what the links of a cluster carried in a training step, on average. A link is

@@ -3,7 +3,7 @@ package scaling
 import (
 	"testing"
 
-	"convoy/internal/local/hosts"
+	"convoy/internal/lab/local/hosts"
 )
 
 const lenetFloats = 61706 // parameters, and so elements of a gradient

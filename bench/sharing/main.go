@@ -16,7 +16,7 @@ import (
 	"convoy/api"
 	"convoy/bench/report"
 	"convoy/client"
-	"convoy/internal/local"
+	"convoy/internal/lab/local"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 )
 
 // aJob says how to name a job on the command line; see client.Client's Find.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 )
 
 func benchCommand() *cobra.Command {

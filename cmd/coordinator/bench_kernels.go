@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/bench"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/jsonout"
-	"convoy/cmd/internal/layout"
+	"convoy/internal/cli"
+	"convoy/internal/cli/jsonout"
+	"convoy/internal/cli/layout"
 )
 
 func benchKernelsCommand() *cobra.Command {

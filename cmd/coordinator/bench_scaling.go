@@ -13,11 +13,11 @@ import (
 	"convoy/bench"
 	"convoy/bench/report"
 	"convoy/bench/scaling"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/jsonout"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/outfile"
-	"convoy/internal/picture"
+	"convoy/internal/cli"
+	"convoy/internal/cli/jsonout"
+	"convoy/internal/cli/layout"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/formats/picture"
 )
 
 // scalingFlags are the flags of `bench scaling`, as they are typed.

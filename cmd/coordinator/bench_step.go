@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/bench"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/jsonout"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/outfile"
+	"convoy/internal/cli"
+	"convoy/internal/cli/jsonout"
+	"convoy/internal/cli/layout"
+	"convoy/internal/cli/outfile"
 	"convoy/job"
 )
 

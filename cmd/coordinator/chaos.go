@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/text"
-	"convoy/internal/chaos"
+	"convoy/internal/cli"
+	"convoy/internal/cli/layout"
+	"convoy/internal/lab/chaos"
+	"convoy/internal/text"
 )
 
 // kindUsage describes the flag of each kind of fault.

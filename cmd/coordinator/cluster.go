@@ -11,7 +11,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 )
 
 func clusterCommand() *cobra.Command {

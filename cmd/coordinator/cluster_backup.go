@@ -11,13 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/outfile"
-	"convoy/cmd/internal/text"
 	"convoy/coordinator"
-	"convoy/internal/backup"
-	"convoy/internal/platform"
+	"convoy/internal/cli"
+	"convoy/internal/cli/layout"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/cluster/backup"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
 )
 
 func clusterBackupCommand(r *remote) *cobra.Command {

@@ -6,11 +6,11 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/outfile"
 	"convoy/coordinator"
-	"convoy/internal/backup"
-	"convoy/internal/host"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/cluster/backup"
+	"convoy/internal/system/host"
 )
 
 func clusterRestoreCommand() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/layout"
+	"convoy/internal/cli/layout"
 )
 
 func clusterRetentionCommand(r *remote) *cobra.Command {

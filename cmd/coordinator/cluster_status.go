@@ -8,8 +8,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/text"
+	"convoy/internal/cli/layout"
+	"convoy/internal/text"
 )
 
 func clusterStatusCommand(r *remote) *cobra.Command {

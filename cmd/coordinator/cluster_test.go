@@ -13,8 +13,8 @@ import (
 
 	"convoy/client"
 	"convoy/coordinator"
-	"convoy/internal/bus"
-	"convoy/internal/bus/embedded"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/test/testports"
 	"convoy/ps"
 	"convoy/worker"

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"convoy/cmd/internal/cli"
 	"convoy/data"
+	"convoy/internal/cli"
 	"convoy/job"
 	"convoy/nn"
 	"convoy/weights"

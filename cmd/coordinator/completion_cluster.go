@@ -10,7 +10,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/text"
+	"convoy/internal/text"
 )
 
 // completionTimeout is how long a press of Tab waits for the cluster.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/text"
 	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cli/layout"
+	"convoy/internal/text"
 )
 
 func dataCommand() *cobra.Command {

@@ -13,13 +13,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/outfile"
-	"convoy/cmd/internal/progress"
-	"convoy/cmd/internal/text"
 	"convoy/data/fetch"
-	"convoy/internal/suggest"
+	"convoy/internal/cli"
+	"convoy/internal/cli/layout"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/cli/progress"
+	"convoy/internal/text"
+	"convoy/internal/text/suggest"
 )
 
 // fetchable lists the sets that can be fetched. Tests replace it.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/outfile"
 	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
 )
 
 // importFlags are the flags of `data import`.

@@ -8,12 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/outfile"
 	"convoy/data"
-	"convoy/internal/host"
-	"convoy/internal/picture"
-	"convoy/internal/rng"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/formats/picture"
+	"convoy/internal/numeric/rng"
+	"convoy/internal/system/host"
 	"convoy/job"
 )
 

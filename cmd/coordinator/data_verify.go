@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/layout"
 	"convoy/data"
+	"convoy/internal/cli/layout"
 )
 
 func dataVerifyCommand() *cobra.Command {

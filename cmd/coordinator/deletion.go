@@ -13,8 +13,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/internal/host"
+	"convoy/internal/cli"
+	"convoy/internal/system/host"
 )
 
 // deleting has the flags of the commands that delete.

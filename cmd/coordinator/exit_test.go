@@ -6,7 +6,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 )
 
 func TestDetailedExitCodes(t *testing.T) {

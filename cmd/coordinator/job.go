@@ -8,8 +8,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/text"
+	"convoy/internal/cli"
+	"convoy/internal/text"
 )
 
 func jobCommand() *cobra.Command {

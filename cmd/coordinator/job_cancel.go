@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 )
 
 func jobCancelCommand(r *remote) *cobra.Command {

@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/text"
 	"convoy/data"
-	"convoy/internal/query"
+	"convoy/internal/cli/layout"
+	"convoy/internal/jobs/query"
+	"convoy/internal/text"
 )
 
 // A column is a heading followed by a cell for each job.

@@ -10,11 +10,11 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/outfile"
-	"convoy/cmd/internal/text"
-	"convoy/internal/picture"
-	"convoy/internal/query"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/formats/picture"
+	"convoy/internal/jobs/query"
+	"convoy/internal/text"
 	"convoy/job"
 )
 

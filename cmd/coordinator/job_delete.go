@@ -7,7 +7,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 )
 
 func jobDeleteCommand(r *remote) *cobra.Command {

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 	"convoy/internal/inspect"
-	"convoy/internal/printable"
-	"convoy/internal/verify"
+	"convoy/internal/runs/verify"
+	"convoy/internal/text/printable"
 )
 
 func jobDiffCommand(r *remote) *cobra.Command {

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 )
 
 // clusterOnly matches the usage of a command that takes a cluster's jobs or sweeps, but no runs.

@@ -11,11 +11,11 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/advice"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/text"
+	"convoy/internal/cli"
+	"convoy/internal/cluster/ledger"
 	"convoy/internal/inspect"
-	"convoy/internal/ledger"
+	"convoy/internal/jobs/advice"
+	"convoy/internal/text"
 	"convoy/job"
 )
 

@@ -14,11 +14,11 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/jsonout"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/text"
+	"convoy/internal/cli"
+	"convoy/internal/cli/jsonout"
+	"convoy/internal/cli/layout"
 	"convoy/internal/inspect"
+	"convoy/internal/text"
 )
 
 // steps is the --steps flag: the steps [from, to) of a job. If to is −1, it means the last one.

@@ -13,10 +13,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/progress"
-	"convoy/internal/query"
+	"convoy/internal/cli"
+	"convoy/internal/cli/layout"
+	"convoy/internal/cli/progress"
+	"convoy/internal/jobs/query"
 )
 
 // terminalJobs is how many jobs a terminal gets without --limit.

@@ -8,9 +8,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/jsonout"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/text"
+	"convoy/internal/cli/jsonout"
+	"convoy/internal/cli/layout"
+	"convoy/internal/text"
 )
 
 func jobLogsCommand(r *remote) *cobra.Command {

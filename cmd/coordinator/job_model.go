@@ -7,8 +7,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/outfile"
-	"convoy/internal/rundir"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/runs/rundir"
 )
 
 func jobModelCommand(r *remote) *cobra.Command {

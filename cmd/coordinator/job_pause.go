@@ -8,7 +8,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 )
 
 func jobPauseCommand(r *remote) *cobra.Command {

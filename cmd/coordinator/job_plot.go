@@ -7,11 +7,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/outfile"
-	"convoy/cmd/internal/text"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
-	"convoy/internal/picture"
+	"convoy/internal/text"
 )
 
 func jobPlotCommand(r *remote) *cobra.Command {

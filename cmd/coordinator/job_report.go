@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/outfile"
-	"convoy/cmd/internal/web"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/web"
 )
 
 func jobReportCommand(r *remote) *cobra.Command {

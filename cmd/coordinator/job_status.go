@@ -13,9 +13,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/text"
 	"convoy/data"
+	"convoy/internal/cli/layout"
+	"convoy/internal/text"
 )
 
 func jobStatusCommand(r *remote) *cobra.Command {

@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"convoy/api"
-	"convoy/cmd/internal/text"
 	"convoy/data"
+	"convoy/internal/text"
 )
 
 // printWhy shows the mean step of each worker, and the cause.

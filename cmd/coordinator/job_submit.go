@@ -11,7 +11,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/layout"
+	"convoy/internal/cli/layout"
 	"convoy/job"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cmd/internal/text"
 	"convoy/internal/test/clustertest"
+	"convoy/internal/text"
 	"convoy/job"
 )
 

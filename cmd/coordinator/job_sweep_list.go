@@ -8,10 +8,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/text"
 	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cli/layout"
+	"convoy/internal/text"
 )
 
 func jobSweepListCommand(r *remote) *cobra.Command {

@@ -9,9 +9,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/layout"
 	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cli/layout"
 	"convoy/job"
 )
 

@@ -14,12 +14,12 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/progress"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/cli"
+	"convoy/internal/cli/progress"
 	"convoy/internal/inspect"
-	"convoy/internal/verify"
+	"convoy/internal/runs/verify"
 	"convoy/job"
 	"convoy/kernels"
 )

@@ -16,9 +16,9 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/ledger"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/runs/verify"
 	"convoy/internal/test/clustertest"
-	"convoy/internal/verify"
 	"convoy/job"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/progress"
+	"convoy/internal/cli"
+	"convoy/internal/cli/progress"
 )
 
 func jobWatchCommand(r *remote) *cobra.Command {

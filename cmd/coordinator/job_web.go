@@ -6,9 +6,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/web"
-	"convoy/cmd/internal/web/door"
+	"convoy/internal/cli"
+	"convoy/internal/web"
+	"convoy/internal/web/door"
 	"convoy/keys"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/cmd/internal/web/door"
 	"convoy/data"
+	"convoy/internal/web/door"
 	"convoy/keys"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"os"
 
-	"convoy/cmd/internal/cli"
 	"convoy/data"
-	"convoy/internal/resolve"
+	"convoy/internal/cli"
+	"convoy/internal/jobs/resolve"
 	"convoy/job"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 	"convoy/keys"
 )
 

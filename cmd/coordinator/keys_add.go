@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/layout"
+	"convoy/internal/cli"
+	"convoy/internal/cli/layout"
 	"convoy/keys"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/outfile"
-	"convoy/internal/platform"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/system/platform"
 	"convoy/keys"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 	_ "golang.org/x/crypto/x509roots/fallback" // for https where the system has no root certificates, as in the image
 
-	"convoy/cmd/internal/cli"
-	"convoy/internal/panics"
+	"convoy/internal/cli"
+	"convoy/internal/system/panics"
 )
 
 func main() {

@@ -15,8 +15,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
 
-	"convoy/cmd/internal/cli"
-	"convoy/internal/picture"
+	"convoy/internal/cli"
+	"convoy/internal/formats/picture"
 	"convoy/internal/test/binaries"
 )
 

@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/outfile"
-	"convoy/cmd/internal/text"
 	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cli/layout"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
-	"convoy/internal/picture"
+	"convoy/internal/text"
 	"convoy/kernels"
 )
 

@@ -14,10 +14,10 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"convoy/api"
-	"convoy/cmd/internal/layout"
 	"convoy/data"
+	"convoy/internal/cli/layout"
+	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
-	"convoy/internal/picture"
 )
 
 // digit writes a digit of the built-in set as a PNG file: digit FILE.

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/outfile"
 	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
 	"convoy/weights"
 )
 

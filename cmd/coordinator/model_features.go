@@ -3,10 +3,10 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/outfile"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
-	"convoy/internal/picture"
 	"convoy/kernels"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/text"
+	"convoy/internal/cli/layout"
+	"convoy/internal/text"
 	"convoy/models"
 )
 

@@ -12,8 +12,8 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/internal/bus/embedded"
+	"convoy/internal/cli"
+	"convoy/internal/cluster/bus/embedded"
 	"convoy/keys"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/outfile"
-	"convoy/internal/tensorboard"
-	"convoy/internal/webhook"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/cluster/webhook"
+	"convoy/internal/formats/tensorboard"
 )
 
 // outletPause is the time between two looks at the cluster. Each costs entries in Raft's log.

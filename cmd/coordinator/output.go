@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/jsonout"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/text"
+	"convoy/internal/cli"
+	"convoy/internal/cli/jsonout"
+	"convoy/internal/cli/layout"
+	"convoy/internal/text"
 )
 
 // output is the -o flag of commands whose output programs can read.

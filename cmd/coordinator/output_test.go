@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cmd/internal/layout"
+	"convoy/internal/cli/layout"
 )
 
 func TestStatusJSON(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/web/door"
+	"convoy/internal/cli"
+	"convoy/internal/web/door"
 	"convoy/keys"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
 	"convoy/data"
+	"convoy/internal/cli"
 	"convoy/internal/inspect"
 )
 

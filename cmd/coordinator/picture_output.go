@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/outfile"
-	"convoy/internal/picture"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/formats/picture"
 )
 
 // pictureFile is a file that a command may draw into.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 	"convoy/keys"
 )
 

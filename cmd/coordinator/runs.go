@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/cmd/internal/cli"
 	"convoy/data"
-	"convoy/internal/rundir"
+	"convoy/internal/cli"
+	"convoy/internal/runs/rundir"
 	"convoy/job"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cmd/internal/cli"
-	"convoy/internal/platform"
-	"convoy/internal/rundir"
+	"convoy/internal/cli"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 	"convoy/job"
 )
 

@@ -15,10 +15,10 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"convoy/api"
+	"convoy/internal/cluster/ledger"
 	"convoy/internal/inspect"
-	"convoy/internal/ledger"
-	"convoy/internal/platform"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 	"convoy/job"
 )
 

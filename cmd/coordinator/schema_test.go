@@ -16,9 +16,9 @@ import (
 
 	"convoy/bench"
 	"convoy/bench/scaling"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/jsonout"
-	"convoy/internal/chaos"
+	"convoy/internal/cli"
+	"convoy/internal/cli/jsonout"
+	"convoy/internal/lab/chaos"
 )
 
 const schemaFile = "../../docs/output.schema.json"

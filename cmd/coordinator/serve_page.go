@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
-	"convoy/cmd/internal/web"
-	"convoy/cmd/internal/web/door"
 	"convoy/coordinator"
+	"convoy/internal/web"
+	"convoy/internal/web/door"
 )
 
 // hasPage also takes "off", because an empty environment variable counts as not set.

@@ -18,11 +18,11 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/web/door"
 	"convoy/coordinator"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/testkeys"
 	"convoy/internal/test/testports"
+	"convoy/internal/web/door"
 	"convoy/keys"
 )
 

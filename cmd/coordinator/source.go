@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
 	"convoy/data"
 	"convoy/data/fetch"
+	"convoy/internal/cli"
 	"convoy/job"
 )
 

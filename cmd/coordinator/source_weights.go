@@ -12,10 +12,10 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
 	"convoy/data"
+	"convoy/internal/cli"
 	"convoy/internal/inspect"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 	"convoy/job"
 	"convoy/weights"
 )

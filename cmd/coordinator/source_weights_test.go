@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 )
 
 // TestTrainFromWeights: the values decide, not their path, and the run's folder has all that

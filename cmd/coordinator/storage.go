@@ -8,11 +8,11 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/text"
 	"convoy/data"
-	"convoy/internal/host"
+	"convoy/internal/cli"
+	"convoy/internal/cli/layout"
+	"convoy/internal/system/host"
+	"convoy/internal/text"
 )
 
 func jobUsageCommand(r *remote) *cobra.Command {

@@ -11,10 +11,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/text"
 	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cli/layout"
+	"convoy/internal/text"
 )
 
 // sweepJSON is a sweep with its table. When it has ended, nothing in it depends on speed.

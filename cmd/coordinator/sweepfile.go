@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli"
 	"convoy/data"
-	"convoy/internal/resolve"
+	"convoy/internal/cli"
+	"convoy/internal/jobs/resolve"
 	"convoy/job"
 	"convoy/weights"
 )

@@ -11,9 +11,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/ledger"
-	"convoy/internal/rundir"
-	"convoy/internal/tensorboard"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/formats/tensorboard"
+	"convoy/internal/runs/rundir"
 )
 
 // board writes the event files of --tensorboard. Without a folder it does nothing.

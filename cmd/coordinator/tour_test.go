@@ -20,8 +20,8 @@ import (
 
 	"convoy/bench/scaling"
 	"convoy/client"
-	"convoy/cmd/internal/layout"
-	"convoy/internal/chaos"
+	"convoy/internal/cli/layout"
+	"convoy/internal/lab/chaos"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/internal/failpoint"
-	"convoy/internal/rundir"
+	"convoy/internal/cli"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/runs/rundir"
 	"convoy/job"
 )
 

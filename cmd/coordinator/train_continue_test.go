@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"convoy/digest"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 	"convoy/job"
 )
 

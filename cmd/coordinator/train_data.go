@@ -11,11 +11,11 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/cmd/internal/cli"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/host"
-	"convoy/internal/rundir"
+	"convoy/internal/cli"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"
 )

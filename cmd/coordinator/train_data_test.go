@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/disk"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/disk"
 )
 
 // noiseJob writes six of CIFAR's files with so many records each, and a job with a tiny network.

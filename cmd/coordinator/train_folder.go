@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/outfile"
-	"convoy/internal/platform"
-	"convoy/internal/rundir"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 )
 
 func resumable(dir string) bool { return rundir.IsRun(dir) || rundir.IsSweep(dir) }

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"convoy/internal/failpoint"
+	"convoy/internal/cluster/failpoint"
 )
 
 // TestFullDisk: whatever a run writes when its disk is full, it ends with one sentence,

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
-	"convoy/internal/metrics"
+	"convoy/internal/cli"
+	"convoy/internal/cluster/metrics"
 )
 
 // monitoring is what `train` shows to other tools.

@@ -12,12 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/layout"
-	"convoy/cmd/internal/progress"
-	"convoy/cmd/internal/text"
 	"convoy/data"
-	"convoy/internal/rundir"
+	"convoy/internal/cli"
+	"convoy/internal/cli/layout"
+	"convoy/internal/cli/progress"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/text"
 )
 
 // result is what `train -o json` prints.

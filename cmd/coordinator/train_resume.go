@@ -12,10 +12,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/advice"
-	"convoy/cmd/internal/cli"
 	"convoy/coordinator"
-	"convoy/internal/rundir"
+	"convoy/internal/cli"
+	"convoy/internal/jobs/advice"
+	"convoy/internal/runs/rundir"
 	"convoy/job"
 )
 

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"testing"
 
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 	"convoy/internal/inspect"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 )
 
 // broken runs args until a line of stderr contains sign, interrupts it there and

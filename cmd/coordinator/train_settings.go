@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 	"convoy/job"
 )
 

@@ -13,10 +13,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
 	"convoy/data"
-	"convoy/internal/host"
-	"convoy/internal/rundir"
+	"convoy/internal/cli"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"
 )

@@ -11,10 +11,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/progress"
-	"convoy/internal/platform"
-	"convoy/internal/rundir"
+	"convoy/internal/cli"
+	"convoy/internal/cli/progress"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 	"convoy/job"
 )
 

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"convoy/cmd/internal/cli"
 	"convoy/digest"
-	"convoy/internal/rundir"
+	"convoy/internal/cli"
+	"convoy/internal/runs/rundir"
 	"convoy/job"
 	"convoy/models"
 )

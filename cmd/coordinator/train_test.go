@@ -11,9 +11,9 @@ import (
 	"sync"
 	"testing"
 
-	"convoy/cmd/internal/cli"
 	"convoy/digest"
-	"convoy/internal/rundir"
+	"convoy/internal/cli"
+	"convoy/internal/runs/rundir"
 )
 
 // stderrFunc is a writer that shows every line to a function.

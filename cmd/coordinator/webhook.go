@@ -14,12 +14,12 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/text"
 	"convoy/coordinator"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/webhook"
+	"convoy/internal/cli"
+	"convoy/internal/cluster/webhook"
+	"convoy/internal/text"
 )
 
 // secretVariable has no flag, because other users can read a command line.

@@ -21,11 +21,11 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli"
 	"convoy/data"
-	"convoy/internal/bus"
-	"convoy/internal/failpoint"
-	"convoy/internal/metrics"
+	"convoy/internal/cli"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/cluster/metrics"
 	"convoy/keys"
 	"convoy/worker"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"convoy/internal/bus"
+	"convoy/internal/cluster/bus"
 )
 
 func TestMain(m *testing.M) {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"net"
 
-	"convoy/cmd/internal/cli"
+	"convoy/internal/cli"
 )
 
 // off as the value of --peer-listen opens no port.

@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // maxUnpacked is the maximum size of a file in an archive, in bytes. CIFAR's

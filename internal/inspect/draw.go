@@ -7,7 +7,7 @@ import (
 
 	"gorgonia.org/tensor"
 
-	"convoy/internal/picture"
+	"convoy/internal/formats/picture"
 	"convoy/kernels"
 	"convoy/nn"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/test/digitphotos"
 )
 

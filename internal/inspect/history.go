@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	"convoy/api"
-	"convoy/internal/picture"
+	"convoy/internal/formats/picture"
 )
 
 // Rows returns the rows of a run's ledger. Another process may still write to it.

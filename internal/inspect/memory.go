@@ -1,7 +1,7 @@
 package inspect
 
 import (
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/nn"
 	"convoy/optim"

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 )
 
 // TestLittleMemory: a network that does not fit is refused, and one that barely does evaluates

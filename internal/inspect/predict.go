@@ -3,7 +3,7 @@ package inspect
 import (
 	"slices"
 
-	"convoy/internal/fmath"
+	"convoy/internal/numeric/fmath"
 	"convoy/kernels"
 )
 

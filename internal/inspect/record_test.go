@@ -13,8 +13,8 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/ledger"
-	"convoy/internal/rundir"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/runs/rundir"
 	"convoy/job"
 	"convoy/models"
 )

@@ -10,7 +10,7 @@ import (
 
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/picture"
+	"convoy/internal/formats/picture"
 	"convoy/kernels"
 )
 

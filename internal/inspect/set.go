@@ -8,7 +8,7 @@ import (
 
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 )
 
 // runDepth is how many folders above a checkpoint to search for its run's.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 )
 
 // waits says what each job without workers waits for. If no job has any, the active ones know

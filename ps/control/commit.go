@@ -6,7 +6,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/ledger"
+	"convoy/internal/cluster/ledger"
 	"convoy/job"
 )
 

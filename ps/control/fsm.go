@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/failpoint"
+	"convoy/internal/cluster/failpoint"
 )
 
 // FSM is the Raft FSM. Its methods may be called from any goroutine. Callers must not change

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/logs"
+	"convoy/internal/system/logs"
 )
 
 // adoption finds the most advanced state that a majority knows of. A new leader decides

@@ -2,8 +2,8 @@ package protocol
 
 import (
 	"convoy/api"
-	"convoy/internal/floats"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/floats"
 )
 
 // sendPart sends what is known of a gradient of n floats while workers still compute the

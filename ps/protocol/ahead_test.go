@@ -4,10 +4,10 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
-	"convoy/internal/tree"
 )
 
 // underWay is a worker's result in chunks of 10 floats, in the order of backward.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"convoy/api"
 	"convoy/digest"
 	"convoy/gradient"
-	"convoy/internal/state"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
 	"convoy/job"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"convoy/internal/tree"
+	"convoy/internal/numeric/tree"
 )
 
 // want keeps a worker's own result of n, even if another worker's arrives first.

@@ -8,9 +8,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/internal/logs"
-	"convoy/internal/rng"
-	"convoy/internal/tree"
+	"convoy/internal/numeric/rng"
+	"convoy/internal/numeric/tree"
+	"convoy/internal/system/logs"
 	"convoy/ps/wire"
 )
 

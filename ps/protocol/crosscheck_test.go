@@ -9,8 +9,8 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
-	"convoy/internal/tree"
 	"convoy/job"
 	"convoy/ps/wire"
 )

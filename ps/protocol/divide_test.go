@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"convoy/internal/tree"
+	"convoy/internal/numeric/tree"
 )
 
 // workersOf returns workers a, b, c, … with these seconds for a micro-batch.

@@ -3,8 +3,8 @@ package protocol
 import (
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/bus"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/optim"
 	"convoy/ps/wire"
 )

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
-	"convoy/internal/tree"
 	"convoy/ps/wire"
 )
 

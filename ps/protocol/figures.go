@@ -5,7 +5,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/logs"
+	"convoy/internal/system/logs"
 )
 
 // Figures are the newest figures of a run, from the steps applied last.

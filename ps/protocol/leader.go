@@ -10,11 +10,11 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/bus"
-	"convoy/internal/floats"
-	"convoy/internal/logs"
-	"convoy/internal/state"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/tree"
+	"convoy/internal/system/logs"
 	"convoy/ps/wire"
 )
 

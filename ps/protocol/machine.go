@@ -9,10 +9,10 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/bus"
-	"convoy/internal/bus/mesh"
-	"convoy/internal/logs"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/state"
+	"convoy/internal/system/logs"
 	"convoy/ps/control"
 	"convoy/ps/wire"
 )

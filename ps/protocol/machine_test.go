@@ -6,8 +6,8 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/bus"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/test/toyjob"
 	"convoy/job"
 	"convoy/ps/wire"

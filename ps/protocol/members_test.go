@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
-	"convoy/internal/tree"
 )
 
 // gradientOf is the gradient of the keeper's step, as one worker computes it.

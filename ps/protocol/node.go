@@ -3,8 +3,8 @@ package protocol
 import (
 	"convoy/digest"
 	"convoy/gradient"
-	"convoy/internal/floats"
-	"convoy/internal/tree"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/tree"
 )
 
 // node is the sum of an aligned block of micro-batches: as a worker sent it, or as the sum of

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"convoy/internal/tree"
+	"convoy/internal/numeric/tree"
 )
 
 // progress is how far the workers are with one step.

@@ -13,8 +13,8 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/logs"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
+	"convoy/internal/system/logs"
 	"convoy/job"
 	"convoy/ps/control"
 	"convoy/ps/wire"

@@ -12,9 +12,9 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/ledger"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
-	"convoy/internal/tree"
 	"convoy/job"
 )
 

@@ -4,8 +4,8 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/logs"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
+	"convoy/internal/system/logs"
 	"convoy/ps/wire"
 )
 

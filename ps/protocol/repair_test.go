@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/test/toyjob"
 	"convoy/ps/wire"
 )

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/logs"
+	"convoy/internal/system/logs"
 	"convoy/job"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
 	"convoy/internal/test/toyjob"
 	"convoy/ps/wire"
 )

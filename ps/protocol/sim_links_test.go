@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"convoy/internal/bus"
-	"convoy/internal/bus/mesh"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
 	"convoy/worker"
 )
 

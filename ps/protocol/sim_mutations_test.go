@@ -8,7 +8,7 @@ import (
 	"convoy/api"
 	"convoy/digest"
 	"convoy/gradient"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
 	"convoy/optim"
 	"convoy/worker"
 )

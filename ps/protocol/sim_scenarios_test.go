@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/test/toyjob"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/bus"
-	"convoy/internal/bus/mesh"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/state"
 	"convoy/internal/test/toyjob"
 	"convoy/optim"
 	"convoy/ps/control"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"convoy/internal/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/test/toyjob"
 	"convoy/worker"
 )

@@ -5,10 +5,10 @@ import (
 	"sync"
 
 	"convoy/digest"
-	"convoy/internal/floats"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
-	"convoy/internal/tree"
 	"convoy/job"
 	"convoy/optim"
 )

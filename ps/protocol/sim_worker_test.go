@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"convoy/digest"
-	"convoy/internal/bus"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/test/toyjob"
 	"convoy/ps/wire"
 	"convoy/worker"

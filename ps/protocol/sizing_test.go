@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/tree"
+	"convoy/internal/numeric/tree"
 )
 
 // runFor runs steps for some time. Their arithmetic takes 80 ms, divided among the workers,

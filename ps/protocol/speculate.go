@@ -5,8 +5,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/internal/logs"
-	"convoy/internal/tree"
+	"convoy/internal/numeric/tree"
+	"convoy/internal/system/logs"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
 )
 
 const (

@@ -8,11 +8,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/bus/mesh"
-	"convoy/internal/logs"
-	"convoy/internal/state"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
+	"convoy/internal/system/logs"
 	"convoy/optim"
 	"convoy/ps/wire"
 )

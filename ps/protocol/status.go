@@ -3,7 +3,7 @@ package protocol
 import (
 	"time"
 
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
 )
 
 // Keeper is the state kept, nil before Prepared.

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/bus"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
-	"convoy/internal/tree"
 	"convoy/ps/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"convoy/internal/tree"
+	"convoy/internal/numeric/tree"
 )
 
 func TestTimingDividesAStep(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/internal/logs"
+	"convoy/internal/system/logs"
 )
 
 // quarantined takes a worker that computes wrongly out of the job: its results of this step

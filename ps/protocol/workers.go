@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/ps/wire"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft-wal/types"
 
-	"convoy/internal/failpoint"
+	"convoy/internal/cluster/failpoint"
 )
 
 // segments is the file system of raft-wal's files. Failpoints can make its disk fail.

@@ -10,7 +10,7 @@ import (
 	"github.com/rogpeppe/go-internal/robustio"
 	"go.etcd.io/bbolt"
 
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // makeIndex creates an empty index for raft-wal in dir. The file gets its name once it is

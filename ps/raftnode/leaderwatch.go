@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // The kernel closes the connections of a process that dies, at once and however it dies.

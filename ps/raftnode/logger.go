@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"convoy/internal/logs"
+	"convoy/internal/system/logs"
 )
 
 // hcLog lets Raft, which logs through hclog, write into a zap logger.

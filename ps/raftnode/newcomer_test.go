@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/test/testports"
 )
 

@@ -23,8 +23,8 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
-	"convoy/internal/platform"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 	"convoy/keys"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
-	"convoy/internal/disk"
+	"convoy/internal/system/disk"
 )
 
 const (

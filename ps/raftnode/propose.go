@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"convoy/internal/failpoint"
+	"convoy/internal/cluster/failpoint"
 )
 
 // maxEntryBytes limits an entry. A job file is the longest part of one.

@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"convoy/digest"
-	"convoy/internal/failpoint"
-	"convoy/internal/rundir"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/runs/rundir"
 )
 
 // snapshotStore is Raft's store of snapshots in files. That has a checksum of a snapshot's

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 )
 
 // HasLog reports whether a data folder has a Raft log.

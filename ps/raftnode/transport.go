@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"convoy/internal/platform"
+	"convoy/internal/system/platform"
 )
 
 // openTransport returns a transport over TCP, or one in memory for a node alone.

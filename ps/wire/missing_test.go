@@ -7,7 +7,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
 	"convoy/job"
 	"convoy/optim"
 )

@@ -11,11 +11,11 @@ import (
 
 	"convoy/api"
 	"convoy/gradient"
-	"convoy/internal/bus"
-	"convoy/internal/bus/mesh"
-	"convoy/internal/floats"
-	"convoy/internal/logs"
-	"convoy/internal/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/system/logs"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"convoy/internal/ports"
+	"convoy/internal/system/ports"
 )
 
 const (

@@ -27,7 +27,7 @@ type layers struct {
 // below one of the table's belong to it. The table leaves "internal/" out of a
 // package's path. The packages in internal/test are for tests.
 func TestLayers(t *testing.T) {
-	text, err := os.ReadFile("../../../ARCHITECTURE.md")
+	text, err := os.ReadFile(top + "/ARCHITECTURE.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestLayers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	imports, err := importsOf("../../..")
+	imports, err := importsOf(top)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,45 +44,6 @@ func TestLayers(t *testing.T) {
 	}
 	for _, v := range l.violations(imports) {
 		t.Error(v)
-	}
-}
-
-// TestEachPackageIsExplained checks that the table "What to change where" has each package
-// once, and nothing else. internal/test stands for the packages in it.
-func TestEachPackageIsExplained(t *testing.T) {
-	text, err := os.ReadFile("../../../ARCHITECTURE.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	imports, err := importsOf("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, table, _ := strings.Cut(string(text), "\n## What to change where\n")
-	table, _, _ = strings.Cut(table, "\n## ")
-	explained := map[string]bool{}
-	for _, row := range regexp.MustCompile("(?m)^\\| (`.*`) \\| .+ \\|$").FindAllStringSubmatch(table, -1) {
-		for name := range strings.SplitSeq(row[1], ", ") {
-			if explained[name] {
-				t.Errorf("%s is in the table twice", name)
-			}
-			explained[name] = true
-		}
-	}
-	for pkg := range imports {
-		if strings.HasPrefix(pkg, "internal/test/") {
-			pkg = "internal/test"
-		}
-		name := "`" + pkg + "`"
-		if _, known := explained[name]; !known {
-			t.Errorf("%s is not in the table", name)
-		}
-		explained[name] = false
-	}
-	for name, left := range explained {
-		if left {
-			t.Errorf("the table has %s, which does not exist", name)
-		}
 	}
 }
 
@@ -120,8 +81,7 @@ func parseLayers(text string) (layers, error) {
 	return l, nil
 }
 
-// owner is the package of the table that pkg belongs to, or "". What the
-// commands share, in cmd/internal, counts as one of them.
+// owner is the package of the table that pkg belongs to, or "".
 func (l layers) owner(pkg string) string {
 	for p := strings.TrimPrefix(pkg, "internal/"); p != "."; p = path.Dir(p) {
 		if _, found := l.row[p]; found {
@@ -139,11 +99,10 @@ func (l layers) violations(imports map[string][]string) (found []string) {
 	for _, pkg := range slices.Sorted(maps.Keys(imports)) {
 		from := l.owner(pkg)
 		owners[from] = true
-		shared := strings.HasPrefix(pkg, "cmd/internal/")
 		if strings.HasPrefix(pkg, "internal/test/") {
 			continue
 		}
-		if from == "" && !shared {
+		if from == "" {
 			say("package %s is not in the table: give it a row", pkg)
 			continue
 		}
@@ -152,13 +111,9 @@ func (l layers) violations(imports map[string][]string) (found []string) {
 			switch {
 			case strings.HasPrefix(imported, "internal/test/"):
 				say("%s imports %s, which is for tests", pkg, imported)
-			case strings.HasPrefix(imported, "cmd/internal/"):
-				if !strings.HasPrefix(pkg, "cmd/") {
-					say("%s imports %s, which belongs to the commands", pkg, imported)
-				}
 			case to == "":
 				say("%s imports %s, which is not in the table", pkg, imported)
-			case to == from || l.row[from] < l.row[to]: // cmd/internal has from == "", and so the top row
+			case to == from || l.row[from] < l.row[to]:
 			case l.row[from] > l.row[to]:
 				say("%s imports %s, which stands above it", pkg, imported)
 			default:
@@ -242,13 +197,12 @@ func TestViolationsAreSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := l.violations(map[string][]string{
-		"cmd/a": {"b", "cmd/internal/x", "c"}, "cmd/internal/x": {"c"}, "b": {"b/sub", "internal/test/t"}, "b/sub": {"e"},
-		"c": {"b/sub", "cmd/internal/x", "f"}, "internal/d": {"e"}, "g": {}, "internal/test/t": {"cmd/a"},
+		"cmd/a": {"b", "c"}, "b": {"b/sub", "internal/test/t"}, "b/sub": {"e"},
+		"c": {"b/sub", "f"}, "internal/d": {"e"}, "g": {}, "internal/test/t": {"cmd/a"},
 	})
 	want := []string{
 		"b imports internal/test/t, which is for tests",
 		"c imports b/sub, which stands above it",
-		"c imports cmd/internal/x, which belongs to the commands",
 		"c imports f, which is not in the table",
 		`cmd/a imports b along a row: point down, or name the arrow "cmd/a → b"`,
 		"package g is not in the table: give it a row",

@@ -16,10 +16,11 @@ import (
 // cosmetic are the folders whose results enter no model: they may use all of
 // math. What is not listed may not.
 var cosmetic = map[string]bool{
-	"cmd": true, "bench": true, "client": true, "coordinator": true, "internal/local": true, "internal/ports": true, "internal/chaos": true, "api": true, "tools": true, ".git": true,
-	"data/internal/glyphgen": true, // draws the glyphs that are committed
-	"internal/picture":       true, // logarithmic axes
-	"internal/test":          true,
+	"cmd": true, "internal/cli": true, "internal/web": true, "internal/text": true, "internal/jobs/advice": true,
+	"bench": true, "client": true, "coordinator": true, "internal/lab/local": true, "internal/system/ports": true, "internal/lab/chaos": true, "api": true, "tools": true, ".git": true,
+	"data/internal/glyphgen":   true, // draws the glyphs that are committed
+	"internal/formats/picture": true, // logarithmic axes
+	"internal/test":            true,
 }
 
 // inexact are the functions of math whose bits differ between machines, or may
@@ -36,7 +37,7 @@ var inexact = func() map[string]bool {
 }()
 
 // TestNoInexactMath keeps the promise that a model's bits are the same on every
-// machine: elementary functions come from convoy/internal/fmath.
+// machine: elementary functions come from convoy/internal/numeric/fmath.
 func TestNoInexactMath(t *testing.T) {
 	files := 0
 	err := filepath.WalkDir("../../..", func(path string, d fs.DirEntry, err error) error {
@@ -79,7 +80,7 @@ func inexactMath(t *testing.T, path string, src []byte) (complaints []string) {
 	for _, i := range file.Imports {
 		switch i.Path.Value {
 		case `"math/rand"`, `"math/rand/v2"`, `"math/cmplx"`:
-			complaints = append(complaints, set.Position(i.Pos()).String()+": "+i.Path.Value+" must not decide about a model: use convoy/internal/rng or convoy/internal/fmath")
+			complaints = append(complaints, set.Position(i.Pos()).String()+": "+i.Path.Value+" must not decide about a model: use convoy/internal/numeric/rng or convoy/internal/numeric/fmath")
 		case `"math"`:
 			name = "math"
 			if i.Name != nil {
@@ -93,7 +94,7 @@ func inexactMath(t *testing.T, path string, src []byte) (complaints []string) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		if s, ok := n.(*ast.SelectorExpr); ok {
 			if x, ok := s.X.(*ast.Ident); ok && name != "" && x.Name == name && inexact[s.Sel.Name] {
-				complaints = append(complaints, set.Position(s.Pos()).String()+": math."+s.Sel.Name+" differs between machines: use convoy/internal/fmath")
+				complaints = append(complaints, set.Position(s.Pos()).String()+": math."+s.Sel.Name+" differs between machines: use convoy/internal/numeric/fmath")
 			}
 		}
 		return true
@@ -103,11 +104,11 @@ func inexactMath(t *testing.T, path string, src []byte) (complaints []string) {
 
 func TestInexactMathIsSeen(t *testing.T) {
 	for src, want := range map[string]int{
-		"package p\nimport \"math\"\nvar x = math.Exp(1) + math.Sqrt(2) + math.Log2E": 1,
-		"package p\nimport m \"math\"\nvar x = m.Pow\nvar y = m.FMA(1, 2, 3)":         2,
-		"package p\nimport . \"math\"\nvar x = Abs(1)":                                1,
-		"package p\nimport \"math/rand/v2\"\nvar x = rand.Int()":                      1,
-		"package p\nimport math \"convoy/internal/fmath\"\nvar x = math.Exp(1)":       0,
+		"package p\nimport \"math\"\nvar x = math.Exp(1) + math.Sqrt(2) + math.Log2E":   1,
+		"package p\nimport m \"math\"\nvar x = m.Pow\nvar y = m.FMA(1, 2, 3)":           2,
+		"package p\nimport . \"math\"\nvar x = Abs(1)":                                  1,
+		"package p\nimport \"math/rand/v2\"\nvar x = rand.Int()":                        1,
+		"package p\nimport math \"convoy/internal/numeric/fmath\"\nvar x = math.Exp(1)": 0,
 	} {
 		if got := inexactMath(t, "p.go", []byte(src)); len(got) != want {
 			t.Errorf("%q: %d complaints, want %d: %v", src, len(got), want, got)
@@ -118,7 +119,7 @@ func TestInexactMathIsSeen(t *testing.T) {
 // arithmetic are the packages that compute what enters a model.
 var arithmetic = []string{
 	"convoy/data", "convoy/gradient", "convoy/job", "convoy/kernels", "convoy/nn", "convoy/optim", "convoy/weights",
-	"convoy/internal/compute", "convoy/internal/fmath", "convoy/internal/rng", "convoy/internal/state", "convoy/internal/tree",
+	"convoy/internal/cluster/compute", "convoy/internal/numeric/fmath", "convoy/internal/numeric/rng", "convoy/internal/cluster/state", "convoy/internal/numeric/tree",
 }
 
 // TestNothingIsFused compiles the arithmetic for arm64, where Go fuses a product

@@ -13,7 +13,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/test/clustertest"
 )
 

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"convoy/api"
-	"convoy/internal/disk"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/disk"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/testports"

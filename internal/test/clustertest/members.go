@@ -13,7 +13,7 @@ import (
 
 	"convoy/api"
 	"convoy/coordinator"
-	"convoy/internal/local/link"
+	"convoy/internal/lab/local/link"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testports"
 	"convoy/keys"

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"convoy/internal/bus"
+	"convoy/internal/cluster/bus"
 )
 
 // stepTime is the least time that a worker on NATS takes for a step.

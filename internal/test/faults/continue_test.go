@@ -10,7 +10,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/client"
 	"convoy/data"
-	"convoy/internal/state"
+	"convoy/internal/cluster/state"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"

@@ -11,7 +11,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/data"
-	"convoy/internal/failpoint"
+	"convoy/internal/cluster/failpoint"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"

@@ -18,7 +18,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/test/clustertest"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/compute"
-	"convoy/internal/state"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/skip"
-	"convoy/internal/tree"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"

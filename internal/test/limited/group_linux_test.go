@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"convoy/internal/host"
+	"convoy/internal/system/host"
 	"convoy/internal/test/patience"
 )
 

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"convoy/internal/inspect"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"

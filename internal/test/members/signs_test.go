@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/bus/embedded"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/test/clustertest"
 	"convoy/worker"
 )

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 
 	"convoy/data"
-	"convoy/internal/resolve"
+	"convoy/internal/jobs/resolve"
 	"convoy/job"
 	"convoy/nn"
 )

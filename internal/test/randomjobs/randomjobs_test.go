@@ -15,7 +15,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/internal/resolve"
+	"convoy/internal/jobs/resolve"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"

@@ -20,7 +20,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/rundir"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/testports"
 )

@@ -12,9 +12,9 @@ import (
 
 	"convoy/api"
 	"convoy/coordinator"
-	"convoy/internal/backup"
-	"convoy/internal/bus/embedded"
-	"convoy/internal/rundir"
+	"convoy/internal/cluster/backup"
+	"convoy/internal/cluster/bus/embedded"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/test/clustertest"
 	"convoy/ps/control"
 )

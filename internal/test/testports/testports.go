@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"convoy/internal/ports"
+	"convoy/internal/system/ports"
 )
 
 // Listen listens on a reserved port.

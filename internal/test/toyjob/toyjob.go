@@ -10,9 +10,9 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
-	"convoy/internal/floats"
-	"convoy/internal/state"
-	"convoy/internal/tree"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/optim"
 )

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/bus"
-	"convoy/internal/floats"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/numeric/floats"
 )
 
 const maxMessages = 256 // of one input

@@ -1,0 +1,82 @@
+package outfile
+
+import (
+	"bytes"
+	"compress/gzip"
+	"io"
+	"io/fs"
+	"os"
+
+	"convoy/checkpoint"
+	"convoy/internal/cluster/backup"
+	"convoy/internal/formats/onnx"
+	"convoy/internal/formats/picture"
+)
+
+// A Kind of output is recognised by its content, so that the files of earlier releases count too.
+type Kind struct {
+	name    string // completes "FILE is not …"
+	where   string // completes "name another file", if the command line has none
+	mode    fs.FileMode
+	durable bool // survives a power cut once the command has ended
+	holds   func(path string) bool
+}
+
+const public, private = 0o644, 0o600
+
+// The kinds of output.
+var (
+	Picture = Kind{name: "a picture that Convoy drew", mode: public, holds: reading(picture.Drew)}
+	Report  = Kind{name: "a report of Convoy", mode: public, holds: reading(isReport)}
+	Profile = Kind{name: "a CPU profile", mode: public, holds: reading(isProfile)}
+	Backup  = Kind{name: "a backup of a cluster", mode: private, durable: true, holds: reading(backup.Begins)}
+	Export  = Kind{name: "a network that Convoy exported", mode: public, holds: func(path string) bool {
+		return reading(onnx.Begins)(path) || checkpoint.IsExport(path)
+	}}
+	Checkpoint = Kind{name: "a checkpoint of Convoy", mode: public, holds: func(path string) bool {
+		_, err := checkpoint.Recipe(path)
+		return err == nil
+	}}
+)
+
+// CheckpointOf is Checkpoint for a name that the user has not chosen. It replaces only a state of
+// the same recipe, up to the given step: any other one may be the only copy of a training.
+func CheckpointOf(recipeHash string, step uint64) Kind {
+	return Kind{name: "an earlier checkpoint of this job", where: " with --out", mode: public, holds: func(path string) bool {
+		m, err := checkpoint.About(path)
+		return err == nil && m.Recipe.Hash().String() == recipeHash && uint64(m.Step) <= step
+	}}
+}
+
+// reading applies a test to a file's content. A file that cannot be read fails it.
+func reading(test func(io.Reader) bool) func(path string) bool {
+	return func(path string) bool {
+		f, err := os.Open(path)
+		if err != nil {
+			return false
+		}
+		defer func() { _ = f.Close() }() // only read
+		return test(f)
+	}
+}
+
+// hasEarly reports whether the first megabyte of a stream has all the texts.
+func hasEarly(r io.Reader, texts ...string) bool {
+	head, err := io.ReadAll(io.LimitReader(r, 1<<20))
+	for _, text := range texts {
+		if !bytes.Contains(head, []byte(text)) {
+			return false
+		}
+	}
+	return err == nil
+}
+
+func isReport(r io.Reader) bool {
+	return hasEarly(r, "<!doctype html>\n<html lang=\"en\" data-view=", " · Convoy</title>")
+}
+
+// isProfile looks for the types of samples in the table of strings of profile.proto.
+func isProfile(r io.Reader) bool {
+	plain, err := gzip.NewReader(r)
+	return err == nil && hasEarly(plain, "\x32\x07samples\x32\x05count\x32\x03cpu\x32\x0bnanoseconds")
+}

@@ -1,0 +1,91 @@
+package progress
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"convoy/api"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+)
+
+// lineInterval is the time between two lines if nothing special happens.
+const lineInterval = 2 * time.Second
+
+// lines prints one plain line an interval, and one at the first loss, at each new test
+// accuracy, at each new reason to wait, and at the end.
+type lines struct {
+	w     io.Writer
+	now   func() time.Time
+	pace  Pace
+	last  time.Time // of the last line
+	shown *api.JobStatus
+}
+
+func (l *lines) Show(s *api.JobStatus) error {
+	now := l.now()
+	l.pace.See(now, s)
+	if !l.due(now, s) {
+		return nil
+	}
+	out := line(s, l.pace.left(s))
+	if tested := testLine(s); tested != "" && tested != testLine(l.shown) {
+		out += "\n" + tested
+	}
+	l.last, l.shown = now, s
+	_, err := fmt.Fprintln(l.w, out)
+	return err
+}
+
+func (l *lines) due(now time.Time, s *api.JobStatus) bool {
+	before := l.shown
+	switch {
+	case before == nil:
+		return s.GetHasTrainLoss() || s.GetReason() != ""
+	case s.GetPhase().Ended() && !before.GetPhase().Ended(), s.GetReason() != "" && s.GetReason() != before.GetReason():
+		return true
+	case s.GetHasTrainLoss() && !before.GetHasTrainLoss():
+		return true
+	case s.GetHasTest() && (!before.GetHasTest() || s.GetTestAccuracy() != before.GetTestAccuracy()):
+		return true
+	}
+	return now.Sub(l.last) >= lineInterval && s.GetStep() != before.GetStep()
+}
+
+func (l *lines) Close() error { return nil }
+
+// line writes how far the training is.
+func line(s *api.JobStatus, left time.Duration) string {
+	out := fmt.Sprintf("epoch %s  step %s", text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()))
+	if t := text.TrainLoss(s); t != "" {
+		out += "  loss " + t
+	}
+	if t := text.Rate(s.GetImagesPerSecond()); t != "" {
+		out += "  " + t + " images/s"
+	}
+	if left > 0 {
+		out += "  " + text.Roughly(left) + " left"
+	}
+	switch s.GetPhase() {
+	case api.Phase_PHASE_RUNNING:
+	default:
+		out += "  " + text.Phase(s.GetPhase())
+	}
+	if s.GetReason() != "" {
+		out += "  (" + printable.Text(s.GetReason()) + ")"
+	}
+	return out
+}
+
+// testLine writes the results of the last evaluation, "" if there is none.
+func testLine(s *api.JobStatus) string {
+	if !s.GetHasTest() {
+		return ""
+	}
+	out := "  test loss " + text.TestLoss(s) + "  accuracy " + text.Accuracy(s)
+	if t := text.Top5(s); t != "" {
+		out += "  top-5 " + t
+	}
+	return out
+}

@@ -1,0 +1,92 @@
+// Package progress shows on stderr how a job, a download or a verification advances: in
+// lines that are drawn again on a terminal, in plain lines elsewhere.
+package progress
+
+import (
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"golang.org/x/term"
+
+	"convoy/api"
+	"convoy/internal/cli/layout"
+)
+
+// Progress shows a person how a job advances.
+type Progress interface {
+	Show(*api.JobStatus) error
+	Close() error // leaves the last output in place
+}
+
+// None shows nothing.
+type None struct{}
+
+func (None) Show(*api.JobStatus) error { return nil }
+func (None) Close() error              { return nil }
+
+// New returns a live view if w is a terminal that can move its cursor, and plain lines
+// otherwise.
+func New(w io.Writer) Progress {
+	if IsTerminal(w) && os.Getenv("TERM") != "dumb" {
+		return newLive(layout.Raw(w).(*os.File))
+	}
+	return &lines{w: w, now: time.Now}
+}
+
+// IsTerminal reports whether a stream is a terminal.
+func IsTerminal(stream any) bool {
+	if w, ok := stream.(io.Writer); ok {
+		stream = layout.Raw(w)
+	}
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// Patient returns a Progress that shows why a job waits only after a while. Within one
+// process the workers are ready in a moment.
+func Patient(p Progress) Progress { return &patient{progress: p} }
+
+type patient struct {
+	progress Progress
+	mu       sync.Mutex
+	held     *api.JobStatus // has waited since timer was set
+	timer    *time.Timer
+}
+
+func (p *patient) Show(s *api.JobStatus) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	waits := s.GetReason() != "" && s.GetPhase() == api.Phase_PHASE_RUNNING
+	switch before := p.held; {
+	case !waits:
+		p.held = nil
+		return p.progress.Show(s)
+	case before != nil && before.GetStep() == s.GetStep():
+		p.held = s // the timer runs, or has run
+		return nil
+	}
+	p.held = s
+	if p.timer != nil {
+		p.timer.Stop()
+	}
+	p.timer = time.AfterFunc(lineInterval, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.held != nil {
+			_ = p.progress.Show(p.held) // if that fails, the next status fails too
+		}
+	})
+	return nil
+}
+
+func (p *patient) Close() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.held = nil
+	if p.timer != nil {
+		p.timer.Stop()
+	}
+	return p.progress.Close()
+}

@@ -1,0 +1,74 @@
+package bus
+
+import (
+	"strings"
+	"testing"
+
+	proxy "convoy/internal/lab/local/link"
+)
+
+func TestJudge(t *testing.T) {
+	server := startServer(t, 0)
+	defer server.stop()
+	const never = 2 * stuckRounds
+	for name, c := range map[string]struct {
+		round func(s, other *socket)
+		probe bool
+		want  int // rounds until s is aborted
+	}{
+		"silence":              {round: func(_, _ *socket) {}, want: silentRounds},
+		"download":             {round: func(s, _ *socket) { s.heard.Store(true) }, want: never},
+		"upload":               {round: func(s, other *socket) { s.wrote.Store(true); other.heard.Store(true) }, want: never},
+		"upload with probes":   {round: func(s, _ *socket) { s.wrote.Store(true) }, probe: true, want: never},
+		"upload into silence":  {round: func(s, _ *socket) { s.wrote.Store(true) }, want: silentRounds},
+		"one socket is stuck":  {round: func(_, other *socket) { other.heard.Store(true) }, want: stuckRounds},
+		"another server lives": {round: func(_, other *socket) { other.server = "other"; other.heard.Store(true) }, want: silentRounds},
+	} {
+		var both []*socket
+		for range 2 {
+			conn, err := new(link).Dial("tcp", strings.TrimPrefix(server.url, "nats://"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			both = append(both, conn.(*socket))
+			t.Cleanup(conn.(*socket).abort)
+		}
+		rounds := 0
+		for ; rounds < never && both[0].ctx.Err() == nil; rounds++ {
+			c.round(both[0], both[1])
+			if doubtful := judge(both); c.probe && len(doubtful) > 0 {
+				doubtful[0].probe(t.Context())
+			}
+		}
+		if rounds != c.want {
+			t.Errorf("%s: the socket lasted %d rounds, want %d", name, rounds, c.want)
+		}
+	}
+}
+
+func TestFrozenServerIsNoticed(t *testing.T) {
+	server := startServer(t, 0)
+	defer server.stop()
+	p, err := proxy.Listen("127.0.0.1:0", strings.TrimPrefix(server.url, "nats://"), proxy.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = p.Close() }()
+	events := make(chan Event, 16)
+	n := dial(t, p.Addr(), events)
+	defer closeCarrier(t, n)
+	wait(t, events, "connection")
+	bulk := n.bulk.socket.Load()
+	p.Set(func(string) proxy.Fate { return proxy.Hold })
+	for i := range uint32(32) {
+		publish(t, n, Gradients("x", "j"), chunk("c1", i, 128<<10))
+	}
+	if e := wait(t, events, "loss"); e.Kind != Down {
+		t.Fatalf("event %v of a frozen server", e.Kind)
+	}
+	wait(t, bulk.ctx.Done(), "end of the blocked upload")
+	p.Set(func(string) proxy.Fate { return proxy.Pass })
+	if e := wait(t, events, "reconnect"); e.Kind != Up {
+		t.Fatalf("event %v after the server continued", e.Kind)
+	}
+}

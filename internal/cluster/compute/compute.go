@@ -1,0 +1,176 @@
+// Package compute computes nodes of a job's steps. It prepares the examples of
+// a node's micro-batches, in parallel with the arithmetic if a core is free,
+// and runs the network on them.
+//
+// A node's gradient and sums have the same bits on every machine, with any
+// number of goroutines and after any earlier computation. Workers compute their
+// partials with this package, and verification repeats steps with it to compare
+// them with the record. The package knows no protocol and keeps no state of the
+// job.
+package compute
+
+import (
+	"convoy/data"
+	"convoy/digest"
+	"convoy/gradient"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
+	"convoy/kernels"
+	"convoy/models"
+	"convoy/nn"
+	"convoy/optim"
+)
+
+// Computer computes nodes of one job. Its calls must not overlap. It reuses its
+// buffers.
+type Computer struct {
+	job  *state.Job
+	form *gradient.Form
+	pass *nn.Pass
+	feed *feed
+	cuts []int
+
+	planned  int         // micro-batches in the plan
+	halves   [][]float32 // right halves of sums that are rounded
+	unitCuts []int
+}
+
+// New returns a Computer for a job's nodes. Nobody else may use pool during
+// calls of Node and Rest. net is the recipe's network. lazy is the lazy set
+// behind set, or nil if the whole set is in memory. The Computer prefetches the
+// shards that lazy needs next. After the context of a lazy set has ended,
+// results are invalid.
+func New(j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*Computer, error) {
+	in, err := models.InputOf(j.Recipe)
+	if err != nil {
+		return nil, err
+	}
+	inputs, err := data.NewPreparation(set.Manifest, in, j.Recipe.Augment, j.Recipe.Seed)
+	if err != nil {
+		return nil, err
+	}
+	c := assemble(j, net, set, inputs, pool)
+	c.feed.job, c.feed.lazy = j.ID, lazy
+	return c, nil
+}
+
+func assemble(j *state.Job, net *nn.Net, set *data.Set, inputs *data.Preparation, pool *kernels.Pool) *Computer {
+	return &Computer{job: j, form: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), feed: newFeed(j.Recipe, set, inputs, pool)}
+}
+
+// AbandonWhen makes Node return after the current layer once done is closed, with an invalid
+// result. Call it before the first Node.
+func (c *Computer) AbandonWhen(done <-chan struct{}) { c.pass.AbandonWhen(done) }
+
+// LimitEvaluation makes evaluations hold at most so many examples at once. Call it before the
+// first Plan.
+func (c *Computer) LimitEvaluation(examples int) { c.pass.LimitEvaluation(examples) }
+
+// Plan sets the nodes of step t that come next. All of them must have examples.
+// The caller then calls Node for each, in this order. Examples prepared for an
+// earlier plan are discarded unless this plan starts with them.
+func (c *Computer) Plan(t int, nodes []tree.Node) {
+	if c.job.Recipe.Simulated() > 0 {
+		c.planned = 0
+		for _, n := range nodes {
+			c.planned += n.High - n.Low
+		}
+		return
+	}
+	c.feed.follow(t, nodes, c.pass.Piece())
+}
+
+// GradientLen returns the number of floats in the gradient of node n of step t.
+// It is 0 for an evaluation.
+func (c *Computer) GradientLen(t int, n tree.Node) int {
+	if c.job.Sequence.At(t).Evaluation {
+		return 0
+	}
+	return c.form.Len(state.Examples(c.job.Sequence, t, n.Low, n.High))
+}
+
+// Params returns the parameters of s with which step t computes.
+func (c *Computer) Params(s *optim.State, t int) []float32 {
+	if c.job.Sequence.At(t).Evaluation {
+		return s.Model()
+	}
+	return s.Params
+}
+
+// Node computes the plan's next node. It writes the sum of its examples'
+// gradients to grad, in the job's form and without dividing it. grad must have
+// length GradientLen; an evaluation does not use it. If final is not nil, Node
+// calls it during the computation with the index from which on grad is final.
+// If the recipe rounds sums, that happens during the node's last unit.
+func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
+	switch {
+	case c.job.Recipe.Simulated() > 0:
+		return c.simulated(t, n, grad)
+	case c.job.Sequence.At(t).Evaluation:
+		failpoint.PassIn(c.job.ID, failpoint.Evaluate)
+		return digest.Sums(c.evaluate(params, t, n))
+	}
+	failpoint.PassIn(c.job.ID, failpoint.Compute)
+	if c.job.Recipe.Rounds() {
+		return c.rounded(params, t, n, grad, final)
+	}
+	b := c.batch(t, n)
+	b.Final = final
+	return digest.Sums(c.pass.Gradient(params, b, grad))
+}
+
+// Rest uses idle time. It prepares the examples that the same plan needs first
+// in the next step, until enough returns true. Examples that are not ready then
+// are prepared when they are needed.
+func (c *Computer) Rest(enough func() bool) { c.feed.rest(enough) }
+
+// Stop cancels the preparation of examples. After it returns, nothing reads the
+// data set until the next plan. It is the only call that may follow a panic.
+func (c *Computer) Stop() {
+	c.feed.now.over.Store(true) // a node may have left it unfinished
+	c.feed.now.beside.Wait()
+	c.feed.stop()
+}
+
+// batch returns the examples of node n of training step t, which must be the
+// plan's next node.
+func (c *Computer) batch(t int, n tree.Node) nn.Batch {
+	begin, _ := c.job.Sequence.Positions(t, 0)
+	first, end := c.feed.positions(t, n)
+	b := nn.Batch{Cuts: c.cutsOf(t, n), Seed: c.job.Recipe.Seed, Step: c.job.Sequence.Overall(t), First: first - begin, Form: c.form}
+	if first < end {
+		c.next(&b)
+	}
+	return b
+}
+
+// next sets b's examples to those of the plan's next block.
+func (c *Computer) next(b *nn.Batch) {
+	p, begin := c.feed.take(), b.First
+	b.Images, b.Labels = p.images, p.labels
+	b.Ready = func(low, high int) { c.feed.ready(p, low-begin, high-begin) }
+}
+
+// evaluate evaluates node n, which must be the plan's next node, block by
+// block.
+func (c *Computer) evaluate(params []float32, t int, n tree.Node) nn.Sums {
+	cuts := c.cutsOf(t, n)
+	return c.pass.Viewer(c.job.Recipe.Views(t)).EvaluateBlocks(params, cuts, func(yield func(nn.Batch) bool) {
+		for left := cuts[len(cuts)-1]; left > 0; {
+			var b nn.Batch
+			c.next(&b)
+			left -= len(b.Labels)
+			if !yield(b) {
+				return
+			}
+		}
+	})
+}
+
+// cutsOf returns the boundaries of the node's micro-batches among its examples.
+// The result is valid until the next call.
+func (c *Computer) cutsOf(t int, n tree.Node) []int {
+	c.cuts = c.job.Sequence.Cuts(c.cuts[:0], t, n.Low, n.High)
+	return c.cuts
+}

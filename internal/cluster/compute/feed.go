@@ -1,0 +1,278 @@
+package compute
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"convoy/data"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/tree"
+	"convoy/internal/system/panics"
+	"convoy/job"
+	"convoy/kernels"
+	"convoy/nn"
+)
+
+// A feed prepares the inputs of a job's blocks in the order of a plan. If the
+// machine has more cores than the pool has threads, it prepares the next block
+// while the current one is computed. Otherwise it prepares the next block after
+// the plan's work is done, while the leader is busy. If examples are not ready
+// in time, the thread that needs them prepares them, which also puts them in
+// that core's cache.
+type feed struct {
+	job      string // its ID
+	sequence job.Sequence
+	set      *data.Set
+	inputs   *data.Preparation
+	pool     *kernels.Pool
+	order    order
+	idle     bool // the machine has cores that the pool does not use
+
+	lazy   *data.Lazy // nil if the whole set is in memory
+	looked [2]int     // epoch and window of the last prefetch; starts with epoch −1
+
+	plan       []block
+	next       int // index in plan
+	now, ahead *prepared
+
+	failed atomic.Pointer[panics.Error] // of a task, on whichever goroutine; the feed is then of no use
+}
+
+// A block is the unit of preparation and computation: examples [low, high) of a
+// node. In training, a block has all examples of its node.
+type block struct {
+	step      int
+	node      tree.Node
+	low, high int
+}
+
+// prepared holds the inputs of a block. The buffers grow as needed and are
+// reused.
+type prepared struct {
+	block   block
+	step    job.Step
+	first   int // position of the first example
+	order   data.Order
+	indices []int
+	images  []float32
+	labels  []int32
+
+	// A task is a few examples. The pool's threads take tasks and prepare them,
+	// and so does the goroutine that runs in parallel, if there is one.
+	tasks  []atomic.Uint32 // open, taken or done
+	beside sync.WaitGroup
+	over   atomic.Bool // do not start open tasks
+}
+
+func newFeed(r job.Recipe, set *data.Set, inputs *data.Preparation, pool *kernels.Pool) *feed {
+	f := &feed{
+		looked:   [2]int{-1, 0},
+		sequence: r.Sequence(), set: set, inputs: inputs, pool: pool, order: newOrder(r, &set.Manifest),
+		idle: runtime.GOMAXPROCS(0) > pool.Threads(), now: &prepared{},
+	}
+	f.ahead = f.now
+	if f.idle {
+		f.ahead = &prepared{}
+	}
+	return f
+}
+
+// evaluationBytes limits the inputs of an evaluation's block, so that they are
+// still in the cache when they are computed.
+const evaluationBytes = 2 << 20
+
+// largestBlockBytes limits those inputs even if a piece has more examples. Each
+// worker of a process would otherwise hold hundreds of MB of large images.
+const largestBlockBytes = 10_000_000
+
+// follow plans the blocks for nodes of step t, and last the first block that
+// the same plan needs in the next step. The blocks of an evaluation have a
+// multiple of piece examples, unless that is too large.
+func (f *feed) follow(t int, nodes []tree.Node, piece int) {
+	f.plan, f.next = f.plan[:0], 0
+	for _, n := range nodes {
+		f.add(t, n, piece)
+	}
+	if t+1 < f.sequence.Len() {
+		end := len(f.plan)
+		f.add(t+1, nodes[0], piece)
+		f.plan = f.plan[:min(end+1, len(f.plan))]
+	}
+}
+
+func (f *feed) add(t int, n tree.Node, piece int) {
+	first, end := f.positions(t, n)
+	count := end - first
+	size := count
+	if f.sequence.At(t).Evaluation {
+		size = max(1, evaluationBytes/4/f.inputs.Len()/piece) * piece
+		size = min(size, max(1, largestBlockBytes/4/f.inputs.Len()))
+	}
+	for low := 0; low < count; low += size {
+		f.plan = append(f.plan, block{t, n, low, min(low+size, count)})
+	}
+}
+
+// positions returns the positions [low, high) of a node's examples.
+func (f *feed) positions(t int, n tree.Node) (low, high int) {
+	low, _ = f.sequence.Positions(t, n.Low)
+	_, high = f.sequence.Positions(t, n.High-1)
+	return low, high
+}
+
+// take returns the inputs of the plan's next block. Before using examples, call
+// ready for them. The inputs are valid until the next call of take.
+func (f *feed) take() *prepared {
+	f.begin()
+	f.now, f.ahead = f.ahead, f.now
+	f.next++
+	if f.idle && f.begin() {
+		p := f.ahead
+		p.beside.Go(func() { f.prepare(p, 0, len(p.tasks), p.over.Load) })
+	}
+	return f.now
+}
+
+// rest prepares the block after those taken, using the idle pool, until enough
+// returns true.
+func (f *feed) rest(enough func() bool) {
+	if f.begin() {
+		p, threads := f.ahead, f.pool.Threads()
+		f.pool.Run(threads, func(i int) { f.prepare(p, i*len(p.tasks)/threads, len(p.tasks), enough) })
+	}
+}
+
+// begin sets ahead to the plan's next block, if necessary. It returns false if
+// there is none.
+func (f *feed) begin() bool {
+	if f.next == len(f.plan) {
+		return false
+	}
+	b, p := f.plan[f.next], f.ahead
+	if p.block == b {
+		return true
+	}
+	f.stop()
+	low, _ := f.positions(b.step, b.node)
+	p.block, p.step, p.first = b, f.sequence.At(b.step), low+b.low
+	if !p.step.Evaluation {
+		p.order = f.order.of(p.step.Epoch)
+		f.lookAhead(p)
+	}
+	n := b.high - b.low
+	p.indices, p.images, p.labels = floats.Grown(p.indices, n), floats.Grown(p.images, n*f.inputs.Len()), floats.Grown(p.labels, n)
+	p.tasks = floats.Grown(p.tasks, (n+nn.AtOnce-1)/nn.AtOnce)
+	for i := range p.tasks {
+		p.tasks[i].Store(open)
+	}
+	p.over.Store(false)
+	return true
+}
+
+// stop cancels the preparation of the block ahead and discards it.
+func (f *feed) stop() {
+	f.ahead.over.Store(true)
+	f.ahead.beside.Wait()
+	f.ahead.block = block{}
+}
+
+// These are the states of a task.
+const (
+	open = iota
+	taken
+	done
+)
+
+// ready returns after examples [low, high) of p are prepared. It prepares those
+// that no other goroutine has started. It passes on the panic of any task.
+func (f *feed) ready(p *prepared, low, high int) {
+	first, end := low/nn.AtOnce, (high+nn.AtOnce-1)/nn.AtOnce
+	f.prepare(p, first, end, never)
+	for i := range p.tasks[first:end] {
+		for p.tasks[first+i].Load() != done {
+			runtime.Gosched()
+		}
+	}
+	if err := f.failed.Load(); err != nil {
+		panic(err)
+	}
+}
+
+func never() bool { return false }
+
+// prepare executes the open tasks among [first, end) of p, until enough returns
+// true. A task that panics counts as done, since others may wait for it.
+func (f *feed) prepare(p *prepared, first, end int, enough func() bool) {
+	for i := first; i < end && !enough(); i++ {
+		if p.tasks[i].CompareAndSwap(open, taken) {
+			if err := panics.Catch(func() { f.fill(p, i*nn.AtOnce, min((i+1)*nn.AtOnce, len(p.labels))) }); err != nil {
+				f.failed.CompareAndSwap(nil, err)
+			}
+			p.tasks[i].Store(done)
+		}
+	}
+}
+
+// fill prepares examples [low, high) of p.
+func (f *feed) fill(p *prepared, low, high int) {
+	failpoint.PassIn(f.job, failpoint.Examples)
+	for k := low; k < high; k++ {
+		p.indices[k] = p.first + k
+		if !p.step.Evaluation {
+			p.indices[k] = p.order.At(p.first + k)
+		}
+	}
+	size := f.inputs.Len()
+	indices, images, labels := p.indices[low:high], p.images[low*size:high*size], p.labels[low:high]
+	if p.step.Evaluation {
+		f.inputs.Evaluate(f.set.Test, indices, images, labels)
+	} else {
+		f.inputs.Train(f.set.Train, p.step.Epoch, indices, images, labels)
+	}
+}
+
+// order caches the data set's order for the epoch that was requested last.
+type order struct {
+	manifest *data.Manifest
+	seed     uint64
+	window   int // shards
+	epoch    int
+	now      data.Order
+}
+
+func newOrder(r job.Recipe, m *data.Manifest) order {
+	return order{manifest: m, seed: r.Seed, window: r.Window, epoch: -1}
+}
+
+func (o *order) of(epoch int) data.Order {
+	if o.epoch != epoch {
+		o.epoch, o.now = epoch, data.NewOrder(*o.manifest, o.window, o.seed, epoch)
+	}
+	return o.now
+}
+
+// lookAhead makes a lazy set load the window in which p begins, and the next
+// one, in the background.
+func (f *feed) lookAhead(p *prepared) {
+	if f.lazy == nil {
+		return
+	}
+	w := p.order.Window(p.first)
+	here := [2]int{p.step.Epoch, w}
+	if f.looked == here {
+		return
+	}
+	shards := slices.Clone(p.order.Shards(w))
+	if w+1 < p.order.Windows() {
+		shards = append(shards, p.order.Shards(w+1)...)
+	} else if next := p.step.Epoch + 1; next < f.sequence.Epochs {
+		order := data.NewOrder(*f.order.manifest, f.order.window, f.order.seed, next)
+		shards = append(shards, order.Shards(0)...)
+	}
+	if f.lazy.Prefetch(shards) {
+		f.looked = here
+	}
+}

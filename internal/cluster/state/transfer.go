@@ -1,0 +1,210 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+	"convoy/digest"
+	"convoy/internal/numeric/floats"
+	"convoy/optim"
+)
+
+// Copy is a consistent copy of a job's state, to be sent to others.
+type Copy struct {
+	State *optim.State
+	Step  int
+	Chain digest.Sum
+	Rows  []*api.StepRow // of the steps before Step that the sender has not seen committed
+}
+
+// Copy copies the state with its step, chain and rows.
+func (k *Keeper) Copy() *Copy { return k.Snapshot()() }
+
+// Snapshot is Copy without waiting. The function that it returns copies the state, and may
+// run beside the keeper.
+func (k *Keeper) Snapshot() func() *Copy {
+	now, c := k.State().Snapshot(), &Copy{Step: k.step, Chain: k.chain}
+	for _, r := range k.rows {
+		c.Rows = append(c.Rows, proto.CloneOf(r))
+	}
+	return func() *Copy {
+		c.State = now.State()
+		return c
+	}
+}
+
+// StateBytes is the size of a copy's state.
+func (k *Keeper) StateBytes() int64 {
+	return 4 * int64(len(k.state.Params)) * int64(1+len(k.state.Slots))
+}
+
+// Blank is an empty state of the same shape, to fetch another one into.
+func (k *Keeper) Blank() *optim.State { return k.state.Blank() }
+
+// pieceFloats is the size of a message of a transfer over gRPC: 1 MiB.
+const pieceFloats = 256 << 10
+
+// Send streams a copy to another process.
+func (c *Copy) Send(send func(*api.StatePiece) error) error {
+	sum := c.State.Digest()
+	piece := &api.StatePiece{Step: uint64(c.Step), Chain: c.Chain[:], Digest: sum[:], Rows: c.Rows}
+	for i, v := range append([][]float32{c.State.Params}, c.State.Slots...) {
+		for first := 0; first < len(v); first += pieceFloats {
+			piece.Vector, piece.First = uint32(i), uint64(first)
+			piece.Data = floats.Bytes(v[first:min(first+pieceFloats, len(v))])
+			if err := send(piece); err != nil {
+				return err
+			}
+			piece = &api.StatePiece{}
+		}
+	}
+	return nil
+}
+
+// How long a transfer may be silent before it is given up. A sender copies and digests a
+// state before it sends the first piece. The whole transfer has no limit, so that a large
+// state can arrive over a slow network.
+const (
+	stateSilence    = time.Minute
+	gradientSilence = 10 * time.Second
+)
+
+// untilSilent returns a context that ends after a silence. heard starts the time again. stop
+// frees the timer.
+func untilSilent(ctx context.Context, silence time.Duration) (_ context.Context, heard, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(silence, func() { cancel(fmt.Errorf("nothing came for %v", silence)) })
+	return ctx, func() { timer.Reset(silence) }, func() {
+		timer.Stop()
+		cancel(nil)
+	}
+}
+
+// received returns why the context ended, or the stream's error.
+func received(ctx context.Context, err error) error {
+	if cause := context.Cause(ctx); cause != nil {
+		return cause
+	}
+	return err
+}
+
+// FetchState reads a state from a replica into a state of the same shape, which the result
+// keeps, and checks its digest. It gives up after a silence of stateSilence.
+func FetchState(ctx context.Context, from api.ReplicasClient, job string, into *optim.State) (*Copy, error) {
+	ctx, heard, stop := untilSilent(ctx, stateSilence)
+	defer stop()
+	stream, err := from.FetchState(ctx, &api.FetchStateRequest{Job: job})
+	if err != nil {
+		return nil, fmt.Errorf("fetch the state: %w", err)
+	}
+	var head *api.StatePiece
+	c := &Copy{State: into}
+	vectors := append([][]float32{c.State.Params}, c.State.Slots...)
+	missing := 0
+	for _, v := range vectors {
+		missing += len(v)
+	}
+	for {
+		piece, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, fmt.Errorf("fetch the state: %w", received(ctx, err))
+		}
+		heard()
+		if head == nil {
+			head = piece
+		}
+		n, err := place(vectors, piece)
+		if err != nil {
+			return nil, fmt.Errorf("fetch the state: %w", err)
+		}
+		missing -= n
+	}
+	if head == nil || missing != 0 {
+		return nil, fmt.Errorf("fetch the state: %d floats are missing; it is fetched again", missing)
+	}
+	chain, ok := digest.FromBytes(head.Chain)
+	if sum := c.State.Digest(); !ok || string(sum[:]) != string(head.Digest) {
+		return nil, fmt.Errorf("fetch the state of step %d: it arrived with digest %s, its sender says %x", head.Step, sum, head.Digest)
+	}
+	if head.Step > maxSteps {
+		return nil, fmt.Errorf("fetch the state: it is of step %d, no job has so many", head.Step)
+	}
+	c.Step, c.Chain, c.Rows = int(head.Step), chain, head.Rows
+	return c, nil
+}
+
+func place(vectors [][]float32, p *api.StatePiece) (int, error) {
+	v, err := floats.Decode(p.Data)
+	if err != nil {
+		return 0, err
+	}
+	if int(p.Vector) >= len(vectors) || p.First > uint64(len(vectors[p.Vector])) ||
+		len(v) > len(vectors[p.Vector])-int(p.First) {
+		return 0, fmt.Errorf("%d floats at %d of vector %d do not fit this model", len(v), p.First, p.Vector)
+	}
+	return copy(vectors[p.Vector][p.First:], v), nil
+}
+
+// Send streams a gradient to another process.
+func (g *Gradient) Send(send func(*api.GradientPiece) error) error {
+	piece := &api.GradientPiece{Row: g.Row}
+	for first := 0; first < len(g.Data) || first == 0; first += pieceFloats {
+		piece.First = uint64(first)
+		piece.Data = floats.Bytes(g.Data[first:min(first+pieceFloats, len(g.Data))])
+		if err := send(piece); err != nil {
+			return err
+		}
+		piece = &api.GradientPiece{}
+	}
+	return nil
+}
+
+// maxSteps is more steps than a recipe may have.
+const maxSteps = 1 << 41
+
+// maxFloats is the largest gradient that is accepted. Our largest network has 144 million
+// parameters.
+const maxFloats = 1 << 31
+
+// FetchGradient reads the gradient of one step from a replica that still has it. It gives up
+// after a silence of gradientSilence. Keeper.Next checks the digests.
+func FetchGradient(ctx context.Context, from api.ReplicasClient, job string, step int) (*Gradient, error) {
+	ctx, heard, stop := untilSilent(ctx, gradientSilence)
+	defer stop()
+	stream, err := from.FetchGradient(ctx, &api.FetchGradientRequest{Job: job, Step: uint64(step)})
+	if err != nil {
+		return nil, fmt.Errorf("fetch gradient %d: %w", step, err)
+	}
+	g := &Gradient{}
+	for {
+		piece, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, fmt.Errorf("fetch gradient %d: %w", step, received(ctx, err))
+		}
+		heard()
+		if piece.Row != nil && g.Row == nil {
+			g.Row = piece.Row
+		}
+		v, err := floats.Decode(piece.Data)
+		if err != nil || piece.First != uint64(len(g.Data)) || len(g.Data)+len(v) > maxFloats {
+			return nil, fmt.Errorf("fetch gradient %d: a piece at %d does not follow on %d floats", step, piece.First, len(g.Data))
+		}
+		g.Data = append(g.Data, v...)
+	}
+	if g.Row == nil || g.Row.Step != uint64(step) {
+		return nil, fmt.Errorf("fetch gradient %d: the answer has no row of that step", step)
+	}
+	return g, nil
+}

@@ -1,0 +1,141 @@
+// Package onnx writes a trained network as an ONNX model.
+//
+// The graph computes an evaluation: it has no dropout, and normalises by running averages.
+// Its input "images" is [batch][C][H][W], and its output "logits" is [batch][classes]. Equal
+// networks give equal bytes. A new type of layer adds its rule in layers.go, and a case to
+// bench/torch/interop.py, which compares the results with ONNX Runtime's.
+package onnx
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"convoy/internal/numeric/floats"
+	"convoy/nn"
+)
+
+// The versions are old enough for the runtimes and converters in use.
+const (
+	irVersion = 8
+	opset     = 17
+)
+
+// Encode returns the file of a network. net is built from model, and params are its parameters.
+func Encode(model nn.Chain, net *nn.Net, params []float32, metadata map[string]string) ([]byte, error) {
+	g := &graph{tensors: net.Tensors(), params: params, body: make(message, 0, 4*len(params)+1<<18)}
+	in := net.Input()
+	out := g.vector(g.layer(model, value{name: "images", Shape: in}))
+	if g.err != nil {
+		return nil, g.err
+	}
+	if len(g.tensors) > 0 || out.C != net.Classes() {
+		return nil, fmt.Errorf("the ONNX graph leaves out %d tensors, and ends in %v for %d classes", len(g.tensors), out.Shape, net.Classes())
+	}
+	body := g.body.bytes(graphNode, nodeProto("Identity", "logits", []string{out.name}, nil)).text(graphName, "convoy").
+		bytes(graphInput, batchProto("images", in.C, in.H, in.W)).bytes(graphOutput, batchProto("logits", out.C))
+	var entries []message
+	for _, key := range slices.Sorted(maps.Keys(metadata)) {
+		entries = append(entries, entryProto(key, metadata[key]))
+	}
+	file := modelProto(body, entries)
+	if len(file) > math.MaxInt32 {
+		return nil, errors.New("the network needs more than the 2 GiB of an ONNX file: export it as safetensors")
+	}
+	return file, nil
+}
+
+// graph collects nodes and their constants.
+type graph struct {
+	body    message
+	tensors []nn.Tensor // that no layer has taken yet
+	params  []float32
+	names   int // given so far
+	err     error
+}
+
+// value is the output of a node.
+type value struct {
+	nn.Shape
+	name string
+	flat bool // [batch][C] instead of [batch][C][H][W]; package nn makes no such difference
+}
+
+func (g *graph) name(kind string) string {
+	g.names++
+	return fmt.Sprintf("%s_%d", kind, g.names)
+}
+
+// node applies an operator to x and further inputs. The result has x's shape until the caller
+// changes it.
+func (g *graph) node(op string, x value, more []string, attributes ...message) value {
+	in := append([]string{x.name}, more...)
+	x.name = g.name(op)
+	g.body = g.body.bytes(graphNode, nodeProto(op, x.name, in, attributes))
+	return x
+}
+
+// apply is node without attributes.
+func (g *graph) apply(op string, x value, more ...string) value { return g.node(op, x, more) }
+
+// next takes the network's next tensor. Layers take them in the order of nn.Net.Tensors.
+func (g *graph) next() (nn.Tensor, []float32) {
+	t := g.tensors[0]
+	g.tensors = g.tensors[1:]
+	return t, g.params[t.Offset:][:t.Len]
+}
+
+// parameter stores the next tensor, with its own dimensions unless others are given.
+func (g *graph) parameter(dims ...int) string {
+	t, values := g.next()
+	if dims == nil {
+		dims = t.Dims
+	}
+	return g.store(t.Name, values, dims...)
+}
+
+func (g *graph) store(name string, values []float32, dims ...int) string {
+	g.body = g.body.bytes(graphInitializer, tensorProto(name, float32Type, dims, floats.Bytes(values)))
+	return name
+}
+
+func (g *graph) scalar(v float32) string { return g.store(g.name("scalar"), []float32{v}) }
+
+func (g *graph) filled(n int, v float32) string {
+	return g.store(g.name("vector"), slices.Repeat([]float32{v}, n), n)
+}
+
+func (g *graph) indices(values ...int) string {
+	name, content := g.name("indices"), []byte{}
+	for _, v := range values {
+		content = binary.LittleEndian.AppendUint64(content, uint64(v))
+	}
+	g.body = g.body.bytes(graphInitializer, tensorProto(name, int64Type, []int{len(values)}, content))
+	return name
+}
+
+// reshape gives each example other sides.
+func (g *graph) reshape(x value, sides ...int) value {
+	x.flat = false
+	return g.apply("Reshape", x, g.indices(append([]int{0}, sides...)...))
+}
+
+// maps returns x as [batch][C][H][W].
+func (g *graph) maps(x value) value {
+	if x.flat {
+		return g.reshape(x, x.C, 1, 1)
+	}
+	return x
+}
+
+// vector returns x as [batch][C·H·W].
+func (g *graph) vector(x value) value {
+	if x.flat {
+		return x
+	}
+	x.Shape, x.flat = nn.Shape{C: x.Len(), H: 1, W: 1}, true
+	return g.apply("Flatten", x)
+}

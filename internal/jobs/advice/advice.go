@@ -1,0 +1,171 @@
+// Package advice says what went wrong with a job that did not learn, with a command that
+// helps.
+package advice
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+// Of returns at most two sentences for a finished job. It returns "" if the network learned,
+// or if there are too few examples to tell. again is the shell command that trains the
+// recipe's resolved job file again, such as
+// `coordinator train --job runs/lenet-1/job.yaml`.
+func Of(history []ledger.Epoch, r job.Recipe, again string) string {
+	if len(history) == 0 || r.Simulated() > 0 {
+		return ""
+	}
+	first, last := history[0], history[len(history)-1]
+	by := fmt.Sprintf("%s of the test examples are right, guessing gives %s", text.Percent(last.TestAccuracy), text.Percent(guess(r.Data)))
+	switch {
+	case guesses(last, r.Data) && last.TestLoss > 1.2*cmp.Or(guessingLoss(r), first.TestLoss):
+		return fmt.Sprintf("The training diverged: the loss is %.3g, and %s. %s", last.TestLoss, by, Diverged(r, again))
+	case lags(last, r):
+		return fmt.Sprintf("The average of the weights is still close to the initial ones: %s, and training reached %s. Let it follow faster at first: %s",
+			by, text.Percent(last.TrainAccuracy), with(again, "average.ramp=3"))
+	case guesses(last, r.Data):
+		return fmt.Sprintf("The network has learned next to nothing: %s. %s", by, remedy(r, again))
+	case stuck(history, r.Data):
+		return fmt.Sprintf("The loss stays at %.3g, and the network seems to give every picture the same answer. %s", last.TrainLoss, remedy(r, again))
+	case memorised(last, r.Data):
+		return fmt.Sprintf("The network knows its training examples (%s are right) but not the test examples (%s). %s",
+			text.Percent(last.TrainAccuracy), text.Percent(last.TestAccuracy), variety(r, again))
+	}
+	return ""
+}
+
+// deviations is how many standard deviations two shares must differ by to count as
+// different. Chance alone does that in one run of a thousand.
+const deviations = 3.1
+
+func guess(d job.Data) float64 { return 1 / float64(d.Classes) }
+
+// guesses reports whether a network is no better than guessing, on the training and on the
+// test examples. It returns false if there are too few examples to detect a network that
+// gets one in five of the others right.
+func guesses(e ledger.Epoch, d job.Data) bool {
+	p := guess(d)
+	noise := func(examples int) float64 { return deviations * math.Sqrt(p*(1-p)/float64(examples)) }
+	uneven := min(p/5, 0.03) // what one answer for all gains if classes differ in size, as in MNIST
+	return noise(d.Test+d.Train) < (1-p)/5 &&
+		e.TestAccuracy <= p+max(noise(d.Test), uneven) && e.TrainAccuracy <= p+max(noise(d.Train), uneven)
+}
+
+// guessingLoss returns the loss of a network that finds all classes equally likely, or 0 if
+// the recipe's loss is not the cross-entropy.
+func guessingLoss(r job.Recipe) float64 {
+	if strings.HasPrefix(r.Model, "lenet5") || r.Loss != job.LossAuto && r.Loss != job.LossCrossEntropy {
+		return 0
+	}
+	return math.Log(float64(r.Data.Classes))
+}
+
+// stuck reports whether a network seems to give all test examples the same answer since
+// the first epoch. That beats guessing if one class has more examples than the others. A
+// network that learns changes its accuracy or its loss.
+func stuck(history []ledger.Epoch, d job.Data) bool {
+	first, last := history[0], history[len(history)-1]
+	if len(history) < 2 || d.Test < 50 || last.TestAccuracy > 0.98 {
+		return false
+	}
+	for _, e := range history {
+		if e.TestAccuracy != first.TestAccuracy {
+			return false
+		}
+	}
+	return last.TrainLoss > 0.98*first.TrainLoss
+}
+
+// memorised reports whether less than half of what a network learned on its training
+// examples carries over to the test examples.
+func memorised(e ledger.Epoch, d job.Data) bool {
+	// Add two right and two wrong answers, which gives a share of few examples a fair
+	// deviation, even if it is 0 or 1 (Agresti and Coull, 1998).
+	n := float64(d.Test) + 4
+	share := (e.TestAccuracy*float64(d.Test) + 2) / n
+	noise := deviations * math.Sqrt(share*(1-share)/n)
+	learned := e.TrainAccuracy - guess(d)
+	return e.TrainAccuracy > 0.5 && learned > 0.2 && share+noise < guess(d)+learned/2
+}
+
+// lags reports whether a network evaluates badly while the initial weights make up more than
+// a tenth of its average.
+func lags(e ledger.Epoch, r job.Recipe) bool {
+	a := r.Optimizer.Average
+	updates := e.Epoch * r.Sequence().TrainingPerEpoch() / max(1, a.Every)
+	return a.Decay > 0 && a.Ramp == 0 && !a.Lookahead && math.Pow(float64(a.Decay), float64(updates)) > 0.1 && memorised(e, r.Data)
+}
+
+// fewSteps is how many training steps most networks need to learn something.
+const fewSteps = 100
+
+// remedy advises on a network that learned nothing.
+func remedy(r job.Recipe, again string) string {
+	steps := r.Epochs * r.Sequence().TrainingPerEpoch()
+	if steps < fewSteps {
+		return fmt.Sprintf("It took only %d steps. Take more: %s", steps, with(again, moreSteps(r)...))
+	}
+	if sets := r.Unsuited(); len(sets) > 0 {
+		return suited(again, sets)
+	}
+	return slower(again, r)
+}
+
+// moreSteps returns the overrides that give a recipe enough steps: smaller batches, the
+// values that suit the model then, and more epochs if that is not enough.
+func moreSteps(r job.Recipe) (sets []string) {
+	if r.Batch > 32 {
+		r.Batch = 32
+		sets = append(sets, "batch=32")
+	}
+	sets = append(sets, r.Unsuited()...)
+	if each := r.Sequence().TrainingPerEpoch(); r.Epochs*each < 2*fewSteps {
+		sets = append(sets, fmt.Sprintf("epochs=%d", (2*fewSteps+each-1)/each))
+	}
+	return sets
+}
+
+// Diverged advises on a training that diverged. If its learning rate was below the model's
+// own, that was still too high.
+func Diverged(r job.Recipe, again string) string {
+	if sets := r.Unsuited(); len(sets) > 0 && r.Optimizer.LR >= job.SuitedTo(r.Model, r.Data).Rate(r.Batch) {
+		return suited(again, sets)
+	}
+	return slower(again, r)
+}
+
+func suited(again string, sets []string) string {
+	return "Train it with the values that suit the model: " + with(again, sets...)
+}
+
+func slower(again string, r job.Recipe) string {
+	sets := []string{"optimizer.lr=" + strconv.FormatFloat(float64(r.Optimizer.LR/10), 'g', 3, 32)}
+	if r.Input.Normalize == job.NormalizeAuto && guessingLoss(r) > 0 {
+		sets = append(sets, "input.normalize="+job.NormalizeSet)
+	}
+	return "Try a tenth of the learning rate: " + with(again, sets...)
+}
+
+// variety advises on a network that memorised its training examples.
+func variety(r job.Recipe, again string) string {
+	side := min(r.Data.Height, r.Data.Width)
+	switch {
+	case r.Augment != (job.Augment{}) || side < 16:
+		return "Give it more training examples, of the same kind as the test examples."
+	case r.Data.Channels == 3:
+		return "More training examples help, and so do random changes: " + with(again, "augment.flip=true", fmt.Sprintf("augment.crop=%d", side/8))
+	}
+	return "More training examples help, and so do random changes: " + with(again, "augment.shift=2")
+}
+
+// with adds overrides of the job file to a command.
+func with(command string, sets ...string) string {
+	return "`" + command + " --set " + strings.Join(sets, " --set ") + "`"
+}

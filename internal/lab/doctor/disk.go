@@ -1,0 +1,83 @@
+package doctor
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"convoy/internal/system/disk"
+	"convoy/internal/system/host"
+)
+
+const (
+	syncs    = 15
+	syncsFor = time.Second
+	// A vote takes several fsyncs, and an election is repeated after 500 ms.
+	slowSync = 50 * time.Millisecond
+)
+
+// Disk checks a data folder, or the folder that it would be made in. A minFree of 0 means the
+// default.
+func Disk(dir string, minFree int64) []Finding { return diskWith(dir, minFree, (*os.File).Sync) }
+
+func diskWith(dir string, minFree int64, sync func(*os.File) error) (all []Finding) {
+	existing := filepath.Clean(dir)
+	for existing != filepath.Dir(existing) {
+		if _, err := os.Stat(existing); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		existing = filepath.Dir(existing)
+	}
+	if s, err := disk.Measure(existing); err == nil {
+		all = append(all, space("the disk of "+dir, s.Free, cmp.Or(minFree, s.MinFree())))
+	}
+	var took []time.Duration
+	err := withFile(existing, func(f *os.File) error {
+		for begun := time.Now(); len(took) == 0 || len(took) < syncs && time.Since(begun) < syncsFor; {
+			start := time.Now()
+			_, err := f.Write(make([]byte, 4<<10))
+			if err = cmp.Or(err, sync(f)); err != nil {
+				return err
+			}
+			took = append(took, time.Since(start))
+		}
+		return nil
+	})
+	if err != nil {
+		return append(all, found("disk", "%s cannot be written: %v", dir, cause(err)).is(Problem, "run doctor as the coordinator's user, or give --data a folder that this user may write"))
+	}
+	slices.Sort(took)
+	median := took[len(took)/2]
+	f := found("fsync", "%.1f ms, the median of %d writes of 4 kB", median.Seconds()*1000, len(took))
+	if median > slowSync {
+		f = f.is(Warning, "commands and elections wait for this disk: put --data on a local SSD")
+	}
+	return append(all, f)
+}
+
+func space(what string, free, minFree int64) Finding {
+	f := found("disk", "%s has %s free; new jobs are refused below %s", what, host.Bytes(free), host.Bytes(minFree))
+	switch {
+	case free < minFree:
+		return f.is(Problem, disk.Advice)
+	case free/2 < minFree:
+		return f.is(Warning, disk.Advice)
+	}
+	return f
+}
+
+// withFile calls use with a temporary file in dir.
+func withFile(dir string, use func(*os.File) error) error {
+	f, err := os.CreateTemp(dir, ".doctor-*")
+	if err != nil {
+		return err
+	}
+	return cmp.Or(use(f), f.Close(), os.Remove(f.Name()))
+}
+
+// cause drops the operation and the name from an error of the system.
+func cause(err error) error { return cmp.Or(errors.Unwrap(err), err) }

@@ -1,0 +1,90 @@
+package verify
+
+import (
+	"slices"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/digest"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
+	"convoy/internal/system/host"
+	"convoy/job"
+	"convoy/kernels"
+	"convoy/models"
+	"convoy/optim"
+)
+
+// machine is a cluster in one process: it computes all micro-batches as a worker does, and
+// applies their gradient as a replica does.
+type machine struct {
+	computer *compute.Computer
+	keeper   *state.Keeper
+	root     tree.Node
+	grad     []float32
+}
+
+// afford returns an error if a machine for a recipe does not fit into memory, with state 0, the
+// state that it starts from, and as much of the data set as data.OpenShards holds.
+func afford(r job.Recipe) error {
+	net, err := models.ForRecipe(r)
+	if err != nil {
+		return err
+	}
+	need, err := models.NeedOf(r)
+	if err != nil {
+		return err
+	}
+	m := net.Memory(r.Batch, max(1, r.MicroBatches))
+	state := m.Parameters * (1 + len(optim.RuleOf(r.Optimizer).Slots()))
+	bytes := int64(2*state+m.Total())/5*6 + max(need.Data, min(need.Set, host.Memory()/4))
+	return host.Afford("computing a whole batch", bytes, "")
+}
+
+func newMachine(j *state.Job, from begin, chain digest.Sum, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*machine, error) {
+	net, err := models.ForRecipe(j.Recipe)
+	if err != nil {
+		return nil, err
+	}
+	computer, err := compute.New(j, net, set, lazy, pool)
+	if err != nil {
+		return nil, err
+	}
+	computer.LimitEvaluation(j.Recipe.Batch) // so that afford covers it
+	keeper := state.NewKeeper(j, from.state, from.step, chain)
+	keeper.Share(pool)
+	return &machine{
+		computer: computer, keeper: keeper,
+		root: tree.Node{Low: 0, High: j.Recipe.MicroBatches},
+	}, nil
+}
+
+// compute computes the next step and returns its row.
+func (m *machine) compute() *api.StepRow {
+	t := m.keeper.Step()
+	m.computer.Plan(t, []tree.Node{m.root})
+	length := m.keeper.GradientLen(t)
+	m.grad = slices.Grow(m.grad[:0], length)[:length]
+	sums := m.computer.Node(m.computer.Params(m.keeper.State(), t), t, m.root, m.grad, nil)
+	if length == 0 {
+		return m.keeper.NewRow(nil, sums)
+	}
+	row, _ := m.keeper.Mean(m.grad, nil, sums) // records only have finite gradients
+	return row
+}
+
+// apply applies the step that compute has just computed.
+func (m *machine) apply(row *api.StepRow) {
+	m.keeper.Apply(&state.Gradient{Row: row, Data: m.grad})
+	m.keeper.Committed(m.keeper.Step()) // rows need no commit here
+}
+
+// ledgerRow converts a computed row to the ledger's form, without workers and times.
+func ledgerRow(r *api.StepRow, step job.Step) *api.LedgerRow {
+	return &api.LedgerRow{
+		Step: r.Step, Evaluation: step.Evaluation, Epoch: uint32(step.Epoch) + 1,
+		Chain: r.ChainNext, GradientDigest: r.GradientDigest, StateDigest: r.StateDigest,
+		LossSum: r.LossSum, Correct: r.Correct, Top5: r.Top5, Examples: r.Examples,
+	}
+}

@@ -1,0 +1,79 @@
+package platform
+
+import (
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"unicode"
+
+	"convoy/internal/text/printable"
+)
+
+// Command quotes the words of a command for the user's shell, so that a command in a message
+// works when it is pasted.
+func Command(words ...string) string {
+	quoted := make([]string, len(words))
+	for i, w := range words {
+		quoted[i] = Quote(w)
+	}
+	return strings.Join(quoted, " ")
+}
+
+// Quote quotes one word for the user's shell.
+func Quote(word string) string {
+	if runtime.GOOS == "windows" {
+		return quoteWindows(word)
+	}
+	return quotePOSIX(word)
+}
+
+// Operand returns a path that no command takes for a flag.
+func Operand(path string) string {
+	if strings.HasPrefix(path, "-") {
+		return "." + string(filepath.Separator) + path
+	}
+	return path
+}
+
+// quoteWindows quotes a word for PowerShell and cmd. File names on Windows have no double
+// quotes. PowerShell expands $ and ` between double quotes, and cmd has no other quotes, so
+// a word with these characters is quoted for PowerShell only.
+func quoteWindows(word string) string {
+	switch {
+	case word != "" && !strings.ContainsFunc(word, func(r rune) bool { return r != '\\' && (special(r) || strings.ContainsRune(",@%=~", r)) }):
+		return word
+	case strings.ContainsAny(word, "$`"):
+		return "'" + strings.ReplaceAll(word, "'", "''") + "'"
+	}
+	return `"` + word + `"`
+}
+
+// quotePOSIX uses single quotes (POSIX shell command language, section 2.2). Some characters
+// would act on the terminal, and a backquote would end the command in a message. It writes those
+// as $'…', which POSIX has had since 2024 and bash, zsh, ksh and busybox for much longer.
+func quotePOSIX(word string) string {
+	switch {
+	case word != "" && !strings.ContainsFunc(word, special) && word[0] != '~':
+		return word
+	case printable.Is(word) && !strings.Contains(word, "`"):
+		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	var b strings.Builder
+	for _, c := range []byte(word) {
+		switch {
+		case c < ' ' || c == '`' || c >= 0x7f:
+			fmt.Fprintf(&b, `\%03o`, c)
+		case c == '\'' || c == '\\':
+			b.WriteString(`\` + string(rune(c)))
+		default:
+			b.WriteByte(c)
+		}
+	}
+	return "$'" + b.String() + "'"
+}
+
+// special reports whether r can have a special meaning in a shell.
+func special(r rune) bool {
+	return !(unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.IsMark(r) || strings.ContainsRune("-_./:,+@%=~", r))
+}

@@ -1,0 +1,111 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"convoy/api"
+	"convoy/internal/formats/picture"
+)
+
+const (
+	maxEpochs = 100     // in a table
+	maxRead   = 250_000 // rows at a time, so that the curves of a long job appear in parts
+)
+
+// history sums up the first rows of a ledger in fixed memory.
+type history struct {
+	Epochs []epoch // the last ones
+
+	loss, testLoss, accuracy picture.Trace
+	mostAccurate, leastLoss  epoch
+	next                     uint64 // the first unread step
+	cut                      bool   // at maxRead
+	trainingSteps            int
+	startUnixNanos           int64
+	seconds                  float64 // from the first step to the last
+	lossSum, examples        float64 // of the current epoch
+}
+
+type epoch struct {
+	Number                                 uint32
+	TrainingSteps                          int
+	Seconds, TrainLoss, TestLoss, Accuracy float64
+}
+
+func meanLoss(row *api.LedgerRow) float64 { return row.LossSum / float64(row.Examples) }
+
+func (h *history) add(row *api.LedgerRow) {
+	at := row.DoneUnixNanos()
+	h.next, h.startUnixNanos = row.Step+1, cmp.Or(h.startUnixNanos, at)
+	h.seconds = max(h.seconds, float64(at-h.startUnixNanos)/1e9) // a new leader's clock may be behind
+	n := float64(row.Examples)
+	if !row.Evaluation {
+		h.trainingSteps++
+		h.lossSum, h.examples = h.lossSum+row.LossSum, h.examples+n
+		h.loss.Add(float64(h.trainingSteps), h.seconds, meanLoss(row))
+		return
+	}
+	e := epoch{row.Epoch, h.trainingSteps, h.seconds, h.lossSum / h.examples, meanLoss(row), float64(row.Correct) / n}
+	h.testLoss.Add(float64(h.trainingSteps), h.seconds, e.TestLoss)
+	h.accuracy.Add(float64(h.trainingSteps), h.seconds, 100*e.Accuracy)
+	if len(h.Epochs) == 0 || e.Accuracy > h.mostAccurate.Accuracy {
+		h.mostAccurate = e
+	}
+	if len(h.Epochs) == 0 || e.TestLoss < h.leastLoss.TestLoss {
+		h.leastLoss = e
+	}
+	h.Epochs, h.lossSum, h.examples = keepLast(h.Epochs, e, maxEpochs), 0, 0
+}
+
+// keepLast appends an element, and keeps at most n.
+func keepLast[T any](list []T, element T, n int) []T {
+	return append(list[max(0, len(list)-n+1):], element)
+}
+
+// history returns as much of a job's history as is known. It reads each row only once.
+func (v *visit) history(j *api.JobStatus) *history {
+	if j.Committed == 0 {
+		return new(history)
+	}
+	var version uint64
+	if !j.Phase.Running() || v.Over() {
+		version = j.Committed
+	}
+	h, err := v.page.histories.get(v.ctx, identity(j), version, func(ctx context.Context, old *history) (*history, time.Duration, error) {
+		return readOn(ctx, v.page.cluster, j, old)
+	})
+	if v.note(err); h == nil {
+		return new(history)
+	}
+	if h.cut && err == nil {
+		v.Pending = true
+	}
+	return h
+}
+
+// readOn returns old, which may be nil, with the rows that follow it.
+func readOn(ctx context.Context, c Cluster, j *api.JobStatus, old *history) (*history, time.Duration, error) {
+	h := new(history)
+	if old != nil {
+		if old.next >= j.Committed && !old.cut {
+			return old, often, nil
+		}
+		*h = *old
+		h.Epochs, h.cut = slices.Clone(h.Epochs), false
+	}
+	end := h.next + maxRead
+	for row, err := range c.Rows(ctx, j.Job, h.next) {
+		if err != nil {
+			return nil, 0, err
+		}
+		if h.cut = h.next >= end; h.cut {
+			return h, 0, nil
+		}
+		h.add(row)
+	}
+	// Browsers take longer to paint curves than all else, and a long curve hardly changes in a tick.
+	return h, min(max(time.Duration(h.seconds/20*float64(time.Second)), often), seldom), nil
+}

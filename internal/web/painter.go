@@ -1,0 +1,159 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/internal/inspect"
+	"convoy/internal/system/host"
+	"convoy/job"
+	"convoy/models"
+	"convoy/optim"
+)
+
+const (
+	maxModelBytes = 256 << 20 // of a checkpoint, the activations and the examples
+	maxMACs       = 2e9       // of an example
+
+	// A drawing is paid for when restFactor times its duration has passed. One that a visitor has
+	// chosen may be drawn on credit. One that only follows a running job may not, and costs
+	// followFactor, because an open page asks for them as long as the job runs.
+	restFactor   = 50
+	followFactor = 200
+	maxCredit    = 10 * time.Minute
+
+	keepModel = time.Minute
+)
+
+var errResting = errors.New("the time for drawings is used up")
+
+// A painter draws networks inside a process that has more urgent work: one at a time, on one
+// thread, and in a bounded share of the time.
+type painter struct {
+	mu     sync.Mutex
+	paid   time.Time
+	loaded download
+	forget *time.Timer
+}
+
+func (p *painter) paint(ctx context.Context, c Cluster, j *api.JobStatus, layer string, chosen int, following bool) (*drawing, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	began := time.Now()
+	debt := max(p.paid.Sub(began), 0)
+	if debt > maxCredit || following && debt > 0 {
+		return nil, errResting
+	}
+	if err := checkSize(j); err != nil {
+		return nil, err
+	}
+	defer p.forgetLater()
+	if err := p.loaded.renew(ctx, c, j); err != nil {
+		p.paid = began.Add(debt + restFactor*min(time.Since(began), time.Second)) // it has mostly waited
+		return nil, err
+	}
+	factor := time.Duration(restFactor)
+	if following {
+		factor = followFactor
+	}
+	defer func() { p.paid = began.Add(debt + factor*time.Since(began)) }()
+	return p.loaded.model.draw(layer, chosen)
+}
+
+// forgetLater frees the model unless another drawing follows soon.
+func (p *painter) forgetLater() {
+	if p.forget != nil {
+		p.forget.Stop()
+	}
+	p.forget = time.AfterFunc(keepModel, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.loaded = download{}
+	})
+}
+
+// checkSize needs only the recipe, so it can refuse a network before its download.
+func checkSize(j *api.JobStatus) error {
+	r, err := job.ParseRecipe([]byte(j.Recipe))
+	if err != nil {
+		return err
+	}
+	net, err := models.ForRecipe(r)
+	if err != nil {
+		return err
+	}
+	pass := net.Memory(inspect.SamplesAtOnce, 1)
+	state := pass.Parameters * (1 + len(optim.RuleOf(r.Optimizer).Slots()))
+	examples := inspect.MaxSamples * (r.Data.Channels*r.Data.Height*r.Data.Width + 4*net.Input().Len())
+	need, err := models.NeedOf(r)
+	if err != nil {
+		return err
+	}
+	// Jobs together leave a fifth of the memory, and a single one may leave less.
+	room := min(maxModelBytes, host.Memory()/8, host.Memory()-need.CoordinatorFor(1))
+	if int64(state+pass.Activations+examples) > room || net.MACs() > maxMACs {
+		return refusal(codes.FailedPrecondition,
+			"the network is too large to draw beside the training: draw it on your machine with `coordinator job report %s -o run.html`", j.Job)
+	}
+	return nil
+}
+
+// download is a model from a cluster.
+type download struct {
+	model    model
+	sha256   string // of its checkpoint
+	data     job.Data
+	manifest data.Manifest
+	examples []inspect.Example
+}
+
+// renew fetches what it lacks of a job's newest checkpoint and examples.
+func (d *download) renew(ctx context.Context, c Cluster, j *api.JobStatus) error {
+	if d.sha256 == j.CheckpointSha256 {
+		return nil
+	}
+	d.model, d.sha256 = model{}, "" // never two in memory
+	t, err := fetchCheckpoint(ctx, c, j)
+	if err != nil {
+		return err
+	}
+	if d.data != t.Recipe.Data {
+		m, err := c.Manifest(ctx, t.Recipe.Data)
+		if err != nil {
+			return err
+		}
+		examples, err := inspect.ChooseExamples(ctx, m, c.Shard)
+		if err != nil {
+			return err
+		}
+		d.data, d.manifest, d.examples = t.Recipe.Data, m, examples
+	}
+	if err := t.Meet(d.manifest); err != nil {
+		return err
+	}
+	if d.model, err = classify(t, d.examples); err == nil {
+		d.sha256 = j.CheckpointSha256
+	}
+	return err
+}
+
+func fetchCheckpoint(ctx context.Context, c Cluster, j *api.JobStatus) (*inspect.Trained, error) {
+	dir, err := os.MkdirTemp("", "convoy-page-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	path := filepath.Join(dir, "model.safetensors")
+	if _, err := c.Model(ctx, j.Job, path); err != nil { // a fast job may have a newer one than j says
+		return nil, err
+	}
+	return inspect.Open(path)
+}
