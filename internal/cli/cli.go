@@ -24,8 +24,8 @@ import (
 
 	"convoy/client"
 	"convoy/internal/cli/jsonout"
-	"convoy/internal/cli/layout"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/kernels"

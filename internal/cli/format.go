@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/internal/cli/layout"
+	"convoy/internal/text/layout"
 )
 
 // The formats of a command's result.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/internal/cli/layout"
+	"convoy/internal/text/layout"
 )
 
 // fitHelp wraps the help of all commands to the width of stdout.

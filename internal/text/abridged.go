@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"convoy/internal/cli/layout"
+	"convoy/internal/text/layout"
 )
 
 // Abridged shortens long texts to about width columns. It drops the words that all long

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"convoy/internal/cli/layout"
+	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 )
 

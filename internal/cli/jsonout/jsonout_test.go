@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"convoy/internal/cli/layout"
+	"convoy/internal/text/layout"
 )
 
 func TestLine(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"convoy/internal/cli"
-	"convoy/internal/cli/layout"
+	"convoy/internal/text/layout"
 )
 
 // IsStream reports whether path is c's standard output, a pipe or a device such as /dev/null. The

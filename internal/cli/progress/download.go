@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
-	"convoy/internal/cli/layout"
 	"convoy/internal/text"
+	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 )
 

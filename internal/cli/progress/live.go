@@ -12,8 +12,8 @@ import (
 
 	"convoy/api"
 	"convoy/data"
-	"convoy/internal/cli/layout"
 	"convoy/internal/text"
+	"convoy/internal/text/layout"
 )
 
 // live draws a few lines on a terminal again and again. It reads no input and handles no

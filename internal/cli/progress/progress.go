@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"convoy/api"
-	"convoy/internal/cli/layout"
+	"convoy/internal/text/layout"
 )
 
 // Progress shows a person how a job advances.

@@ -1,0 +1,156 @@
+package benchcmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/internal/cli"
+	"convoy/internal/cli/remote"
+	"convoy/internal/jobs/source"
+	"convoy/internal/lab/chaos"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+)
+
+// kindUsage describes the flag of each kind of fault.
+var kindUsage = map[chaos.Kind]string{
+	chaos.KillLeader:  "kill the leading coordinator",
+	chaos.KillWorker:  "kill a worker that computes",
+	chaos.KillReplica: "kill a coordinator that does not lead",
+	chaos.Pause:       "stop a process for longer than the leader's lease",
+	chaos.RestartNATS: "kill NATS and start it again",
+	chaos.Partition:   "disconnect a process from others; on Linux its own calls to them too",
+	chaos.Duplicate:   "deliver messages twice and out of order",
+	chaos.Corrupt:     "flip bits of messages",
+	chaos.KillAll:     "kill all coordinators at once; only if this flag is given",
+	chaos.KillOwner:   "kill a worker in the middle of a sum that workers add; only if this flag is given",
+	chaos.LoseDisk:    "kill a coordinator and delete its folder; only if this flag is given",
+}
+
+func ChaosCommand() *cobra.Command {
+	var o chaos.Options
+	var sets []string
+	var format cli.Output
+	var quiet bool
+	kinds := map[chaos.Kind]*bool{}
+	c := &cobra.Command{
+		Use:   "chaos JOB.yaml",
+		Short: "Inject faults into a cluster and compare the digest",
+		Long: `Starts a cluster of processes on this machine and runs the job on it. Then it
+runs the job again and injects faults. The test passes, with exit code 0, if the
+two digests are equal, the ledger has every step once, and each kind of fault
+happened three times while the job ran. By default all kinds are injected but
+--kill-all, --kill-owner and --lose-disk. The order and the steps of the faults
+follow from --seed.`,
+		Example: `  coordinator chaos examples/lenet.yaml
+  coordinator chaos --kill-leader --kill-worker --seed 7 --workers 2 examples/lenet.yaml
+  coordinator chaos -o json examples/lenet.yaml | jq .recovery`,
+		Args: cli.One("a job file such as examples/lenet.yaml"),
+		RunE: func(c *cobra.Command, args []string) error {
+			for _, k := range chaos.All {
+				if *kinds[k] {
+					o.Kinds = append(o.Kinds, k)
+				}
+			}
+			if err := prepareChaos(c, &o, args[0], sets); err != nil {
+				return err
+			}
+			if !quiet {
+				o.Notify = func(text string) { _, _ = fmt.Fprintln(c.ErrOrStderr(), text) } // a notice is not worth a failure
+			}
+			r, err := chaos.Run(c.Context(), o)
+			if err != nil {
+				return err
+			}
+			if format == cli.JsonOutput {
+				err = cli.WriteJSON(c.OutOrStdout(), r)
+			} else {
+				err = PrintChaos(c.OutOrStdout(), r)
+			}
+			if err == nil && !r.Passed {
+				err = errors.New(strings.Join(r.Problems, "; "))
+			}
+			return err
+		},
+	}
+	flags := c.Flags()
+	for _, k := range chaos.All {
+		kinds[k] = flags.Bool(string(k), false, kindUsage[k])
+	}
+	flags.Uint64Var(&o.Seed, "seed", 1, "seed for the order, steps and targets of the faults")
+	flags.IntVar(&o.Times, "times", 3, "how often each kind of fault is injected")
+	flags.IntVar(&o.Cluster.Replicas, "replicas", 3, "coordinators")
+	flags.IntVar(&o.Cluster.Workers, "workers", 4, "workers")
+	flags.IntVar(&o.Cluster.Threads, "threads", 1, "threads of each worker")
+	flags.BoolVar(&o.Cluster.Keys, "keys", false, "give all processes new keys, so that they use TLS")
+	flags.StringVar(&o.Cluster.Worker, "worker-bin", "", "path of the program worker (default: beside this one, else on PATH)")
+	flags.StringArrayVar(&sets, "set", nil, "override a key of the job file, KEY=VALUE; may be given several times")
+	flags.BoolVar(&quiet, "quiet", false, "print no progress")
+	format.Flag(c)
+	return c
+}
+
+// prepareChaos reads the job and checks the flags.
+func prepareChaos(c *cobra.Command, o *chaos.Options, path string, sets []string) error {
+	if o.Times < 1 || o.Times > 1000 || o.Cluster.Replicas < 1 || o.Cluster.Workers < 1 || o.Cluster.Threads < 1 {
+		return cli.Usagef("--times %d --replicas %d --workers %d --threads %d: want 1 or more of each", o.Times, o.Cluster.Replicas, o.Cluster.Workers, o.Cluster.Threads)
+	}
+	file, err := source.ReadJobFile(path, sets)
+	if err != nil {
+		return err
+	}
+	job, err := source.OpenWithWeights(c, remote.Default(), file)
+	if err != nil {
+		return err
+	}
+	o.File, o.Data, o.Start = job.File.YAML(), job.Upload(), job.Start
+	if o.Cluster.Worker != "" {
+		if _, err := os.Stat(o.Cluster.Worker); err != nil {
+			return cli.Usagef("--worker-bin: %w: build it with `make build`", err)
+		}
+	}
+	return nil
+}
+
+func PrintChaos(w io.Writer, r chaos.Report) error {
+	rows := [][]string{{"AT", "STEP", "FAULT", "TARGET", "LONGEST WAIT"}}
+	for _, e := range r.Timeline {
+		rows = append(rows, []string{fmt.Sprintf("%.1f s", e.AtMS/1000), fmt.Sprint(e.Step), string(e.Kind), e.Target, text.Millis(e.RecoveryMS)})
+	}
+	kinds := [][]string{{"FAULT", "TIMES", "P50", "P99", "MOST"}}
+	for _, k := range chaos.All {
+		if q, any := r.Recovery[k]; any {
+			kinds = append(kinds, []string{string(k), fmt.Sprint(r.Faults[k]), text.Millis(q.P50MS), text.Millis(q.P99MS), text.Millis(q.MaxMS)})
+		}
+	}
+	for _, t := range [][][]string{rows, kinds} {
+		if err := cli.Table(w, t, "TARGET"); err != nil {
+			return err
+		}
+		if _, err := fmt.Fprintln(w); err != nil {
+			return err
+		}
+	}
+	verdict := "passed: equal digests, no step lost"
+	if !r.Passed {
+		verdict = "FAILED: " + strings.Join(r.Problems, "; ")
+	}
+	last := [][]string{
+		{"verdict", verdict},
+		{"reference", r.ReferenceDigest},
+		{"digest", r.Digest},
+		{"steps", fmt.Sprintf("%d, %d lost, %d divided among other workers", r.Steps, r.StepsLost, r.Reassigned)},
+		{"longest wait", fmt.Sprintf("median %s, 99th percentile %s", text.Millis(r.RecoveryP50MS), text.Millis(r.RecoveryP99MS))},
+		{"undisturbed", fmt.Sprintf("%.1f ms a step, %.1f s in total", r.StepMS, r.ReferenceSeconds)},
+		{"disturbed", fmt.Sprintf("%.1f s in total", r.Seconds)},
+	}
+	if r.Logs != "" {
+		last = append(last, []string{"logs", cli.PathCell(r.Logs)})
+	}
+	return layout.Pairs(w, last)
+}

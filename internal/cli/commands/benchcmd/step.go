@@ -1,0 +1,95 @@
+package benchcmd
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"runtime/pprof"
+
+	"github.com/spf13/cobra"
+
+	"convoy/bench"
+	"convoy/internal/cli"
+	"convoy/internal/cli/jsonout"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/text/layout"
+	"convoy/job"
+)
+
+func benchStepCommand() *cobra.Command {
+	var run benchRun
+	var o bench.StepOptions
+	var profile string
+	c := &cobra.Command{
+		Use:   "step",
+		Short: "Measure a training step of a worker",
+		Long: `Measures a worker's training step without the network: forward and backward pass
+in micro-batches, their sum, the digest of the gradient, the update, and the
+digest of the state in the steps that need it. Images and labels are random. The
+result is the median of five measurements.`,
+		Example: `  coordinator bench step --model lenet-relu
+  coordinator bench step --model lenet --batch 256 --threads 2 --seconds 10 -o json`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			o.Direct, o.Threads, o.Time = run.algorithm.Direct(), run.threads, run.time()
+			if !c.Flags().Changed("batch") {
+				o.Batch = bench.DefaultBatch(o.Model)
+			}
+			if examples := job.SuitedTo(o.Model, job.Data{}).MicroBatch; !c.Flags().Changed("micro-batches") {
+				o.MicroBatches = job.MicroBatchesOf(o.Batch, examples)
+			}
+			if err := o.Check(); err != nil {
+				return cli.Usage(err)
+			}
+			stop, err := startProfile(c, profile)
+			if err != nil {
+				return err
+			}
+			r, err := bench.Step(c.Context(), o)
+			if err = errors.Join(err, stop()); err != nil {
+				return err
+			}
+			if run.output == cli.JsonOutput {
+				return jsonout.Line(c.OutOrStdout(), r)
+			}
+			return printStep(c.OutOrStdout(), r)
+		},
+	}
+	c.Flags().StringVar(&o.Model, "model", "lenet-relu", "network to measure")
+	c.Flags().IntVar(&o.Batch, "batch", 0, "examples of a step (default 256, 128, 32, 16 or 8, by model)")
+	c.Flags().IntVar(&o.MicroBatches, "micro-batches", 8, "slices of the batch, a power of two; with batch normalisation fewer by default, as in a job")
+	c.Flags().StringVar(&profile, "cpu-profile", "", "write a profile to this file, for go tool pprof")
+	outfile.Flag(c)
+	run.flags(c, 5)
+	return c
+}
+
+// startProfile starts a CPU profile, unless path is empty.
+func startProfile(c *cobra.Command, path string) (stop func() error, err error) {
+	if path == "" {
+		return func() error { return nil }, nil
+	}
+	file, err := outfile.Claim(c, path, outfile.Profile)
+	if err != nil {
+		return nil, err
+	}
+	var profile bytes.Buffer
+	return func() error {
+		pprof.StopCPUProfile()
+		return file.Write(profile.Bytes())
+	}, pprof.StartCPUProfile(&profile)
+}
+
+func printStep(w io.Writer, r bench.StepResult) error {
+	return layout.Pairs(w, [][]string{
+		{"model", r.Model},
+		{"batch", fmt.Sprintf("%d in %d micro-batches", r.Batch, r.MicroBatches)},
+		{"threads", fmt.Sprint(r.Threads)},
+		{"kernels", fmt.Sprintf("%s, algorithm %s", r.Implementation, r.Algorithm)},
+		{"images/s", fmt.Sprintf("%.4g (%.4g to %.4g)", r.ImagesPerSec, r.Min, r.Max)},
+		{"ms a step", fmt.Sprintf("%.4g", r.MS)},
+		{"GFLOP/s", fmt.Sprintf("%.4g", r.GFLOPS)},
+		{"loss", fmt.Sprintf("%.4g", r.Loss)},
+	})
+}

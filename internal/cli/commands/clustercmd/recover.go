@@ -1,0 +1,98 @@
+package clustercmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/coordinator"
+	"convoy/internal/cli"
+	"convoy/ps"
+)
+
+func clusterRecoverCommand() *cobra.Command {
+	var dir string
+	var yes bool
+	var o cli.Output
+	c := &cobra.Command{
+		Use:   "recover --data DIR",
+		Short: "Continue with one coordinator after a majority is lost",
+		Long: `Makes a stopped coordinator the only member of its cluster, given its data
+folder. Then start it again and add others. It keeps its jobs, data sets and
+checkpoints; whatever only the other coordinators had is lost.
+
+Use it only if a majority is gone for good. If the coordinators still have their
+data folders and only their addresses changed, nothing is lost: start all of
+them with the new addresses in --peers.`,
+		Example: "  coordinator cluster recover --data /var/lib/convoy",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return coordinator.Remains(dir, func(r *ps.Remains) error {
+				return recoverCluster(c, o, r, dir, yes)
+			})
+		},
+	}
+	c.Flags().StringVar(&dir, "data", "convoy-data", "data folder of a coordinator that is stopped")
+	c.Flags().BoolVar(&yes, "yes", false, "recover; without this flag the command only shows what would be lost")
+	o.Flag(c)
+	return c
+}
+
+type RecoveryJSON struct {
+	Cluster   string   `json:"cluster"`
+	Replica   string   `json:"replica"`
+	Term      uint64   `json:"term"`
+	Index     uint64   `json:"log_index"`
+	Removed   []string `json:"removed_replicas"`
+	Recovered bool     `json:"recovered"`
+}
+
+func recoverCluster(c *cobra.Command, o cli.Output, r *ps.Remains, dir string, yes bool) error {
+	j := RecoveryJSON{Cluster: r.Cluster, Replica: r.Replica, Term: r.Term, Index: r.Index, Recovered: yes}
+	for _, m := range r.Members {
+		if m.ID != r.Replica {
+			j.Removed = append(j.Removed, m.ID)
+		}
+	}
+	w := c.OutOrStdout()
+	if o == cli.JsonOutput {
+		w = c.ErrOrStderr()
+	}
+	if err := warnOfRecovery(w, r); err != nil {
+		return err
+	}
+	if !yes {
+		err := errors.New("nothing has changed yet: to recover, run `" + cli.CommandLine("cluster", "recover", "--data", dir, "--yes") + "`")
+		if o == cli.JsonOutput {
+			return errors.Join(err, cli.WriteJSON(c.OutOrStdout(), j))
+		}
+		return err
+	}
+	if err := r.Recover(dir); err != nil {
+		return err
+	}
+	return o.Print(c, j, "coordinator %s is the only member: start it with its usual flags and --raft-listen, without --join and --peers", r.Replica)
+}
+
+// warnOfRecovery prints what a data folder has, and what happens to the other members.
+func warnOfRecovery(w io.Writer, r *ps.Remains) error {
+	var others []string
+	for _, m := range r.Members {
+		if m.ID != r.Replica {
+			others = append(others, fmt.Sprintf("%s (%s)", m.ID, m.Address))
+		}
+	}
+	_, err := fmt.Fprintf(w, "coordinator %s of cluster %s: its log ends with entry %d of term %d\n", r.Replica, r.Cluster, r.Index, r.Term)
+	if err != nil || len(others) == 0 {
+		return err
+	}
+	_, err = fmt.Fprintf(w, `WARNING: the cluster will continue without %s.
+  - Decisions that this coordinator has not received are lost. Recover from the folder whose log ends with the highest term, and then with the highest entry.
+  - Delete the other folders. If you start coordinators with them again, they form a second cluster with the same jobs.
+  - If only the addresses changed, start all coordinators with the new addresses in --peers instead. Then nothing is lost.
+`, strings.Join(others, " and "))
+	return err
+}

@@ -1,0 +1,128 @@
+package clustercmd
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/cli"
+	"convoy/internal/cli/remote"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+)
+
+func clusterStatusCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	c := &cobra.Command{
+		Use:   "status",
+		Short: "Show coordinators and workers",
+		Long: `Shows which coordinator leads, which ones are reachable and connected to NATS,
+and what each worker computes. The stage of a coordinator is "joining" while it
+still copies data, "ready" just before it gets a vote, and then "voter".`,
+		Example: "  coordinator cluster status --addr 10.0.0.5:7070",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return r.With(func(cl *client.Client) error {
+				s, err := cl.Cluster(c.Context())
+				if err != nil {
+					return err
+				}
+				if o == cli.JsonOutput {
+					return cli.WriteJSON(c.OutOrStdout(), clusterOf(s))
+				}
+				return PrintCluster(c.OutOrStdout(), s)
+			})
+		},
+	}
+	o.Flag(c)
+	return c
+}
+
+func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
+	leader := s.GetLeader()
+	if leader == "" {
+		leader = "none: a majority of the coordinators must run and reach each other"
+	}
+	if _, err := fmt.Fprintf(w, "cluster %s, leader %s, term %d\n\n", s.GetCluster(), leader, s.GetTerm()); err != nil {
+		return err
+	}
+	rows := [][]string{{"COORDINATOR", "ADDRESS", "RAFT", "STAGE", "REACHABLE", "NATS", "JOB", "STATE", "RELEASE", "PAGE", "PROBLEM"}}
+	for _, r := range s.GetReplicas() {
+		rows = append(rows, []string{
+			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), text.Yes(r.GetReachable()), text.Yes(r.GetNats()),
+			r.GetJob(), text.Held(r.GetJob(), r.GetStep()), r.GetRelease(), r.GetPage().GetUrl(), r.GetProblem(),
+		})
+	}
+	if err := (&layout.Table{Wrapped: []string{"PROBLEM"}, Second: "JOB"}).Print(w, rows); err != nil {
+		return err
+	}
+	if len(s.GetWorkers()) == 0 {
+		_, err := fmt.Fprintln(w, "\nno workers: start some with `worker`")
+		return err
+	}
+	if _, err := fmt.Fprintln(w); err != nil {
+		return err
+	}
+	rows = [][]string{{"WORKER", "THREADS", "JOB", "STATE", "MICRO-BATCHES", "PROBLEM"}}
+	for _, k := range s.GetWorkers() {
+		rows = append(rows, []string{
+			k.GetId(), fmt.Sprint(k.GetThreads()), k.GetJob(), text.Held(k.GetJob(), k.GetStep()),
+			text.Span(k.GetLow(), k.GetHigh()), k.GetProblem(),
+		})
+	}
+	return cli.Table(w, rows, "PROBLEM")
+}
+
+type ClusterJSON struct {
+	Cluster           string        `json:"cluster"`
+	Leader            string        `json:"leader"`
+	Term              uint64        `json:"term"`
+	ArithmeticVersion uint32        `json:"arithmetic_version"`
+	Replicas          []replicaJSON `json:"replicas"`
+	Workers           []workerJSON  `json:"workers"`
+}
+
+type replicaJSON struct {
+	ID          string `json:"id" common:"replica"`
+	Address     string `json:"address"`
+	RaftAddress string `json:"raft_address"`
+	Stage       string `json:"stage"` // joining, ready, voter
+	Reachable   bool   `json:"reachable"`
+	NATS        bool   `json:"nats"`
+	Job         string `json:"job,omitempty"`
+	Step        uint64 `json:"step"`
+	Release     string `json:"release,omitempty"`
+	Page        string `json:"url,omitempty"` // its URL
+	Problem     string `json:"problem,omitempty"`
+}
+
+type workerJSON struct {
+	ID      string `json:"id" common:"worker"`
+	Job     string `json:"job,omitempty"`
+	Step    uint64 `json:"step"`
+	Threads uint32 `json:"threads"`
+	Low     uint32 `json:"low"`
+	High    uint32 `json:"high"`
+	Problem string `json:"problem,omitempty"`
+}
+
+func clusterOf(s *api.ClusterStatus) ClusterJSON {
+	j := ClusterJSON{
+		Cluster: s.GetCluster(), Leader: s.GetLeader(), Term: s.GetTerm(), ArithmeticVersion: s.GetArithmeticVersion(),
+		Replicas: []replicaJSON{}, Workers: []workerJSON{},
+	}
+	for _, r := range s.GetReplicas() {
+		j.Replicas = append(j.Replicas, replicaJSON{
+			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), r.GetReachable(), r.GetNats(), r.GetJob(), r.GetStep(), r.GetRelease(), r.GetPage().GetUrl(), r.GetProblem(),
+		})
+	}
+	for _, w := range s.GetWorkers() {
+		j.Workers = append(j.Workers, workerJSON{
+			w.GetId(), w.GetJob(), w.GetStep(), w.GetThreads(), w.GetLow(), w.GetHigh(), w.GetProblem(),
+		})
+	}
+	return j
+}

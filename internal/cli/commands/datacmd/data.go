@@ -1,0 +1,98 @@
+// Package datacmd has the commands of `coordinator data`.
+package datacmd
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cli/storage"
+	"convoy/internal/runs"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+)
+
+func Command() *cobra.Command {
+	return cli.Group("data", "Fetch, import, check, show and delete data sets",
+		`Training can read a data set from its own files. Importing the set decodes and
+checks all images once, and writes shards that are named by their SHA-256. The
+digest of the set's manifest is part of a job's recipe.`,
+		dataImportCommand(), dataFetchCommand(), dataVerifyCommand(), dataSampleCommand(), storage.DataListCommand(), dataDeleteCommand())
+}
+
+// ImportedJSON describes an imported set.
+type ImportedJSON struct {
+	runs.DataJSON
+	Manifest   string    `json:"manifest"`
+	ClassNames []string  `json:"class_names"`
+	Input      [3]int    `json:"input"`
+	Mean       []float64 `json:"mean"`
+	Deviation  []float64 `json:"deviation"`
+	Shards     int       `json:"shard_count"`
+	Bytes      int64     `json:"bytes"`
+	Folder     string    `json:"folder"`
+	Problems   []string  `json:"problems"` // files that were left out, or damaged shards
+}
+
+func importedOf(m data.Manifest, testFrom, folder string, problems []string) ImportedJSON {
+	j := ImportedJSON{
+		DataJSON: runs.AboutRecipe(m.ForRecipe()), Manifest: m.Digest().String(), ClassNames: m.ClassNames,
+		Input: [3]int{m.Channels, m.Height, m.Width}, Shards: len(m.Shards), Bytes: m.Bytes(), Folder: folder, Problems: problems,
+	}
+	j.TestSource = testFrom
+	j.Mean, j.Deviation = m.Moments()
+	return j
+}
+
+// printManifest describes a set in a table, and adds more rows.
+func printManifest(w io.Writer, m data.Manifest, testFrom string, more [][]string) error {
+	mean, deviation := m.Moments()
+	test := strconv.Itoa(m.Test)
+	if m.Validation != nil {
+		test += ", " + testFrom
+	} else {
+		more = append([][]string{{"test from", testFrom}}, more...)
+	}
+	rows := [][]string{
+		{"data set", m.Name},
+		{"manifest", m.Digest().String()},
+		{"classes", classesOf(w, m)},
+		{"images", fmt.Sprintf("%d×%d×%d", m.Channels, m.Height, m.Width)},
+		{"train", strconv.Itoa(m.Train)},
+		{"test", test},
+		{"mean", perChannel(mean)},
+		{"deviation", perChannel(deviation)},
+		{"shards", fmt.Sprintf("%d, %.1f MB", len(m.Shards), float64(m.Bytes())/1e6)},
+	}
+	return layout.Pairs(w, append(rows, more...))
+}
+
+// classesOf returns the number of classes and the names of the first ones.
+func classesOf(w io.Writer, m data.Manifest) string {
+	if len(m.ClassNames) == 0 {
+		return strconv.Itoa(m.Classes)
+	}
+	return fmt.Sprintf("%d: %s", m.Classes, data.Printable(few(text.Abridged(m.ClassNames, cli.CellRoom(w)))))
+}
+
+// few joins the first names of a list.
+func few(names []string) string {
+	const few = 10
+	if len(names) <= few {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
+}
+
+func perChannel(values []float64) string {
+	text := make([]string, len(values))
+	for i, v := range values {
+		text[i] = strconv.FormatFloat(v, 'f', 4, 64)
+	}
+	return strings.Join(text, " ")
+}

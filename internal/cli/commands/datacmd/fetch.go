@@ -1,0 +1,84 @@
+package datacmd
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/data/fetch"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/jobs/source"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+	"convoy/internal/text/suggest"
+)
+
+func dataFetchCommand() *cobra.Command {
+	var f source.FetchFlags
+	c := &cobra.Command{
+		Use:   "fetch " + strings.Join(source.FetchNames(), "|"),
+		Short: "Download a published data set",
+		Long: `Downloads a data set from its publisher and checks the digest of every file.
+` + "`train --data NAME`" + ` then finds it. The files go to the folder that the variable
+` + source.DatasetsVariable + ` names, by default convoy/datasets in the user's cache folder.
+Files that are already there are not fetched again, and an interrupted download
+continues where it stopped. The command uses HTTPS_PROXY and HTTP_PROXY.`,
+		Example: `  coordinator data fetch fashion-mnist
+  coordinator train --data fashion-mnist
+  coordinator data fetch cifar10 -o ~/cifar10 --mirror https://example.org/cifar`,
+		Args: cli.One("the set's name: " + strings.Join(source.FetchNames(), ", ")),
+		RunE: func(c *cobra.Command, args []string) error { return fetchSet(c, f, args[0]) },
+	}
+	f.Out.Flag(c, "folder for the files")
+	c.Flags().StringVar(&f.Mirror, "mirror", "", "address of a folder that holds the same files, instead of the publisher's")
+	return c
+}
+
+// FetchJSON is what `data fetch -o json` prints.
+type FetchJSON struct {
+	Data       string   `json:"data"`
+	Folder     string   `json:"folder"`
+	Files      []string `json:"files"`
+	Downloaded []string `json:"downloaded"` // without those that were already there
+	Bytes      int64    `json:"bytes"`      // downloaded
+}
+
+func fetchSet(c *cobra.Command, f source.FetchFlags, name string) error {
+	set, found := fetch.Find(source.Fetchable(), name)
+	if !found {
+		did := ""
+		if near := suggest.Closest(name, source.FetchNames()); near != "" {
+			did = fmt.Sprintf(" (did you mean %s?)", near)
+		}
+		return cli.Usagef("data set %q cannot be fetched%s: choose one of %s, or download it yourself and name its folder with --data-dir",
+			name, did, strings.Join(source.FetchNames(), ", "))
+	}
+	dir := f.Out.Path
+	if err := outfile.CheckFolder(dir); err != nil {
+		return err
+	}
+	if dir == "" {
+		var err error
+		if dir, err = source.FetchedDir(set.Name); err != nil {
+			return err
+		}
+	}
+	got, err := source.FetchInto(c, set, dir, f)
+	if err != nil {
+		return err
+	}
+	if f.Out.Output == cli.JsonOutput {
+		return cli.WriteJSON(c.OutOrStdout(), FetchJSON{set.Name, dir, got.Files, got.Downloaded, got.Bytes})
+	}
+	what := text.Megabytes(got.Bytes) + ": " + strings.Join(got.Downloaded, ", ")
+	if len(got.Downloaded) == 0 {
+		what = "was there already"
+	}
+	train := "coordinator train --data " + set.Name
+	if f.Out.Path != "" {
+		train += " --data-dir " + cli.Quote(dir)
+	}
+	return layout.Pairs(c.OutOrStdout(), [][]string{{"data set", set.Name}, {"fetched", what}, {"folder", cli.PathCell(dir)}, {"train on it", layout.Whole(train)}})
+}

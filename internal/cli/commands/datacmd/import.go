@@ -1,0 +1,124 @@
+package datacmd
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+)
+
+// importFlags are the flags of `data import`.
+type importFlags struct {
+	name, resize, validation string
+	out                      cli.Destination
+	o                        data.Options
+}
+
+func dataImportCommand() *cobra.Command {
+	var f importFlags
+	c := &cobra.Command{
+		Use:   "import SOURCE",
+		Short: "Convert a data set to shards",
+		Long: `Reads the data set in the folder SOURCE, decodes and checks every image, and
+writes shards and a manifest to a new folder. Name that folder as data.dir of a
+job. The format follows from the files, unless --format names it. A folder of
+images has the form SOURCE/train/CLASS and SOURCE/test/CLASS, or SOURCE/CLASS.
+If a set has no test examples, a part of each class is set aside for them. Files
+that are left out are listed on stderr. The new folder appears only once it is
+complete.`,
+		Example: `  coordinator data import ~/cifar-10-batches-bin --name cifar10 -o sets/cifar10
+  coordinator data import ~/flowers --name flowers --resize 64 --validation 0.2 -o sets/flowers
+  coordinator train --data cifar10 --data-dir sets/cifar10 --model nin`,
+		Args: cli.One("the folder that holds the set's files"),
+		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
+	}
+	flags := c.Flags()
+	f.out.Flag(c, "folder to write, new or empty")
+	flags.StringVar(&f.name, "name", "", "the set's name in job files (default SOURCE's, or cifar10, cifar100)")
+	flags.StringVar(&f.o.Format, "format", data.FormatAuto, strings.Join(data.Formats(), ", "))
+	flags.StringVar(&f.validation, "validation", "", "part of each class to set aside if there are no test examples (default 0.1)")
+	flags.Uint64Var(&f.o.Seed, "seed", 0, "seed for the examples that are set aside and for --shuffle")
+	flags.BoolVar(&f.o.Shuffle, "shuffle", false, "shuffle the training examples first, for jobs with data.window")
+	flags.StringVar(&f.resize, "resize", "", "size for a folder's images in pixels: one side, as in 64, or height and width, as in 96x128")
+	flags.StringVar(&f.o.TestSplit, "test-split", "", "folder of the test examples if there are several: test, val or its own name (default test)")
+	flags.BoolVar(&f.o.Nested, "nested", false, "use the upper folders as classes if several contain the same folders")
+	flags.BoolVar(&f.o.RGB, "rgb", false, "convert a folder's grey images to RGB")
+	flags.StringVar((*string)(&f.o.Background), "background", "", "background for transparent pixels: white or black")
+	flags.BoolVar(&f.o.SkipBroken, "skip-broken", false, "leave out images that cannot be read, and list them")
+	flags.BoolVar(&f.o.Coarse, "coarse", false, "use CIFAR-100's 20 superclasses instead of its 100 classes")
+	return c
+}
+
+func (f *importFlags) run(c *cobra.Command, from string) error {
+	if f.out.Path == "" && c.Flags().Changed("out") && !c.Flags().Changed("output") { // scripts may name their folder json or text
+		f.out = cli.Destination{Output: cli.Text, Path: string(f.out.Output)}
+		cli.Note(c, "the only -o names the folder, "+f.out.Path+"; for JSON, give -o FOLDER -o json")
+	}
+	if f.out.Path == "" {
+		return cli.Usagef("data import writes a folder: name one with -o, for example -o %s", cli.Quote(filepath.Join("sets", filepath.Base(from))))
+	}
+	if err := cmp.Or(f.parse(), outfile.CheckFolder(f.out.Path)); err != nil {
+		return cli.Usage(err)
+	}
+	name := f.name
+	if name == "" {
+		name = data.DefaultName(from, f.o.Format)
+	}
+	done, err := data.ImportFiles(c.Context(), name, from, f.out.Path, f.o)
+	if err != nil {
+		if c.Context().Err() != nil {
+			return cli.Interruptedf("interrupted: nothing was written to %s", f.out.Path)
+		}
+		return cli.Usage(err)
+	}
+	if err := cli.PrintNotes(c.ErrOrStderr(), done.Notes); err != nil {
+		return err
+	}
+	for _, skipped := range done.Skipped {
+		if _, err := fmt.Fprintf(c.ErrOrStderr(), "left out %s\n", skipped); err != nil {
+			return err
+		}
+	}
+	if f.out.Output == cli.JsonOutput {
+		return cli.WriteJSON(c.OutOrStdout(), importedOf(done.Manifest, done.TestFrom, f.out.Path, done.Skipped))
+	}
+	more := [][]string{{"folder", cli.PathCell(f.out.Path)}}
+	if n := len(done.Skipped); n > 0 {
+		more = append([][]string{{"left out", strconv.Itoa(n) + " files"}}, more...)
+	}
+	return printManifest(c.OutOrStdout(), done.Manifest, done.TestFrom, more)
+}
+
+// parse reads the flags that need more than a number.
+func (f *importFlags) parse() error {
+	if f.resize != "" {
+		// The same spellings as in a job file's input.resize.
+		high, wide, both := strings.Cut(strings.ToLower(f.resize), "x")
+		if !both {
+			wide = high
+		}
+		var errs [2]error
+		f.o.Height, errs[0] = strconv.Atoi(strings.TrimSpace(high))
+		f.o.Width, errs[1] = strconv.Atoi(strings.TrimSpace(wide))
+		if errs[0] != nil || errs[1] != nil || f.o.Height < 1 || f.o.Width < 1 {
+			return fmt.Errorf("--resize %q: want a side in pixels, as in 64, or height and width, as in 96x128", f.resize)
+		}
+	}
+	if f.validation != "" {
+		part, err := strconv.ParseFloat(f.validation, 64)
+		units := math.Round(part * data.ValidationUnit)
+		if err != nil || !(units >= 1 && units < data.ValidationUnit) || math.Abs(part*data.ValidationUnit-units) > 1e-6 {
+			return fmt.Errorf("--validation %q: want a part between 0 and 1 with at most four decimals, as in 0.1", f.validation)
+		}
+		f.o.Validation = int(units)
+	}
+	return nil
+}

@@ -1,0 +1,57 @@
+package commands
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestDownloadsReplaceNothingThatWasTrained(t *testing.T) {
+	address, natsURL := served(t)
+	startWorker(t, address, natsURL)
+	t.Setenv("CONVOY_ADDR", address)
+	t.Chdir(t.TempDir())
+	const file = "model:\n  layers: [{type: flatten}, {type: linear, out: 10}]\ndata: {dir: set}\nbatch: 16\nepochs: 1\n"
+	if err := writeIDX("set", 16, 10); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile("job.yaml", []byte(file), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	command(t, "job", "submit", "job.yaml", "--watch", "--set", "name=first")
+	command(t, "job", "submit", "job.yaml", "--watch", "--set", "name=second", "--set", "seed=2")
+	command(t, "train", "--job", "job.yaml", "--threads", "1", "--out", "run")
+	refused := func(kept, why string, args ...string) {
+		t.Helper()
+		before := contentOf(t, kept)
+		if code, _, stderr := ran(t, args...); code != 2 || !strings.Contains(stderr, why) || !bytes.Equal(before, contentOf(t, kept)) {
+			t.Errorf("%s: exit code %d, want 2, %q and the same file\n%s", args, code, why, stderr)
+		}
+	}
+
+	command(t, "job", "model", "first")
+	command(t, "job", "model", "first")
+	first := contentOf(t, "model.safetensors")
+	refused("model.safetensors", "not an earlier checkpoint of this job", "job", "model", "second")
+	command(t, "job", "model", "second", "--out", "model.safetensors")
+	if bytes.Equal(first, contentOf(t, "model.safetensors")) {
+		t.Error("--out did not replace the checkpoint")
+	}
+	command(t, "job", "model", "first", "--overwrite")
+	if !bytes.Equal(first, contentOf(t, "model.safetensors")) {
+		t.Error("--overwrite did not replace the checkpoint")
+	}
+	refused("job.yaml", "--overwrite", "job", "model", "first", "--out", "job.yaml")
+
+	command(t, "cluster", "backup", "nightly.tar")
+	command(t, "cluster", "backup", "nightly.tar")
+	refused("model.safetensors", "--overwrite", "cluster", "backup", "model.safetensors")
+	command(t, "cluster", "restore", "nightly.tar", "--data", "restored")
+	refused(filepath.Join("restored", "restored"), "coordinator's data", "cluster", "backup", filepath.Join("restored", "restored"), "--overwrite")
+
+	t.Chdir("run")
+	refused("model.safetensors", "belongs to the run", "job", "model", "second", "--overwrite")
+	refused("best.safetensors", "belongs to the run", "job", "model", "second", "--best")
+}

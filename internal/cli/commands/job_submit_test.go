@@ -1,0 +1,80 @@
+package commands
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"convoy/api"
+	"convoy/internal/cli/commands/jobcmd"
+	"convoy/internal/cli/follow"
+	"convoy/internal/runs"
+	"convoy/internal/test/clustertest"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+// A job is held against the workers that are there when it is submitted, or as
+// many of them as it takes.
+func TestUnsuitedWorkers(t *testing.T) {
+	for _, c := range []struct {
+		workers, most int
+		want          string
+	}{
+		{0, 0, ""},
+		{4, 0, ""},
+		{5, 0, "8 micro-batches divide badly among 5 workers: the busiest computes 2, efficiency 0.80; use 4 workers, or another micro_batches, which is part of the recipe"},
+		{6, 0, "efficiency 0.67"},
+		{6, 4, ""},
+	} {
+		f := job.Default()
+		f.Workers.Max = c.most
+		got := strings.Join(jobcmd.Unsuited(f, &api.ClusterStatus{Workers: make([]*api.WorkerStatus, c.workers)}), "; ")
+		if (c.want == "") != (got == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%d workers, at most %d: %q, want %q", c.workers, c.most, got, c.want)
+		}
+	}
+}
+
+// A suspect job is an error, and its reason says what to do.
+func TestSuspectJobsAreErrors(t *testing.T) {
+	s := &api.JobStatus{Job: "lenet-k3v9qa", Phase: api.Phase_PHASE_SUSPECT, Reason: "suspect at step 7: test the machines"}
+	if err := follow.Ending(s); err == nil || err.Error() != "job lenet-k3v9qa: suspect at step 7: test the machines" {
+		t.Errorf("got %v", err)
+	}
+	if text.Phase(s.Phase) != "suspect" {
+		t.Errorf("the phase is called %s", text.Phase(s.Phase))
+	}
+}
+
+// What a job is trained and tested on stands in everything that a cluster says of it.
+func TestSubmitTellsItsData(t *testing.T) {
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
+	dir := filepath.Join(t.TempDir(), "Post codes")
+	if err := writeIDX(dir, 60, 20); err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "job.yaml")
+	if err := os.WriteFile(file, []byte("model: lenet-relu\ndata: {dir: "+dir+"}\nepochs: 1\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	want := runs.DataJSON{"post-codes", 10, 60, 20, "the set's own"}
+	code, out, errs := ran(t, "job", "submit", file, "--watch", "-o", "json", "--addr", c.Addresses())
+	if code != 0 {
+		t.Fatalf("submit --watch: exit code %d, %s", code, errs)
+	}
+	watched := decode[follow.StatusJSON](t, out)
+	if watched.DataJSON != want || !strings.Contains(errs, "data "+want.String()) {
+		t.Errorf("submit --watch: %+v, %q, want %+v", watched.DataJSON, errs, want)
+	}
+	want.TestSource = "" // which the cluster does not know
+	code, out, _ = ran(t, "job", "status", watched.Job, "-o", "json", "--addr", c.Addresses())
+	if status := decode[follow.StatusJSON](t, out); code != 0 || status.DataJSON != want {
+		t.Errorf("status: exit code %d, %+v, want %+v", code, status.DataJSON, want)
+	}
+	code, out, _ = ran(t, "job", "status", watched.Job, "--addr", c.Addresses())
+	if code != 0 || !strings.Contains(out, want.String()) {
+		t.Errorf("status: exit code %d, %s, want %s", code, out, want)
+	}
+}

@@ -1,0 +1,217 @@
+package jobcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/cli"
+	"convoy/internal/cli/follow"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/cli/remote"
+	"convoy/internal/formats/picture"
+	"convoy/internal/jobs/query"
+	"convoy/internal/runs"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+// drawnWidth is the number of characters of a name or a setting in the picture.
+const drawnWidth = 32
+
+func jobCompareCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	var out string
+	c := &cobra.Command{
+		Use:   "compare JOB|SWEEP|RUN...",
+		Short: "Compare the settings, results and curves of jobs or runs",
+		Long: `Prints the settings that differ between jobs, their best epochs and the results
+of their last ones. --out also draws them, with the curves by epoch, in one
+picture. JOB is a cluster's job, and the id of a SWEEP stands for its trials. RUN
+is the folder of a run, or one with several runs in it. They may be mixed, and
+may still be training.`,
+		Example: "  coordinator job compare runs/lenet-1 runs/lenet-2 lenet-relu-k3v9qa\n  coordinator job compare runs --out runs.png",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			file, err := outfile.ClaimPicture(c, out, picture.Formats)
+			if err != nil {
+				return err
+			}
+			jobs, err := readComparison(c, r, args)
+			if err == nil && file != nil {
+				err = jobs.draw(c, file)
+			}
+			switch {
+			case err != nil:
+				return err
+			case o == cli.JsonOutput:
+				return cli.WriteJSON(c.OutOrStdout(), jobs.json())
+			}
+			return jobs.print(c.OutOrStdout())
+		},
+	}
+	c.Flags().StringVar(&out, "out", "", "`file` to draw into, SVG or PNG")
+	outfile.Flag(c)
+	o.Flag(c)
+	return c
+}
+
+// comparison has at least one job.
+type comparison []runs.Outcome
+
+func readComparison(c *cobra.Command, r *remote.Flags, names []string) (jobs comparison, err error) {
+	for _, name := range names {
+		found, err := outcomesOf(c, r, name)
+		if err != nil {
+			return nil, err
+		}
+		if len(found) == 0 {
+			return nil, cli.Usagef("%s has no runs: name a folder that `coordinator train` made", cli.Quote(name))
+		}
+		jobs = append(jobs, found...)
+	}
+	sets := map[string]bool{}
+	for _, o := range jobs {
+		if o.Status.Best == nil { // it keeps no best checkpoint
+			o.Status.Best = o.BestBy(job.MetricAccuracy)
+		}
+		if recipe, err := job.ParseRecipe([]byte(o.Status.Recipe)); err == nil {
+			sets[recipe.Data.Manifest] = true
+		}
+	}
+	if len(sets) > 1 {
+		cli.Note(c, "the data sets of these jobs differ, so their results may not be comparable")
+	}
+	return jobs, nil
+}
+
+// outcomesOf reads the runs in a folder, or a cluster's jobs if there is no such folder.
+func outcomesOf(c *cobra.Command, r *remote.Flags, name string) (found []runs.Outcome, err error) {
+	if cli.OnDisk(name) {
+		return runs.Find(c, name)
+	}
+	err = r.With(func(cl *client.Client) error {
+		jobs, err := jobOrTrials(c.Context(), cl, name)
+		if err != nil {
+			return err
+		}
+		for _, s := range jobs {
+			h, err := runs.HistoryOf(c.Context(), cl, s)
+			if err != nil {
+				return err
+			}
+			found = append(found, runs.Outcome{Status: s, Epochs: h.JSON()})
+		}
+		return nil
+	})
+	return found, err
+}
+
+// jobOrTrials returns the trials of the sweep with this ID, or else the job that name means.
+func jobOrTrials(ctx context.Context, cl *client.Client, name string) (jobs []*api.JobStatus, err error) {
+	if query.Literal(name) {
+		jobs, _, err = cl.Search(ctx, client.Query{Where: []string{"sweep=" + name}})
+	}
+	if err != nil || len(jobs) > 0 {
+		return jobs, err
+	}
+	s, err := cl.Status(ctx, name)
+	return []*api.JobStatus{s}, err
+}
+
+func (jobs comparison) settings(width int) (columns []column) {
+	all := runs.StatusesIn(jobs)
+	for _, k := range query.Differing(all) {
+		columns = append(columns, columnOf(k.Name, all, k.Show).abridged(width))
+	}
+	return columns
+}
+
+// result returns a column that is empty for jobs without a whole epoch.
+func (jobs comparison) result(heading string, cell func(runs.Outcome) string) column {
+	return columnOf(heading, jobs, func(o runs.Outcome) string {
+		if len(o.Epochs) == 0 {
+			return ""
+		}
+		return cell(o)
+	})
+}
+
+// headline returns the results that both the table and the picture have.
+func (jobs comparison) headline() []column {
+	return []column{
+		jobs.result("best epoch", func(o runs.Outcome) string { return fmt.Sprint(o.Status.Best.Epoch) }),
+		jobs.result("best accuracy", func(o runs.Outcome) string { return text.Percent(o.Status.Best.TestAccuracy) }),
+		jobs.result("its test loss", func(o runs.Outcome) string { return text.Loss(o.Status.Best.TestLoss) }),
+		jobs.result("last epoch", func(o runs.Outcome) string { return text.Of(uint32(o.Last().Epoch), o.Status.Epochs) }),
+		jobs.result("last accuracy", func(o runs.Outcome) string { return text.Percent(o.Last().TestAccuracy) }),
+	}
+}
+
+// print prints the jobs side by side, so each of the columns becomes a line.
+func (jobs comparison) print(w io.Writer) error {
+	all := runs.StatusesIn(jobs)
+	lines := slices.Concat([]column{columnOf("job", all, (*api.JobStatus).GetJob)}, jobs.settings(cli.CellRoom(w)), jobs.headline(), []column{
+		jobs.result("last test loss", func(o runs.Outcome) string { return text.Loss(o.Last().TestLoss) }),
+		jobs.result("last train loss", func(o runs.Outcome) string { return text.Loss(o.Last().TrainLoss) }),
+		jobs.result("seconds", func(o runs.Outcome) string { return fmt.Sprintf("%.1f", o.Seconds()) }),
+		columnOf("phase", all, func(s *api.JobStatus) string { return text.Phase(s.Phase) }),
+		columnOf("tags", all, tagsOf).abridged(cli.CellRoom(w)),
+		columnOf("notes", all, (*api.JobStatus).GetNotes).abridged(cli.CellRoom(w)),
+	})
+	var rows [][]string
+	for _, line := range lines {
+		if line.hasOther("") {
+			rows = append(rows, line)
+		}
+	}
+	return cli.SideBySide(w, rows)
+}
+
+func (jobs comparison) draw(c *cobra.Command, file *outfile.PictureFile) error {
+	names := columnOf("", runs.StatusesIn(jobs), (*api.JobStatus).GetJob).abridged(drawnWidth)
+	runs := make([]picture.Compared, len(jobs))
+	for i, o := range jobs {
+		runs[i] = picture.Compared{Name: names[i+1], Best: int(o.Status.Best.GetEpoch())}
+		for _, e := range o.Epochs {
+			runs[i].Epochs = append(runs[i].Epochs, picture.Epoch{Number: e.Epoch, TrainLoss: e.TrainLoss, TestLoss: e.TestLoss, Accuracy: e.TestAccuracy})
+		}
+	}
+	var columns [][]string
+	for _, more := range append(jobs.headline(), jobs.settings(drawnWidth)...) {
+		columns = append(columns, more)
+	}
+	content, err := picture.Comparison(runs, columns, file.Format)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	if err := file.Write(content); err != nil {
+		return err
+	}
+	cli.Note(c, "drawn into "+file.Path)
+	return nil
+}
+
+// ComparedJSON is one job as `job compare -o json` prints it.
+type ComparedJSON struct {
+	follow.StatusJSON
+	Settings map[string]any   `json:"settings"` // those that differ; nil if the job has none
+	History  []runs.EpochJSON `json:"history"`
+}
+
+func (jobs comparison) json() (list []ComparedJSON) {
+	keys := query.Differing(runs.StatusesIn(jobs))
+	for _, o := range jobs {
+		j := ComparedJSON{follow.StatusOf(o.Status), map[string]any{}, o.Epochs}
+		for _, k := range keys {
+			j.Settings[k.Name] = follow.SettingJSON(k.Show(o.Status))
+		}
+		list = append(list, j)
+	}
+	return list
+}

@@ -1,0 +1,176 @@
+package jobcmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"convoy/client"
+	"convoy/internal/cli"
+	"convoy/internal/cli/remote"
+	"convoy/internal/inspect"
+	"convoy/internal/runs/verify"
+	"convoy/internal/text/printable"
+)
+
+func jobDiffCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	c := &cobra.Command{
+		Use:   "diff A B",
+		Short: "Find the first difference between two runs",
+		Long: `Compares two runs. Each is a cluster's job, a run's folder or a ledger file.
+First the command compares the keys of the recipes, which include the data set's
+manifest and the arithmetic version, and then the record of each step. It prints
+the first step that differs, and what differs there. It ignores which workers
+computed a step, and when. If one run continues another, steps are compared by
+their place in the training. Exit code 0 means that there is no difference, 1
+that there is one.`,
+		Example: `  coordinator job diff runs/lenet-relu-1 runs/lenet-relu-2
+  coordinator job diff runs/lenet-relu-1 lenet-relu-k3v9qa --addr 10.0.0.5:7070 -o json`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 2 {
+				return fmt.Errorf("%d arguments: want two, ids of jobs (see `coordinator job list`) or folders of runs", len(args))
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			return withSide(c, r, args[0], func(a verify.Side) error {
+				return withSide(c, r, args[1], func(b verify.Side) error {
+					return diff(c, o, args, a, b)
+				})
+			})
+		},
+	}
+	o.Flag(c)
+	return c
+}
+
+// withSide opens a run's folder or a cluster's job as one side of a comparison, and calls do.
+func withSide(c *cobra.Command, r *remote.Flags, name string, do func(verify.Side) error) error {
+	if cli.OnDisk(name) {
+		rec, err := inspect.OpenRecord(name)
+		if err != nil {
+			return cli.Usage(err)
+		}
+		recipe, err := rec.Recipe()
+		if err != nil {
+			return cli.Usage(err)
+		}
+		if len(recipe) == 0 {
+			cli.Note(c, name+" has neither a checkpoint nor the job file: its recipe is not compared")
+		}
+		return do(verify.Side{Recipe: recipe, Rows: rec.Rows()})
+	}
+	return r.With(func(cl *client.Client) error {
+		s, err := cl.Status(c.Context(), name)
+		if err != nil {
+			return err
+		}
+		return do(verify.Side{Recipe: []byte(s.GetRecipe()), Rows: cl.Rows(c.Context(), name, 0)})
+	})
+}
+
+func diff(c *cobra.Command, o cli.Output, names []string, a, b verify.Side) error {
+	found, err := verify.Diff(a, b)
+	if err != nil {
+		return err
+	}
+	p := PartingOf(names, found)
+	if o == cli.JsonOutput {
+		err = cli.WriteJSON(c.OutOrStdout(), p)
+	} else {
+		err = p.Print(c.OutOrStdout())
+	}
+	if err == nil && !p.Equal {
+		err = fmt.Errorf("%s and %s differ", p.A, p.B)
+	}
+	return err
+}
+
+// PartingJSON is what -o json prints.
+type PartingJSON struct {
+	A            string     `json:"a"`
+	B            string     `json:"b"`
+	Equal        bool       `json:"equal"` // as far as both go
+	StepsA       int        `json:"steps_a"`
+	StepsB       int        `json:"steps_b"`
+	Common       int        `json:"common_steps"` // that both have
+	RecipesKnown bool       `json:"recipes_known"`
+	Recipe       []PairJSON `json:"recipe" common:"recipe_differences"` // keys that differ, values as JSON
+	First        *stepJSON  `json:"first_difference"`
+}
+
+type stepJSON struct {
+	Step  int `json:"step"`   // of a
+	StepB int `json:"step_b"` // differs from step if one run continues another
+	PairJSON
+	Others []PairJSON `json:"others,omitempty"` // fields of the step that differ too
+}
+
+// PairJSON is a recipe's key or a step's field in both runs.
+type PairJSON struct {
+	Field string `json:"field"`
+	A     string `json:"a"`
+	B     string `json:"b"`
+}
+
+func PartingOf(names []string, c verify.Comparison) PartingJSON {
+	p := PartingJSON{
+		A: names[0], B: names[1], Equal: c.Equal(), StepsA: c.StepsA, StepsB: c.StepsB, Common: c.Common(),
+		RecipesKnown: c.RecipesKnown,
+	}
+	for _, k := range c.Recipe {
+		p.Recipe = append(p.Recipe, PairJSON{k.Key, k.A, k.B})
+	}
+	if d := c.First; d != nil {
+		p.First = &stepJSON{Step: d.Step, StepB: d.Step - c.BeforeA + c.BeforeB, PairJSON: PairJSON{d.Name, d.A, d.B}}
+		for _, f := range d.Others {
+			p.First.Others = append(p.First.Others, PairJSON{f.Name, f.A, f.B})
+		}
+	}
+	return p
+}
+
+func (p PartingJSON) Print(w io.Writer) error {
+	if p.Equal {
+		text := fmt.Sprintf("the same result for all %d steps", p.Common)
+		if p.StepsA != p.StepsB {
+			text += fmt.Sprintf(" that both have: %s has %d, %s %d", p.A, p.StepsA, p.B, p.StepsB)
+		}
+		_, err := fmt.Fprintln(w, text)
+		return err
+	}
+	var err error
+	say := func(text string) {
+		_, failed := fmt.Fprintln(w, text)
+		err = errors.Join(err, failed)
+	}
+	show := func(what string, pairs []PairJSON) {
+		rows := [][]string{{what, p.A, p.B}}
+		for _, f := range pairs {
+			rows = append(rows, []string{f.Field, f.A, f.B})
+		}
+		err = errors.Join(err, cli.SideBySide(w, rows))
+	}
+	if len(p.Recipe) > 0 {
+		say("the recipes differ\n")
+		show("KEY", p.Recipe)
+		say("")
+	}
+	if p.First == nil {
+		say(fmt.Sprintf("none of the %d steps that both have differs", p.Common))
+		return err
+	}
+	if p.First.Step == p.First.StepB {
+		say(fmt.Sprintf("the runs part at step %d\n", p.First.Step))
+	} else {
+		say(printable.Sprintf("the runs part at step %d of %s, which is step %d of %s\n", p.First.Step, p.A, p.First.StepB, p.B))
+	}
+	show("FIELD", append([]PairJSON{p.First.PairJSON}, p.First.Others...))
+	if p.RecipesKnown && len(p.Recipe) == 0 {
+		say(fmt.Sprintf("\none recipe gives one result: a machine computed wrongly, or a record was altered\n`coordinator job verify %s` and `coordinator job verify %s` tell which", cli.Quote(cli.Operand(p.A)), cli.Quote(cli.Operand(p.B))))
+	}
+	return err
+}

@@ -1,0 +1,49 @@
+package jobcmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"convoy/client"
+	"convoy/internal/cli"
+	"convoy/internal/cli/follow"
+	"convoy/internal/cli/remote"
+	"convoy/internal/runs"
+)
+
+func jobHistoryCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	c := &cobra.Command{
+		Use:   "history JOB|RUN",
+		Short: "Print loss and accuracy of each epoch",
+		Long: `Prints a line for each finished epoch: its learning rate, its mean loss and
+accuracy on the training examples, each measured before the step's update, and
+then loss, top-1 and top-5 accuracy on the test examples. There is no top-5
+accuracy with five classes or fewer. The time excludes the first step and
+interruptions. RUN is the folder of a run, which may still be training.`,
+		Example: "  coordinator job history lenet-relu-k3v9qa\n  coordinator job history runs/lenet-relu-1 -o json",
+		Args:    cli.One(cli.AJob + ", or a run's folder"),
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			var h runs.History
+			if cli.OnDisk(args[0]) {
+				h, err = runs.HistoryOnDisk(args[0])
+			} else {
+				err = r.With(func(cl *client.Client) error {
+					s, err := cl.Status(c.Context(), args[0])
+					if err == nil {
+						h, err = runs.HistoryOf(c.Context(), cl, s)
+					}
+					return err
+				})
+			}
+			if err != nil {
+				return err
+			}
+			if o == cli.JsonOutput {
+				return cli.WriteJSON(c.OutOrStdout(), h.JSON())
+			}
+			return follow.PrintHistory(c.OutOrStdout(), h.JSON())
+		},
+	}
+	o.Flag(c)
+	return c
+}

@@ -1,0 +1,52 @@
+// Package jobcmd has the commands of `coordinator job`.
+package jobcmd
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/cli"
+	"convoy/internal/cli/follow"
+	"convoy/internal/cli/remote"
+	"convoy/internal/cli/storage"
+	"convoy/internal/text"
+)
+
+func Command() *cobra.Command {
+	var r remote.Flags
+	c := cli.Group("job", "Submit, follow and control jobs of a cluster",
+		`These commands talk to the coordinators of a cluster (see `+"`coordinator serve`"+`).
+Name any of them: the others forward calls to the leader.`,
+		jobSubmitCommand(&r), jobListCommand(&r), jobStatusCommand(&r), jobWatchCommand(&r), jobLogsCommand(&r),
+		jobCompareCommand(&r), jobTagCommand(&r), jobNoteCommand(&r),
+		storage.JobUsageCommand(&r), jobDeleteCommand(&r),
+		jobPauseCommand(&r), jobResumeCommand(&r), jobCancelCommand(&r), jobModelCommand(&r), jobHistoryCommand(&r), jobLedgerCommand(&r), jobVerifyCommand(&r), jobDiffCommand(&r), jobPlotCommand(&r))
+	c.AddCommand(jobSweepCommand(&r), jobWebCommand(&r), jobReportCommand(&r))
+	r.Flags(c, client.DefaultTimeout)
+	explainFolders(c)
+	return c
+}
+
+// showPhase prints the result of a command that changes a job's phase.
+func showPhase(w io.Writer, o cli.Output, s *api.JobStatus, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case o == cli.JsonOutput:
+		return cli.WriteJSON(w, follow.StatusOf(s))
+	}
+	return printPhase(w, s)
+}
+
+func printPhase(w io.Writer, s *api.JobStatus) error {
+	why := ""
+	if s.GetPhase() == api.Phase_PHASE_QUEUED && s.GetReason() != "" {
+		why = ", " + s.GetReason()
+	}
+	_, err := fmt.Fprintf(w, "job %s is %s at step %d of %d%s\n", s.GetJob(), text.Phase(s.GetPhase()), s.GetStep(), s.GetSteps(), why)
+	return err
+}

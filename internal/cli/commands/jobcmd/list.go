@@ -1,0 +1,160 @@
+package jobcmd
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/cli"
+	"convoy/internal/cli/follow"
+	"convoy/internal/cli/progress"
+	"convoy/internal/cli/remote"
+	"convoy/internal/jobs/query"
+	"convoy/internal/runs"
+	"convoy/internal/text/layout"
+)
+
+// terminalJobs is how many jobs a terminal gets without --limit.
+const terminalJobs = 50
+
+type listFlags struct {
+	query         client.Query
+	tags, columns []string
+	output        cli.Output
+}
+
+func jobListCommand(r *remote.Flags) *cobra.Command {
+	var f listFlags
+	c := &cobra.Command{
+		Use:   "list [FOLDER...]",
+		Short: "List, filter and sort jobs or runs",
+		Long: `Lists the jobs of the cluster, or the runs in folders, in the order in which they
+were submitted, with the settings that differ between them.
+
+A condition is a key, one of = != < <= > >= ~ (contains), and a value. * stands
+for any text, and | separates alternatives. A key is one of the job file, such
+as optimizer.lr, or one of: job, owner, sweep, tag, phase, step, epoch, accuracy,
+top5, train_loss, test_loss, best_accuracy, best_loss, best_epoch, submitted,
+started, ended, age, duration, images_per_second, digest, recipe_hash.`,
+		Example: `  coordinator job list --addr 10.0.0.5:7070
+  coordinator job list --where "optimizer.lr>=0.05" --sort -accuracy --limit 10
+  coordinator job list runs --tag baseline --where "age<7d"`,
+		RunE: func(c *cobra.Command, folders []string) error { return f.list(c, r, folders) },
+	}
+	c.Flags().StringArrayVar(&f.query.Where, "where", nil, "only jobs that meet this `condition`; may be repeated")
+	c.Flags().StringSliceVar(&f.tags, "tag", nil, "only jobs with all of these `tags`")
+	c.Flags().StringSliceVar(&f.query.Sort, "sort", nil, "sort by these `keys`; -accuracy puts the highest first")
+	c.Flags().IntVar(&f.query.Limit, "limit", 0, fmt.Sprintf("only the first `n` jobs of --sort, or else the newest; 0 means all (default all, but %d as text on a terminal)", terminalJobs))
+	c.Flags().StringSliceVar(&f.columns, "columns", nil, "show these `keys` instead of the settings that differ")
+	f.output.Flag(c)
+	return c
+}
+
+func (f listFlags) list(c *cobra.Command, r *remote.Flags, folders []string) error {
+	q, w := f.query, c.OutOrStdout()
+	if q.Limit < 0 {
+		return cli.Usagef("--limit %d: want a number of jobs, or 0 for all", q.Limit)
+	}
+	for _, tag := range f.tags {
+		q.Where = append(q.Where, "tag="+tag)
+	}
+	named, err := namedKeys(q, f.columns)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	if f.output != cli.JsonOutput && !c.Flags().Changed("limit") && progress.IsTerminal(w) {
+		q.Limit = terminalJobs
+	}
+	newest := q.Limit > 0 && len(q.Sort) == 0
+	if newest {
+		q.Sort = []string{query.NewestFirst}
+	}
+	jobs, total, err := searchJobs(c, r, folders, q)
+	if newest {
+		slices.Reverse(jobs)
+	}
+	switch {
+	case err != nil:
+	case f.output == cli.JsonOutput:
+		err = writeStatuses(w, jobs)
+	case len(jobs) > 0:
+		err = printJobs(c, jobs, named, len(f.columns) == 0)
+		if total > len(jobs) {
+			cli.Note(c, fmt.Sprintf("these are %d of %d jobs: --limit N shows more, --limit 0 all", len(jobs), total))
+		}
+	case len(q.Where) > 0:
+		_, err = fmt.Fprintln(w, "no job meets the conditions")
+	case len(folders) > 0:
+		_, err = fmt.Fprintln(w, "no runs there: `coordinator train` makes one")
+	default:
+		_, err = fmt.Fprintln(w, "no jobs yet: hand one in with `coordinator job submit FILE`")
+	}
+	return err
+}
+
+// namedKeys checks a query and returns the keys that it and --columns name.
+func namedKeys(q client.Query, columns []string) (keys []query.Key, err error) {
+	parsed, err := query.Parse(q.Where, q.Sort, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range columns {
+		key, err := query.Lookup(name)
+		if err != nil {
+			return nil, fmt.Errorf("--columns: %w", err)
+		}
+		keys = append(keys, key)
+	}
+	return append(keys, parsed.Keys()...), nil
+}
+
+// searchJobs searches the runs in folders or, without folders, the cluster's jobs.
+func searchJobs(c *cobra.Command, r *remote.Flags, folders []string, q client.Query) (jobs []*api.JobStatus, total int, err error) {
+	if len(folders) > 0 {
+		found, err := runs.Find(c, folders...)
+		if err != nil {
+			return nil, 0, err
+		}
+		return q.Among(runs.StatusesIn(found))
+	}
+	err = r.With(func(cl *client.Client) (err error) {
+		jobs, total, err = cl.Search(c.Context(), q)
+		return err
+	})
+	if _, unreachable := errors.AsType[*client.UnreachableError](err); unreachable && cli.OnDisk("runs") {
+		err = fmt.Errorf("%w; `%s` lists the runs of `train` here", err, cli.CommandLine("job", "list", "runs"))
+	}
+	return jobs, total, err
+}
+
+// writeStatuses prints what writeJSON would for a list, but encodes one job at a time.
+func writeStatuses(w io.Writer, jobs []*api.JobStatus) error {
+	if len(jobs) == 0 {
+		return cli.WriteJSON(w, []follow.StatusJSON{})
+	}
+	out, before := bufio.NewWriter(layout.Raw(w)), "["
+	var one bytes.Buffer
+	for _, s := range jobs {
+		one.Reset()
+		if err := cli.WriteJSON(&one, follow.StatusOf(s)); err != nil {
+			return err
+		}
+		indented := bytes.ReplaceAll(bytes.TrimSpace(one.Bytes()), []byte("\n"), []byte("\n  "))
+		if _, err := fmt.Fprintf(out, "%s\n  %s", before, indented); err != nil {
+			return err
+		}
+		before = ","
+	}
+	if _, err := out.WriteString("\n]\n"); err != nil {
+		return err
+	}
+	return out.Flush()
+}

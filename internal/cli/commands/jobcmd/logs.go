@@ -1,0 +1,54 @@
+package jobcmd
+
+import (
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/cli"
+	"convoy/internal/cli/jsonout"
+	"convoy/internal/cli/remote"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+)
+
+func jobLogsCommand(r *remote.Flags) *cobra.Command {
+	var following bool
+	var o cli.Output
+	c := &cobra.Command{
+		Use:   "logs JOB",
+		Short: "Print a job's events",
+		Long: `Prints what happened to a job, oldest first: which workers joined and left,
+which coordinator led, and why the job waited. Each coordinator stores its own
+lines. If one is unreachable, a line says what is missing.`,
+		Example: "  coordinator job logs lenet-relu-k3v9qa --follow",
+		Args:    cli.One(cli.AJob),
+		RunE: func(c *cobra.Command, args []string) error {
+			return r.With(func(cl *client.Client) error {
+				return cl.Logs(c.Context(), args[0], following, func(l *api.LogLine) error {
+					return printLogLine(c.OutOrStdout(), o, l)
+				})
+			})
+		},
+	}
+	c.Flags().BoolVarP(&following, "follow", "f", false, "print new lines until the job ends")
+	o.Flag(c)
+	return c
+}
+
+type LogLineJSON struct {
+	Time    string `json:"time,omitempty"`
+	Replica string `json:"replica"`
+	Message string `json:"message"`
+}
+
+func printLogLine(w io.Writer, o cli.Output, l *api.LogLine) error {
+	message := strings.TrimRight(l.GetText(), "\n")
+	if o == cli.JsonOutput {
+		return jsonout.Line(w, LogLineJSON{text.Instant(l.GetUnixNanos()), l.GetReplica(), message})
+	}
+	return layout.Printf(w, "%s  %s  %s\n", text.Local(l.GetUnixNanos()), l.GetReplica(), message)
+}

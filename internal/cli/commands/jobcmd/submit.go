@@ -1,0 +1,131 @@
+package jobcmd
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/cli"
+	"convoy/internal/cli/follow"
+	"convoy/internal/cli/remote"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/text/layout"
+	"convoy/job"
+)
+
+func jobSubmitCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	var x follow.Outlets
+	var sets []string
+	var dryRun, watching bool
+	c := &cobra.Command{
+		Use:   "submit FILE",
+		Short: "Submit a job",
+		Long: `Reads and checks a job file, uploads the parts of the data set that the cluster
+does not have, submits the job and prints its id. Data that is not built in is
+read on this machine, from the folder data.dir. So is model.weights, unless it
+names a job of the cluster.`,
+		Example: `  coordinator job submit examples/lenet.yaml --watch
+  coordinator job submit examples/lenet.yaml --set optimizer.lr=0.05 --set seed=7
+  coordinator job submit examples/lenet.yaml --dry-run`,
+		Args: cli.One("a job file such as examples/lenet.yaml"),
+		RunE: func(c *cobra.Command, args []string) error {
+			file, err := source.ReadJobFile(args[0], sets)
+			if err != nil {
+				return err
+			}
+			if err := source.OfferData(c, &file); err != nil {
+				return err
+			}
+			job, err := source.OpenWithWeights(c, r, file)
+			if err != nil {
+				return err
+			}
+			if err := cli.PrintNotes(c.ErrOrStderr(), job.Set.Notes); err != nil {
+				return err
+			}
+			if dryRun {
+				return printDryRun(c.OutOrStdout(), o, job)
+			}
+			return r.With(func(cl *client.Client) error { return submit(c, cl, job, o, &x, watching) })
+		},
+	}
+	c.Flags().StringArrayVar(&sets, "set", nil, "override a key of the job file, KEY=VALUE; may be given several times")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "print the resolved job file and its recipe, and submit nothing")
+	c.Flags().BoolVar(&watching, "watch", false, "follow the job until it ends")
+	o.Flag(c)
+	x.Attach(c)
+	return c
+}
+
+func submit(c *cobra.Command, cl *client.Client, in source.Job, o cli.Output, x *follow.Outlets, watching bool) error {
+	s, err := cl.Submit(c.Context(), client.Submission{
+		RequestID: strings.ToLower(rand.Text()), File: in.File.YAML(), Data: in.Upload(), Start: in.Start, Owner: cli.UserName(),
+	})
+	if err != nil {
+		return err
+	}
+	if fleet, err := cl.Cluster(c.Context()); err == nil { // the job is submitted in any case
+		for _, warning := range Unsuited(in.File, fleet) {
+			if _, err := fmt.Fprintln(c.ErrOrStderr(), "warning:", warning); err != nil {
+				return err
+			}
+		}
+	}
+	about := runs.AboutSet(in.Set)
+	if _, err := fmt.Fprintf(c.ErrOrStderr(), "data %s\n", about); err != nil {
+		return err
+	}
+	if watching {
+		if _, err := fmt.Fprintf(c.ErrOrStderr(), "job %s\n", s.GetJob()); err != nil {
+			return err
+		}
+		return watch(c, cl, s.GetJob(), o, x, about.TestSource)
+	}
+	if o == cli.JsonOutput {
+		return showStatus(c, cl, o, s, about)
+	}
+	if _, err := fmt.Fprintln(c.OutOrStdout(), s.GetJob()); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(c.ErrOrStderr(), "follow it with `coordinator job watch %s`\n", s.GetJob())
+	return err
+}
+
+// Unsuited returns warnings about a job that would waste the current workers.
+func Unsuited(file job.File, s *api.ClusterStatus) []string {
+	n := len(s.GetWorkers())
+	if file.Workers.Max > 0 {
+		n = min(n, file.Workers.Max)
+	}
+	return file.Warnings(n)
+}
+
+type DryRunJSON struct {
+	JobFile    string          `json:"job_file"`
+	Recipe     json.RawMessage `json:"recipe"`
+	RecipeHash string          `json:"recipe_hash"`
+	runs.DataJSON
+}
+
+// printDryRun prints what would be submitted. The text is itself a job file: data and
+// recipe are comments.
+func printDryRun(w io.Writer, o cli.Output, job source.Job) error {
+	recipe := job.Recipe.Canonical()
+	if o == cli.JsonOutput {
+		return cli.WriteJSON(w, DryRunJSON{string(job.File.YAML()), recipe, job.Recipe.Hash().String(), runs.AboutSet(job.Set)})
+	}
+	pretty, err := json.MarshalIndent(json.RawMessage(recipe), "# ", "  ")
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(layout.Raw(w), "%s\n# data %s\n# recipe %s\n# %s\n", job.File.YAML(), runs.AboutSet(job.Set), job.Recipe.Hash(), pretty)
+	return err
+}

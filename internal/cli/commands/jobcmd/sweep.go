@@ -1,0 +1,172 @@
+package jobcmd
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/cli"
+	"convoy/internal/cli/follow"
+	"convoy/internal/cli/remote"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/text"
+)
+
+func jobSweepCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	var x follow.Outlets
+	var sets []string
+	var dryRun, watching bool
+	c := &cobra.Command{
+		Use:   "sweep FILE",
+		Short: "Try many settings of a job and find the best",
+		Long: `Submits a sweep and prints its id. FILE is a job file with one more section:
+
+  sweep:
+    method: halving   # or grid, or random
+    trials: 27        # random draws; without it, all combinations
+    parameters:
+      optimizer.lr: {min: 0.001, max: 1, log: true}
+      batch: [32, 64, 128]
+
+Each trial is a job. The table and the winner depend only on the file and the
+data. Without a cluster, use ` + "`coordinator train --sweep FILE`.",
+		Example: `  coordinator job sweep examples/sweep.yaml --watch
+  coordinator job sweep examples/sweep.yaml --set sweep.trials=9 --dry-run`,
+		Args: cli.One("a sweep file such as examples/sweep.yaml"),
+		RunE: func(c *cobra.Command, args []string) error {
+			file, err := source.ReadSweepFile(args[0], sets)
+			if err != nil {
+				return err
+			}
+			sweep, err := source.OpenSweep(c, r, file)
+			if err != nil {
+				return err
+			}
+			if dryRun {
+				return printTrials(c.OutOrStdout(), o, sweep)
+			}
+			return r.With(func(cl *client.Client) error { return submitSweep(c, cl, sweep, o, &x, watching) })
+		},
+	}
+	c.Flags().StringArrayVar(&sets, "set", nil, "override a key of the file, KEY=VALUE; may be given several times")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "check and print the trials, and submit nothing")
+	c.Flags().BoolVar(&watching, "watch", false, "follow the sweep until it ends")
+	o.Flag(c)
+	x.Attach(c)
+	c.AddCommand(append(sweepCommands(r), jobSweepListCommand(r))...)
+	return c
+}
+
+func submitSweep(c *cobra.Command, cl *client.Client, sweep source.Sweep, o cli.Output, x *follow.Outlets, watching bool) error {
+	s, err := cl.SubmitSweep(c.Context(), sweep.Submission(strings.ToLower(rand.Text()), cli.UserName()))
+	switch {
+	case err != nil:
+		return err
+	case watching:
+		return watchSweep(c, cl, s, o, x)
+	case o == cli.JsonOutput:
+		return follow.PrintSweep(c.OutOrStdout(), o, s)
+	}
+	if _, err := fmt.Fprintln(c.OutOrStdout(), s.GetSweep()); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(c.ErrOrStderr(), "follow it with `coordinator job sweep watch %s`\n", s.GetSweep())
+	return err
+}
+
+// watchSweep shows a sweep's progress until it ends, and then its table.
+func watchSweep(c *cobra.Command, cl *client.Client, s *api.SweepRecord, o cli.Output, x *follow.Outlets) error {
+	if err := follow.AnnounceSweep(c.ErrOrStderr(), s); err != nil {
+		return err
+	}
+	if fleet, err := cl.Cluster(c.Context()); err == nil && len(fleet.GetWorkers()) == 0 && !s.GetEnded() {
+		cli.Note(c, "the cluster has no worker yet: the trials wait until you start one")
+	}
+	defer x.FollowTrials(c.Context(), cl, s)()
+	s, err := follow.FollowSweep(c.Context(), cl, s, c.ErrOrStderr())
+	if errors.Is(err, context.Canceled) {
+		return cli.Interruptedf("interrupted: the sweep continues; see `coordinator job sweep watch %s`", s.GetSweep())
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(follow.PrintSweep(c.OutOrStdout(), o, s), follow.SweepEnding(s))
+}
+
+// PlannedSweepJSON is what `job sweep --dry-run -o json` prints.
+type PlannedSweepJSON struct {
+	Name   string             `json:"name"`
+	Metric string             `json:"metric"`
+	Keys   []string           `json:"keys"`
+	Rungs  []*api.Rung        `json:"rungs"`
+	Trials []plannedTrialJSON `json:"trials"`
+}
+
+type plannedTrialJSON struct {
+	Trial    int            `json:"trial"`
+	Settings map[string]any `json:"settings"`
+	DryRunJSON
+}
+
+// printTrials prints what would be submitted.
+func printTrials(w io.Writer, o cli.Output, s source.Sweep) error {
+	var trials []plannedTrialJSON
+	plan, rows := client.PlanOf(s.Sweep), follow.NewTrialTable(s.Keys, "RECIPE")
+	for i, j := range s.Jobs {
+		values, hash := s.Trials[i].Values, j.Recipe.Hash().String()
+		trials = append(trials, plannedTrialJSON{i + 1, follow.SettingsJSON(s.Keys, values), DryRunJSON{string(j.File.YAML()), j.Recipe.Canonical(), hash, runs.AboutSet(j.Set)}})
+		rows.Add(i+1, values, text.Short(hash))
+	}
+	if o == cli.JsonOutput {
+		return cli.WriteJSON(w, PlannedSweepJSON{plan.Name, plan.Metric, plan.Keys, plan.Rungs, trials})
+	}
+	if err := rows.Print(w); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(w, follow.PlanText(plan, len(trials)))
+	return err
+}
+
+// sweepCommands returns the commands about one sweep.
+func sweepCommands(r *remote.Flags) []*cobra.Command {
+	command := func(name, short, long string, ask func(*client.Client, context.Context, string) (*api.SweepRecord, error), watching bool) *cobra.Command {
+		var o cli.Output
+		var x follow.Outlets
+		c := &cobra.Command{
+			Use: name + " SWEEP", Short: short, Long: long,
+			Example: "  coordinator job sweep " + name + " lenet-relu-k3v9qa",
+			Args:    cli.One("a sweep's id from `coordinator job sweep list`"),
+			RunE: func(c *cobra.Command, args []string) error {
+				return r.With(func(cl *client.Client) error {
+					s, err := ask(cl, c.Context(), args[0])
+					if err != nil {
+						return err
+					}
+					if watching {
+						return watchSweep(c, cl, s, o, &x)
+					}
+					return follow.PrintSweep(c.OutOrStdout(), o, s)
+				})
+			},
+		}
+		o.Flag(c)
+		if watching {
+			x.Attach(c)
+		}
+		return c
+	}
+	return []*cobra.Command{
+		command("status", "Show a sweep's table and winner", "Shows the settings and the result of each trial.", (*client.Client).Sweep, false),
+		command("watch", "Follow a sweep until it ends", "Shows new results on stderr, then the table. Exit code 1 means no winner.", (*client.Client).Sweep, true),
+		command("cancel", "Cancel a sweep", "Cancels the trials that have not ended, and shows the table. Checkpoints stay.", (*client.Client).CancelSweep, false),
+	}
+}

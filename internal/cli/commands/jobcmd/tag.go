@@ -1,0 +1,74 @@
+package jobcmd
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cli/remote"
+	"convoy/internal/runs"
+	"convoy/internal/text/layout"
+	"convoy/job"
+)
+
+func jobTagCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	var remove []string
+	c := &cobra.Command{
+		Use:   "tag JOB|RUN [TAG...]",
+		Short: "Add or remove tags of a job or run",
+		Long: `Adds tags to a cluster's job or the folder of a run, at any time, and prints its
+tags and notes. ` + "`coordinator job list --tag TAG`" + ` finds it again.`,
+		Example: "  coordinator job tag lenet-relu-k3v9qa baseline keep\n  coordinator job tag runs/lenet-relu-1 --remove baseline",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			change := &api.JobLabel{Job: args[0], Remove: remove}
+			for _, tags := range args[1:] {
+				if runs.MadeByTrain(tags) && strings.ContainsAny(tags, `/\`) { // as after `job tag runs/* TAG`
+					return cli.Usagef("%s is a run, not a tag: tag one run at a time", cli.Quote(tags))
+				}
+				change.Add = append(change.Add, strings.Split(tags, ",")...)
+			}
+			return changeLabels(c, r, o, change)
+		},
+	}
+	c.Flags().StringSliceVar(&remove, "remove", nil, "`tags` to remove, with commas between them")
+	o.Flag(c)
+	return c
+}
+
+type LabelledJSON struct {
+	Job string `json:"job"`
+	job.Labels
+}
+
+// changeLabels changes the tags and notes of a run or a cluster's job, and prints them.
+func changeLabels(c *cobra.Command, r *remote.Flags, o cli.Output, change *api.JobLabel) (err error) {
+	if err := cmp.Or(job.Labels{Tags: change.Add, Notes: change.GetNotes()}.Check(), job.Labels{Tags: change.Remove}.Check()); err != nil {
+		return cli.Usage(err)
+	}
+	var now LabelledJSON
+	if now.Job = change.Job; cli.OnDisk(change.Job) {
+		now.Labels, err = runs.Label(c.Context(), change)
+	} else {
+		err = r.With(func(cl *client.Client) error {
+			s, err := cl.Label(c.Context(), change.Job, change.Add, change.Remove, change.Notes)
+			now.Job, now.Tags, now.Notes = s.GetJob(), s.GetTags(), s.GetNotes()
+			return err
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("tags and notes of %s: %w", cli.Quote(change.Job), err)
+	}
+	if o == cli.JsonOutput {
+		return cli.WriteJSON(c.OutOrStdout(), now)
+	}
+	rows := [][]string{{"job", data.Printable(now.Job)}, {"tags", data.Printable(strings.Join(now.Tags, ","))}}
+	return layout.Pairs(c.OutOrStdout(), append(rows, notesRows(now.Notes)...))
+}

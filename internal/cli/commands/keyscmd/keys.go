@@ -1,0 +1,34 @@
+// Package keyscmd has the commands of `coordinator keys`.
+package keyscmd
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"convoy/internal/cli"
+	"convoy/keys"
+)
+
+func Command() *cobra.Command {
+	return cli.Group("keys", "Make and revoke the keys of a cluster",
+		`A cluster on a network has an authority of its own, which makes a key for each
+coordinator, for the workers, and for each person. A key is a small folder: copy
+it to its holder, who names it with --tls. Keys in use renew themselves.`,
+		keysInitCommand(), keysAddCommand(), keysListCommand(), keysRevokeCommand())
+}
+
+func openAuthority(dir string) (*keys.Authority, error) {
+	a, err := keys.OpenAuthority(dir)
+	return a, cli.Usage(err)
+}
+
+// atLeast accepts n or more arguments. what describes them.
+func atLeast(n int, what string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) < n {
+			return fmt.Errorf("%d arguments: want %s", len(args), what)
+		}
+		return nil
+	}
+}

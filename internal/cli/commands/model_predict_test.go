@@ -1,0 +1,78 @@
+package commands
+
+import (
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"convoy/data"
+	"convoy/internal/inspect"
+	"convoy/internal/test/digitphotos"
+	"convoy/kernels"
+)
+
+// TestPredictPhotographs: a network that a newcomer trains names at least 95 of 100 digits in
+// pictures that look nothing like its examples.
+func TestPredictPhotographs(t *testing.T) {
+	t.Parallel()
+	t.Run("digits", func(t *testing.T) {
+		t.Parallel()
+		testPhotographs(t, digitphotos.Make(2026, 8), "--epochs", "1")
+	})
+	t.Run("mnist", func(t *testing.T) {
+		t.Parallel()
+		dir := os.Getenv("MNIST_DIR")
+		if dir == "" {
+			t.Skip("MNIST_DIR is not set")
+		}
+		set, err := data.Open("mnist", dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := rand.New(rand.NewPCG(2026, 2))
+		var photos []digitphotos.Photo
+		for _, kind := range digitphotos.Kinds() {
+			for range 8 {
+				pixels := make([]byte, 28*28)
+				label := set.Test.Example(r.IntN(set.Test.Len()), pixels)
+				photos = append(photos, digitphotos.On(kind, r, label, pixels, 28))
+			}
+		}
+		testPhotographs(t, photos, "--data", "mnist", "--data-dir", dir)
+	})
+}
+
+func testPhotographs(t *testing.T, photos []digitphotos.Photo, flags ...string) {
+	run := filepath.Join(t.TempDir(), "run")
+	trained(t, append([]string{"train", "-o", "json", "--threads", "1", "--out", run}, flags...)...)
+	network, err := inspect.Open(run)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "photo")
+	pictures := make([]*inspect.Picture, len(photos))
+	for i, p := range photos {
+		if err := os.WriteFile(file, p.File, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if pictures[i], err = network.Picture(file, inspect.PictureOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	pool := kernels.NewPool(1)
+	defer pool.Close()
+	wrong := map[string]int{}
+	right := 0
+	for i, answers := range network.Predict(pool, pictures, 1) {
+		if answers[0].Class == photos[i].Digit {
+			right++
+		} else {
+			wrong[photos[i].Kind]++
+		}
+	}
+	t.Logf("%d of %d are right; wrong are %v", right, len(photos), wrong)
+	if 100*right < 95*len(photos) {
+		t.Error("want 95 of 100")
+	}
+}

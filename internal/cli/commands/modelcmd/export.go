@@ -1,0 +1,106 @@
+package modelcmd
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/client"
+	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/cli/remote"
+	"convoy/internal/jobs/source"
+	"convoy/weights"
+)
+
+// exportFlags are the flags of `model export`.
+type exportFlags struct {
+	format  string
+	out     cli.Destination
+	data    source.DataChoice
+	cluster remote.Flags
+
+	file *outfile.File
+}
+
+func modelExportCommand() *cobra.Command {
+	var f exportFlags
+	c := &cobra.Command{
+		Use:   "export RUN|JOB|FILE",
+		Short: "Write a trained network for ONNX runtimes or PyTorch",
+		Long: `Writes the network of a run's folder, a cluster's job or a checkpoint for other
+programs. An ONNX file has the whole network, for batches of any size. A
+safetensors file has the state_dict that PyTorch expects. The metadata of both
+has the names of the classes, and says how to prepare an image. The file appears
+only once it is complete.`,
+		Example: `  coordinator model export runs/resnet18-1 -o pets.onnx
+  coordinator model export resnet18-k3v9qa --format safetensors -o pets.safetensors`,
+		Args: cli.One("the folder of a run, a cluster's job or a checkpoint"),
+		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
+	}
+	c.Flags().StringVar(&f.format, "format", "", "onnx or safetensors (default: by the ending of --out)")
+	f.out.Flag(c, "file to write")
+	outfile.Flag(c)
+	f.data.Flags(c, "the run's own")
+	f.cluster.Flags(c, client.DefaultTimeout)
+	return c
+}
+
+func (f *exportFlags) run(c *cobra.Command, name string) (err error) {
+	if err := f.check(); err != nil {
+		return err
+	}
+	if f.file, err = outfile.Claim(c, f.out.Path, outfile.Export, name, f.data.Name, f.data.Dir); err != nil {
+		return err
+	}
+	if !cli.OnDisk(name) && !source.FileName.MatchString(name) {
+		return source.WithModel(c, &f.cluster, name, func(path string, m data.Manifest) error { return f.write(c, path, &m) })
+	}
+	switch set, err := f.data.Open(); {
+	case err != nil:
+		return err
+	case set != nil:
+		return f.write(c, name, &set.Manifest)
+	}
+	return f.write(c, name, nil)
+}
+
+// check checks the flags and settles the format.
+func (f *exportFlags) check() error {
+	formats := []string{weights.ONNX, weights.Safetensors}
+	ending := strings.ToLower(strings.TrimPrefix(filepath.Ext(f.out.Path), "."))
+	f.format = cmp.Or(strings.ToLower(f.format), ending)
+	switch {
+	case f.out.Path == "":
+		return cli.Usagef("no file to write: name it with -o, such as -o network.%s", cmp.Or(f.format, weights.ONNX))
+	case !slices.Contains(formats, f.format):
+		return cli.Usagef("format %q: give --format onnx or safetensors, or a file with that ending", f.format)
+	case slices.Contains(formats, ending) && ending != f.format:
+		return cli.Usagef("--format %s contradicts the ending of %s: change one of them", f.format, cli.Quote(f.out.Path))
+	}
+	return nil
+}
+
+func (f *exportFlags) write(c *cobra.Command, path string, m *data.Manifest) error {
+	file, notes, err := weights.Export(path, f.format, m)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	if err := f.file.Write(file); err != nil {
+		return err
+	}
+	if err := cli.PrintNotes(c.ErrOrStderr(), notes); err != nil {
+		return err
+	}
+	return f.out.Print(c, ExportJSON{f.out.Path, f.format, len(file)}, "%s: %s, %.1f MB", f.out.Path, f.format, float64(len(file))/1e6)
+}
+
+type ExportJSON struct {
+	File   string `json:"file"`
+	Format string `json:"file_format"`
+	Bytes  int    `json:"bytes"`
+}

@@ -1,0 +1,201 @@
+package traincmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"go.uber.org/zap"
+
+	"convoy/data"
+	"convoy/digest"
+	"convoy/internal/cli"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/host"
+	"convoy/job"
+	"convoy/models"
+)
+
+// runData gives the workers of `train` their data sets. They share one copy in memory, and read
+// the coordinator's shards in place. That is the only copy in the run's folder, so a damaged
+// shard is made again from the set's own files.
+type runData struct {
+	ctx     context.Context // of the command
+	dir     string
+	workers int
+	need    models.Need
+	log     *zap.Logger
+	lose    func(error) // ends the run
+	store   func() (*data.Store, error)
+	shared  *data.Shared
+
+	repairing sync.Mutex
+	files     []job.File  // whose sets were not opened yet
+	origins   []*data.Set // those that were
+}
+
+// lostData is the error of a run whose folder has lost a part of its data set.
+type lostData struct{ error }
+
+func newRunData(ctx context.Context, r *trainRun, files []job.File, need models.Need, log *zap.Logger, lose func(error)) *runData {
+	d := &runData{ctx: ctx, dir: r.dir, workers: r.workers, need: need, log: log, lose: lose}
+	d.store = sync.OnceValues(func() (*data.Store, error) { return data.OpenStore(filepath.Join(r.dir, rundir.Data)) })
+	d.shared = data.NewShared(d)
+	for _, f := range files {
+		same := func(other job.File) bool { return source.DataKeyOf(other) == source.DataKeyOf(f) }
+		if !slices.ContainsFunc(d.files, same) {
+			d.files = append(d.files, f)
+		}
+	}
+	return d
+}
+
+// open is the workers' worker.Config.Data.
+func (d *runData) open(ctx, life context.Context, r job.Recipe) (set *data.Set, lazy *data.Lazy, err error) {
+	sum, err := digest.Parse(r.Data.Manifest)
+	if err != nil {
+		return nil, nil, err
+	}
+	if data.Builtin(r.Data.Name) {
+		set, err := data.OpenBuiltin(sum)
+		return set, nil, err
+	}
+	need, err := models.NeedOf(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	store, err := d.store()
+	if err != nil {
+		return nil, nil, err
+	}
+	m, err := store.Manifest(sum)
+	if err != nil {
+		m, err = d.restoreManifest(store, sum, err)
+	}
+	if err == nil {
+		set, lazy, err = d.shared.Open(ctx, life, m, worthHolding(m, need.Max(d.need).SharedData(host.Memory(), d.workers)))
+	}
+	if err != nil && ctx.Err() == nil {
+		d.Trouble(err)
+	}
+	return set, lazy, err
+}
+
+// worthHolding returns how many of the available bytes to hold of a set. The system keeps the
+// shards' files in memory anyway, and can give that back. Reading an example from them takes a
+// few microseconds, which only the networks for the smallest images notice.
+func worthHolding(m data.Manifest, available int64) int64 {
+	const smallImage, enough = 2 << 10, 192 << 20 // CIFAR fits
+	if m.ImageBytes() < smallImage {
+		return available
+	}
+	return min(available, enough+m.IndexBytes())
+}
+
+// Get returns a shard.
+func (d *runData) Get(_ context.Context, sha digest.Sum) ([]byte, error) {
+	store, err := d.store()
+	if err != nil {
+		return nil, err
+	}
+	b, err := store.Get(sha)
+	if errors.Is(err, data.ErrMissing) {
+		return d.restoreShard(store, sha)
+	}
+	return b, err
+}
+
+// ReadExample reads an example from its shard's file.
+func (d *runData) ReadExample(_ context.Context, s data.Shard, i int, pixels []byte) error {
+	store, err := d.store()
+	if err != nil {
+		return err
+	}
+	return store.ReadAt(s.Digest(), pixels, s.Offset(i))
+}
+
+// Trouble ends the run, because another attempt would fail too.
+func (d *runData) Trouble(err error) {
+	d.lose(lostData{fmt.Errorf("the data set in %s cannot be read: %w: put the set's own files back where the job file names them, and continue with `%s`",
+		cli.Quote(d.dir), err, cli.CommandLine("train", "--resume", d.dir))})
+}
+
+func (d *runData) restoreShard(store *data.Store, sha digest.Sum) (b []byte, err error) {
+	d.repairing.Lock()
+	defer d.repairing.Unlock()
+	is := func(s data.Shard) bool { return s.Digest() == sha }
+	if b, err = d.cached(sha); err != nil {
+		set := d.origin(func(m data.Manifest) bool { return slices.ContainsFunc(m.Shards, is) })
+		if set == nil {
+			return nil, fmt.Errorf("shard %.8s is damaged or missing", sha)
+		}
+		if b, err = set.Shard(set.Manifest.Shards[slices.IndexFunc(set.Manifest.Shards, is)]); err != nil {
+			return nil, err
+		}
+	}
+	d.log.Warn("a shard was damaged or missing, and is restored", zap.Stringer("shard", sha))
+	return b, store.Put(sha, b)
+}
+
+// cached returns a shard from the copy that the workers of older releases made.
+func (d *runData) cached(sha digest.Sum) ([]byte, error) {
+	dir := filepath.Join(d.dir, rundir.Cache, "shards")
+	if _, err := os.Stat(dir); err != nil {
+		return nil, err
+	}
+	cache, err := data.OpenStore(dir)
+	if err != nil {
+		return nil, err
+	}
+	return cache.Get(sha)
+}
+
+// restoreManifest returns missing if no set has the manifest.
+func (d *runData) restoreManifest(store *data.Store, sum digest.Sum, missing error) (data.Manifest, error) {
+	d.repairing.Lock()
+	defer d.repairing.Unlock()
+	set := d.origin(func(m data.Manifest) bool { return m.Digest() == sum })
+	if set == nil {
+		return data.Manifest{}, missing
+	}
+	return set.Manifest, store.PutManifest(set.Manifest)
+}
+
+// origin opens the sets of the run's jobs until one matches. It returns nil if none does.
+func (d *runData) origin(matches func(data.Manifest) bool) *data.Set {
+	for {
+		if i := slices.IndexFunc(d.origins, func(s *data.Set) bool { return matches(s.Manifest) }); i >= 0 {
+			return d.origins[i]
+		}
+		if len(d.files) == 0 {
+			return nil
+		}
+		if set, err := source.OpenData(d.ctx, &d.files[0]); err == nil {
+			d.origins = append(d.origins, set)
+		} else {
+			d.log.Warn("the data set's own files cannot be read", zap.Error(err))
+		}
+		d.files = d.files[1:]
+	}
+}
+
+func (d *runData) close() (err error) {
+	for _, set := range d.origins {
+		err = errors.Join(err, set.Close())
+	}
+	return err
+}
+
+// release closes sets that were uploaded. A set may be nil, or come twice.
+func release(sets ...*data.Set) {
+	for _, set := range sets {
+		if set != nil {
+			_ = set.Close() // nothing was written that is still needed
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package traincmd
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
+	"convoy/internal/runs"
+)
+
+// checkFree returns an error if the folder out cannot take a new run.
+func checkFree(out string) error {
+	if out == "" {
+		return nil
+	}
+	if err := outfile.CheckFolder(out); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(out)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return cli.Usagef("--out %s: %w: name a folder that is new or empty", cli.Quote(out), err)
+	case len(entries) == 0:
+		return nil
+	case runs.Resumable(out):
+		return cli.Usagef("%s already has a run: resume it with `%s`, or name another folder", cli.Quote(out), cli.CommandLine("train", "--resume", out))
+	}
+	return cli.Usagef("--out %s: the folder is not empty: name one that is new or empty", cli.Quote(out))
+}
+
+// runsFolder has the runs for which no folder is named.
+const runsFolder = "runs"
+
+// NewFolder makes the first of runs/NAME-1, runs/NAME-2 and so on that does not exist. Making
+// the folder claims it, so runs that start together get different ones.
+func NewFolder(name string) (string, error) {
+	if err := os.MkdirAll(runsFolder, 0o755); err != nil {
+		return "", cli.Usagef("folder for the run: %w: name one with --out", err)
+	}
+	name = strings.ReplaceAll(name, "/", "-") // as in vgg11/4
+	for n := 1; ; n++ {
+		dir := filepath.Join(runsFolder, fmt.Sprintf("%s-%d", name, n))
+		if err := os.Mkdir(dir, 0o755); err == nil {
+			return dir, nil
+		} else if !errors.Is(err, fs.ErrExist) {
+			return "", cli.Usagef("folder for the run: %w: name one with --out", err)
+		}
+	}
+}

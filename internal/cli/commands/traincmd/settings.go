@@ -1,0 +1,97 @@
+package traincmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"convoy/internal/cli"
+	"convoy/job"
+)
+
+// setting is a flag that sets a key of the job file. The job file's own reader parses its
+// text, so flag and file mean the same to the bit, and a missing flag differs from 0.
+type setting struct {
+	flag, key, kind, usage string
+	text                   string
+}
+
+func (s *setting) String() string { return s.text }
+func (s *setting) Type() string   { return s.kind }
+func (s *setting) Set(text string) error {
+	s.text = text
+	return nil
+}
+
+// settings returns the flags of `train` that set keys of the job file.
+func settings() []*setting {
+	return []*setting{
+		{flag: "model", key: "model", kind: "name", usage: "network to train (default lenet-relu)"},
+		{flag: "auxiliary", key: "model.auxiliary", kind: "bool", usage: "train the model's auxiliary classifiers too"},
+		{flag: "weights", key: "model.weights", kind: "source", usage: "start from the weights in a .safetensors or .pt file, a run's folder or a cluster's job"},
+		{flag: "freeze", key: "model.freeze", kind: "layers", usage: "layers that are not trained, with commas between them; backbone means all but the last"},
+		{flag: "data", key: "data", kind: "name", usage: "data set by name, or its folder (default digits, which is built in)"},
+		{flag: "data-dir", key: "data.dir", kind: "folder", usage: "folder of the data set's files; --data gives the set another name than the folder's"},
+		{flag: "test-split", key: "data.test_split", kind: "name", usage: "test examples if a folder has several parts for them: test, val or a folder's name (default test)"},
+		{flag: "resize", key: "input.resize", kind: "size", usage: "resize images to this side in pixels, or to HEIGHTxWIDTH (default: no change)"},
+		{flag: "normalize", key: "input.normalize", kind: "name", usage: "auto, unit, dataset or imagenet (default the model's own, auto with --lr)"},
+		{flag: "epochs", key: "epochs", kind: "n", usage: "passes over the training examples (default 3)"},
+		{flag: "batch", key: "batch", kind: "n", usage: "examples of a step (default 256, less for small data sets)"},
+		{flag: "micro-batches", key: "micro_batches", kind: "n", usage: "slices of a batch, a power of two; part of the recipe (default 8)"},
+		{flag: "optimizer", key: "optimizer.type", kind: "name", usage: "sgd, adam or adamw (default sgd)"},
+		{flag: "lr", key: "optimizer.lr", kind: "x", usage: "learning rate (default the model's own)"},
+		{flag: "momentum", key: "optimizer.momentum", kind: "x", usage: "momentum (default the model's own, 0 with --lr)"},
+		{flag: "nesterov", key: "optimizer.nesterov", kind: "bool", usage: "Nesterov's momentum"},
+		{flag: "weight-decay", key: "optimizer.weight_decay", kind: "x", usage: "L2 penalty (default 0)"},
+		{flag: "decay-biases", key: "optimizer.decay_biases", kind: "bool", usage: "L2 penalty on biases too (default true)"},
+		{flag: "clip-norm", key: "optimizer.clip_norm", kind: "x", usage: "largest norm of a gradient, 0 for no limit (default the model's own, 0 with --lr)"},
+		{flag: "schedule", key: "schedule.type", kind: "name", usage: "of the learning rate, such as cosine (default the model's own, constant with --lr)"},
+		{flag: "seed", key: "seed", kind: "n", usage: "seed for everything random (default 1)"},
+		{flag: "algorithm", key: "algorithm", kind: "name", usage: "algorithm of convolutions, auto or direct (default auto)"},
+		{flag: "loss", key: "loss", kind: "name", usage: "loss function (default auto, the model's own)"},
+	}
+}
+
+func addSettings(flags *pflag.FlagSet, list []*setting) {
+	for _, s := range list {
+		f := flags.VarPF(s, s.flag, "", s.usage)
+		cli.SetsKey(f, s.key)
+		if s.kind == "bool" {
+			f.NoOptDefVal = "true"
+		}
+	}
+}
+
+// given returns what the command line says of the job file, as overrides in their order.
+// --model and --data reset a group of keys, so they come before --set, which may give
+// another key of the group.
+func (f trainFlags) given(flags *pflag.FlagSet) []string {
+	var groups, keys []string
+	for _, s := range f.settings {
+		switch override := s.key + "=" + s.text; {
+		case !flags.Changed(s.flag):
+		case s.key == "model" || s.key == "data":
+			groups = append(groups, override)
+		default:
+			keys = append(keys, override)
+		}
+	}
+	return slices.Concat(groups, f.sets, keys)
+}
+
+// contradiction returns the first override that would change f, "" if there is none.
+func contradiction(f job.File, given []string) (string, error) {
+	for _, o := range given {
+		changed := f
+		if err := changed.Set(o); err != nil {
+			return "", cli.Usage(err)
+		}
+		if string(changed.YAML()) != string(f.YAML()) {
+			key, value, _ := strings.Cut(o, "=")
+			return fmt.Sprintf("%s %s", key, value), nil
+		}
+	}
+	return "", nil
+}

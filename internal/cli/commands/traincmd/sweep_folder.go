@@ -1,0 +1,125 @@
+package traincmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/rogpeppe/go-internal/robustio"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/cli"
+	"convoy/internal/cli/follow"
+	"convoy/internal/cli/progress"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
+	"convoy/job"
+)
+
+func (s *sweepRun) makeFolder() (err error) {
+	if s.dir == "" {
+		if s.dir, err = NewFolder(s.plan.Name); err != nil {
+			return err
+		}
+	}
+	if err := os.MkdirAll(s.dir, 0o755); err != nil {
+		return cli.Usagef("folder for the sweep: %w: name one that can be written with --out", err)
+	}
+	return runs.WriteJSONFile(filepath.Join(s.dir, rundir.Plan), s.plan)
+}
+
+// endedTrial is what goes into a trial's folder.
+type endedTrial struct {
+	dir    string
+	status *api.JobStatus
+	result *runs.Result // nil if the job did not finish
+}
+
+// results returns the trials of a sweep that has ended, or none if their folders are written.
+func (s *sweepRun) results(ctx context.Context, cl *client.Client, r *api.SweepRecord) (all []endedTrial, err error) {
+	if _, err := os.Stat(filepath.Join(s.dir, rundir.Table)); err == nil {
+		return nil, nil
+	}
+	for i, trial := range r.GetTrials() {
+		t := endedTrial{dir: runs.TrialFolder(s.dir, i+1, len(r.GetTrials()))}
+		if t.status, err = cl.Status(ctx, trial.GetJob()); err != nil {
+			return nil, err
+		}
+		if t.status.GetPhase() == api.Phase_PHASE_FINISHED && i < len(s.plan.Trials) {
+			run := &trainRun{dir: t.dir, about: s.plan.Trials[i].Data, workers: s.workers}
+			if run.file, err = job.Parse([]byte(t.status.GetJobFile()), "the sweep's log"); err != nil {
+				return nil, err
+			}
+			history, err := runs.HistoryOf(ctx, cl, t.status)
+			if err != nil {
+				return nil, err
+			}
+			res := resultOf(run, t.status, &progress.Pace{}, history)
+			t.result = &res
+		}
+		all = append(all, t)
+	}
+	return all, nil
+}
+
+// writeResults writes the trials' folders and the winner's files. The table comes last, so
+// that --resume completes a folder without one.
+func (s *sweepRun) writeResults(r *api.SweepRecord, trials []endedTrial) error {
+	for i, t := range trials {
+		err := t.write(rundir.Job(s.dir, t.status.GetJob()))
+		if err == nil && i+1 == int(r.GetWinner()) {
+			err = errors.Join(
+				linkFile(filepath.Join(t.dir, rundir.Model), filepath.Join(s.dir, rundir.Model)),
+				runs.WriteFile(filepath.Join(s.dir, rundir.JobFile), []byte(t.status.GetJobFile())))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return runs.WriteJSONFile(filepath.Join(s.dir, rundir.Table), follow.SweepOf(r))
+}
+
+// write makes a folder that other commands read like that of a run. from is the job's folder in
+// the sweep's cluster.
+func (t endedTrial) write(from string) error {
+	if err := os.MkdirAll(t.dir, 0o755); err != nil {
+		return err
+	}
+	if err := runs.WriteFile(filepath.Join(t.dir, rundir.JobFile), []byte(t.status.GetJobFile())); err != nil || t.result == nil {
+		return err
+	}
+	to, last := rundir.Job(t.dir, t.status.GetJob()), int(t.status.GetCheckpointStep())
+	links := [][2]string{
+		{rundir.Ledger(from), rundir.Ledger(to)},
+		{rundir.CheckpointAt(from, last), rundir.CheckpointAt(to, last)},
+		{rundir.CheckpointAt(from, last), t.result.ModelFile},
+	}
+	if best := t.result.Best; best != nil {
+		links = append(links, [2]string{rundir.CheckpointAt(from, int(t.status.GetBest().GetStep())), best.File})
+	}
+	for _, l := range links {
+		if err := linkFile(l[0], l[1]); err != nil {
+			return err
+		}
+	}
+	return runs.WriteJSONFile(filepath.Join(t.dir, rundir.Result), t.result)
+}
+
+// linkFile gives a file a second name. It copies the file if the file system has no hard links.
+func linkFile(from, to string) error {
+	if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), robustio.RemoveAll(to)); err != nil || os.Link(from, to) == nil {
+		return err
+	}
+	content, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	return errors.Join(platform.Replace(to, 0o644, func(f *os.File) error {
+		_, err := io.Copy(f, content)
+		return err
+	}), content.Close())
+}

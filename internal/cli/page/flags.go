@@ -1,0 +1,85 @@
+// Package page has the flags of commands that serve the page, and opens its listener.
+package page
+
+import (
+	"net"
+
+	"github.com/spf13/pflag"
+
+	"convoy/internal/cli"
+	"convoy/internal/web/door"
+	"convoy/keys"
+)
+
+const (
+	Port        = "7075"
+	defaultPage = "127.0.0.1:" + Port
+	AnyPage     = "127.0.0.1:0"
+)
+
+// Flags say where a command serves the page.
+type Flags struct {
+	Address, URL string
+	cert, key    string
+	plain        bool
+	set          *pflag.FlagSet
+}
+
+func (f *Flags) Flags(flags *pflag.FlagSet) {
+	f.set = flags
+	flags.StringVar(&f.Address, "http", defaultPage, "address to serve the page on; if the default is taken, any free port")
+	flags.StringVar(&f.URL, "http-url", "", "URL at which browsers reach the page (default: from --http)")
+}
+
+// TlsFlags are for commands that may have a key.
+func (f *Flags) TlsFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&f.cert, "http-cert", "", "PEM file with the page's certificate (default: with --tls and outside loopback, a self-signed one)")
+	flags.StringVar(&f.key, "http-key", "", "PEM file with the private key of --http-cert")
+	flags.BoolVar(&f.plain, "http-plain", false, "serve the page without HTTPS in spite of --tls, such as behind a proxy")
+}
+
+// Fixed reports whether the page must have exactly its address.
+func (f *Flags) Fixed() bool { return f.set.Changed("http") || f.URL != "" }
+
+// Config checks the flags and translates them.
+func (f *Flags) Config(withKeys bool) (cfg door.Config, err error) {
+	cfg.SelfSign = withKeys && !f.plain
+	if cfg.Host, _, err = cli.HostPort("--http", f.Address); err != nil {
+		return cfg, err
+	}
+	if net.ParseIP(cfg.Host).IsUnspecified() {
+		cfg.Host = ""
+	}
+	if f.URL != "" {
+		if cfg.URL, err = door.ParseURL(f.URL); err != nil {
+			return cfg, cli.Usagef("--http-url: %w", err)
+		}
+	}
+	plainURL := cfg.URL != nil && cfg.URL.Scheme == "http"
+	switch {
+	case (f.cert == "") != (f.key == ""):
+		return cfg, cli.Usagef("--http-cert and --http-key belong together: give both")
+	case f.cert != "" && (f.plain || plainURL):
+		return cfg, cli.Usagef("--http-cert means HTTPS: leave out --http-plain, and begin --http-url with https://")
+	case plainURL && cfg.SelfSign && !(door.Loopback(cfg.Host) && door.Loopback(cfg.URL.Hostname())):
+		return cfg, cli.Usagef("--http-url %s would carry links unencrypted: begin it with https://, or give --http-plain", f.URL)
+	case f.cert != "":
+		if cfg.Site, err = keys.OpenSite(f.cert, f.key); err != nil {
+			return cfg, cli.Usagef("--http-cert and --http-key: %w: name the PEM files of a certificate and its key", err)
+		}
+	}
+	return cfg, nil
+}
+
+// Listen leaves the choice to the system if the default port is taken. The next port could be one
+// that a coordinator needs later.
+func (f *Flags) Listen(cfg door.Config) (*door.Door, error) {
+	l, err := net.Listen("tcp", f.Address)
+	if err != nil && !f.Fixed() {
+		l, err = net.Listen("tcp", AnyPage)
+	}
+	if err != nil {
+		return nil, cli.Usagef("--http: %w: name a free host:port of this machine", err)
+	}
+	return door.New(l, cfg)
+}

@@ -1,0 +1,173 @@
+// Package storage has what commands share that list or delete a cluster's jobs and data sets.
+package storage
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cli/remote"
+	"convoy/internal/system/host"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+)
+
+func JobUsageCommand(r *remote.Flags) *cobra.Command {
+	return listingStorage(r, &api.UsageRequest{}, &cobra.Command{
+		Use:     "usage",
+		Short:   "Show the disk space of jobs, largest first",
+		Long:    "Lists what each job occupies on a coordinator, and the free space of each one.",
+		Example: "  coordinator job usage --limit 10",
+	})
+}
+
+func DataListCommand() *cobra.Command {
+	var r remote.Flags
+	c := listingStorage(&r, &api.UsageRequest{Sets: true}, &cobra.Command{
+		Use:   "list",
+		Short: "List the data sets of a cluster, largest first",
+		Long: `Lists the data sets that a cluster stores, and the free space of each coordinator.
+OWN is the part of a set that no other set shares. Sets with the name state are
+weights that jobs start from.`,
+		Example: "  coordinator data list --addr 10.0.0.5:7070",
+	})
+	r.Flags(c, client.DefaultTimeout)
+	return c
+}
+
+// listingStorage makes c print a page of what a cluster stores.
+func listingStorage(r *remote.Flags, request *api.UsageRequest, c *cobra.Command) *cobra.Command {
+	var o cli.Output
+	o.Flag(c)
+	c.Flags().Uint32Var(&request.Limit, "limit", 50, "rows to show, 1 to 1000")
+	c.Flags().Uint32Var(&request.Offset, "offset", 0, "rows to skip")
+	c.Args = cobra.NoArgs
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if request.Limit < 1 || request.Limit > 1000 {
+			return cli.Usagef("--limit %d: want 1 to 1000; --offset shows later rows", request.Limit)
+		}
+		return r.With(func(cl *client.Client) error {
+			u, err := cl.Usage(c.Context(), request)
+			if err != nil {
+				return err
+			}
+			if o == cli.JsonOutput {
+				return cli.WriteJSON(c.OutOrStdout(), usageOf(u))
+			}
+			return printUsage(c.OutOrStdout(), request, u)
+		})
+	}
+	return c
+}
+
+func printUsage(w io.Writer, request *api.UsageRequest, u *api.UsageResponse) error {
+	if err := printStored(w, u.Jobs, u.Sets); err != nil {
+		return err
+	}
+	noun, more := "job", ""
+	if request.Sets {
+		noun = "data set"
+	}
+	if next := request.Offset + uint32(len(u.Jobs)+len(u.Sets)); next < u.Count {
+		more = fmt.Sprintf("; --offset %d shows the next ones", next)
+	}
+	if _, err := fmt.Fprintf(w, "%s, %s on each coordinator%s\n\n", cli.NumberOf(int(u.Count), noun), host.Bytes(u.Bytes), more); err != nil {
+		return err
+	}
+	rows := [][]string{{"COORDINATOR", "FREE", "DISK", "PROBLEM"}}
+	for _, d := range u.Disks {
+		row := []string{d.Replica, "", "", data.Printable(d.Problem)}
+		if d.Problem == "" {
+			row[1], row[2] = host.Bytes(d.Free), host.Bytes(d.Total)
+		}
+		if d.Free < d.MinFree {
+			row[3] = "takes no new jobs or data below " + host.Bytes(d.MinFree)
+		}
+		rows = append(rows, row)
+	}
+	return cli.Table(w, rows, "PROBLEM")
+}
+
+// printStored prints a table for each list that is not empty.
+func printStored(w io.Writer, jobs []*api.JobUsage, sets []*api.SetUsage) error {
+	jobRows := [][]string{{"JOB", "SIZE", "PHASE", "OWNER", "ENDED"}}
+	for _, j := range jobs {
+		jobRows = append(jobRows, []string{j.Job, host.Bytes(j.Bytes), text.Phase(j.Phase), data.Printable(j.Owner), cli.TimeCell(w, j.EndedUnixNanos)})
+	}
+	setRows := [][]string{{"DATA", "MANIFEST", "SIZE", "OWN", "JOBS", "USED", "NEEDED BY"}}
+	for _, s := range sets {
+		setRows = append(setRows, []string{
+			s.Name, fmt.Sprintf("%.12s", s.Manifest), host.Bytes(s.Bytes), host.Bytes(s.OwnBytes), fmt.Sprint(s.Jobs), cli.TimeCell(w, s.UsedUnixNanos), s.NeededBy,
+		})
+	}
+	for _, rows := range [][][]string{jobRows, setRows} {
+		if len(rows) > 1 {
+			if err := (&layout.Table{Optional: []string{"ENDED", "USED", "OWN"}}).Print(w, rows); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+type storedJSON struct {
+	Jobs  []jobUsageJSON `json:"jobs"`
+	Sets  []setUsageJSON `json:"data_sets"`
+	Bytes int64          `json:"bytes"`
+}
+
+type jobUsageJSON struct {
+	Job   string `json:"job"`
+	Bytes int64  `json:"bytes"`
+	Phase string `json:"phase"`
+	Owner string `json:"owner,omitempty"`
+	Ended string `json:"ended,omitempty"`
+}
+
+type setUsageJSON struct {
+	Name     string `json:"data"`
+	Manifest string `json:"manifest"`
+	Bytes    int64  `json:"bytes"`
+	OwnBytes int64  `json:"own_bytes"`
+	Jobs     uint32 `json:"job_count"`
+	Used     string `json:"used,omitempty"`
+	NeededBy string `json:"needed_by,omitempty"`
+}
+
+func storedOf(jobs []*api.JobUsage, sets []*api.SetUsage, bytes int64) storedJSON {
+	all := storedJSON{make([]jobUsageJSON, len(jobs)), make([]setUsageJSON, len(sets)), bytes}
+	for i, j := range jobs {
+		all.Jobs[i] = jobUsageJSON{j.Job, j.Bytes, text.Phase(j.Phase), j.Owner, text.Instant(j.EndedUnixNanos)}
+	}
+	for i, s := range sets {
+		all.Sets[i] = setUsageJSON{s.Name, s.Manifest, s.Bytes, s.OwnBytes, s.Jobs, text.Instant(s.UsedUnixNanos), s.NeededBy}
+	}
+	return all
+}
+
+type UsageJSON struct {
+	storedJSON
+	Count uint32     `json:"total_count"`
+	Disks []diskJSON `json:"disks"`
+}
+
+type diskJSON struct {
+	Coordinator string `json:"replica"`
+	Free        int64  `json:"free_bytes"`
+	Total       int64  `json:"total_bytes"`
+	MinFree     int64  `json:"min_free_bytes"`
+	Problem     string `json:"problem,omitempty"`
+}
+
+func usageOf(u *api.UsageResponse) UsageJSON {
+	all := UsageJSON{storedJSON: storedOf(u.Jobs, u.Sets, u.Bytes), Count: u.Count}
+	for _, d := range u.Disks {
+		all.Disks = append(all.Disks, diskJSON{d.Replica, d.Free, d.Total, d.MinFree, d.Problem})
+	}
+	return all
+}

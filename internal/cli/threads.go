@@ -1,0 +1,20 @@
+package cli
+
+import (
+	"runtime"
+
+	"convoy/kernels"
+)
+
+// WithPool calls do with a pool of that many threads; 0 means one for each core.
+func WithPool(threads int, do func(*kernels.Pool) error) error {
+	if threads < 0 {
+		return Usagef("--threads %d: want 0 (the default) or more", threads)
+	}
+	if threads == 0 {
+		threads = runtime.GOMAXPROCS(0)
+	}
+	pool := kernels.NewPool(threads)
+	defer pool.Close()
+	return do(pool)
+}

@@ -1,0 +1,24 @@
+package runs
+
+import (
+	"bytes"
+
+	"convoy/internal/cli"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
+)
+
+func Resumable(dir string) bool { return rundir.IsRun(dir) || rundir.IsSweep(dir) }
+
+func WriteJSONFile(path string, v any) error {
+	var b bytes.Buffer
+	if err := cli.WriteJSON(&b, v); err != nil {
+		return err
+	}
+	return WriteFile(path, b.Bytes())
+}
+
+// WriteFile replaces a small file. After a crash the file is old or new, never partial.
+func WriteFile(path string, content []byte) error {
+	return platform.WriteFile(path, content, 0o644)
+}

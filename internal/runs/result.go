@@ -1,0 +1,70 @@
+package runs
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+
+	"convoy/api"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/text"
+)
+
+// BestJSON describes the best checkpoint.
+type BestJSON struct {
+	Epoch        uint32  `json:"epoch"`
+	Step         uint64  `json:"step"`
+	TestAccuracy float64 `json:"test_accuracy"` // 0 to 1
+	TestLoss     float64 `json:"test_loss"`
+	SHA256       string  `json:"checkpoint_sha256,omitempty"`
+	File         string  `json:"model_file,omitempty"` // in the folder of a run
+}
+
+// BestOf returns nil for a job without a best checkpoint.
+func BestOf(s *api.JobStatus) *BestJSON {
+	b := s.GetBest()
+	if b == nil {
+		return nil
+	}
+	return &BestJSON{Epoch: b.Epoch, Step: b.Step, TestAccuracy: b.TestAccuracy, TestLoss: b.TestLoss, SHA256: s.GetBestSha256()}
+}
+
+func (b *BestJSON) String() string {
+	if b == nil {
+		return ""
+	}
+	return fmt.Sprintf("epoch %d, test accuracy %s, test loss %s", b.Epoch, text.Percent(b.TestAccuracy), text.Loss(b.TestLoss))
+}
+
+// Result is what `train -o json` prints.
+type Result struct {
+	Job   string `json:"job"`
+	Model string `json:"model"`
+	DataJSON
+	Recipe          json.RawMessage   `json:"recipe"`
+	RecipeHash      string            `json:"recipe_hash"`
+	Workers         int               `json:"workers" common:"worker_count"`
+	WorkersUsed     map[string]uint64 `json:"workers_used"` // accepted partials by worker
+	Epochs          uint32            `json:"epochs"`
+	Steps           uint64            `json:"steps" common:"training_steps"` // of training
+	ImagesPerSecond float64           `json:"images_per_second"`
+	TrainLoss       float64           `json:"train_loss"`    // of the last step
+	TestAccuracy    float64           `json:"test_accuracy"` // 0 to 1
+	TestLoss        float64           `json:"test_loss"`
+	TestTop5        *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
+	Digest          string            `json:"digest"`    // of the last state
+	ModelFile       string            `json:"model_file"`
+	Best            *BestJSON         `json:"best,omitempty"`
+	StoppedEarly    bool              `json:"stopped_early,omitempty"`
+	Reason          string            `json:"reason,omitempty"` // as in a job's status
+	Advice          string            `json:"advice,omitempty"` // if the network did not learn
+	History         []EpochJSON       `json:"history"`
+}
+
+// Locate sets the paths of the models in a run's folder.
+func (res *Result) Locate(dir string) {
+	res.ModelFile = filepath.Join(dir, rundir.Model)
+	if res.Best != nil {
+		res.Best.File = filepath.Join(dir, rundir.Best)
+	}
+}
