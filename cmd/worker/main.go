@@ -26,6 +26,7 @@ import (
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/system/failure"
 	"convoy/keys"
 	"convoy/worker"
 )
@@ -96,10 +97,10 @@ Environment variables can set all flags: CONVOY_NATS sets --nats.`,
 
 func (f workerFlags) run(ctx context.Context) error {
 	if f.threads < 0 {
-		return cli.Usagef("--threads %d: want 1 or more, or 0 for all cores", f.threads)
+		return failure.Usagef("--threads %d: want 1 or more, or 0 for all cores", f.threads)
 	}
 	if f.cacheSize < 0 || f.cacheSize > 1<<30 || f.memory < 1 || f.memory > data.MaxResidentBytes>>20 {
-		return cli.Usagef("--cache-size %d --data-memory %d: want 0 to %d and 1 to %d MiB", f.cacheSize, f.memory, 1<<30, data.MaxResidentBytes>>20)
+		return failure.Usagef("--cache-size %d --data-memory %d: want 0 to %d and 1 to %d MiB", f.cacheSize, f.memory, 1<<30, data.MaxResidentBytes>>20)
 	}
 	if err := f.probes.Check(f.security); err != nil {
 		return err
@@ -110,12 +111,12 @@ func (f workerFlags) run(ctx context.Context) error {
 	if f.threads == 0 {
 		f.threads = runtime.GOMAXPROCS(0)
 	}
-	if err := cli.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
+	if err := failure.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
 		return err
 	}
 	log, err := cli.NewLogger(f.logFormat, f.logLevel)
 	if err != nil {
-		return cli.Usage(err)
+		return failure.Usage(err)
 	}
 	ring, err := f.openKey()
 	if err != nil {
@@ -174,7 +175,7 @@ func (f *workerFlags) openKey() (*keys.Ring, error) {
 	case f.id == "":
 		f.id = defaultID(ring.Self().Name + "-")
 	case !ring.Self().Covers(f.id):
-		err = cli.Usagef("--id %s: the key allows only %s, and names that begin with %[2]s-", f.id, ring.Self().Name)
+		err = failure.Usagef("--id %s: the key allows only %s, and names that begin with %[2]s-", f.id, ring.Self().Name)
 	}
 	return ring, err
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"convoy/internal/cli"
+	"convoy/internal/system/failure"
 )
 
 // off as the value of --peer-listen opens no port.
@@ -26,9 +27,9 @@ func (f workerFlags) checkPeer() error {
 	case err != nil:
 		return err
 	case port == 0:
-		return cli.Usagef("--peer-advertise %s without a port to listen on: add --peer-listen :PORT", f.peerAdvertise)
+		return failure.Usagef("--peer-advertise %s without a port to listen on: add --peer-listen :PORT", f.peerAdvertise)
 	case anyHost(host) || outside == 0:
-		return cli.Usagef("--peer-advertise %s: give a host and a port that other machines can dial", f.peerAdvertise)
+		return failure.Usagef("--peer-advertise %s: give a host and a port that other machines can dial", f.peerAdvertise)
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+
+	"convoy/internal/system/failure"
 )
 
 // CheckAddress returns an error if a flag is set and its value is not an address.
@@ -28,5 +30,5 @@ func HostPort(flag, address string) (string, int, error) {
 			return host, port, nil
 		}
 	}
-	return "", 0, Usage(fmt.Errorf("%s %q: want host:port, such as 127.0.0.1:7070", flag, address))
+	return "", 0, failure.Usage(fmt.Errorf("%s %q: want host:port, such as 127.0.0.1:7070", flag, address))
 }

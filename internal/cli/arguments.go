@@ -27,13 +27,3 @@ func OnDisk(name string) bool {
 	_, err := os.Stat(name)
 	return err == nil || strings.ContainsRune(name, filepath.Separator)
 }
-
-// CommandLine returns a command of this program, as the user would type it.
-func CommandLine(words ...string) string {
-	program := "coordinator"
-	path, err := os.Executable()
-	if err == nil && strings.Contains(path, string(filepath.Separator)+"go-build") {
-		program = "go run ./cmd/coordinator" // where go run builds
-	}
-	return program + " " + Command(words...)
-}

@@ -24,6 +24,7 @@ import (
 
 	"convoy/client"
 	"convoy/internal/cli/jsonout"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -38,33 +39,6 @@ const (
 	badInput    = 2
 	interrupted = 130
 )
-
-// usageError means that the command line or an input is wrong.
-type usageError struct{ err error }
-
-func (e usageError) Error() string { return e.err.Error() }
-func (e usageError) Unwrap() error { return e.err }
-
-// Usage marks err as an error of the command line or an input. It returns nil for nil.
-func Usage(err error) error {
-	if err == nil {
-		return nil
-	}
-	return usageError{err}
-}
-
-// Usagef is Usage of a formatted error.
-func Usagef(format string, args ...any) error { return Usage(fmt.Errorf(format, args...)) }
-
-// interruption is an interrupt with advice for the user.
-type interruption struct{ text string }
-
-func (e interruption) Error() string { return e.text }
-
-// Interruptedf returns the error of an interrupt. Say what is saved and how to continue.
-func Interruptedf(format string, args ...any) error {
-	return interruption{fmt.Sprintf(format, args...)}
-}
 
 // Signals returns a context that the first SIGINT or SIGTERM cancels. The second one ends the
 // process.
@@ -85,7 +59,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		started = true
 		fit(c)
-		return Usage(kernels.CheckVariable())
+		return failure.Usage(kernels.CheckVariable())
 	}
 	fitHelp(root)
 	root.SilenceErrors, root.SilenceUsage = true, true
@@ -98,7 +72,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	root.SetErr(stderr)
 	command, err := root.ExecuteContextC(ctx)
 	if err != nil && !started { // flags or arguments, which cobra checked
-		err = Usagef("%w; see `%s --help`", mistyped(command, args, err), command.CommandPath())
+		err = failure.Usagef("%w; see `%s --help`", mistyped(command, args, err), command.CommandPath())
 	}
 	if err != nil && asksForJSON(args) {
 		return jsonError{err}
@@ -112,15 +86,13 @@ func Exit(program string, stderr io.Writer, err error) int {
 		return ok
 	}
 	code, message := failed, printable.Error(err)
-	var usage usageError
-	var stopped interruption
 	var detailed detailedError
 	switch {
 	case errors.As(err, &detailed):
 		code = detailed.code
-	case errors.As(err, &usage) || client.BadInput(err):
+	case errors.Is(err, failure.ErrUsage) || client.BadInput(err):
 		code = badInput
-	case errors.As(err, &stopped):
+	case errors.Is(err, failure.ErrInterrupted):
 		code = interrupted
 	case errors.Is(err, context.Canceled):
 		code, message = interrupted, "interrupted"
@@ -170,7 +142,7 @@ func FromEnvironment(flags *pflag.FlagSet) error {
 			return
 		}
 		if e := flags.Set(f.Name, value); e != nil {
-			err = Usagef("%s: %w", Environment(f.Name), e)
+			err = failure.Usagef("%s: %w", Environment(f.Name), e)
 		}
 	})
 	return err

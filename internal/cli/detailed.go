@@ -2,12 +2,12 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"convoy/client"
+	"convoy/internal/system/failure"
 )
 
 // The exit codes that --detailed-exit-codes splits off from 1. They are optional because
@@ -16,17 +16,6 @@ const (
 	unreachable = 3
 	cancelled   = 4
 )
-
-type cancellation struct{ error }
-
-// Cancelledf returns the error of a cancelled job or sweep.
-func Cancelledf(format string, args ...any) error { return cancellation{fmt.Errorf(format, args...)} }
-
-type outage struct{ error }
-
-// Unreachablef returns the error of a server that does not answer. Errors of package client
-// need no such mark.
-func Unreachablef(format string, args ...any) error { return outage{fmt.Errorf(format, args...)} }
 
 // detailedError is an error with a detailed exit code.
 type detailedError struct {
@@ -55,9 +44,9 @@ func WithDetailedCodes(root *cobra.Command, execute func() error) error {
 // detailOf returns the detailed exit code of an error, 0 if it has none.
 func detailOf(err error) int {
 	switch {
-	case errors.As(err, new(cancellation)):
+	case errors.Is(err, failure.ErrCancelled):
 		return cancelled
-	case errors.As(err, new(outage)), errors.As(err, new(*client.UnreachableError)):
+	case errors.Is(err, failure.ErrUnreachable), errors.As(err, new(*client.UnreachableError)):
 		return unreachable
 	}
 	return 0

@@ -9,6 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+
 	"github.com/spf13/pflag"
 	"go.uber.org/zap"
 )
@@ -35,7 +38,7 @@ func (s Security) CheckLocal(flag, address string) error {
 	}
 	host, _, err := HostPort(flag, address)
 	if err == nil && !s.insecure && !loopback(host) {
-		return Usagef("%s %s is not on this machine's loopback, and asks for no key: use 127.0.0.1 and an SSH tunnel, or --insecure in a network that you trust", flag, Quote(address))
+		return failure.Usagef("%s %s is not on this machine's loopback, and asks for no key: use 127.0.0.1 and an SSH tunnel, or --insecure in a network that you trust", flag, platform.Quote(address))
 	}
 	return err
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/keys"
 )
 
@@ -37,14 +39,14 @@ func (s *Security) InsecureFlag(flags *pflag.FlagSet, usage string) {
 func (s Security) Open(role keys.Role, addresses ...string) (*keys.Ring, error) {
 	switch {
 	case s.dir != "" && s.insecure:
-		return nil, Usagef("--tls and --insecure contradict each other: give one, and see %s and %s", keys.Variable, Environment("insecure"))
+		return nil, failure.Usagef("--tls and --insecure contradict each other: give one, and see %s and %s", keys.Variable, Environment("insecure"))
 	case s.dir != "" || s.insecure:
 		return OpenKey(s.dir, role)
 	}
 	for _, list := range addresses {
 		for address := range strings.SplitSeq(list, ",") {
 			if host, shown := hostOf(strings.TrimSpace(address)); shown != "" && !loopback(host) {
-				return nil, Usagef("%s is not on this machine's loopback, so others could read and change everything: give --tls DIR (see `coordinator keys --help`), or --insecure in a network that you trust", shown)
+				return nil, failure.Usagef("%s is not on this machine's loopback, so others could read and change everything: give --tls DIR (see `coordinator keys --help`), or --insecure in a network that you trust", shown)
 			}
 		}
 	}
@@ -62,9 +64,9 @@ func OpenKey(dir string, roles ...keys.Role) (*keys.Ring, error) {
 		err = ring.Valid(roles...)
 	}
 	if errors.Is(err, keys.ErrClock) { // not a wrong setting: systemd tries again, until the clock is set
-		return nil, fmt.Errorf("--tls %s: %w", Quote(dir), err)
+		return nil, fmt.Errorf("--tls %s: %w", platform.Quote(dir), err)
 	} else if err != nil {
-		return nil, Usagef("--tls %s: %w", Quote(dir), err)
+		return nil, failure.Usagef("--tls %s: %w", platform.Quote(dir), err)
 	}
 	return ring, nil
 }

@@ -3,13 +3,14 @@ package cli
 import (
 	"runtime"
 
+	"convoy/internal/system/failure"
 	"convoy/kernels"
 )
 
 // WithPool calls do with a pool of that many threads; 0 means one for each core.
 func WithPool(threads int, do func(*kernels.Pool) error) error {
 	if threads < 0 {
-		return Usagef("--threads %d: want 0 (the default) or more", threads)
+		return failure.Usagef("--threads %d: want 0 (the default) or more", threads)
 	}
 	if threads == 0 {
 		threads = runtime.GOMAXPROCS(0)

@@ -15,6 +15,8 @@ import (
 	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/job"
 )
 
@@ -54,14 +56,14 @@ func Find(c *cobra.Command, folders ...string) ([]Outcome, error) {
 		} else if IsFolder(dir) {
 			f.visit(dir, runsDepth)
 		} else {
-			return nil, cli.Usagef("%s is no folder: name the folder of a run, or one with runs in it", cli.Quote(dir))
+			return nil, failure.Usagef("%s is no folder: name the folder of a run, or one with runs in it", platform.Quote(dir))
 		}
 	}
 	for _, err := range f.damaged {
 		cli.Note(c, data.Printable(err.Error()))
 	}
 	if len(f.runs) == 0 && len(f.damaged) > 0 {
-		return nil, cli.Usagef("no run in %s can be read: restore the files named above", cli.Command(folders...))
+		return nil, failure.Usagef("no run in %s can be read: restore the files named above", platform.Command(folders...))
 	}
 	slices.SortStableFunc(f.runs, func(a, b Outcome) int {
 		return cmp.Compare(a.Status.SubmittedUnixNanos, b.Status.SubmittedUnixNanos)
@@ -98,7 +100,7 @@ func (f *runFinder) visit(dir string, depth int) {
 // failed records err unless it is nil.
 func (f *runFinder) failed(dir string, err error) bool {
 	if err != nil {
-		f.damaged = append(f.damaged, fmt.Errorf("%s is left out: %w", cli.Quote(dir), err))
+		f.damaged = append(f.damaged, fmt.Errorf("%s is left out: %w", platform.Quote(dir), err))
 	}
 	return err != nil
 }

@@ -8,10 +8,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/cli"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/inspect"
 	"convoy/internal/jobs/advice"
+	"convoy/internal/system/failure"
 	"convoy/job"
 )
 
@@ -50,7 +50,7 @@ func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h His
 func HistoryOnDisk(run string) (h History, err error) {
 	record, err := inspect.OpenRecord(run)
 	if err != nil {
-		return h, cli.Usage(err)
+		return h, failure.Usage(err)
 	}
 	canonical, err := record.Recipe()
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/cli"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
 )
@@ -38,11 +38,11 @@ func readRunFile(dir string) (job.File, job.Labels, error) {
 func Label(ctx context.Context, change *api.JobLabel) (labels job.Labels, err error) {
 	dir := filepath.Clean(change.Job)
 	if _, trial := trialAt(dir); rundir.IsSweep(dir) || trial && !rundir.IsRun(dir) {
-		return labels, cli.Usagef("in a sweep only the trials have them: name the folder of one, after the sweep has ended")
+		return labels, failure.Usagef("in a sweep only the trials have them: name the folder of one, after the sweep has ended")
 	}
 	f, err := os.Open(filepath.Join(dir, rundir.JobFile))
 	if err != nil {
-		return labels, cli.Usagef("%s has no run: %w; name a folder that `job list FOLDER` shows", cli.Quote(dir), err)
+		return labels, failure.Usagef("%s has no run: %w; name a folder that `job list FOLDER` shows", platform.Quote(dir), err)
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	for errors.Is(platform.Lock(f), platform.ErrLocked) { // on a disk without locks, the last writer wins
@@ -53,11 +53,11 @@ func Label(ctx context.Context, change *api.JobLabel) (labels job.Labels, err er
 		}
 	}
 	if _, labels, err = readRunFile(dir); err != nil || onlyReads(change) {
-		return labels, cli.Usage(err)
+		return labels, failure.Usage(err)
 	}
 	labels = labels.With(change.Add, change.Remove, change.Notes)
 	if err := labels.Check(); err != nil {
-		return labels, cli.Usage(err)
+		return labels, failure.Usage(err)
 	}
 	return labels, WriteJSONFile(filepath.Join(dir, rundir.Labels), labels)
 }

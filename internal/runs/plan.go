@@ -10,9 +10,10 @@ import (
 	"slices"
 
 	"convoy/digest"
-	"convoy/internal/cli"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
 )
@@ -65,7 +66,7 @@ func ReadSweepPlan(dir string) (p SweepPlan, err error) {
 		err = errors.New("its trials are incomplete")
 	}
 	if err != nil {
-		return p, cli.Usagef("%s: %w: restore the file, or start the sweep again with --sweep", cli.Quote(path), err)
+		return p, failure.Usagef("%s: %w: restore the file, or start the sweep again with --sweep", platform.Quote(path), err)
 	}
 	return p, nil
 }
@@ -78,7 +79,7 @@ func (p SweepPlan) Sweep(dir string) (job.Sweep, error) {
 	for _, t := range p.Trials {
 		f, err := job.Parse([]byte(t.JobFile), filepath.Join(dir, rundir.Plan))
 		if err != nil {
-			return s, cli.Usage(err)
+			return s, failure.Usage(err)
 		}
 		s.Trials = append(s.Trials, job.Trial{Values: t.Values, File: f})
 	}

@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"convoy/api"
-	"convoy/internal/cli"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/inspect"
 	"convoy/internal/runs/rundir"
@@ -39,7 +38,7 @@ func (run RunFiles) Read() (Outcome, error) {
 		Tags: labels.Tags, Notes: labels.Notes, Phase: api.Phase_PHASE_RUNNING,
 	}
 	if !inUse(run.Home) {
-		s.Phase, s.Reason = api.Phase_PHASE_PAUSED, fmt.Sprintf("interrupted: continue with `%s`", cli.CommandLine("train", "--resume", run.Home))
+		s.Phase, s.Reason = api.Phase_PHASE_PAUSED, fmt.Sprintf("interrupted: continue with `%s`", platform.Coordinator("train", "--resume", run.Home))
 	}
 	o := Outcome{Status: s, Folder: run.Job}
 	if run.Job != "" {

@@ -13,13 +13,13 @@ import (
 	"convoy/api"
 	"convoy/checkpoint"
 	"convoy/data"
-	"convoy/internal/cli"
 	"convoy/internal/cli/commands/modelcmd"
 	"convoy/internal/cli/commands/traincmd"
 	"convoy/internal/jobs/query"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/keys"
@@ -105,7 +105,7 @@ func (t tab) paths(wanted func(path string) bool) (names []string) {
 	dir, begun := filepath.Split(t.typed)
 	entries, _ := os.ReadDir(cmp.Or(dir, ".")) // the shell takes over, also for ~
 	for _, e := range entries {
-		switch path := cli.Operand(dir + e.Name()); {
+		switch path := platform.Operand(dir + e.Name()); {
 		case !strings.HasPrefix(e.Name(), begun), begun == "" && e.Name()[0] == '.', data.Printable(path) != path:
 		case wanted(path):
 			names = append(names, path)

@@ -59,7 +59,7 @@ func TestSubmitTellsItsData(t *testing.T) {
 	if err := os.WriteFile(file, []byte("model: lenet-relu\ndata: {dir: "+dir+"}\nepochs: 1\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	want := runs.DataJSON{"post-codes", 10, 60, 20, "the set's own"}
+	want := runs.DataJSON{Data: "post-codes", Classes: 10, TrainExamples: 60, TestExamples: 20, TestSource: "the set's own"}
 	code, out, errs := ran(t, "job", "submit", file, "--watch", "-o", "json", "--addr", c.Addresses())
 	if code != 0 {
 		t.Fatalf("submit --watch: exit code %d, %s", code, errs)

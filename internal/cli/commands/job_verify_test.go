@@ -130,7 +130,7 @@ func TestRecordsOfFolders(t *testing.T) {
 	}
 	if code, out, _ := ran(t, "job", "diff", a, c, "-o", "json"); code != 1 {
 		t.Errorf("exit code %d", code)
-	} else if p := decode[jobcmd.PartingJSON](t, out); p.Equal || p.First.Step != 0 || p.First.Field != "state_digest" || !slices.Equal(p.Recipe, []jobcmd.PairJSON{{"seed", "1", "2"}}) {
+	} else if p := decode[jobcmd.PartingJSON](t, out); p.Equal || p.First.Step != 0 || p.First.Field != "state_digest" || !slices.Equal(p.Recipe, []jobcmd.PairJSON{{Field: "seed", A: "1", B: "2"}}) {
 		t.Errorf("another seed: %+v", p)
 	}
 

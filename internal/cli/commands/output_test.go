@@ -71,7 +71,10 @@ func TestTables(t *testing.T) {
 	}
 	out.Reset()
 	five := 0.99
-	if err := follow.PrintHistory(&out, []runs.EpochJSON{{1, 0.05, 1.25, 0.5, 1, 0.625, &five, 2.25}, {2, 1e-6, 0.25, 0.875, 0.5, 0.75, nil, 60}}); err != nil {
+	if err := follow.PrintHistory(&out, []runs.EpochJSON{
+		{Epoch: 1, LearningRate: 0.05, TrainLoss: 1.25, TrainAccuracy: 0.5, TestLoss: 1, TestAccuracy: 0.625, TestTop5: &five, Seconds: 2.25},
+		{Epoch: 2, LearningRate: 1e-6, TrainLoss: 0.25, TrainAccuracy: 0.875, TestLoss: 0.5, TestAccuracy: 0.75, TestTop5: nil, Seconds: 60},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	want = "EPOCH  LR     TRAIN LOSS  TRAIN ACCURACY  TEST LOSS  TOP-1    TOP-5    SECONDS\n" +

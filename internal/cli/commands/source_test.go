@@ -61,7 +61,7 @@ func TestDataThatIsNamed(t *testing.T) {
 			t.Errorf("%s: data set %q, %v, want %q", name, got.Data, err, c.data)
 			continue
 		}
-		want := runs.DataJSON{c.data, 10, 70, 30, "the set's own"}
+		want := runs.DataJSON{Data: c.data, Classes: 10, TrainExamples: 70, TestExamples: 30, TestSource: "the set's own"}
 		if c.data != "digits" && got.DataJSON != want {
 			t.Errorf("%s: %+v, want %+v", name, got.DataJSON, want)
 		}

@@ -14,6 +14,7 @@ import (
 	"convoy/internal/cli/commands/traincmd"
 	"convoy/internal/inspect"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 )
 
 // broken runs args until a line of stderr contains sign, interrupts it there and
@@ -43,7 +44,7 @@ func TestInterruptSavesTheStep(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "it's [1]")
 	err := broken(t, "  loss", append(flags, "--out", dir)...)
 	at := regexp.MustCompile(`interrupted at step (\d+) of 180, which is saved`).FindStringSubmatch(err.Error())
-	if at == nil || !strings.Contains(err.Error(), "train --resume "+cli.Quote(dir)) {
+	if at == nil || !strings.Contains(err.Error(), "train --resume "+platform.Quote(dir)) {
 		t.Fatal(err)
 	}
 	jobs, err := os.ReadDir(filepath.Join(dir, "jobs"))

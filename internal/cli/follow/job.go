@@ -9,8 +9,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/cli"
 	"convoy/internal/cli/progress"
+	"convoy/internal/system/failure"
 )
 
 // Rest waits until a job has left the phase PAUSING, and returns its status.
@@ -48,7 +48,7 @@ func Ending(s *api.JobStatus) error {
 	case api.Phase_PHASE_SUSPECT:
 		return fmt.Errorf("job %s: %s", s.GetJob(), s.GetReason())
 	case api.Phase_PHASE_CANCELLED:
-		return cli.Cancelledf("job %s was cancelled at step %d of %d", s.GetJob(), s.GetStep(), s.GetSteps())
+		return failure.Cancelledf("job %s was cancelled at step %d of %d", s.GetJob(), s.GetStep(), s.GetSteps())
 	}
 	return nil
 }

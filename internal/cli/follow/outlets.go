@@ -16,6 +16,8 @@ import (
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cluster/webhook"
 	"convoy/internal/formats/tensorboard"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 )
 
 // outletPause is the time between two looks at the cluster. Each costs entries in Raft's log.
@@ -54,14 +56,14 @@ func (x *Outlets) Attach(c *cobra.Command) {
 
 func (x *Outlets) check(c *cobra.Command) (err error) {
 	if w := c.Flags().Lookup("watch"); w != nil && w.Value.String() == "false" && (x.Board.dir != "" || x.hook.URL != "") {
-		return cli.Usagef("--tensorboard and --webhook work only while this command runs: add --watch")
+		return failure.Usagef("--tensorboard and --webhook work only while this command runs: add --watch")
 	}
 	if x.Board.dir != "" {
 		if err := outfile.CheckFolder(x.Board.dir); err != nil {
 			return err
 		}
 		if err := tensorboard.Check(x.Board.dir); err != nil {
-			return cli.Usagef("--tensorboard %s: %w: name a folder that can be written", cli.Quote(x.Board.dir), err)
+			return failure.Usagef("--tensorboard %s: %w: name a folder that can be written", platform.Quote(x.Board.dir), err)
 		}
 	}
 	x.sender, err = x.hook.sender()

@@ -5,8 +5,8 @@ import (
 	"iter"
 
 	"convoy/api"
-	"convoy/internal/cli"
 	"convoy/internal/runs"
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 )
 
@@ -20,7 +20,7 @@ func AdviceFor(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) string {
 	if err != nil {
 		return ""
 	}
-	return h.Advice(cli.CommandLine("job", "submit", "JOB.yaml"))
+	return h.Advice(platform.Coordinator("job", "submit", "JOB.yaml"))
 }
 
 // StatusJSON is what -o json prints. Programs rely on its names and types. A value that does

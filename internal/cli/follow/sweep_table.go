@@ -13,6 +13,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/cli"
+	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -90,7 +91,7 @@ func SettingJSON(value string) any {
 func SweepEnding(r *api.SweepRecord) error {
 	switch {
 	case r.GetCancelled():
-		return cli.Cancelledf("sweep %s was cancelled", r.GetSweep())
+		return failure.Cancelledf("sweep %s was cancelled", r.GetSweep())
 	case r.GetWinner() == 0:
 		return fmt.Errorf("sweep %s has no winner, because no trial ran to its end: see the reasons with its table", r.GetSweep())
 	}

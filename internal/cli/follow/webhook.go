@@ -19,6 +19,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/cli"
 	"convoy/internal/cluster/webhook"
+	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )
 
@@ -36,7 +37,7 @@ func (f *WebhookFlags) Add(flags *pflag.FlagSet) {
 func (f WebhookFlags) sender() (*webhook.Sender, error) {
 	if f.URL == "" {
 		if f.secretFile != "" {
-			return nil, cli.Usagef("--webhook-secret-file without --webhook: give the URL too")
+			return nil, failure.Usagef("--webhook-secret-file without --webhook: give the URL too")
 		}
 		return nil, nil
 	}
@@ -50,11 +51,11 @@ func (f WebhookFlags) sender() (*webhook.Sender, error) {
 		secret, err = webhook.ParseSecret(value)
 	}
 	if err != nil {
-		return nil, cli.Usagef("%s: %w", source, err)
+		return nil, failure.Usagef("%s: %w", source, err)
 	}
 	s, err := webhook.New(f.URL, secret)
 	if err != nil {
-		return nil, cli.Usagef("--webhook: %w", err)
+		return nil, failure.Usagef("--webhook: %w", err)
 	}
 	return s, nil
 }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/internal/cli"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
 
@@ -45,7 +45,7 @@ func Claim(c *cobra.Command, path string, kind Kind, inputs ...string) (*File, e
 		return nil, err
 	}
 	if path == "" {
-		return nil, cli.Usagef("the name of the file to write is empty: name one")
+		return nil, failure.Usagef("the name of the file to write is empty: name one")
 	}
 	f := &File{Path: path, kind: kind, inputs: inputs, overwrite: overwrite, stdout: stdoutAt(c, path)}
 	if IsStream(c, path) {
@@ -67,16 +67,16 @@ func (f *File) check() (place string, err error) {
 	if place, err = resolve(f.Path); err != nil {
 		return "", f.unwritable(err)
 	}
-	name := cli.Quote(f.Path)
+	name := platform.Quote(f.Path)
 	info, err := os.Stat(place)
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return "", f.unwritable(err)
 	case err == nil && !info.Mode().IsRegular(), err != nil && os.IsPathSeparator(f.Path[len(f.Path)-1]):
-		return "", cli.Usagef("%s is not a regular file: name one", name)
+		return "", failure.Usagef("%s is not a regular file: name one", name)
 	}
 	if owner := ownerOf(place); owner != "" {
-		return "", cli.Usagef("%s belongs to %s: name another file%s", name, owner, f.kind.where)
+		return "", failure.Usagef("%s belongs to %s: name another file%s", name, owner, f.kind.where)
 	}
 	if err != nil || info.Size() == 0 {
 		return place, nil
@@ -84,12 +84,12 @@ func (f *File) check() (place string, err error) {
 	earlier := f.kind.holds(place)
 	switch {
 	case isAmong(info, f.inputs), !earlier && liesIn(place, f.inputs):
-		return "", cli.Usagef("%s is an input of this command: name another file", name)
+		return "", failure.Usagef("%s is an input of this command: name another file", name)
 	case f.overwrite:
 	case !earlier:
-		return "", cli.Usagef("%s exists and is not %s: name another file%s, or replace it with --%s", name, f.kind.name, f.kind.where, flagName)
+		return "", failure.Usagef("%s exists and is not %s: name another file%s, or replace it with --%s", name, f.kind.name, f.kind.where, flagName)
 	case info.Mode()&0o222 == 0:
-		return "", cli.Usagef("%s is write-protected: name another file%s, or replace it with --%s", name, f.kind.where, flagName)
+		return "", failure.Usagef("%s is write-protected: name another file%s, or replace it with --%s", name, f.kind.where, flagName)
 	}
 	return place, nil
 }
@@ -98,7 +98,7 @@ func (f *File) unwritable(err error) error {
 	if cause := (*fs.PathError)(nil); errors.As(err, &cause) {
 		err = cause.Err // without the temporary name
 	}
-	return cli.Usagef("write %s: %w: name a file in a folder that exists, can be written and has room", cli.Quote(f.Path), err)
+	return failure.Usagef("write %s: %w: name a file in a folder that exists, can be written and has room", platform.Quote(f.Path), err)
 }
 
 // Write is Fill for content in memory.
@@ -149,7 +149,7 @@ func CheckFolder(path string) error {
 	}
 	place, err := resolve(path)
 	if owner := ownerOf(place); err == nil && owner != "" { // the command reports other errors
-		return cli.Usagef("%s belongs to %s: name another folder", cli.Quote(path), owner)
+		return failure.Usagef("%s belongs to %s: name another folder", platform.Quote(path), owner)
 	}
 	return nil
 }

@@ -8,8 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/internal/cli"
 	"convoy/internal/formats/picture"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 )
 
 // PictureFile is a file that a command may draw into.
@@ -49,5 +50,5 @@ func FormatOf(c *cobra.Command, path string, formats ...string) (string, error) 
 	case IsStream(c, path):
 		return formats[0], nil
 	}
-	return "", cli.Usagef("%s: name a file that ends in .%s", cli.Quote(path), strings.Join(formats, " or ."))
+	return "", failure.Usagef("%s: name a file that ends in .%s", platform.Quote(path), strings.Join(formats, " or ."))
 }

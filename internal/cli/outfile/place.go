@@ -11,8 +11,8 @@ import (
 	"syscall"
 
 	"convoy/data"
-	"convoy/internal/cli"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 	"convoy/keys"
 )
 
@@ -68,11 +68,11 @@ func ownerOf(place string) string {
 		dir, entry := filepath.Dir(place), strings.ToLower(filepath.Base(place)) // as some file systems do
 		switch what := rundir.Keeper(dir, entry); {
 		case what != "":
-			return "the " + what + " in " + cli.Quote(dir)
+			return "the " + what + " in " + platform.Quote(dir)
 		case keys.Keeps(dir, entry):
-			return "the keys in " + cli.Quote(dir)
+			return "the keys in " + platform.Quote(dir)
 		case data.Keeps(dir, entry):
-			return "the data set in " + cli.Quote(dir)
+			return "the data set in " + platform.Quote(dir)
 		}
 	}
 	return ""

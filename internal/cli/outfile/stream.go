@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"convoy/internal/cli"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 )
 
@@ -43,7 +44,7 @@ func (f *File) claimStream(c *cobra.Command) error {
 		return nil
 	}
 	if term.IsTerminal(int(f.stdout.Fd())) {
-		return cli.Usagef("%s is a terminal: name a file, or redirect the output", cli.Quote(f.Path))
+		return failure.Usagef("%s is a terminal: name a file, or redirect the output", platform.Quote(f.Path))
 	}
 	c.SetOut(c.ErrOrStderr())
 	return nil
@@ -52,7 +53,7 @@ func (f *File) claimStream(c *cobra.Command) error {
 func (f *File) fillStream(fill func(*os.File) error) (err error) {
 	whole, err := os.CreateTemp("", "convoy-output-")
 	if err != nil {
-		return cli.Usagef("%w: set TMPDIR to a folder that can be written, or name a regular file", err)
+		return failure.Usagef("%w: set TMPDIR to a folder that can be written, or name a regular file", err)
 	}
 	// Where an open file can be removed, a reader that closes the pipe leaves nothing behind.
 	removed := os.Remove(whole.Name()) == nil

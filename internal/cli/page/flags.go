@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/internal/cli"
+	"convoy/internal/system/failure"
 	"convoy/internal/web/door"
 	"convoy/keys"
 )
@@ -52,20 +53,20 @@ func (f *Flags) Config(withKeys bool) (cfg door.Config, err error) {
 	}
 	if f.URL != "" {
 		if cfg.URL, err = door.ParseURL(f.URL); err != nil {
-			return cfg, cli.Usagef("--http-url: %w", err)
+			return cfg, failure.Usagef("--http-url: %w", err)
 		}
 	}
 	plainURL := cfg.URL != nil && cfg.URL.Scheme == "http"
 	switch {
 	case (f.cert == "") != (f.key == ""):
-		return cfg, cli.Usagef("--http-cert and --http-key belong together: give both")
+		return cfg, failure.Usagef("--http-cert and --http-key belong together: give both")
 	case f.cert != "" && (f.plain || plainURL):
-		return cfg, cli.Usagef("--http-cert means HTTPS: leave out --http-plain, and begin --http-url with https://")
+		return cfg, failure.Usagef("--http-cert means HTTPS: leave out --http-plain, and begin --http-url with https://")
 	case plainURL && cfg.SelfSign && !(door.Loopback(cfg.Host) && door.Loopback(cfg.URL.Hostname())):
-		return cfg, cli.Usagef("--http-url %s would carry links unencrypted: begin it with https://, or give --http-plain", f.URL)
+		return cfg, failure.Usagef("--http-url %s would carry links unencrypted: begin it with https://, or give --http-plain", f.URL)
 	case f.cert != "":
 		if cfg.Site, err = keys.OpenSite(f.cert, f.key); err != nil {
-			return cfg, cli.Usagef("--http-cert and --http-key: %w: name the PEM files of a certificate and its key", err)
+			return cfg, failure.Usagef("--http-cert and --http-key: %w: name the PEM files of a certificate and its key", err)
 		}
 	}
 	return cfg, nil
@@ -79,7 +80,7 @@ func (f *Flags) Listen(cfg door.Config) (*door.Door, error) {
 		l, err = net.Listen("tcp", AnyPage)
 	}
 	if err != nil {
-		return nil, cli.Usagef("--http: %w: name a free host:port of this machine", err)
+		return nil, failure.Usagef("--http: %w: name a free host:port of this machine", err)
 	}
 	return door.New(l, cfg)
 }

@@ -7,6 +7,8 @@ import (
 
 	"convoy/client"
 	"convoy/internal/cli"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/web"
 	"convoy/internal/web/door"
 	"convoy/keys"
@@ -29,11 +31,11 @@ func (f *Flags) OpenPersonal(ring *keys.Ring) (*Personal, error) {
 	p := &Personal{Secrets: door.NewSecrets(), Person: keys.Identity{Name: cli.UserName()}}
 	switch insecure, _ := f.set.GetBool("insecure"); { // in `train` that flag covers other listeners too
 	case ring != nil && insecure:
-		return nil, cli.Usagef("--tls and --insecure contradict each other: for a page without HTTPS, give --http-plain")
+		return nil, failure.Usagef("--tls and --insecure contradict each other: for a page without HTTPS, give --http-plain")
 	case ring != nil:
 		p.Person = ring.Self()
 	case !insecure && cfg.Site == nil && !door.Loopback(cfg.Host):
-		return nil, cli.Usagef("--http %s is not on this machine's loopback, so others could read the page's links in transit: add --insecure in a network that you trust", cli.Quote(f.Address))
+		return nil, failure.Usagef("--http %s is not on this machine's loopback, so others could read the page's links in transit: add --insecure in a network that you trust", platform.Quote(f.Address))
 	}
 	p.Door, err = f.Listen(cfg)
 	return p, err

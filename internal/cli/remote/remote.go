@@ -14,6 +14,7 @@ import (
 
 	"convoy/client"
 	"convoy/internal/cli"
+	"convoy/internal/system/failure"
 	"convoy/keys"
 )
 
@@ -54,7 +55,7 @@ func (r *Flags) With(do func(*client.Client) error) error {
 // WithKey also renews the key if that is due.
 func (r *Flags) WithKey(ring *keys.Ring, do func(*client.Client) error) error {
 	if r.Timeout <= 0 {
-		return cli.Usagef("--timeout %v: want a time above 0, such as 10s", r.Timeout)
+		return failure.Usagef("--timeout %v: want a time above 0, such as 10s", r.Timeout)
 	}
 	c, err := client.Dial(r.Address, client.Options{Timeout: r.Timeout, Prompt: !r.waits.Changed, Keys: ring})
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/cli"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 )
 
@@ -59,7 +60,7 @@ func (d *Deleting) Confirm(c *cobra.Command, plan *api.Deletion) error {
 		return err
 	}
 	if f, ok := c.InOrStdin().(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
-		return cli.Usagef("nothing is deleted without confirmation: add --yes")
+		return failure.Usagef("nothing is deleted without confirmation: add --yes")
 	}
 	if _, err := fmt.Fprint(c.ErrOrStderr(), "This cannot be undone. Delete? [y/N] "); err != nil {
 		return err
@@ -76,7 +77,7 @@ func (d *Deleting) Confirm(c *cobra.Command, plan *api.Deletion) error {
 		}
 		return nil
 	case <-c.Context().Done():
-		return cli.Interruptedf("interrupted: nothing is deleted")
+		return failure.Interruptedf("interrupted: nothing is deleted")
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -49,7 +50,7 @@ func listingStorage(r *remote.Flags, request *api.UsageRequest, c *cobra.Command
 	c.Args = cobra.NoArgs
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if request.Limit < 1 || request.Limit > 1000 {
-			return cli.Usagef("--limit %d: want 1 to 1000; --offset shows later rows", request.Limit)
+			return failure.Usagef("--limit %d: want 1 to 1000; --offset shows later rows", request.Limit)
 		}
 		return r.With(func(cl *client.Client) error {
 			u, err := cl.Usage(c.Context(), request)

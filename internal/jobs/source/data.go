@@ -14,6 +14,8 @@ import (
 	"convoy/data"
 	"convoy/data/fetch"
 	"convoy/internal/cli"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/job"
 )
 
@@ -27,25 +29,25 @@ func OpenData(ctx context.Context, f *job.File) (*data.Set, error) {
 	settled := f.Errorf("data.test_split", "this data set has its own test examples: leave out the test split")
 	if f.Data.Dir == "" {
 		if f.Data.TestSplit != "" {
-			return nil, cli.Usage(settled)
+			return nil, failure.Usage(settled)
 		}
 		set, err := data.OpenWith(ctx, f.Data.Name, "", data.Options{})
 		if err != nil {
-			return nil, cli.Usage(f.Errorf("data.name", "%w; sets without a folder are digits, %s", err, strings.Join(FetchNames(), ", ")))
+			return nil, failure.Usage(f.Errorf("data.name", "%w; sets without a folder are digits, %s", err, strings.Join(FetchNames(), ", ")))
 		}
 		return set, nil
 	}
 	dir, err := locate(f)
 	if err != nil {
-		return nil, cli.Usage(f.Errorf("data.dir", "%w", err))
+		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
 	}
 	f.Data.Dir = dir
 	switch {
 	case f.Data.TestSplit != "" && data.IsImported(dir):
-		return nil, cli.Usage(settled)
+		return nil, failure.Usage(settled)
 	case f.Data.Name == "" && data.IsImported(dir):
 		if f.Data.Name, err = data.FolderName(dir); err != nil {
-			return nil, cli.Usage(f.Errorf("data.dir", "%w", err))
+			return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
 		}
 	default:
 		if f.Data.Name == "" {
@@ -59,7 +61,7 @@ func OpenData(ctx context.Context, f *job.File) (*data.Set, error) {
 		return nil, ctx.Err()
 	}
 	if err != nil {
-		return nil, cli.Usage(f.Errorf("data.dir", "%w", err))
+		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
 	}
 	return set, nil
 }
@@ -104,11 +106,11 @@ func chooseData(f *job.File) error {
 		case found:
 			d.Name, d.Dir = filepath.Base(fetchedTo), fetchedTo
 		case strings.ContainsFunc(d.Name, func(r rune) bool { return r < 0x80 && os.IsPathSeparator(uint8(r)) }):
-			return cli.Usage(f.Errorf("data.name", "%w", err))
+			return failure.Usage(f.Errorf("data.name", "%w", err))
 		}
 	case d.Dir != "" && data.Builtin(d.Name):
 		if !f.Overridden("data.dir") || f.Overridden("data.name") {
-			return cli.Usage(f.Errorf("data.dir", "data set %q is built in and has no folder: leave out its name to read %s, or leave out the folder", d.Name, cli.Quote(d.Dir)))
+			return failure.Usage(f.Errorf("data.dir", "data set %q is built in and has no folder: leave out its name to read %s, or leave out the folder", d.Name, platform.Quote(d.Dir)))
 		}
 		d.Name = "" // the folder on the command line replaces the job file's set
 	}
@@ -162,8 +164,8 @@ func findPath(f *job.File, path string, keys ...string) (string, error) {
 		if _, err := os.Stat(full); err == nil {
 			return full, nil
 		}
-		if len(tried) == 0 || tried[len(tried)-1] != cli.Quote(full) {
-			tried = append(tried, cli.Quote(full))
+		if len(tried) == 0 || tried[len(tried)-1] != platform.Quote(full) {
+			tried = append(tried, platform.Quote(full))
 		}
 	}
 	return "", fmt.Errorf("there is no %s", strings.Join(tried, " and no "))
@@ -187,7 +189,7 @@ func Expanded(path string) string {
 // unread replaces err if the user interrupted reading a data set.
 func unread(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
-		return cli.Interruptedf("interrupted while the data set was read: nothing was written")
+		return failure.Interruptedf("interrupted while the data set was read: nothing was written")
 	}
 	return err
 }

@@ -16,6 +16,8 @@ import (
 	"convoy/data/fetch"
 	"convoy/internal/cli"
 	"convoy/internal/cli/progress"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 )
 
@@ -45,16 +47,16 @@ func FetchInto(c *cobra.Command, set fetch.Set, dir string, f FetchFlags) (fetch
 	p.Close()
 	again := "coordinator data fetch " + set.Name
 	if f.Out.Path != "" {
-		again += " -o " + cli.Quote(f.Out.Path)
+		again += " -o " + platform.Quote(f.Out.Path)
 	}
 	if f.Mirror != "" {
-		again += " --mirror " + cli.Quote(f.Mirror)
+		again += " --mirror " + platform.Quote(f.Mirror)
 	}
 	if c.Context().Err() != nil {
-		return fetch.Got{}, cli.Interruptedf("interrupted: the part of %s that arrived is kept: continue with `%s`", set.Name, again)
+		return fetch.Got{}, failure.Interruptedf("interrupted: the part of %s that arrived is kept: continue with `%s`", set.Name, again)
 	}
 	if away := (fetch.Unreachable{}); errors.As(err, &away) {
-		return fetch.Got{}, cli.Unreachablef("data set %q: %w: check the network and run `%s` again; behind a firewall set HTTPS_PROXY, name a copy with --mirror, or copy the files from %s to %s yourself",
+		return fetch.Got{}, failure.Unreachablef("data set %q: %w: check the network and run `%s` again; behind a firewall set HTTPS_PROXY, name a copy with --mirror, or copy the files from %s to %s yourself",
 			set.Name, err, again, set.Hosts[0], dir)
 	}
 	if err != nil {
@@ -71,7 +73,7 @@ func FetchedDir(name string) (string, error) {
 	}
 	dir, err := os.UserCacheDir()
 	if err != nil {
-		return "", cli.Usagef("no default folder for data sets (%w): name one with -o or the variable %s", err, DatasetsVariable)
+		return "", failure.Usagef("no default folder for data sets (%w): name one with -o or the variable %s", err, DatasetsVariable)
 	}
 	return filepath.Join(dir, "convoy", "datasets", name), nil
 }
@@ -96,7 +98,7 @@ func OfferFetch(c *cobra.Command, set fetch.Set) (dir string, err error) {
 		if err := c.Context().Err(); err != nil {
 			return "", err
 		}
-		return "", cli.Usagef("data set %q is not here: fetch it with `coordinator data fetch %s`, or name the folder of its files with --data-dir", set.Name, set.Name)
+		return "", failure.Usagef("data set %q is not here: fetch it with `coordinator data fetch %s`, or name the folder of its files with --data-dir", set.Name, set.Name)
 	}
 	_, err = FetchInto(c, set, dir, FetchFlags{})
 	return dir, err

@@ -5,8 +5,8 @@ import (
 	"os"
 
 	"convoy/data"
-	"convoy/internal/cli"
 	"convoy/internal/jobs/resolve"
+	"convoy/internal/system/failure"
 	"convoy/job"
 )
 
@@ -14,10 +14,10 @@ import (
 func ReadJobFile(path string, overrides []string) (job.File, error) {
 	source, err := os.ReadFile(path)
 	if err != nil {
-		return job.File{}, cli.Usagef("job file: %w: name a YAML file such as examples/lenet.yaml", err)
+		return job.File{}, failure.Usagef("job file: %w: name a YAML file such as examples/lenet.yaml", err)
 	}
 	f, err := job.Parse(source, path, overrides...)
-	return f, cli.Usage(err)
+	return f, failure.Usage(err)
 }
 
 // Job is a job that can be trained: its complete file, its data set and its recipe.
@@ -40,7 +40,7 @@ func (r Job) Upload() *data.Set {
 // anything is written.
 func OpenJob(ctx context.Context, f job.File) (Job, error) {
 	if _, err := resolve.Model(f); err != nil {
-		return Job{}, cli.Usage(err)
+		return Job{}, failure.Usage(err)
 	}
 	set, err := OpenData(ctx, &f)
 	if err != nil {
@@ -48,7 +48,7 @@ func OpenJob(ctx context.Context, f job.File) (Job, error) {
 	}
 	file, recipe, err := resolve.Job(f, set.Manifest)
 	if err != nil {
-		return Job{}, cli.Usage(err)
+		return Job{}, failure.Usage(err)
 	}
 	return Job{File: file, Set: set, Recipe: recipe}, nil
 }

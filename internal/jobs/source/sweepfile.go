@@ -12,6 +12,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/resolve"
+	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/weights"
 )
@@ -20,10 +21,10 @@ import (
 func ReadSweepFile(path string, overrides []string) (job.Sweep, error) {
 	source, err := os.ReadFile(path)
 	if err != nil {
-		return job.Sweep{}, cli.Usagef("sweep file: %w: name a YAML file such as examples/sweep.yaml", err)
+		return job.Sweep{}, failure.Usagef("sweep file: %w: name a YAML file such as examples/sweep.yaml", err)
 	}
 	s, err := job.ParseSweep(source, path, overrides...)
-	return s, cli.Usage(err)
+	return s, failure.Usage(err)
 }
 
 // Sweep is a sweep whose trials can all be trained. Their files are complete.
@@ -45,7 +46,7 @@ func OpenSweep(c *cobra.Command, r *remote.Flags, s job.Sweep) (Sweep, error) {
 	opened := Sweep{Sweep: s}
 	for i, t := range s.Trials { // before the data sets, which can take minutes
 		if _, err := resolve.Model(t.File); err != nil {
-			return opened, cli.Usage(s.InTrial(i, err))
+			return opened, failure.Usage(s.InTrial(i, err))
 		}
 	}
 	o := trialOpener{remote: r, data: map[dataKey]Job{}, weights: map[string]*weights.Source{}, sets: map[string]*data.Set{}}
@@ -81,7 +82,7 @@ func DataKeyOf(f job.File) dataKey {
 func (o *trialOpener) open(c *cobra.Command, f job.File) (Job, error) {
 	source, err := o.source(c, &f)
 	if err != nil {
-		return Job{}, cli.Usage(f.Errorf("model.weights", "%w", err))
+		return Job{}, failure.Usage(f.Errorf("model.weights", "%w", err))
 	}
 	key := DataKeyOf(f)
 	first, ok := o.data[key]
@@ -98,7 +99,7 @@ func (o *trialOpener) open(c *cobra.Command, f job.File) (Job, error) {
 	f.Data.Name, f.Data.Dir = first.File.Data.Name, first.File.Data.Dir
 	j, err := weights.Load(f, first.Set, source)
 	if err != nil {
-		return Job{}, cli.Usage(err)
+		return Job{}, failure.Usage(err)
 	}
 	for _, text := range slices.Concat(first.Set.Notes, j.Notes, j.File.Warnings(0)) {
 		if !slices.Contains(o.notes, text) {

@@ -17,6 +17,8 @@ import (
 	"convoy/internal/cli/remote"
 	"convoy/internal/inspect"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/weights"
 )
@@ -31,13 +33,13 @@ func OpenWithWeights(c *cobra.Command, r *remote.Flags, f job.File) (Job, error)
 			f.Weights.From = path
 			source, err = weights.Open(path)
 		} else if kept, ok := openWithCopy(c.Context(), f); ok {
-			cli.Note(c, fmt.Sprintf("%s is not on this machine: the job starts from the copy of its weights in the run's folder", cli.Quote(from)))
+			cli.Note(c, fmt.Sprintf("%s is not on this machine: the job starts from the copy of its weights in the run's folder", platform.Quote(from)))
 			return kept, nil
 		} else {
 			source, err = weightsOfJob(c, r, from, err)
 		}
 		if err != nil {
-			return Job{}, cli.Usage(f.Errorf("model.weights", "%w", err))
+			return Job{}, failure.Usage(f.Errorf("model.weights", "%w", err))
 		}
 	}
 	opened, err := OpenJob(c.Context(), f)
@@ -46,7 +48,7 @@ func OpenWithWeights(c *cobra.Command, r *remote.Flags, f job.File) (Job, error)
 	}
 	j, err := weights.Load(opened.File, opened.Set, source)
 	if err != nil {
-		return opened, cli.Usage(err)
+		return opened, failure.Usage(err)
 	}
 	return Job{j.File, opened.Set, j.Recipe, j.Start}, cli.PrintNotes(c.ErrOrStderr(), j.Notes)
 }

@@ -2,6 +2,7 @@ package platform
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -76,4 +77,14 @@ func quotePOSIX(word string) string {
 // special reports whether r can have a special meaning in a shell.
 func special(r rune) bool {
 	return !(unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.IsMark(r) || strings.ContainsRune("-_./:,+@%=~", r))
+}
+
+// Coordinator returns a command of the program coordinator, as the user would type it.
+func Coordinator(words ...string) string {
+	program := "coordinator"
+	path, err := os.Executable()
+	if err == nil && strings.Contains(path, string(filepath.Separator)+"go-build") {
+		program = "go run ./cmd/coordinator" // where go run builds
+	}
+	return program + " " + Command(words...)
 }

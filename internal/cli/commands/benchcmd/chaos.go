@@ -13,6 +13,7 @@ import (
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/source"
 	"convoy/internal/lab/chaos"
+	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -98,7 +99,7 @@ follow from --seed.`,
 // prepareChaos reads the job and checks the flags.
 func prepareChaos(c *cobra.Command, o *chaos.Options, path string, sets []string) error {
 	if o.Times < 1 || o.Times > 1000 || o.Cluster.Replicas < 1 || o.Cluster.Workers < 1 || o.Cluster.Threads < 1 {
-		return cli.Usagef("--times %d --replicas %d --workers %d --threads %d: want 1 or more of each", o.Times, o.Cluster.Replicas, o.Cluster.Workers, o.Cluster.Threads)
+		return failure.Usagef("--times %d --replicas %d --workers %d --threads %d: want 1 or more of each", o.Times, o.Cluster.Replicas, o.Cluster.Workers, o.Cluster.Threads)
 	}
 	file, err := source.ReadJobFile(path, sets)
 	if err != nil {
@@ -111,7 +112,7 @@ func prepareChaos(c *cobra.Command, o *chaos.Options, path string, sets []string
 	o.File, o.Data, o.Start = job.File.YAML(), job.Upload(), job.Start
 	if o.Cluster.Worker != "" {
 		if _, err := os.Stat(o.Cluster.Worker); err != nil {
-			return cli.Usagef("--worker-bin: %w: build it with `make build`", err)
+			return failure.Usagef("--worker-bin: %w: build it with `make build`", err)
 		}
 	}
 	return nil

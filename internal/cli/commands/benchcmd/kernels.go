@@ -10,6 +10,7 @@ import (
 	"convoy/bench"
 	"convoy/internal/cli"
 	"convoy/internal/cli/jsonout"
+	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 )
 
@@ -32,7 +33,7 @@ of the vectors share one row, with both gradients under WEIGHTS.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			o.Direct, o.Threads, o.Time = run.algorithm.Direct(), run.threads, run.time()
 			if err := o.Check(); err != nil {
-				return cli.Usage(err)
+				return failure.Usage(err)
 			}
 			if run.output == cli.JsonOutput {
 				var k kernelsJSON

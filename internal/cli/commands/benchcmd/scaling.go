@@ -17,6 +17,7 @@ import (
 	"convoy/internal/cli/jsonout"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/formats/picture"
+	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 )
 
@@ -86,7 +87,7 @@ func (f *scalingFlags) run(c *cobra.Command) error {
 		f.o.Batch = bench.DefaultBatch(f.o.Model)
 	}
 	if err := f.o.Check(); err != nil {
-		return cli.Usage(err)
+		return failure.Usage(err)
 	}
 	plot, err := outfile.ClaimPicture(c, f.plot, picture.Formats)
 	if err != nil {

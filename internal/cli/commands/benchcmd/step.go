@@ -13,6 +13,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/jsonout"
 	"convoy/internal/cli/outfile"
+	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 	"convoy/job"
 )
@@ -40,7 +41,7 @@ result is the median of five measurements.`,
 				o.MicroBatches = job.MicroBatchesOf(o.Batch, examples)
 			}
 			if err := o.Check(); err != nil {
-				return cli.Usage(err)
+				return failure.Usage(err)
 			}
 			stop, err := startProfile(c, profile)
 			if err != nil {

@@ -16,6 +16,7 @@ import (
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cli/remote"
 	"convoy/internal/cluster/backup"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -34,7 +35,7 @@ checked. It has no keys. "cluster restore" opens it.`,
 		Args:    cli.One("a file such as convoy.tar"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if args[0] == "-" {
-				return cli.Usagef("- is not a regular file: name one, such as convoy.tar, or /dev/stdout")
+				return failure.Usagef("- is not a regular file: name one, such as convoy.tar, or /dev/stdout")
 			}
 			file, err := outfile.Claim(c, args[0], outfile.Backup)
 			if err != nil {
@@ -67,7 +68,7 @@ func saveBackup(ctx context.Context, cl *client.Client, file *outfile.File) (c b
 func backupError(path string, err error) error {
 	switch {
 	case errors.As(err, new(backup.Unusable)):
-		return cli.Usagef("%s: %w", path, err)
+		return failure.Usagef("%s: %w", path, err)
 	case platform.Full(err):
 		return fmt.Errorf("%w: free that disk, or choose another one", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
+	"convoy/internal/system/failure"
 )
 
 func Command() *cobra.Command {
@@ -65,7 +66,7 @@ func until(ctx context.Context, cl *client.Client, wanted func(*api.ClusterStatu
 		case <-pause.C:
 		case <-ctx.Done():
 			pause.Stop()
-			return nil, cli.Interruptedf("interrupted: the cluster continues with it; see `coordinator cluster status`")
+			return nil, failure.Interruptedf("interrupted: the cluster continues with it; see `coordinator cluster status`")
 		}
 	}
 }

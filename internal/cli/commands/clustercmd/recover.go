@@ -10,6 +10,7 @@ import (
 
 	"convoy/coordinator"
 	"convoy/internal/cli"
+	"convoy/internal/system/platform"
 	"convoy/ps"
 )
 
@@ -65,7 +66,7 @@ func recoverCluster(c *cobra.Command, o cli.Output, r *ps.Remains, dir string, y
 		return err
 	}
 	if !yes {
-		err := errors.New("nothing has changed yet: to recover, run `" + cli.CommandLine("cluster", "recover", "--data", dir, "--yes") + "`")
+		err := errors.New("nothing has changed yet: to recover, run `" + platform.Coordinator("cluster", "recover", "--data", dir, "--yes") + "`")
 		if o == cli.JsonOutput {
 			return errors.Join(err, cli.WriteJSON(c.OutOrStdout(), j))
 		}

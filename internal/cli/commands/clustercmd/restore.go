@@ -10,6 +10,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cluster/backup"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 )
 
@@ -29,17 +30,17 @@ from their checkpoints, to the same digests.`,
 		Args: cli.One("a file that `coordinator cluster backup` wrote"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if check == (dir != "") {
-				return cli.Usagef("give either --data DIR to restore the backup, or --check to only check it")
+				return failure.Usagef("give either --data DIR to restore the backup, or --check to only check it")
 			}
 			if info, err := os.Stat(args[0]); err == nil && info.IsDir() {
-				return cli.Usagef("%s is a folder: name a file that `coordinator cluster backup` wrote", args[0])
+				return failure.Usagef("%s is a folder: name a file that `coordinator cluster backup` wrote", args[0])
 			}
 			if err := outfile.CheckFolder(dir); err != nil {
 				return err
 			}
 			f, err := os.Open(args[0])
 			if err != nil {
-				return cli.Usagef("%w: name a file that `coordinator cluster backup` wrote", err)
+				return failure.Usagef("%w: name a file that `coordinator cluster backup` wrote", err)
 			}
 			defer func() { _ = f.Close() }() // only read
 			var contents backup.Contents

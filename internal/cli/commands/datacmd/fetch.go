@@ -10,6 +10,8 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/jobs/source"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/suggest"
@@ -52,7 +54,7 @@ func fetchSet(c *cobra.Command, f source.FetchFlags, name string) error {
 		if near := suggest.Closest(name, source.FetchNames()); near != "" {
 			did = fmt.Sprintf(" (did you mean %s?)", near)
 		}
-		return cli.Usagef("data set %q cannot be fetched%s: choose one of %s, or download it yourself and name its folder with --data-dir",
+		return failure.Usagef("data set %q cannot be fetched%s: choose one of %s, or download it yourself and name its folder with --data-dir",
 			name, did, strings.Join(source.FetchNames(), ", "))
 	}
 	dir := f.Out.Path
@@ -78,7 +80,7 @@ func fetchSet(c *cobra.Command, f source.FetchFlags, name string) error {
 	}
 	train := "coordinator train --data " + set.Name
 	if f.Out.Path != "" {
-		train += " --data-dir " + cli.Quote(dir)
+		train += " --data-dir " + platform.Quote(dir)
 	}
 	return layout.Pairs(c.OutOrStdout(), [][]string{{"data set", set.Name}, {"fetched", what}, {"folder", cli.PathCell(dir)}, {"train on it", layout.Whole(train)}})
 }

@@ -13,6 +13,8 @@ import (
 	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 )
 
 // importFlags are the flags of `data import`.
@@ -63,10 +65,10 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 		cli.Note(c, "the only -o names the folder, "+f.out.Path+"; for JSON, give -o FOLDER -o json")
 	}
 	if f.out.Path == "" {
-		return cli.Usagef("data import writes a folder: name one with -o, for example -o %s", cli.Quote(filepath.Join("sets", filepath.Base(from))))
+		return failure.Usagef("data import writes a folder: name one with -o, for example -o %s", platform.Quote(filepath.Join("sets", filepath.Base(from))))
 	}
 	if err := cmp.Or(f.parse(), outfile.CheckFolder(f.out.Path)); err != nil {
-		return cli.Usage(err)
+		return failure.Usage(err)
 	}
 	name := f.name
 	if name == "" {
@@ -75,9 +77,9 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	done, err := data.ImportFiles(c.Context(), name, from, f.out.Path, f.o)
 	if err != nil {
 		if c.Context().Err() != nil {
-			return cli.Interruptedf("interrupted: nothing was written to %s", f.out.Path)
+			return failure.Interruptedf("interrupted: nothing was written to %s", f.out.Path)
 		}
-		return cli.Usage(err)
+		return failure.Usage(err)
 	}
 	if err := cli.PrintNotes(c.ErrOrStderr(), done.Notes); err != nil {
 		return err

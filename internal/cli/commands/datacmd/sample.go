@@ -15,6 +15,7 @@ import (
 	"convoy/internal/jobs/source"
 	"convoy/internal/numeric/rng"
 	"convoy/internal/runs"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/job"
 )
@@ -52,10 +53,10 @@ an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
 		Args: cli.One("a set's folder, or digits"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.n < 1 || f.n > maxSample || (f.split != data.Train && f.split != data.Test) {
-				return cli.Usagef("-n %d --split %s: want 1 to %d examples of %s or %s", f.n, f.split, maxSample, data.Train, data.Test)
+				return failure.Usagef("-n %d --split %s: want 1 to %d examples of %s or %s", f.n, f.split, maxSample, data.Train, data.Test)
 			}
 			if f.out.Path == "" {
-				return cli.Usagef("name the file to draw into with -o")
+				return failure.Usagef("name the file to draw into with -o")
 			}
 			file, err := outfile.ClaimPicture(c, f.out.Path, outfile.OnlyPNG, args[0], f.augment)
 			if err != nil {
@@ -67,11 +68,11 @@ an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
 			}
 			g, err := f.grid(set)
 			if err != nil {
-				return cli.Usage(err)
+				return failure.Usage(err)
 			}
 			img, err := g.Draw()
 			if err != nil {
-				return cli.Usage(err)
+				return failure.Usage(err)
 			}
 			if err := file.WritePNG(img); err != nil {
 				return err

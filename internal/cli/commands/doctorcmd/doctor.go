@@ -19,6 +19,7 @@ import (
 	"convoy/internal/cli/commands/servecmd"
 	"convoy/internal/jobs/source"
 	"convoy/internal/lab/doctor"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/text/layout"
 	"convoy/kernels"
@@ -53,7 +54,7 @@ is 1 if it finds a problem, and 0 if it finds only warnings.`,
 				return err
 			}
 			if err = showFindings(c.OutOrStdout(), o, findings); err != nil && f.silent {
-				return cli.Unreachablef("%w", err)
+				return failure.Unreachablef("%w", err)
 			}
 			return err
 		},
@@ -73,7 +74,7 @@ func (f *doctorFlags) examine(c *cobra.Command) (all []doctor.Finding, err error
 	}
 	role := keys.Role(f.role)
 	if role != "" && !slices.Contains(keys.Roles(), role) {
-		return nil, cli.Usagef("--role %q: want coordinator, worker, user or admin", f.role)
+		return nil, failure.Usagef("--role %q: want coordinator, worker, user or admin", f.role)
 	}
 	need, err := f.need(c.Context())
 	if err != nil {

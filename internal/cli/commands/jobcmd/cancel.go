@@ -9,6 +9,7 @@ import (
 	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
+	"convoy/internal/system/failure"
 )
 
 func jobCancelCommand(r *remote.Flags) *cobra.Command {
@@ -24,7 +25,7 @@ func jobCancelCommand(r *remote.Flags) *cobra.Command {
 			return r.With(func(cl *client.Client) error {
 				s, err := cl.Cancel(c.Context(), args[0])
 				if errors.Is(err, context.Canceled) {
-					return cli.Interruptedf("interrupted: the job may end all the same; see `coordinator job status %s`", args[0])
+					return failure.Interruptedf("interrupted: the job may end all the same; see `coordinator job status %s`", args[0])
 				}
 				return showPhase(c.OutOrStdout(), o, s, err)
 			})

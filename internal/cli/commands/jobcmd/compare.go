@@ -17,6 +17,8 @@ import (
 	"convoy/internal/formats/picture"
 	"convoy/internal/jobs/query"
 	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -71,7 +73,7 @@ func readComparison(c *cobra.Command, r *remote.Flags, names []string) (jobs com
 			return nil, err
 		}
 		if len(found) == 0 {
-			return nil, cli.Usagef("%s has no runs: name a folder that `coordinator train` made", cli.Quote(name))
+			return nil, failure.Usagef("%s has no runs: name a folder that `coordinator train` made", platform.Quote(name))
 		}
 		jobs = append(jobs, found...)
 	}
@@ -188,7 +190,7 @@ func (jobs comparison) draw(c *cobra.Command, file *outfile.PictureFile) error {
 	}
 	content, err := picture.Comparison(runs, columns, file.Format)
 	if err != nil {
-		return cli.Usage(err)
+		return failure.Usage(err)
 	}
 	if err := file.Write(content); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
 	"convoy/internal/cli/storage"
+	"convoy/internal/system/failure"
 )
 
 func jobDeleteCommand(r *remote.Flags) *cobra.Command {
@@ -28,12 +29,12 @@ your key may not delete.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			for _, tag := range tags {
 				if tag == "" { // it would choose all jobs without tags
-					return cli.Usagef("--tag has an empty tag: name one")
+					return failure.Usagef("--tag has an empty tag: name one")
 				}
 				where = append(where, "tag="+tag)
 			}
 			if (len(args) == 0) == (len(where) == 0) {
-				return cli.Usagef("want either jobs or a filter such as --where phase=failed; `coordinator job usage` lists the largest jobs")
+				return failure.Usagef("want either jobs or a filter such as --where phase=failed; `coordinator job usage` lists the largest jobs")
 			}
 			return r.With(func(cl *client.Client) error {
 				plan, err := planJobDeletion(c, cl, args, where)

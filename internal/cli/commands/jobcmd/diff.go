@@ -12,6 +12,8 @@ import (
 	"convoy/internal/cli/remote"
 	"convoy/internal/inspect"
 	"convoy/internal/runs/verify"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
 )
 
@@ -52,11 +54,11 @@ func withSide(c *cobra.Command, r *remote.Flags, name string, do func(verify.Sid
 	if cli.OnDisk(name) {
 		rec, err := inspect.OpenRecord(name)
 		if err != nil {
-			return cli.Usage(err)
+			return failure.Usage(err)
 		}
 		recipe, err := rec.Recipe()
 		if err != nil {
-			return cli.Usage(err)
+			return failure.Usage(err)
 		}
 		if len(recipe) == 0 {
 			cli.Note(c, name+" has neither a checkpoint nor the job file: its recipe is not compared")
@@ -170,7 +172,7 @@ func (p PartingJSON) Print(w io.Writer) error {
 	}
 	show("FIELD", append([]PairJSON{p.First.PairJSON}, p.First.Others...))
 	if p.RecipesKnown && len(p.Recipe) == 0 {
-		say(fmt.Sprintf("\none recipe gives one result: a machine computed wrongly, or a record was altered\n`coordinator job verify %s` and `coordinator job verify %s` tell which", cli.Quote(cli.Operand(p.A)), cli.Quote(cli.Operand(p.B))))
+		say(fmt.Sprintf("\none recipe gives one result: a machine computed wrongly, or a record was altered\n`coordinator job verify %s` and `coordinator job verify %s` tell which", platform.Quote(platform.Operand(p.A)), platform.Quote(platform.Operand(p.B))))
 	}
 	return err
 }

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/client"
-	"convoy/internal/cli"
+	"convoy/internal/system/platform"
 )
 
 // clusterOnly matches the usage of a command that takes a cluster's jobs or sweeps, but no runs.
@@ -33,7 +33,7 @@ func explainFolders(c *cobra.Command) {
 		}
 		for _, name := range args {
 			if info, failed := os.Stat(name); failed == nil && info.IsDir() {
-				return errors.Join(fmt.Errorf("%s is a folder, but this command is for a cluster: `%s` shows the runs in it", cli.Quote(name), cli.CommandLine("job", "list", cli.Operand(name))), err)
+				return errors.Join(fmt.Errorf("%s is a folder, but this command is for a cluster: `%s` shows the runs in it", platform.Quote(name), platform.Coordinator("job", "list", platform.Operand(name))), err)
 			}
 		}
 		return err

@@ -18,6 +18,7 @@ import (
 	"convoy/internal/cli/jsonout"
 	"convoy/internal/cli/remote"
 	"convoy/internal/inspect"
+	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -87,7 +88,7 @@ object on each line.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if c.Flags().Changed("from") {
 				if c.Flags().Changed("steps") {
-					return cli.Usagef("--from %d --steps %v: give one of them", from, &wanted)
+					return failure.Usagef("--from %d --steps %v: give one of them", from, &wanted)
 				}
 				wanted.from = int(min(from, 1<<40))
 			}
@@ -110,7 +111,7 @@ func ledgerOf(ctx context.Context, r *remote.Flags, name string, wanted Steps, d
 	if cli.OnDisk(name) {
 		rows, err := inspect.Rows(name)
 		if err != nil {
-			return cli.Usage(err)
+			return failure.Usage(err)
 		}
 		return do(Timed(rows, 0, wanted))
 	}

@@ -19,6 +19,8 @@ import (
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/query"
 	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 )
 
@@ -61,14 +63,14 @@ started, ended, age, duration, images_per_second, digest, recipe_hash.`,
 func (f listFlags) list(c *cobra.Command, r *remote.Flags, folders []string) error {
 	q, w := f.query, c.OutOrStdout()
 	if q.Limit < 0 {
-		return cli.Usagef("--limit %d: want a number of jobs, or 0 for all", q.Limit)
+		return failure.Usagef("--limit %d: want a number of jobs, or 0 for all", q.Limit)
 	}
 	for _, tag := range f.tags {
 		q.Where = append(q.Where, "tag="+tag)
 	}
 	named, err := namedKeys(q, f.columns)
 	if err != nil {
-		return cli.Usage(err)
+		return failure.Usage(err)
 	}
 	if f.output != cli.JsonOutput && !c.Flags().Changed("limit") && progress.IsTerminal(w) {
 		q.Limit = terminalJobs
@@ -130,7 +132,7 @@ func searchJobs(c *cobra.Command, r *remote.Flags, folders []string, q client.Qu
 		return err
 	})
 	if _, unreachable := errors.AsType[*client.UnreachableError](err); unreachable && cli.OnDisk("runs") {
-		err = fmt.Errorf("%w; `%s` lists the runs of `train` here", err, cli.CommandLine("job", "list", "runs"))
+		err = fmt.Errorf("%w; `%s` lists the runs of `train` here", err, platform.Coordinator("job", "list", "runs"))
 	}
 	return jobs, total, err
 }

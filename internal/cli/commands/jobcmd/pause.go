@@ -11,6 +11,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/remote"
+	"convoy/internal/system/failure"
 )
 
 func jobPauseCommand(r *remote.Flags) *cobra.Command {
@@ -31,7 +32,7 @@ paused.`,
 					s, err = follow.Rest(c.Context(), cl, args[0])
 				}
 				if errors.Is(err, context.Canceled) {
-					return cli.Interruptedf("interrupted: the job may be pausing all the same; see `coordinator job status %s`", args[0])
+					return failure.Interruptedf("interrupted: the job may be pausing all the same; see `coordinator job status %s`", args[0])
 				}
 				return showPhase(c.OutOrStdout(), o, s, err)
 			})

@@ -12,6 +12,7 @@ import (
 	"convoy/internal/cli/remote"
 	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
+	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )
 
@@ -29,7 +30,7 @@ is the id of a cluster's job. The file name ends in .svg or .png.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if out.Path == "" {
-				return cli.Usagef("name the file to draw into with -o")
+				return failure.Usagef("name the file to draw into with -o")
 			}
 			file, err := outfile.ClaimPicture(c, out.Path, picture.Formats)
 			if err != nil {
@@ -66,7 +67,7 @@ func curvesOf(c *cobra.Command, r *remote.Flags, name string) (run picture.Run, 
 		if err == nil {
 			run, err = inspect.Curves(filepath.Base(filepath.Clean(name)), rows)
 		}
-		return run, cli.Usage(err)
+		return run, failure.Usage(err)
 	}
 	err = r.With(func(cl *client.Client) (err error) {
 		run, err = inspect.Curves(name, cl.Rows(c.Context(), name, 0))

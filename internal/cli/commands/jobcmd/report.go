@@ -11,6 +11,8 @@ import (
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cli/remote"
 	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/web"
 )
 
@@ -24,7 +26,7 @@ func jobReportCommand(r *remote.Flags) *cobra.Command {
 		Args:    cli.One(cli.AJob + ", or a run's folder"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if _, err := outfile.FormatOf(c, out.Path, "html"); err != nil {
-				return cli.Usagef("name a file that ends in .html with -o")
+				return failure.Usagef("name a file that ends in .html with -o")
 			}
 			file, err := outfile.Claim(c, out.Path, outfile.Report)
 			if err != nil {
@@ -58,9 +60,9 @@ func reportPage(c *cobra.Command, r *remote.Flags, name string) (content []byte,
 		return nil, err
 	}
 	if len(found) != 1 {
-		return nil, cli.Usagef("%s has %d runs: name the folder of one", cli.Quote(name), len(found))
+		return nil, failure.Usagef("%s has %d runs: name the folder of one", platform.Quote(name), len(found))
 	}
 	folder := cmp.Or(found[0].Folder, name)
 	content, err = web.RunReport(c.Context(), folder, found[0].Status, slices.Collect(runs.EventsIn(folder)))
-	return content, cli.Usage(err)
+	return content, failure.Usage(err)
 }

@@ -17,6 +17,7 @@ import (
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
+	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )
 
@@ -94,7 +95,7 @@ func watchSweep(c *cobra.Command, cl *client.Client, s *api.SweepRecord, o cli.O
 	defer x.FollowTrials(c.Context(), cl, s)()
 	s, err := follow.FollowSweep(c.Context(), cl, s, c.ErrOrStderr())
 	if errors.Is(err, context.Canceled) {
-		return cli.Interruptedf("interrupted: the sweep continues; see `coordinator job sweep watch %s`", s.GetSweep())
+		return failure.Interruptedf("interrupted: the sweep continues; see `coordinator job sweep watch %s`", s.GetSweep())
 	}
 	if err != nil {
 		return err

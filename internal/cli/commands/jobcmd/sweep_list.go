@@ -12,6 +12,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/remote"
+	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -27,7 +28,7 @@ func jobSweepListCommand(r *remote.Flags) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if limit < 0 {
-				return cli.Usagef("--limit %d: want a number of sweeps, or 0 for all", limit)
+				return failure.Usagef("--limit %d: want a number of sweeps, or 0 for all", limit)
 			}
 			return r.With(func(cl *client.Client) error {
 				var sweeps []*api.SweepSummary

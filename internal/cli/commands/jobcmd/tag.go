@@ -13,6 +13,8 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
 	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/job"
 )
@@ -31,7 +33,7 @@ tags and notes. ` + "`coordinator job list --tag TAG`" + ` finds it again.`,
 			change := &api.JobLabel{Job: args[0], Remove: remove}
 			for _, tags := range args[1:] {
 				if runs.MadeByTrain(tags) && strings.ContainsAny(tags, `/\`) { // as after `job tag runs/* TAG`
-					return cli.Usagef("%s is a run, not a tag: tag one run at a time", cli.Quote(tags))
+					return failure.Usagef("%s is a run, not a tag: tag one run at a time", platform.Quote(tags))
 				}
 				change.Add = append(change.Add, strings.Split(tags, ",")...)
 			}
@@ -51,7 +53,7 @@ type LabelledJSON struct {
 // changeLabels changes the tags and notes of a run or a cluster's job, and prints them.
 func changeLabels(c *cobra.Command, r *remote.Flags, o cli.Output, change *api.JobLabel) (err error) {
 	if err := cmp.Or(job.Labels{Tags: change.Add, Notes: change.GetNotes()}.Check(), job.Labels{Tags: change.Remove}.Check()); err != nil {
-		return cli.Usage(err)
+		return failure.Usage(err)
 	}
 	var now LabelledJSON
 	if now.Job = change.Job; cli.OnDisk(change.Job) {
@@ -64,7 +66,7 @@ func changeLabels(c *cobra.Command, r *remote.Flags, o cli.Output, change *api.J
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("tags and notes of %s: %w", cli.Quote(change.Job), err)
+		return fmt.Errorf("tags and notes of %s: %w", platform.Quote(change.Job), err)
 	}
 	if o == cli.JsonOutput {
 		return cli.WriteJSON(c.OutOrStdout(), now)

@@ -22,6 +22,7 @@ import (
 	"convoy/internal/inspect"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs/verify"
+	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/kernels"
 )
@@ -75,7 +76,7 @@ func runOf(c *cobra.Command, r *remote.Flags, name string, set *data.Set, do fun
 		find = func(c *cobra.Command, name string, do func(verify.Run) error) error {
 			run, err := folderRun(c, name)
 			if err != nil {
-				return cli.Usage(err)
+				return failure.Usage(err)
 			}
 			return do(run)
 		}
@@ -83,7 +84,7 @@ func runOf(c *cobra.Command, r *remote.Flags, name string, set *data.Set, do fun
 	return find(c, name, func(run verify.Run) error {
 		if set != nil {
 			if got := set.Manifest.Digest().String(); got != run.Recipe.Data.Manifest {
-				return cli.Usagef("data set %s has the manifest %s, but %s was trained on %s: name that data set", set.Manifest.Name, got, name, run.Recipe.Data.Manifest)
+				return failure.Usagef("data set %s has the manifest %s, but %s was trained on %s: name that data set", set.Manifest.Name, got, name, run.Recipe.Data.Manifest)
 			}
 			run.Data = func(context.Context, func(error)) (*data.Set, *data.Lazy, error) { return set, nil, nil }
 		}

@@ -12,6 +12,7 @@ import (
 	"convoy/internal/cli/progress"
 	"convoy/internal/cli/remote"
 	"convoy/internal/runs"
+	"convoy/internal/system/failure"
 )
 
 func jobWatchCommand(r *remote.Flags) *cobra.Command {
@@ -43,7 +44,7 @@ func watch(c *cobra.Command, cl *client.Client, job string, o cli.Output, x *fol
 	last, err := follow.Job(c.Context(), cl, job, progress.New(c.ErrOrStderr()))
 	defer finish(last)
 	if errors.Is(err, context.Canceled) {
-		return cli.Interruptedf("interrupted: the job continues; see `coordinator job watch %s`", job)
+		return failure.Interruptedf("interrupted: the job continues; see `coordinator job watch %s`", job)
 	}
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/page"
 	"convoy/internal/cli/remote"
+	"convoy/internal/system/failure"
 	"convoy/internal/web"
 	"convoy/internal/web/door"
 	"convoy/keys"
@@ -65,16 +66,16 @@ keep it secret, and give others a watch-only one.`,
 func (f *webFlags) check(c *cobra.Command, ring *keys.Ring) error {
 	for _, flag := range []string{"watch-only", "valid"} {
 		if c.Flags().Changed(flag) && (!f.link || ring == nil) {
-			return cli.Usagef("--%s needs --link and a key (--tls): without them, `coordinator job web` prints a watch-only link that works until it ends", flag)
+			return failure.Usagef("--%s needs --link and a key (--tls): without them, `coordinator job web` prints a watch-only link that works until it ends", flag)
 		}
 	}
 	for _, flag := range []string{"http", "http-url", "http-cert", "http-key", "http-plain", "insecure"} {
 		if c.Flags().Changed(flag) && f.link {
-			return cli.Usagef("--link serves no page: leave out --%s", flag)
+			return failure.Usagef("--link serves no page: leave out --%s", flag)
 		}
 	}
 	if f.valid == 0 || f.valid > int64(keys.AuthorityLifetime.Seconds()) {
-		return cli.Usagef("--valid %v: want a time from 1s to 30 years, such as 12h", cli.AgeFlag(&f.valid))
+		return failure.Usagef("--valid %v: want a time from 1s to 30 years, such as 12h", cli.AgeFlag(&f.valid))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
+	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 	"convoy/keys"
 )
@@ -27,7 +28,7 @@ func keysAddCommand() *cobra.Command {
 		Args:    atLeast(3, "the authority's folder, a role, and one or more names"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if seconds < 10 || seconds > int64(keys.AuthorityLifetime/time.Second) {
-				return cli.Usagef("--valid: want 10s to %.0fd", keys.AuthorityLifetime.Hours()/24)
+				return failure.Usagef("--valid: want 10s to %.0fd", keys.AuthorityLifetime.Hours()/24)
 			}
 			made, err := addKeys(args[0], keys.Role(args[1]), args[2:], time.Duration(seconds)*time.Second)
 			if o == cli.JsonOutput && len(made) > 0 {
@@ -59,7 +60,7 @@ func addKeys(dir string, role keys.Role, names []string, valid time.Duration) (m
 	}
 	for _, name := range names {
 		if err := a.CheckNew(keys.Identity{Role: role, Name: name}); err != nil {
-			return nil, cli.Usage(err)
+			return nil, failure.Usage(err)
 		}
 	}
 	for _, name := range names {

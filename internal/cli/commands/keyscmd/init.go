@@ -14,6 +14,7 @@ import (
 
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"
 )
@@ -34,9 +35,9 @@ last as long as the authority.`,
 		Args:    cli.One("a folder for the authority"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := initKeys(args[0], wanted); err != nil {
-				return cli.Usage(err)
+				return failure.Usage(err)
 			}
-			return o.Print(c, AuthorityJSON{args[0]}, "the authority is in %s: add keys with `%s ROLE NAME`", args[0], cli.CommandLine("keys", "add", cli.Operand(args[0])))
+			return o.Print(c, AuthorityJSON{args[0]}, "the authority is in %s: add keys with `%s ROLE NAME`", args[0], platform.Coordinator("keys", "add", platform.Operand(args[0])))
 		},
 	}
 	c.Flags().StringArrayVar(&wanted, "key", nil, "also make the key `ROLE:NAME[=FOLDER]`, and copy it to the folder; can be repeated")

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
+	"convoy/internal/system/failure"
 	"convoy/keys"
 )
 
@@ -20,7 +21,7 @@ it to its holder, who names it with --tls. Keys in use renew themselves.`,
 
 func openAuthority(dir string) (*keys.Authority, error) {
 	a, err := keys.OpenAuthority(dir)
-	return a, cli.Usage(err)
+	return a, failure.Usage(err)
 }
 
 // atLeast accepts n or more arguments. what describes them.

@@ -9,6 +9,7 @@ import (
 	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
+	"convoy/internal/system/failure"
 )
 
 func keysRevokeCommand() *cobra.Command {
@@ -28,7 +29,7 @@ before you revoke its key.`,
 				return err
 			}
 			if err := a.Revoke(args[1:]...); err != nil {
-				return cli.Usage(err)
+				return failure.Usage(err)
 			}
 			ring, err := a.Ring()
 			if err != nil {

@@ -15,6 +15,7 @@ import (
 	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
 	"convoy/internal/jobs/source"
+	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/kernels"
@@ -39,7 +40,7 @@ the text shows only the worst ones; -o json has all.`,
 		Args: cli.One("a run's folder or a checkpoint's .safetensors file"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if split != data.Test && split != data.Train {
-				return cli.Usagef("--split %s: want %s or %s", split, data.Test, data.Train)
+				return failure.Usagef("--split %s: want %s or %s", split, data.Test, data.Train)
 			}
 			file, err := outfile.ClaimPicture(c, confusion, outfile.OnlyPNG, args[0], d.Name, d.Dir)
 			if err != nil {
@@ -63,7 +64,7 @@ the text shows only the worst ones; -o json has all.`,
 				e, err = t.Evaluate(c.Context(), pool, set.Manifest, examples)
 				return err
 			})
-			if err = cmp.Or(err, cli.Usage(set.Err())); err != nil {
+			if err = cmp.Or(err, failure.Usage(set.Err())); err != nil {
 				return err
 			}
 			names := t.ClassNames()
@@ -100,7 +101,7 @@ func openWithData(run string, d source.DataChoice) (*inspect.Trained, *data.Set,
 	if err == nil && set == nil {
 		set, err = t.Set()
 	}
-	return t, set, cli.Usage(err)
+	return t, set, failure.Usage(err)
 }
 
 // affordJSON returns an error if the whole confusion matrix does not fit into memory as JSON.
@@ -204,7 +205,7 @@ func (r Evaluated) draw(file *outfile.PictureFile) error {
 	}
 	img, err := c.Draw()
 	if err != nil {
-		return cli.Usage(err)
+		return failure.Usage(err)
 	}
 	return file.WritePNG(img)
 }

@@ -14,6 +14,8 @@ import (
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/source"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/weights"
 )
 
@@ -76,11 +78,11 @@ func (f *exportFlags) check() error {
 	f.format = cmp.Or(strings.ToLower(f.format), ending)
 	switch {
 	case f.out.Path == "":
-		return cli.Usagef("no file to write: name it with -o, such as -o network.%s", cmp.Or(f.format, weights.ONNX))
+		return failure.Usagef("no file to write: name it with -o, such as -o network.%s", cmp.Or(f.format, weights.ONNX))
 	case !slices.Contains(formats, f.format):
-		return cli.Usagef("format %q: give --format onnx or safetensors, or a file with that ending", f.format)
+		return failure.Usagef("format %q: give --format onnx or safetensors, or a file with that ending", f.format)
 	case slices.Contains(formats, ending) && ending != f.format:
-		return cli.Usagef("--format %s contradicts the ending of %s: change one of them", f.format, cli.Quote(f.out.Path))
+		return failure.Usagef("--format %s contradicts the ending of %s: change one of them", f.format, platform.Quote(f.out.Path))
 	}
 	return nil
 }
@@ -88,7 +90,7 @@ func (f *exportFlags) check() error {
 func (f *exportFlags) write(c *cobra.Command, path string, m *data.Manifest) error {
 	file, notes, err := weights.Export(path, f.format, m)
 	if err != nil {
-		return cli.Usage(err)
+		return failure.Usage(err)
 	}
 	if err := f.file.Write(file); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
 	"convoy/internal/jobs/source"
+	"convoy/internal/system/failure"
 	"convoy/kernels"
 )
 
@@ -52,7 +53,7 @@ a checkpoint's .safetensors file.`,
 			}
 			img, err := g.Draw()
 			if err != nil {
-				return cli.Usage(err)
+				return failure.Usage(err)
 			}
 			if err := file.WritePNG(img); err != nil {
 				return err
@@ -73,13 +74,13 @@ a checkpoint's .safetensors file.`,
 func (f featureFlags) check(args []string) error {
 	switch {
 	case f.out.Path == "":
-		return cli.Usagef("name the file to draw into with -o")
+		return failure.Usagef("name the file to draw into with -o")
 	case f.filters && (f.layer != "" || len(args) > 1):
-		return cli.Usagef("--filters draws the first convolution's kernels: leave out --layer and the picture")
+		return failure.Usagef("--filters draws the first convolution's kernels: leave out --layer and the picture")
 	case !f.filters && len(args) < 2:
-		return cli.Usagef("name a picture, or draw the first convolution's kernels with --filters")
+		return failure.Usagef("name a picture, or draw the first convolution's kernels with --filters")
 	case !f.filters && f.layer == "":
-		return cli.Usagef("name the layer to draw with --layer (see `coordinator model summary`)")
+		return failure.Usagef("name the layer to draw with --layer (see `coordinator model summary`)")
 	}
 	return nil
 }
@@ -88,7 +89,7 @@ func (f featureFlags) check(args []string) error {
 func (f featureFlags) grid(c *cobra.Command, t *inspect.Trained, images []string) (picture.Grid, error) {
 	if f.filters {
 		g, err := t.Filters()
-		return g, cli.Usage(err)
+		return g, failure.Usage(err)
 	}
 	pictures, err := f.picture.open(c, t, images)
 	if err != nil {
@@ -97,7 +98,7 @@ func (f featureFlags) grid(c *cobra.Command, t *inspect.Trained, images []string
 	var g picture.Grid
 	err = cli.WithPool(0, func(pool *kernels.Pool) (err error) {
 		g, err = t.FeatureGrid(pool, pictures[0], f.layer)
-		return cli.Usage(err)
+		return failure.Usage(err)
 	})
 	return g, err
 }

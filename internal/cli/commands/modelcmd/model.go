@@ -8,6 +8,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/inspect"
 	"convoy/internal/jobs/source"
+	"convoy/internal/system/failure"
 )
 
 func Command() *cobra.Command {
@@ -24,11 +25,11 @@ also takes a cluster's job.`,
 func openRun(run string, d source.DataChoice) (*inspect.Trained, *data.Set, error) {
 	t, err := inspect.Open(run)
 	if err != nil {
-		return nil, nil, cli.Usage(err)
+		return nil, nil, failure.Usage(err)
 	}
 	set, err := d.Open()
 	if err == nil && set != nil {
-		err = cli.Usage(t.Show(set))
+		err = failure.Usage(t.Show(set))
 	}
 	return t, set, err
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/data"
-	"convoy/internal/cli"
 	"convoy/internal/inspect"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 )
 
 // pictureFlags has the flags for reading pictures.
@@ -56,7 +57,7 @@ func (f pictureFlags) open(c *cobra.Command, t *inspect.Trained, paths []string)
 			}
 		}
 	}
-	return pictures, cli.Usage(errors.Join(wrong...))
+	return pictures, failure.Usage(errors.Join(wrong...))
 }
 
 // warn prints a warning if light and dark seem to be exchanged.
@@ -103,7 +104,7 @@ func picturesIn(path string) ([]string, error) {
 		return files, nil
 	case folders:
 		return nil, fmt.Errorf("folder %s has only folders in it: name one of them, or evaluate a whole data set with `coordinator model eval RUN --data %s`",
-			data.Printable(path), cli.Quote(path))
+			data.Printable(path), platform.Quote(path))
 	}
 	return nil, fmt.Errorf("folder %s has no pictures: name a picture file", data.Printable(path))
 }

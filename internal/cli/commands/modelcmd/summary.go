@@ -14,6 +14,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/jobs/resolve"
 	"convoy/internal/jobs/source"
+	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/job"
@@ -60,15 +61,15 @@ memory. With --batch the command also shows the memory that training takes.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			s.input = nn.Shape(input)
 			if err := s.check(c.Flags()); err != nil {
-				return cli.Usage(err)
+				return failure.Usage(err)
 			}
 			m, err := s.model(c.Context(), args[0], c.Flags())
 			if err != nil {
-				return cli.Usage(err)
+				return failure.Usage(err)
 			}
 			sum, err := summaryOf(m, s)
 			if err != nil {
-				return cli.Usage(err)
+				return failure.Usage(err)
 			}
 			if o == cli.JsonOutput {
 				return cli.WriteJSON(c.OutOrStdout(), sum)

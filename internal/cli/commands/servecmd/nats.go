@@ -14,6 +14,7 @@ import (
 	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cluster/bus/embedded"
+	"convoy/internal/system/failure"
 	"convoy/keys"
 )
 
@@ -56,7 +57,7 @@ func (f natsFlags) run(ctx context.Context) error {
 	}
 	log, err := cli.NewLogger(f.logFormat, f.logLevel)
 	if err != nil {
-		return cli.Usage(err)
+		return failure.Usage(err)
 	}
 	ring, err := f.security.Open(keys.Coordinator, net.JoinHostPort(cmp.Or(host, "127.0.0.1"), strconv.Itoa(port)))
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"convoy/client"
 	"convoy/internal/cli"
+	"convoy/internal/system/failure"
 	"convoy/ps/raftnode"
 )
 
@@ -80,7 +81,7 @@ func (f Flags) peerList() ([]raftnode.Member, error) {
 		list = append(list, p)
 	}
 	if len(list) > 0 && !self {
-		return nil, cli.Usagef("--peers names no coordinator %q, which is this one's --id: name all coordinators, including this one", f.ID)
+		return nil, failure.Usagef("--peers names no coordinator %q, which is this one's --id: name all coordinators, including this one", f.ID)
 	}
 	return list, nil
 }
@@ -93,7 +94,7 @@ func ParsePeer(what, text string) (p raftnode.Member, err error) {
 		return raftnode.Member{ID: id, Address: net.JoinHostPort(host, client.DefaultPort), RaftAddress: net.JoinHostPort(host, raftPort)}, nil
 	}
 	if !named || !both || id == "" {
-		return p, cli.Usagef("%s %q: want id=host, or id=grpc-host:port/raft-host:port", what, text)
+		return p, failure.Usagef("%s %q: want id=host, or id=grpc-host:port/raft-host:port", what, text)
 	}
 	for _, a := range []string{grpc, raft} {
 		if _, _, err := cli.HostPort(what, a); err != nil {
@@ -109,7 +110,7 @@ func (f Flags) joinList() ([]string, error) {
 		return nil, nil
 	}
 	if len(f.peers) > 0 {
-		return nil, cli.Usagef("--join and --peers: start a new cluster with --peers, or join one with --join")
+		return nil, failure.Usagef("--join and --peers: start a new cluster with --peers, or join one with --join")
 	}
 	return client.Addresses(strings.Join(f.join, ","))
 }

@@ -21,6 +21,7 @@ import (
 	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/keys"
 	"convoy/ps"
@@ -70,7 +71,7 @@ CONVOY_RAFT_LISTEN sets --raft-listen.`,
       --peers c=10.0.0.3:7070/10.0.0.3:7071`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := cli.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
+			if err := failure.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
 				return err
 			}
 			cfg, err := f.Read(c.Flags())
@@ -176,7 +177,7 @@ func (f Flags) config() (coordinator.Config, error) {
 		return cfg, err
 	}
 	if cfg.Log, err = cli.NewLogger(f.logFormat, f.logLevel); err != nil {
-		return cfg, cli.Usage(err)
+		return cfg, failure.Usage(err)
 	}
 	cfg.Webhook, err = f.webhook.ForCluster(cfg.Log.With(zap.String("replica", f.ID)))
 	return cfg, cmp.Or(err, f.Probes.Check(f.security))
@@ -202,10 +203,10 @@ func (f Flags) embedded() (*embedded.Options, error) {
 	o := &embedded.Options{Host: host, Port: port, Name: f.ID}
 	if f.NatsClusterListen == "" {
 		if len(f.natsRoutes) > 0 {
-			return nil, cli.Usagef("--nats-routes without --nats-cluster-listen: give the address at which the other servers reach this one")
+			return nil, failure.Usagef("--nats-routes without --nats-cluster-listen: give the address at which the other servers reach this one")
 		}
 		if len(f.peers) > 1 || len(f.join) > 0 {
-			return nil, cli.Usagef("--nats embedded with several coordinators: give each --nats-cluster-listen and --nats-routes, or run a separate server and name it with --nats URL")
+			return nil, failure.Usagef("--nats embedded with several coordinators: give each --nats-cluster-listen and --nats-routes, or run a separate server and name it with --nats URL")
 		}
 		return o, nil
 	}
@@ -214,7 +215,7 @@ func (f Flags) embedded() (*embedded.Options, error) {
 		return nil, err
 	}
 	if clusterHost != host {
-		return nil, cli.Usagef("--nats-cluster-listen %s and --nats-listen %s: want the same host with different ports", f.NatsClusterListen, f.NatsListen)
+		return nil, failure.Usagef("--nats-cluster-listen %s and --nats-listen %s: want the same host with different ports", f.NatsClusterListen, f.NatsListen)
 	}
 	o.ClusterName, o.ClusterPort, o.Routes = f.cluster, clusterPort, f.natsRoutes
 	return o, nil
@@ -228,7 +229,7 @@ func natsURLs(list []string) ([]string, error) {
 			continue
 		}
 		if u == embeddedNATS {
-			return nil, cli.Usagef("--nats %s: want either embedded or URLs", strings.Join(list, ","))
+			return nil, failure.Usagef("--nats %s: want either embedded or URLs", strings.Join(list, ","))
 		}
 		if !strings.Contains(u, "://") {
 			u = "nats://" + u
@@ -236,7 +237,7 @@ func natsURLs(list []string) ([]string, error) {
 		urls = append(urls, u)
 	}
 	if len(urls) == 0 {
-		return nil, cli.Usagef("--nats names no server: want a URL such as nats://127.0.0.1:4222, or embedded")
+		return nil, failure.Usagef("--nats names no server: want a URL such as nats://127.0.0.1:4222, or embedded")
 	}
 	return urls, nil
 }

@@ -20,6 +20,8 @@ import (
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
@@ -53,7 +55,7 @@ func (f trainFlags) planContinued(c *cobra.Command, r *trainRun, given []string)
 		return false, c.Context().Err()
 	}
 	if err != nil || pieces == nil {
-		return false, cli.Usage(err)
+		return false, failure.Usage(err)
 	}
 	if err := checkFree(f.out); err != nil {
 		return false, err
@@ -71,7 +73,7 @@ func (f trainFlags) planContinued(c *cobra.Command, r *trainRun, given []string)
 		return false, err
 	}
 	from := file.Schedule.Start
-	cli.Note(c, fmt.Sprintf("a new job continues from epoch %d of %s, state %s", from.Epochs, cli.Quote(from.Run), from.State))
+	cli.Note(c, fmt.Sprintf("a new job continues from epoch %d of %s, state %s", from.Epochs, platform.Quote(from.Run), from.State))
 	return true, nil
 }
 
@@ -97,11 +99,11 @@ func continued(ctx context.Context, run string, given []string) (file job.File, 
 	file.Weights = job.Weights{Freeze: file.Weights.Freeze} // the state replaces given weights
 	switch {
 	case other:
-		return file, nil, fmt.Errorf("--resume continues with the weights of %s: leave out --weights or --resume", cli.Quote(run))
+		return file, nil, fmt.Errorf("--resume continues with the weights of %s: leave out --weights or --resume", platform.Quote(run))
 	case !names(given, "epochs"):
-		return file, nil, fmt.Errorf("%s has trained %d epochs: give the total of the new job with --epochs, for example --epochs %d", cli.Quote(run), e.epochs, 2*e.epochs)
+		return file, nil, fmt.Errorf("%s has trained %d epochs: give the total of the new job with --epochs, for example --epochs %d", platform.Quote(run), e.epochs, 2*e.epochs)
 	case file.Epochs <= e.epochs:
-		return file, nil, fmt.Errorf("--epochs %d: %s has already trained %d epochs, and --epochs includes them: ask for more, for example --epochs %d", file.Epochs, cli.Quote(run), e.epochs, 2*e.epochs)
+		return file, nil, fmt.Errorf("--epochs %d: %s has already trained %d epochs, and --epochs includes them: ask for more, for example --epochs %d", file.Epochs, platform.Quote(run), e.epochs, 2*e.epochs)
 	}
 	if err := file.Check(); err != nil {
 		return file, nil, err
@@ -111,7 +113,7 @@ func continued(ctx context.Context, run string, given []string) (file job.File, 
 		return file, nil, err
 	}
 	if was := e.about.Recipe.Data; job.Recipe.Data.Manifest != was.Manifest && !names(given, "data") {
-		return file, nil, fmt.Errorf("the data set %s in %s is not the one that %s was trained on: restore its files, or name the new data with --data-dir", was.Name, cli.Quote(job.File.Data.Dir), cli.Quote(run))
+		return file, nil, fmt.Errorf("the data set %s in %s is not the one that %s was trained on: restore its files, or name the new data with --data-dir", was.Name, platform.Quote(job.File.Data.Dir), platform.Quote(run))
 	}
 	job.File.Schedule.Start, pieces, err = e.start(job.Recipe)
 	return job.File, pieces, err
@@ -173,7 +175,7 @@ func endOf(run, path string) (e *former, err error) {
 	e = &former{run: run}
 	if e.about, err = checkpoint.About(path); err != nil {
 		if path == run && filepath.Ext(path) != ".safetensors" {
-			return nil, fmt.Errorf("%s is neither the folder of a run nor a checkpoint: name one of them, such as model.safetensors in the folder that `train` printed", cli.Quote(path))
+			return nil, fmt.Errorf("%s is neither the folder of a run nor a checkpoint: name one of them, such as model.safetensors in the folder that `train` printed", platform.Quote(path))
 		}
 		return nil, err
 	}
@@ -195,7 +197,7 @@ func endOf(run, path string) (e *former, err error) {
 	seq := e.about.Recipe.Sequence()
 	behind := seq.TrainingBefore(e.about.Step)
 	if behind == 0 || behind%seq.TrainingPerEpoch() != 0 {
-		return nil, fmt.Errorf("%s holds a state from the middle of an epoch, after %d training steps of %d an epoch: name a checkpoint from the end of one", cli.Quote(path), behind, seq.TrainingPerEpoch())
+		return nil, fmt.Errorf("%s holds a state from the middle of an epoch, after %d training steps of %d an epoch: name a checkpoint from the end of one", platform.Quote(path), behind, seq.TrainingPerEpoch())
 	}
 	e.epochs = behind / seq.TrainingPerEpoch()
 	return e, nil
@@ -214,7 +216,7 @@ func (e *former) readJobFile() error {
 	}
 	if len(differences) > 0 {
 		d := differences[0]
-		return fmt.Errorf("%s was changed after the run: %s is %s, and the run had %s; restore it, and give changes as flags", cli.Quote(path), d.Key, d.B, d.A)
+		return fmt.Errorf("%s was changed after the run: %s is %s, and the run had %s; restore it, and give changes as flags", platform.Quote(path), d.Key, d.B, d.A)
 	}
 	e.file = file
 	return nil
@@ -230,7 +232,7 @@ func (e *former) start(r job.Recipe) (job.Start, *data.Set, error) {
 	}
 	same := func(a, b optim.Tensor) bool { return a.Name == b.Name && slices.Equal(a.Dims, b.Dims) }
 	if !slices.EqualFunc(s.Layout, e.state.Layout, same) {
-		return job.Start{}, nil, fmt.Errorf("the state of %s is of model %s and does not fit %s with these settings and data: leave out what changes the network, or take the layers that fit with --weights instead of --resume", cli.Quote(e.run), e.about.Recipe.Model, r.Model)
+		return job.Start{}, nil, fmt.Errorf("the state of %s is of model %s and does not fit %s with these settings and data: leave out what changes the network, or take the layers that fit with --weights instead of --resume", platform.Quote(e.run), e.about.Recipe.Model, r.Model)
 	}
 	s.Inherit(e.state)
 	pieces, err := state.Pieces(s)
@@ -244,7 +246,7 @@ func (e *former) start(r job.Recipe) (job.Start, *data.Set, error) {
 // the job file last, because that makes the folder a run.
 func prepare(dir string, file job.File, pieces *data.Set) (err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return cli.Usagef("folder for the run: %w: name one that can be written with --out", err)
+		return failure.Usagef("folder for the run: %w: name one that can be written with --out", err)
 	}
 	content := filepath.Join(dir, rundir.Data)
 	defer func() {

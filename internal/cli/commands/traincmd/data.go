@@ -13,10 +13,10 @@ import (
 
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/cli"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
 )
@@ -122,7 +122,7 @@ func (d *runData) ReadExample(_ context.Context, s data.Shard, i int, pixels []b
 // Trouble ends the run, because another attempt would fail too.
 func (d *runData) Trouble(err error) {
 	d.lose(lostData{fmt.Errorf("the data set in %s cannot be read: %w: put the set's own files back where the job file names them, and continue with `%s`",
-		cli.Quote(d.dir), err, cli.CommandLine("train", "--resume", d.dir))})
+		platform.Quote(d.dir), err, platform.Coordinator("train", "--resume", d.dir))})
 }
 
 func (d *runData) restoreShard(store *data.Store, sha digest.Sum) (b []byte, err error) {

@@ -8,9 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 )
 
 // checkFree returns an error if the folder out cannot take a new run.
@@ -26,13 +27,13 @@ func checkFree(out string) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
-		return cli.Usagef("--out %s: %w: name a folder that is new or empty", cli.Quote(out), err)
+		return failure.Usagef("--out %s: %w: name a folder that is new or empty", platform.Quote(out), err)
 	case len(entries) == 0:
 		return nil
 	case runs.Resumable(out):
-		return cli.Usagef("%s already has a run: resume it with `%s`, or name another folder", cli.Quote(out), cli.CommandLine("train", "--resume", out))
+		return failure.Usagef("%s already has a run: resume it with `%s`, or name another folder", platform.Quote(out), platform.Coordinator("train", "--resume", out))
 	}
-	return cli.Usagef("--out %s: the folder is not empty: name one that is new or empty", cli.Quote(out))
+	return failure.Usagef("--out %s: the folder is not empty: name one that is new or empty", platform.Quote(out))
 }
 
 // runsFolder has the runs for which no folder is named.
@@ -42,7 +43,7 @@ const runsFolder = "runs"
 // the folder claims it, so runs that start together get different ones.
 func NewFolder(name string) (string, error) {
 	if err := os.MkdirAll(runsFolder, 0o755); err != nil {
-		return "", cli.Usagef("folder for the run: %w: name one with --out", err)
+		return "", failure.Usagef("folder for the run: %w: name one with --out", err)
 	}
 	name = strings.ReplaceAll(name, "/", "-") // as in vgg11/4
 	for n := 1; ; n++ {
@@ -50,7 +51,7 @@ func NewFolder(name string) (string, error) {
 		if err := os.Mkdir(dir, 0o755); err == nil {
 			return dir, nil
 		} else if !errors.Is(err, fs.ErrExist) {
-			return "", cli.Usagef("folder for the run: %w: name one with --out", err)
+			return "", failure.Usagef("folder for the run: %w: name one with --out", err)
 		}
 	}
 }

@@ -18,6 +18,8 @@ import (
 	"convoy/internal/cli/progress"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -40,7 +42,7 @@ func resultOf(r *trainRun, s *api.JobStatus, p *progress.Pace, h runs.History) r
 	if s.GetHasTestTop5() {
 		res.TestTop5 = &s.TestTop5
 	}
-	res.Advice = h.Advice(cli.CommandLine("train", "--job", filepath.Join(r.dir, rundir.JobFile)))
+	res.Advice = h.Advice(platform.Coordinator("train", "--job", filepath.Join(r.dir, rundir.JobFile)))
 	return res
 }
 
@@ -56,7 +58,7 @@ func printFinished(c *cobra.Command, r *trainRun) (finished bool, err error) {
 	}
 	var res runs.Result
 	if err := json.Unmarshal(b, &res); err != nil {
-		return false, cli.Usagef("%s: %w: remove the file and resume again, which writes a new one", path, err)
+		return false, failure.Usagef("%s: %w: remove the file and resume again, which writes a new one", path, err)
 	}
 	res.Locate(r.dir)     // the folder may have moved
 	if res.Classes == 0 { // of an earlier release
@@ -65,7 +67,7 @@ func printFinished(c *cobra.Command, r *trainRun) (finished bool, err error) {
 	if err := r.unedited(res.Recipe); err != nil {
 		return false, err
 	}
-	if _, err := fmt.Fprintf(c.ErrOrStderr(), "the run in %s has already finished\n", cli.Quote(r.dir)); err != nil {
+	if _, err := fmt.Fprintf(c.ErrOrStderr(), "the run in %s has already finished\n", platform.Quote(r.dir)); err != nil {
 		return true, err
 	}
 	return true, printResult(c.OutOrStdout(), r, res)
@@ -119,6 +121,6 @@ What next?
     %s
   other models, your own data:
     %s
-`, cli.CommandLine("train", "--job", job, "--workers", "2"), cli.CommandLine("train", "--job", job, "--seed", "2"), cli.CommandLine("train", "--help"))
+`, platform.Coordinator("train", "--job", job, "--workers", "2"), platform.Coordinator("train", "--job", job, "--seed", "2"), platform.Coordinator("train", "--help"))
 	return err
 }

@@ -13,12 +13,13 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/coordinator"
-	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/jobs/advice"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/job"
 )
 
@@ -48,16 +49,16 @@ func (r *trainRun) pause(ctx context.Context, cl *client.Client, id string) (*ap
 
 // interrupted says at which step the run was interrupted, and how to resume it.
 func (r *trainRun) interrupted(s *api.JobStatus) error {
-	resume := cli.CommandLine("train", "--resume", r.dir)
+	resume := platform.Coordinator("train", "--resume", r.dir)
 	switch {
 	case s == nil:
-		return cli.Interruptedf("interrupted while starting: continue with `%s`", resume)
+		return failure.Interruptedf("interrupted while starting: continue with `%s`", resume)
 	case s.GetStep() == 0:
-		return cli.Interruptedf("interrupted before the first step: continue with `%s`", resume)
+		return failure.Interruptedf("interrupted before the first step: continue with `%s`", resume)
 	case s.GetPhase() == api.Phase_PHASE_PAUSED:
-		return cli.Interruptedf("interrupted at step %d of %d, which is saved: continue with `%s`", s.GetStep(), s.GetSteps(), resume)
+		return failure.Interruptedf("interrupted at step %d of %d, which is saved: continue with `%s`", s.GetStep(), s.GetSteps(), resume)
 	}
-	return cli.Interruptedf("interrupted at step %d of %d; the newest checkpoint is of step %d: continue from there with `%s`",
+	return failure.Interruptedf("interrupted at step %d of %d; the newest checkpoint is of step %d: continue from there with `%s`",
 		s.GetStep(), s.GetSteps(), s.GetCheckpointStep(), resume)
 }
 
@@ -114,8 +115,8 @@ func (r *trainRun) edited(differences []job.KeyDifference) error {
 		list = append(list, fmt.Sprintf("%s is %s, the run has %s", d.Key, cmp.Or(d.B, "left out"), cmp.Or(d.A, "none")))
 	}
 	path := filepath.Join(r.dir, rundir.JobFile)
-	return cli.Usagef("%s was edited: %s; restore the run's values to resume it, or start a new run with the new ones: `%s`",
-		cli.Quote(path), strings.Join(list, "; "), cli.CommandLine("train", "--job", path))
+	return failure.Usagef("%s was edited: %s; restore the run's values to resume it, or start a new run with the new ones: `%s`",
+		platform.Quote(path), strings.Join(list, "; "), platform.Coordinator("train", "--job", path))
 }
 
 // ending returns an error if the job ended in any way but finished, with what to do.
@@ -124,7 +125,7 @@ func (r *trainRun) ending(s *api.JobStatus) error {
 	if err == nil {
 		return nil
 	}
-	again := cli.CommandLine("train", "--job", filepath.Join(r.dir, rundir.JobFile))
+	again := platform.Coordinator("train", "--job", filepath.Join(r.dir, rundir.JobFile))
 	recipe, unread := job.ParseRecipe([]byte(s.GetRecipe()))
 	if cause, _, diverged := strings.Cut(err.Error(), "; lower the learning rate"); diverged && unread == nil {
 		return fmt.Errorf("%s. %s", cause, advice.Diverged(recipe, again))
@@ -145,11 +146,11 @@ func (r *trainRun) recorded(s *api.JobStatus) runs.DataJSON {
 // planResume takes the settings from the run's own folder.
 func (f trainFlags) planResume(r *trainRun, given []string) error {
 	if f.out != "" || f.jobFile != "" {
-		return cli.Usagef("--resume continues the run in %s with its own settings: leave out --out and --job", cli.Quote(f.resume))
+		return failure.Usagef("--resume continues the run in %s with its own settings: leave out --out and --job", platform.Quote(f.resume))
 	}
 	path := filepath.Join(f.resume, rundir.JobFile)
 	if _, err := os.Stat(path); err != nil {
-		return cli.Usagef("%s has no run to resume: %w; name the folder that `train` printed", cli.Quote(f.resume), err)
+		return failure.Usagef("%s has no run to resume: %w; name the folder that `train` printed", platform.Quote(f.resume), err)
 	}
 	var err error
 	if r.file, err = source.ReadJobFile(path, nil); err != nil {
@@ -157,7 +158,7 @@ func (f trainFlags) planResume(r *trainRun, given []string) error {
 	}
 	what, err := contradiction(r.file, given)
 	if err == nil && what != "" {
-		err = cli.Usagef("%s contradicts the run in %s: leave it out, or start a new run with `%s`", what, cli.Quote(f.resume), cli.CommandLine("train", "--job", path, "--set", strings.Replace(what, " ", "=", 1)))
+		err = failure.Usagef("%s contradicts the run in %s: leave it out, or start a new run with `%s`", what, platform.Quote(f.resume), platform.Coordinator("train", "--job", path, "--set", strings.Replace(what, " ", "=", 1)))
 	}
 	return err
 }

@@ -25,6 +25,7 @@ import (
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -41,9 +42,9 @@ func (r *trainRun) diskFull(err error) error {
 		return err
 	}
 	if !runs.Resumable(r.dir) {
-		return fmt.Errorf("the disk of %s is full: free some space, remove the folder, and start the run again", cli.Quote(r.dir))
+		return fmt.Errorf("the disk of %s is full: free some space, remove the folder, and start the run again", platform.Quote(r.dir))
 	}
-	return fmt.Errorf("the disk of %s is full: free some space, and continue with `%s`", cli.Quote(r.dir), cli.CommandLine("train", "--resume", r.dir))
+	return fmt.Errorf("the disk of %s is full: free some space, and continue with `%s`", platform.Quote(r.dir), platform.Coordinator("train", "--resume", r.dir))
 }
 
 // run opens a coordinator in the run's folder and runs the job on it.
@@ -125,11 +126,11 @@ func (r *trainRun) prepare(c *cobra.Command) (source.Job, error) {
 // log; the coordinator's lock protects everything else.
 func (r *trainRun) openLog() (*zap.Logger, func() error, error) {
 	if err := os.MkdirAll(r.dir, 0o755); err != nil {
-		return nil, nil, cli.Usagef("folder for the run: %w: name one that can be written with --out", err)
+		return nil, nil, failure.Usagef("folder for the run: %w: name one that can be written with --out", err)
 	}
 	f, err := os.OpenFile(filepath.Join(r.dir, rundir.Log), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
-		return nil, nil, cli.Usagef("folder for the run: %w: name one that can be written", err)
+		return nil, nil, failure.Usagef("folder for the run: %w: name one that can be written", err)
 	}
 	core := zapcore.NewCore(logs.JSON(), zapcore.Lock(f), zapcore.InfoLevel)
 	return zap.New(core), f.Close, nil

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/internal/cli"
+	"convoy/internal/system/failure"
 	"convoy/job"
 )
 
@@ -86,7 +87,7 @@ func contradiction(f job.File, given []string) (string, error) {
 	for _, o := range given {
 		changed := f
 		if err := changed.Set(o); err != nil {
-			return "", cli.Usage(err)
+			return "", failure.Usage(err)
 		}
 		if string(changed.YAML()) != string(f.YAML()) {
 			key, value, _ := strings.Cut(o, "=")

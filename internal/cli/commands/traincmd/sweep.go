@@ -20,7 +20,9 @@ import (
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
 )
@@ -42,7 +44,7 @@ func (f trainFlags) trainSweep(c *cobra.Command) error {
 		f.workers = s.plan.Workers(runtime.GOMAXPROCS(0), f.threads, host.Memory())
 	}
 	if f.workers < s.plan.MinWorkers {
-		return cli.Usagef("--workers %d: a trial needs at least %d (workers.min or audit)", f.workers, s.plan.MinWorkers)
+		return failure.Usagef("--workers %d: a trial needs at least %d (workers.min or audit)", f.workers, s.plan.MinWorkers)
 	}
 	if err := models.Fits("this machine", s.plan.Need.Together(f.workers), host.Memory()); err != nil {
 		return err
@@ -56,12 +58,12 @@ func (f trainFlags) planSweep(c *cobra.Command, s *sweepRun) (err error) {
 	given := f.given(c.Flags())
 	switch {
 	case s.resumed && (f.sweep != "" || f.jobFile != "" || f.out != "" || len(given) > 0):
-		return cli.Usagef("--resume continues a sweep with its own settings: leave out --sweep, --job, --out and all settings; to train a trial further, name the trial's folder")
+		return failure.Usagef("--resume continues a sweep with its own settings: leave out --sweep, --job, --out and all settings; to train a trial further, name the trial's folder")
 	case s.resumed:
 		s.plan, err = runs.ReadSweepPlan(s.dir)
 		return err
 	case f.jobFile != "":
-		return cli.Usagef("the file of --sweep has the job's settings too: leave out --job")
+		return failure.Usagef("the file of --sweep has the job's settings too: leave out --job")
 	}
 	file, err := source.ReadSweepFile(f.sweep, given)
 	if err = cmp.Or(err, checkFree(f.out)); err != nil {
@@ -139,7 +141,7 @@ func (s *sweepRun) runTrials(ctx context.Context, c *cobra.Command, cl *client.C
 	if pauseTrials(ctx, cl, record) != nil {
 		saved = "the trials keep their newest checkpoints"
 	}
-	return nil, cli.Interruptedf("interrupted; %s: continue with `%s`", saved, cli.CommandLine("train", "--resume", s.dir))
+	return nil, failure.Interruptedf("interrupted; %s: continue with `%s`", saved, platform.Coordinator("train", "--resume", s.dir))
 }
 
 // begin resumes the folder's sweep, or submits it if the folder has none yet.

@@ -11,11 +11,11 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/progress"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
 )
@@ -27,7 +27,7 @@ func (s *sweepRun) makeFolder() (err error) {
 		}
 	}
 	if err := os.MkdirAll(s.dir, 0o755); err != nil {
-		return cli.Usagef("folder for the sweep: %w: name one that can be written with --out", err)
+		return failure.Usagef("folder for the sweep: %w: name one that can be written with --out", err)
 	}
 	return runs.WriteJSONFile(filepath.Join(s.dir, rundir.Plan), s.plan)
 }

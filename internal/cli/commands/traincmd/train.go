@@ -18,6 +18,8 @@ import (
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/job"
 )
 
@@ -90,16 +92,16 @@ func noTrainArgument(_ *cobra.Command, args []string) error {
 	case slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(args[0]))):
 		flag = "--job"
 	case err != nil || !info.IsDir():
-		return fmt.Errorf("%s is not a flag: train takes only flags, such as --model lenet5", cli.Quote(args[0]))
+		return fmt.Errorf("%s is not a flag: train takes only flags, such as --model lenet5", platform.Quote(args[0]))
 	}
-	return fmt.Errorf("%s needs its flag: %s", cli.Quote(args[0]), cli.Command(flag, args[0]))
+	return fmt.Errorf("%s needs its flag: %s", platform.Quote(args[0]), platform.Command(flag, args[0]))
 }
 
 func train(c *cobra.Command, f trainFlags) error {
 	if f.workers < 1 || f.threads < 0 {
-		return cli.Usagef("--workers %d --threads %d: want at least 1 worker, and 0 threads (the default) or more", f.workers, f.threads)
+		return failure.Usagef("--workers %d --threads %d: want at least 1 worker, and 0 threads (the default) or more", f.workers, f.threads)
 	}
-	if err := cli.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
+	if err := failure.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
 		return err
 	}
 	if filepath.Base(f.resume) == rundir.JobFile { // it stands for its run
@@ -169,10 +171,10 @@ func (f trainFlags) plan(c *cobra.Command) (*trainRun, error) {
 		r.file, err = job.Parse([]byte(defaultJob), "command line", given...)
 	}
 	if err != nil {
-		return nil, cli.Usage(err)
+		return nil, failure.Usage(err)
 	}
 	if f.workers < r.file.Workers.Min {
-		return nil, cli.Usagef("--workers %d: the job file asks for at least %d (workers.min)", f.workers, r.file.Workers.Min)
+		return nil, failure.Usagef("--workers %d: the job file asks for at least %d (workers.min)", f.workers, r.file.Workers.Min)
 	}
 	r.dir = f.out
 	return r, checkFree(f.out)
