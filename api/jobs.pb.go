@@ -571,6 +571,7 @@ type LogLine struct {
 	UnixNanos     int64                  `protobuf:"varint,1,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
 	Replica       string                 `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`
 	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	Ending        *Ending                `protobuf:"bytes,4,opt,name=ending,proto3" json:"ending,omitempty"` // only in the line with which the job ends, and not in those of format versions 1 and 2
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -624,6 +625,13 @@ func (x *LogLine) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *LogLine) GetEnding() *Ending {
+	if x != nil {
+		return x.Ending
+	}
+	return nil
 }
 
 type Piece struct {
@@ -1354,7 +1362,8 @@ type JobStatus struct {
 	Sweep              string                 `protobuf:"bytes,40,opt,name=sweep,proto3" json:"sweep,omitempty"` // ID of the sweep whose trial it is, or empty
 	Tags               []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`   // sorted
 	Notes              string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
-	Place              uint32                 `protobuf:"varint,100,opt,name=place,proto3" json:"place,omitempty"` // among the jobs that wait for workers, from 1; 0 if it does not wait, or is far back
+	Place              uint32                 `protobuf:"varint,100,opt,name=place,proto3" json:"place,omitempty"`                      // among the jobs that wait for workers, from 1; 0 if it does not wait, or is far back
+	Cause              Cause                  `protobuf:"varint,101,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"` // of a job that failed
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1695,6 +1704,13 @@ func (x *JobStatus) GetPlace() uint32 {
 		return x.Place
 	}
 	return 0
+}
+
+func (x *JobStatus) GetCause() Cause {
+	if x != nil {
+		return x.Cause
+	}
+	return Cause_CAUSE_UNSPECIFIED
 }
 
 type MissingShardsRequest struct {
@@ -2877,12 +2893,13 @@ const file_jobs_proto_rawDesc = "" +
 	"\x05_turn\"7\n" +
 	"\vLogsRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
-	"\x06follow\x18\x02 \x01(\bR\x06follow\"V\n" +
+	"\x06follow\x18\x02 \x01(\bR\x06follow\"\x81\x01\n" +
 	"\aLogLine\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\tR\areplica\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\x1b\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12)\n" +
+	"\x06ending\x18\x04 \x01(\v2\x11.convoy.v1.EndingR\x06ending\"\x1b\n" +
 	"\x05Piece\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"3\n" +
 	"\vRowsRequest\x12\x10\n" +
@@ -2934,7 +2951,7 @@ const file_jobs_proto_rawDesc = "" +
 	"up_seconds\x18\b \x01(\x01R\tupSeconds\x12'\n" +
 	"\x0fcompute_seconds\x18\t \x01(\x01R\x0ecomputeSeconds\x12!\n" +
 	"\fwait_seconds\x18\n" +
-	" \x01(\x01R\vwaitSeconds\"\xc5\v\n" +
+	" \x01(\x01R\vwaitSeconds\"\xed\v\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -2984,7 +3001,8 @@ const file_jobs_proto_rawDesc = "" +
 	"\x05sweep\x18( \x01(\tR\x05sweep\x12\x12\n" +
 	"\x04tags\x18< \x03(\tR\x04tags\x12\x14\n" +
 	"\x05notes\x18= \x01(\tR\x05notes\x12\x14\n" +
-	"\x05place\x18d \x01(\rR\x05place\x1a>\n" +
+	"\x05place\x18d \x01(\rR\x05place\x12&\n" +
+	"\x05cause\x18e \x01(\x0e2\x10.convoy.v1.CauseR\x05cause\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"2\n" +
@@ -3181,109 +3199,113 @@ var file_jobs_proto_goTypes = []any{
 	(*StoreManifestRequest)(nil),   // 38: convoy.v1.StoreManifestRequest
 	nil,                            // 39: convoy.v1.JobStatus.WorkersUsedEntry
 	nil,                            // 40: convoy.v1.HeldResponse.StepsEntry
-	(Phase)(0),                     // 41: convoy.v1.Phase
-	(*Evaluated)(nil),              // 42: convoy.v1.Evaluated
-	(*Timing)(nil),                 // 43: convoy.v1.Timing
-	(*StepRow)(nil),                // 44: convoy.v1.StepRow
-	(*JobLabel)(nil),               // 45: convoy.v1.JobLabel
-	(*SubmitSweepRequest)(nil),     // 46: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 47: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 48: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 49: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 50: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 51: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 52: convoy.v1.ListSweepsResponse
+	(*Ending)(nil),                 // 41: convoy.v1.Ending
+	(Phase)(0),                     // 42: convoy.v1.Phase
+	(*Evaluated)(nil),              // 43: convoy.v1.Evaluated
+	(*Timing)(nil),                 // 44: convoy.v1.Timing
+	(Cause)(0),                     // 45: convoy.v1.Cause
+	(*StepRow)(nil),                // 46: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 47: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 48: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 49: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 50: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 51: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 52: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 53: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 54: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
 	20, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
 	4,  // 1: convoy.v1.ListRequest.query:type_name -> convoy.v1.JobQuery
 	20, // 2: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
-	17, // 3: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
-	19, // 4: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
-	18, // 5: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
-	41, // 6: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
-	39, // 7: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
-	42, // 8: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
-	43, // 9: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
-	26, // 10: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	40, // 11: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	0,  // 12: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
-	18, // 13: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
-	44, // 14: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	44, // 15: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	1,  // 16: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	3,  // 17: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	6,  // 18: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	6,  // 19: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	8,  // 20: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	6,  // 21: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	7,  // 22: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	7,  // 23: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	6,  // 24: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	11, // 25: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	12, // 26: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	14, // 27: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	15, // 28: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	16, // 29: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	21, // 30: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	23, // 31: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	45, // 32: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
-	46, // 33: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	47, // 34: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
-	47, // 35: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
-	48, // 36: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	47, // 37: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
-	25, // 38: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	29, // 39: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	31, // 40: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	49, // 41: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	11, // 42: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	6,  // 43: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	28, // 44: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	34, // 45: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	36, // 46: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	38, // 47: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	23, // 48: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	21, // 49: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	2,  // 50: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	5,  // 51: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	20, // 52: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	20, // 53: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	9,  // 54: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	20, // 55: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	20, // 56: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	20, // 57: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	10, // 58: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	50, // 59: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	13, // 60: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	13, // 61: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 62: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 63: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	22, // 64: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	24, // 65: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	20, // 66: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
-	51, // 67: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	51, // 68: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
-	51, // 69: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
-	52, // 70: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	51, // 71: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
-	27, // 72: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	30, // 73: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	32, // 74: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	33, // 75: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	50, // 76: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	9,  // 77: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	10, // 78: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	35, // 79: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	37, // 80: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	24, // 81: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	24, // 82: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	22, // 83: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	50, // [50:84] is the sub-list for method output_type
-	16, // [16:50] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	41, // 3: convoy.v1.LogLine.ending:type_name -> convoy.v1.Ending
+	17, // 4: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
+	19, // 5: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
+	18, // 6: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
+	42, // 7: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
+	39, // 8: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
+	43, // 9: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
+	44, // 10: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
+	45, // 11: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
+	26, // 12: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	40, // 13: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	0,  // 14: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
+	18, // 15: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
+	46, // 16: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	46, // 17: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	1,  // 18: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	3,  // 19: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	6,  // 20: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	6,  // 21: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	8,  // 22: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	6,  // 23: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	7,  // 24: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	7,  // 25: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	6,  // 26: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	11, // 27: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	12, // 28: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	14, // 29: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	15, // 30: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	16, // 31: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	21, // 32: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	23, // 33: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	47, // 34: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	48, // 35: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	49, // 36: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	49, // 37: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	50, // 38: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	49, // 39: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	25, // 40: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	29, // 41: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	31, // 42: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	51, // 43: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	11, // 44: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	6,  // 45: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	28, // 46: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	34, // 47: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	36, // 48: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	38, // 49: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	23, // 50: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	21, // 51: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	2,  // 52: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	5,  // 53: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	20, // 54: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	20, // 55: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	9,  // 56: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	20, // 57: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	20, // 58: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	20, // 59: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	10, // 60: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	52, // 61: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	13, // 62: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	13, // 63: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 64: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 65: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	22, // 66: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	24, // 67: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	20, // 68: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	53, // 69: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	53, // 70: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	53, // 71: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	54, // 72: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	53, // 73: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	27, // 74: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	30, // 75: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	32, // 76: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	33, // 77: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	52, // 78: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	9,  // 79: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	10, // 80: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	35, // 81: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	37, // 82: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	24, // 83: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	24, // 84: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	22, // 85: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	52, // [52:86] is the sub-list for method output_type
+	18, // [18:52] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }

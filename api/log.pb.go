@@ -21,6 +21,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Cause tells programs why a job failed. The reason beside it is for people.
+type Cause int32
+
+const (
+	Cause_CAUSE_UNSPECIFIED Cause = 0
+	Cause_CAUSE_DIVERGED    Cause = 1 // the gradient or the loss was not finite
+	Cause_CAUSE_DISK_FULL   Cause = 2
+)
+
+// Enum value maps for Cause.
+var (
+	Cause_name = map[int32]string{
+		0: "CAUSE_UNSPECIFIED",
+		1: "CAUSE_DIVERGED",
+		2: "CAUSE_DISK_FULL",
+	}
+	Cause_value = map[string]int32{
+		"CAUSE_UNSPECIFIED": 0,
+		"CAUSE_DIVERGED":    1,
+		"CAUSE_DISK_FULL":   2,
+	}
+)
+
+func (x Cause) Enum() *Cause {
+	p := new(Cause)
+	*p = x
+	return p
+}
+
+func (x Cause) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Cause) Descriptor() protoreflect.EnumDescriptor {
+	return file_log_proto_enumTypes[0].Descriptor()
+}
+
+func (Cause) Type() protoreflect.EnumType {
+	return &file_log_proto_enumTypes[0]
+}
+
+func (x Cause) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Cause.Descriptor instead.
+func (Cause) EnumDescriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{0}
+}
+
 type Phase int32
 
 const (
@@ -72,11 +122,11 @@ func (x Phase) String() string {
 }
 
 func (Phase) Descriptor() protoreflect.EnumDescriptor {
-	return file_log_proto_enumTypes[0].Descriptor()
+	return file_log_proto_enumTypes[1].Descriptor()
 }
 
 func (Phase) Type() protoreflect.EnumType {
-	return &file_log_proto_enumTypes[0]
+	return &file_log_proto_enumTypes[1]
 }
 
 func (x Phase) Number() protoreflect.EnumNumber {
@@ -85,7 +135,7 @@ func (x Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Phase.Descriptor instead.
 func (Phase) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{0}
+	return file_log_proto_rawDescGZIP(), []int{1}
 }
 
 // Entry is an entry of the Raft log: a decision, chains and digests, less than
@@ -1811,6 +1861,7 @@ type JobFailed struct {
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	Save          bool                   `protobuf:"varint,3,opt,name=save,proto3" json:"save,omitempty"` // its state is sound, so it first comes to rest: see Ending
+	Cause         Cause                  `protobuf:"varint,4,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1866,12 +1917,20 @@ func (x *JobFailed) GetSave() bool {
 	return false
 }
 
+func (x *JobFailed) GetCause() Cause {
+	if x != nil {
+		return x.Cause
+	}
+	return Cause_CAUSE_UNSPECIFIED
+}
+
 // Ending is the end that is decided for a running job. The job publishes no new
 // steps, commits the published ones and saves its state, like a pausing one.
 type Ending struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Phase         Phase                  `protobuf:"varint,1,opt,name=phase,proto3,enum=convoy.v1.Phase" json:"phase,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Cause         Cause                  `protobuf:"varint,3,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1918,6 +1977,13 @@ func (x *Ending) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *Ending) GetCause() Cause {
+	if x != nil {
+		return x.Cause
+	}
+	return Cause_CAUSE_UNSPECIFIED
 }
 
 // JobEnd completes an Ending: the state is saved, or cannot be saved in time.
@@ -2815,6 +2881,7 @@ type JobRecord struct {
 	StartSet           string                 `protobuf:"bytes,71,opt,name=start_set,json=startSet,proto3" json:"start_set,omitempty"` // and that of given weights or a start state, or empty
 	Ending             *Ending                `protobuf:"bytes,120,opt,name=ending,proto3" json:"ending,omitempty"`                    // until the job has ended
 	Losses             *JobLosses             `protobuf:"bytes,121,opt,name=losses,proto3" json:"losses,omitempty"`                    // until their step is committed
+	Cause              Cause                  `protobuf:"varint,122,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -3113,6 +3180,13 @@ func (x *JobRecord) GetLosses() *JobLosses {
 		return x.Losses
 	}
 	return nil
+}
+
+func (x *JobRecord) GetCause() Cause {
+	if x != nil {
+		return x.Cause
+	}
+	return Cause_CAUSE_UNSPECIFIED
 }
 
 // Standing is what a job's evaluations so far decide.
@@ -3846,14 +3920,16 @@ const file_log_proto_rawDesc = "" +
 	"\vJobFinished\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\x04R\x04step\x12!\n" +
-	"\fstate_digest\x18\x03 \x01(\fR\vstateDigest\"I\n" +
+	"\fstate_digest\x18\x03 \x01(\fR\vstateDigest\"q\n" +
 	"\tJobFailed\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04save\x18\x03 \x01(\bR\x04save\"H\n" +
+	"\x04save\x18\x03 \x01(\bR\x04save\x12&\n" +
+	"\x05cause\x18\x04 \x01(\x0e2\x10.convoy.v1.CauseR\x05cause\"p\n" +
 	"\x06Ending\x12&\n" +
 	"\x05phase\x18\x01 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x1a\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12&\n" +
+	"\x05cause\x18\x03 \x01(\x0e2\x10.convoy.v1.CauseR\x05cause\"\x1a\n" +
 	"\x06JobEnd\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\"Z\n" +
 	"\tJobLosses\x12\x10\n" +
@@ -3919,7 +3995,7 @@ const file_log_proto_rawDesc = "" +
 	"unreported\x1aN\n" +
 	"\tSetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xbe\v\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xe6\v\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -3966,7 +4042,8 @@ const file_log_proto_rawDesc = "" +
 	"\bdata_set\x18F \x01(\tR\adataSet\x12\x1b\n" +
 	"\tstart_set\x18G \x01(\tR\bstartSet\x12)\n" +
 	"\x06ending\x18x \x01(\v2\x11.convoy.v1.EndingR\x06ending\x12,\n" +
-	"\x06losses\x18y \x01(\v2\x14.convoy.v1.JobLossesR\x06losses\x1a>\n" +
+	"\x06losses\x18y \x01(\v2\x14.convoy.v1.JobLossesR\x06losses\x12&\n" +
+	"\x05cause\x18z \x01(\x0e2\x10.convoy.v1.CauseR\x05cause\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
@@ -4032,7 +4109,11 @@ const file_log_proto_rawDesc = "" +
 	"\frecord_chain\x18\r \x01(\fR\vrecordChain\x12\x12\n" +
 	"\x04top5\x18\x0e \x01(\rR\x04top5\x12\x18\n" +
 	"\aaudited\x18\x0f \x01(\rR\aaudited\x12!\n" +
-	"\fpublished_us\x18\x10 \x01(\rR\vpublishedUs*\xb6\x01\n" +
+	"\fpublished_us\x18\x10 \x01(\rR\vpublishedUs*G\n" +
+	"\x05Cause\x12\x15\n" +
+	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eCAUSE_DIVERGED\x10\x01\x12\x13\n" +
+	"\x0fCAUSE_DISK_FULL\x10\x02*\xb6\x01\n" +
 	"\x05Phase\x12\x15\n" +
 	"\x11PHASE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fPHASE_QUEUED\x10\x01\x12\x11\n" +
@@ -4056,119 +4137,123 @@ func file_log_proto_rawDescGZIP() []byte {
 	return file_log_proto_rawDescData
 }
 
-var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_log_proto_goTypes = []any{
-	(Phase)(0),               // 0: convoy.v1.Phase
-	(*Entry)(nil),            // 1: convoy.v1.Entry
-	(*JobSubmit)(nil),        // 2: convoy.v1.JobSubmit
-	(*SweepPart)(nil),        // 3: convoy.v1.SweepPart
-	(*Needs)(nil),            // 4: convoy.v1.Needs
-	(*JobAdmit)(nil),         // 5: convoy.v1.JobAdmit
-	(*JobYield)(nil),         // 6: convoy.v1.JobYield
-	(*JobDelete)(nil),        // 7: convoy.v1.JobDelete
-	(*Retention)(nil),        // 8: convoy.v1.Retention
-	(*DataCommit)(nil),       // 9: convoy.v1.DataCommit
-	(*DataDelete)(nil),       // 10: convoy.v1.DataDelete
-	(*DataRecord)(nil),       // 11: convoy.v1.DataRecord
-	(*JobStart)(nil),         // 12: convoy.v1.JobStart
-	(*StepCommit)(nil),       // 13: convoy.v1.StepCommit
-	(*CommittedRow)(nil),     // 14: convoy.v1.CommittedRow
-	(*Share)(nil),            // 15: convoy.v1.Share
-	(*CheckpointRecord)(nil), // 16: convoy.v1.CheckpointRecord
-	(*JobCancel)(nil),        // 17: convoy.v1.JobCancel
-	(*JobFinished)(nil),      // 18: convoy.v1.JobFinished
-	(*JobFailed)(nil),        // 19: convoy.v1.JobFailed
-	(*Ending)(nil),           // 20: convoy.v1.Ending
-	(*JobEnd)(nil),           // 21: convoy.v1.JobEnd
-	(*JobLosses)(nil),        // 22: convoy.v1.JobLosses
-	(*Loss)(nil),             // 23: convoy.v1.Loss
-	(*JobLabel)(nil),         // 24: convoy.v1.JobLabel
-	(*JobSuspect)(nil),       // 25: convoy.v1.JobSuspect
-	(*JobPause)(nil),         // 26: convoy.v1.JobPause
-	(*JobPaused)(nil),        // 27: convoy.v1.JobPaused
-	(*JobResume)(nil),        // 28: convoy.v1.JobResume
-	(*ClusterBegin)(nil),     // 29: convoy.v1.ClusterBegin
-	(*KeysRevoke)(nil),       // 30: convoy.v1.KeysRevoke
-	(*WebhookSwitch)(nil),    // 31: convoy.v1.WebhookSwitch
-	(*WebhookDone)(nil),      // 32: convoy.v1.WebhookDone
-	(*ClusterUpgrade)(nil),   // 33: convoy.v1.ClusterUpgrade
-	(*Control)(nil),          // 34: convoy.v1.Control
-	(*JobRecord)(nil),        // 35: convoy.v1.JobRecord
-	(*Standing)(nil),         // 36: convoy.v1.Standing
-	(*Evaluated)(nil),        // 37: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 38: convoy.v1.StepRow
-	(*Ack)(nil),              // 39: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 40: convoy.v1.LedgerRow
-	nil,                      // 41: convoy.v1.Control.SetsEntry
-	nil,                      // 42: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),      // 43: convoy.v1.SweepCancel
-	(*SweepRecord)(nil),      // 44: convoy.v1.SweepRecord
+	(Cause)(0),               // 0: convoy.v1.Cause
+	(Phase)(0),               // 1: convoy.v1.Phase
+	(*Entry)(nil),            // 2: convoy.v1.Entry
+	(*JobSubmit)(nil),        // 3: convoy.v1.JobSubmit
+	(*SweepPart)(nil),        // 4: convoy.v1.SweepPart
+	(*Needs)(nil),            // 5: convoy.v1.Needs
+	(*JobAdmit)(nil),         // 6: convoy.v1.JobAdmit
+	(*JobYield)(nil),         // 7: convoy.v1.JobYield
+	(*JobDelete)(nil),        // 8: convoy.v1.JobDelete
+	(*Retention)(nil),        // 9: convoy.v1.Retention
+	(*DataCommit)(nil),       // 10: convoy.v1.DataCommit
+	(*DataDelete)(nil),       // 11: convoy.v1.DataDelete
+	(*DataRecord)(nil),       // 12: convoy.v1.DataRecord
+	(*JobStart)(nil),         // 13: convoy.v1.JobStart
+	(*StepCommit)(nil),       // 14: convoy.v1.StepCommit
+	(*CommittedRow)(nil),     // 15: convoy.v1.CommittedRow
+	(*Share)(nil),            // 16: convoy.v1.Share
+	(*CheckpointRecord)(nil), // 17: convoy.v1.CheckpointRecord
+	(*JobCancel)(nil),        // 18: convoy.v1.JobCancel
+	(*JobFinished)(nil),      // 19: convoy.v1.JobFinished
+	(*JobFailed)(nil),        // 20: convoy.v1.JobFailed
+	(*Ending)(nil),           // 21: convoy.v1.Ending
+	(*JobEnd)(nil),           // 22: convoy.v1.JobEnd
+	(*JobLosses)(nil),        // 23: convoy.v1.JobLosses
+	(*Loss)(nil),             // 24: convoy.v1.Loss
+	(*JobLabel)(nil),         // 25: convoy.v1.JobLabel
+	(*JobSuspect)(nil),       // 26: convoy.v1.JobSuspect
+	(*JobPause)(nil),         // 27: convoy.v1.JobPause
+	(*JobPaused)(nil),        // 28: convoy.v1.JobPaused
+	(*JobResume)(nil),        // 29: convoy.v1.JobResume
+	(*ClusterBegin)(nil),     // 30: convoy.v1.ClusterBegin
+	(*KeysRevoke)(nil),       // 31: convoy.v1.KeysRevoke
+	(*WebhookSwitch)(nil),    // 32: convoy.v1.WebhookSwitch
+	(*WebhookDone)(nil),      // 33: convoy.v1.WebhookDone
+	(*ClusterUpgrade)(nil),   // 34: convoy.v1.ClusterUpgrade
+	(*Control)(nil),          // 35: convoy.v1.Control
+	(*JobRecord)(nil),        // 36: convoy.v1.JobRecord
+	(*Standing)(nil),         // 37: convoy.v1.Standing
+	(*Evaluated)(nil),        // 38: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 39: convoy.v1.StepRow
+	(*Ack)(nil),              // 40: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 41: convoy.v1.LedgerRow
+	nil,                      // 42: convoy.v1.Control.SetsEntry
+	nil,                      // 43: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),      // 44: convoy.v1.SweepCancel
+	(*SweepRecord)(nil),      // 45: convoy.v1.SweepRecord
 }
 var file_log_proto_depIdxs = []int32{
-	2,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
-	9,  // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
-	12, // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
-	13, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
-	16, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
-	17, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
-	18, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
-	19, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	26, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	27, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	28, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	25, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	29, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	33, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
-	5,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
-	6,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
-	3,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	43, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
-	7,  // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	30, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
-	24, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
-	10, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
-	8,  // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	31, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
-	32, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
-	21, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
-	22, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
-	4,  // 27: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	44, // 28: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	2,  // 29: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	8,  // 30: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	8,  // 31: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	14, // 32: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	15, // 33: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	0,  // 34: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
-	23, // 35: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
-	44, // 36: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	3,  // 37: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	35, // 38: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	41, // 39: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	8,  // 40: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	35, // 41: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	2,  // 42: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	0,  // 43: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	12, // 44: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	16, // 45: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	42, // 46: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	36, // 47: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	37, // 48: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	16, // 49: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	20, // 50: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
-	22, // 51: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
-	37, // 52: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	37, // 53: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	15, // 54: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	16, // 55: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	15, // 56: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	11, // 57: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	58, // [58:58] is the sub-list for method output_type
-	58, // [58:58] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	3,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
+	10, // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
+	13, // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
+	14, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
+	17, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
+	18, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
+	19, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
+	20, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
+	27, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	28, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	29, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	26, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	30, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	34, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	6,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
+	7,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
+	4,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
+	44, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	8,  // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
+	31, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
+	25, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	11, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
+	9,  // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
+	32, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
+	33, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
+	22, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
+	23, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
+	5,  // 27: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	45, // 28: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	3,  // 29: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	9,  // 30: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	9,  // 31: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	15, // 32: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	16, // 33: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	0,  // 34: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
+	1,  // 35: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
+	0,  // 36: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
+	24, // 37: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
+	45, // 38: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	4,  // 39: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	36, // 40: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	42, // 41: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	9,  // 42: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	36, // 43: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	3,  // 44: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	1,  // 45: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	13, // 46: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	17, // 47: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	43, // 48: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	37, // 49: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	38, // 50: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	17, // 51: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	21, // 52: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	23, // 53: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
+	0,  // 54: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
+	38, // 55: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	38, // 56: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	16, // 57: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	17, // 58: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	16, // 59: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	12, // 60: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -4212,7 +4297,7 @@ func file_log_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,

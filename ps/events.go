@@ -70,8 +70,8 @@ func (r *Replica) applied(c control.Change) {
 		r.jobs.applied = max(r.jobs.applied, c.Index)
 		for _, record := range c.Jobs {
 			if text := turning(record); text != "" && r.leadership.role.Leading {
-				r.journal.write(record.Submit.Job, logs.Event("job changed phase", zap.String("phase", record.Phase.Name()), zap.Uint64("step", record.Committed)),
-					text)
+				r.journal.writeLine(record.Submit.Job, logs.Event("job changed phase", zap.String("phase", record.Phase.Name()), zap.Uint64("step", record.Committed)),
+					&api.LogLine{Text: text, Ending: control.EndingOf(record)})
 			}
 		}
 		r.jobs.follow()

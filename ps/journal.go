@@ -29,8 +29,13 @@ type journal struct {
 // write also sends the event to the process's log. An event that cannot be written is only
 // there.
 func (j *journal) write(job string, event logs.Line, text string) {
-	event.Write(j.log, zap.InfoLevel, zap.String("job", job), zap.String("text", text))
-	l := &api.LogLine{UnixNanos: time.Now().UnixNano(), Replica: j.replica, Text: text}
+	j.writeLine(job, event, &api.LogLine{Text: text})
+}
+
+// writeLine is write for a line with typed fields. It sets the time and the replica.
+func (j *journal) writeLine(job string, event logs.Line, l *api.LogLine) {
+	event.Write(j.log, zap.InfoLevel, zap.String("job", job), zap.String("text", l.Text))
+	l.UnixNanos, l.Replica = time.Now().UnixNano(), j.replica
 	j.later(func() {
 		if j.deleted(job) {
 			return

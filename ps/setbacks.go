@@ -14,6 +14,7 @@ import (
 	"convoy/api"
 	"convoy/internal/system/logs"
 	"convoy/internal/system/panics"
+	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/ps/wire"
 )
@@ -75,7 +76,11 @@ func (j *jobs) panicked(id string) bool {
 }
 
 func (j *jobs) recordFailure(ctx context.Context, id string, reason error) {
-	failed := &api.Entry{Body: &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: id, Reason: reason.Error()}}}
+	cause := api.Cause_CAUSE_UNSPECIFIED
+	if platform.Full(reason) {
+		cause = api.Cause_CAUSE_DISK_FULL
+	}
+	failed := &api.Entry{Body: &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: id, Reason: reason.Error(), Cause: cause}}}
 	if err := j.leadership.Propose(ctx, failed); err != nil {
 		j.log.Error("failure not recorded", zap.String("job", id), zap.Error(err))
 	}

@@ -48,7 +48,7 @@ func (s *clusterStatus) Job(id string) (*api.JobStatus, bool) {
 // StatusOf combines what the log has of a job with its progress since.
 func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	j := &api.JobStatus{
-		Job: record.Submit.Job, Name: record.Submit.Name, Phase: record.Phase, Reason: record.Reason,
+		Job: record.Submit.Job, Name: record.Submit.Name, Phase: record.Phase, Reason: record.Reason, Cause: control.EndingOf(record).GetCause(),
 		Recipe: string(record.Submit.Recipe), JobFile: string(record.Submit.JobFile),
 		Step: record.Committed, Committed: record.Committed,
 		HasTrainLoss: record.HasTrainLoss, TrainLoss: record.TrainLoss,

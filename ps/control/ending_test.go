@@ -65,3 +65,22 @@ func TestACancelledSweepEndsWithItsLastTrial(t *testing.T) {
 		t.Errorf("afterwards: ended %v, %s", s.Ended, sweepTable(s))
 	}
 }
+
+func TestEndingsHaveTheirCause(t *testing.T) {
+	const released = "diverged at step 3: the gradient or the loss is not finite; lower the learning rate and submit again"
+	for _, c := range []struct {
+		record *api.JobRecord
+		want   api.Cause
+	}{
+		{&api.JobRecord{Phase: api.Phase_PHASE_FAILED, Reason: "other words", Cause: api.Cause_CAUSE_DIVERGED}, api.Cause_CAUSE_DIVERGED},
+		{&api.JobRecord{Phase: api.Phase_PHASE_FAILED, Reason: released}, api.Cause_CAUSE_DIVERGED},
+		{&api.JobRecord{Phase: api.Phase_PHASE_FAILED, Reason: "other words"}, api.Cause_CAUSE_UNSPECIFIED},
+	} {
+		if e := EndingOf(c.record); e.GetCause() != c.want || e.GetPhase() != c.record.Phase {
+			t.Errorf("%v ends with %v, want %v", c.record, e, c.want)
+		}
+	}
+	if e := EndingOf(&api.JobRecord{Phase: api.Phase_PHASE_PAUSED}); e != nil {
+		t.Errorf("a paused job has ended: %v", e)
+	}
+}

@@ -168,7 +168,7 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 	case *api.Entry_JobFinished:
 		c.finish(b.JobFinished, e.UnixNanos)
 	case *api.Entry_JobCancel:
-		c.windUp(b.JobCancel.Job, api.Phase_PHASE_CANCELLED, "cancelled by "+cmp.Or(e.By, "a user"), e.UnixNanos)
+		c.windUp(b.JobCancel.Job, &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: "cancelled by " + cmp.Or(e.By, "a user")}, e.UnixNanos)
 	case *api.Entry_JobFailed:
 		c.fail(b.JobFailed, e.UnixNanos)
 	case *api.Entry_JobSuspect:

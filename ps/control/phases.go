@@ -95,7 +95,7 @@ func (c *FSM) finish(f *api.JobFinished, now int64) {
 	if r := c.running(f.Job); r != nil && r.Committed == f.Step {
 		r.LastDigest, r.LastDigestStep = f.StateDigest, f.Step
 		c.jobs.put(r)
-		c.end(f.Job, api.Phase_PHASE_FINISHED, "", now)
+		c.end(f.Job, &api.Ending{Phase: api.Phase_PHASE_FINISHED, Reason: ""}, now)
 	}
 }
 

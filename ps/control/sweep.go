@@ -134,7 +134,7 @@ func (c *FSM) stop(t *api.Trial, now int64, reason string) {
 	r.Standing = &api.Standing{Best: r.Standing.GetBest(), Improved: r.Standing.GetImproved(), StopStep: r.Committed}
 	t.Outcome = api.Outcome_OUTCOME_STOPPED
 	c.jobs.put(r)
-	c.end(t.Job, api.Phase_PHASE_FINISHED, reason, now)
+	c.end(t.Job, &api.Ending{Phase: api.Phase_PHASE_FINISHED, Reason: reason}, now)
 }
 
 // cancelSweep cancels the trials. The sweep ends with the last of them.
@@ -148,7 +148,7 @@ func (c *FSM) cancelSweep(id string, now int64) {
 		if t.Outcome.Ended() {
 			continue
 		}
-		c.windUp(t.Job, api.Phase_PHASE_CANCELLED, "cancelled with its sweep", now)
+		c.windUp(t.Job, &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: "cancelled with its sweep"}, now)
 		if c.jobs.find(t.Job).GetEnding() == nil {
 			t.Outcome = api.Outcome_OUTCOME_CANCELLED
 		}

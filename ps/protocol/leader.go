@@ -226,7 +226,7 @@ func (l *leader) add(total *node) *state.Gradient {
 		l.m.out.Note(logs.Event("a step is not finite", zap.Int("step", k.Step())),
 			"step %d: the gradient or the loss is not finite: other workers compute it too", k.Step())
 	default:
-		l.log.fail("diverged at step %d: the gradient or the loss is not finite; lower the learning rate and submit again", k.Step())
+		l.log.fail(api.Cause_CAUSE_DIVERGED, "diverged at step %d: the gradient or the loss is not finite; lower the learning rate and submit again", k.Step())
 	}
 	return nil
 }

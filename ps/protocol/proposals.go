@@ -74,8 +74,8 @@ func (p *proposals) failed(err error) {
 }
 
 // fail ends the job with a reason. Only the first end counts.
-func (p *proposals) fail(format string, args ...any) {
-	p.end(&api.Entry{Body: &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: p.job.ID, Reason: fmt.Sprintf(format, args...)}}})
+func (p *proposals) fail(cause api.Cause, format string, args ...any) {
+	p.end(&api.Entry{Body: &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: p.job.ID, Cause: cause, Reason: fmt.Sprintf(format, args...)}}})
 }
 
 // suspect ends a job whose machines disagree.
@@ -151,7 +151,7 @@ func (p *proposals) start(k *state.Keeper) {
 	ok, odd := p.receipts.agreed(own)
 	if !ok {
 		if odd != "" && p.receipts.complete() {
-			p.fail("replicas %s and %s compute different initial states: run the same release everywhere and submit again", p.members.self, odd)
+			p.fail(api.Cause_CAUSE_UNSPECIFIED, "replicas %s and %s compute different initial states: run the same release everywhere and submit again", p.members.self, odd)
 		}
 		return
 	}
