@@ -1,4 +1,4 @@
-// Package progress shows on stderr how a job, a download or a verification advances: in
+// Package progress shows on stderr how a job or other long work advances: in
 // lines that are drawn again on a terminal, in plain lines elsewhere.
 package progress
 
@@ -29,11 +29,14 @@ func (None) Close() error              { return nil }
 // New returns a live view if w is a terminal that can move its cursor, and plain lines
 // otherwise.
 func New(w io.Writer) Progress {
-	if IsTerminal(w) && os.Getenv("TERM") != "dumb" {
+	if redraws(w) {
 		return newLive(layout.Raw(w).(*os.File))
 	}
 	return &lines{w: w, now: time.Now}
 }
+
+// redraws reports whether w is a terminal that can move its cursor.
+func redraws(w io.Writer) bool { return IsTerminal(w) && os.Getenv("TERM") != "dumb" }
 
 // IsTerminal reports whether a stream is a terminal.
 func IsTerminal(stream any) bool {

@@ -26,9 +26,6 @@ func NewSteps(w io.Writer) *Steps {
 	return c
 }
 
-// drawEvery is the time between two drawings of a line.
-const drawEvery = 100 * time.Millisecond
-
 // Show draws the line, at most once in drawEvery.
 func (c *Steps) Show(done, total int) {
 	now := c.now()

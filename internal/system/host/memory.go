@@ -1,7 +1,6 @@
 package host
 
 import (
-	"fmt"
 	"math"
 	"runtime/debug"
 	"runtime/metrics"
@@ -15,7 +14,7 @@ var Memory = sync.OnceValue(func() int64 {
 	return min(systemMemory(), debug.SetMemoryLimit(-1))
 })
 
-// MakeRoom returns garbage to the system if so many more bytes would not fit otherwise. Call it
+// MakeRoom returns garbage to the system if this many more bytes would not fit otherwise. Call it
 // before a large allocation: the collector reacts only afterwards.
 func MakeRoom(bytes int64) {
 	use := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
@@ -23,17 +22,6 @@ func MakeRoom(bytes int64) {
 	if int64(use[0].Value.Uint64()-use[1].Value.Uint64()) > Memory()/10*9-bytes {
 		debug.FreeOSMemory()
 	}
-}
-
-// Bytes formats a number of bytes for people.
-func Bytes(n int64) string {
-	switch {
-	case n < 1<<20:
-		return fmt.Sprintf("%d kB", (n+999)/1000)
-	case n < 1<<30:
-		return fmt.Sprintf("%d MiB", (n+1<<20-1)>>20)
-	}
-	return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30))
 }
 
 // known converts a system's unsigned limit.

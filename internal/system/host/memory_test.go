@@ -3,6 +3,7 @@ package host
 import (
 	"io/fs"
 	"math"
+	"strings"
 	"testing"
 	"testing/fstest"
 )
@@ -62,9 +63,21 @@ func TestMemory(t *testing.T) {
 	if n := Memory(); n < 64<<20 {
 		t.Errorf("this process may have %d bytes: want what the tests run in", n)
 	}
-	for n, want := range map[int64]string{1: "1 kB", 600 << 20: "600 MiB", 600<<20 + 1: "601 MiB", 5 << 29: "2.5 GiB"} {
+}
+
+func TestBytes(t *testing.T) {
+	for n, want := range map[int64]string{
+		0: "0 B", 615: "615 B", 1_113_000: "1.06 MiB", 1023 << 10: "1023 KiB", 600<<20 + 1: "600 MiB", 5 << 29: "2.5 GiB",
+		-3 << 10: "-3 KiB", math.MaxInt64: "8 EiB",
+	} {
 		if got := Bytes(n); got != want {
 			t.Errorf("%d bytes read %q, want %q", n, got, want)
+		}
+	}
+	for more, want := range map[int64]string{1: "2.000000001 GiB", 1 << 20: "2.001 GiB", 1 << 29: "2.5 GiB"} {
+		got := Shortage{What: "it", Need: 2<<30 + more, Have: 2 << 30}.Error()
+		if !strings.Contains(got, "about "+want+" of memory, and this process has 2 GiB") {
+			t.Errorf("%d bytes too few: %s", more, got)
 		}
 	}
 }

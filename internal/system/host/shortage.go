@@ -17,8 +17,9 @@ func (s Shortage) Error() string {
 	if s.Remedy != "" {
 		remedy = s.Remedy + ", or "
 	}
+	need, have := BytesApart(s.Need, s.Have)
 	return fmt.Sprintf("%s needs about %s of memory, and this process has %s: %sgive the process more (its container's limit, GOMEMLIMIT, or a larger machine)",
-		s.What, Bytes(s.Need), Bytes(s.Have), remedy)
+		s.What, need, have, remedy)
 }
 
 // Afford returns a Shortage if a command cannot take this many bytes.
