@@ -257,7 +257,7 @@ func (x *ListRequest) GetPageToken() string {
 	return ""
 }
 
-// JobQuery chooses jobs and their order. docs/compare.md has the syntax.
+// JobQuery chooses jobs and their order. docs/guides/compare-runs.md has the syntax.
 type JobQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Where         []string               `protobuf:"bytes,1,rep,name=where,proto3" json:"where,omitempty"`                        // conditions that must all hold: "optimizer.lr>=0.05"

@@ -12,7 +12,7 @@ import (
 )
 
 // Query chooses jobs and their order. The zero value is all jobs in the order of submission.
-// docs/compare.md has the keys and the syntax.
+// docs/guides/compare-runs.md has the keys and the syntax.
 type Query struct {
 	Where []string // conditions that must all hold: "optimizer.lr>=0.05", "tag=baseline"
 	Sort  []string // keys; "-accuracy" puts the highest first

@@ -14,7 +14,7 @@
 #   CONVOY_PAGE_1 to _3   their pages' ports there: 7076, 7077 and 7078
 #   CONVOY_THREADS        goroutines of each worker; 1, since several workers
 #                         share this machine
-#   CONVOY_WEBHOOK        and CONVOY_WEBHOOK_SECRET: see docs/monitoring.md
+#   CONVOY_WEBHOOK        and CONVOY_WEBHOOK_SECRET: see docs/guides/monitor.md
 
 # A coordinator that `coordinator cluster remove` has taken out ends with exit code 0,
 # and `on-failure` leaves it so. That policy does not start containers after a reboot

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Shows on a real Kubernetes that one job has one hash. Types the commands under "Kubernetes"
-# in docs/install.md word for word, and trains a job on two workers. On the way it deletes the
+# in docs/guides/install.md word for word, and trains a job on two workers. On the way it deletes the
 # leader's pod, then the next leader's pod with its volume. Compares the digest and the model
 # file with those of a run in one process. `make kubernetes-test` calls it within tools/node.sh,
 # once bin has the coordinator and images.tar.
@@ -47,8 +47,8 @@ await() {
 
 # shown HEADING prints the commands under a heading of the manual.
 shown() {
-	sed -n "/^#* $1\$/,/^#/{/^\`\`\`sh/,/^\`\`\`\$/{/^\`\`\`/!p}}" "$top/docs/install.md" | grep . ||
-		die "docs/install.md has no commands under $1"
+	sed -n "/^#* $1\$/,/^#/{/^\`\`\`sh/,/^\`\`\`\$/{/^\`\`\`/!p}}" "$top/docs/guides/install.md" | grep . ||
+		die "docs/guides/install.md has no commands under $1"
 }
 
 field() { sed -n "s/^  \"$1\": \"\{0,1\}\([^\",]*\)\"\{0,1\},\{0,1\}\$/\1/p"; }

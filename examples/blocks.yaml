@@ -1,5 +1,5 @@
 # A small network of nested blocks: a depthwise residual block, one that halves the
-# maps, and a dense block. docs/models.md describes the layers.
+# maps, and a dense block. `coordinator help job-file` describes the layers.
 name: blocks
 model:
   init: he

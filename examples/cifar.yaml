@@ -1,6 +1,6 @@
 # A narrow VGG on CIFAR-10 with the augmentation that is usual there. The folder
 # is what `coordinator data import` wrote, or CIFAR's own files; every key of
-# input and augment is described in docs/data.md.
+# input and augment is described in docs/reference/preprocessing.md.
 name: cifar
 model: vgg11/4
 data: {name: cifar10, dir: cifar10}

@@ -1,5 +1,5 @@
 # A network written as a list of layers, instead of the name of one that
-# `coordinator model list` shows. All types and attributes: docs/models.md.
+# `coordinator model list` shows. `coordinator help job-file` lists all types.
 name: network
 model:
   layers:

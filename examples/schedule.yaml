@@ -1,5 +1,5 @@
 # LeNet with momentum, and a learning rate that warms up and falls along a cosine;
-# docs/training.md says what each key does.
+# docs/reference/training.md says what each key does.
 model: lenet-relu
 data: digits
 epochs: 6

@@ -1,4 +1,4 @@
-# Successive halving over 27 random settings. See docs/sweeps.md.
+# Successive halving over 27 random settings. See docs/guides/run-a-sweep.md.
 #   coordinator train --sweep examples/sweep.yaml
 model: lenet-relu
 data: digits

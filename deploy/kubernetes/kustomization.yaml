@@ -1,4 +1,4 @@
-# A cluster of three coordinators and 1 to 8 workers. docs/install.md shows how to make
+# A cluster of three coordinators and 1 to 8 workers. docs/guides/install.md shows how to make
 # the namespace and the secrets first.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -1,4 +1,4 @@
-// Package jsonout writes the JSON of docs/json.md. It differs from encoding/json, which has no
+// Package jsonout writes the JSON of docs/reference/json.md. It differs from encoding/json, which has no
 // options for this: NaN and infinities are null, nil slices and maps are empty, times are in UTC,
 // characters that act on a terminal are escaped, and a deprecated field is followed by its common
 // name. Maps must have strings as keys.

@@ -2,7 +2,7 @@
 //
 // Metrics are always counted, even if no address serves them. The values of labels come from
 // fixed lists, or name a bounded number of jobs, so a page has a bounded size. The names follow
-// Prometheus' conventions ("Metric and label naming"). docs/metrics.md describes them. To
+// Prometheus' conventions ("Metric and label naming"). docs/reference/metrics.md describes them. To
 // add a metric, add it here and there.
 package metrics
 

@@ -18,14 +18,14 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // TestPagesShowWhatTheDocsList: every metric of ours is on a page and in
-// docs/metrics.md, and the other way round.
+// docs/reference/metrics.md, and the other way round.
 func TestPagesShowWhatTheDocsList(t *testing.T) {
 	replica, worker := NewReplica(), NewWorker()
 	replica.Refused("/a/method", "malformed")
 	replica.Disk(func() *api.DiskSpace { return &api.DiskSpace{} })
 	running := &api.JobStatus{Job: "a", Phase: api.Phase_PHASE_RUNNING, HasTrainLoss: true, HasTest: true}
 	replica.Cluster(func() *Cluster { return &Cluster{Jobs: []Job{{JobStatus: running}}, Webhook: true} })
-	text, err := os.ReadFile("../../../docs/metrics.md")
+	text, err := os.ReadFile("../../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 // Package logs has what the log statements of all processes share.
 //
-// A message is a constant, and whatever varies is a field. docs/monitoring.md lists the fields.
+// A message is a constant, and whatever varies is a field. docs/reference/logs.md lists the fields.
 // This package's test checks all statements against that list.
 package logs
 

@@ -32,7 +32,7 @@ func TestMessagesAreConstantAndFieldsDocumented(t *testing.T) {
 		if kind := jsonTypes[strings.TrimPrefix(name, "zap.")]; kind != "" && strings.HasPrefix(name, "zap.") {
 			key, constant := literal(args[0])
 			if used[key] = true; listed[key] != kind && (constant || !slices.Contains(relays, at.Filename)) {
-				t.Errorf("%s: docs/monitoring.md lists no field %q of type %s", at, key, kind)
+				t.Errorf("%s: docs/reference/logs.md lists no field %q of type %s", at, key, kind)
 			}
 		}
 		if !statement.MatchString(name) || slices.Contains(relays, at.Filename) {
@@ -57,7 +57,7 @@ func TestMessagesAreConstantAndFieldsDocumented(t *testing.T) {
 
 // documented returns the type of each field.
 func documented(t *testing.T) map[string]string {
-	page, err := os.ReadFile("../../../docs/monitoring.md")
+	page, err := os.ReadFile("../../../docs/reference/logs.md")
 	if err != nil {
 		t.Fatal(err)
 	}

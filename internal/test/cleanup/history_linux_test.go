@@ -28,7 +28,7 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// BenchmarkHistory measures a coordinator with many finished jobs; see docs/cleanup.md.
+// BenchmarkHistory measures a coordinator with many finished jobs.
 func BenchmarkHistory(b *testing.B) {
 	program := filepath.Join(binaries.Build(b), "coordinator")
 	defer func() { must(b, binaries.Clean()) }()

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 func documents(t *testing.T) map[string]string {
 	t.Helper()
 	top := os.DirFS("../../..")
-	pages, err := fs.Glob(top, "docs/*.md")
+	pages, err := fs.Glob(top, "docs/*/*.md")
 	if err != nil || len(pages) < 5 {
 		t.Fatalf("%d pages, %v", len(pages), err)
 	}

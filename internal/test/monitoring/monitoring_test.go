@@ -66,9 +66,9 @@ func TestStalledAndFailedJobsAlert(t *testing.T) {
 	})
 }
 
-// The test of package metrics compares docs/metrics.md with the pages.
+// The test of package metrics compares docs/reference/metrics.md with the pages.
 func TestFilesAgreeWithTheDocs(t *testing.T) {
-	alerts, reference := read(t, shipped+"alerts.yml"), read(t, top+"docs/metrics.md")
+	alerts, reference := read(t, shipped+"alerts.yml"), read(t, top+"docs/reference/metrics.md")
 	for _, name := range regexp.MustCompile(`convoy_\w+`).FindAllString(alerts+read(t, shipped+"dashboard.json"), -1) {
 		if !strings.Contains(reference, "| `"+name+"` |") {
 			t.Errorf("there is no metric %s", name)
@@ -76,7 +76,7 @@ func TestFilesAgreeWithTheDocs(t *testing.T) {
 	}
 	for _, rule := range strings.Split(alerts, "- alert: ")[1:] {
 		name := strings.Fields(rule)[0]
-		if !strings.Contains(rule, "remedy: ") || !strings.Contains(read(t, shipped+"alerts_test.yml"), name) || !strings.Contains(read(t, top+"docs/monitoring.md"), name) {
+		if !strings.Contains(rule, "remedy: ") || !strings.Contains(read(t, shipped+"alerts_test.yml"), name) || !strings.Contains(read(t, top+"docs/guides/monitor.md"), name) {
 			t.Errorf("%s needs a remedy, a test and a line in the docs", name)
 		}
 	}
