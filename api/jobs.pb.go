@@ -637,6 +637,7 @@ func (x *LogLine) GetEnding() *Ending {
 type Piece struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	FileBytes     int64                  `protobuf:"varint,2,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"` // of the whole file; 0 if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -676,6 +677,13 @@ func (x *Piece) GetData() []byte {
 		return x.Data
 	}
 	return nil
+}
+
+func (x *Piece) GetFileBytes() int64 {
+	if x != nil {
+		return x.FileBytes
+	}
+	return 0
 }
 
 type RowsRequest struct {
@@ -2899,9 +2907,11 @@ const file_jobs_proto_rawDesc = "" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\tR\areplica\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12)\n" +
-	"\x06ending\x18\x04 \x01(\v2\x11.convoy.v1.EndingR\x06ending\"\x1b\n" +
+	"\x06ending\x18\x04 \x01(\v2\x11.convoy.v1.EndingR\x06ending\":\n" +
 	"\x05Piece\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"3\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1d\n" +
+	"\n" +
+	"file_bytes\x18\x02 \x01(\x03R\tfileBytes\"3\n" +
 	"\vRowsRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\"\x10\n" +

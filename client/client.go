@@ -62,10 +62,15 @@ type Options struct {
 	Dialer func(ctx context.Context, address string) (net.Conn, error)
 	// Timeout is how long a call waits for a coordinator to answer; 0 means DefaultTimeout.
 	Timeout time.Duration
-	// Prompt makes the first call fail immediately if all addresses refuse connections,
+	// FailFast makes the first call fail immediately if all addresses refuse connections,
 	// instead of waiting for a coordinator to start. Once a cluster has answered, later
 	// calls wait as usual, since it may be restarting.
+	FailFast bool
+	// Deprecated: use FailFast.
 	Prompt bool
+	// Progress, if not nil, is called during uploads and downloads of data sets, weights, models
+	// and backups, by the goroutine that makes the call.
+	Progress func(Progress)
 	// Keys is the caller's key for a cluster with TLS; nil means none.
 	Keys *keys.Ring
 	// OnBehalf returns the person in whose name a call is made; nil means the holder of Keys. It
@@ -75,13 +80,14 @@ type Options struct {
 
 // Client is a connection to a cluster, safe for concurrent use.
 type Client struct {
-	timeout time.Duration
-	dialer  func(context.Context, string) (net.Conn, error)
-	keys    *keys.Ring
-	behalf  onBehalf
-	known   atomic.Pointer[[]replica]
-	current atomic.Pointer[string] // address of the replica that answered last
-	prompt  atomic.Bool            // until a replica has answered
+	timeout  time.Duration
+	dialer   func(context.Context, string) (net.Conn, error)
+	keys     *keys.Ring
+	behalf   onBehalf
+	progress func(Progress)
+	known    atomic.Pointer[[]replica]
+	current  atomic.Pointer[string] // address of the replica that answered last
+	failFast atomic.Bool            // until a replica has answered
 
 	mu      sync.Mutex
 	conns   map[string]replica // all ever made, by address
@@ -113,12 +119,12 @@ func Dial(addresses string, o Options) (*Client, error) {
 	if o.OnBehalf != nil && (o.Keys == nil || o.Keys.Self().Role != keys.Coordinator) {
 		return nil, errors.New("only a coordinator's key can call in another's name")
 	}
-	c := &Client{timeout: o.Timeout, dialer: o.Dialer, keys: o.Keys, behalf: o.OnBehalf, conns: map[string]replica{}, named: list}
+	c := &Client{timeout: o.Timeout, dialer: o.Dialer, keys: o.Keys, behalf: o.OnBehalf, progress: o.Progress, conns: map[string]replica{}, named: list}
 	if c.timeout == 0 {
 		c.timeout = DefaultTimeout
 	}
 	c.current.Store(&list[0])
-	c.prompt.Store(o.Prompt)
+	c.failFast.Store(o.FailFast || o.Prompt)
 	if err := c.use(list); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -234,7 +240,7 @@ func (c *Client) ask(ctx context.Context, limit time.Duration, do func(context.C
 // answeredBy remembers the replica that answered, to ask it first next time.
 func (c *Client) answeredBy(r replica) {
 	c.current.Store(&r.address)
-	c.prompt.Store(false)
+	c.failFast.Store(false)
 }
 
 // attempts tries the replicas in turn, with a growing pause after each round.
@@ -297,7 +303,7 @@ func (a *attempts) next(ctx context.Context, reason error) error {
 	if a.tried%len(a.replicas) != 0 && left > 0 {
 		return nil
 	}
-	if a.c.prompt.Load() && a.refused == len(a.replicas) {
+	if a.c.failFast.Load() && a.refused == len(a.replicas) {
 		a.limit = 0
 		return a.unreachable()
 	}

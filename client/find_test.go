@@ -64,7 +64,7 @@ func closedPorts(t *testing.T, n int) string {
 // TestRefusedIsToldAtOnce: a limit of hours is not waited for, unless the caller says so.
 func TestRefusedIsToldAtOnce(t *testing.T) {
 	for _, addresses := range []int{1, 3} {
-		c, err := Dial(closedPorts(t, addresses), Options{Timeout: time.Hour, Prompt: true})
+		c, err := Dial(closedPorts(t, addresses), Options{Timeout: time.Hour, FailFast: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +83,7 @@ func TestRefusedIsToldAtOnce(t *testing.T) {
 	}
 	begun := time.Now()
 	if _, err := c.List(context.Background()); err == nil || time.Since(begun) < 50*time.Millisecond {
-		t.Errorf("without Prompt: %v after %v", err, time.Since(begun))
+		t.Errorf("without FailFast: %v after %v", err, time.Since(begun))
 	}
 	if err := c.Close(); err != nil {
 		t.Error(err)

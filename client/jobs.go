@@ -44,7 +44,7 @@ func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 		request.Manifest = s.Held.Canonical()
 	} else if s.Data != nil {
 		request.Manifest = s.Data.Manifest.Canonical()
-		if err := c.upload(ctx, s.Data, request.Manifest); err != nil {
+		if err := c.upload(ctx, "uploading data set "+s.Data.Manifest.Name, s.Data, request.Manifest); err != nil {
 			return nil, err
 		}
 	}
@@ -68,7 +68,7 @@ func ManifestLimit(limit time.Duration, manifest []byte) time.Duration {
 	return limit + time.Duration(len(manifest)>>20)*5*time.Second
 }
 
-func (c *Client) upload(ctx context.Context, set *data.Set, manifest []byte) error {
+func (c *Client) upload(ctx context.Context, what string, set *data.Set, manifest []byte) error {
 	var response *api.MissingShardsResponse
 	err := c.call(ctx, ManifestLimit(c.timeout, manifest), func(ctx context.Context, jobs services) (err error) {
 		response, err = jobs.MissingShards(ctx, &api.MissingShardsRequest{Manifest: manifest})
@@ -81,11 +81,16 @@ func (c *Client) upload(ctx context.Context, set *data.Set, manifest []byte) err
 	for _, name := range response.GetSha256() {
 		missing[string(name)] = true
 	}
+	var shards []data.Shard
+	var total int64
 	for _, shard := range set.Manifest.Shards {
-		name := shard.Digest()
-		if !missing[string(name[:])] {
-			continue
+		if name := shard.Digest(); missing[string(name[:])] {
+			shards, total = append(shards, shard), total+int64(shard.Bytes)
 		}
+	}
+	m := newMeter(c.progress, what, total)
+	for _, shard := range shards {
+		name := shard.Digest()
 		content, err := set.Shard(shard)
 		if err != nil {
 			return fmt.Errorf("upload examples %d to %d of %s: %w", shard.First, shard.First+shard.Count-1, shard.Split, err)
@@ -98,6 +103,7 @@ func (c *Client) upload(ctx context.Context, set *data.Set, manifest []byte) err
 		if err != nil {
 			return fmt.Errorf("upload examples %d to %d of %s: %w", shard.First, shard.First+shard.Count-1, shard.Split, err)
 		}
+		m.add(shard.Bytes)
 	}
 	return nil
 }

@@ -74,31 +74,47 @@ func (c *Client) WriteModel(ctx context.Context, job string, best bool, f *os.Fi
 	return nil, mismatch
 }
 
-// receive writes the model to f and returns its SHA-256 in hex. If the connection breaks, it
-// starts the file again.
+// receive writes the model to f and returns its SHA-256 in hex.
 func (c *Client) receive(ctx context.Context, req *api.JobRequest, f *os.File) (string, error) {
 	h := sha256.New()
-	open := func(ctx context.Context, jobs services) (grpc.ServerStreamingClient[api.Piece], error) {
+	err := c.download(ctx, "downloading the model", f, patience{c.timeout, c.timeout}, func(ctx context.Context, jobs services) (pieceStream, error) {
 		h.Reset()
-		if err := rewind(f); err != nil {
-			return nil, err
-		}
 		return jobs.Model(ctx, req)
-	}
-	take := func(p *api.Piece) error {
-		_, err := io.MultiWriter(f, h).Write(p.GetData())
-		return err
-	}
-	err := follow(ctx, c, stream[api.Piece]{open, take, nil, patience{c.timeout, c.timeout}})
+	}, h)
 	return hex.EncodeToString(h.Sum(nil)), err
 }
 
-// rewind empties a file.
-func rewind(f *os.File) error {
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return err
+type pieceStream = grpc.ServerStreamingClient[api.Piece]
+
+// download replaces the content of f with a stream's, which it also writes to copies. If the
+// connection breaks, it opens the stream again and starts over.
+func (c *Client) download(ctx context.Context, what string, f *os.File, p patience,
+	open func(context.Context, services) (pieceStream, error), copies ...io.Writer,
+) error {
+	m, out := newMeter(c.progress, what, 0), io.MultiWriter(append(copies, f)...)
+	restart := func(ctx context.Context, jobs services) (pieceStream, error) {
+		m.Done = 0
+		if _, err := f.Seek(0, io.SeekStart); err != nil {
+			return nil, err
+		}
+		if err := f.Truncate(0); err != nil {
+			return nil, err
+		}
+		return open(ctx, jobs)
 	}
-	return f.Truncate(0)
+	err := follow(ctx, c, stream[api.Piece]{restart, func(p *api.Piece) error { return m.write(out, p) }, nil, p})
+	if err == nil {
+		m.finish()
+	}
+	return err
+}
+
+// write writes a piece of a file and counts it.
+func (m *meter) write(out io.Writer, p *api.Piece) error {
+	n, err := out.Write(p.GetData())
+	m.Total = p.GetFileBytes()
+	m.add(n)
+	return err
 }
 
 // checkpointTimeout is how long one replica may take to send a checkpoint.
@@ -113,26 +129,28 @@ func (c *Client) Checkpoint(ctx context.Context, job string, step int, path stri
 		return err
 	}
 	_, err = Ask(ctx, c.Connections, checkpointTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (struct{}, error) {
-		return struct{}{}, fetchCheckpoint(ctx, api.NewReplicasClient(conn), &api.FetchCheckpointRequest{Job: s.GetJob(), Step: uint64(step)}, path)
+		return struct{}{}, c.fetchCheckpoint(ctx, api.NewReplicasClient(conn), &api.FetchCheckpointRequest{Job: s.GetJob(), Step: uint64(step)}, path)
 	})
 	return err
 }
 
-func fetchCheckpoint(ctx context.Context, from api.ReplicasClient, req *api.FetchCheckpointRequest, path string) error {
+func (c *Client) fetchCheckpoint(ctx context.Context, from api.ReplicasClient, req *api.FetchCheckpointRequest, path string) error {
 	pieces, err := from.FetchCheckpoint(ctx, req)
 	if err != nil {
 		return sentence(err)
 	}
 	return replace(path, func(f *os.File) error {
+		m := newMeter(c.progress, fmt.Sprintf("downloading the checkpoint of step %d", req.Step), 0)
 		for {
 			piece, err := pieces.Recv()
 			switch {
 			case errors.Is(err, io.EOF):
+				m.finish()
 				return nil
 			case err != nil:
 				return sentence(err)
 			}
-			if _, err := f.Write(piece.GetData()); err != nil {
+			if err := m.write(f, piece); err != nil {
 				return err
 			}
 		}
@@ -148,11 +166,11 @@ func (c *Client) Manifest(ctx context.Context, d job.Data) (data.Manifest, error
 	if err != nil {
 		return data.Manifest{}, err
 	}
-	return Sets{Replicas: c.Connections}.manifest(ctx, sum)
+	return c.Sets().manifest(ctx, sum)
 }
 
 // Shard downloads one of the shards that a manifest lists.
 func (c *Client) Shard(ctx context.Context, sha digest.Sum) ([]byte, error) {
-	source := shardSource{sets: Sets{Replicas: c.Connections}}
+	source := shardSource{sets: c.Sets()}
 	return source.Get(ctx, sha)
 }

@@ -31,7 +31,12 @@ type Sets struct {
 	// Cached, if not nil, is called with the result of each write to Cache. If the cache
 	// cannot be written, Sets works without it.
 	Cached func(error)
+	// Progress is as in Options. A lazy set reports nothing, since it is never downloaded whole.
+	Progress func(Progress)
 }
+
+// Sets returns the cluster's data sets, without a cache and with the client's Progress.
+func (c *Client) Sets() Sets { return Sets{Replicas: c.Connections, Progress: c.progress} }
 
 func (s Sets) cached(err error) {
 	if s.Cached != nil {
@@ -60,6 +65,9 @@ func (s Sets) Open(ctx, life context.Context, r job.Recipe) (set *data.Set, lazy
 	if err != nil {
 		return nil, nil, err
 	}
+	// A set that is held in memory gets all its shards during this call, and a lazy one none.
+	source.meter = &meter{Progress{What: "downloading data set " + m.Name, Total: m.Bytes()}, s.Progress}
+	defer func() { source.meter = nil }()
 	return data.OpenShards(ctx, life, m, r.Window, s.Memory, source)
 }
 
@@ -81,10 +89,19 @@ func (s Sets) manifest(ctx context.Context, want digest.Sum) (data.Manifest, err
 type shardSource struct {
 	sets  Sets
 	cache *data.Store // nil without a cache folder
+	meter *meter      // nil unless all shards are read, one after the other
 }
 
 // Get returns a shard.
 func (s *shardSource) Get(ctx context.Context, sha digest.Sum) ([]byte, error) {
+	b, err := s.get(ctx, sha)
+	if err == nil && s.meter != nil {
+		s.meter.add(len(b))
+	}
+	return b, err
+}
+
+func (s *shardSource) get(ctx context.Context, sha digest.Sum) ([]byte, error) {
 	if s.cache != nil {
 		if b, err := s.cache.Get(sha); err == nil {
 			return b, nil

@@ -14,7 +14,7 @@ import (
 // it in schedule.start or model.loaded.
 func (c *Client) PutStart(ctx context.Context, pieces *data.Set) error {
 	manifest := pieces.Manifest.Canonical()
-	err := c.upload(ctx, pieces, manifest)
+	err := c.upload(ctx, "uploading the weights", pieces, manifest)
 	if err == nil {
 		// The request of a submission only has a field for the data set's manifest.
 		sum := pieces.Manifest.Digest()
@@ -39,6 +39,6 @@ func (s Sets) Start(ctx context.Context, from job.Start) (*data.Set, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state %s to start from: %w", from.State, err)
 	}
-	source := &shardSource{sets: s}
+	source := &shardSource{sets: s, meter: newMeter(s.Progress, "downloading the weights", m.Bytes())}
 	return data.FromShards(m, func(sha digest.Sum) ([]byte, error) { return source.Get(ctx, sha) })
 }

@@ -37,7 +37,7 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 		if _, ok := sent[set]; !ok && err == nil {
 			manifest := set.Manifest.Canonical()
 			sent[set], request.Manifests = uint32(len(request.Manifests)), append(request.Manifests, manifest)
-			limit, err = ManifestLimit(limit, manifest), c.upload(ctx, set, manifest)
+			limit, err = ManifestLimit(limit, manifest), c.upload(ctx, "uploading data set "+set.Manifest.Name, set, manifest)
 		}
 	}
 	for _, set := range s.Start {

@@ -291,13 +291,17 @@ func (s *jobService) sendFile(path string, want []byte, ss grpc.ServerStreamingS
 			err = status.Errorf(codes.Internal, "coordinator %s: %v", s.cfg.ID, cerr)
 		}
 	}()
+	info, err := f.Stat()
+	if err != nil {
+		return status.Errorf(codes.Internal, "coordinator %s: %v: ask again", s.cfg.ID, err)
+	}
 	sum := sha256.New()
 	for {
 		buffer := make([]byte, pieceBytes) // gRPC may read it after Send has returned
 		n, err := io.ReadFull(f, buffer)
 		if n > 0 {
 			sum.Write(buffer[:n]) // a hash never fails
-			if err := ss.Send(&api.Piece{Data: buffer[:n]}); err != nil {
+			if err := ss.Send(&api.Piece{Data: buffer[:n], FileBytes: info.Size()}); err != nil {
 				return err
 			}
 		}

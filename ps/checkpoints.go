@@ -201,11 +201,15 @@ func (c *checkpoints) send(req *api.FetchCheckpointRequest, out grpc.ServerStrea
 		return status.Errorf(codes.NotFound, "replica %s does not have the checkpoint of job %s at step %d: ask another one", c.members.self, req.Job, req.Step)
 	}
 	defer func() { _ = f.Close() }() // only read
+	info, err := f.Stat()
+	if err != nil {
+		return status.Errorf(codes.Internal, "replica %s: read a checkpoint of job %s: %v", c.members.self, req.Job, err)
+	}
 	for {
 		buffer := make([]byte, pieceBytes) // gRPC may read it after Send has returned
 		n, err := f.Read(buffer)
 		if n > 0 {
-			if err := out.Send(&api.Piece{Data: buffer[:n]}); err != nil {
+			if err := out.Send(&api.Piece{Data: buffer[:n], FileBytes: info.Size()}); err != nil {
 				return err
 			}
 		}
