@@ -12,6 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/text/printable"
 	"convoy/job"
 )
 
@@ -46,7 +47,7 @@ func checkSweep(req *api.SubmitSweepRequest) error {
 	if n := len(req.GetTrials()); n < 1 || n > job.MaxTrials {
 		return fmt.Errorf("the sweep has %d trials: want 1 to %d", n, job.MaxTrials)
 	}
-	if name := plan.GetName(); name == "" || len(name) > maxOwner || data.Printable(name) != name {
+	if name := plan.GetName(); name == "" || len(name) > maxOwner || !printable.Is(name) {
 		return fmt.Errorf("the sweep's name %.80q: want 1 to %d bytes of printable text", name, maxOwner)
 	}
 	if m := plan.GetMetric(); m != job.MetricAccuracy && m != job.MetricLoss {

@@ -30,6 +30,7 @@ type source struct {
 	testFolder  string   // see Set
 	shard       int      // maximum bytes of a shard, unless one example has more; 0 means shardTarget
 	bulk        *bulk    // has the pixels; set by openSource
+	progress    Progress // of build; may be nil
 }
 
 func (s source) split(name string) examples {
@@ -52,7 +53,9 @@ func (s source) build(ctx context.Context, sink func(at int, shard Shard, b []by
 		return Manifest{}, err
 	}
 	sums := make([][]PixelSums, len(m.Shards))
+	advance := begin(s.progress, StageShard, m.Train+m.Test)
 	err := eachShard(ctx, m, func(at int) (err error) {
+		defer advance(m.Shards[at].Count)
 		sums[at], err = s.buildShard(m, at, sink)
 		return err
 	})

@@ -10,6 +10,7 @@ import (
 
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/printable"
 )
 
 // bulk gives the readers of formats access to pixels that may not fit into
@@ -17,9 +18,10 @@ import (
 // decoded first is appended to the bulk: in memory while it is small, and then
 // in a scratch file. Reads may run in parallel, but not beside a write.
 type bulk struct {
-	ctx    context.Context // ends writes
-	dir    string          // for the scratch file
-	opened []*os.File
+	ctx      context.Context // ends writes
+	dir      string          // for the scratch file
+	opened   []*os.File
+	progress Progress // of Write; may be nil
 
 	scratch *os.File // nil while everything is in tail
 	flushed int64    // bytes in scratch
@@ -80,8 +82,11 @@ func (b *bulk) Write(p []byte) (int, error) {
 		return 0, b.failed
 	}
 	if err := b.add(p); err != nil {
-		b.failed = fmt.Errorf("its pixels are unpacked into a temporary file in %s: %w: %s", Printable(b.dir), err, b.remedy())
+		b.failed = fmt.Errorf("its pixels are unpacked into a temporary file in %s: %w: %s", printable.Text(b.dir), err, b.remedy())
 		return 0, b.failed
+	}
+	if b.progress != nil {
+		b.progress.Report(StageUnpack, b.size(), 0)
 	}
 	return len(p), nil
 }

@@ -132,7 +132,7 @@ func open(ctx context.Context, name, dir string, o Options, memory int64) (*Set,
 	case dir == "":
 		return nil, NeedsFolder(name)
 	case IsImported(dir):
-		return openImported(ctx, name, dir, memory)
+		return openImported(ctx, name, dir, memory, o.Progress)
 	}
 	s, err := openSource(ctx, name, dir, o)
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+
+	"convoy/internal/text/printable"
 )
 
 // A folder of images is ROOT/train/CLASS/FILE and ROOT/test/CLASS/FILE, or
@@ -47,7 +49,7 @@ func readFolder(ctx context.Context, root string, o Options) (source, error) {
 
 // findFolder finds the classes and files in root.
 func findFolder(ctx context.Context, root string, o Options) (*scanned, error) {
-	top, notes, err := listFolder(ctx, root)
+	top, notes, err := listFolder(ctx, root, o.Progress)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +71,7 @@ func findFolder(ctx context.Context, root string, o Options) (*scanned, error) {
 		return nil, fmt.Errorf("%s holds %d files: at most %d are read", root, n, maxExamples)
 	}
 	if n := len(others); n > 0 {
-		s.notes = append(s.notes, Printable(fmt.Sprintf("left out %s that %s no image, such as %s", amount(n, "file"), verb(n, "is", "are"), others[0])))
+		s.notes = append(s.notes, printable.Text(fmt.Sprintf("left out %s that %s no image, such as %s", amount(n, "file"), verb(n, "is", "are"), others[0])))
 	}
 	return s, nil
 }

@@ -114,7 +114,7 @@ func readBounded(path string, limit int64) ([]byte, error) {
 
 // openImported opens the imported set in dir, which must be called name. It
 // holds the set in memory if it has at most memory bytes.
-func openImported(ctx context.Context, name, dir string, memory int64) (*Set, error) {
+func openImported(ctx context.Context, name, dir string, memory int64, p Progress) (*Set, error) {
 	m, err := importedManifest(dir)
 	if err != nil {
 		return nil, fmt.Errorf("data set %q: %w", name, err)
@@ -125,10 +125,16 @@ func openImported(ctx context.Context, name, dir string, memory int64) (*Set, er
 	folder := importedFiles{dir, m}
 	switch {
 	case m.Bytes() <= memory:
-		set, err := FromShards(m, func(sha digest.Sum) ([]byte, error) { return importedShard(dir, sha) })
+		advance := begin(p, StageCheck, len(m.Shards))
+		set, err := FromShards(m, func(sha digest.Sum) ([]byte, error) {
+			defer advance(1)
+			return importedShard(dir, sha)
+		})
 		return set, folder.explain(err)
 	case m.Bytes() <= MaxResidentBytes:
+		advance := begin(p, StageCheck, len(m.Shards))
 		err = eachShard(ctx, m, func(at int) error {
+			defer advance(1)
 			_, err := folder.shard(m.Shards[at])
 			return err
 		})
@@ -182,6 +188,11 @@ func importedShard(dir string, sha digest.Sum) ([]byte, error) {
 // each shard that is missing or differs from the manifest. It changes nothing.
 // It returns an error if the set cannot be checked.
 func Verify(ctx context.Context, dir string, damaged func(at int, s Shard, err error)) (Manifest, error) {
+	return VerifyWith(ctx, dir, nil, damaged)
+}
+
+// VerifyWith is like Verify, and reports to p, which may be nil.
+func VerifyWith(ctx context.Context, dir string, p Progress, damaged func(at int, s Shard, err error)) (Manifest, error) {
 	if !IsImported(dir) {
 		return Manifest{}, fmt.Errorf("%s holds no imported set: name a folder that `coordinator data import` wrote", dir)
 	}
@@ -189,6 +200,7 @@ func Verify(ctx context.Context, dir string, damaged func(at int, s Shard, err e
 	if err != nil {
 		return Manifest{}, err
 	}
+	advance := begin(p, StageCheck, len(m.Shards))
 	for at, s := range m.Shards {
 		if err := ctx.Err(); err != nil {
 			return m, err
@@ -196,6 +208,7 @@ func Verify(ctx context.Context, dir string, damaged func(at int, s Shard, err e
 		if _, err := checkedShard(dir, m, s); err != nil {
 			damaged(at, s, err)
 		}
+		advance(1)
 	}
 	return m, nil
 }

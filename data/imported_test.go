@@ -48,11 +48,11 @@ func TestOpenLarge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unread, err := openImported(t.Context(), "cifar10", to, 1)
+	unread, err := openImported(t.Context(), "cifar10", to, 1, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	set, err := openImported(t.Context(), "cifar10", to, 1)
+	set, err := openImported(t.Context(), "cifar10", to, 1, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func TestOpenLarge(t *testing.T) {
 	}
 	unread.Test.Example(0, make([]byte, cifarImage))
 	checkError(t, unread.Err(), []string{to, "data verify"})
-	_, err = openImported(t.Context(), "cifar10", to, 1)
+	_, err = openImported(t.Context(), "cifar10", to, 1, nil)
 	checkError(t, err, []string{to, "data verify"})
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/internal/system/platform"
+	"convoy/internal/text/printable"
 )
 
 // class is a class of a folder of images.
@@ -53,7 +54,7 @@ func (l *layout) full(f *folder) string { return filepath.Join(l.root, f.path) }
 
 // note adds a sentence to the notes, unless they already contain it.
 func (l *layout) note(format string, args ...any) {
-	if text := Printable(fmt.Sprintf(format, args...)); !slices.Contains(l.notes, text) {
+	if text := printable.Text(fmt.Sprintf(format, args...)); !slices.Contains(l.notes, text) {
 		l.notes = append(l.notes, text)
 	}
 }

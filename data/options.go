@@ -42,6 +42,8 @@ type Options struct {
 	// Scratch is the folder for a temporary file, if a large set's pixels must be
 	// unpacked, parsed or decoded. "" is the system's.
 	Scratch string
+	// Progress receives the progress of reading the files. It may be nil.
+	Progress Progress
 
 	bulk *bulk // set by openSource
 }

@@ -10,6 +10,7 @@ import (
 
 	"convoy/internal/system/disk"
 	"convoy/internal/system/host"
+	"convoy/internal/text/printable"
 )
 
 // pictures holds the images of a list of files, all of one kind.
@@ -102,7 +103,9 @@ func (s *scanned) scan(ctx context.Context, o Options) (source, error) {
 	}
 	looks := make([]look, len(s.files))
 	keep := keeper(o.bulk, len(s.files))
+	advance := begin(o.Progress, StageDecode, len(s.files))
 	err := inOrder(ctx, len(s.files), len(s.files), func(i int) error {
+		defer advance(1)
 		path := filepath.Join(s.root, s.files[i].path)
 		pixels, found, err := readImage(path, o)
 		if errors.As(err, &host.Shortage{}) { // the file is not broken, and other machines would not skip it
@@ -172,7 +175,7 @@ func (s *scanned) leaveOutBroken(looks *[]look, skip bool) (skipped []string, er
 	for i, l := range *looks {
 		switch {
 		case l.err != nil:
-			skipped = append(skipped, Printable(fmt.Sprintf("%s (%v)", s.files[i].path, l.err)))
+			skipped = append(skipped, printable.Text(fmt.Sprintf("%s (%v)", s.files[i].path, l.err)))
 			continue
 		case i < s.train:
 			train++
@@ -231,7 +234,7 @@ func (s *scanned) checkAside() error {
 		return fmt.Errorf("%s has one image of each class, so that none can be set aside for the test: add images, or a folder of test images beside a folder train", s.root)
 	}
 	if len(single) > 0 {
-		s.notes = append(s.notes, Printable(fmt.Sprintf("one image each of %s: the accuracy says nothing about them", firstOf(single))))
+		s.notes = append(s.notes, printable.Text(fmt.Sprintf("one image each of %s: the accuracy says nothing about them", firstOf(single))))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"convoy/internal/numeric/rng"
+	"convoy/internal/text/printable"
 )
 
 // Aside says how test examples were chosen from a set that came without any.
@@ -21,7 +22,7 @@ func testFrom(m Manifest, folder string) string {
 	case v != nil:
 		return fmt.Sprintf("set aside: %v of each class, seed %d", float64(v.Of10000)/ValidationUnit, v.Seed)
 	case folder != "":
-		return "the folder " + Printable(folder)
+		return "the folder " + printable.Text(folder)
 	}
 	return "the set's own"
 }

@@ -24,9 +24,11 @@ type sized struct {
 // sizes reads the headers of all files and returns the images' sizes, the most
 // frequent first. It ignores files whose header cannot be read: decoding them
 // reports the error.
-func (s *scanned) sizes(ctx context.Context) ([]sized, error) {
+func (s *scanned) sizes(ctx context.Context, p Progress) ([]sized, error) {
 	each := make([]size, len(s.files))
+	advance := begin(p, StageSizes, len(s.files))
 	err := inOrder(ctx, len(s.files), len(s.files), func(i int) error {
+		defer advance(1)
 		if height, width, err := ImageSize(filepath.Join(s.root, s.files[i].path)); err == nil {
 			each[i] = size{height, width}
 		}
@@ -55,7 +57,7 @@ func (s *scanned) sizes(ctx context.Context) ([]sized, error) {
 // also checks everything about the set that the headers tell.
 func (s *scanned) chooseSize(ctx context.Context, o *Options) error {
 	if o.Height == 0 {
-		found, err := s.sizes(ctx)
+		found, err := s.sizes(ctx, o.Progress)
 		if err != nil || len(found) == 0 { // every file is broken
 			return err
 		}

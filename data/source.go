@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
+	"convoy/data/imagefile"
 	"convoy/digest"
 )
 
@@ -52,7 +52,9 @@ func Formats() []string {
 // openSource finds the set called name in dir. After it succeeds, close the
 // source's bulk.
 func openSource(ctx context.Context, name, dir string, o Options) (source, error) {
+	begin(o.Progress, StageList, 0)
 	o.bulk = newBulk(ctx, o.Scratch)
+	o.bulk.progress = o.Progress
 	s, err := findSource(ctx, name, dir, o)
 	if err == nil && s.test != nil && o.Validation != 0 {
 		err = fmt.Errorf("%s has its own test examples: leave out the validation part", dir)
@@ -60,7 +62,7 @@ func openSource(ctx context.Context, name, dir string, o Options) (source, error
 	if err = cmp.Or(o.bulk.failed, err); err != nil {
 		return source{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), o.bulk.close())
 	}
-	s.about.Name, s.bulk = name, o.bulk
+	s.about.Name, s.bulk, s.progress = name, o.bulk, o.Progress
 	if s.test == nil {
 		whole := s
 		if s = s.setAside(o); s.test.Len() == 0 {
@@ -129,7 +131,7 @@ func detect(dir, want string) (place, format, error) {
 	if err := notRead(root); err != nil {
 		return place{}, format{}, err
 	}
-	if root.named == "" && slices.ContainsFunc(root.files, pictureFile.MatchString) { // the reader of folders reports that the folders of classes are missing
+	if root.named == "" && slices.ContainsFunc(root.files, imagefile.HasEnding) { // the reader of folders reports that the folders of classes are missing
 		return root, folderFormat, nil
 	}
 	var files []string
@@ -174,12 +176,9 @@ func hasPictures(at place, depth int) bool {
 	}
 	return slices.ContainsFunc(at.folders, func(name string) bool {
 		inner, err := placeOf(at.join(name))
-		return err == nil && (slices.ContainsFunc(inner.files, pictureFile.MatchString) || hasPictures(inner, depth-1))
+		return err == nil && (slices.ContainsFunc(inner.files, imagefile.HasEnding) || hasPictures(inner, depth-1))
 	})
 }
-
-// pictureFile matches the names of most pictures.
-var pictureFile = regexp.MustCompile(`(?i)\.(?:jpe?g|png|bmp|gif|webp|tiff?|p[bgnp]m|heic)$`)
 
 // resident reads the whole set into memory.
 func (s source) resident(ctx context.Context) (*Set, error) {

@@ -3,6 +3,8 @@ package data
 import (
 	"strings"
 	"testing"
+
+	"convoy/internal/text/printable"
 )
 
 func TestSplitOf(t *testing.T) {
@@ -26,7 +28,7 @@ func TestPrintable(t *testing.T) {
 		"a\x1b[31m\nb\r\t\a":    `a\x1b[31m\nb\r\t\a`,
 		"\u202egnp.x\u00a0\xff": `\u202egnp.x\u00a0\xff`,
 	} {
-		if got := Printable(text); got != want {
+		if got := printable.Text(text); got != want {
 			t.Errorf("%q is printed as %q, want %q", text, got, want)
 		}
 	}

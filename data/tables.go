@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+
+	"convoy/internal/text/printable"
 )
 
 // tabled is a split read from tables or arrays: pixels, and a number for each
@@ -27,7 +29,7 @@ type tables struct {
 
 // leftOut adds a note about something that is not used.
 func (t *tables) leftOut(name, why string) {
-	t.notes = append(t.notes, Printable(name+" left out: "+why))
+	t.notes = append(t.notes, printable.Text(name+" left out: "+why))
 }
 
 // set combines the splits to a set.

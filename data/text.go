@@ -10,15 +10,10 @@ import (
 	"convoy/internal/text/printable"
 )
 
-// Printable makes text from outside, such as the name of a class or a file,
-// safe for a terminal. It writes line breaks, escape sequences and invisible
-// characters as in a Go string.
-func Printable(text string) string { return printable.Text(text) }
-
 // outsideError is an error whose text may contain names from outside.
 type outsideError struct{ error }
 
-func (e outsideError) Error() string { return Printable(e.error.Error()) }
+func (e outsideError) Error() string { return printable.Text(e.error.Error()) }
 func (e outsideError) Unwrap() error { return e.error }
 
 // printed makes an error's text safe for a terminal.

@@ -10,7 +10,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
+
+	"convoy/data/imagefile"
+	"convoy/internal/text/printable"
 
 	"golang.org/x/text/unicode/norm"
 )
@@ -40,12 +42,13 @@ type lister struct {
 	folders int
 	files   int
 	notes   []string
+	advance func(files int)
 }
 
 // listFolder lists the folder root with everything inside it, and notes what it
 // skipped.
-func listFolder(ctx context.Context, root string) (*folder, []string, error) {
-	l := &lister{ctx: ctx, root: root}
+func listFolder(ctx context.Context, root string, p Progress) (*folder, []string, error) {
+	l := &lister{ctx: ctx, root: root, advance: begin(p, StageList, 0)}
 	f, err := l.list("", nil)
 	if err == nil {
 		err = f.err
@@ -82,6 +85,7 @@ func (l *lister) list(path string, above []fs.FileInfo) (*folder, error) {
 		if leftover(e.Name(), !e.Type().IsRegular()) {
 			continue
 		}
+		l.advance(1)
 		if l.files++; l.files%1024 == 0 {
 			if err := affordExamples(l.files, fileBytes); err != nil {
 				return nil, err
@@ -105,7 +109,7 @@ func (l *lister) entry(f *folder, e fs.DirEntry, above []fs.FileInfo) error {
 		switch {
 		case err == nil:
 			mode = info.Mode()
-		case hasImageName(e.Name()):
+		case imagefile.HasEnding(e.Name()):
 			mode = 0 // an image that cannot be read
 		default:
 			l.note("the link %s leads nowhere and is not used: what it names may be on a disk that is not there", path)
@@ -122,7 +126,7 @@ func (l *lister) entry(f *folder, e fs.DirEntry, above []fs.FileInfo) error {
 		f.total += inner.total
 	case !mode.IsRegular():
 		l.note("%s is a pipe, a socket or a device, not a file, and is not used", path)
-	case hasImageName(e.Name()) || hasImageContent(full):
+	case imagefile.HasEnding(e.Name()) || hasImageContent(full):
 		f.images = append(f.images, e.Name())
 	default:
 		f.others = append(f.others, e.Name())
@@ -131,18 +135,7 @@ func (l *lister) entry(f *folder, e fs.DirEntry, above []fs.FileInfo) error {
 }
 
 func (l *lister) note(format string, args ...any) {
-	l.notes = append(l.notes, Printable(fmt.Sprintf(format, args...)))
-}
-
-// imageEndings lists the endings of images' names. Such a file must be
-// readable. Other files next to images are ignored.
-var imageEndings = []string{
-	".png", ".apng", ".jpg", ".jpeg", ".jpe", ".jfif", ".jif", ".bmp", ".dib", ".gif", ".webp", ".tif", ".tiff",
-	".ppm", ".pgm", ".pbm", ".pnm", ".pam", ".heic", ".heif", ".hif", ".avif", ".jp2", ".jxl",
-}
-
-func hasImageName(name string) bool {
-	return slices.Contains(imageEndings, strings.ToLower(filepath.Ext(name)))
+	l.notes = append(l.notes, printable.Text(fmt.Sprintf(format, args...)))
 }
 
 // hasImageContent recognises images whose names have no image's ending.

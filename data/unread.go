@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"convoy/internal/system/platform"
+	"convoy/internal/text/printable"
 )
 
 // unread describes a form of data sets that Convoy does not read: a pattern for
@@ -82,7 +83,7 @@ func notRead(at place) error {
 	for _, u := range unreadSets {
 		for _, name := range files {
 			if u.files.MatchString(strings.ToLower(name)) {
-				return fmt.Errorf("%s is %s: %s", Printable(at.join(name)), u.name, strings.ReplaceAll(u.remedy, "FILE", platform.Quote(at.join(name))))
+				return fmt.Errorf("%s is %s: %s", printable.Text(at.join(name)), u.name, strings.ReplaceAll(u.remedy, "FILE", platform.Quote(at.join(name))))
 			}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"gorgonia.org/tensor"
 
-	"convoy/data"
+	"convoy/internal/text/printable"
 	"convoy/nn"
 )
 
@@ -126,7 +126,7 @@ func (r *report) take(l, from *layer) error {
 func (r *report) lines() (lines []string) {
 	add := func(title string, names []string) {
 		const shown = 12
-		text := data.Printable(strings.Join(names[:min(len(names), shown)], ", "))
+		text := printable.Text(strings.Join(names[:min(len(names), shown)], ", "))
 		if len(names) > shown {
 			text += fmt.Sprintf(" and %d more", len(names)-shown)
 		}

@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/printable"
 	"convoy/job"
 )
 
@@ -60,7 +60,7 @@ func Find(c *cobra.Command, folders ...string) ([]Outcome, error) {
 		}
 	}
 	for _, err := range f.damaged {
-		cli.Note(c, data.Printable(err.Error()))
+		cli.Note(c, printable.Text(err.Error()))
 	}
 	if len(f.runs) == 0 && len(f.damaged) > 0 {
 		return nil, failure.Usagef("no run in %s can be read: restore the files named above", platform.Command(folders...))

@@ -21,6 +21,7 @@ import (
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
+	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/keys"
 	"convoy/models"
@@ -106,7 +107,7 @@ func (t tab) paths(wanted func(path string) bool) (names []string) {
 	entries, _ := os.ReadDir(cmp.Or(dir, ".")) // the shell takes over, also for ~
 	for _, e := range entries {
 		switch path := platform.Operand(dir + e.Name()); {
-		case !strings.HasPrefix(e.Name(), begun), begun == "" && e.Name()[0] == '.', data.Printable(path) != path:
+		case !strings.HasPrefix(e.Name(), begun), begun == "" && e.Name()[0] == '.', !printable.Is(path):
 		case wanted(path):
 			names = append(names, path)
 		case runs.IsFolder(path):

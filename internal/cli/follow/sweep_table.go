@@ -11,11 +11,11 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 )
 
 // SweepJSON is a sweep with its table. When it has ended, nothing in it depends on speed.
@@ -122,7 +122,7 @@ func NewTrialTable(keys []string, columns ...string) *trialTable {
 func (t *trialTable) Add(trial any, values []string, cells ...string) {
 	row := []string{fmt.Sprint(trial)}
 	for _, v := range values {
-		if v = data.Printable(v); len(v) > 40 {
+		if v = printable.Text(v); len(v) > 40 {
 			if !slices.Contains(t.long, v) {
 				t.long = append(t.long, v)
 			}
@@ -171,7 +171,7 @@ func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, more ...[]string)
 			summary = append(summary, []string{"winner", fmt.Sprintf("trial %d by test %s, job %s", i+1, r.GetPlan().GetMetric(), t.GetJob())}, []string{"digest", sum})
 		}
 		if t.GetReason() != "" {
-			failures = append(failures, []string{fmt.Sprint("trial ", i+1), data.Printable(t.GetReason())})
+			failures = append(failures, []string{fmt.Sprint("trial ", i+1), printable.Text(t.GetReason())})
 		}
 		accuracy, loss := TrialFigures(t)
 		all.Add(i+1, t.GetValues(), fmt.Sprint(t.GetEpochs()), accuracy, loss, text.Short(sum), outcome)
@@ -187,7 +187,7 @@ func FollowSweep(ctx context.Context, cl *client.Client, last *api.SweepRecord, 
 			if was := last.GetTrials()[i]; t.GetEpochs() > was.GetEpochs() || t.GetReason() != was.GetReason() {
 				accuracy, loss := TrialFigures(t)
 				figures := fmt.Sprintf("epoch %d  accuracy %s  loss %s", t.GetEpochs(), accuracy, loss)
-				lines = fmt.Appendf(lines, "trial %d/%d  %s\n", i+1, len(r.GetTrials()), cmp.Or(data.Printable(t.GetReason()), figures))
+				lines = fmt.Appendf(lines, "trial %d/%d  %s\n", i+1, len(r.GetTrials()), cmp.Or(printable.Text(t.GetReason()), figures))
 			}
 		}
 		last = r

@@ -15,12 +15,12 @@ import (
 
 	"convoy/api"
 	"convoy/coordinator"
-	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/cli"
 	"convoy/internal/cluster/webhook"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
+	"convoy/internal/text/printable"
 )
 
 // secretVariable has no flag, because other users can read a command line.
@@ -113,7 +113,7 @@ func postEnd(ctx context.Context, to *webhook.Sender, s *api.JobStatus, rows ite
 
 // endText is the line that a chat shows.
 func endText(s *api.JobStatus) string {
-	literal := func(words string) string { return webhook.Literal(fmt.Sprintf("%.500s", data.Printable(words))) }
+	literal := func(words string) string { return webhook.Literal(fmt.Sprintf("%.500s", printable.Text(words))) }
 	line := "Job " + literal(s.GetJob())
 	if s.GetOwner() != "" {
 		line += " of " + literal(s.GetOwner())

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/data"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 )
 
 // live draws a few lines on a terminal again and again. It reads no input and handles no
@@ -94,7 +94,7 @@ func (v *view) redraw(width int) string {
 		frame += erase
 		room := width
 		for _, s := range line {
-			shown := layout.Cut(data.Printable(s.text), room)
+			shown := layout.Cut(printable.Text(s.text), room)
 			room -= layout.Width(shown)
 			frame += "\x1b[" + s.style + "m" + shown + "\x1b[m"
 		}
@@ -129,7 +129,7 @@ func (v *view) lines(width int) [][]span {
 	lines = append(lines, append(v.bar(min(width-2-speedWidth, 60)), speed...),
 		facts("", [][2]string{{"loss", text.TrainLoss(s)}, {"test loss", text.TestLoss(s)}, {"accuracy", text.Accuracy(s)}, {"top-5", text.Top5(s)}}))
 	if s.GetReason() != "" {
-		for _, line := range layout.Wrap(data.Printable(s.GetReason()), width) {
+		for _, line := range layout.Wrap(printable.Text(s.GetReason()), width) {
 			lines = append(lines, []span{{plain, line}})
 		}
 	}

@@ -9,13 +9,13 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 )
 
 func JobUsageCommand(r *remote.Flags) *cobra.Command {
@@ -82,7 +82,7 @@ func printUsage(w io.Writer, request *api.UsageRequest, u *api.UsageResponse) er
 	}
 	rows := [][]string{{"COORDINATOR", "FREE", "DISK", "PROBLEM"}}
 	for _, d := range u.Disks {
-		row := []string{d.Replica, "", "", data.Printable(d.Problem)}
+		row := []string{d.Replica, "", "", printable.Text(d.Problem)}
 		if d.Problem == "" {
 			row[1], row[2] = host.Bytes(d.Free), host.Bytes(d.Total)
 		}
@@ -98,7 +98,7 @@ func printUsage(w io.Writer, request *api.UsageRequest, u *api.UsageResponse) er
 func printStored(w io.Writer, jobs []*api.JobUsage, sets []*api.SetUsage) error {
 	jobRows := [][]string{{"JOB", "SIZE", "PHASE", "OWNER", "ENDED"}}
 	for _, j := range jobs {
-		jobRows = append(jobRows, []string{j.Job, host.Bytes(j.Bytes), text.Phase(j.Phase), data.Printable(j.Owner), cli.TimeCell(w, j.EndedUnixNanos)})
+		jobRows = append(jobRows, []string{j.Job, host.Bytes(j.Bytes), text.Phase(j.Phase), printable.Text(j.Owner), cli.TimeCell(w, j.EndedUnixNanos)})
 	}
 	setRows := [][]string{{"DATA", "MANIFEST", "SIZE", "OWN", "JOBS", "USED", "NEEDED BY"}}
 	for _, s := range sets {

@@ -15,6 +15,7 @@ import (
 	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 )
 
 func Command() *cobra.Command {
@@ -77,7 +78,7 @@ func classesOf(w io.Writer, m data.Manifest) string {
 	if len(m.ClassNames) == 0 {
 		return strconv.Itoa(m.Classes)
 	}
-	return fmt.Sprintf("%d: %s", m.Classes, data.Printable(few(text.Abridged(m.ClassNames, cli.CellRoom(w)))))
+	return fmt.Sprintf("%d: %s", m.Classes, printable.Text(few(text.Abridged(m.ClassNames, cli.CellRoom(w)))))
 }
 
 // few joins the first names of a list.

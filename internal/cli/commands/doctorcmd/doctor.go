@@ -14,7 +14,6 @@ import (
 
 	"convoy/client"
 	"convoy/coordinator"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/commands/servecmd"
 	"convoy/internal/jobs/source"
@@ -22,6 +21,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 	"convoy/kernels"
 	"convoy/keys"
 	"convoy/models"
@@ -197,9 +197,9 @@ func showFindings(w io.Writer, o cli.Output, all []doctor.Finding) (err error) {
 	count := map[doctor.Level]int{}
 	for _, f := range all {
 		count[f.Level]++
-		rows = append(rows, []string{fmt.Sprintf("%-8s %-7s", f.Level, f.Check), data.Printable(f.Text)})
+		rows = append(rows, []string{fmt.Sprintf("%-8s %-7s", f.Level, f.Check), printable.Text(f.Text)})
 		if f.Remedy != "" {
-			rows = append(rows, []string{fmt.Sprintf("%15s", "to do:"), data.Printable(f.Remedy)})
+			rows = append(rows, []string{fmt.Sprintf("%15s", "to do:"), printable.Text(f.Remedy)})
 		}
 	}
 	if o == cli.JsonOutput {

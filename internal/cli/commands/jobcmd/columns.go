@@ -7,11 +7,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/jobs/query"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 )
 
 // A column is a heading followed by a cell for each job.
@@ -20,7 +20,7 @@ type column []string
 func columnOf[J any](heading string, jobs []J, cell func(J) string) column {
 	c := column{heading}
 	for _, j := range jobs {
-		c = append(c, data.Printable(cell(j)))
+		c = append(c, printable.Text(cell(j)))
 	}
 	return c
 }
@@ -43,7 +43,7 @@ func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, autom
 	rows := [][]string{{"JOB", "PHASE", "EPOCH", "STEP", "LOSS", "ACCURACY", "SUBMITTED"}}
 	for _, s := range jobs {
 		rows = append(rows, []string{
-			data.Printable(s.GetJob()), text.Phase(s.GetPhase()), text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()),
+			printable.Text(s.GetJob()), text.Phase(s.GetPhase()), text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()),
 			text.TrainLoss(s), text.Accuracy(s), cli.TimeCell(w, s.GetSubmittedUnixNanos()),
 		})
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
+	"convoy/internal/text/printable"
 )
 
 func jobNoteCommand(r *remote.Flags) *cobra.Command {
@@ -38,7 +38,7 @@ prints its tags and notes. An empty text removes the notes.`,
 func notesRows(notes string) (rows [][]string) {
 	heading := "notes"
 	for line := range strings.Lines(notes) {
-		rows = append(rows, []string{heading, cmp.Or(data.Printable(strings.TrimSuffix(line, "\n")), " ")})
+		rows = append(rows, []string{heading, cmp.Or(printable.Text(strings.TrimSuffix(line, "\n")), " ")})
 		heading = ""
 	}
 	return rows

@@ -11,13 +11,13 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/remote"
 	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 )
 
 func jobStatusCommand(r *remote.Flags) *cobra.Command {
@@ -96,7 +96,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 		{"tags", tagsOf(s)},
 	} {
 		if row[1] != "" {
-			rows = append(rows, []string{row[0], data.Printable(row[1])})
+			rows = append(rows, []string{row[0], printable.Text(row[1])})
 		}
 	}
 	return layout.Pairs(w, append(rows, notesRows(s.GetNotes())...))

@@ -5,9 +5,9 @@ import (
 	"io"
 
 	"convoy/api"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/text"
+	"convoy/internal/text/printable"
 )
 
 // PrintWhy shows the mean step of each worker, and the cause.
@@ -16,7 +16,7 @@ func PrintWhy(w io.Writer, s *api.JobStatus) error {
 	if t == nil {
 		reason := "steps are measured only while a job takes them"
 		if s.GetReason() != "" && !s.GetPhase().Ended() {
-			reason = data.Printable(s.GetReason())
+			reason = printable.Text(s.GetReason())
 		}
 		_, err := fmt.Fprintf(w, "job %s is %s: %s\n", s.GetJob(), text.Phase(s.GetPhase()), reason)
 		return err

@@ -8,13 +8,13 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/remote"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 )
 
 func jobSweepListCommand(r *remote.Flags) *cobra.Command {
@@ -83,7 +83,7 @@ func printSweeps(w io.Writer, sweeps []*api.SweepSummary) error {
 		r := s.GetRecord()
 		accuracy, loss := follow.TrialFigures(s.GetWinner())
 		rows = append(rows, []string{
-			r.GetSweep(), data.Printable(r.GetOwner()), text.SweepPhase(r), text.Of(s.GetEndedTrials(), s.GetTrials()),
+			r.GetSweep(), printable.Text(r.GetOwner()), text.SweepPhase(r), text.Of(s.GetEndedTrials(), s.GetTrials()),
 			s.GetWinner().GetJob(), accuracy, loss, cli.TimeCell(w, r.GetSubmittedUnixNanos()),
 		})
 	}

@@ -9,13 +9,13 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 	"convoy/job"
 )
 
@@ -71,6 +71,6 @@ func changeLabels(c *cobra.Command, r *remote.Flags, o cli.Output, change *api.J
 	if o == cli.JsonOutput {
 		return cli.WriteJSON(c.OutOrStdout(), now)
 	}
-	rows := [][]string{{"job", data.Printable(now.Job)}, {"tags", data.Printable(strings.Join(now.Tags, ","))}}
+	rows := [][]string{{"job", printable.Text(now.Job)}, {"tags", printable.Text(strings.Join(now.Tags, ","))}}
 	return layout.Pairs(c.OutOrStdout(), append(rows, notesRows(now.Notes)...))
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/page"
+	"convoy/internal/text/printable"
 	"convoy/internal/web/door"
 	"convoy/keys"
 )
@@ -57,7 +57,7 @@ func (f *webFlags) printLinks(c *cobra.Command, cl *client.Client, ring *keys.Ri
 			return err
 		}
 		if p.Fingerprint != "" {
-			cli.Note(c, data.Printable(fmt.Sprintf("the certificate of %s is self-signed, with the SHA-256 %s", p.Replica, p.Fingerprint)))
+			cli.Note(c, printable.Text(fmt.Sprintf("the certificate of %s is self-signed, with the SHA-256 %s", p.Replica, p.Fingerprint)))
 		}
 	}
 	if ring != nil {

@@ -18,6 +18,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 	"convoy/kernels"
 )
 
@@ -70,7 +71,7 @@ the text shows only the worst ones; -o json has all.`,
 			names := t.ClassNames()
 			if o != cli.JsonOutput {
 				for i, name := range names {
-					names[i] = data.Printable(name)
+					names[i] = printable.Text(name)
 				}
 			}
 			r := Evaluated{t, set.Manifest, split, e, names}

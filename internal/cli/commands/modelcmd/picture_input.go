@@ -5,15 +5,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"convoy/data"
+	"convoy/data/imagefile"
 	"convoy/internal/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/printable"
 )
 
 // pictureFlags has the flags for reading pictures.
@@ -29,7 +28,7 @@ func (f *pictureFlags) flags(c *cobra.Command) {
 func (f pictureFlags) open(c *cobra.Command, t *inspect.Trained, paths []string) ([]*inspect.Picture, error) {
 	if t.Recipe.Data.Channels == 1 && !t.HasData() && !f.asIs {
 		_, err := fmt.Fprintf(c.ErrOrStderr(), "warning: the data set %s that the network was trained on is not near %s, so whole pictures are used: name the set with --data\n",
-			t.Recipe.Data.Name, data.Printable(t.File))
+			t.Recipe.Data.Name, printable.Text(t.File))
 		if err != nil {
 			return nil, err
 		}
@@ -48,7 +47,7 @@ func (f pictureFlags) open(c *cobra.Command, t *inspect.Trained, paths []string)
 		for _, file := range files {
 			p, err := t.Picture(file, inspect.PictureOptions{Invert: f.invert, Whole: f.asIs})
 			if err != nil {
-				wrong = append(wrong, errors.New(data.Printable(err.Error())))
+				wrong = append(wrong, errors.New(printable.Text(err.Error())))
 				continue
 			}
 			pictures = append(pictures, p)
@@ -69,15 +68,8 @@ func (f pictureFlags) warn(c *cobra.Command, t *inspect.Trained, p *inspect.Pict
 	if f.invert {
 		other = "leave out --invert"
 	}
-	_, err := fmt.Fprintf(c.ErrOrStderr(), "warning: %s is light at its border, but the network was trained on light figures on a dark background: %s\n", data.Printable(p.Path), other)
+	_, err := fmt.Fprintf(c.ErrOrStderr(), "warning: %s is light at its border, but the network was trained on light figures on a dark background: %s\n", printable.Text(p.Path), other)
 	return err
-}
-
-// pictureEndings are the endings of picture files in a folder. The list includes formats
-// that cannot be read, so that such a picture is an error and not ignored.
-var pictureEndings = []string{
-	".png", ".jpg", ".jpeg", ".jpe", ".jfif", ".gif", ".bmp", ".dib", ".webp", ".tif", ".tiff",
-	".pbm", ".pgm", ".ppm", ".pnm", ".pam", ".heic", ".heif", ".avif", ".jxl", ".jp2",
 }
 
 // picturesIn returns a folder's pictures in the order of their names, or path itself if it is
@@ -95,7 +87,7 @@ func picturesIn(path string) ([]string, error) {
 	for _, e := range entries {
 		name := e.Name()
 		folders = folders || e.IsDir()
-		if !e.IsDir() && name[0] != '.' && slices.Contains(pictureEndings, strings.ToLower(filepath.Ext(name))) {
+		if !e.IsDir() && name[0] != '.' && imagefile.HasEnding(name) {
 			files = append(files, filepath.Join(path, name))
 		}
 	}
@@ -104,7 +96,7 @@ func picturesIn(path string) ([]string, error) {
 		return files, nil
 	case folders:
 		return nil, fmt.Errorf("folder %s has only folders in it: name one of them, or evaluate a whole data set with `coordinator model eval RUN --data %s`",
-			data.Printable(path), platform.Quote(path))
+			printable.Text(path), platform.Quote(path))
 	}
-	return nil, fmt.Errorf("folder %s has no pictures: name a picture file", data.Printable(path))
+	return nil, fmt.Errorf("folder %s has no pictures: name a picture file", printable.Text(path))
 }

@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/inspect"
 	"convoy/internal/jobs/source"
+	"convoy/internal/text/printable"
 	"convoy/kernels"
 )
 
@@ -116,11 +116,11 @@ func printPredictions(w io.Writer, o cli.Output, pictures []*inspect.Picture, al
 		if done != "" {
 			done = ": " + done
 		}
-		if _, err := fmt.Fprintf(w, "%s, %d×%d%s\n", data.Printable(p.Image), p.Width, p.Height, done); err != nil {
+		if _, err := fmt.Fprintf(w, "%s, %d×%d%s\n", printable.Text(p.Image), p.Width, p.Height, done); err != nil {
 			return err
 		}
 		for _, c := range p.Predictions {
-			if _, err := fmt.Fprintf(w, "  %6.2f %%  %s\n", 100*c.Probability, data.Printable(c.Name)); err != nil {
+			if _, err := fmt.Fprintf(w, "  %6.2f %%  %s\n", 100*c.Probability, printable.Text(c.Name)); err != nil {
 				return err
 			}
 		}

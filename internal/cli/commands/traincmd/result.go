@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/progress"
@@ -22,6 +21,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 )
 
 // resultOf returns the result of a finished job.
@@ -96,7 +96,7 @@ func printResult(w io.Writer, r *trainRun, res runs.Result) error {
 		{"model", cli.PathCell(res.ModelFile)},
 	}
 	if b := res.Best; b != nil && b.Epoch != res.Epochs {
-		rows = append(rows, []string{"best", data.Printable(b.File) + ": " + b.String()})
+		rows = append(rows, []string{"best", printable.Text(b.File) + ": " + b.String()})
 	}
 	if res.Reason != "" {
 		rows = append(rows, []string{"finished", res.Reason})

@@ -28,6 +28,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/models"
 	"convoy/worker"
@@ -213,7 +214,7 @@ func (r *trainRun) announce(c *cobra.Command, s *api.JobStatus) error {
 	if r.about == (runs.DataJSON{}) {
 		r.about = r.recorded(s)
 	}
-	_, err := fmt.Fprintf(c.ErrOrStderr(), "data %s\njob %s, folder %s\n", r.about, s.GetJob(), data.Printable(r.dir))
+	_, err := fmt.Fprintf(c.ErrOrStderr(), "data %s\njob %s, folder %s\n", r.about, s.GetJob(), printable.Text(r.dir))
 	return err
 }
 

@@ -13,7 +13,6 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/remote"
@@ -23,6 +22,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/models"
 )
@@ -121,7 +121,7 @@ func (s *sweepRun) runTrials(ctx context.Context, c *cobra.Command, cl *client.C
 	defer context.AfterFunc(c.Context(), cancel)()
 	record, err := s.begin(watching, c, cl)
 	if err == nil {
-		_, err = fmt.Fprintf(c.ErrOrStderr(), "folder %s, --workers %d --threads %d\n", data.Printable(s.dir), s.workers, s.threads)
+		_, err = fmt.Fprintf(c.ErrOrStderr(), "folder %s, --workers %d --threads %d\n", printable.Text(s.dir), s.workers, s.threads)
 	}
 	if err == nil {
 		err = follow.AnnounceSweep(c.ErrOrStderr(), record)

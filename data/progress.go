@@ -1,0 +1,47 @@
+package data
+
+import "sync"
+
+// Stage names a part of the work on a set's files, in words for a user.
+type Stage string
+
+// These are the stages, in their order. A set passes only through those that
+// its format needs.
+const (
+	StageList   Stage = "listing files"       // counts files; the total is unknown
+	StageUnpack Stage = "unpacking"           // counts bytes; the total is unknown
+	StageSizes  Stage = "reading image sizes" // counts files
+	StageDecode Stage = "decoding images"     // counts files
+	StageShard  Stage = "making shards"       // counts examples
+	StageCheck  Stage = "checking shards"     // counts shards
+)
+
+// Progress receives the progress of opening, importing or verifying a set.
+type Progress interface {
+	// Report is called often, by one goroutine at a time, and must return
+	// quickly. total is 0 if it is unknown.
+	Report(stage Stage, done, total int64)
+}
+
+// ProgressFunc makes a function a Progress.
+type ProgressFunc func(stage Stage, done, total int64)
+
+// Report calls f.
+func (f ProgressFunc) Report(stage Stage, done, total int64) { f(stage, done, total) }
+
+// begin reports the start of a stage to p, which may be nil. It returns a
+// function that reports n more units and is safe for concurrent use.
+func begin(p Progress, stage Stage, total int) (advance func(n int)) {
+	if p == nil {
+		return func(int) {}
+	}
+	var lock sync.Mutex
+	var done int64
+	p.Report(stage, 0, int64(total))
+	return func(n int) {
+		lock.Lock()
+		defer lock.Unlock()
+		done += int64(n)
+		p.Report(stage, done, int64(total))
+	}
+}
