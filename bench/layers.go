@@ -63,7 +63,7 @@ func (l Layer) flops(direction int) int {
 
 // microBatches returns a job's default number of micro-batches for the layer's model and batch.
 func (l Layer) microBatches() int {
-	return job.MicroBatchesOf(l.Batch, job.SuitedTo(l.Model, job.Data{}).MicroBatch)
+	return job.MicroBatchesOf(l.Batch, job.DefaultsFor(l.Model, job.Data{}).MicroBatch)
 }
 
 // Layers lists the layers of a model, or of all models for "", each geometry

@@ -129,7 +129,7 @@ func build(name string, direct bool) (*nn.Net, error) {
 		return nil, err
 	}
 	input := model.Input
-	if job.SuitedTo(name, job.Data{}).MicroBatch == 0 {
+	if job.DefaultsFor(name, job.Data{}).MicroBatch == 0 {
 		input.C = 1
 	}
 	return model.Build(classes, input, nn.Options{Direct: direct})

@@ -19,8 +19,8 @@ const defaultBatch = 256
 const defaultMicroBatches = 8
 
 // Default returns a file that lacks only the model and the data. If a file
-// gives no learning rate, Parse and SuitData replace some of these values by
-// those of SuitedTo.
+// gives no learning rate, Parse and ApplyDefaults replace some of these values by
+// those of DefaultsFor.
 func Default() File {
 	return File{
 		Epochs: defaultEpochs, Batch: defaultBatch, MicroBatches: defaultMicroBatches, Seed: 1, Algorithm: AlgorithmAuto, Loss: LossAuto, Init: InitAuto,
@@ -45,9 +45,9 @@ const InitIdentity = "identity"
 
 func init() { inits = append(inits, InitBalanced, InitIdentity) }
 
-// Suited holds the settings with which a network learns in the default number
+// Defaults holds the settings with which a network learns in the default number
 // of epochs.
-type Suited struct {
+type Defaults struct {
 	LR         float32 // for a batch of 256
 	Momentum   float32
 	ClipNorm   float32
@@ -59,31 +59,31 @@ type Suited struct {
 }
 
 // released holds the values of Default.
-var released = Suited{LR: defaultLR, Schedule: ScheduleConstant, Init: InitAuto, Normalize: NormalizeAuto}
+var released = Defaults{LR: defaultLR, Schedule: ScheduleConstant, Init: InitAuto, Normalize: NormalizeAuto}
 
 // balanced returns the settings for a network that starts with InitBalanced.
-func balanced(lr float32) Suited {
-	return Suited{LR: lr, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitBalanced, Normalize: NormalizeSet}
+func balanced(lr float32) Defaults {
+	return Defaults{LR: lr, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitBalanced, Normalize: NormalizeSet}
 }
 
 // normalised returns the settings for a network with batch normalisation. The
 // deepest ones start with large gradients, and hardly learn if these are clipped much.
-func normalised(lr, clip float32) Suited {
-	return Suited{LR: lr, Momentum: 0.9, ClipNorm: clip, Schedule: ScheduleCosine, Init: InitAuto, Normalize: NormalizeSet, MicroBatch: 16}
+func normalised(lr, clip float32) Defaults {
+	return Defaults{LR: lr, Momentum: 0.9, ClipNorm: clip, Schedule: ScheduleCosine, Init: InitAuto, Normalize: NormalizeSet, MicroBatch: 16}
 }
 
 // penalties holds the settings for a network whose outputs are penalties, not
 // logits.
-var penalties = Suited{LR: 0.016, Momentum: 0.9, ClipNorm: 30, Schedule: ScheduleCosine, Init: InitAuto, Normalize: NormalizeSet}
+var penalties = Defaults{LR: 0.016, Momentum: 0.9, ClipNorm: 30, Schedule: ScheduleCosine, Init: InitAuto, Normalize: NormalizeSet}
 
 // pictures holds the settings for lenet-relu on all data sets except large sets
 // of grey figures. It normalises to a range, which works as well as the data
 // set's mean and deviation and lets the model run without the data set.
-var pictures = Suited{LR: 0.12, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitAuto, Normalize: NormalizeRange, Low: -2, High: 2}
+var pictures = Defaults{LR: 0.12, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitAuto, Normalize: NormalizeRange, Low: -2, High: 2}
 
 // suited holds the settings for every named model. A narrower variant uses
 // those of its model.
-var suited = map[string]Suited{
+var suited = map[string]Defaults{
 	"lenet":        balanced(0.1),
 	"lenet-relu":   released,
 	"lenet5":       penalties,
@@ -113,10 +113,10 @@ var suited = map[string]Suited{
 	"mobilenet-v2": normalised(0.1, 20),
 }
 
-// SuitedTo returns the settings with which a named model learns a data set. It
+// DefaultsFor returns the settings with which a named model learns a data set. It
 // returns the values of Default for a list of layers, and for lenet-relu on
 // sets like MNIST or on unknown data.
-func SuitedTo(model string, d Data) Suited {
+func DefaultsFor(model string, d Data) Defaults {
 	s, ok := suited[family(model)]
 	switch {
 	case !ok:
@@ -161,7 +161,7 @@ const smallestBatch = 8
 // gradient falls (Krizhevsky, "One weird trick for parallelizing convolutional
 // neural networks", 2014, section 5). The values of Default have the same rate
 // for all batch sizes.
-func (s Suited) Rate(batch int) float32 {
+func (s Defaults) Rate(batch int) float32 {
 	if s == released {
 		return s.LR
 	}
@@ -181,18 +181,18 @@ func (f *File) suitModel(d Data) {
 	if f.Optimizer.canonical().Type == OptimizerAdamW && !f.given("optimizer.weight_decay") {
 		f.Optimizer.WeightDecay = adamWDecay
 	}
-	f.SuitData(d)
+	f.ApplyDefaults(d)
 }
 
-// SuitData adapts the settings to a data set, which Parse did not know yet. If
-// the file gives no learning rate, SuitData chooses the optimizer, schedule and
+// ApplyDefaults adapts the settings to a data set, which Parse did not know yet. If
+// the file gives no learning rate, ApplyDefaults chooses the optimizer, schedule and
 // batch size with which the network learns this set. Values that the file gives
 // stay. A file written by File.YAML gives all of them.
-func (f *File) SuitData(d Data) {
+func (f *File) ApplyDefaults(d Data) {
 	if !f.suited {
 		return
 	}
-	s := f.Weights.suit(SuitedTo(f.Model, d))
+	s := f.Weights.suit(DefaultsFor(f.Model, d))
 	if _, named := suited[family(f.Model)]; named && d.Train > 0 && !f.given("batch") {
 		f.Batch = max(batchFor(d), f.MicroBatches, 2*s.MicroBatch)
 	}
@@ -227,14 +227,14 @@ func (f *File) given(key string) bool {
 	return false
 }
 
-// Unsuited returns the overrides, KEY=VALUE, that would change a recipe's
+// DefaultOverrides returns the overrides, KEY=VALUE, that would change a recipe's
 // settings to those that suit its network. It returns none if the recipe has
 // them already, or if the job starts from another job or from given weights.
-func (r Recipe) Unsuited() []string {
+func (r Recipe) DefaultOverrides() []string {
 	if r.Stored() != (Start{}) {
 		return nil
 	}
-	s, lr := r.Optimizer.suit(SuitedTo(r.Model, r.Data), r.Batch)
+	s, lr := r.Optimizer.suit(DefaultsFor(r.Model, r.Data), r.Batch)
 	var sets []string
 	set := func(differs bool, key, value string) {
 		if differs {

@@ -48,7 +48,7 @@ type File struct {
 	Labels   Labels // default: none
 
 	origin *origin
-	suited bool // the file gives no learning rate: SuitData chooses it
+	suited bool // the file gives no learning rate: ApplyDefaults chooses it
 }
 
 // Source names the data set, the folder that holds its files (unless it is

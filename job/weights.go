@@ -47,10 +47,10 @@ func (r Recipe) LoadedFor() string {
 
 // fineTuning holds the settings for given weights in a network whose own settings do not clip
 // gradients. Those of a new head are large enough to destroy the weights.
-var fineTuning = Suited{LR: 0.05, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitAuto}
+var fineTuning = Defaults{LR: 0.05, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitAuto}
 
 // suit adapts a network's settings to given weights. weights.Load chooses the normalisation.
-func (w Weights) suit(s Suited) Suited {
+func (w Weights) suit(s Defaults) Defaults {
 	if w.From == "" {
 		return s
 	}

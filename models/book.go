@@ -41,7 +41,7 @@ var (
 	}
 
 	bookStem  = block(nn.Conv{Out: 64, Kernel: 7, Stride: 2, Pad: 3}, relu(nn.BatchNorm{}), stemPool)
-	bookDense = nn.Dense{Layers: slices.Repeat(nn.Chain{block(relu(nn.BatchNorm{}), nn.Conv{Out: growth, Kernel: 3, Pad: 1})}, 4)}
+	bookDense = nn.DenseBlock{Layers: slices.Repeat(nn.Chain{block(relu(nn.BatchNorm{}), nn.Conv{Out: growth, Kernel: 3, Pad: 1})}, 4)}
 )
 
 func bookStage(out, stride int) nn.Block {

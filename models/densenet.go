@@ -35,7 +35,7 @@ func activated(number string) nn.Chain {
 	return nn.Chain{named("norm"+number, nn.BatchNorm{}), named("relu"+number, nn.ReLU{})}
 }
 
-func denseBlock(layers int) (d nn.Dense) {
+func denseBlock(layers int) (d nn.DenseBlock) {
 	for i := range layers {
 		d.Layers = append(d.Layers, named(fmt.Sprint("denselayer", i+1), block(
 			activated("1"), named("conv1", conv(4*growth, 1, 1)),

@@ -97,7 +97,7 @@ func otherLayers() nn.Chain {
 		nn.Multiply{Factor: 4},
 		nn.ReLU6{},
 		named("sums", nn.Subsample{}),
-		named("layer1", nn.Dense{Layers: nn.Chain{nn.Conv{Out: 2, Kernel: 3, Pad: 1}, nn.Conv{Out: 2, Kernel: 1}}}),
+		named("layer1", nn.DenseBlock{Layers: nn.Chain{nn.Conv{Out: 2, Kernel: 3, Pad: 1}, nn.Conv{Out: 2, Kernel: 1}}}),
 		named("layer2", nn.Residual{Layers: nn.Chain{nn.Conv{Out: 20, Kernel: 3, Stride: 2, Pad: 1}}, Shortcut: nn.Chain{nn.Widen{Out: 20, Stride: 2}}}),
 		named("maxima", nn.Subsample{Max: true}),
 		nn.Tanh{},

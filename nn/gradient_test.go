@@ -45,7 +45,7 @@ func TestGradients(t *testing.T) {
 		{Chain{Sigmoid{}, BatchNorm{NoScale: true}, GELU{Tanh: true}, Conv{Out: 2, Kernel: 1, NoBias: true}}, Shape{2, 3, 3}},
 		{Chain{SiLU{}, Residual{Layers: Chain{Conv{Out: 2, Kernel: 3, Pad: 1}, BatchNorm{}}}, GELU{}, Residual{Layers: Chain{GroupNorm{Groups: 1}}}, AvgPool{Kernel: 2}}, Shape{2, 4, 4}},
 		{Chain{Residual{Chain{Widen{Out: 3}, SiLU{}}, Chain{Conv{Out: 3, Kernel: 1}}}, SiLU{}}, Shape{2, 2, 3}},
-		{Branches{{Residual{Layers: Chain{Residual{Layers: Chain{Tanh{}}}}}}, {Dense{Chain{Conv{Out: 1, Kernel: 3, Pad: 1}, BatchNorm{}}}, Sigmoid{}}}, Shape{2, 3, 3}},
+		{Branches{{Residual{Layers: Chain{Residual{Layers: Chain{Tanh{}}}}}}, {DenseBlock{Chain{Conv{Out: 1, Kernel: 3, Pad: 1}, BatchNorm{}}}, Sigmoid{}}}, Shape{2, 3, 3}},
 		{Chain{Conv{Out: 3, Kernel: 1, NoBias: true}, AvgPool{Kernel: 2, Pad: 1}, GlobalAvgPool{}}, Shape{2, 4, 5}},
 		{Auxiliary{Chain{Linear{Out: 2}}, 0.3}, Shape{5, 1, 1}},
 		{Chain{Sigmoid{}, Auxiliary{Chain{AvgPool{Kernel: 2}, Conv{Out: 3, Kernel: 1}, ReLU{}, Flatten{}, Dropout{Rate: 0.4}, Linear{Out: 2}}, 0.5}, ReLU{}}, Shape{2, 4, 4}},

@@ -21,7 +21,7 @@ var modern = Chain{
 		Shortcut: Chain{Conv{Out: 24, Kernel: 1, NoBias: true}, AvgPool{Kernel: 2}, BatchNorm{}},
 	},
 	SiLU{},
-	Dense{Chain{Block{Chain{BatchNorm{}, LeakyReLU{Slope: 0.1}, Conv{Out: 5, Kernel: 3, Pad: 1}}}, Conv{Out: 3, Kernel: 1}}},
+	DenseBlock{Chain{Block{Chain{BatchNorm{}, LeakyReLU{Slope: 0.1}, Conv{Out: 5, Kernel: 3, Pad: 1}}}, Conv{Out: 3, Kernel: 1}}},
 	Residual{Layers: Chain{Conv{Out: 36, Kernel: 2, Stride: 2}, GroupNorm{Groups: 4}}, Shortcut: Chain{Widen{Out: 36, Stride: 2}}},
 	GELU{Tanh: true},
 	Subsample{},
@@ -118,8 +118,8 @@ func TestModernLayersSayWhatDoesNotFit(t *testing.T) {
 	for want, l := range map[string]Layer{
 		"layer 0 (Residual), input 3×8×8: its layers end in 4×8×8, its shortcut in 3×8×8": Residual{Layers: Chain{Conv{Out: 4, Kernel: 1}}},
 		"layer 0.downsample.0 (Widen 2), input 3×8×8: it cannot remove":                   Residual{Chain{ReLU{}}, Chain{Widen{Out: 2}}},
-		"its layer 0 ends in 4×6×6": Dense{Chain{Conv{Out: 4, Kernel: 3}}},
-		"more than 65536 channels":  Dense{slices.Repeat(Chain{ReLU{}}, 70)},
+		"its layer 0 ends in 4×6×6": DenseBlock{Chain{Conv{Out: 4, Kernel: 3}}},
+		"more than 65536 channels":  DenseBlock{slices.Repeat(Chain{ReLU{}}, 70)},
 		"3 channels in 2 groups":    GroupNorm{Groups: 2},
 		"make it the first layer":   Chain{ReLU{}, Whiten{Kernel: 2}},
 	} {

@@ -38,7 +38,7 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	f.Weights.Loaded = job.Loaded{}
 	if s != nil {
 		f.Weights.From = cmp.Or(f.Weights.From, "(given by a program)")
-		f.SuitData(set.Manifest.ForRecipe()) // given weights have other defaults
+		f.ApplyDefaults(set.Manifest.ForRecipe()) // given weights have other defaults
 		if j.Notes, err = s.suit(&f, set.Manifest.Channels); err != nil {
 			return j, f.Errorf("model.weights", "%w", err)
 		}

@@ -86,5 +86,5 @@ func (s *Source) bytes() (n int64) {
 	return n
 }
 
-// Meet tells the source which data set it was trained on.
-func (s *Source) Meet(m data.Manifest) { s.Classes = inspect.ClassNamesOf(m) }
+// SetManifest tells the source which data set it was trained on.
+func (s *Source) SetManifest(m data.Manifest) { s.Classes = inspect.ClassNamesOf(m) }

@@ -38,7 +38,7 @@ func (g *graph) layer(l nn.Layer, x value) value {
 	case nn.Residual:
 		y := g.maps(g.layer(l.Layers, x))
 		return g.apply("Add", y, g.maps(g.layer(l.Shortcut, x)).name)
-	case nn.Dense:
+	case nn.DenseBlock:
 		return g.grow(l.Layers, x)
 	}
 	return g.single(l, x)

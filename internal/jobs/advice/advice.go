@@ -112,7 +112,7 @@ func remedy(r job.Recipe, again string) string {
 	if steps < fewSteps {
 		return fmt.Sprintf("It took only %d steps. Take more: %s", steps, with(again, moreSteps(r)...))
 	}
-	if sets := r.Unsuited(); len(sets) > 0 {
+	if sets := r.DefaultOverrides(); len(sets) > 0 {
 		return suited(again, sets)
 	}
 	return slower(again, r)
@@ -125,7 +125,7 @@ func moreSteps(r job.Recipe) (sets []string) {
 		r.Batch = 32
 		sets = append(sets, "batch=32")
 	}
-	sets = append(sets, r.Unsuited()...)
+	sets = append(sets, r.DefaultOverrides()...)
 	if each := r.Sequence().TrainingPerEpoch(); r.Epochs*each < 2*fewSteps {
 		sets = append(sets, fmt.Sprintf("epochs=%d", (2*fewSteps+each-1)/each))
 	}
@@ -135,7 +135,7 @@ func moreSteps(r job.Recipe) (sets []string) {
 // Diverged advises on a training that diverged. If its learning rate was below the model's
 // own, that was still too high.
 func Diverged(r job.Recipe, again string) string {
-	if sets := r.Unsuited(); len(sets) > 0 && r.Optimizer.LR >= job.SuitedTo(r.Model, r.Data).Rate(r.Batch) {
+	if sets := r.DefaultOverrides(); len(sets) > 0 && r.Optimizer.LR >= job.DefaultsFor(r.Model, r.Data).Rate(r.Batch) {
 		return suited(again, sets)
 	}
 	return slower(again, r)

@@ -151,7 +151,7 @@ func TestAdviceWorks(t *testing.T) {
 		}
 		given := append(sets, strings.Split(command, " --set ")...)
 		better := recipeOf(t, manyDigits, given...)
-		if got := better.Unsuited(); len(r.Unsuited()) > 0 && len(got) > 0 {
+		if got := better.DefaultOverrides(); len(r.DefaultOverrides()) > 0 && len(got) > 0 {
 			t.Errorf("%v: after %q the values still lack %q", sets, text, got)
 		}
 	}

@@ -23,7 +23,7 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	if err := m.TooLarge(f.Data.Window, data.MaxResidentBytes); err != nil {
 		return f, job.Recipe{}, f.Errorf("data", "data set %q: %w", f.Data.Name, err)
 	}
-	f.SuitData(m.ForRecipe())
+	f.ApplyDefaults(m.ForRecipe())
 	r := f.Recipe(m.ForRecipe())
 	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {
 		return f, r, err

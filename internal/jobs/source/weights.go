@@ -76,7 +76,7 @@ func weightsOfJob(c *cobra.Command, r *remote.Flags, name string, missing error)
 	}
 	err = WithModel(c, r, name, func(path string, m data.Manifest) (err error) {
 		if s, err = weights.Open(path); err == nil {
-			s.Meet(m)
+			s.SetManifest(m)
 		}
 		return err
 	})

@@ -16,7 +16,7 @@ func TestNormalisedNetworksHaveOneHash(t *testing.T) {
 	t.Parallel()
 	skip.Under(t, skip.Race, "the other tests cover what goroutines share")
 	for _, m := range models.All() {
-		if job.SuitedTo(m.Name, job.Data{}).MicroBatch == 0 {
+		if job.DefaultsFor(m.Name, job.Data{}).MicroBatch == 0 {
 			continue
 		}
 		t.Run(m.Name, func(t *testing.T) {

@@ -37,7 +37,7 @@ result is the median of five measurements.`,
 			if !c.Flags().Changed("batch") {
 				o.Batch = bench.DefaultBatch(o.Model)
 			}
-			if examples := job.SuitedTo(o.Model, job.Data{}).MicroBatch; !c.Flags().Changed("micro-batches") {
+			if examples := job.DefaultsFor(o.Model, job.Data{}).MicroBatch; !c.Flags().Changed("micro-batches") {
 				o.MicroBatches = job.MicroBatchesOf(o.Batch, examples)
 			}
 			if err := o.Check(); err != nil {

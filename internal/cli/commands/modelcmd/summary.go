@@ -239,7 +239,7 @@ func summaryOf(m models.Model, o summaryOptions) (Summary, error) {
 		Params: net.NumParams() - net.NumStatistics(), MACs: net.MACs(), Batch: o.batch,
 	}
 	if m.Name != job.Listed {
-		own := job.SuitedTo(m.Name, job.Data{})
+		own := job.DefaultsFor(m.Name, job.Data{})
 		s.Defaults = &defaults{own.LR, own.Momentum, own.ClipNorm, own.Schedule, own.Init, own.Normalize}
 	}
 	for _, l := range net.Layers() {

@@ -7,22 +7,22 @@ import (
 	"convoy/kernels"
 )
 
-// Dense is the block of Huang, Liu, van der Maaten and Weinberger, "Densely connected
+// DenseBlock is the block of Huang, Liu, van der Maaten and Weinberger, "Densely connected
 // convolutional networks", 2017. Each of Layers, usually a Block, sees the input and the
 // outputs of all layers before it, concatenated by channels. The output is all of them.
-type Dense struct{ Layers Chain }
+type DenseBlock struct{ Layers Chain }
 
-func (Dense) String() string { return "Dense block" }
-func (Dense) kind() string   { return "dense_block" }
-func (Dense) composite()     {}
+func (DenseBlock) String() string { return "Dense block" }
+func (DenseBlock) kind() string   { return "dense_block" }
+func (DenseBlock) composite()     {}
 
-var denseForm = newForm(Dense{Chain{Linear{Out: 2}, Block{Chain{SiLU{}, Linear{Out: 3}}}}}, Shape{3, 1, 1},
-	layers("layers", func(l *Dense) *Chain { return &l.Layers }),
+var denseForm = newForm(DenseBlock{Chain{Linear{Out: 2}, Block{Chain{SiLU{}, Linear{Out: 3}}}}}, Shape{3, 1, 1},
+	layers("layers", func(l *DenseBlock) *Chain { return &l.Layers }),
 )
 
-func (l Dense) initialised(i Init) Layer { return Dense{l.Layers.Initialised(i)} }
+func (l DenseBlock) initialised(i Init) Layer { return DenseBlock{l.Layers.Initialised(i)} }
 
-func (l Dense) bind(b *binder, in Shape) (operator, error) {
+func (l DenseBlock) bind(b *binder, in Shape) (operator, error) {
 	d := &dense{in: in, shape: in}
 	for _, member := range l.Layers.members() {
 		c, err := Chain{member}.unplanned(b, d.shape)

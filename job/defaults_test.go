@@ -2,7 +2,7 @@ package job
 
 import "testing"
 
-func TestSuitData(t *testing.T) {
+func TestApplyDefaults(t *testing.T) {
 	digits := Data{Name: "digits", Train: 60000, Channels: 1}
 	photos := Data{Name: "cats", Train: 900, Channels: 3}
 	for _, c := range []struct {
@@ -26,7 +26,7 @@ func TestSuitData(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.SuitData(c.data)
+		f.ApplyDefaults(c.data)
 		if f.Batch != c.batch || f.Optimizer.LR != c.lr || f.Optimizer.Momentum != c.momentum {
 			t.Errorf("%q on %+v: batch %d, lr %g, momentum %g", c.source, c.data, f.Batch, f.Optimizer.LR, f.Optimizer.Momentum)
 		}
@@ -35,7 +35,7 @@ func TestSuitData(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		again.SuitData(digits)
+		again.ApplyDefaults(digits)
 		if again.Recipe(c.data).Hash() != f.Recipe(c.data).Hash() {
 			t.Errorf("%q is another job once it was printed:\n%s", c.source, f.YAML())
 		}
