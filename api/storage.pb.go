@@ -21,9 +21,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// SetKind says what a manifest and its shards hold.
+type SetKind int32
+
+const (
+	SetKind_SET_KIND_UNSPECIFIED SetKind = 0 // from an earlier release, or the manifest is still being fetched
+	SetKind_SET_KIND_DATA        SetKind = 1
+	SetKind_SET_KIND_BLOB        SetKind = 2 // weights or a whole state that jobs start from
+)
+
+// Enum value maps for SetKind.
+var (
+	SetKind_name = map[int32]string{
+		0: "SET_KIND_UNSPECIFIED",
+		1: "SET_KIND_DATA",
+		2: "SET_KIND_BLOB",
+	}
+	SetKind_value = map[string]int32{
+		"SET_KIND_UNSPECIFIED": 0,
+		"SET_KIND_DATA":        1,
+		"SET_KIND_BLOB":        2,
+	}
+)
+
+func (x SetKind) Enum() *SetKind {
+	p := new(SetKind)
+	*p = x
+	return p
+}
+
+func (x SetKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SetKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_storage_proto_enumTypes[0].Descriptor()
+}
+
+func (SetKind) Type() protoreflect.EnumType {
+	return &file_storage_proto_enumTypes[0]
+}
+
+func (x SetKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SetKind.Descriptor instead.
+func (SetKind) EnumDescriptor() ([]byte, []int) {
+	return file_storage_proto_rawDescGZIP(), []int{0}
+}
+
 type UsageRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sets          bool                   `protobuf:"varint,1,opt,name=sets,proto3" json:"sets,omitempty"` // list data sets instead of jobs
+	Sets          bool                   `protobuf:"varint,1,opt,name=sets,proto3" json:"sets,omitempty"` // list data sets and blobs instead of jobs
 	Offset        uint32                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // 0 means 1000, which is also the most
 	unknownFields protoimpl.UnknownFields
@@ -88,6 +138,7 @@ type UsageResponse struct {
 	Count         uint32                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"` // on all pages
 	Bytes         int64                  `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"` // on all pages; a shared shard counts once
 	Disks         []*DiskSpace           `protobuf:"bytes,5,rep,name=disks,proto3" json:"disks,omitempty"`
+	Blobs         uint32                 `protobuf:"varint,6,opt,name=blobs,proto3" json:"blobs,omitempty"` // how many of count are blobs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -157,6 +208,13 @@ func (x *UsageResponse) GetDisks() []*DiskSpace {
 	return nil
 }
 
+func (x *UsageResponse) GetBlobs() uint32 {
+	if x != nil {
+		return x.Blobs
+	}
+	return 0
+}
+
 type JobUsage struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Job            string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -164,6 +222,7 @@ type JobUsage struct {
 	Owner          string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
 	EndedUnixNanos int64                  `protobuf:"varint,4,opt,name=ended_unix_nanos,json=endedUnixNanos,proto3" json:"ended_unix_nanos,omitempty"`
 	Bytes          int64                  `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"` // on the leader's disk
+	Blob           string                 `protobuf:"bytes,6,opt,name=blob,proto3" json:"blob,omitempty"`    // the manifest of the blob that the job starts from, or empty
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -233,16 +292,24 @@ func (x *JobUsage) GetBytes() int64 {
 	return 0
 }
 
+func (x *JobUsage) GetBlob() string {
+	if x != nil {
+		return x.Blob
+	}
+	return ""
+}
+
 type SetUsage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Manifest      string                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"` // 64 hex digits
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`         // a blob's means nothing
 	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	OwnBytes      int64                  `protobuf:"varint,4,opt,name=own_bytes,json=ownBytes,proto3" json:"own_bytes,omitempty"` // in shards that no other set has
 	Jobs          uint32                 `protobuf:"varint,5,opt,name=jobs,proto3" json:"jobs,omitempty"`                         // that use it
 	NeededBy      string                 `protobuf:"bytes,6,opt,name=needed_by,json=neededBy,proto3" json:"needed_by,omitempty"`  // a job that prevents its deletion, or empty
 	Deletions     uint64                 `protobuf:"varint,7,opt,name=deletions,proto3" json:"deletions,omitempty"`               // see DataRecord
 	UsedUnixNanos int64                  `protobuf:"varint,8,opt,name=used_unix_nanos,json=usedUnixNanos,proto3" json:"used_unix_nanos,omitempty"`
+	Kind          SetKind                `protobuf:"varint,9,opt,name=kind,proto3,enum=convoy.v1.SetKind" json:"kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -331,6 +398,13 @@ func (x *SetUsage) GetUsedUnixNanos() int64 {
 		return x.UsedUnixNanos
 	}
 	return 0
+}
+
+func (x *SetUsage) GetKind() SetKind {
+	if x != nil {
+		return x.Kind
+	}
+	return SetKind_SET_KIND_UNSPECIFIED
 }
 
 type DeleteJobsRequest struct {
@@ -827,19 +901,21 @@ const file_storage_proto_rawDesc = "" +
 	"\fUsageRequest\x12\x12\n" +
 	"\x04sets\x18\x01 \x01(\bR\x04sets\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xb9\x01\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xcf\x01\n" +
 	"\rUsageResponse\x12'\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x13.convoy.v1.JobUsageR\x04jobs\x12'\n" +
 	"\x04sets\x18\x02 \x03(\v2\x13.convoy.v1.SetUsageR\x04sets\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\rR\x05count\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12*\n" +
-	"\x05disks\x18\x05 \x03(\v2\x14.convoy.v1.DiskSpaceR\x05disks\"\x9a\x01\n" +
+	"\x05disks\x18\x05 \x03(\v2\x14.convoy.v1.DiskSpaceR\x05disks\x12\x14\n" +
+	"\x05blobs\x18\x06 \x01(\rR\x05blobs\"\xae\x01\n" +
 	"\bJobUsage\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12(\n" +
 	"\x10ended_unix_nanos\x18\x04 \x01(\x03R\x0eendedUnixNanos\x12\x14\n" +
-	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\"\xe4\x01\n" +
+	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x12\n" +
+	"\x04blob\x18\x06 \x01(\tR\x04blob\"\x8c\x02\n" +
 	"\bSetUsage\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\tR\bmanifest\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -848,7 +924,8 @@ const file_storage_proto_rawDesc = "" +
 	"\x04jobs\x18\x05 \x01(\rR\x04jobs\x12\x1b\n" +
 	"\tneeded_by\x18\x06 \x01(\tR\bneededBy\x12\x1c\n" +
 	"\tdeletions\x18\a \x01(\x04R\tdeletions\x12&\n" +
-	"\x0fused_unix_nanos\x18\b \x01(\x03R\rusedUnixNanos\"g\n" +
+	"\x0fused_unix_nanos\x18\b \x01(\x03R\rusedUnixNanos\x12&\n" +
+	"\x04kind\x18\t \x01(\x0e2\x12.convoy.v1.SetKindR\x04kind\"g\n" +
 	"\x11DeleteJobsRequest\x12\x12\n" +
 	"\x04jobs\x18\x01 \x03(\tR\x04jobs\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12%\n" +
@@ -877,7 +954,11 @@ const file_storage_proto_rawDesc = "" +
 	"\aproblem\x18\x05 \x01(\tR\aproblem\".\n" +
 	"\x0eCollectRequest\x12\x1c\n" +
 	"\tmanifests\x18\x01 \x03(\fR\tmanifests\"\x11\n" +
-	"\x0fCollectResponse2\x86\x02\n" +
+	"\x0fCollectResponse*I\n" +
+	"\aSetKind\x12\x18\n" +
+	"\x14SET_KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rSET_KIND_DATA\x10\x01\x12\x11\n" +
+	"\rSET_KIND_BLOB\x10\x022\x86\x02\n" +
 	"\aStorage\x12:\n" +
 	"\x05Usage\x12\x17.convoy.v1.UsageRequest\x1a\x18.convoy.v1.UsageResponse\x12?\n" +
 	"\n" +
@@ -901,51 +982,54 @@ func file_storage_proto_rawDescGZIP() []byte {
 	return file_storage_proto_rawDescData
 }
 
+var file_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_storage_proto_goTypes = []any{
-	(*UsageRequest)(nil),      // 0: convoy.v1.UsageRequest
-	(*UsageResponse)(nil),     // 1: convoy.v1.UsageResponse
-	(*JobUsage)(nil),          // 2: convoy.v1.JobUsage
-	(*SetUsage)(nil),          // 3: convoy.v1.SetUsage
-	(*DeleteJobsRequest)(nil), // 4: convoy.v1.DeleteJobsRequest
-	(*DeleteDataRequest)(nil), // 5: convoy.v1.DeleteDataRequest
-	(*Deletion)(nil),          // 6: convoy.v1.Deletion
-	(*RetainRequest)(nil),     // 7: convoy.v1.RetainRequest
-	(*RetainResponse)(nil),    // 8: convoy.v1.RetainResponse
-	(*SpaceRequest)(nil),      // 9: convoy.v1.SpaceRequest
-	(*DiskSpace)(nil),         // 10: convoy.v1.DiskSpace
-	(*CollectRequest)(nil),    // 11: convoy.v1.CollectRequest
-	(*CollectResponse)(nil),   // 12: convoy.v1.CollectResponse
-	(Phase)(0),                // 13: convoy.v1.Phase
-	(*Retention)(nil),         // 14: convoy.v1.Retention
+	(SetKind)(0),              // 0: convoy.v1.SetKind
+	(*UsageRequest)(nil),      // 1: convoy.v1.UsageRequest
+	(*UsageResponse)(nil),     // 2: convoy.v1.UsageResponse
+	(*JobUsage)(nil),          // 3: convoy.v1.JobUsage
+	(*SetUsage)(nil),          // 4: convoy.v1.SetUsage
+	(*DeleteJobsRequest)(nil), // 5: convoy.v1.DeleteJobsRequest
+	(*DeleteDataRequest)(nil), // 6: convoy.v1.DeleteDataRequest
+	(*Deletion)(nil),          // 7: convoy.v1.Deletion
+	(*RetainRequest)(nil),     // 8: convoy.v1.RetainRequest
+	(*RetainResponse)(nil),    // 9: convoy.v1.RetainResponse
+	(*SpaceRequest)(nil),      // 10: convoy.v1.SpaceRequest
+	(*DiskSpace)(nil),         // 11: convoy.v1.DiskSpace
+	(*CollectRequest)(nil),    // 12: convoy.v1.CollectRequest
+	(*CollectResponse)(nil),   // 13: convoy.v1.CollectResponse
+	(Phase)(0),                // 14: convoy.v1.Phase
+	(*Retention)(nil),         // 15: convoy.v1.Retention
 }
 var file_storage_proto_depIdxs = []int32{
-	2,  // 0: convoy.v1.UsageResponse.jobs:type_name -> convoy.v1.JobUsage
-	3,  // 1: convoy.v1.UsageResponse.sets:type_name -> convoy.v1.SetUsage
-	10, // 2: convoy.v1.UsageResponse.disks:type_name -> convoy.v1.DiskSpace
-	13, // 3: convoy.v1.JobUsage.phase:type_name -> convoy.v1.Phase
-	2,  // 4: convoy.v1.Deletion.jobs:type_name -> convoy.v1.JobUsage
-	3,  // 5: convoy.v1.Deletion.sets:type_name -> convoy.v1.SetUsage
-	14, // 6: convoy.v1.RetainRequest.policy:type_name -> convoy.v1.Retention
-	14, // 7: convoy.v1.RetainResponse.policy:type_name -> convoy.v1.Retention
-	6,  // 8: convoy.v1.RetainResponse.due:type_name -> convoy.v1.Deletion
-	0,  // 9: convoy.v1.Storage.Usage:input_type -> convoy.v1.UsageRequest
-	4,  // 10: convoy.v1.Storage.DeleteJobs:input_type -> convoy.v1.DeleteJobsRequest
-	5,  // 11: convoy.v1.Storage.DeleteData:input_type -> convoy.v1.DeleteDataRequest
-	7,  // 12: convoy.v1.Storage.Retain:input_type -> convoy.v1.RetainRequest
-	9,  // 13: convoy.v1.Disks.Space:input_type -> convoy.v1.SpaceRequest
-	11, // 14: convoy.v1.Disks.Collect:input_type -> convoy.v1.CollectRequest
-	1,  // 15: convoy.v1.Storage.Usage:output_type -> convoy.v1.UsageResponse
-	6,  // 16: convoy.v1.Storage.DeleteJobs:output_type -> convoy.v1.Deletion
-	6,  // 17: convoy.v1.Storage.DeleteData:output_type -> convoy.v1.Deletion
-	8,  // 18: convoy.v1.Storage.Retain:output_type -> convoy.v1.RetainResponse
-	10, // 19: convoy.v1.Disks.Space:output_type -> convoy.v1.DiskSpace
-	12, // 20: convoy.v1.Disks.Collect:output_type -> convoy.v1.CollectResponse
-	15, // [15:21] is the sub-list for method output_type
-	9,  // [9:15] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	3,  // 0: convoy.v1.UsageResponse.jobs:type_name -> convoy.v1.JobUsage
+	4,  // 1: convoy.v1.UsageResponse.sets:type_name -> convoy.v1.SetUsage
+	11, // 2: convoy.v1.UsageResponse.disks:type_name -> convoy.v1.DiskSpace
+	14, // 3: convoy.v1.JobUsage.phase:type_name -> convoy.v1.Phase
+	0,  // 4: convoy.v1.SetUsage.kind:type_name -> convoy.v1.SetKind
+	3,  // 5: convoy.v1.Deletion.jobs:type_name -> convoy.v1.JobUsage
+	4,  // 6: convoy.v1.Deletion.sets:type_name -> convoy.v1.SetUsage
+	15, // 7: convoy.v1.RetainRequest.policy:type_name -> convoy.v1.Retention
+	15, // 8: convoy.v1.RetainResponse.policy:type_name -> convoy.v1.Retention
+	7,  // 9: convoy.v1.RetainResponse.due:type_name -> convoy.v1.Deletion
+	1,  // 10: convoy.v1.Storage.Usage:input_type -> convoy.v1.UsageRequest
+	5,  // 11: convoy.v1.Storage.DeleteJobs:input_type -> convoy.v1.DeleteJobsRequest
+	6,  // 12: convoy.v1.Storage.DeleteData:input_type -> convoy.v1.DeleteDataRequest
+	8,  // 13: convoy.v1.Storage.Retain:input_type -> convoy.v1.RetainRequest
+	10, // 14: convoy.v1.Disks.Space:input_type -> convoy.v1.SpaceRequest
+	12, // 15: convoy.v1.Disks.Collect:input_type -> convoy.v1.CollectRequest
+	2,  // 16: convoy.v1.Storage.Usage:output_type -> convoy.v1.UsageResponse
+	7,  // 17: convoy.v1.Storage.DeleteJobs:output_type -> convoy.v1.Deletion
+	7,  // 18: convoy.v1.Storage.DeleteData:output_type -> convoy.v1.Deletion
+	9,  // 19: convoy.v1.Storage.Retain:output_type -> convoy.v1.RetainResponse
+	11, // 20: convoy.v1.Disks.Space:output_type -> convoy.v1.DiskSpace
+	13, // 21: convoy.v1.Disks.Collect:output_type -> convoy.v1.CollectResponse
+	16, // [16:22] is the sub-list for method output_type
+	10, // [10:16] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_storage_proto_init() }
@@ -959,13 +1043,14 @@ func file_storage_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_storage_proto_rawDesc), len(file_storage_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
 		GoTypes:           file_storage_proto_goTypes,
 		DependencyIndexes: file_storage_proto_depIdxs,
+		EnumInfos:         file_storage_proto_enumTypes,
 		MessageInfos:      file_storage_proto_msgTypes,
 	}.Build()
 	File_storage_proto = out.File

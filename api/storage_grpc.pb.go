@@ -31,7 +31,7 @@ const (
 //
 // Storage shows and frees what a cluster keeps on its disks. The leader answers.
 type StorageClient interface {
-	// Usage lists jobs or data sets, largest first.
+	// Usage lists jobs, or data sets and blobs, largest first.
 	Usage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageResponse, error)
 	// DeleteJobs deletes up to 1000 jobs. If one of them cannot be deleted, it
 	// deletes none. The ID of a job that is already deleted is no error.
@@ -96,7 +96,7 @@ func (c *storageClient) Retain(ctx context.Context, in *RetainRequest, opts ...g
 //
 // Storage shows and frees what a cluster keeps on its disks. The leader answers.
 type StorageServer interface {
-	// Usage lists jobs or data sets, largest first.
+	// Usage lists jobs, or data sets and blobs, largest first.
 	Usage(context.Context, *UsageRequest) (*UsageResponse, error)
 	// DeleteJobs deletes up to 1000 jobs. If one of them cannot be deleted, it
 	// deletes none. The ID of a job that is already deleted is no error.

@@ -1,9 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"iter"
 	"maps"
@@ -26,7 +26,9 @@ type Submission struct {
 	Data *data.Set
 	// Held is the manifest of a set that the cluster already has. It takes the place of Data.
 	Held *data.Manifest
-	// Start has the values that the job starts from (see weights.Load); nil if there are none.
+	// Initial has the weights or the state that the job starts from (see weights.Load), or is nil.
+	Initial *data.Blob
+	// Deprecated: use Initial.
 	Start *data.Set
 	// Owner is the user's name. Owners get equal shares of the workers.
 	Owner string
@@ -40,72 +42,24 @@ func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 
 func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, error) {
 	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner}
+	var err error
 	if s.Held != nil {
 		request.Manifest = s.Held.Canonical()
 	} else if s.Data != nil {
-		request.Manifest = s.Data.Manifest.Canonical()
-		if err := c.upload(ctx, "uploading data set "+s.Data.Manifest.Name, s.Data, request.Manifest); err != nil {
-			return nil, err
-		}
+		request.Manifest, err = c.upload(ctx, s.Data.Manifest, s.Data.Shard)
 	}
-	if s.Start != nil {
-		if err := c.PutStart(ctx, s.Start); err != nil {
-			return nil, err
-		}
+	if blob := cmp.Or(s.Initial, s.Start.AsBlob()); blob != nil && err == nil {
+		err = c.PutBlob(ctx, blob)
+	}
+	if err != nil {
+		return nil, err
 	}
 	var response *api.SubmitResponse
-	err := c.call(ctx, ManifestLimit(c.timeout, request.Manifest), func(ctx context.Context, jobs services) (err error) {
+	err = c.call(ctx, ManifestLimit(c.timeout, request.Manifest), func(ctx context.Context, jobs services) (err error) {
 		response, err = jobs.Submit(ctx, request)
 		return err
 	})
 	return response.GetJob(), err
-}
-
-// ManifestLimit returns the time limit of a call with a manifest, given that of other calls.
-// Replicas read the manifest several times and look for each shard, and ImageNet has tens
-// of thousands.
-func ManifestLimit(limit time.Duration, manifest []byte) time.Duration {
-	return limit + time.Duration(len(manifest)>>20)*5*time.Second
-}
-
-func (c *Client) upload(ctx context.Context, what string, set *data.Set, manifest []byte) error {
-	var response *api.MissingShardsResponse
-	err := c.call(ctx, ManifestLimit(c.timeout, manifest), func(ctx context.Context, jobs services) (err error) {
-		response, err = jobs.MissingShards(ctx, &api.MissingShardsRequest{Manifest: manifest})
-		return err
-	})
-	if err != nil || len(response.GetSha256()) == 0 {
-		return err
-	}
-	missing := map[string]bool{}
-	for _, name := range response.GetSha256() {
-		missing[string(name)] = true
-	}
-	var shards []data.Shard
-	var total int64
-	for _, shard := range set.Manifest.Shards {
-		if name := shard.Digest(); missing[string(name[:])] {
-			shards, total = append(shards, shard), total+int64(shard.Bytes)
-		}
-	}
-	m := newMeter(c.progress, what, total)
-	for _, shard := range shards {
-		name := shard.Digest()
-		content, err := set.Shard(shard)
-		if err != nil {
-			return fmt.Errorf("upload examples %d to %d of %s: %w", shard.First, shard.First+shard.Count-1, shard.Split, err)
-		}
-		request := &api.PutShardRequest{Sha256: name[:], Data: content}
-		err = c.call(ctx, max(uploadTimeout, c.timeout), func(ctx context.Context, jobs services) error {
-			_, err := jobs.PutShard(ctx, request)
-			return err
-		})
-		if err != nil {
-			return fmt.Errorf("upload examples %d to %d of %s: %w", shard.First, shard.First+shard.Count-1, shard.Split, err)
-		}
-		m.add(shard.Bytes)
-	}
-	return nil
 }
 
 // Status returns a job's status.

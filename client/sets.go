@@ -66,9 +66,24 @@ func (s Sets) Open(ctx, life context.Context, r job.Recipe) (set *data.Set, lazy
 		return nil, nil, err
 	}
 	// A set that is held in memory gets all its shards during this call, and a lazy one none.
-	source.meter = &meter{Progress{What: "downloading data set " + m.Name, Total: m.Bytes()}, s.Progress}
+	source.meter = &meter{Progress{What: "downloading " + m.Title(), Total: m.Bytes()}, s.Progress}
 	defer func() { source.meter = nil }()
 	return data.OpenShards(ctx, life, m, r.Window, s.Memory, source)
+}
+
+// Blob opens the weights or the state that a job started from. The blob downloads its shards
+// when it is read, and can be used until ctx ends.
+func (s Sets) Blob(ctx context.Context, from job.Start) (*data.Blob, error) {
+	sum, err := digest.Parse(from.Manifest)
+	if err != nil {
+		return nil, err
+	}
+	m, err := s.manifest(ctx, sum)
+	if err != nil {
+		return nil, fmt.Errorf("state %s to start from: %w", from.State, err)
+	}
+	source := &shardSource{sets: s, meter: newMeter(s.Progress, "downloading "+m.Title(), m.Bytes())}
+	return data.OpenBlob(m, func(sha digest.Sum) ([]byte, error) { return source.Get(ctx, sha) })
 }
 
 func (s Sets) manifest(ctx context.Context, want digest.Sum) (data.Manifest, error) {

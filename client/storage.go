@@ -2,13 +2,13 @@ package client
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 
 	"convoy/api"
+	"convoy/data"
+	"convoy/digest"
 )
 
 func storage[Request, Reply any](ctx context.Context, c *Client,
@@ -21,9 +21,35 @@ func storage[Request, Reply any](ctx context.Context, c *Client,
 	return reply, err
 }
 
-// Usage returns a page of the jobs or data sets, largest first, and the coordinators' free space.
+// Usage returns a page of the jobs, or of the data sets and blobs, largest first, and the
+// coordinators' free space.
 func (c *Client) Usage(ctx context.Context, request *api.UsageRequest) (*api.UsageResponse, error) {
-	return storage(ctx, c, api.StorageClient.Usage, request)
+	u, err := storage(ctx, c, api.StorageClient.Usage, request)
+	if err == nil {
+		u.Blobs += c.addKinds(ctx, u.Sets)
+	}
+	return u, err
+}
+
+// addKinds sets the kinds that a leader of an earlier release leaves out, and returns how many
+// blobs it found. An entry stays without a kind if its manifest is not available.
+func (c *Client) addKinds(ctx context.Context, sets []*api.SetUsage) (blobs uint32) {
+	for _, s := range sets {
+		sum, err := digest.Parse(s.Manifest)
+		if err != nil || s.Name == "" || s.Kind != api.SetKind_SET_KIND_UNSPECIFIED {
+			continue
+		}
+		var m data.Manifest
+		if s.Name == data.BlobName { // saves the download of all other manifests
+			if m, err = c.Sets().manifest(ctx, sum); err != nil {
+				continue
+			}
+		}
+		if s.Kind = api.SetKind_SET_KIND_DATA; m.IsBlob() {
+			s.Kind, blobs = api.SetKind_SET_KIND_BLOB, blobs+1
+		}
+	}
+	return blobs
 }
 
 // jobsInCall is the limit of Storage.DeleteJobs.
@@ -48,8 +74,8 @@ func (c *Client) PlanJobDeletion(ctx context.Context, jobs []string, skipProtect
 	return plan, nil
 }
 
-// PlanDataDeletion is PlanJobDeletion for data sets. A set is given by a name that only it has,
-// or at least 8 digits of its manifest's digest.
+// PlanDataDeletion is PlanJobDeletion for data sets and blobs. Each is given by at least 8 digits
+// of its manifest's digest, or a data set by a name that only it has.
 func (c *Client) PlanDataDeletion(ctx context.Context, sets []string) (*api.Deletion, error) {
 	plan := &api.Deletion{}
 	for _, name := range sets {
@@ -63,6 +89,7 @@ func (c *Client) PlanDataDeletion(ctx context.Context, sets []string) (*api.Dele
 			}
 		}
 	}
+	c.addKinds(ctx, plan.Sets)
 	return plan, nil
 }
 
@@ -88,15 +115,7 @@ func (c *Client) Delete(ctx context.Context, plan *api.Deletion) error {
 
 // Retain shows or sets the retention policy, and returns what it deletes next.
 func (c *Client) Retain(ctx context.Context, request *api.RetainRequest) (*api.RetainResponse, error) {
-	return storage(ctx, c, api.StorageClient.Retain, request)
-}
-
-// reuploading repeats an upload and its submission once if the cluster lacks a part. A deletion
-// may have removed shards that the cluster still had when the upload began.
-func reuploading[T any](submit func() (T, error)) (T, error) {
-	result, err := submit()
-	if e, ok := errors.AsType[*Error](err); ok && e.Code == codes.FailedPrecondition {
-		return submit()
-	}
-	return result, err
+	r, err := storage(ctx, c, api.StorageClient.Retain, request)
+	c.addKinds(ctx, r.GetDue().GetSets())
+	return r, err
 }

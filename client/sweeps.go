@@ -3,12 +3,14 @@ package client
 import (
 	"context"
 	"iter"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/digest"
 	"convoy/job"
 )
 
@@ -19,9 +21,12 @@ const trialLimit = 100 * time.Millisecond
 type SweepSubmission struct {
 	RequestID, Owner string // as in Submission
 	Sweep            job.Sweep
-	// Data and Start have an element for each trial, as in Submission, or none if all would
+	// Data and Initial have an element for each trial, as in Submission, or none if all would
 	// be nil. Trials with the same set should share the pointer.
-	Data, Start []*data.Set
+	Data    []*data.Set
+	Initial []*data.Blob
+	// Deprecated: use Initial.
+	Start []*data.Set
 }
 
 // SubmitSweep uploads what the trials need, and submits all of them or none.
@@ -35,14 +40,22 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 	sent := map[*data.Set]uint32{nil: 0} // a data set's index into Manifests
 	for _, set := range s.Data {
 		if _, ok := sent[set]; !ok && err == nil {
-			manifest := set.Manifest.Canonical()
+			var manifest []byte
+			manifest, err = c.upload(ctx, set.Manifest, set.Shard)
 			sent[set], request.Manifests = uint32(len(request.Manifests)), append(request.Manifests, manifest)
-			limit, err = ManifestLimit(limit, manifest), c.upload(ctx, "uploading data set "+set.Manifest.Name, set, manifest)
+			limit = ManifestLimit(limit, manifest)
 		}
 	}
+	blobs, uploaded := slices.Clone(s.Initial), map[digest.Sum]bool{}
 	for _, set := range s.Start {
-		if _, ok := sent[set]; !ok && err == nil {
-			sent[set], err = 0, c.PutStart(ctx, set)
+		blobs = append(blobs, set.AsBlob())
+	}
+	for _, blob := range blobs {
+		if blob == nil || err != nil {
+			continue
+		}
+		if sum := blob.Manifest().Digest(); !uploaded[sum] {
+			uploaded[sum], err = true, c.PutBlob(ctx, blob)
 		}
 	}
 	if err != nil {

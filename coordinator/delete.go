@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.uber.org/zap"
@@ -114,7 +115,7 @@ func (s *storageService) DeleteData(ctx context.Context, req *api.DeleteDataRequ
 		return nil, err
 	}
 	if set.NeededBy != "" {
-		return nil, status.Errorf(codes.FailedPrecondition, "job %s needs data set %s (%.12s): wait until it has ended, or stop it with `coordinator job cancel %[1]s`", set.NeededBy, set.Name, set.Manifest)
+		return nil, status.Errorf(codes.FailedPrecondition, "job %s needs %s: wait until it has ended, or stop it with `coordinator job cancel %[1]s`", set.NeededBy, set.Title())
 	}
 	if !req.GetDryRun() {
 		set.Deletions = req.GetDeletions()
@@ -123,19 +124,25 @@ func (s *storageService) DeleteData(ctx context.Context, req *api.DeleteDataRequ
 	return &api.Deletion{Sets: []*api.SetUsage{set}, Bytes: set.OwnBytes}, err
 }
 
-func (v *inventory) setToDelete(name string) (set *api.SetUsage, err error) {
+// setToDelete finds a data set or a blob. Blobs have no names of their own. But earlier releases
+// listed them under one, so that is accepted if no data set has it.
+func (v *inventory) setToDelete(name string) (*api.SetUsage, error) {
 	const leastDigits, mostNamed = 8, 8
-	var fits []string
-	for _, s := range v.largestSets() {
-		if name != "" && s.Name == name || len(name) >= leastDigits && strings.HasPrefix(s.Manifest, name) {
-			set, fits = s.SetUsage, append(fits, s.Manifest[:12])
-		}
+	fits := slices.DeleteFunc(v.largestSets(), func(s storedSet) bool {
+		return (name == "" || s.Name != name) && (len(name) < leastDigits || !strings.HasPrefix(s.Manifest, name))
+	})
+	if sets := slices.DeleteFunc(slices.Clone(fits), storedSet.IsBlob); len(sets) > 0 {
+		fits = sets
 	}
 	switch {
 	case len(fits) == 1:
-		return set, nil
+		return fits[0].SetUsage, nil
 	case len(fits) > 1:
-		return nil, status.Errorf(codes.NotFound, "%q matches %d data sets (%s): give the manifest that `coordinator data list` shows", name, len(fits), strings.Join(fits[:min(len(fits), mostNamed)], ", "))
+		var digests []string
+		for _, s := range fits[:min(len(fits), mostNamed)] {
+			digests = append(digests, s.Manifest[:12])
+		}
+		return nil, status.Errorf(codes.NotFound, "%q matches %d data sets (%s): give the manifest that `coordinator data list` shows", name, len(fits), strings.Join(digests, ", "))
 	case data.Builtin(name):
 		return nil, status.Errorf(codes.FailedPrecondition, "data set %s is built in and takes no space: `coordinator data list` shows the stored sets", name)
 	}
@@ -152,7 +159,7 @@ func (s *Server) deleteSet(ctx context.Context, set *api.SetUsage, policy *api.R
 		return err
 	}
 	if s.replica.FSM().Sets()[sum].Deletions == set.Deletions {
-		return status.Errorf(codes.Aborted, "a new job needs data set %s: wait until it has ended", set.Name)
+		return status.Errorf(codes.Aborted, "a new job needs %s: wait until it has ended", set.Title())
 	}
 	s.log.Info("data set deleted", zap.String("data", set.Name), zap.String("manifest", set.Manifest), zap.Bool("retention", policy != nil))
 	return nil

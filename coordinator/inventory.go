@@ -35,10 +35,10 @@ type storedJob struct {
 }
 
 func (j storedJob) usage() *api.JobUsage {
-	return &api.JobUsage{Job: j.Submit.Job, Phase: j.Phase, Owner: j.Submit.Owner, EndedUnixNanos: j.EndedUnixNanos, Bytes: j.bytes}
+	return &api.JobUsage{Job: j.Submit.Job, Phase: j.Phase, Owner: j.Submit.Owner, EndedUnixNanos: j.EndedUnixNanos, Bytes: j.bytes, Blob: j.StartSet}
 }
 
-// storedSet is a committed set that is not built in.
+// storedSet is a committed blob, or a data set that is not built in.
 type storedSet struct {
 	*api.SetUsage
 	committed time.Time
@@ -51,6 +51,7 @@ type inventory struct {
 	sets     map[string]storedSet
 	holders  map[string]int // number of sets, by shard
 	setBytes int64
+	blobs    uint32 // how many of the sets
 }
 
 func (s *Server) inventory() *inventory {
@@ -58,7 +59,7 @@ func (s *Server) inventory() *inventory {
 	v := &inventory{sets: map[string]storedSet{}, holders: map[string]int{}}
 	for sum, set := range log.Sets() {
 		if set.Present && !s.builtin(sum) {
-			m, _ := s.store.Manifest(sum) // one that is still being fetched has no name and no bytes
+			m, _ := s.store.Manifest(sum) // one that is still being fetched has no name, kind or bytes
 			v.addSet(sum.String(), set, m)
 		}
 	}
@@ -77,6 +78,11 @@ func (v *inventory) addSet(manifest string, set control.Set, m data.Manifest) {
 	stored := storedSet{
 		SetUsage:  &api.SetUsage{Manifest: manifest, Name: m.Name, Deletions: set.Deletions, UsedUnixNanos: max(set.Committed, set.Used)},
 		committed: time.Unix(0, set.Committed), shards: map[string]int64{},
+	}
+	if m.IsBlob() {
+		stored.Kind, v.blobs = api.SetKind_SET_KIND_BLOB, v.blobs+1
+	} else if m.Name != "" {
+		stored.Kind = api.SetKind_SET_KIND_DATA
 	}
 	for _, shard := range m.Shards {
 		stored.shards[shard.SHA256] = int64(shard.Bytes)
@@ -174,7 +180,7 @@ func (s *storageService) Usage(ctx context.Context, req *api.UsageRequest) (*api
 	v := s.inventory()
 	reply := &api.UsageResponse{Disks: s.disks(ctx)}
 	if req.GetSets() {
-		reply.Count, reply.Bytes = uint32(len(v.sets)), v.setBytes
+		reply.Count, reply.Blobs, reply.Bytes = uint32(len(v.sets)), v.blobs, v.setBytes
 		for _, set := range usagePage(v.largestSets(), req) {
 			reply.Sets = append(reply.Sets, set.SetUsage)
 		}

@@ -1,7 +1,9 @@
 package coordinator
 
 import (
+	"os"
 	"path/filepath"
+	"slices"
 
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/host"
@@ -13,7 +15,7 @@ import (
 // and plots, which need the names of the classes in data/manifests.
 var (
 	ownEntries  = []string{rundir.Lock, rundir.Identity, rundir.Data, rundir.Jobs, rundir.Raft, rundir.RaftSeal, rundir.Snapshots, rundir.Restored, keys.RevokedFile, keys.SiteFile, "lost+found"}
-	runsPrivate = []string{filepath.Join(rundir.Data, "shards"), rundir.Jobs, rundir.Raft, rundir.Snapshots, rundir.Cache}
+	runsPrivate = []string{filepath.Join(rundir.Data, "shards"), rundir.Jobs, rundir.Raft, rundir.Snapshots}
 )
 
 // closeFolder keeps other users out of the run folder, whatever the umask.
@@ -21,7 +23,11 @@ func (c Config) closeFolder() error {
 	if !c.InProcess {
 		return host.Private(c.Dir, ownEntries...)
 	}
-	for _, name := range runsPrivate {
+	private := runsPrivate
+	if _, err := os.Stat(filepath.Join(c.Dir, rundir.Cache)); err == nil { // only runs of earlier releases have one
+		private = append(slices.Clip(private), rundir.Cache)
+	}
+	for _, name := range private {
 		if err := host.Private(filepath.Join(c.Dir, name)); err != nil {
 			return err
 		}

@@ -42,6 +42,11 @@ func TestFolderIsPrivate(t *testing.T) {
 				}
 			}
 			openAndStop(t, c.cfg)
+			cache := filepath.Join(c.cfg.Dir, "cache")
+			if err := os.Mkdir(cache, 0o755); err != nil {
+				t.Fatalf("want no cache in a new folder: %v", err)
+			}
+			openAndStop(t, c.cfg)
 			for name, want := range c.want {
 				info, err := os.Stat(filepath.Join(c.cfg.Dir, name))
 				if err != nil || info.Mode().Perm() != want {

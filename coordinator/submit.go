@@ -153,8 +153,8 @@ func (s *Server) submitEntry(ctx context.Context, requestID, owner string, file 
 	return entry, nil
 }
 
-// commitData makes sure that a majority of the replicas has a data set, and records that in the
-// log. It refuses any job while the disks are full.
+// commitData makes sure that a majority of the replicas has a data set or a blob, and records
+// that in the log. It refuses any job while the disks are full.
 func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 	sum := m.Digest()
 	if err := s.hasSpace(ctx, "a new job", 0); err != nil {
@@ -170,7 +170,7 @@ func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 		// majority. So this replica gathers all shards and sends the others those that
 		// they lack. The error below reports shards that this replica could not get.
 		gathered := s.gather(ctx, m, set.Deletions)
-		err := s.onMajority(ctx, client.ManifestLimit(askLimit, manifest), fmt.Sprintf("data set %s is complete", m.Name), "send the shards that MissingShards lists, and submit again",
+		err := s.onMajority(ctx, client.ManifestLimit(askLimit, manifest), "the upload of "+m.Title()+" is complete", "send the shards that MissingShards lists, and submit again",
 			func(ctx context.Context, c storeClient) error {
 				if _, err := c.StoreManifest(ctx, &api.StoreManifestRequest{Manifest: manifest, Deletions: set.Deletions}); err != nil {
 					return err
@@ -204,6 +204,10 @@ func (s *jobService) commitStart(ctx context.Context, r job.Recipe) error {
 	if err != nil {
 		return err
 	}
+	blob, err := data.OpenBlob(m, s.store.Get)
+	if err != nil {
+		return status.Errorf(codes.InvalidArgument, "state %s to start from: %v: submit the job together with its weights, or the run that it continues", start.State, err)
+	}
 	if err := s.commitData(ctx, m); err != nil {
 		return err
 	}
@@ -211,16 +215,16 @@ func (s *jobService) commitStart(ctx context.Context, r job.Recipe) error {
 		return status.Errorf(codes.Unavailable, "state %s to start from: %v: submit again", start.State, err)
 	}
 	net, err := models.ForRecipe(r)
-	if err == nil {
-		err = state.CheckStored(r, s.store, net.NumParams())
-	}
 	if err != nil {
+		return invalid(err)
+	}
+	if err := state.Check(r, blob, net.NumParams()); err != nil {
 		return invalid(err)
 	}
 	return nil
 }
 
-// startManifest finds the manifest of a state. Either the store has it from an earlier job, or a
+// startManifest finds the manifest of a blob. Either the store has it from an earlier job, or a
 // client uploaded it as a shard. The digest of that shard is the digest of the manifest.
 func (s *jobService) startManifest(ctx context.Context, start job.Start) (data.Manifest, error) {
 	sum, err := digest.Parse(start.Manifest)

@@ -19,9 +19,10 @@ import (
 // have, or has removed because it was damaged.
 var ErrMissing = errors.New("not in the store")
 
-// Store keeps shards and manifests as files in a folder, named by their
-// digests. Any number of goroutines and processes may use one folder: files
-// appear complete, by renaming, and never change.
+// Store keeps data sets and blobs in a folder. Each is a manifest and its shards,
+// in files that are named by their digests. Any number of goroutines and
+// processes may use one folder: files appear complete, by renaming, and never
+// change.
 type Store struct{ dir string }
 
 // OpenStore opens the store in dir and creates missing folders.
@@ -72,6 +73,33 @@ func (s *Store) PutManifest(m Manifest) error {
 		return fmt.Errorf("put manifest of %q: %w", m.Name, err)
 	}
 	return nil
+}
+
+// PutBlob stores a blob's shards, and then its manifest.
+func (s *Store) PutBlob(blob *Blob) error {
+	for _, shard := range blob.Manifest().Shards {
+		b, err := blob.Shard(shard)
+		if err == nil {
+			err = s.Put(shard.Digest(), b)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.PutManifest(blob.Manifest())
+}
+
+// Blob opens the blob whose manifest has this digest. If a shard is missing, the
+// error wraps ErrMissing.
+func (s *Store) Blob(sum digest.Sum) (*Blob, error) {
+	m, err := s.Manifest(sum)
+	if err != nil {
+		return nil, err
+	}
+	if lacking := s.Lacking(m); len(lacking) > 0 {
+		return nil, fmt.Errorf("shard %.8s: %w", lacking[0].SHA256, ErrMissing)
+	}
+	return OpenBlob(m, s.Get)
 }
 
 // Has reports whether a shard exists. Only Get checks whether it is intact.

@@ -17,7 +17,7 @@ import (
 // pinFiles has an empty file DIGEST-N for a set that was stored again after N deletions.
 const pinFiles = "pins"
 
-// Pin records that a set is stored again after so many deletions. Only a later deletion
+// Pin records that a set is stored again after this number of deletions. Only a later deletion
 // removes it.
 func (s *Store) Pin(manifest digest.Sum, deletions uint64) error {
 	if deletions == 0 {
@@ -135,7 +135,7 @@ func (s *Store) RemoveAbandoned(committed []digest.Sum, now time.Time) error {
 }
 
 // content returns the digests of manifests and their shards. Clients upload the manifest of a
-// start state as a shard too.
+// blob as a shard too.
 func (s *Store) content(manifests []digest.Sum) (map[digest.Sum]bool, error) {
 	all := map[digest.Sum]bool{}
 	for _, sum := range manifests {

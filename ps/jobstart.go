@@ -130,7 +130,7 @@ func (s *jobShell) fromStart(record *api.JobRecord) (*state.Keeper, error) {
 }
 
 // initial returns the state that the recipe gives. If the job continues another one or has
-// given weights, the recipe names values that every replica has in its store, or is
+// given weights, the recipe names a blob that every replica has in its store, or is
 // about to have.
 func (s *jobShell) initial() (*optim.State, error) {
 	failpoint.PassIn(s.id(), failpoint.Initialise)
@@ -142,5 +142,9 @@ func (s *jobShell) initial() (*optim.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	return first, state.StoredStart(s.job.Recipe, store, first)
+	blob, err := state.StoredBlob(store, s.job.Recipe.Stored())
+	if err != nil {
+		return nil, err
+	}
+	return first, state.Load(s.job.Recipe, blob, first)
 }

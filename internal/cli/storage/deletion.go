@@ -97,7 +97,13 @@ func (d *Deleting) PrintDeletion(w io.Writer, verb string, plan *api.Deletion) e
 		parts = append(parts, cli.NumberOf(n, "job"))
 	}
 	if n := len(plan.GetSets()); n > 0 {
-		parts = append(parts, cli.NumberOf(n, "data set"))
+		blobs := 0
+		for _, s := range plan.Sets {
+			if s.IsBlob() {
+				blobs++
+			}
+		}
+		parts = append(parts, countSets(n, blobs))
 	}
 	line := "nothing to delete"
 	if len(parts) > 0 {

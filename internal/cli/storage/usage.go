@@ -20,9 +20,11 @@ import (
 
 func JobUsageCommand(r *remote.Flags) *cobra.Command {
 	return listingStorage(r, &api.UsageRequest{}, &cobra.Command{
-		Use:     "usage",
-		Short:   "Show the disk space of jobs, largest first",
-		Long:    "Lists what each job occupies on a coordinator, and the free space of each one.",
+		Use:   "usage",
+		Short: "Show the disk space of jobs, largest first",
+		Long: `Lists what each job occupies on a coordinator, and the free space of each one.
+WEIGHTS is the manifest of the weights that a job starts from. Jobs share them, so
+their size is in "coordinator data list".`,
 		Example: "  coordinator job usage --limit 10",
 	})
 }
@@ -33,8 +35,8 @@ func DataListCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List the data sets of a cluster, largest first",
 		Long: `Lists the data sets that a cluster stores, and the free space of each coordinator.
-OWN is the part of a set that no other set shares. Sets with the name state are
-weights that jobs start from.`,
+Rows of the kind weights are what jobs start from: given weights, or the state of
+a continued run. OWN is the part of a row that no other row shares.`,
 		Example: "  coordinator data list --addr 10.0.0.5:7070",
 	})
 	r.Flags(c, client.DefaultTimeout)
@@ -70,14 +72,14 @@ func printUsage(w io.Writer, request *api.UsageRequest, u *api.UsageResponse) er
 	if err := printStored(w, u.Jobs, u.Sets); err != nil {
 		return err
 	}
-	noun, more := "job", ""
+	count, more := cli.NumberOf(int(u.Count), "job"), ""
 	if request.Sets {
-		noun = "data set"
+		count = countSets(int(u.Count), int(u.Blobs))
 	}
 	if next := request.Offset + uint32(len(u.Jobs)+len(u.Sets)); next < u.Count {
 		more = fmt.Sprintf("; --offset %d shows the next ones", next)
 	}
-	if _, err := fmt.Fprintf(w, "%s, %s on each coordinator%s\n\n", cli.NumberOf(int(u.Count), noun), host.Bytes(u.Bytes), more); err != nil {
+	if _, err := fmt.Fprintf(w, "%s, %s on each coordinator%s\n\n", count, host.Bytes(u.Bytes), more); err != nil {
 		return err
 	}
 	rows := [][]string{{"COORDINATOR", "FREE", "DISK", "PROBLEM"}}
@@ -94,16 +96,35 @@ func printUsage(w io.Writer, request *api.UsageRequest, u *api.UsageResponse) er
 	return cli.Table(w, rows, "PROBLEM")
 }
 
+// kinds has the names of the kinds in tables and in JSON.
+var kinds = map[api.SetKind]string{api.SetKind_SET_KIND_DATA: "data", api.SetKind_SET_KIND_BLOB: "weights"}
+
+// countSets says how many of all entries are data sets, and how many are blobs.
+func countSets(all, blobs int) string {
+	sets, weights := cli.NumberOf(all-blobs, "data set"), cli.NumberOf(blobs, "set")+" of weights"
+	switch blobs {
+	case 0:
+		return sets
+	case all:
+		return weights
+	}
+	return sets + " and " + weights
+}
+
 // printStored prints a table for each list that is not empty.
 func printStored(w io.Writer, jobs []*api.JobUsage, sets []*api.SetUsage) error {
-	jobRows := [][]string{{"JOB", "SIZE", "PHASE", "OWNER", "ENDED"}}
+	jobRows := [][]string{{"JOB", "SIZE", "PHASE", "OWNER", "ENDED", "WEIGHTS"}}
 	for _, j := range jobs {
-		jobRows = append(jobRows, []string{j.Job, host.Bytes(j.Bytes), text.Phase(j.Phase), printable.Text(j.Owner), cli.TimeCell(w, j.EndedUnixNanos)})
+		jobRows = append(jobRows, []string{j.Job, host.Bytes(j.Bytes), text.Phase(j.Phase), printable.Text(j.Owner), cli.TimeCell(w, j.EndedUnixNanos), text.Short(j.Blob)})
 	}
-	setRows := [][]string{{"DATA", "MANIFEST", "SIZE", "OWN", "JOBS", "USED", "NEEDED BY"}}
+	setRows := [][]string{{"DATA", "MANIFEST", "KIND", "SIZE", "OWN", "JOBS", "USED", "NEEDED BY"}}
 	for _, s := range sets {
+		name := s.Name
+		if s.IsBlob() {
+			name = ""
+		}
 		setRows = append(setRows, []string{
-			s.Name, fmt.Sprintf("%.12s", s.Manifest), host.Bytes(s.Bytes), host.Bytes(s.OwnBytes), fmt.Sprint(s.Jobs), cli.TimeCell(w, s.UsedUnixNanos), s.NeededBy,
+			name, text.Short(s.Manifest), kinds[s.Kind], host.Bytes(s.Bytes), host.Bytes(s.OwnBytes), fmt.Sprint(s.Jobs), cli.TimeCell(w, s.UsedUnixNanos), s.NeededBy,
 		})
 	}
 	for _, rows := range [][][]string{jobRows, setRows} {
@@ -128,10 +149,12 @@ type jobUsageJSON struct {
 	Phase string `json:"phase"`
 	Owner string `json:"owner,omitempty"`
 	Ended string `json:"ended,omitempty"`
+	Blob  string `json:"weights_manifest,omitempty"`
 }
 
 type setUsageJSON struct {
 	Name     string `json:"data"`
+	Kind     string `json:"kind,omitempty"`
 	Manifest string `json:"manifest"`
 	Bytes    int64  `json:"bytes"`
 	OwnBytes int64  `json:"own_bytes"`
@@ -143,10 +166,10 @@ type setUsageJSON struct {
 func storedOf(jobs []*api.JobUsage, sets []*api.SetUsage, bytes int64) storedJSON {
 	all := storedJSON{make([]jobUsageJSON, len(jobs)), make([]setUsageJSON, len(sets)), bytes}
 	for i, j := range jobs {
-		all.Jobs[i] = jobUsageJSON{j.Job, j.Bytes, text.Phase(j.Phase), j.Owner, text.Instant(j.EndedUnixNanos)}
+		all.Jobs[i] = jobUsageJSON{j.Job, j.Bytes, text.Phase(j.Phase), j.Owner, text.Instant(j.EndedUnixNanos), j.Blob}
 	}
 	for i, s := range sets {
-		all.Sets[i] = setUsageJSON{s.Name, s.Manifest, s.Bytes, s.OwnBytes, s.Jobs, text.Instant(s.UsedUnixNanos), s.NeededBy}
+		all.Sets[i] = setUsageJSON{s.Name, kinds[s.Kind], s.Manifest, s.Bytes, s.OwnBytes, s.Jobs, text.Instant(s.UsedUnixNanos), s.NeededBy}
 	}
 	return all
 }

@@ -1,0 +1,84 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/digest"
+)
+
+// ManifestLimit returns the time limit of a call with a manifest, given that of other calls.
+// Replicas read the manifest several times and look for each shard, and ImageNet has tens
+// of thousands.
+func ManifestLimit(limit time.Duration, manifest []byte) time.Duration {
+	return limit + time.Duration(len(manifest)>>20)*5*time.Second
+}
+
+// PutBlob uploads the weights or the state that a job starts from. The job file of a later
+// Submission names the blob in model.loaded or schedule.start.
+func (c *Client) PutBlob(ctx context.Context, blob *data.Blob) error {
+	manifest, err := c.upload(ctx, blob.Manifest(), blob.Shard)
+	if err != nil {
+		return err
+	}
+	// The request of a submission only has a field for the data set's manifest.
+	if err := c.putShard(ctx, digest.Of(manifest), manifest); err != nil {
+		return fmt.Errorf("upload the weights: %w", err)
+	}
+	return nil
+}
+
+// upload sends the shards of a data set or a blob that the cluster lacks, and returns the
+// canonical manifest.
+func (c *Client) upload(ctx context.Context, m data.Manifest, read func(data.Shard) ([]byte, error)) ([]byte, error) {
+	manifest := m.Canonical()
+	var response *api.MissingShardsResponse
+	err := c.call(ctx, ManifestLimit(c.timeout, manifest), func(ctx context.Context, jobs services) (err error) {
+		response, err = jobs.MissingShards(ctx, &api.MissingShardsRequest{Manifest: manifest})
+		return err
+	})
+	if err != nil || len(response.GetSha256()) == 0 {
+		return manifest, err
+	}
+	missing := map[string]bool{}
+	for _, sum := range response.GetSha256() {
+		missing[fmt.Sprintf("%x", sum)] = true
+	}
+	m.Shards = slices.DeleteFunc(slices.Clone(m.Shards), func(s data.Shard) bool { return !missing[s.SHA256] })
+	meter := newMeter(c.progress, "uploading "+m.Title(), m.Bytes())
+	for _, shard := range m.Shards {
+		content, err := read(shard)
+		if err == nil {
+			err = c.putShard(ctx, shard.Digest(), content)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("upload shard %.8s of %s: %w", shard.SHA256, m.Title(), err)
+		}
+		meter.add(shard.Bytes)
+	}
+	return manifest, nil
+}
+
+func (c *Client) putShard(ctx context.Context, sum digest.Sum, content []byte) error {
+	return c.call(ctx, max(uploadTimeout, c.timeout), func(ctx context.Context, jobs services) error {
+		_, err := jobs.PutShard(ctx, &api.PutShardRequest{Sha256: sum[:], Data: content})
+		return err
+	})
+}
+
+// reuploading repeats an upload and its submission once if the cluster lacks a part. A deletion
+// may have removed shards that the cluster still had when the upload began.
+func reuploading[T any](submit func() (T, error)) (T, error) {
+	result, err := submit()
+	if e, ok := errors.AsType[*Error](err); ok && e.Code == codes.FailedPrecondition {
+		return submit()
+	}
+	return result, err
+}
