@@ -1,15 +1,15 @@
-// Package ps is a replica of the parameter server. It keeps the state of the job that the
-// cluster works on, and leads synchronous SGD if Raft elects it.
+// Package ps is a replica of the parameter server. It keeps the state of each active job. If
+// Raft elects it, it shares the workers among these jobs and leads their synchronous SGD.
 //
-// Package protocol decides what a replica does for a job. Package control holds the jobs'
+// Package protocol decides what a replica does for each job. Package control holds the jobs'
 // phases and heads, which Raft replicates, and package raftnode runs Raft. This package is
 // the shell around them: it owns the goroutines, carries out what a machine decides, and
 // writes ledgers and checkpoints. It knows neither networks nor kernels: a state is flat
 // vectors, and the first one comes from a function that its Config has.
 //
 // A Replica consists of parts that own their state. The loop runs everything that is not
-// safe to run at the same time: the role (leadership), the fleet of workers, and the shells
-// of jobs. Tasks beside the loop change the members (membership) and fetch files that are
+// safe to run at the same time: the role (leadership), the fleet of workers, and a shell for
+// each active job. Tasks beside the loop change the members (membership) and fetch files that are
 // missing (completeness).
 //
 // It promises that a step is counted exactly once (I1), that equal steps mean equal states

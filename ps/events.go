@@ -29,7 +29,7 @@ func (r *Replica) followRaft(ctx context.Context) {
 // refreshMembers takes the newest list of members, also for the jobs. It runs in the loop.
 func (r *Replica) refreshMembers() {
 	if r.members.refresh() {
-		r.news.note()
+		r.notifier.note()
 		r.jobs.membersChanged()
 	}
 }
@@ -66,7 +66,7 @@ func (r *Replica) applied(c control.Change) {
 	}
 	r.tendFiles(c)
 	r.loop.post(func() {
-		r.news.note()
+		r.notifier.note()
 		r.jobs.applied = max(r.jobs.applied, c.Index)
 		for _, record := range c.Jobs {
 			if text := turning(record); text != "" && r.leadership.role.Leading {
@@ -119,8 +119,8 @@ func (r *Replica) tick() {
 	if r.leadership.role.Leading {
 		r.fleet.logLost(r.jobs.logLost)
 	}
-	if r.news.unread || r.clusterStatus.activity.Load().stale() {
+	if r.notifier.unread || r.clusterStatus.activity.Load().stale() {
 		r.clusterStatus.activity.Store(r.jobs.activity())
-		r.news.publish()
+		r.notifier.publish()
 	}
 }

@@ -19,9 +19,9 @@ import (
 // fleet knows the workers: those that NATS brings hellos of, those that fell silent, and
 // those that can only report a problem over gRPC. The loop owns it.
 type fleet struct {
-	clock func() time.Duration
-	news  *news
-	log   *zap.Logger
+	clock    func() time.Duration
+	notifier *notifier
+	log      *zap.Logger
 
 	workers     protocol.Workers    // by name
 	quarantined protocol.Quarantine // workers that compute wrongly, by name
@@ -53,9 +53,9 @@ const (
 	maxShown  = 256              // of the reports and of the lost: anybody can send some
 )
 
-func newFleet(clock func() time.Duration, n *news, log *zap.Logger) *fleet {
+func newFleet(clock func() time.Duration, n *notifier, log *zap.Logger) *fleet {
 	return &fleet{
-		clock: clock, news: n, log: log,
+		clock: clock, notifier: n, log: log,
 		workers: protocol.Workers{}, quarantined: protocol.Quarantine{},
 		reports: map[string]*report{}, lost: map[string]*lost{},
 	}
@@ -99,7 +99,7 @@ func (f *fleet) report(worker, incarnation, problem string) {
 		f.log.Warn("a worker cannot take part", zap.String("worker", worker), zap.String("error", problem))
 	}
 	f.reports[key] = &report{worker, problem, f.clock()}
-	f.news.note()
+	f.notifier.note()
 }
 
 // answer tells a worker that asks over gRPC whether NATS brings its hellos, and what keeps
@@ -138,14 +138,14 @@ func (f *fleet) watch(blocks func(worker string) string) {
 			if len(f.lost) < maxShown {
 				f.lost[name] = &lost{at: w.At, blocks: blocks(name)}
 			}
-			f.news.note()
+			f.notifier.note()
 		}
 	}
 	maps.DeleteFunc(f.lost, func(_ string, l *lost) bool { return now-l.at > lostFor })
 	before := len(f.reports)
 	maps.DeleteFunc(f.reports, func(_ string, r *report) bool { return now-r.at > reportFor })
 	if len(f.reports) < before {
-		f.news.note()
+		f.notifier.note()
 	}
 }
 

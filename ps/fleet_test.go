@@ -17,7 +17,7 @@ import (
 // logged once, with who has its micro-batches, until it is heard again.
 func TestAWorkerIsLostAndComesBack(t *testing.T) {
 	now := time.Duration(0)
-	f := newFleet(func() time.Duration { return now }, newNews(), zap.NewNop())
+	f := newFleet(func() time.Duration { return now }, newNotifier(), zap.NewNop())
 	hello := func() {
 		t.Helper()
 		if err := f.hello(bus.Message{Envelope: &api.Envelope{From: "w1"}}, &api.Hello{ArithmeticVersion: job.ArithmeticVersion}); err != nil {
@@ -59,7 +59,7 @@ func TestAWorkerIsLostAndComesBack(t *testing.T) {
 
 // TestReportsAreLimited: callers can neither fill the memory nor the status with workers.
 func TestReportsAreLimited(t *testing.T) {
-	f := newFleet(func() time.Duration { return 0 }, newNews(), zap.NewNop())
+	f := newFleet(func() time.Duration { return 0 }, newNotifier(), zap.NewNop())
 	for i := range 2 * maxShown {
 		f.report(fmt.Sprint("w", i), "one", "NATS is silent")
 	}

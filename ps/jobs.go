@@ -25,15 +25,15 @@ type jobs struct {
 	leadership *leadership
 	replays    func(applied uint64) bool // whether the log had later commands at the start
 
-	dispatcher *protocol.Dispatcher
-	shells     map[string]*jobShell
-	setbacks   map[string]setback // of active jobs that could not be started here
-	applied    uint64             // the last entry that the control FSM has applied
-	survey     survey
+	dispatcher    *protocol.Dispatcher
+	shells        map[string]*jobShell
+	startFailures map[string]startFailure // of active jobs that could not be started here
+	applied       uint64                  // the last entry that the control FSM has applied
+	survey        survey
 }
 
 func newJobs(cfg shellConfig, fsm *control.FSM, l *leadership, replays func(uint64) bool) *jobs {
-	j := &jobs{shellConfig: cfg, control: fsm, leadership: l, replays: replays, shells: map[string]*jobShell{}, setbacks: map[string]setback{}}
+	j := &jobs{shellConfig: cfg, control: fsm, leadership: l, replays: replays, shells: map[string]*jobShell{}, startFailures: map[string]startFailure{}}
 	j.dispatcher = protocol.NewDispatcher(protocol.DispatcherConfig{
 		Cluster: j.cfg.Cluster, Self: j.cfg.ID, Quarantined: j.fleet.quarantined, Plans: &j.fleet.plans, Log: fsm, Machine: j.machine,
 	})
@@ -55,10 +55,10 @@ func (j *jobs) follow() {
 			changed = true
 		}
 	}
-	maps.DeleteFunc(j.setbacks, func(id string, _ setback) bool { return !j.control.Job(id).GetActive() })
+	maps.DeleteFunc(j.startFailures, func(id string, _ startFailure) bool { return !j.control.Job(id).GetActive() })
 	for _, record := range j.control.Active() {
 		switch s := j.shells[record.Submit.Job]; {
-		case s == nil && time.Now().After(j.setbacks[record.Submit.Job].retryAt):
+		case s == nil && time.Now().After(j.startFailures[record.Submit.Job].retryAt):
 			if err := panics.Catch(func() { j.start(record) }); err != nil {
 				j.unable(record.Submit.Job, err)
 			}
@@ -90,7 +90,7 @@ func (j *jobs) stop(id string) {
 	if s := j.shells[id]; s != nil {
 		s.close()
 		delete(j.shells, id)
-		j.news.note()
+		j.notifier.note()
 	}
 }
 

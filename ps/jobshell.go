@@ -40,7 +40,7 @@ type shellConfig struct {
 	ledgers     *ledgers
 	checkpoints *checkpoints
 	journal     *journal
-	news        *news
+	notifier    *notifier
 	failed      func(error) // told of a write that fails
 	metrics     *metrics.Replica
 	log         *zap.Logger
@@ -201,7 +201,7 @@ func (s *jobShell) step(ev protocol.Event) {
 			runtime.Gosched() // the gradient leaves before it is applied here
 		}
 	}
-	s.news.note()
+	s.notifier.note()
 }
 
 // keeper is the state of the job that this replica holds. It is nil without a shell, and

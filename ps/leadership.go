@@ -22,14 +22,14 @@ import (
 // leadership knows who leads, writes to the log while this replica does, and hands
 // leadership over.
 type leadership struct {
-	loop    *loop
-	node    *raftnode.Node
-	members *members
-	news    *news
-	control *control.FSM
-	nats    func() bool // whether NATS is connected
-	metrics *metrics.Replica
-	log     *zap.Logger
+	loop     *loop
+	node     *raftnode.Node
+	members  *members
+	notifier *notifier
+	control  *control.FSM
+	nats     func() bool // whether NATS is connected
+	metrics  *metrics.Replica
+	log      *zap.Logger
 
 	role  raftnode.Role                 // the loop's own
 	known atomic.Pointer[raftnode.Role] // the same for other goroutines
@@ -51,7 +51,7 @@ func (l *leadership) set(now raftnode.Role) (begins bool) {
 	}
 	l.role = now
 	l.known.Store(&now)
-	l.news.note()
+	l.notifier.note()
 	l.log.Debug("leadership", zap.String("leader", now.Leader), zap.Uint64("term", now.Term), zap.Bool("leading", now.Leading))
 	return begins
 }
@@ -173,7 +173,7 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 		return status.Errorf(codes.FailedPrecondition, "coordinator %s did not take leadership over: %v: ask again", to.ID, err)
 	}
 	for {
-		changed := l.news.Changed()
+		changed := l.notifier.Changed()
 		if !l.IsLeader() {
 			return nil
 		}

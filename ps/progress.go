@@ -18,7 +18,7 @@ type activity struct {
 	at    time.Time
 }
 
-// stale reports whether a speed needs measuring again: a job that stands still makes no news.
+// stale reports whether a speed needs measuring again: a job that stands still reports no change.
 func (a *activity) stale() bool {
 	for _, p := range a.jobs {
 		if p.imagesPerSecond > 0 {

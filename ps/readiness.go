@@ -23,7 +23,7 @@ type readiness struct {
 	node       *raftnode.Node
 	members    *members
 	leadership *leadership
-	news       *news
+	notifier   *notifier
 	jobs       *jobs
 	arrival    *arrival
 
@@ -63,7 +63,7 @@ func (r *readiness) outside() string {
 // run returns when ctx ends.
 func (r *readiness) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := r.news.Changed()
+		changed := r.notifier.Changed()
 		if r.outside() != "" {
 			r.behind.Store(nil)
 		} else if r.Unready() != "" {
@@ -130,6 +130,6 @@ func (r *readiness) compare(want protocol.Readiness) {
 	}
 	r.behind.Store(&behind)
 	if behind == "" {
-		r.news.note()
+		r.notifier.note()
 	}
 }

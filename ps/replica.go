@@ -74,7 +74,7 @@ type Replica struct {
 	*members
 	*leadership
 	*membership
-	*news
+	*notifier
 	*checkpoints
 	*clusterStatus
 	*service
@@ -116,7 +116,7 @@ func Open(cfg Config) (*Replica, error) {
 	}
 	cfg.Raft.Belongs = len(cfg.Join) > 0 || cfg.Raft.Seed == nil && !cfg.OneJob && (identity.UID != "" || hasJobs(cfg.Dir))
 	r := &Replica{
-		cfg: cfg, loop: newLoop(), news: newNews(), identity: identityFile{dir: cfg.Dir, first: identity},
+		cfg: cfg, loop: newLoop(), notifier: newNotifier(), identity: identityFile{dir: cfg.Dir, first: identity},
 		removed: make(chan struct{}), broken: make(chan error, 1),
 	}
 	r.mesh, err = mesh.Open(mesh.Options{Name: bus.ReplicaIn(cfg.Cluster, cfg.ID), Receive: r.receive, Keys: cfg.Raft.Keys, Log: cfg.Log})
@@ -151,7 +151,7 @@ func (r *Replica) assemble() {
 	clock := func() time.Duration { return time.Since(started) }
 	cfg := r.cfg
 	r.leadership = &leadership{
-		loop: r.loop, node: r.node, members: r.members, news: r.news, control: r.control, nats: cfg.Carrier.Connected, metrics: cfg.Metrics, log: cfg.Log,
+		loop: r.loop, node: r.node, members: r.members, notifier: r.notifier, control: r.control, nats: cfg.Carrier.Connected, metrics: cfg.Metrics, log: cfg.Log,
 	}
 	r.leadership.known.Store(&raftnode.Role{})
 	r.membership = &membership{
@@ -161,7 +161,7 @@ func (r *Replica) assemble() {
 		replica: cfg.ID, cluster: cfg.Cluster, carrier: cfg.Carrier, mesh: r.mesh, uid: r.control.UID, clock: clock, metrics: cfg.Metrics, log: cfg.Log,
 		peers: map[string][]mesh.Peer{},
 	}
-	r.fleet = newFleet(clock, r.news, cfg.Log)
+	r.fleet = newFleet(clock, r.notifier, cfg.Log)
 	r.journal = &journal{dir: cfg.Dir, replica: cfg.ID, later: r.ledgers.later, deleted: r.control.Deleted, log: cfg.Log}
 	r.checkpoints = &checkpoints{
 		dir: cfg.Dir, control: r.control, members: r.members, journal: r.journal, metrics: cfg.Metrics, log: cfg.Log,
@@ -174,7 +174,7 @@ func (r *Replica) assemble() {
 	r.jobs = newJobs(shellConfig{
 		cfg: cfg, loop: r.loop, clock: clock, members: r.members, messenger: r.messenger, receive: r.receive,
 		propose: r.leadership.Propose, fleet: r.fleet, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal,
-		news: r.news, failed: r.fail, metrics: cfg.Metrics, log: cfg.Log,
+		notifier: r.notifier, failed: r.fail, metrics: cfg.Metrics, log: cfg.Log,
 	}, r.control, r.leadership, r.node.Replays)
 	r.clusterStatus = &clusterStatus{
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.members, leadership: r.leadership, fleet: r.fleet, jobs: r.jobs,
@@ -187,7 +187,7 @@ func (r *Replica) assemble() {
 			UID: cmp.Or(r.identity.first.UID, r.control.UID()), Restored: cfg.Raft.Seed != nil,
 		},
 	}
-	r.readiness = &readiness{loop: r.loop, node: r.node, members: r.members, leadership: r.leadership, news: r.news, jobs: r.jobs, arrival: r.arrival}
+	r.readiness = &readiness{loop: r.loop, node: r.node, members: r.members, leadership: r.leadership, notifier: r.notifier, jobs: r.jobs, arrival: r.arrival}
 	r.service = &service{
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, uid: r.uid, members: r.members, leadership: r.leadership, messenger: r.messenger,
 		fleet: r.fleet, jobs: r.jobs, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal, completeness: r.completeness,

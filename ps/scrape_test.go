@@ -46,7 +46,7 @@ func BenchmarkWithSeries(b *testing.B) {
 }
 
 func TestEachWorkerIsCountedOnce(t *testing.T) {
-	f := newFleet(func() time.Duration { return 0 }, newNews(), zap.NewNop())
+	f := newFleet(func() time.Duration { return 0 }, newNotifier(), zap.NewNop())
 	for _, name := range []string{"busy", "idle", "wrong"} {
 		f.workers[name] = &protocol.Worker{Hello: &api.Hello{ArithmeticVersion: job.ArithmeticVersion}}
 	}

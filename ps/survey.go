@@ -76,7 +76,7 @@ func (j *jobs) setRoom(others map[string]int64) {
 func (l *leadership) awaitUpgrade(ctx context.Context) error {
 	limit := time.After(upgradeLimit)
 	for {
-		changed := l.news.Changed()
+		changed := l.notifier.Changed()
 		if l.control.Upgraded() {
 			return nil
 		}

@@ -154,7 +154,7 @@ type jobUsageJSON struct {
 
 type setUsageJSON struct {
 	Name     string `json:"data"`
-	Kind     string `json:"kind,omitempty"`
+	Kind     string `json:"data_kind,omitempty"`
 	Manifest string `json:"manifest"`
 	Bytes    int64  `json:"bytes"`
 	OwnBytes int64  `json:"own_bytes"`

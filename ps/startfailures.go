@@ -19,8 +19,8 @@ import (
 	"convoy/ps/wire"
 )
 
-// setback is an active job that could not be started here.
-type setback struct {
+// startFailure says why an active job could not be started here.
+type startFailure struct {
 	retryAt time.Time
 	noRoom  string // why it does not fit into this process, or ""
 	panics  bool   // its computation has panicked here
@@ -31,23 +31,23 @@ type setback struct {
 // then leads the job. If there is none, the job fails. So it does if it panics on two replicas.
 func (j *jobs) unable(id string, err error) {
 	var caught *panics.Error
-	back := setback{retryAt: time.Now().Add(handOverPause), panics: errors.As(err, &caught), held: -1}
+	failure := startFailure{retryAt: time.Now().Add(handOverPause), panics: errors.As(err, &caught), held: -1}
 	if k := j.find(id).keeper(); k != nil {
-		back.held = k.Step()
+		failure.held = k.Step()
 	}
-	if back.panics {
+	if failure.panics {
 		j.log.Error("a job has panicked: please report it", zap.String("job", id), zap.Error(err), zap.String("text", caught.Stack))
 		err = fmt.Errorf("%w. Please report this with the job file and the log of coordinator %s", err, j.cfg.ID)
 	}
 	j.stop(id)
 	j.journal.write(id, logs.Event("this replica cannot take part", zap.Error(err)),
 		fmt.Sprintf("replica %s cannot take part: %v", j.cfg.ID, err))
-	j.setbacks[id] = back
+	j.startFailures[id] = failure
 	if !j.leadership.role.Leading {
 		return
 	}
 	j.loop.task(func(ctx context.Context) {
-		if len(j.members.otherVoters()) == 0 || back.panics && j.panicsElsewhere(ctx, id) {
+		if len(j.members.otherVoters()) == 0 || failure.panics && j.panicsElsewhere(ctx, id) {
 			j.recordFailure(ctx, id, err)
 		} else {
 			j.leadership.handOver()
@@ -71,8 +71,8 @@ func (j *jobs) panicsElsewhere(ctx context.Context, id string) bool {
 
 // panicked reports whether a job has panicked here, and has not got past that point since.
 func (j *jobs) panicked(id string) bool {
-	back, k := j.setbacks[id], j.find(id).keeper()
-	return back.panics && (k == nil || k.Step() <= back.held)
+	failure, k := j.startFailures[id], j.find(id).keeper()
+	return failure.panics && (k == nil || k.Step() <= failure.held)
 }
 
 func (j *jobs) recordFailure(ctx context.Context, id string, reason error) {
@@ -107,15 +107,15 @@ func (j *jobs) tooLarge(record *api.JobRecord, reason error) {
 		j.failed(fmt.Errorf("job %s: %w", id, reason))
 		return
 	}
-	if j.setbacks[id].noRoom == "" {
+	if j.startFailures[id].noRoom == "" {
 		j.journal.write(id, logs.Event("this replica cannot take part", zap.Error(reason)),
 			"replica "+j.cfg.ID+" cannot take part: "+reason.Error())
 	}
 	if !j.leadership.role.Leading {
-		j.setbacks[id] = setback{retryAt: time.Now().Add(wire.TickEvery), noRoom: reason.Error()} // it may lead at any time
+		j.startFailures[id] = startFailure{retryAt: time.Now().Add(wire.TickEvery), noRoom: reason.Error()} // it may lead at any time
 		return
 	}
-	j.setbacks[id] = setback{retryAt: time.Now().Add(handOverPause), noRoom: reason.Error()}
+	j.startFailures[id] = startFailure{retryAt: time.Now().Add(handOverPause), noRoom: reason.Error()}
 	j.loop.task(func(ctx context.Context) {
 		recipe, err := job.ParseRecipe(record.Submit.Recipe)
 		voters, room := j.members.otherVoters(), 0
@@ -134,8 +134,8 @@ func (j *jobs) tooLarge(record *api.JobRecord, reason error) {
 
 // problem says why this replica takes no part in an active job, "" if it does in all.
 func (j *jobs) problem() string {
-	for _, id := range slices.Sorted(maps.Keys(j.setbacks)) {
-		if why := j.setbacks[id].noRoom; why != "" {
+	for _, id := range slices.Sorted(maps.Keys(j.startFailures)) {
+		if why := j.startFailures[id].noRoom; why != "" {
 			return fmt.Sprintf("takes no part in the job %s: %s", id, why)
 		}
 	}
