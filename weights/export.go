@@ -33,7 +33,7 @@ const exportCopies = 3
 func Export(path, format string, m *data.Manifest) (file []byte, notes []string, err error) {
 	t, err := inspect.Open(path)
 	if err == nil && m != nil {
-		err = t.Meet(*m)
+		err = t.SetManifest(*m)
 	}
 	if err != nil {
 		return nil, nil, err

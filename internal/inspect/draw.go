@@ -13,7 +13,7 @@ import (
 )
 
 // Features returns the output of a layer for a picture, float32 [C][H][W] (see nn.Net.Observe).
-func (t *Trained) Features(pool *kernels.Pool, p *Picture, layer string) (*tensor.Dense, error) {
+func (t *Trained) Features(pool *kernels.Pool, p *Image, layer string) (*tensor.Dense, error) {
 	// No layers are fused, and the result is copied and drawn.
 	if err := t.Afford("the output of a layer", 3*t.footprint.example, ""); err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func (t *Trained) Features(pool *kernels.Pool, p *Picture, layer string) (*tenso
 // FeatureGrid draws the feature maps of a layer for a picture. Each map has its own range:
 // white is its largest value, and black its smallest, or 0 if no value of the layer is
 // negative. The values of a flat vector share one range.
-func (t *Trained) FeatureGrid(pool *kernels.Pool, p *Picture, layer string) (picture.Grid, error) {
+func (t *Trained) FeatureGrid(pool *kernels.Pool, p *Image, layer string) (picture.Grid, error) {
 	maps, err := t.Features(pool, p, layer)
 	if err != nil {
 		return picture.Grid{}, err

@@ -14,7 +14,7 @@ import (
 
 func TestFeatureGrid(t *testing.T) {
 	tr := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))
-	p, err := tr.Picture(save(t, "cross.png", 28, 28, func(x, y int) color.Color { return color.Gray{uint8(255 * ((x / 14) ^ (y / 14)))} }), PictureOptions{})
+	p, err := tr.Image(save(t, "cross.png", 28, 28, func(x, y int) color.Color { return color.Gray{uint8(255 * ((x / 14) ^ (y / 14)))} }), ImageOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -95,20 +95,20 @@ func TestChanges(t *testing.T) {
 	for _, c := range []struct {
 		t    *Trained
 		path string
-		o    PictureOptions
+		o    ImageOptions
 		want string
 	}{
-		{grey, bar(black, white), PictureOptions{}, "figure of 10×40 cut out and centred, dark turned to light"},
-		{grey, bar(white, black), PictureOptions{}, "figure of 10×40 cut out and centred"},
-		{grey, bar(black, none), PictureOptions{}, "put on white, figure of 10×40 cut out and centred, dark turned to light"},
-		{grey, bar(white, none), PictureOptions{}, "put on black, figure of 10×40 cut out and centred"},
-		{grey, bar(black, white), PictureOptions{Whole: true}, ""},
-		{grey, bar(white, white), PictureOptions{}, ""},
-		{rgb, bar(black, white), PictureOptions{}, ""},
-		{rgb, bar(black, none), PictureOptions{}, "put on white"},
-		{rgb, turned, PictureOptions{}, "turned upright"},
+		{grey, bar(black, white), ImageOptions{}, "figure of 10×40 cut out and centred, dark turned to light"},
+		{grey, bar(white, black), ImageOptions{}, "figure of 10×40 cut out and centred"},
+		{grey, bar(black, none), ImageOptions{}, "put on white, figure of 10×40 cut out and centred, dark turned to light"},
+		{grey, bar(white, none), ImageOptions{}, "put on black, figure of 10×40 cut out and centred"},
+		{grey, bar(black, white), ImageOptions{Whole: true}, ""},
+		{grey, bar(white, white), ImageOptions{}, ""},
+		{rgb, bar(black, white), ImageOptions{}, ""},
+		{rgb, bar(black, none), ImageOptions{}, "put on white"},
+		{rgb, turned, ImageOptions{}, "turned upright"},
 	} {
-		p, err := c.t.Picture(c.path, c.o)
+		p, err := c.t.Image(c.path, c.o)
 		if err != nil {
 			t.Fatal(err)
 		}

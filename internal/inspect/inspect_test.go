@@ -154,7 +154,7 @@ func TestPenalties(t *testing.T) {
 	if err != nil || e.LossSum != want.Loss || e.Correct != want.Correct || e.Top5 != want.Top5 {
 		t.Errorf("%+v, %v; training has %+v", e, err, want)
 	}
-	p, err := tr.Picture(save(t, "a.png", 32, 32, func(x, y int) color.Color { return color.Gray{uint8(8 * x)} }), PictureOptions{})
+	p, err := tr.Image(save(t, "a.png", 32, 32, func(x, y int) color.Color { return color.Gray{uint8(8 * x)} }), ImageOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +163,7 @@ func TestPenalties(t *testing.T) {
 		t.Fatal(err)
 	}
 	v := penalties.Data().([]float32)
-	if got, least := tr.Predict(pool(t, 1), []*Picture{p}, 1)[0][0].Class, slices.Index(v, slices.Min(v)); got != least {
+	if got, least := tr.Predict(pool(t, 1), []*Image{p}, 1)[0][0].Class, slices.Index(v, slices.Min(v)); got != least {
 		t.Errorf("class %d is predicted, the least penalty of %v is that of %d", got, v, least)
 	}
 }
@@ -225,7 +225,7 @@ func TestSetOutsideOfItsRun(t *testing.T) {
 	if names := tr.ClassNames(); names[3] != "3" {
 		t.Errorf("class names %v", names)
 	}
-	if err := tr.Meet(set.Manifest); err != nil || tr.ClassNames()[3] != "colour d" {
+	if err := tr.SetManifest(set.Manifest); err != nil || tr.ClassNames()[3] != "colour d" {
 		t.Errorf("class names %v, %v", tr.ClassNames(), err)
 	}
 	digits := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))

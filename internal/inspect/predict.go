@@ -16,7 +16,7 @@ type Prediction struct {
 
 // Predict returns the at most n most probable classes of each picture, the most probable
 // first and of equals the first class: the softmax of the scores (see nn.Pass.Examine).
-func (t *Trained) Predict(pool *kernels.Pool, pictures []*Picture, n int) [][]Prediction {
+func (t *Trained) Predict(pool *kernels.Pool, pictures []*Image, n int) [][]Prediction {
 	classes, block := t.Net.Classes(), t.atOnce(len(pictures))
 	images, scores := make([]float32, 0, block*t.Net.Input().Len()), make([]float32, block*classes)
 	viewer := t.viewer(pool)

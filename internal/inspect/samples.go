@@ -83,7 +83,7 @@ func (t *Trained) Examples(ctx context.Context) ([]Example, error) {
 // Sample is an example with the network's answer.
 type Sample struct {
 	Image  image.Image
-	Input  *Picture
+	Input  *Image
 	Truth  string // the name of its class
 	Answer Prediction
 	Right  bool
@@ -98,11 +98,11 @@ func (t *Trained) Samples(pool *kernels.Pool, examples []Example) ([]Sample, err
 	in := t.Net.Input()
 	var samples []Sample
 	for some := range slices.Chunk(examples, SamplesAtOnce) {
-		var inputs []*Picture
+		var inputs []*Image
 		for _, e := range some {
 			values := make([]float32, in.Len())
 			preparation.Image(e.pixels, values)
-			inputs = append(inputs, &Picture{
+			inputs = append(inputs, &Image{
 				Path:  fmt.Sprint("test example ", e.Index),
 				Input: tensor.New(tensor.WithShape(in.C, in.H, in.W), tensor.WithBacking(values)),
 			})

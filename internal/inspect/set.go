@@ -103,10 +103,10 @@ func (t *Trained) Accepts(m data.Manifest) error {
 	return nil
 }
 
-// Meet names the classes as in a data set, which the network must accept. A checkpoint outside
-// its run's folder needs the manifest of the set that it was trained on; Meet provides it if
+// SetManifest names the classes as in a data set, which the network must accept. A checkpoint outside
+// its run's folder needs the manifest of the set that it was trained on; SetManifest provides it if
 // m is that set.
-func (t *Trained) Meet(m data.Manifest) error {
+func (t *Trained) SetManifest(m data.Manifest) error {
 	if err := t.Accepts(m); err != nil {
 		return err
 	}
@@ -117,9 +117,9 @@ func (t *Trained) Meet(m data.Manifest) error {
 	return nil
 }
 
-// Show is Meet for an open data set. Its examples then show which form pictures should have.
-func (t *Trained) Show(set *data.Set) error {
-	if err := t.Meet(set.Manifest); err != nil {
+// SetData is SetManifest for an open data set. Its examples then show which form pictures should have.
+func (t *Trained) SetData(set *data.Set) error {
+	if err := t.SetManifest(set.Manifest); err != nil {
 		return err
 	}
 	if t.manifest != nil && t.manifest.Digest() == set.Manifest.Digest() {

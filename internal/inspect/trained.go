@@ -43,7 +43,7 @@ type Trained struct {
 	footprint footprint
 	manifest  *data.Manifest // of the data that it was trained on, nil if it was not found
 	names     []string       // of the classes
-	examples  *data.Set      // passed to Show
+	examples  *data.Set      // passed to SetData
 	form      *figure.Form   // of the examples' figures, nil until it is needed
 }
 
@@ -98,7 +98,7 @@ func (t *Trained) Parameters() map[string]*tensor.Dense {
 }
 
 // ClassNames returns a name for each class, from the data set that the network was trained on
-// or that was passed to Meet. Classes without names have their numbers.
+// or that was passed to SetManifest. Classes without names have their numbers.
 func (t *Trained) ClassNames() []string { return slices.Clone(t.names) }
 
 func classNames(m data.Manifest) []string {

@@ -136,7 +136,7 @@ func (d *download) renew(ctx context.Context, c Cluster, j *api.JobStatus) error
 		}
 		d.data, d.manifest, d.examples = t.Recipe.Data, m, examples
 	}
-	if err := t.Meet(d.manifest); err != nil {
+	if err := t.SetManifest(d.manifest); err != nil {
 		return err
 	}
 	if d.model, err = classify(t, d.examples); err == nil {

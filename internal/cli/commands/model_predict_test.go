@@ -51,12 +51,12 @@ func testPhotographs(t *testing.T, photos []digitphotos.Photo, flags ...string) 
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "photo")
-	pictures := make([]*inspect.Picture, len(photos))
+	pictures := make([]*inspect.Image, len(photos))
 	for i, p := range photos {
 		if err := os.WriteFile(file, p.File, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if pictures[i], err = network.Picture(file, inspect.PictureOptions{}); err != nil {
+		if pictures[i], err = network.Image(file, inspect.ImageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -34,7 +34,7 @@ func (f Figure) Draw(form Form) []byte {
 		ink, box = f.ink, f.within
 	}
 	height, width := fitted(box.Dy(), box.Dx(), form.Box)
-	cut := Picture{ink.values, 1, ink.height, ink.width}.cut(box, max(box.Dx(), box.Dy()))
+	cut := Image{ink.values, 1, ink.height, ink.width}.cut(box, max(box.Dx(), box.Dy()))
 	small := data.Resize(cut.Pixels, 1, cut.Height, cut.Width, height, width)
 	return centred(small, height, width, form)
 }

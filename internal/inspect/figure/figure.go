@@ -13,8 +13,8 @@ import (
 	"convoy/data"
 )
 
-// Picture has pixels channel by channel and row by row. One channel is grey, three are RGB.
-type Picture struct {
+// Image has pixels channel by channel and row by row. One channel is grey, three are RGB.
+type Image struct {
 	Pixels                  []byte
 	Channels, Height, Width int
 }
@@ -41,7 +41,7 @@ const (
 )
 
 // Find finds the figure. It returns false if nothing differs from the background.
-func Find(p Picture) (Figure, bool) {
+func Find(p Image) (Figure, bool) {
 	whole := image.Rect(0, 0, p.Width, p.Height)
 	f, found := p.find(whole)
 	if !found || !f.sheet {
@@ -61,7 +61,7 @@ func Find(p Picture) (Figure, bool) {
 }
 
 // find finds the figure in a part of the picture.
-func (p Picture) find(within image.Rectangle) (f Figure, found bool) {
+func (p Image) find(within image.Rectangle) (f Figure, found bool) {
 	if within.Dx() < 2 || within.Dy() < 2 {
 		return f, false
 	}
@@ -94,8 +94,8 @@ func (p Picture) find(within image.Rectangle) (f Figure, found bool) {
 }
 
 // cut returns a part of the picture, resized so that its longer side has a length.
-func (p Picture) cut(part image.Rectangle, side int) Picture {
-	c := Picture{Channels: p.Channels, Height: part.Dy(), Width: part.Dx()}
+func (p Image) cut(part image.Rectangle, side int) Image {
+	c := Image{Channels: p.Channels, Height: part.Dy(), Width: part.Dx()}
 	c.Pixels = make([]byte, 0, c.Channels*c.Height*c.Width)
 	for channel := range p.Channels {
 		for y := part.Min.Y; y < part.Max.Y; y++ {
@@ -117,14 +117,14 @@ func fitted(height, width, side int) (int, int) {
 }
 
 // scaled converts a rectangle in a small copy to one in the part that was copied.
-func scaled(at image.Rectangle, small Picture, part image.Rectangle) image.Rectangle {
+func scaled(at image.Rectangle, small Image, part image.Rectangle) image.Rectangle {
 	x := func(v int) int { return part.Min.X + (v*part.Dx()+small.Width/2)/small.Width }
 	y := func(v int) int { return part.Min.Y + (v*part.Dy()+small.Height/2)/small.Height }
 	return image.Rect(x(at.Min.X), y(at.Min.Y), x(at.Max.X), y(at.Max.Y)).Intersect(part)
 }
 
 // scaledDown is the inverse of scaled.
-func scaledDown(at image.Rectangle, small Picture, part image.Rectangle) image.Rectangle {
+func scaledDown(at image.Rectangle, small Image, part image.Rectangle) image.Rectangle {
 	at = at.Sub(part.Min)
 	x := func(v int) int { return (v*small.Width + part.Dx()/2) / part.Dx() }
 	y := func(v int) int { return (v*small.Height + part.Dy()/2) / part.Dy() }
@@ -132,7 +132,7 @@ func scaledDown(at image.Rectangle, small Picture, part image.Rectangle) image.R
 }
 
 // colour returns the mean colour of the ink.
-func (p Picture) colour(ink field) (mean []int) {
+func (p Image) colour(ink field) (mean []int) {
 	area := p.Height * p.Width
 	for c := range p.Channels {
 		sum, n := 0, 0

@@ -7,10 +7,10 @@ import (
 )
 
 // page is a picture of one colour on which rectangles are painted one after the other.
-type page struct{ Picture }
+type page struct{ Image }
 
 func newPage(width, height int, colour ...byte) page {
-	p := page{Picture{make([]byte, len(colour)*width*height), len(colour), height, width}}
+	p := page{Image{make([]byte, len(colour)*width*height), len(colour), height, width}}
 	p.paint(image.Rect(0, 0, width, height), colour...)
 	return p
 }
@@ -82,7 +82,7 @@ func TestFind(t *testing.T) {
 	for name, make := range scenes {
 		t.Run(name, func(t *testing.T) {
 			p, want := make()
-			f, found := Find(p.Picture)
+			f, found := Find(p.Image)
 			if !found {
 				t.Fatal("nothing was found")
 			}
@@ -119,7 +119,7 @@ func TestFindWhole(t *testing.T) {
 		p.paint(image.Rect(60, 30, 240, 270), ink)
 		p.paint(image.Rect(120, 90, 180, 210), 140)
 		p.shaded(0.3)
-		f, found := Find(p.Picture)
+		f, found := Find(p.Image)
 		if !found || f.Dark != (ink < 140) || f.At.Dx() < 170 || f.At.Dy() < 230 {
 			t.Errorf("ink %d: %v at %v, dark: %v", ink, found, f.At, f.Dark)
 		}
@@ -134,7 +134,7 @@ func TestFindNothing(t *testing.T) {
 		noise.Pixels[i] += byte(i * i % 7)
 	}
 	for name, p := range map[string]page{"empty": newPage(300, 200, 9, 9, 9), "shade": shade, "noise": noise, "dot": newPage(1, 1, 200)} {
-		if f, found := Find(p.Picture); found {
+		if f, found := Find(p.Image); found {
 			t.Errorf("%s: found something at %v", name, f.At)
 		}
 	}

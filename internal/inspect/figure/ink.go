@@ -20,7 +20,7 @@ const least = 12
 // stands returns how much each pixel differs from the ground around it, in the
 // channel in which it differs most, brought to the range from noise to ink. Ink is
 // the level that the given number of pixels reach. It also returns each channel's ground light.
-func stands(p Picture, pixels int) (f field, light []surface) {
+func stands(p Image, pixels int) (f field, light []surface) {
 	f = field{make([]byte, p.Height*p.Width), p.Height, p.Width}
 	for c := range p.Channels {
 		plane := p.Pixels[c*len(f.values) : (c+1)*len(f.values)]

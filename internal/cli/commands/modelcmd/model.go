@@ -29,7 +29,7 @@ func openRun(run string, d source.DataChoice) (*inspect.Trained, *data.Set, erro
 	}
 	set, err := d.Open()
 	if err == nil && set != nil {
-		err = failure.Usage(t.Show(set))
+		err = failure.Usage(t.SetData(set))
 	}
 	return t, set, err
 }

@@ -94,7 +94,7 @@ type classJSON struct {
 	Probability float64 `json:"probability"`
 }
 
-func printPredictions(w io.Writer, o cli.Output, pictures []*inspect.Picture, all [][]inspect.Prediction) error {
+func printPredictions(w io.Writer, o cli.Output, pictures []*inspect.Image, all [][]inspect.Prediction) error {
 	list := make([]PredictionJSON, len(pictures))
 	for i, p := range pictures {
 		list[i] = PredictionJSON{

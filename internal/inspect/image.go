@@ -15,8 +15,8 @@ import (
 	"convoy/internal/inspect/figure"
 )
 
-// Picture is a user's picture, converted to a network's input.
-type Picture struct {
+// Image is a user's picture, converted to a network's input.
+type Image struct {
 	Path          string
 	Height, Width int           // of the upright picture
 	Input         *tensor.Dense // float32 [C][H][W]
@@ -52,16 +52,16 @@ func (c Changes) String() string {
 	return strings.Join(done, ", ")
 }
 
-// PictureOptions are settings for reading a picture.
-type PictureOptions struct {
+// ImageOptions are settings for reading a picture.
+type ImageOptions struct {
 	Invert bool // every value v becomes 255 − v
 	Whole  bool // use the whole picture: do not look for a figure
 }
 
 // values returns the data of the input.
-func (p *Picture) values() []float32 { return p.Input.Data().([]float32) }
+func (p *Image) values() []float32 { return p.Input.Data().([]float32) }
 
-// Picture reads a picture file for the network and turns it upright. Transparent pixels get
+// Image reads a picture file for the network and turns it upright. Transparent pixels get
 // a white background, or a black one if the picture would be invisible on white. Then
 //
 //   - for a network with one channel, colours become Y' of ITU-R BT.601 in integers,
@@ -71,12 +71,12 @@ func (p *Picture) values() []float32 { return p.Input.Data().([]float32) }
 //   - if the examples are single figures like MNIST's, the picture's figure is cut out and
 //     drawn in their form instead (see package figure), unless it already has that form;
 //   - finally it is prepared like the examples of an evaluation.
-func (t *Trained) Picture(path string, o PictureOptions) (*Picture, error) {
+func (t *Trained) Image(path string, o ImageOptions) (*Image, error) {
 	d := t.Recipe.Data
 	if d.Channels != 1 && d.Channels != 3 {
 		return nil, fmt.Errorf("picture %s: the network takes images of %d channels: pictures have 1 or 3", path, d.Channels)
 	}
-	file, err := t.readPicture(path)
+	file, err := t.readImage(path)
 	if err != nil {
 		return nil, fmt.Errorf("picture %s: %w", path, err)
 	}
@@ -84,7 +84,7 @@ func (t *Trained) Picture(path string, o PictureOptions) (*Picture, error) {
 	if err != nil {
 		return nil, fmt.Errorf("picture %s: %w", path, err)
 	}
-	p := &Picture{Path: path, Height: read.Height, Width: read.Width}
+	p := &Image{Path: path, Height: read.Height, Width: read.Width}
 	p.Turned = read.Orientation > 1
 	if read.Transparent {
 		p.Background = string(on)
@@ -114,7 +114,7 @@ func decode(file []byte) (*imagefile.Picture, imagefile.Background, error) {
 }
 
 // example converts a picture to the shape of the examples, and its figure to their form.
-func (t *Trained) example(p *Picture, read *imagefile.Picture, o PictureOptions) []byte {
+func (t *Trained) example(p *Image, read *imagefile.Picture, o ImageOptions) []byte {
 	d := t.Recipe.Data
 	pixels := inChannels(read.Pixels, read.Channels, d.Channels)
 	same := read.Height == d.Height && read.Width == d.Width
@@ -130,7 +130,7 @@ func (t *Trained) example(p *Picture, read *imagefile.Picture, o PictureOptions)
 		if _, own := form.Shows(pixels); own && same {
 			return pixels
 		}
-		all := figure.Picture{Pixels: read.Pixels, Channels: read.Channels, Height: read.Height, Width: read.Width}
+		all := figure.Image{Pixels: read.Pixels, Channels: read.Channels, Height: read.Height, Width: read.Width}
 		if f, found := figure.Find(all); found {
 			p.Figure, p.Inverted = f.At, f.Dark
 			return f.Draw(form)
@@ -143,8 +143,8 @@ func (t *Trained) example(p *Picture, read *imagefile.Picture, o PictureOptions)
 // maxFile is the largest size of a picture's file in bytes.
 const maxFile = 512 << 20
 
-// readPicture reads a file, up to maxFile, if there is memory to decode it.
-func (t *Trained) readPicture(path string) ([]byte, error) {
+// readImage reads a file, up to maxFile, if there is memory to decode it.
+func (t *Trained) readImage(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, errors.Unwrap(err) // the caller adds the path

@@ -25,7 +25,7 @@ func (f *pictureFlags) flags(c *cobra.Command) {
 
 // open reads the pictures on a command line, and all pictures of a folder. It returns those
 // that can be read, with the errors of the others.
-func (f pictureFlags) open(c *cobra.Command, t *inspect.Trained, paths []string) ([]*inspect.Picture, error) {
+func (f pictureFlags) open(c *cobra.Command, t *inspect.Trained, paths []string) ([]*inspect.Image, error) {
 	if t.Recipe.Data.Channels == 1 && !t.HasData() && !f.asIs {
 		_, err := fmt.Fprintf(c.ErrOrStderr(), "warning: the data set %s that the network was trained on is not near %s, so whole pictures are used: name the set with --data\n",
 			t.Recipe.Data.Name, printable.Text(t.File))
@@ -33,7 +33,7 @@ func (f pictureFlags) open(c *cobra.Command, t *inspect.Trained, paths []string)
 			return nil, err
 		}
 	}
-	var pictures []*inspect.Picture
+	var pictures []*inspect.Image
 	var wrong []error
 	for _, path := range paths {
 		files, err := picturesIn(path)
@@ -45,7 +45,7 @@ func (f pictureFlags) open(c *cobra.Command, t *inspect.Trained, paths []string)
 			return nil, err
 		}
 		for _, file := range files {
-			p, err := t.Picture(file, inspect.PictureOptions{Invert: f.invert, Whole: f.asIs})
+			p, err := t.Image(file, inspect.ImageOptions{Invert: f.invert, Whole: f.asIs})
 			if err != nil {
 				wrong = append(wrong, errors.New(printable.Text(err.Error())))
 				continue
@@ -60,7 +60,7 @@ func (f pictureFlags) open(c *cobra.Command, t *inspect.Trained, paths []string)
 }
 
 // warn prints a warning if light and dark seem to be exchanged.
-func (f pictureFlags) warn(c *cobra.Command, t *inspect.Trained, p *inspect.Picture) error {
+func (f pictureFlags) warn(c *cobra.Command, t *inspect.Trained, p *inspect.Image) error {
 	if !p.Light || !t.TrainedOnDark() {
 		return nil
 	}

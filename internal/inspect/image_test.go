@@ -54,7 +54,7 @@ func TestPictureIsTheExample(t *testing.T) {
 	path := save(t, "four.png", 28, 28, func(x, y int) color.Color { return color.Gray{pixels[28*y+x]} })
 	want := batchOf(t, tr, set, 5).Images[4*28*28:]
 	for _, invert := range []bool{false, true} {
-		p, err := tr.Picture(path, PictureOptions{Invert: invert, Whole: invert})
+		p, err := tr.Image(path, ImageOptions{Invert: invert, Whole: invert})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -77,14 +77,14 @@ func TestInputOfTheRecipe(t *testing.T) {
 	tr := mustOpen(t, write(t, "lenet-relu", set.Manifest, "input.resize=20x24", "input.pad=2", "input.normalize=dataset", "augment.flip=true", "augment.crop=3"))
 	file := save(t, "a.png", 50, 40, func(x, y int) color.Color { return color.NRGBA{uint8(5 * x), uint8(6 * y), 7, 255} })
 	for _, ask := range []func() error{
-		func() error { _, err := tr.Picture(file, PictureOptions{}); return err },
+		func() error { _, err := tr.Image(file, ImageOptions{}); return err },
 		func() error { _, err := tr.Evaluate(t.Context(), pool(t, 1), set.Manifest, set.Test); return err },
 	} {
 		if err := ask(); err == nil || !strings.Contains(err.Error(), "normalised by the mean and deviation of data set colours") || !strings.Contains(err.Error(), "name it with --data") {
 			t.Errorf("without the set: %v", err)
 		}
 	}
-	if err := tr.Meet(set.Manifest); err != nil {
+	if err := tr.SetManifest(set.Manifest); err != nil {
 		t.Fatal(err)
 	}
 	b := batchOf(t, tr, set, 20)
@@ -97,7 +97,7 @@ func TestInputOfTheRecipe(t *testing.T) {
 	example := save(t, "b.png", 32, 32, func(x, y int) color.Color {
 		return color.NRGBA{pixels[32*y+x], pixels[1024+32*y+x], pixels[2048+32*y+x], 255}
 	})
-	p, err := tr.Picture(example, PictureOptions{})
+	p, err := tr.Image(example, ImageOptions{})
 	if err != nil || fmt.Sprint(p.Input.Shape()) != "(3, 24, 28)" {
 		t.Fatalf("%v of shape %v", err, p.Input.Shape())
 	}
@@ -112,11 +112,11 @@ func TestPictureModes(t *testing.T) {
 	rgb := mustOpen(t, write(t, "lenet-relu", colourful(t).Manifest))
 	colour := color.NRGBA{200, 100, 50, 255}
 	coloured := save(t, "coloured.png", 28, 28, func(int, int) color.Color { return colour })
-	p, err := grey.Picture(coloured, PictureOptions{})
+	p, err := grey.Image(coloured, ImageOptions{})
 	if want := float32(124) / 255; err != nil || p.values()[0] != want || p.values()[783] != want {
 		t.Errorf("a colour as grey is %v, %v; want %v", p.values()[0]*255, err, want*255)
 	}
-	p, err = rgb.Picture(coloured, PictureOptions{}) // 28×28 grows to 32×32
+	p, err = rgb.Image(coloured, ImageOptions{}) // 28×28 grows to 32×32
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func TestPictureModes(t *testing.T) {
 			t.Errorf("channel %d is %v, want %v", channel, got*255, want)
 		}
 	}
-	p, err = rgb.Picture(save(t, "grey.jpg", 64, 48, func(int, int) color.Color { return color.Gray{99} }), PictureOptions{})
+	p, err = rgb.Image(save(t, "grey.jpg", 64, 48, func(int, int) color.Color { return color.Gray{99} }), ImageOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,7 +155,7 @@ func TestPictureRefuses(t *testing.T) {
 		t.TempDir():   "name a picture file",
 		save(t, "long.png", 1, 1<<14+1, func(int, int) color.Color { return color.Gray{1} }): "1×16385 pixels",
 	} {
-		if _, err := tr.Picture(path, PictureOptions{}); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "picture "+path) {
+		if _, err := tr.Image(path, ImageOptions{}); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "picture "+path) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}
 	}
@@ -164,19 +164,19 @@ func TestPictureRefuses(t *testing.T) {
 func TestPredict(t *testing.T) {
 	set := colourful(t)
 	tr := mustOpen(t, write(t, "lenet-relu", set.Manifest))
-	if err := tr.Meet(set.Manifest); err != nil {
+	if err := tr.SetManifest(set.Manifest); err != nil {
 		t.Fatal(err)
 	}
-	a, err := tr.Picture(save(t, "a.png", 32, 32, func(x, y int) color.Color { return color.NRGBA{uint8(8 * x), uint8(8 * y), 100, 255} }), PictureOptions{})
+	a, err := tr.Image(save(t, "a.png", 32, 32, func(x, y int) color.Color { return color.NRGBA{uint8(8 * x), uint8(8 * y), 100, 255} }), ImageOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := tr.Picture(save(t, "b.png", 32, 32, func(int, int) color.Color { return color.White }), PictureOptions{})
+	b, err := tr.Image(save(t, "b.png", 32, 32, func(int, int) color.Color { return color.White }), ImageOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := tr.Predict(pool(t, 2), []*Picture{a, b}, 10)
-	for i, p := range []*Picture{a, b} {
+	all := tr.Predict(pool(t, 2), []*Image{a, b}, 10)
+	for i, p := range []*Image{a, b} {
 		logits, err := tr.Features(pool(t, 1), p, "11")
 		if err != nil {
 			t.Fatal(err)
@@ -201,7 +201,7 @@ func TestPredict(t *testing.T) {
 			t.Errorf("picture %d: %d classes, probabilities of %v together", i, len(all[i]), sum)
 		}
 	}
-	if two := tr.Predict(pool(t, 1), []*Picture{b}, 2); !slices.Equal(two[0], all[1][:2]) {
+	if two := tr.Predict(pool(t, 1), []*Image{b}, 2); !slices.Equal(two[0], all[1][:2]) {
 		t.Errorf("alone the picture gives %v, with another %v", two[0], all[1])
 	}
 }
