@@ -6,8 +6,37 @@ import (
 	"strconv"
 )
 
-// A Chart is the layout of some curves, for a page that stretches it to any size and sets the
-// text itself. Places are in percent from the top left corner.
+// Point is a value of a curve, or a place.
+type Point struct{ X, Y float64 }
+
+// A Path is a list of points.
+type Path []Point
+
+// String writes the points as SVG's attribute points wants them.
+func (path Path) String() string {
+	var b []byte
+	for i, p := range path {
+		if i > 0 {
+			b = append(b, ' ')
+		}
+		b = append(strconv.AppendFloat(b, p.X, 'g', 7, 64), ',')
+		b = strconv.AppendFloat(b, p.Y, 'g', 4, 64)
+	}
+	return string(b)
+}
+
+// Curve has the values of one run in a chart. Points that are not finite are left out.
+type Curve struct {
+	Line Path
+	Band Path   // the outline of all values: along the highest, and back along the lowest
+	Best *Point // gets a ring
+
+	predicted Path // is dashed
+	bars      Path // the lower and the upper end of each error bar
+}
+
+// A Chart is the layout of some curves at any size: the page stretches it and sets the text
+// itself, and sheet.go draws it into files. Places are in percent from the top left corner.
 type Chart struct {
 	XTicks, YTicks []Tick
 	Strokes        []Stroke // none if no curve has a point
@@ -22,81 +51,111 @@ type Tick struct {
 
 // Stroke is the layout of a curve.
 type Stroke struct {
-	Run        int    // the curve's index
-	Line, Band string // places, as SVG's attribute points wants them
-	Values     string // of Line's points, in the same form
-	Dots       []Point
-	Best       *Point
+	Curve       // with places for its values
+	Run    int  // the curve's index
+	Values Path // of Line's points
+	Dots   Path
 }
 
-// NewChart lays out curves whose X begins at 0.
+// dotted is the most points of a line that get a dot each. More dots would hide the line.
+const dotted = 20
+
+// NewChart lays out curves whose X begins at 0, with short numbers for the page.
 func NewChart(curves []Curve, scale Scale) Chart {
-	x, y := axesOf(curves, scale)
-	percent := func(share float64) float64 { return math.Round(1000*share) / 10 }
-	place := func(points ...Point) []Point {
-		places := make([]Point, len(points))
-		for i, p := range points {
-			places[i] = Point{percent(x.at(p.X)), percent(1 - y.at(p.Y))}
-		}
-		return places
+	p := planeOf(curves, scale)
+	p.grain = 10
+	return p.chart(curves)
+}
+
+// A plane turns values into places.
+type plane struct {
+	x, y  axis
+	grain float64 // places in one percent; 0 does not round them
+}
+
+func (p plane) place(v Point) Point {
+	x, y := 100*p.x.at(v.X), 100*(1-p.y.at(v.Y))
+	if p.grain > 0 {
+		x, y = math.Round(x*p.grain)/p.grain, math.Round(y*p.grain)/p.grain
 	}
-	chart := Chart{Log: y.log}
-	for _, t := range x.ticks() {
-		chart.XTicks = append(chart.XTicks, Tick{percent(x.at(t.Value)), t.Label})
+	return Point{x, y}
+}
+
+func (p plane) places(values Path) Path {
+	places := finitePoints(values)
+	for i, v := range places {
+		places[i] = p.place(v)
 	}
-	for _, t := range y.ticks() {
-		chart.YTicks = append(chart.YTicks, Tick{percent(1 - y.at(t.Value)), t.Label})
+	return places
+}
+
+func finitePoints(paths ...Path) Path {
+	return slices.DeleteFunc(slices.Concat(paths...), func(p Point) bool { return !finite(p.X) || !finite(p.Y) })
+}
+
+func (p plane) chart(curves []Curve) Chart {
+	chart := Chart{XTicks: p.x.ticks(), YTicks: p.y.ticks(), Log: p.y.log}
+	for i, t := range chart.XTicks {
+		chart.XTicks[i].At = p.place(Point{X: t.At}).X
+	}
+	for i, t := range chart.YTicks {
+		chart.YTicks[i].At = p.place(Point{Y: t.At}).Y
 	}
 	for i, c := range curves {
-		if len(c.Line) == 0 {
+		s := Stroke{Run: i, Values: finitePoints(c.Line)}
+		if len(s.Values) == 0 {
 			continue
 		}
-		s := Stroke{Run: i, Line: pairs(place(c.Line...)), Band: pairs(place(c.Band...)), Values: pairs(c.Line)}
-		if len(c.Line) <= dotted {
-			s.Dots = place(c.Line...)
+		s.Curve = Curve{Line: p.places(c.Line), Band: p.places(c.Band), predicted: p.places(c.predicted), bars: p.places(c.bars)}
+		if len(s.Line) <= dotted {
+			s.Dots = s.Line
 		}
 		if c.Best != nil && finite(c.Best.Y) {
-			s.Best = &place(*c.Best)[0]
+			s.Best = new(p.place(*c.Best))
 		}
 		chart.Strokes = append(chart.Strokes, s)
 	}
 	return chart
 }
 
-// axesOf fits axes to curves. Only the lines decide on a logarithmic scale and its lower end,
-// because the loss of a single step may be almost 0. The noisy end of a line has no say in the
-// scale, which would otherwise flip back and forth as the line grows.
-func axesOf(curves []Curve, scale Scale) (x, y axis) {
-	x = axis{high: 1, whole: true}
-	low, high, lineLow, lineHigh := math.Inf(1), math.Inf(-1), math.Inf(1), 0.0
-	settledLow := math.Inf(1)
+// planeOf fits axes to curves whose X begins at 0. Only the lines decide on a logarithmic scale and
+// its lower end, because the loss of a single step may be almost 0. The noisy end of a line has no
+// say in the scale, which would otherwise flip back and forth as the line grows.
+func planeOf(curves []Curve, scale Scale) plane {
+	x := axis{high: 1, whole: true}
+	low, high := math.Inf(1), math.Inf(-1)
+	lineLow, settledLow := low, low
+	var peaks []float64 // of the lines with positive values
 	for _, c := range curves {
-		for _, p := range slices.Concat(c.Line, c.Band) {
+		for _, p := range finitePoints(c.Line, c.Band) {
 			x.high, low, high = max(x.high, p.X), min(low, p.Y), max(high, p.Y)
 		}
-		for i, p := range c.Line {
+		line, peak := finitePoints(c.Line), 0.0
+		for i, p := range line {
 			if p.Y > 0 {
-				lineLow, lineHigh = min(lineLow, p.Y), max(lineHigh, p.Y)
+				lineLow, peak = min(lineLow, p.Y), max(peak, p.Y)
 			}
-			if p.Y > 0 && i < len(c.Line)-len(c.Line)/40 {
+			if p.Y > 0 && i < len(line)-len(line)/40 {
 				settledLow = min(settledLow, p.Y)
 			}
 		}
-	}
-	if lineHigh > 0 && scale.logarithmic(settledLow, lineHigh) {
-		return x, fitAxis(max(low, lineLow/3, math.SmallestNonzeroFloat32), high, Logarithmic)
-	}
-	return x, fitAxis(low, high, Linear)
-}
-
-func pairs(points []Point) string {
-	var b []byte
-	for i, p := range points {
-		if i > 0 {
-			b = append(b, ' ')
+		if peak > 0 {
+			peaks = append(peaks, peak)
 		}
-		b = append(strconv.AppendFloat(b, p.X, 'g', 7, 64), ',')
-		b = strconv.AppendFloat(b, p.Y, 'g', 4, 64)
 	}
-	return string(b)
+	if len(peaks) == 0 || scale == Linear {
+		return plane{x: x, y: fitAxis(low, high, false)}
+	}
+	calmest, wildest := slices.Min(peaks), slices.Max(peaks)
+	if scale == Automatic && wildest <= min(200*settledLow, 4*calmest) {
+		return plane{x: x, y: fitAxis(low, high, false)}
+	}
+	low = max(low, lineLow/3, math.SmallestNonzeroFloat32)
+	// A loss of 1e30 flattens the others even on a logarithmic scale. Guessing costs less than 10.
+	if ceiling := roundStep(max(5*calmest, 10)); scale == Automatic && wildest > ceiling {
+		y := fitAxis(low, ceiling, true)
+		y.high, y.cut = ceiling, true
+		return plane{x: x, y: y}
+	}
+	return plane{x: x, y: fitAxis(low, high, true)}
 }

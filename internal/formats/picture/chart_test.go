@@ -52,7 +52,23 @@ func TestChartsOfAnyValues(t *testing.T) {
 func TestALogarithmicChart(t *testing.T) {
 	c := NewChart([]Curve{{Line: []Point{{0, 100}, {1, 1}, {2, 0.01}}}}, Automatic)
 	const want = "0,3.7 50,50 100,96.3[{96.3 0.01} {73.1 0.1} {50 1} {26.9 10} {3.7 100}]"
-	if got := fmt.Sprint(c.Strokes[0].Line, c.YTicks); got != want {
+	if got := fmt.Sprint(c.Strokes[0].Line.String(), c.YTicks); got != want {
 		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+func TestADivergedRunLeavesRoomForTheOthers(t *testing.T) {
+	healthy := Curve{Line: Path{{1, 2.3}, {2, 0.9}, {3, 0.3}}}
+	for _, peak := range []float64{12, 50, 1e4, 1e30} {
+		c := NewChart([]Curve{healthy, {Line: Path{{1, 2.3}, {2, peak}, {3, math.NaN()}}}}, Automatic)
+		if line := c.Strokes[0].Line; line[2].Y-line[0].Y < 40 {
+			t.Errorf("beside a loss of %g the healthy curve has the places %v", peak, line)
+		}
+		if top := c.YTicks[len(c.YTicks)-1]; (top == Tick{0, "≥20"}) != (peak > 20) {
+			t.Errorf("a loss of %g: the top tick is %v", peak, top)
+		}
+	}
+	if c := NewChart([]Curve{{Line: Path{{1, 2.3}, {2, 1e30}}}}, Automatic); c.Strokes[0].Line[1].Y == 0 {
+		t.Errorf("the only curve is cut off: %v", c)
 	}
 }

@@ -18,7 +18,7 @@ type Confusion struct {
 
 const confusionCaption = "columns: predicted class; rows: true class"
 
-// The largest numbers of classes for which cells have counts and rows have names.
+// countedClasses is the most classes for which cells show their counts.
 const countedClasses = 24
 
 // maxNames is the largest width of a class's name in pixels.
@@ -33,10 +33,7 @@ func (c Confusion) Draw() (*image.RGBA, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.write(p.title, ink, margin, margin+titleSize, c.Title)
-	for i, line := range c.Lines {
-		p.write(p.text, pale, margin, margin+titleSize+(i+1)*lineHeight, line)
-	}
+	p.heading(c.Title, c.Lines)
 	n, side := len(c.Counts), l.cell*len(c.Counts)
 	for i, row := range c.Counts {
 		total := 0
@@ -55,12 +52,12 @@ func (c Confusion) Draw() (*image.RGBA, error) {
 	}
 	for k := 0; k < n; k += l.every {
 		name := fit(p.text, c.name(k, l), maxNames)
-		middle := k*l.cell + (l.cell+textSize)/2 - 1
-		p.right(p.text, ink, l.left-6, l.top+middle, name)
-		p.upward(p.text, ink, l.left+middle, l.top-6, name)
+		centre := k*l.cell + (l.cell+textSize)/2 - 1
+		p.write(p.text, ink, end, l.left-6, l.top+centre, name)
+		p.upward(p.text, ink, l.left+centre, l.top-6, name)
 	}
-	middle := max(l.left+side/2, margin+width(p.label, confusionCaption)/2) // a small matrix is narrower than its caption
-	p.center(p.label, pale, middle, l.top+side+labelSize+6, confusionCaption)
+	centre := max(l.left+side/2, margin+width(p.label, confusionCaption)/2) // a small matrix is narrower than its caption
+	p.write(p.label, pale, middle, centre, l.top+side+labelSize+6, confusionCaption)
 	return p.img, nil
 }
 
@@ -70,20 +67,20 @@ func (c Confusion) cell(p *pen, l confusionLayout, i, j, count, total int) {
 		return
 	}
 	share := float64(count) / float64(total)
-	background := tint(color.RGBA{31, 98, 168, 255}, share)
+	background := mix(paper, color.RGBA{31, 98, 168, 255}, share)
 	if i != j {
-		background = tint(color.RGBA{200, 50, 40, 255}, math.Sqrt(share))
+		background = mix(paper, color.RGBA{200, 50, 40, 255}, math.Sqrt(share))
 	}
 	x, y := l.left+j*l.cell, l.top+i*l.cell
 	p.fill(image.Rect(x, y, x+l.cell, y+l.cell), background)
 	if len(c.Counts) > countedClasses {
 		return
 	}
-	words := color.Color(ink)
+	words := ink
 	if luma(background) < 140 {
 		words = paper
 	}
-	p.center(p.label, words, x+l.cell/2+1, y+(l.cell+labelSize)/2-1, strconv.Itoa(count))
+	p.write(p.label, words, middle, x+l.cell/2+1, y+(l.cell+labelSize)/2-1, strconv.Itoa(count))
 }
 
 // confusionLayout is where things are, in pixels.
@@ -112,12 +109,9 @@ func (c Confusion) layout() confusionLayout {
 	for k := 0; k < n; k += l.every {
 		names = max(names, min(maxNames, width(t.text, c.name(k, l))))
 	}
-	text := max(width(t.title, c.Title), width(t.label, confusionCaption))
-	for _, line := range c.Lines {
-		text = max(text, width(t.text, line))
-	}
-	l.left = margin + names + 8
-	l.top = margin + titleSize + len(c.Lines)*lineHeight + margin + names + 8
+	text, top := t.headingSize(c.Title, c.Lines)
+	text = max(text, width(t.label, confusionCaption))
+	l.left, l.top = margin+names+8, top+names+8
 	l.width = max(l.left+n*l.cell, margin+text, l.left+n*l.cell/2+text/2) + margin
 	l.height = l.top + n*l.cell + labelSize + 8 + margin
 	return l
@@ -131,10 +125,10 @@ func (c Confusion) name(k int, l confusionLayout) string {
 	return c.Names[k]
 }
 
-// tint mixes a colour with the background; strength is 0 to 1.
-func tint(c color.RGBA, strength float64) color.RGBA {
-	mix := func(full uint8) uint8 { return uint8(255 - strength*float64(255-full) + 0.5) }
-	return color.RGBA{mix(c.R), mix(c.G), mix(c.B), 255}
+// mix lays a colour over a ground; strength is 0 to 1.
+func mix(ground, c color.RGBA, strength float64) color.RGBA {
+	one := func(from, to uint8) uint8 { return uint8(float64(from) + strength*(float64(to)-float64(from)) + 0.5) }
+	return color.RGBA{one(ground.R, c.R), one(ground.G, c.G), one(ground.B, c.B), 255}
 }
 
 // luma returns the brightness of a colour, 0 to 255.

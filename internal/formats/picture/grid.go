@@ -25,8 +25,8 @@ const tileGap = 8
 
 // Limits for choosing a grid's scale.
 const (
-	tileSide  = 96   // a tile is enlarged to about that, if so
-	sheetSide = 1200 // the sheet stays about within that
+	tileSide  = 96   // tiles are enlarged to about this size
+	sheetSide = 1200 // unless the picture would exceed this size
 	widest    = 2000 // of more than one column
 	maxScale  = 24
 )
@@ -38,21 +38,15 @@ func (g Grid) Draw() (*image.RGBA, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.write(p.title, ink, margin, margin+titleSize, g.Title)
-	for i, line := range g.Lines {
-		p.write(p.text, pale, margin, margin+titleSize+(i+1)*lineHeight, line)
-	}
+	p.heading(g.Title, g.Lines)
 	for i, t := range g.Tiles {
 		x := margin + i%l.columns*l.cell.X + (l.cell.X-tileGap-l.tile.X)/2
 		y := l.top + i/l.columns*l.cell.Y
 		p.frame(t.Image, x, y, l.scale)
-		p.center(p.label, pale, x+l.tile.X/2, y+l.tile.Y+labelSize+2, t.Label)
+		p.write(p.label, pale, middle, x+l.tile.X/2, y+l.tile.Y+labelSize+2, t.Label)
 	}
 	return p.img, nil
 }
-
-// lineHeight is the distance of two lines' baselines.
-const lineHeight = textSize + 6
 
 // frame draws an enlarged image with a thin border.
 func (p *pen) frame(img image.Image, x, y, scale int) {
@@ -91,7 +85,8 @@ func (g Grid) layout() gridLayout {
 		labels = max(labels, width(t.label, tile.Label))
 	}
 	n := max(1, len(g.Tiles))
-	l := gridLayout{scale: g.Scale}
+	text, top := t.headingSize(g.Title, g.Lines)
+	l := gridLayout{scale: g.Scale, top: top}
 	if l.scale == 0 {
 		l.scale = chooseScale(n, size)
 	}
@@ -104,12 +99,7 @@ func (g Grid) layout() gridLayout {
 	l.columns = int(math.Ceil(math.Sqrt(1.5 * float64(n) * float64(l.cell.Y) / float64(l.cell.X))))
 	l.columns = max(1, min(n, l.columns, widest/l.cell.X))
 	rows := (n + l.columns - 1) / l.columns
-	l.columns = (n + rows - 1) / rows // as full a last row as there can be
-	l.top = margin + titleSize + len(g.Lines)*lineHeight + margin
-	text := width(t.title, g.Title)
-	for _, line := range g.Lines {
-		text = max(text, width(t.text, line))
-	}
+	l.columns = (n + rows - 1) / rows // the last row is as full as possible
 	l.width = max(text, l.columns*l.cell.X-tileGap) + 2*margin
 	l.height = l.top + rows*l.cell.Y - tileGap + margin
 	return l

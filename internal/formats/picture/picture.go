@@ -3,7 +3,7 @@
 //
 // Nothing overlaps and every label is readable, with 6 tiles or 512, and a picture has at most
 // maxPixels. The package only knows numbers and images, and nothing that it computes enters a
-// model. It uses the Go fonts and gonum/plot.
+// model. All charts have one layout, Chart, which the page shares with PNG and SVG files.
 package picture
 
 import (
@@ -34,18 +34,35 @@ var (
 
 // Sizes in pixels.
 const (
-	margin    = 16
-	titleSize = 15
-	textSize  = 12
-	labelSize = 10
-	maxPixels = 100 << 20 // of one picture
+	margin     = 16
+	titleSize  = 15
+	textSize   = 12
+	labelSize  = 10
+	lineHeight = textSize + 6 // from baseline to baseline
+	maxPixels  = 100 << 20    // of one picture
 )
 
 // A pen draws on an image.
 type pen struct {
 	img                *image.RGBA
-	title, text, label font.Face
+	title, text, label face
 }
+
+// A face is a font of one size in pixels.
+type face struct {
+	font.Face
+	size   int
+	weight string // as in CSS
+}
+
+// An anchor says how many halves of a text lie to the left of its place.
+type anchor int
+
+const (
+	start anchor = iota
+	middle
+	end
+)
 
 // newPen returns a pen on an empty image.
 func newPen(width, height int) (*pen, error) {
@@ -64,46 +81,53 @@ func newPen(width, height int) (*pen, error) {
 
 // tools returns a pen without an image, to measure text.
 func tools() *pen {
-	return &pen{title: face(gobold.TTF, titleSize), text: face(goregular.TTF, textSize), label: face(goregular.TTF, labelSize)}
+	return &pen{title: newFace(gobold.TTF, titleSize, "bold"), text: newFace(goregular.TTF, textSize, "normal"), label: newFace(goregular.TTF, labelSize, "normal")}
 }
 
-// face returns a font of a size in pixels.
-func face(ttf []byte, size float64) font.Face {
+func newFace(ttf []byte, size int, weight string) face {
 	parsed, err := opentype.Parse(ttf)
 	if err != nil {
 		panic(err) // part of the program
 	}
-	f, err := opentype.NewFace(parsed, &opentype.FaceOptions{Size: size, DPI: 72, Hinting: font.HintingFull})
+	f, err := opentype.NewFace(parsed, &opentype.FaceOptions{Size: float64(size), DPI: 72, Hinting: font.HintingFull})
 	if err != nil {
 		panic(err)
 	}
-	return f
+	return face{f, size, weight}
 }
 
-// width returns the width of a line of text in pixels.
-func width(f font.Face, s string) int { return font.MeasureString(f, printable.Text(s)).Ceil() }
+// width returns the width of the widest line in pixels.
+func width(f face, lines ...string) (w int) {
+	for _, s := range lines {
+		w = max(w, font.MeasureString(f, printable.Text(s)).Ceil())
+	}
+	return w
+}
 
-// write draws s with its left end at x and its baseline at y.
-func (p *pen) write(f font.Face, c color.Color, x, y int, s string) {
-	d := font.Drawer{Dst: p.img, Src: image.NewUniform(c), Face: f, Dot: fixed.P(x, y)}
+// write draws s with its baseline at y.
+func (p *pen) write(f face, c color.RGBA, a anchor, x, y int, s string) {
+	d := font.Drawer{Dst: p.img, Src: image.NewUniform(c), Face: f, Dot: fixed.P(x-int(a)*width(f, s)/2, y)}
 	d.DrawString(printable.Text(s))
 }
 
-// center draws s with its middle at x.
-func (p *pen) center(f font.Face, c color.Color, x, y int, s string) {
-	p.write(f, c, x-width(f, s)/2, y, s)
+// heading draws a title and smaller lines under it.
+func (p *pen) heading(title string, lines []string) {
+	p.write(p.title, ink, start, margin, margin+titleSize, title)
+	for i, line := range lines {
+		p.write(p.text, pale, start, margin, margin+titleSize+(i+1)*lineHeight, line)
+	}
 }
 
-// right draws s with its right end at x.
-func (p *pen) right(f font.Face, c color.Color, x, y int, s string) {
-	p.write(f, c, x-width(f, s), y, s)
+// headingSize returns the width of a heading, and the row at which the picture continues.
+func (p *pen) headingSize(title string, lines []string) (w, bottom int) {
+	return max(width(p.title, title), width(p.text, lines...)), 2*margin + titleSize + len(lines)*lineHeight
 }
 
 // upward draws s vertically, to be read upwards, with its start at y and its baseline at x.
-func (p *pen) upward(f font.Face, c color.Color, x, y int, s string) {
+func (p *pen) upward(f face, c color.RGBA, x, y int, s string) {
 	w, height, ascent := width(f, s)+2, f.Metrics().Height.Ceil()+2, f.Metrics().Ascent.Ceil()
 	line := &pen{img: image.NewRGBA(image.Rect(0, 0, w, height))}
-	line.write(f, c, 0, ascent, s)
+	line.write(f, c, start, 0, ascent, s)
 	turned := image.NewRGBA(image.Rect(0, 0, height, w))
 	for i := range w {
 		for j := range height {
@@ -120,7 +144,7 @@ func (p *pen) fill(r image.Rectangle, c color.Color) {
 }
 
 // fit shortens s to a width in pixels, with an ellipsis.
-func fit(f font.Face, s string, most int) string {
+func fit(f face, s string, most int) string {
 	if width(f, s) <= most {
 		return s
 	}

@@ -141,7 +141,7 @@ func TestConfusion(t *testing.T) {
 			}
 		}
 		at := func(i, j int) color.RGBA { return img.RGBAAt(l.left+j*l.cell+1, l.top+i*l.cell+1) }
-		if n > 2 && (at(0, 0) != tint(color.RGBA{31, 98, 168, 255}, 0.9) || at(1, 0) != paper) {
+		if n > 2 && (at(0, 0) != mix(paper, color.RGBA{31, 98, 168, 255}, 0.9) || at(1, 0) != paper) {
 			t.Errorf("%d classes: the diagonal is %v, an empty cell %v", n, at(0, 0), at(1, 0))
 		}
 		if red := at(0, 1); red.R <= red.G || red.R <= red.B {
@@ -253,7 +253,7 @@ func TestTicks(t *testing.T) {
 		{-3, 3, false, "-3 -2 -1 0 1 2 3"},
 	} {
 		var got []string
-		for _, tick := range (ticks{c.whole}).Ticks(c.low, c.high) {
+		for _, tick := range linearTicks(c.low, c.high, c.whole) {
 			got = append(got, tick.Label)
 		}
 		if s := strings.Join(got, " "); s != c.want {

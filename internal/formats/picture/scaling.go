@@ -1,15 +1,6 @@
 package picture
 
-import (
-	"fmt"
-	"math"
-	"strconv"
-
-	"gonum.org/v1/plot"
-	"gonum.org/v1/plot/plotter"
-	"gonum.org/v1/plot/vg"
-	"gonum.org/v1/plot/vg/draw"
-)
+import "math"
 
 // Series is a named list of points with their ranges: Low and High have one value for each
 // point, or none.
@@ -31,89 +22,45 @@ type Panel struct {
 // Scaling draws panels beside each other, and encodes the picture in one of Formats. They share
 // one legend, so all must have their series in one order.
 func Scaling(panels []Panel, format string) ([]byte, error) {
-	var plots []*plot.Plot
+	var drawn []panel
 	names := []string{" "} // no heading
-	for i, c := range panels {
-		p := panel(c.Title, "workers")
-		if c.SpeedUp {
-			perfect := plotter.NewFunction(func(x float64) float64 { return x })
-			perfect.Color, perfect.Width = pale, vg.Points(0.6)
-			p.Add(perfect)
-		}
-		for k, s := range c.Series {
+	for i, p := range panels {
+		var curves []Curve
+		var all Path
+		for _, s := range p.Series {
 			if i == 0 {
 				names = append(names, s.Name)
 			}
-			if err := addSeries(p, s, strokeOf(k)); err != nil {
-				return nil, fmt.Errorf("%s of %s: %w", c.Title, s.Name, err)
+			c := Curve{Line: s.Points, predicted: s.Predicted}
+			for k := range min(len(s.Points), len(s.Low), len(s.High)) {
+				if bar := finitePoints(Path{{s.Points[k].X, s.Low[k]}, {s.Points[k].X, s.High[k]}}); len(bar) == 2 {
+					c.bars = append(c.bars, bar...)
+				}
 			}
+			curves, all = append(curves, c), finitePoints(all, c.Line, c.predicted, c.bars)
 		}
-		logarithmic(&p.X)
-		if c.SpeedUp {
-			p.Y.Max = max(p.Y.Max, p.X.Max)
-			logarithmic(&p.Y)
-		} else {
-			p.Y.Min, p.Y.Max = 0, 1.04*p.Y.Max
-		}
-		plots = append(plots, p)
+		plane, perfect := scalingPlane(all, p.SpeedUp)
+		drawn = append(drawn, panel{plane.chart(curves), p.Title, "workers", plane.places(perfect)})
 	}
-	return row(format, legend{names}, plots...)
+	return drawSheet(format, legend{names}, drawn...)
 }
 
-// logarithmic gives each doubling of an axis's positive values the same length.
-func logarithmic(a *plot.Axis) {
-	a.Scale, a.Max = plot.LogScale{}, max(a.Max, 2*a.Min)
-	a.Tick.Marker = plot.TickerFunc(func(low, high float64) (list []plot.Tick) {
-		step := 1
-		if high > 64*low {
-			step = 2
+// scalingPlane fits axes to points. For speed-ups it also returns the line of perfect scaling.
+func scalingPlane(points Path, speedUp bool) (p plane, perfect Path) {
+	low, high := Point{math.Inf(1), math.Inf(1)}, Point{}
+	for _, v := range points {
+		if v.X > 0 && v.Y > 0 {
+			low, high = Point{min(low.X, v.X), min(low.Y, v.Y)}, Point{max(high.X, v.X), max(high.Y, v.Y)}
 		}
-		for power := -20; power <= 20; power += step {
-			label := strconv.Itoa(1 << max(power, -power))
-			if power < 0 {
-				label = "1/" + label
-			}
-			if v := math.Ldexp(1, power); v >= low && v <= high {
-				list = append(list, plot.Tick{Value: v, Label: label})
-			}
-		}
-		return list
-	})
-}
-
-func addSeries(p *plot.Plot, s Series, stroke draw.LineStyle) error {
-	line, points, err := plotter.NewLinePoints(xys(s.Points))
-	if err != nil {
-		return err
 	}
-	c := stroke.Color
-	line.LineStyle, points.GlyphStyle = stroke, draw.GlyphStyle{Color: c, Radius: 3, Shape: draw.CircleGlyph{}}
-	if len(s.Low) == len(s.Points) && len(s.High) == len(s.Points) {
-		bars, err := plotter.NewYErrorBars(spreads{xys(s.Points), s})
-		if err != nil {
-			return err
-		}
-		bars.Color = c
-		p.Add(bars)
+	if high.X == 0 { // there are none
+		low, high = Point{1, 1}, Point{1, 1}
 	}
-	if len(s.Predicted) > 0 {
-		dashed, err := plotter.NewLine(xys(s.Predicted))
-		if err != nil {
-			return err
-		}
-		dashed.Color, dashed.Dashes = c, []vg.Length{vg.Points(4), vg.Points(3)}
-		p.Add(dashed)
+	high.X = max(high.X, 2*low.X)
+	p = plane{x: fitAxis(low.X, high.X, true), y: axis{high: 1.04 * high.Y}}
+	if speedUp {
+		p.y, perfect = fitAxis(min(low.Y, low.X), max(high.Y, high.X), true), Path{{low.X, low.X}, {high.X, high.X}}
 	}
-	p.Add(line, points)
-	return nil
-}
-
-// spreads has a series' points with the distances to their lowest and highest values.
-type spreads struct {
-	plotter.XYs
-	s Series
-}
-
-func (p spreads) YError(i int) (low, high float64) {
-	return p.s.Low[i] - p.XYs[i].Y, p.s.High[i] - p.XYs[i].Y
+	p.x.binary, p.y.binary = true, speedUp
+	return p, perfect
 }

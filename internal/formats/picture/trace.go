@@ -55,13 +55,6 @@ func (t *Trace) Add(step, seconds, value float64) {
 	t.used++
 }
 
-// Curve is a trace that is ready to be drawn.
-type Curve struct {
-	Line []Point
-	Band []Point // the outline of all values: along the highest, and back along the lowest
-	Best *Point  // gets a ring
-}
-
 // Curve returns the trace by step or by time. smoothing is as in DefaultSmoothing.
 func (t *Trace) Curve(byTime bool, smoothing int) Curve {
 	means, band := make([]Point, t.used), make([]Point, 2*t.used)
