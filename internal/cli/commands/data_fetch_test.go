@@ -17,6 +17,7 @@ import (
 	"convoy/data/fetch"
 	"convoy/internal/cli/commands/datacmd"
 	"convoy/internal/cli/commands/traincmd"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/jobs/source"
 )
 
@@ -118,12 +119,12 @@ func TestOfferFetch(t *testing.T) {
 	c := traincmd.Command()
 	c.SetContext(t.Context())
 	c.SetIn(strings.NewReader("y\n"))
-	if _, err := source.OfferFetch(c, source.Fetchable()[0]); err == nil || !strings.Contains(err.Error(), `data set "fashion-mnist" is not here: fetch it with `+"`coordinator data fetch fashion-mnist`") {
+	if _, err := inputs.Opener(c, nil).Named(t.Context(), "fashion-mnist", ""); err == nil || !strings.Contains(err.Error(), `data set "fashion-mnist" is not here: fetch it with `+"`coordinator data fetch fashion-mnist`") {
 		t.Errorf("error %v", err)
 	}
 	for answer, want := range map[string]bool{"\n": true, "y\n": true, "YES\r\n": true, "n\n": false, "what?\n": false, "": false} {
 		var out bytes.Buffer
-		if got := source.Agreed(t.Context(), strings.NewReader(answer), &out, source.Fetchable()[0]); got != want || !strings.Contains(out.String(), "download 7 MB from 127.0.0.1") {
+		if got := inputs.Agreed(t.Context(), strings.NewReader(answer), &out, source.Fetchable()[0]); got != want || !strings.Contains(out.String(), "download 7 MB from 127.0.0.1") {
 			t.Errorf("answer %q agrees: %v; asked %q", answer, got, out.String())
 		}
 	}

@@ -1,24 +1,14 @@
 package source
 
 import (
-	"bufio"
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
-
-	"github.com/spf13/cobra"
 
 	"convoy/data/fetch"
-	"convoy/internal/cli"
-	"convoy/internal/cli/progress"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/platform"
-	"convoy/internal/text"
+	"convoy/job"
 )
 
 // Fetchable lists the sets that can be fetched. Tests replace it.
@@ -27,42 +17,12 @@ var Fetchable = fetch.Sets
 // DatasetsVariable names the folder for fetched sets.
 const DatasetsVariable = "CONVOY_DATASETS"
 
-// FetchFlags are the flags of `data fetch`.
-type FetchFlags struct {
-	Out    cli.Destination
-	Mirror string
-}
-
+// FetchNames returns the names of the sets that can be fetched.
 func FetchNames() (names []string) {
 	for _, s := range Fetchable() {
 		names = append(names, s.Name)
 	}
 	return names
-}
-
-// FetchInto fetches set into dir and shows the progress.
-func FetchInto(c *cobra.Command, set fetch.Set, dir string, f FetchFlags) (fetch.Got, error) {
-	p := progress.NewDownload(c.ErrOrStderr())
-	got, err := set.Fetch(c.Context(), dir, fetch.Options{Mirror: f.Mirror, Progress: p.Show, Trouble: p.Trouble})
-	p.Close()
-	again := "coordinator data fetch " + set.Name
-	if f.Out.Path != "" {
-		again += " -o " + platform.Quote(f.Out.Path)
-	}
-	if f.Mirror != "" {
-		again += " --mirror " + platform.Quote(f.Mirror)
-	}
-	if c.Context().Err() != nil {
-		return fetch.Got{}, failure.Interruptedf("interrupted: the part of %s that arrived is kept: continue with `%s`", set.Name, again)
-	}
-	if away := (fetch.Unreachable{}); errors.As(err, &away) {
-		return fetch.Got{}, failure.Unreachablef("data set %q: %w: check the network and run `%s` again; behind a firewall set HTTPS_PROXY, name a copy with --mirror, or copy the files from %s to %s yourself",
-			set.Name, err, again, set.Hosts[0], dir)
-	}
-	if err != nil {
-		return fetch.Got{}, fmt.Errorf("data set %q: %w", set.Name, err)
-	}
-	return got, nil
 }
 
 // FetchedDir returns the default folder for a fetched set.
@@ -88,42 +48,18 @@ func Fetched(name string) (dir string, found bool) {
 	return dir, err == nil && set.Have(dir)
 }
 
-// OfferFetch asks on a terminal whether to fetch a set. Without a terminal it returns an
-// error that names the command to run.
-func OfferFetch(c *cobra.Command, set fetch.Set) (dir string, err error) {
-	if dir, err = FetchedDir(set.Name); err != nil {
-		return "", err
+// fetch has a published set downloaded, and stores its name and folder in d.
+func (o Opener) fetch(ctx context.Context, set fetch.Set, d *job.Source) error {
+	dir, err := FetchedDir(set.Name)
+	fetched := false
+	if err == nil && o.Fetch != nil {
+		fetched, err = o.Fetch(ctx, set, dir)
 	}
-	if !progress.IsTerminal(c.InOrStdin()) || !progress.IsTerminal(c.ErrOrStderr()) || !Agreed(c.Context(), c.InOrStdin(), c.ErrOrStderr(), set) {
-		if err := c.Context().Err(); err != nil {
-			return "", err
-		}
-		return "", failure.Usagef("data set %q is not here: fetch it with `coordinator data fetch %s`, or name the folder of its files with --data-dir", set.Name, set.Name)
+	if err = cmp.Or(err, ctx.Err()); err == nil && !fetched {
+		err = failure.Usagef("data set %q is not here: fetch it with `coordinator data fetch %s`, or name the folder of its files with %s", set.Name, set.Name, o.dirSetting())
 	}
-	_, err = FetchInto(c, set, dir, FetchFlags{})
-	return dir, err
+	d.Name, d.Dir = set.Name, dir
+	return err
 }
 
-// Agreed asks whether to download set. It returns false if ctx ends.
-func Agreed(ctx context.Context, in io.Reader, out io.Writer, set fetch.Set) bool {
-	host := set.Hosts[0]
-	if u, err := url.Parse(host); err == nil {
-		host = u.Host
-	}
-	// If the question cannot be shown, nobody answers it.
-	_, _ = fmt.Fprintf(out, "data set %q is not here: download %s from %s? [Y/n] ", set.Name, text.Megabytes(set.Bytes()), host)
-	answer := make(chan string, 1)
-	go func() { // ends with the process if nobody answers
-		line, err := bufio.NewReader(in).ReadString('\n')
-		if err != nil {
-			line = "no"
-		}
-		answer <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case <-ctx.Done():
-		return false
-	case line := <-answer:
-		return line == "" || line == "y" || line == "yes"
-	}
-}
+func (o Opener) dirSetting() string { return cmp.Or(o.DirSetting, "data.dir in the job file") }

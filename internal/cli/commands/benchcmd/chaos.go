@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
-	"convoy/internal/cli/remote"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/jobs/source"
 	"convoy/internal/lab/chaos"
 	"convoy/internal/system/failure"
@@ -105,7 +105,7 @@ func prepareChaos(c *cobra.Command, o *chaos.Options, path string, sets []string
 	if err != nil {
 		return err
 	}
-	job, err := source.OpenWithWeights(c, remote.Default(), file)
+	job, err := inputs.Opener(c, nil).Job(c.Context(), file)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"convoy/data/fetch"
 	"convoy/internal/cli"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/jobs/source"
 	"convoy/internal/system/failure"
@@ -18,7 +19,7 @@ import (
 )
 
 func dataFetchCommand() *cobra.Command {
-	var f source.FetchFlags
+	var f inputs.FetchFlags
 	c := &cobra.Command{
 		Use:   "fetch " + strings.Join(source.FetchNames(), "|"),
 		Short: "Download a published data set",
@@ -47,7 +48,7 @@ type FetchJSON struct {
 	Bytes      int64    `json:"bytes"`      // downloaded
 }
 
-func fetchSet(c *cobra.Command, f source.FetchFlags, name string) error {
+func fetchSet(c *cobra.Command, f inputs.FetchFlags, name string) error {
 	set, found := fetch.Find(source.Fetchable(), name)
 	if !found {
 		did := ""
@@ -67,7 +68,7 @@ func fetchSet(c *cobra.Command, f source.FetchFlags, name string) error {
 			return err
 		}
 	}
-	got, err := source.FetchInto(c, set, dir, f)
+	got, err := inputs.FetchInto(c, set, dir, f)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/cli"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/formats/picture"
 	"convoy/internal/jobs/source"
@@ -62,7 +63,7 @@ an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
 			if err != nil {
 				return err
 			}
-			set, err := source.OpenNamed(c.Context(), args[0], "")
+			set, err := inputs.Opener(c, nil).Named(c.Context(), args[0], "")
 			if err != nil {
 				return err
 			}

@@ -121,7 +121,7 @@ func (f *doctorFlags) need(ctx context.Context) (models.Need, error) {
 	if err != nil {
 		return models.Need{}, err
 	}
-	j, err := source.OpenJob(ctx, file)
+	j, err := source.Opener{}.Resolve(ctx, file)
 	if err != nil {
 		return models.Need{}, err
 	}

@@ -13,6 +13,7 @@ import (
 	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
@@ -41,14 +42,8 @@ names a job of the cluster.`,
 			if err != nil {
 				return err
 			}
-			if err := source.OfferData(c, &file); err != nil {
-				return err
-			}
-			job, err := source.OpenWithWeights(c, r, file)
+			job, err := inputs.Opener(c, r).Job(c.Context(), file)
 			if err != nil {
-				return err
-			}
-			if err := cli.PrintNotes(c.ErrOrStderr(), job.Set.Notes); err != nil {
 				return err
 			}
 			if dryRun {

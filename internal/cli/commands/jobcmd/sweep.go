@@ -14,6 +14,7 @@ import (
 	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
@@ -48,7 +49,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`.",
 			if err != nil {
 				return err
 			}
-			sweep, err := source.OpenSweep(c, r, file)
+			sweep, err := inputs.Opener(c, r).Sweep(c.Context(), file)
 			if err != nil {
 				return err
 			}

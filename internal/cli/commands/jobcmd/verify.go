@@ -17,10 +17,10 @@ import (
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/cli"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/progress"
 	"convoy/internal/cli/remote"
 	"convoy/internal/inspect"
-	"convoy/internal/jobs/source"
 	"convoy/internal/runs/verify"
 	"convoy/internal/system/failure"
 	"convoy/job"
@@ -31,7 +31,7 @@ import (
 type verifyFlags struct {
 	steps   Steps
 	threads int
-	data    source.DataChoice
+	data    inputs.DataFlags
 	output  cli.Output
 }
 
@@ -50,7 +50,7 @@ first one.`,
   coordinator job verify lenet-relu-k3v9qa --steps 100:200 --addr 10.0.0.5:7070`,
 		Args: cli.One("the id that submit printed (see `coordinator job list`), or a run's folder"),
 		RunE: func(c *cobra.Command, args []string) error {
-			set, err := f.data.Open()
+			set, err := f.data.Open(c)
 			if err != nil {
 				return err
 			}

@@ -11,10 +11,10 @@ import (
 
 	"convoy/data"
 	"convoy/internal/cli"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
-	"convoy/internal/jobs/source"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -24,7 +24,7 @@ import (
 
 func modelEvalCommand() *cobra.Command {
 	var o cli.Output
-	var d source.DataChoice
+	var d inputs.DataFlags
 	var split, confusion string
 	var threads int
 	c := &cobra.Command{
@@ -47,7 +47,7 @@ the text shows only the worst ones; -o json has all.`,
 			if err != nil {
 				return err
 			}
-			t, set, err := openWithData(args[0], d)
+			t, set, err := openWithData(c, args[0], d)
 			if err != nil {
 				return err
 			}
@@ -97,8 +97,8 @@ the text shows only the worst ones; -o json has all.`,
 
 // openWithData opens a trained network and the data set to evaluate it on. The default is
 // the set that it was trained on.
-func openWithData(run string, d source.DataChoice) (*inspect.Trained, *data.Set, error) {
-	t, set, err := openRun(run, d)
+func openWithData(c *cobra.Command, run string, d inputs.DataFlags) (*inspect.Trained, *data.Set, error) {
+	t, set, err := openRun(c, run, d)
 	if err == nil && set == nil {
 		set, err = t.Set()
 	}

@@ -11,6 +11,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/cli"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/source"
@@ -23,7 +24,7 @@ import (
 type exportFlags struct {
 	format  string
 	out     cli.Destination
-	data    source.DataChoice
+	data    inputs.DataFlags
 	cluster remote.Flags
 
 	file *outfile.File
@@ -60,9 +61,9 @@ func (f *exportFlags) run(c *cobra.Command, name string) (err error) {
 		return err
 	}
 	if !cli.OnDisk(name) && !source.FileName.MatchString(name) {
-		return source.WithModel(c, &f.cluster, name, func(path string, m data.Manifest) error { return f.write(c, path, &m) })
+		return inputs.Opener(c, &f.cluster).WithModel(c.Context(), name, func(path string, m data.Manifest) error { return f.write(c, path, &m) })
 	}
-	switch set, err := f.data.Open(); {
+	switch set, err := f.data.Open(c); {
 	case err != nil:
 		return err
 	case set != nil:

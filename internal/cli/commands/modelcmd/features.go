@@ -4,10 +4,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
-	"convoy/internal/jobs/source"
 	"convoy/internal/system/failure"
 	"convoy/kernels"
 )
@@ -18,7 +18,7 @@ type featureFlags struct {
 	out     cli.Destination
 	filters bool
 	picture pictureFlags
-	data    source.DataChoice
+	data    inputs.DataFlags
 }
 
 func modelFeaturesCommand() *cobra.Command {
@@ -43,7 +43,7 @@ a checkpoint's .safetensors file.`,
 			if err != nil {
 				return err
 			}
-			t, _, err := openRun(args[0], f.data)
+			t, _, err := openRun(c, args[0], f.data)
 			if err != nil {
 				return err
 			}

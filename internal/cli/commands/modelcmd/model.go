@@ -6,8 +6,8 @@ import (
 
 	"convoy/data"
 	"convoy/internal/cli"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/inspect"
-	"convoy/internal/jobs/source"
 	"convoy/internal/system/failure"
 )
 
@@ -22,12 +22,12 @@ also takes a cluster's job.`,
 
 // openRun opens a trained network and the data set that the flags name, nil if they name
 // none.
-func openRun(run string, d source.DataChoice) (*inspect.Trained, *data.Set, error) {
+func openRun(c *cobra.Command, run string, d inputs.DataFlags) (*inspect.Trained, *data.Set, error) {
 	t, err := inspect.Open(run)
 	if err != nil {
 		return nil, nil, failure.Usage(err)
 	}
-	set, err := d.Open()
+	set, err := d.Open(c)
 	if err == nil && set != nil {
 		err = failure.Usage(t.SetData(set))
 	}

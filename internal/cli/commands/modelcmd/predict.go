@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/inspect"
-	"convoy/internal/jobs/source"
 	"convoy/internal/text/printable"
 	"convoy/kernels"
 )
@@ -18,7 +18,7 @@ const predicted = 5
 
 func modelPredictCommand() *cobra.Command {
 	var o cli.Output
-	var d source.DataChoice
+	var d inputs.DataFlags
 	var f pictureFlags
 	c := &cobra.Command{
 		Use:   "predict RUN IMAGE...",
@@ -44,7 +44,7 @@ run's folder, name the set with --data.`,
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			t, _, err := openRun(args[0], d)
+			t, _, err := openRun(c, args[0], d)
 			if err != nil {
 				return err
 			}

@@ -125,7 +125,7 @@ func (s *summaryOptions) ofJob(ctx context.Context, path string, flags *pflag.Fl
 	if s.input != (nn.Shape{}) && flags.Changed("classes") {
 		return m, nil
 	}
-	set, err := source.OpenData(ctx, &f)
+	set, err := source.Opener{}.Data(ctx, &f)
 	if err != nil {
 		return m, fmt.Errorf("%w; or give --input and --classes", err)
 	}

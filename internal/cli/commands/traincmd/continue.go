@@ -108,7 +108,7 @@ func continued(ctx context.Context, run string, given []string) (file job.File, 
 	if err := file.Check(); err != nil {
 		return file, nil, err
 	}
-	job, err := source.OpenJob(ctx, file)
+	job, err := source.Opener{}.Resolve(ctx, file)
 	if err != nil {
 		return file, nil, err
 	}
@@ -126,7 +126,7 @@ func startedBefore(ctx context.Context, path string, given []string) (job.File, 
 	if err != nil || file.Schedule.Start == (job.Start{}) {
 		return file, nil, err
 	}
-	job, err := source.OpenJob(ctx, file)
+	job, err := source.Opener{}.Resolve(ctx, file)
 	if err != nil {
 		return file, nil, err
 	}

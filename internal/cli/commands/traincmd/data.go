@@ -175,7 +175,7 @@ func (d *runData) origin(matches func(data.Manifest) bool) *data.Set {
 		if len(d.files) == 0 {
 			return nil
 		}
-		if set, err := source.OpenData(d.ctx, &d.files[0]); err == nil {
+		if set, err := (source.Opener{}).Data(d.ctx, &d.files[0]); err == nil {
 			d.origins = append(d.origins, set)
 		} else {
 			d.log.Warn("the data set's own files cannot be read", zap.Error(err))

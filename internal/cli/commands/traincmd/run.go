@@ -18,10 +18,9 @@ import (
 	"convoy/client"
 	"convoy/coordinator"
 	"convoy/data"
-	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/progress"
-	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
@@ -103,10 +102,7 @@ func (r *trainRun) withCluster(c *cobra.Command, files []job.File, need models.N
 
 // prepare opens the data of a new run and makes its folder.
 func (r *trainRun) prepare(c *cobra.Command) (source.Job, error) {
-	if err := source.OfferData(c, &r.file); err != nil {
-		return source.Job{}, err
-	}
-	job, err := source.OpenWithWeights(c, remote.Default(), r.file)
+	job, err := inputs.Opener(c, nil).Job(c.Context(), r.file)
 	if err != nil {
 		return job, err
 	}
@@ -120,7 +116,7 @@ func (r *trainRun) prepare(c *cobra.Command) (source.Job, error) {
 			return job, err
 		}
 	}
-	return job, cli.PrintNotes(c.ErrOrStderr(), job.Set.Notes)
+	return job, nil
 }
 
 // openLog makes the run's folder and opens the log in it. Two processes may append to one
@@ -251,7 +247,7 @@ func (r *trainRun) submit(ctx context.Context, c *cobra.Command, cl *client.Clie
 		if data.Builtin(r.file.Data.Name) {
 			r.file.Data.Dir = "" // older releases wrote a folder that they did not read
 		}
-		if job, err = source.OpenWithWeights(c, remote.Default(), r.file); err != nil {
+		if job, err = inputs.Opener(c, nil).Job(c.Context(), r.file); err != nil {
 			return nil, err
 		}
 		r.about = runs.AboutSet(job.Set)

@@ -15,7 +15,7 @@ import (
 	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
-	"convoy/internal/cli/remote"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
@@ -69,7 +69,7 @@ func (f trainFlags) planSweep(c *cobra.Command, s *sweepRun) (err error) {
 	if err = cmp.Or(err, checkFree(f.out)); err != nil {
 		return err
 	}
-	if s.opened, err = source.OpenSweep(c, remote.Default(), file); err != nil {
+	if s.opened, err = inputs.Opener(c, nil).Sweep(c.Context(), file); err != nil {
 		return err
 	}
 	s.plan, err = runs.NewSweepPlan(s.opened)
@@ -156,7 +156,7 @@ func (s *sweepRun) begin(ctx context.Context, c *cobra.Command, cl *client.Clien
 		}
 		file, err := s.plan.Sweep(s.dir)
 		if err == nil {
-			s.opened, err = source.OpenSweep(c, remote.Default(), file)
+			s.opened, err = inputs.Opener(c, nil).Sweep(c.Context(), file)
 		}
 		if err != nil {
 			return nil, err

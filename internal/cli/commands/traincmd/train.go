@@ -107,7 +107,6 @@ func train(c *cobra.Command, f trainFlags) error {
 	if filepath.Base(f.resume) == rundir.JobFile { // it stands for its run
 		f.resume = filepath.Dir(f.resume)
 	}
-	c.SetContext(source.WithScratch(c.Context(), cmp.Or(f.out, f.resume, runsFolder)))
 	if f.web || f.http.Fixed() {
 		var err error
 		if f.page, err = f.http.OpenPersonal(nil); err != nil {

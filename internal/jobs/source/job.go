@@ -1,0 +1,191 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"convoy/client"
+	"convoy/data"
+	"convoy/internal/jobs/resolve"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/job"
+	"convoy/weights"
+)
+
+// Job is a job that can be trained: its complete file, its data set and its recipe.
+type Job struct {
+	File   job.File
+	Set    *data.Set
+	Recipe job.Recipe
+	Start  *data.Set // the weights to upload, nil if there are none
+}
+
+// Upload returns the data set to send to a cluster, nil if it is built in.
+func (j Job) Upload() *data.Set {
+	if j.Set.Manifest.Builtin() {
+		return nil
+	}
+	return j.Set
+}
+
+// Submission returns the job as a client submits it.
+func (j Job) Submission(requestID, owner string) client.Submission {
+	return client.Submission{RequestID: requestID, Owner: owner, File: j.File.YAML(), Data: j.Upload(), Start: j.Start}
+}
+
+// Sweep is a sweep whose trials can all be trained. Their files are complete.
+type Sweep struct {
+	job.Sweep
+	Jobs []Job
+}
+
+// Submission returns the sweep as a client submits it.
+func (s Sweep) Submission(requestID, owner string) client.SweepSubmission {
+	all := client.SweepSubmission{RequestID: requestID, Owner: owner, Sweep: s.Sweep}
+	for _, j := range s.Jobs {
+		all.Data, all.Start = append(all.Data, j.Upload()), append(all.Start, j.Start)
+	}
+	return all
+}
+
+// Resolve opens the data set of f and checks that the job can be trained. It loads no weights.
+func (o Opener) Resolve(ctx context.Context, f job.File) (j Job, err error) {
+	if _, err := resolve.Model(f); err != nil {
+		return j, failure.Usage(err)
+	}
+	if j.Set, err = o.Data(ctx, &f); err != nil {
+		return j, interruption(ctx, err)
+	}
+	j.File, j.Recipe, err = resolve.Job(f, j.Set.Manifest)
+	return j, failure.Usage(err)
+}
+
+// Job is Resolve for a job that will be submitted: it also loads the weights that the job starts
+// from.
+func (o Opener) Job(ctx context.Context, f job.File) (Job, error) {
+	if _, err := resolve.Model(f); err != nil {
+		return Job{}, failure.Usage(err)
+	}
+	j, err := newCache(o).job(ctx, f)
+	return j, interruption(ctx, err)
+}
+
+// Sweep is Job for each trial.
+func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
+	for i, t := range s.Trials { // before the data sets, which can take minutes
+		if _, err := resolve.Model(t.File); err != nil {
+			return Sweep{}, failure.Usage(s.InTrial(i, err))
+		}
+	}
+	opened, c := Sweep{Sweep: s}, newCache(o)
+	opened.Trials = slices.Clone(s.Trials)
+	for i, t := range s.Trials {
+		j, err := c.job(ctx, t.File)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return Sweep{}, interruption(ctx, s.InTrial(i, err))
+		}
+		c.notes(j.File.Warnings(0)...)
+		opened.Trials[i].File, opened.Jobs = j.File, append(opened.Jobs, j)
+	}
+	return opened, nil
+}
+
+// interruption replaces err if ctx has ended and err does not say so.
+func interruption(ctx context.Context, err error) error {
+	if err != nil && ctx.Err() != nil && !errors.Is(err, failure.ErrInterrupted) {
+		return failure.Interruptedf("interrupted while the data set was read: nothing was written")
+	}
+	return err
+}
+
+// cache opens jobs. What several of them share is read, held and noted only once.
+type cache struct {
+	Opener
+	data    map[DataKey]Job            // the first job with these settings
+	weights map[string]*weights.Source // by model.weights
+	sets    map[string]*data.Set       // data and loaded weights, by the digest of their manifest
+	noted   map[string]bool
+}
+
+func newCache(o Opener) *cache {
+	return &cache{o, map[DataKey]Job{}, map[string]*weights.Source{}, map[string]*data.Set{}, map[string]bool{}}
+}
+
+// DataKey is equal for job files that open the same data set.
+type DataKey struct {
+	name, dir, testSplit string
+	height, width        int
+}
+
+// DataKeyOf returns the settings on which Opener.Data depends.
+func DataKeyOf(f job.File) DataKey {
+	return DataKey{f.Data.Name, f.Data.Dir, f.Data.TestSplit, f.Input.Height, f.Input.Width}
+}
+
+func (c *cache) job(ctx context.Context, f job.File) (Job, error) {
+	var given *weights.Source
+	if from := f.Weights.From; from != "" { // before the data set, which can take minutes
+		path, missing := findPath(&f, from, "model.weights")
+		if missing != nil {
+			if j, ok := c.withStoredWeights(ctx, f); ok {
+				c.notes(fmt.Sprintf("%s is not on this machine: the job starts from the copy of its weights in the run's folder", platform.Quote(from)))
+				return j, nil
+			}
+		}
+		var err error
+		switch f.Weights.From = cmp.Or(path, from); {
+		case c.weights[from] != nil:
+		case missing == nil:
+			c.weights[from], err = weights.Open(path)
+		default:
+			c.weights[from], err = c.weightsOfJob(ctx, from, missing)
+		}
+		if given = c.weights[from]; err != nil {
+			return Job{}, failure.Usage(f.Errorf("model.weights", "%w", err))
+		}
+	}
+	set, err := c.dataOf(ctx, &f)
+	if err != nil {
+		return Job{}, err
+	}
+	j, err := weights.Load(f, set, given)
+	if err != nil {
+		return Job{}, failure.Usage(err)
+	}
+	c.notes(slices.Concat(j.Notes, set.Notes)...)
+	return Job{j.File, set, j.Recipe, c.shared(j.Recipe.Stored().Manifest, j.Start)}, nil
+}
+
+// dataOf is Opener.Data, but opens each set only once.
+func (c *cache) dataOf(ctx context.Context, f *job.File) (*data.Set, error) {
+	key := DataKeyOf(*f)
+	first, ok := c.data[key]
+	if !ok {
+		set, err := c.Data(ctx, f)
+		if err != nil {
+			return nil, err
+		}
+		first = Job{File: *f, Set: c.shared(set.Manifest.Digest().String(), set)}
+		c.data[key] = first
+	}
+	f.Data.Name, f.Data.Dir = first.File.Data.Name, first.File.Data.Dir
+	return first.Set, nil
+}
+
+func (c *cache) shared(manifest string, set *data.Set) *data.Set {
+	c.sets[manifest] = cmp.Or(c.sets[manifest], set)
+	return c.sets[manifest]
+}
+
+func (c *cache) notes(texts ...string) {
+	for _, text := range texts {
+		if !c.noted[text] {
+			c.noted[text] = true
+			c.note(text)
+		}
+	}
+}

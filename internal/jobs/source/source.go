@@ -1,0 +1,55 @@
+// Package source opens what a job file names: its data set and its weights. Every command and
+// package train open them here, so a name means the same everywhere.
+package source
+
+import (
+	"context"
+	"os"
+
+	"convoy/client"
+	"convoy/data/fetch"
+	"convoy/internal/system/failure"
+	"convoy/job"
+)
+
+// Opener opens data sets and weights. The zero value is silent and reads only this machine's files.
+type Opener struct {
+	// Scratch is a folder on the disk where large sets are unpacked; it need not exist yet. The
+	// default, the system's folder for temporary files, may be small or in memory.
+	Scratch string
+	// DirSetting tells users how to name a data set's folder. The default is the job file's key.
+	DirSetting string
+	// Note receives the decisions that a user should know of.
+	Note func(text string)
+	// Fetch is called for a published set that is not on this machine. It downloads the set into
+	// dir, or declines by returning false.
+	Fetch func(ctx context.Context, set fetch.Set, dir string) (bool, error)
+	// Cluster calls do with a client. It is used only for names that are not on this machine.
+	Cluster func(do func(*client.Client) error) error
+}
+
+func (o Opener) note(text string) {
+	if o.Note != nil {
+		o.Note(text)
+	}
+}
+
+// ReadJobFile reads a job file from disk and applies overrides.
+func ReadJobFile(path string, overrides []string) (job.File, error) {
+	source, err := os.ReadFile(path)
+	if err != nil {
+		return job.File{}, failure.Usagef("job file: %w: name a YAML file such as examples/lenet.yaml", err)
+	}
+	f, err := job.Parse(source, path, overrides...)
+	return f, failure.Usage(err)
+}
+
+// ReadSweepFile reads a sweep's file from disk and applies overrides.
+func ReadSweepFile(path string, overrides []string) (job.Sweep, error) {
+	source, err := os.ReadFile(path)
+	if err != nil {
+		return job.Sweep{}, failure.Usagef("sweep file: %w: name a YAML file such as examples/sweep.yaml", err)
+	}
+	s, err := job.ParseSweep(source, path, overrides...)
+	return s, failure.Usage(err)
+}
