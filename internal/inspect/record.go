@@ -77,7 +77,7 @@ func (r *Record) jobRecipe() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := r.manifest(file.Data.Name)
+	m, err := ManifestNamed(filepath.Dir(r.job), file.Data.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -105,12 +105,12 @@ func (r *Record) beginsWith(recipe job.Recipe) bool {
 	return false
 }
 
-// manifest finds the manifest of the data set called name: built in, or in the run's folder.
-func (r *Record) manifest(name string) (data.Manifest, error) {
+// ManifestNamed finds the manifest of the data set called name: built in, or in a run's folder.
+func ManifestNamed(run, name string) (data.Manifest, error) {
 	if data.Builtin(name) {
 		return data.Digits().Manifest, nil
 	}
-	dir := filepath.Join(filepath.Dir(r.job), rundir.Data)
+	dir := filepath.Join(run, rundir.Data)
 	store, err := data.OpenStore(dir)
 	if err != nil {
 		return data.Manifest{}, err
@@ -150,6 +150,39 @@ func (r *Record) States() (map[string]checkpoint.Meta, error) {
 // Data opens the data set that the run was trained on. A set that does not fit into memory can
 // be used until life ends; if one of its shards cannot be read, it calls fail.
 func (r *Record) Data(life context.Context, recipe job.Recipe, fail func(error)) (*data.Set, *data.Lazy, error) {
+	return DataAround(life, filepath.Dir(r.file), recipe, fail)
+}
+
+// ManifestAround returns the manifest of a recipe's data set: built in, or in the run's folder
+// that dir is or is in. It is nil if there is none.
+func ManifestAround(dir string, d job.Data) (*data.Manifest, error) {
+	if data.Builtin(d.Name) {
+		return &data.Digits().Manifest, nil
+	}
+	sum, err := digest.Parse(d.Manifest)
+	if err != nil {
+		return nil, err
+	}
+	_, m, err := storeAround(dir, sum)
+	return m, err
+}
+
+// ShardAround reads a shard from a run's folder.
+func ShardAround(run string, sha digest.Sum) ([]byte, error) {
+	dir := filepath.Join(run, rundir.Data)
+	if _, err := os.Stat(filepath.Join(dir, manifestsDir)); err != nil { // OpenStore would make it
+		return nil, err
+	}
+	store, err := data.OpenStore(dir)
+	if err != nil {
+		return nil, err
+	}
+	return store.Get(sha)
+}
+
+// DataAround opens the data set of ManifestAround. A set that does not fit into memory can be
+// used until life ends; if one of its shards cannot be read, it calls fail.
+func DataAround(life context.Context, dir string, recipe job.Recipe, fail func(error)) (*data.Set, *data.Lazy, error) {
 	want, err := digest.Parse(recipe.Data.Manifest)
 	if err != nil {
 		return nil, nil, err
@@ -158,15 +191,15 @@ func (r *Record) Data(life context.Context, recipe job.Recipe, fail func(error))
 		set, err := data.OpenBuiltin(want)
 		return set, nil, err
 	}
-	store, m, err := storeAround(filepath.Dir(r.file), want)
+	store, m, err := storeAround(dir, want)
 	if err != nil {
 		return nil, nil, err
 	}
 	if m == nil {
-		return nil, nil, fmt.Errorf("it is not in a run's folder around %s: name it with --data", r.file)
+		return nil, nil, fmt.Errorf("it is not in a run's folder around %s: name it with --data", dir)
 	}
 	if lacking := store.Lacking(*m); len(lacking) > 0 {
-		return nil, nil, fmt.Errorf("%d of its %d shards are not in the run's folder around %s: name it with --data", len(lacking), len(m.Shards), r.file)
+		return nil, nil, fmt.Errorf("%d of its %d shards are not in the run's folder around %s: name it with --data", len(lacking), len(m.Shards), dir)
 	}
 	return data.OpenShards(life, life, *m, recipe.Window, 0, folder{store, fail})
 }

@@ -7,11 +7,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/client"
 	"convoy/internal/cluster/ledger"
-	"convoy/internal/inspect"
 	"convoy/internal/jobs/advice"
-	"convoy/internal/system/failure"
 	"convoy/job"
 )
 
@@ -33,8 +30,8 @@ type History struct {
 	epochs []ledger.Epoch
 }
 
-// HistoryOf reads the ledger of a cluster's job.
-func HistoryOf(ctx context.Context, cl *client.Client, s *api.JobStatus) (History, error) {
+// HistoryOf reads the ledger of a job.
+func HistoryOf(ctx context.Context, cl Source, s *api.JobStatus) (History, error) {
 	return HistoryFrom(s, cl.Rows(ctx, s.GetJob(), 0))
 }
 
@@ -43,23 +40,6 @@ func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h His
 		return h, fmt.Errorf("job %s: %w", s.GetJob(), err)
 	}
 	h.epochs, err = ledger.History(h.recipe, rows)
-	return h, err
-}
-
-// HistoryOnDisk reads the ledger in a run's folder.
-func HistoryOnDisk(run string) (h History, err error) {
-	record, err := inspect.OpenRecord(run)
-	if err != nil {
-		return h, failure.Usage(err)
-	}
-	canonical, err := record.Recipe()
-	if err != nil {
-		return h, fmt.Errorf("run %s: %w", run, err)
-	}
-	if h.recipe, err = job.ParseRecipe(canonical); err != nil {
-		return h, fmt.Errorf("run %s: %w", run, err)
-	}
-	h.epochs, err = ledger.History(h.recipe, record.Rows())
 	return h, err
 }
 
@@ -78,4 +58,25 @@ func (h History) JSON() []EpochJSON {
 		}
 	}
 	return list
+}
+
+// Best returns the first of a job's best epochs by a metric, or nil if there is no epoch.
+func Best(s *api.JobStatus, epochs []EpochJSON, metric string) (best *api.Evaluated) {
+	for _, e := range epochs {
+		if now := (&api.Evaluated{Epoch: uint32(e.Epoch), TestLoss: e.TestLoss, TestAccuracy: e.TestAccuracy}); ledger.Beats(now, best, metric, 0) {
+			best = now
+		}
+	}
+	if r, err := job.ParseRecipe([]byte(s.Recipe)); err == nil && best != nil {
+		best.Step = uint64((int(best.Epoch) - r.Sequence().Before) * r.Sequence().PerEpoch())
+	}
+	return best
+}
+
+// Seconds returns the time of all epochs.
+func Seconds(epochs []EpochJSON) (sum float64) {
+	for _, e := range epochs {
+		sum += e.Seconds
+	}
+	return sum
 }

@@ -3,6 +3,7 @@ package runs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,11 +16,16 @@ import (
 	"convoy/job"
 )
 
-// readRunFile returns the job file of a run, and its current tags and notes.
-func readRunFile(dir string) (job.File, job.Labels, error) {
-	path := filepath.Join(dir, rundir.JobFile)
+// jobFile returns the job file of a run, and its current tags and notes.
+func (r *folder) jobFile() (job.File, job.Labels, error) {
+	path := filepath.Join(r.dir, rundir.JobFile)
 	source, err := os.ReadFile(path)
-	if err != nil {
+	if r.plan != nil && errors.Is(err, fs.ErrNotExist) {
+		path, source = rundir.Plan, []byte(r.plan.Trials[r.number-1].JobFile)
+	} else if err != nil {
+		if !IsFolder(r.dir) {
+			err = fmt.Errorf("the run of %s: %w: name the folder of a run", platform.Quote(r.dir), fs.ErrNotExist)
+		}
 		return job.File{}, job.Labels{}, err
 	}
 	file, err := job.Parse(source, path)
@@ -27,18 +33,22 @@ func readRunFile(dir string) (job.File, job.Labels, error) {
 		return file, job.Labels{}, err
 	}
 	var labels job.Labels
-	if err = readJSONFile(filepath.Join(dir, rundir.Labels), &labels); errors.Is(err, fs.ErrNotExist) {
+	if err = readJSONFile(filepath.Join(r.dir, rundir.Labels), &labels); errors.Is(err, fs.ErrNotExist) {
 		return file, file.Labels, nil
 	}
 	return file, labels, err
 }
 
-// Label changes the tags and notes of a run. Commands take turns by locking its job file,
-// because the folder's own lock belongs to the process that trains.
-func Label(ctx context.Context, change *api.JobLabel) (labels job.Labels, err error) {
-	dir := filepath.Clean(change.Job)
-	if _, trial := trialAt(dir); rundir.IsSweep(dir) || trial && !rundir.IsRun(dir) {
-		return labels, failure.Usagef("in a sweep only the trials have them: name the folder of one, after the sweep has ended")
+// Label locks the job file so that commands take turns, because the folder's own lock belongs to
+// the process that trains.
+func (r *folder) Label(ctx context.Context, change *api.JobLabel) (labels job.Labels, err error) {
+	dir := r.dir
+	if onlyReads(change) {
+		_, labels, err = r.jobFile()
+		return labels, failure.Usage(err)
+	}
+	if r.plan != nil && !rundir.IsRun(dir) {
+		return labels, failure.Usagef("a trial has no folder for them before its sweep has ended: try again then")
 	}
 	f, err := os.Open(filepath.Join(dir, rundir.JobFile))
 	if err != nil {
@@ -52,7 +62,7 @@ func Label(ctx context.Context, change *api.JobLabel) (labels job.Labels, err er
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
-	if _, labels, err = readRunFile(dir); err != nil || onlyReads(change) {
+	if _, labels, err = r.jobFile(); err != nil {
 		return labels, failure.Usage(err)
 	}
 	labels = labels.With(change.Add, change.Remove, change.Notes)

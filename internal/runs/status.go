@@ -1,69 +1,119 @@
 package runs
 
 import (
-	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"iter"
 	"os"
 	"path/filepath"
-	"regexp"
-
-	"google.golang.org/protobuf/encoding/protojson"
+	"sync"
+	"time"
 
 	"convoy/api"
 	"convoy/internal/cluster/ledger"
-	"convoy/internal/inspect"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
 	"convoy/job"
 )
 
-// Read describes a run like a cluster's job whose ID is the folder's path. It changes no
-// file and does not open the Raft log, because the run may still be training.
-func (run RunFiles) Read() (Outcome, error) {
-	file, labels, err := readRunFile(run.Dir)
-	if run.sweep != "" && errors.Is(err, fs.ErrNotExist) {
-		file, err = job.Parse([]byte(run.trial.JobFile), rundir.Plan)
-		labels = file.Labels
+// restFactor bounds what following a run costs: after reading its files, a folder keeps the result
+// for this multiple of the time that it took.
+const restFactor = 20
+
+// A reading describes a folder like a cluster's job whose ID is the folder's path.
+type reading struct {
+	status *api.JobStatus
+	epochs []EpochJSON
+
+	stamp   stamp
+	expires time.Time
+}
+
+// A stamp changes when a folder's status may have changed.
+type stamp struct {
+	files  [4]int64
+	inUse  bool
+	ledger int64 // bytes
+}
+
+func (r *folder) stamp() stamp {
+	s := stamp{inUse: inUse(r.home), files: [...]int64{
+		modified(filepath.Join(r.dir, rundir.JobFile)), modified(filepath.Join(r.dir, rundir.Labels)),
+		modified(filepath.Join(r.dir, rundir.Result)), modified(rundir.Events(r.job)),
+	}}
+	if info, err := os.Stat(r.ledger()); err == nil {
+		s.ledger = info.Size()
 	}
-	if err != nil {
-		return Outcome{}, err
+	return s
+}
+
+// read returns the run's status and history, which the caller must not change.
+func (r *folder) read() (reading, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	began, now := time.Now(), reading{stamp: r.stamp()}
+	old := r.latest.stamp
+	if began.Before(r.latest.expires) && now.stamp.inUse {
+		old.ledger = now.stamp.ledger
 	}
-	s := &api.JobStatus{
-		Job: run.Dir, Sweep: run.sweep, Name: file.Name, JobFile: string(file.YAML()), Epochs: uint32(file.Epochs), Priority: int32(file.Priority),
-		Tags: labels.Tags, Notes: labels.Notes, Phase: api.Phase_PHASE_RUNNING,
+	if r.latest.status != nil && old == now.stamp {
+		return r.latest, nil
 	}
-	if !inUse(run.Home) {
-		s.Phase, s.Reason = api.Phase_PHASE_PAUSED, fmt.Sprintf("interrupted: continue with `%s`", platform.Coordinator("train", "--resume", run.Home))
+	if err := now.fill(r); err != nil {
+		return reading{}, err
 	}
-	o := Outcome{Status: s, Folder: run.Job}
-	if run.Job != "" {
-		o.readEvents(run.Job)
+	now.expires = began.Add(restFactor * time.Since(began))
+	r.latest = now
+	return now, nil
+}
+
+func (o *reading) fill(r *folder) error {
+	s := &api.JobStatus{Job: r.dir, Phase: api.Phase_PHASE_RUNNING}
+	o.status = s
+	file, labels, err := r.jobFile()
+	if err == nil {
+		s.Name, s.JobFile, s.Epochs, s.Priority = file.Name, string(file.YAML()), uint32(file.Epochs), int32(file.Priority)
+		s.Tags, s.Notes = labels.Tags, labels.Notes
+	} else if !errors.Is(err, fs.ErrNotExist) || MadeByTrain(r.dir) || r.ledger() == "" { // a coordinator's jobs have no job file
+		return err
 	}
-	if err = o.readResult(run.Dir); errors.Is(err, fs.ErrNotExist) {
-		err = o.readLedger(run, file)
+	if r.plan != nil {
+		s.Sweep = r.plan.ID()
+	}
+	if !o.stamp.inUse {
+		s.Phase, s.Reason = api.Phase_PHASE_PAUSED, fmt.Sprintf("interrupted: continue with `%s`", platform.Coordinator("train", "--resume", r.home))
+	}
+	o.readEvents(r)
+	if err = o.readResult(r.dir); errors.Is(err, fs.ErrNotExist) || !IsFolder(r.dir) {
+		err = o.readLedger(r, file)
+	} else if err == nil && len(o.epochs) == 0 && o.stamp.ledger > 0 { // the result is an earlier release's
+		err = o.readLedger(r, file)
 	}
 	s.Committed = s.Step
-	s.SubmittedUnixNanos = cmp.Or(modified(filepath.Join(run.Home, rundir.Plan)), s.StartedUnixNanos, modified(filepath.Join(run.Dir, rundir.JobFile)))
-	if len(o.Epochs) > 0 {
-		last := o.Last()
+	s.SubmittedUnixNanos = cmp.Or(modified(filepath.Join(r.home, rundir.Plan)), s.StartedUnixNanos, o.stamp.files[0])
+	if n := len(o.epochs); n > 0 {
+		last := o.epochs[n-1]
 		s.HasTest, s.TestAccuracy, s.TestLoss = true, last.TestAccuracy, last.TestLoss
 		if last.TestTop5 != nil {
 			s.HasTestTop5, s.TestTop5 = true, *last.TestTop5
 		}
 	}
-	if s.Best == nil && file.BestBy() != "" {
-		s.Best = o.BestBy(file.BestBy())
+	if s.Best == nil && s.JobFile != "" && file.BestBy() != "" {
+		s.Best = Best(s, o.epochs, file.BestBy())
 	}
-	return o, err
+	return err
 }
+
+// probing keeps two readers in this process from taking each other for training.
+var probing sync.Mutex
 
 // inUse reports whether a process holds the lock of a folder.
 func inUse(dir string) bool {
+	probing.Lock()
+	defer probing.Unlock()
 	f, err := os.Open(filepath.Join(dir, rundir.Lock))
 	if err != nil {
 		return false
@@ -71,35 +121,17 @@ func inUse(dir string) bool {
 	return errors.Is(errors.Join(platform.Lock(f), f.Close()), platform.ErrLocked)
 }
 
-// endEvent matches the event with which a job ends. endPhases has the meaning of its first word.
-var (
-	endEvent  = regexp.MustCompile(`(?s)^(finished|failed|ended) after \d+ (?:committed )?steps: (?:state \w+$)?(.*)`)
-	endPhases = map[string]api.Phase{"finished": api.Phase_PHASE_FINISHED, "failed": api.Phase_PHASE_FAILED, "ended": api.Phase_PHASE_SUSPECT}
-)
-
-// EventsIn returns the events in a job's folder, if there are any.
-func EventsIn(folder string) iter.Seq[*api.LogLine] {
-	return func(yield func(*api.LogLine) bool) {
-		events, _ := os.ReadFile(rundir.Events(folder))
-		for line := range bytes.Lines(events) {
-			event := &api.LogLine{}
-			if protojson.Unmarshal(line, event) == nil && !yield(event) { // a crash may have cut one off
-				return
-			}
-		}
-	}
-}
-
-// readEvents takes the times and the end from the events in a job's folder, if there are any.
-func (o *Outcome) readEvents(folder string) {
-	s := o.Status
-	for event := range EventsIn(folder) { // without them, the times of files serve
+// readEvents takes the times and the end from the job's events. Without them, the times of files
+// serve.
+func (o *reading) readEvents(r *folder) {
+	s := o.status
+	for _, event := range r.events() {
 		s.StartedUnixNanos = cmp.Or(s.StartedUnixNanos, event.UnixNanos)
-		if end := endEvent.FindStringSubmatch(event.Text); end != nil {
+		if end := endingOf(event); end != nil {
 			s.EndedUnixNanos = event.UnixNanos
 			// A run is not finished before `train` has written its model and result.
-			if phase := endPhases[end[1]]; phase != api.Phase_PHASE_FINISHED || s.Sweep != "" {
-				s.Phase, s.Reason = phase, end[2]
+			if end.Phase != api.Phase_PHASE_FINISHED || r.plan != nil || s.JobFile == "" {
+				s.Phase, s.Reason, s.Cause = end.Phase, end.Reason, end.Cause
 			}
 			return
 		}
@@ -107,7 +139,7 @@ func (o *Outcome) readEvents(folder string) {
 }
 
 // readResult reads the result of a run that has finished.
-func (o *Outcome) readResult(dir string) error {
+func (o *reading) readResult(dir string) error {
 	var res Result
 	if err := readJSONFile(filepath.Join(dir, rundir.Result), &res); err != nil {
 		return err
@@ -116,8 +148,8 @@ func (o *Outcome) readResult(dir string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", rundir.Result, err)
 	}
-	s, seq := o.Status, recipe.Sequence()
-	o.Epochs = res.History
+	s, seq := o.status, recipe.Sequence()
+	o.epochs = res.History
 	s.Phase, s.Reason, s.StoppedEarly = api.Phase_PHASE_FINISHED, res.Reason, res.StoppedEarly
 	s.Epoch, s.TrainingSteps, s.TrainingStepsTotal = res.Epochs, res.Steps, res.Steps
 	s.Step = uint64(max(0, int(res.Epochs)-seq.Before) * seq.PerEpoch())
@@ -127,84 +159,86 @@ func (o *Outcome) readResult(dir string) error {
 		s.Best, s.BestSha256 = &api.Evaluated{Step: b.Step, Epoch: b.Epoch, TestLoss: b.TestLoss, TestAccuracy: b.TestAccuracy}, b.SHA256
 	}
 	s.EndedUnixNanos = cmp.Or(s.EndedUnixNanos, modified(filepath.Join(dir, rundir.Result)))
-	s.StartedUnixNanos = cmp.Or(s.StartedUnixNanos, s.EndedUnixNanos-int64(o.Seconds()*1e9))
+	s.StartedUnixNanos = cmp.Or(s.StartedUnixNanos, s.EndedUnixNanos-int64(Seconds(o.epochs)*1e9))
 	return nil
 }
 
 // readLedger reads how far a run without a result is.
-func (o *Outcome) readLedger(run RunFiles, file job.File) error {
-	s := o.Status
-	if run.Job == "" || modified(rundir.Ledger(run.Job)) == 0 {
+func (o *reading) readLedger(r *folder, file job.File) (err error) {
+	s := o.status
+	if o.stamp.ledger == 0 {
 		if s.Phase == api.Phase_PHASE_RUNNING {
 			s.Phase = api.Phase_PHASE_QUEUED
 		}
 		return nil
 	}
-	record, err := inspect.OpenRecord(run.Job)
-	if err != nil {
-		return err
-	}
 	var canonical []byte
-	if d := run.trial.Data; run.sweep != "" && len(rundir.ListCheckpoints(run.Job)) == 0 {
+	if r.plan != nil && len(r.checkpoints()) == 0 {
 		// The plan has enough of the recipe to count steps, but not to show it.
+		d := r.plan.Trials[r.number-1].Data
 		canonical = file.Recipe(job.Data{Train: d.TrainExamples, Test: d.TestExamples, Classes: d.Classes}).Canonical()
-	} else if canonical, err = record.Recipe(); err != nil {
+	} else if canonical, err = r.Recipe(); err != nil {
 		return err
+	} else if len(canonical) == 0 {
+		return noRecipe(r)
 	}
 	var h History
 	if h.recipe, err = o.takeRecipe(canonical); err != nil {
 		return err
 	}
+	var recent []*api.LedgerRow
+	s.WorkersUsed = map[string]uint64{}
 	h.epochs, err = ledger.History(h.recipe, func(yield func(*api.LedgerRow, error) bool) {
-		for row, err := range record.Rows() {
+		for row, err := range r.Rows(context.Background(), 0) {
 			if !yield(row, err) {
 				return
 			}
-			if s.Step, s.Epoch = row.Step+1, row.Epoch; !row.Evaluation {
-				s.HasTrainLoss, s.TrainLoss = true, row.LossSum/float64(max(1, row.Examples))
+			takeRow(s, row)
+			if recent = append(recent[max(0, len(recent)-speedRows):], row); row.Evaluation {
+				recent = recent[len(recent)-1:]
+			} else if took := row.DoneUnixNanos() - recent[0].DoneUnixNanos(); took > 0 {
+				s.ImagesPerSecond = float64((len(recent)-1)*h.recipe.Batch) * 1e9 / float64(took)
 			}
 		}
 	})
-	o.Epochs, s.TrainingSteps = h.JSON(), uint64(h.recipe.Sequence().TrainingBefore(int(s.Step)))
+	o.epochs, s.TrainingSteps = h.JSON(), uint64(h.recipe.Sequence().TrainingBefore(int(s.Step)))
+	if s.Phase == api.Phase_PHASE_RUNNING && r.rung(s) > 0 && s.Step == uint64(r.rung(s)*h.recipe.Sequence().PerEpoch()) && s.Step < s.Steps {
+		s.Phase, s.Reason = api.Phase_PHASE_QUEUED, "waiting for the other trials of its sweep"
+	}
+	if s.Phase != api.Phase_PHASE_RUNNING {
+		s.Workers, s.ImagesPerSecond = 0, 0
+	}
 	return err
 }
 
+// speedRows is the number of the last steps that give a run's speed.
+const speedRows = 32
+
+func takeRow(s *api.JobStatus, row *api.LedgerRow) {
+	s.Step, s.Epoch, s.Workers = row.Step+1, row.Epoch, uint32(len(row.Workers))
+	if !row.Evaluation {
+		s.HasTrainLoss, s.TrainLoss = true, row.LossSum/float64(max(1, row.Examples))
+	}
+	for _, share := range row.Shares {
+		if int(share.Worker) < len(row.Workers) {
+			s.WorkersUsed[row.Workers[share.Worker]]++
+		}
+	}
+}
+
 // takeRecipe reads a recipe, which may be indented, and notes the job's length.
-func (o *Outcome) takeRecipe(source []byte) (job.Recipe, error) {
+func (o *reading) takeRecipe(source []byte) (job.Recipe, error) {
 	var r job.Recipe
 	if json.Unmarshal(source, &r) != nil || r.Batch < 1 || r.Data.Train < 1 {
 		return r, errors.New("the recipe is damaged")
 	}
-	s, seq := o.Status, r.Sequence()
+	s, seq := o.status, r.Sequence()
 	if r.Data.Manifest != "" {
 		s.Recipe, s.RecipeHash = string(r.Canonical()), r.Hash().String()
 	}
 	s.Epochs = uint32(r.Epochs)
 	s.Steps, s.TrainingStepsTotal = uint64(seq.Len()), uint64(seq.TrainingBefore(seq.Len()))
 	return r, nil
-}
-
-// BestBy returns the first of the best epochs by a metric, nil if there is no epoch.
-func (o Outcome) BestBy(metric string) (best *api.Evaluated) {
-	for _, e := range o.Epochs {
-		if best == nil || metric == job.MetricLoss && e.TestLoss < best.TestLoss || metric != job.MetricLoss && e.TestAccuracy > best.TestAccuracy {
-			best = &api.Evaluated{Epoch: uint32(e.Epoch), TestLoss: e.TestLoss, TestAccuracy: e.TestAccuracy}
-		}
-	}
-	if r, err := job.ParseRecipe([]byte(o.Status.Recipe)); err == nil && best != nil {
-		best.Step = uint64((int(best.Epoch) - r.Sequence().Before) * r.Sequence().PerEpoch())
-	}
-	return best
-}
-
-func (o Outcome) Last() EpochJSON { return o.Epochs[len(o.Epochs)-1] }
-
-// Seconds returns the time of all epochs.
-func (o Outcome) Seconds() (sum float64) {
-	for _, e := range o.Epochs {
-		sum += e.Seconds
-	}
-	return sum
 }
 
 func readJSONFile(path string, into any) error {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 
 	"convoy/client"
 	"convoy/internal/cli"
+	"convoy/internal/cli/progress"
 	"convoy/internal/system/failure"
 	"convoy/keys"
 )
@@ -44,27 +46,83 @@ func (r *Flags) AddressFlags(c *cobra.Command, timeout time.Duration) {
 }
 
 // With connects to the cluster and calls do.
-func (r *Flags) With(do func(*client.Client) error) error {
-	ring, err := cli.OpenKey(r.TLS, keys.Roles()...)
-	if err != nil {
-		return err
-	}
-	return r.WithKey(ring, do)
+func (r *Flags) With(do func(*client.Client) error) error { return r.with(nil, do) }
+
+// WithProgress is With for a command that uploads or downloads. It shows how far that has come.
+func (r *Flags) WithProgress(c *cobra.Command, do func(*client.Client) error) error {
+	shown := &transfers{command: c}
+	defer shown.close()
+	return r.with(shown.report, do)
 }
 
-// WithKey also renews the key if that is due.
-func (r *Flags) WithKey(ring *keys.Ring, do func(*client.Client) error) error {
-	if r.Timeout <= 0 {
-		return failure.Usagef("--timeout %v: want a time above 0, such as 10s", r.Timeout)
-	}
-	c, err := client.Dial(r.Address, client.Options{Timeout: r.Timeout, Prompt: !r.waits.Changed, Keys: ring})
+func (r *Flags) with(report func(client.Progress), do func(*client.Client) error) error {
+	cl, hangUp, err := r.dial(report)
 	if err != nil {
 		return err
 	}
-	if err = do(c); err == nil && ring != nil && ring.Due() {
-		if failed := c.RefreshKey(context.Background()); failed != nil {
-			_, err = fmt.Fprintln(os.Stderr, "warning:", failed)
-		}
+	return hangUp(do(cl))
+}
+
+// WithKey is With for a key that is open. It may be nil.
+func (r *Flags) WithKey(ring *keys.Ring, do func(*client.Client) error) error {
+	cl, hangUp, err := r.dialWith(ring, nil)
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, c.Close())
+	return hangUp(do(cl))
+}
+
+func (r *Flags) dial(report func(client.Progress)) (*client.Client, func(error) error, error) {
+	ring, err := cli.OpenKey(r.TLS, keys.Roles()...)
+	if err != nil {
+		return nil, nil, err
+	}
+	return r.dialWith(ring, report)
+}
+
+// dialWith returns a client, and a function that takes the command's error and closes the client.
+// After a success that function also renews the key if it is due.
+func (r *Flags) dialWith(ring *keys.Ring, report func(client.Progress)) (*client.Client, func(error) error, error) {
+	if r.Timeout <= 0 {
+		return nil, nil, failure.Usagef("--timeout %v: want a time above 0, such as 10s", r.Timeout)
+	}
+	c, err := client.Dial(r.Address, client.Options{Timeout: r.Timeout, FailFast: !r.waits.Changed, Keys: ring, Progress: report})
+	return c, func(err error) error {
+		if err == nil && ring != nil && ring.Due() {
+			if failed := c.RefreshKey(context.Background()); failed != nil {
+				_, err = fmt.Fprintln(os.Stderr, "warning:", failed)
+			}
+		}
+		return errors.Join(err, c.Close())
+	}, err
+}
+
+// transfers shows a meter during each upload or download.
+type transfers struct {
+	command *cobra.Command
+	mu      sync.Mutex
+	meter   *progress.Meter
+}
+
+func (t *transfers) report(p client.Progress) {
+	if p.Done == p.Total && p.Total > 0 {
+		t.close()
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.meter == nil {
+		t.meter = progress.Start(t.command, p.What, progress.Bytes)
+	}
+	t.meter.Stage(p.What, progress.Bytes)
+	t.meter.Set(p.Done, p.Total)
+}
+
+func (t *transfers) close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.meter != nil {
+		t.meter.Close()
+		t.meter = nil
+	}
 }

@@ -30,7 +30,7 @@ type Epoch struct {
 // epoch without an evaluation.
 func History(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]Epoch, error) {
 	var history []Epoch
-	var train totals
+	var tally Tally
 	var before int64 // when the last step was done, in Unix nanoseconds
 	var steps []step
 	for row, err := range rows {
@@ -41,27 +41,52 @@ func History(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]Epoch, erro
 			return nil, fmt.Errorf("the ledger has step %d of a job of %d steps: it is of another recipe", row.GetStep(), r.Sequence().Len())
 		}
 		at := row.DoneUnixNanos()
-		if before == 0 {
-			before = at
+		took := time.Duration(max(0, at-cmp.Or(before, at))) // a clock may be set back
+		steps, before = append(steps, step{took, max(1, int(row.GetExamples()))}), at
+		if e, ended := tally.Add(row); ended {
+			e.LearningRate, e.Took = r.LearningRate(int(row.GetStep())), working(steps)
+			history, steps = append(history, e), nil
 		}
-		took := time.Duration(max(0, at-before)) // a clock may be set back
-		steps = append(steps, step{took, max(1, int(row.GetExamples()))})
-		before = at
-		if !row.GetEvaluation() {
-			train.add(row)
-			continue
-		}
-		var test totals
-		test.add(row)
-		history = append(history, Epoch{
-			Epoch: int(row.GetEpoch()), LearningRate: r.LearningRate(int(row.GetStep())),
-			TrainLoss: train.loss(), TrainAccuracy: train.share(train.correct),
-			TestLoss: test.loss(), TestAccuracy: test.share(test.correct), TestTop5: test.share(test.top5),
-			Took: working(steps),
-		})
-		train, steps = totals{}, nil
 	}
 	return history, nil
+}
+
+// A Tally sums up rows by epoch in fixed memory. The zero value is ready for step 0.
+type Tally struct {
+	TrainingSteps int     // of all epochs
+	Loss          float64 // mean of the last training step
+
+	train totals // of the current epoch
+}
+
+// Add takes the next row. If that is an evaluation, it returns the epoch that has ended, without
+// its learning rate and time.
+func (t *Tally) Add(row *api.LedgerRow) (e Epoch, ended bool) {
+	var own totals
+	if own.add(row); !row.GetEvaluation() {
+		t.TrainingSteps, t.Loss = t.TrainingSteps+1, own.loss()
+		t.train.add(row)
+		return e, false
+	}
+	e = Epoch{
+		Epoch: int(row.GetEpoch()), TrainLoss: t.train.loss(), TrainAccuracy: t.train.share(t.train.correct),
+		TestLoss: own.loss(), TestAccuracy: own.share(own.correct), TestTop5: own.share(own.top5),
+	}
+	t.train = totals{}
+	return e, true
+}
+
+// Beats reports whether a is better than b, which may be nil, by more than a margin. The gain
+// is rounded like the margin, so that one of exactly 0.01 is not more than 0.01. It decides the
+// best checkpoint and early stopping, so all replicas must agree on it.
+func Beats(a, b *api.Evaluated, metric string, margin float32) bool {
+	switch {
+	case b == nil:
+		return true
+	case metric == job.MetricLoss:
+		return float32(b.TestLoss-a.TestLoss) > margin
+	}
+	return float32(a.TestAccuracy-b.TestAccuracy) > margin
 }
 
 // step is the time from one step's gradient to the next one's.

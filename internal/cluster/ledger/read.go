@@ -37,6 +37,16 @@ func Read(path string) iter.Seq2[*api.LedgerRow, error] {
 	}
 }
 
+// Is reports whether a file begins like a ledger.
+func Is(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	_, err = readHeader(f, path)
+	return errors.Join(err, f.Close()) == nil
+}
+
 // readRows calls take with each complete row of a file.
 func readRows(f *os.File, path string, take func(*api.LedgerRow) error) error {
 	chain0, err := readHeader(f, path)

@@ -1,15 +1,14 @@
 package jobcmd
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/outfile"
@@ -64,23 +63,49 @@ may still be training.`,
 }
 
 // comparison has at least one job.
-type comparison []runs.Outcome
+type comparison []compared
+
+type compared struct {
+	Status *api.JobStatus
+	Epochs []runs.EpochJSON
+}
+
+func (o compared) Last() runs.EpochJSON { return o.Epochs[len(o.Epochs)-1] }
+
+func (jobs comparison) statuses() (all []*api.JobStatus) {
+	for _, o := range jobs {
+		all = append(all, o.Status)
+	}
+	return all
+}
 
 func readComparison(c *cobra.Command, r *remote.Flags, names []string) (jobs comparison, err error) {
-	for _, name := range names {
-		found, err := outcomesOf(c, r, name)
-		if err != nil {
-			return nil, err
+	err = r.WithFinder(c, func(f *runs.Finder) error {
+		for _, name := range names {
+			found, err := f.Runs(c.Context(), name)
+			if err != nil {
+				return err
+			}
+			if len(found) == 0 {
+				return failure.Usagef("%s has no runs: name a folder that `coordinator train` made", platform.Quote(name))
+			}
+			for _, l := range found {
+				epochs, err := l.Run.History(c.Context())
+				if err != nil {
+					return err
+				}
+				jobs = append(jobs, compared{proto.CloneOf(l.Status), epochs})
+			}
 		}
-		if len(found) == 0 {
-			return nil, failure.Usagef("%s has no runs: name a folder that `coordinator train` made", platform.Quote(name))
-		}
-		jobs = append(jobs, found...)
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	sets := map[string]bool{}
 	for _, o := range jobs {
 		if o.Status.Best == nil { // it keeps no best checkpoint
-			o.Status.Best = o.BestBy(job.MetricAccuracy)
+			o.Status.Best = runs.Best(o.Status, o.Epochs, job.MetricAccuracy)
 		}
 		if recipe, err := job.ParseRecipe([]byte(o.Status.Recipe)); err == nil {
 			sets[recipe.Data.Manifest] = true
@@ -92,42 +117,8 @@ func readComparison(c *cobra.Command, r *remote.Flags, names []string) (jobs com
 	return jobs, nil
 }
 
-// outcomesOf reads the runs in a folder, or a cluster's jobs if there is no such folder.
-func outcomesOf(c *cobra.Command, r *remote.Flags, name string) (found []runs.Outcome, err error) {
-	if cli.OnDisk(name) {
-		return runs.Find(c, name)
-	}
-	err = r.With(func(cl *client.Client) error {
-		jobs, err := jobOrTrials(c.Context(), cl, name)
-		if err != nil {
-			return err
-		}
-		for _, s := range jobs {
-			h, err := runs.HistoryOf(c.Context(), cl, s)
-			if err != nil {
-				return err
-			}
-			found = append(found, runs.Outcome{Status: s, Epochs: h.JSON()})
-		}
-		return nil
-	})
-	return found, err
-}
-
-// jobOrTrials returns the trials of the sweep with this ID, or else the job that name means.
-func jobOrTrials(ctx context.Context, cl *client.Client, name string) (jobs []*api.JobStatus, err error) {
-	if query.Literal(name) {
-		jobs, _, err = cl.Search(ctx, client.Query{Where: []string{"sweep=" + name}})
-	}
-	if err != nil || len(jobs) > 0 {
-		return jobs, err
-	}
-	s, err := cl.Status(ctx, name)
-	return []*api.JobStatus{s}, err
-}
-
 func (jobs comparison) settings(width int) (columns []column) {
-	all := runs.StatusesIn(jobs)
+	all := jobs.statuses()
 	for _, k := range query.Differing(all) {
 		columns = append(columns, columnOf(k.Name, all, k.Show).abridged(width))
 	}
@@ -135,8 +126,8 @@ func (jobs comparison) settings(width int) (columns []column) {
 }
 
 // result returns a column that is empty for jobs without a whole epoch.
-func (jobs comparison) result(heading string, cell func(runs.Outcome) string) column {
-	return columnOf(heading, jobs, func(o runs.Outcome) string {
+func (jobs comparison) result(heading string, cell func(compared) string) column {
+	return columnOf(heading, jobs, func(o compared) string {
 		if len(o.Epochs) == 0 {
 			return ""
 		}
@@ -147,21 +138,21 @@ func (jobs comparison) result(heading string, cell func(runs.Outcome) string) co
 // headline returns the results that both the table and the picture have.
 func (jobs comparison) headline() []column {
 	return []column{
-		jobs.result("best epoch", func(o runs.Outcome) string { return fmt.Sprint(o.Status.Best.Epoch) }),
-		jobs.result("best accuracy", func(o runs.Outcome) string { return text.Percent(o.Status.Best.TestAccuracy) }),
-		jobs.result("its test loss", func(o runs.Outcome) string { return text.Loss(o.Status.Best.TestLoss) }),
-		jobs.result("last epoch", func(o runs.Outcome) string { return text.Of(uint32(o.Last().Epoch), o.Status.Epochs) }),
-		jobs.result("last accuracy", func(o runs.Outcome) string { return text.Percent(o.Last().TestAccuracy) }),
+		jobs.result("best epoch", func(o compared) string { return fmt.Sprint(o.Status.Best.Epoch) }),
+		jobs.result("best accuracy", func(o compared) string { return text.Percent(o.Status.Best.TestAccuracy) }),
+		jobs.result("its test loss", func(o compared) string { return text.Loss(o.Status.Best.TestLoss) }),
+		jobs.result("last epoch", func(o compared) string { return text.Of(uint32(o.Last().Epoch), o.Status.Epochs) }),
+		jobs.result("last accuracy", func(o compared) string { return text.Percent(o.Last().TestAccuracy) }),
 	}
 }
 
 // print prints the jobs side by side, so each of the columns becomes a line.
 func (jobs comparison) print(w io.Writer) error {
-	all := runs.StatusesIn(jobs)
+	all := jobs.statuses()
 	lines := slices.Concat([]column{columnOf("job", all, (*api.JobStatus).GetJob)}, jobs.settings(cli.CellRoom(w)), jobs.headline(), []column{
-		jobs.result("last test loss", func(o runs.Outcome) string { return text.Loss(o.Last().TestLoss) }),
-		jobs.result("last train loss", func(o runs.Outcome) string { return text.Loss(o.Last().TrainLoss) }),
-		jobs.result("seconds", func(o runs.Outcome) string { return fmt.Sprintf("%.1f", o.Seconds()) }),
+		jobs.result("last test loss", func(o compared) string { return text.Loss(o.Last().TestLoss) }),
+		jobs.result("last train loss", func(o compared) string { return text.Loss(o.Last().TrainLoss) }),
+		jobs.result("seconds", func(o compared) string { return fmt.Sprintf("%.1f", runs.Seconds(o.Epochs)) }),
 		columnOf("phase", all, func(s *api.JobStatus) string { return text.Phase(s.Phase) }),
 		columnOf("tags", all, tagsOf).abridged(cli.CellRoom(w)),
 		columnOf("notes", all, (*api.JobStatus).GetNotes).abridged(cli.CellRoom(w)),
@@ -176,7 +167,7 @@ func (jobs comparison) print(w io.Writer) error {
 }
 
 func (jobs comparison) draw(c *cobra.Command, file *outfile.PictureFile) error {
-	names := columnOf("", runs.StatusesIn(jobs), (*api.JobStatus).GetJob).abridged(drawnWidth)
+	names := columnOf("", jobs.statuses(), (*api.JobStatus).GetJob).abridged(drawnWidth)
 	runs := make([]picture.Compared, len(jobs))
 	for i, o := range jobs {
 		runs[i] = picture.Compared{Name: names[i+1], Best: int(o.Status.Best.GetEpoch())}
@@ -207,7 +198,7 @@ type ComparedJSON struct {
 }
 
 func (jobs comparison) json() (list []ComparedJSON) {
-	keys := query.Differing(runs.StatusesIn(jobs))
+	keys := query.Differing(jobs.statuses())
 	for _, o := range jobs {
 		j := ComparedJSON{follow.StatusOf(o.Status), map[string]any{}, o.Epochs}
 		for _, k := range keys {

@@ -3,7 +3,6 @@ package jobcmd
 import (
 	"github.com/spf13/cobra"
 
-	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/remote"
@@ -22,26 +21,17 @@ accuracy with five classes or fewer. The time excludes the first step and
 interruptions. RUN is the folder of a run, which may still be training.`,
 		Example: "  coordinator job history lenet-relu-k3v9qa\n  coordinator job history runs/lenet-relu-1 -o json",
 		Args:    cli.One(cli.AJob + ", or a run's folder"),
-		RunE: func(c *cobra.Command, args []string) (err error) {
-			var h runs.History
-			if cli.OnDisk(args[0]) {
-				h, err = runs.HistoryOnDisk(args[0])
-			} else {
-				err = r.With(func(cl *client.Client) error {
-					s, err := cl.Status(c.Context(), args[0])
-					if err == nil {
-						h, err = runs.HistoryOf(c.Context(), cl, s)
-					}
+		RunE: func(c *cobra.Command, args []string) error {
+			return r.WithRun(c, args[0], func(run runs.Run) error {
+				epochs, err := run.History(c.Context())
+				if err != nil {
 					return err
-				})
-			}
-			if err != nil {
-				return err
-			}
-			if o == cli.JsonOutput {
-				return cli.WriteJSON(c.OutOrStdout(), h.JSON())
-			}
-			return follow.PrintHistory(c.OutOrStdout(), h.JSON())
+				}
+				if o == cli.JsonOutput {
+					return cli.WriteJSON(c.OutOrStdout(), epochs)
+				}
+				return follow.PrintHistory(c.OutOrStdout(), epochs)
+			})
 		},
 	}
 	o.Flag(c)

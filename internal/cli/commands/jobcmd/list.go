@@ -118,23 +118,31 @@ func namedKeys(q client.Query, columns []string) (keys []query.Key, err error) {
 	return append(keys, parsed.Keys()...), nil
 }
 
-// searchJobs searches the runs in folders or, without folders, the cluster's jobs.
-func searchJobs(c *cobra.Command, r *remote.Flags, folders []string, q client.Query) (jobs []*api.JobStatus, total int, err error) {
-	if len(folders) > 0 {
-		found, err := runs.Find(c, folders...)
-		if err != nil {
-			return nil, 0, err
-		}
-		return q.Among(runs.StatusesIn(found))
+// searchJobs searches the runs that names mean or, without names, the cluster's jobs.
+func searchJobs(c *cobra.Command, r *remote.Flags, names []string, q client.Query) (jobs []*api.JobStatus, total int, err error) {
+	if len(names) > 0 {
+		err = r.WithFinder(c, func(f *runs.Finder) error {
+			found, err := f.Runs(c.Context(), names...)
+			if err == nil {
+				jobs, total, err = q.Among(runs.Statuses(found))
+			}
+			return err
+		})
+		return jobs, total, err
 	}
 	err = r.With(func(cl *client.Client) (err error) {
 		jobs, total, err = cl.Search(c.Context(), q)
 		return err
 	})
-	if _, unreachable := errors.AsType[*client.UnreachableError](err); unreachable && cli.OnDisk("runs") {
-		err = fmt.Errorf("%w; `%s` lists the runs of `train` here", err, platform.Coordinator("job", "list", "runs"))
+	return jobs, total, orRunsHere(err, "job", "list", "runs")
+}
+
+// orRunsHere adds a command to the error of a missing cluster, if `train` has made runs here.
+func orRunsHere(err error, command ...string) error {
+	if errors.As(err, new(*client.UnreachableError)) && runs.IsFolder("runs") {
+		return fmt.Errorf("%w; `%s` lists the runs of `train` here", err, platform.Coordinator(command...))
 	}
-	return jobs, total, err
+	return err
 }
 
 // writeStatuses prints what writeJSON would for a list, but encodes one job at a time.

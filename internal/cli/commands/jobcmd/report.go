@@ -1,18 +1,15 @@
 package jobcmd
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/spf13/cobra"
 
+	"convoy/api"
 	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cli/remote"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/platform"
 	"convoy/internal/web"
 )
 
@@ -55,14 +52,15 @@ func reportPage(c *cobra.Command, r *remote.Flags, name string) (content []byte,
 		})
 		return content, err
 	}
-	found, err := runs.Find(c, name)
-	if err != nil {
-		return nil, err
-	}
-	if len(found) != 1 {
-		return nil, failure.Usagef("%s has %d runs: name the folder of one", platform.Quote(name), len(found))
-	}
-	folder := cmp.Or(found[0].Folder, name)
-	content, err = web.RunReport(c.Context(), folder, found[0].Status, slices.Collect(runs.EventsIn(folder)))
-	return content, failure.Usage(err)
+	err = r.WithRun(c, name, func(run runs.Run) error {
+		s, err := run.Status(c.Context())
+		if err != nil {
+			return err
+		}
+		var events []*api.LogLine
+		_ = run.Source().Logs(c.Context(), run.ID(), false, func(l *api.LogLine) error { events = append(events, l); return nil })
+		content, err = web.RunReport(c.Context(), run.ID(), s, events)
+		return failure.Usage(err)
+	})
+	return content, err
 }

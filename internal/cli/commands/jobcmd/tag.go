@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
 	"convoy/internal/runs"
@@ -56,15 +55,11 @@ func changeLabels(c *cobra.Command, r *remote.Flags, o cli.Output, change *api.J
 		return failure.Usage(err)
 	}
 	var now LabelledJSON
-	if now.Job = change.Job; cli.OnDisk(change.Job) {
-		now.Labels, err = runs.Label(c.Context(), change)
-	} else {
-		err = r.With(func(cl *client.Client) error {
-			s, err := cl.Label(c.Context(), change.Job, change.Add, change.Remove, change.Notes)
-			now.Job, now.Tags, now.Notes = s.GetJob(), s.GetTags(), s.GetNotes()
-			return err
-		})
-	}
+	err = r.WithRun(c, change.Job, func(run runs.Run) (err error) {
+		now.Job = run.ID()
+		now.Labels, err = run.Label(c.Context(), change)
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("tags and notes of %s: %w", platform.Quote(change.Job), err)
 	}

@@ -1,0 +1,173 @@
+package runs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/jobs/query"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+)
+
+// A Finder turns names into runs. A name is
+//
+//   - the folder of a run, a trial or a sweep, a file in one, a checkpoint or a ledger's file;
+//   - or else a cluster's job or sweep: its ID, the beginning of it, or its name.
+//
+// It connects to the cluster only for the second kind. Close it when its runs are not needed any
+// more.
+type Finder struct {
+	Dial func() (*client.Client, error) // called at most once; the caller closes the client
+	Note func(text string)              // gets findings that are not errors
+
+	client    *client.Client
+	downloads string // a temporary folder, or ""
+}
+
+// Close removes the downloads.
+func (f *Finder) Close() error { return os.RemoveAll(f.downloads) }
+
+// Run returns the run that a name means. A sweep means its winner.
+func (f *Finder) Run(ctx context.Context, name string) (Run, error) {
+	return find(f, name, func() (Run, error) { return f.runOnDisk(ctx, name) }, func(cl *client.Client) (Run, error) {
+		s, err := cl.Status(ctx, name)
+		if r := f.sweepInstead(ctx, name, err); r != nil {
+			if name, err = f.winner(r); err == nil {
+				s, err = cl.Status(ctx, name)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		return &clusterJob{f, s}, nil
+	})
+}
+
+// sweepInstead returns the cluster's sweep that a name means, if the search for a job has ended
+// with an error. It is nil if the name also fits other jobs than the sweep's trials.
+func (f *Finder) sweepInstead(ctx context.Context, name string, search error) *api.SweepRecord {
+	if !NotFound(search) || !query.Literal(name) {
+		return nil
+	}
+	r, err := f.client.Sweep(ctx, name)
+	if err != nil || r.Sweep != name && slices.ContainsFunc([]string{"name=" + name, "job=" + name + "*"}, func(fits string) bool {
+		_, others, err := f.client.Search(ctx, client.Query{Where: []string{fits, "sweep!=" + r.Sweep}, Limit: 1})
+		return err != nil || others > 0
+	}) {
+		return nil
+	}
+	return r
+}
+
+// Runs returns all runs that names mean, each once and oldest first. A sweep means its trials, and
+// any other folder the runs in and below it. It notes damaged runs, and fails only if all are.
+func (f *Finder) Runs(ctx context.Context, names ...string) (list []Listed, err error) {
+	found := newScanner()
+	for _, name := range names {
+		jobs, err := find(f, name, func() ([]*api.JobStatus, error) { return nil, found.add(ctx, name) }, func(cl *client.Client) ([]*api.JobStatus, error) {
+			s, err := cl.Status(ctx, name)
+			if r := f.sweepInstead(ctx, name, err); r != nil {
+				trials, _, err := cl.Search(ctx, client.Query{Where: []string{"sweep=" + r.Sweep}})
+				return trials, err
+			}
+			return []*api.JobStatus{s}, err
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range jobs {
+			if !slices.ContainsFunc(list, func(l Listed) bool { return l.Status.Job == s.Job }) {
+				list = append(list, Listed{&clusterJob{f, s}, s})
+			}
+		}
+	}
+	list = found.read(list)
+	for _, err := range found.damaged {
+		f.Note(err.Error())
+	}
+	if len(list) == 0 && len(found.damaged) > 0 {
+		return nil, failure.Usagef("no run in %s can be read: restore the files named above", platform.Command(names...))
+	}
+	return list, ctx.Err()
+}
+
+// Sweep returns the sweep that a name means, and the source that has it.
+func (f *Finder) Sweep(ctx context.Context, name string) (from Source, r *api.SweepRecord, err error) {
+	r, err = find(f, name, func() (*api.SweepRecord, error) {
+		dir := filepath.Clean(name)
+		if !rundir.IsSweep(dir) {
+			return nil, failure.Usagef("%s is not the folder of a sweep: name one that `coordinator train --sweep` made", platform.Quote(name))
+		}
+		from = NewFolders(dir)
+		return from.Sweep(ctx, dir)
+	}, func(cl *client.Client) (*api.SweepRecord, error) {
+		from = cl
+		return cl.Sweep(ctx, name)
+	})
+	return from, r, err
+}
+
+// fileEndings are those of weights. A job's name may have dots, but not these.
+var fileEndings = []string{".safetensors", ".pt", ".pth", ".th", ".bin", ".ckpt", ".tar", ".params", ".onnx"}
+
+// IsPath reports whether a name cannot be a cluster's job or sweep.
+func IsPath(name string) bool {
+	return strings.ContainsAny(name, "/"+string(filepath.Separator)) || strings.HasPrefix(name, ".") || slices.Contains(fileEndings, filepath.Ext(name))
+}
+
+// find decides between the disk and the cluster. A folder or file without runs, such as a data
+// set, does not hide a job of the same name.
+func find[T any](f *Finder, name string, onDisk func() (T, error), inCluster func(*client.Client) (T, error)) (found T, err error) {
+	if IsPath(name) || exists(name) && hasRuns(name) {
+		return onDisk()
+	}
+	if f.client == nil {
+		f.client, err = f.Dial()
+	}
+	if err == nil {
+		found, err = inCluster(f.client)
+	}
+	if exists(name) && (NotFound(err) || client.BadInput(err) || errors.As(err, new(*client.UnreachableError))) {
+		return onDisk()
+	}
+	return found, err
+}
+
+// winner returns the ID of a sweep's winner.
+func (f *Finder) winner(r *api.SweepRecord) (string, error) {
+	if n := int(r.Winner); n > 0 && n <= len(r.Trials) {
+		f.Note(fmt.Sprintf("%s is a sweep: using its winner, %s", platform.Quote(r.Sweep), platform.Quote(r.Trials[n-1].Job)))
+		return r.Trials[n-1].Job, nil
+	}
+	why := "has no winner yet: wait until it ends, or name"
+	if r.Ended {
+		why = "ended without a winner: name"
+	}
+	return "", failure.Usagef("sweep %s %s one of the trials that `%s` shows", platform.Quote(r.Sweep), why, platform.Coordinator("job", "list", platform.Operand(r.Sweep)))
+}
+
+// download returns a path in the temporary folder.
+func (f *Finder) download(name string) (_ string, err error) {
+	if f.downloads == "" {
+		if f.downloads, err = os.MkdirTemp("", "convoy-model-"); err != nil {
+			return "", fmt.Errorf("folder for the checkpoint: %w: set TMPDIR to one that can be written", err)
+		}
+	}
+	return filepath.Join(f.downloads, name), nil
+}
+
+// NotFound reports whether a Source has answered that something does not exist.
+func NotFound(err error) bool {
+	answer, ok := errors.AsType[*client.Error](err)
+	return ok && answer.Code == codes.NotFound
+}

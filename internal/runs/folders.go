@@ -1,0 +1,228 @@
+package runs
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/data"
+	"convoy/digest"
+	"convoy/internal/inspect"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/job"
+)
+
+// lookEvery is the time between two looks at the files of a run that is followed.
+const lookEvery = 200 * time.Millisecond
+
+// Folders is the Source of the runs and sweeps in and below some folders. Their IDs are their
+// paths. It opens no other path, so an ID may come from a browser. It is safe for concurrent use.
+type Folders struct {
+	dirs  []string
+	fixed bool // runs never changes
+
+	mu      sync.Mutex
+	runs    []*folder
+	expires time.Time
+}
+
+// NewFolders returns the source of the runs in folders with clean paths. It finds later runs too.
+func NewFolders(dirs ...string) *Folders { return &Folders{dirs: dirs} }
+
+func (f *Folders) all(ctx context.Context) []*folder {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	began := time.Now()
+	if f.fixed || began.Before(f.expires) {
+		return f.runs
+	}
+	known := map[[2]string]*folder{} // they remember what they have read
+	for _, r := range f.runs {
+		known[[2]string{r.dir, r.job}] = r
+	}
+	found := newScanner()
+	for _, dir := range f.dirs {
+		_ = found.add(context.WithoutCancel(ctx), dir) // a folder that is gone has no runs
+	}
+	f.runs = found.runs
+	for i, r := range f.runs {
+		if old := known[[2]string{r.dir, r.job}]; old != nil {
+			f.runs[i] = old
+		}
+	}
+	f.expires = began.Add(restFactor * time.Since(began))
+	return f.runs
+}
+
+func (f *Folders) run(ctx context.Context, id string) (*folder, error) {
+	all := f.all(ctx)
+	if i := slices.IndexFunc(all, func(r *folder) bool { return r.dir == id }); i >= 0 {
+		return all[i], nil
+	}
+	return nil, &client.Error{Code: codes.NotFound, Text: fmt.Sprintf("there is no run %.200q in %s", id, platform.Command(f.dirs...))}
+}
+
+// named gives a trial's sweep the ID that it has here. Two folders may have the same sweep.
+func (f *Folders) named(r *folder, s *api.JobStatus) *api.JobStatus {
+	if r.plan != nil && !f.fixed {
+		s = proto.CloneOf(s)
+		s.Sweep = r.home
+	}
+	return s
+}
+
+func (f *Folders) Status(ctx context.Context, id string) (*api.JobStatus, error) {
+	r, err := f.run(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	s, err := r.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return f.named(r, s), nil
+}
+
+// repeat calls look until it reports that something in a folder has ended. It fails if no process
+// trains there any more, because only a user can continue that.
+func repeat(ctx context.Context, home string, look func() (ended bool, err error)) error {
+	for {
+		training := inUse(home) // before the look, which then sees all that the process wrote
+		if ended, err := look(); ended || err != nil {
+			return err
+		}
+		if !training {
+			return Stopped{home}
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(lookEvery):
+		}
+	}
+}
+
+// Stopped is the error of following a run or sweep that was interrupted.
+type Stopped struct{ home string }
+
+func (s Stopped) Error() string {
+	return fmt.Sprintf("%s was interrupted: continue with `%s`", platform.Quote(s.home), platform.Coordinator("train", "--resume", s.home))
+}
+
+// changes calls see with each value of get that differs from the last one.
+func changes[T proto.Message](ctx context.Context, home string, get func() (T, error), ended func(T) bool, see func(T) error) error {
+	var last T
+	return repeat(ctx, home, func() (bool, error) {
+		now, err := get()
+		if err != nil || proto.Equal(now, last) {
+			return false, err
+		}
+		last = now
+		return ended(now), see(now)
+	})
+}
+
+func (f *Folders) Watch(ctx context.Context, id string, see func(*api.JobStatus) error) error {
+	r, err := f.run(ctx, id)
+	if err != nil {
+		return err
+	}
+	return changes(ctx, r.home, func() (*api.JobStatus, error) { return r.started().Status(ctx) }, func(s *api.JobStatus) bool { return s.Phase.Ended() }, see)
+}
+
+// started returns r, or the same run with its job's folder if r was found before it had one.
+func (r *folder) started() *folder {
+	if r.job == "" && MadeByTrain(r.dir) {
+		return runAt(r.dir)
+	}
+	return r
+}
+
+func (f *Folders) Rows(ctx context.Context, id string, step uint64) iter.Seq2[*api.LedgerRow, error] {
+	r, err := f.run(ctx, id)
+	if err != nil {
+		return func(yield func(*api.LedgerRow, error) bool) { yield(nil, err) }
+	}
+	return r.started().Rows(ctx, step)
+}
+
+func (f *Folders) Logs(ctx context.Context, id string, following bool, see func(*api.LogLine) error) error {
+	r, err := f.run(ctx, id)
+	if err != nil {
+		return err
+	}
+	seen := 0
+	return repeat(ctx, r.home, func() (ended bool, err error) {
+		events := r.started().events()
+		if len(events) == 0 && r.plan == nil && !inUse(r.home) {
+			return true, failure.Usagef("%s has no log: name the folder of a run that has started", platform.Quote(id))
+		}
+		for ; seen < len(events) && err == nil; seen++ {
+			ended, err = ended || endingOf(events[seen]) != nil, see(events[seen])
+		}
+		return ended || !following, err
+	})
+}
+
+func (f *Folders) Search(ctx context.Context, q client.Query) ([]*api.JobStatus, int, error) {
+	var all []*api.JobStatus
+	for _, l := range (&scanner{runs: f.all(ctx)}).read(nil) {
+		all = append(all, f.named(l.Run.(*folder), l.Status))
+	}
+	return q.Among(all)
+}
+
+// SearchPage has the number of earlier jobs as its token.
+func (f *Folders) SearchPage(ctx context.Context, q client.Query, token string) (client.Page, error) {
+	first, err := strconv.ParseUint("0"+token, 10, 31)
+	if err != nil {
+		return client.Page{}, &client.Error{Code: codes.InvalidArgument, Text: fmt.Sprintf("%.40q is not a page of the list: start with the first one", token)}
+	}
+	if q.Limit > 0 {
+		q.Limit += int(first)
+	}
+	jobs, total, err := f.Search(ctx, q)
+	page := client.Page{Jobs: jobs[min(int(first), len(jobs)):], Total: total}
+	if len(jobs) < total {
+		page.Next = strconv.Itoa(len(jobs))
+	}
+	return page, err
+}
+
+func (f *Folders) WriteModel(ctx context.Context, id string, best bool, to *os.File) (*api.JobStatus, error) {
+	r, err := f.run(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return r.WriteModel(ctx, best, to)
+}
+
+func (f *Folders) Manifest(ctx context.Context, d job.Data) (data.Manifest, error) {
+	for _, r := range f.all(ctx) {
+		if m, err := inspect.ManifestAround(r.home, d); err == nil && m != nil {
+			return *m, nil
+		}
+	}
+	return data.Manifest{}, fmt.Errorf("data set %s is not in the run's folder", d.Name)
+}
+
+func (f *Folders) Shard(ctx context.Context, sha digest.Sum) (shard []byte, err error) {
+	err = os.ErrNotExist
+	for _, r := range f.all(ctx) {
+		if shard, err = inspect.ShardAround(r.home, sha); err == nil {
+			break
+		}
+	}
+	return shard, err
+}

@@ -1,0 +1,156 @@
+package runs
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/job"
+)
+
+func (f *Folders) Sweep(ctx context.Context, id string) (*api.SweepRecord, error) {
+	trials := slices.DeleteFunc(slices.Clone(f.all(ctx)), func(r *folder) bool { return r.plan == nil || r.home != id })
+	if len(trials) == 0 || len(trials) < len(trials[0].plan.Trials) {
+		if slices.Contains(f.dirs, id) && rundir.IsSweep(id) {
+			if _, err := ReadSweepPlan(id); err != nil {
+				return nil, err
+			}
+		}
+		return nil, &client.Error{Code: codes.NotFound, Text: fmt.Sprintf("there is no sweep %.200q in %s", id, platform.Command(f.dirs...))}
+	}
+	slices.SortFunc(trials, func(a, b *folder) int { return a.number - b.number })
+	plan := trials[0].plan
+	r := &api.SweepRecord{
+		Sweep: id, SubmittedUnixNanos: modified(filepath.Join(id, rundir.Plan)),
+		Plan: client.PlanOf(job.Sweep{Name: plan.Name, Metric: plan.Metric, Keys: plan.Keys, Rungs: plan.Rungs}),
+	}
+	for i, t := range trials {
+		r.Trials = append(r.Trials, &api.Trial{Job: t.dir, Values: plan.Trials[i].Values})
+	}
+	if err := readTable(r); !errors.Is(err, fs.ErrNotExist) {
+		return r, failure.Usage(err)
+	}
+	for i, t := range trials {
+		if err := t.fillTrial(r.Trials[i]); err != nil {
+			return nil, failure.Usagef("%s: %w", platform.Quote(t.dir), err)
+		}
+	}
+	return r, nil
+}
+
+// readTable takes the results from the table of a sweep that has ended.
+func readTable(r *api.SweepRecord) error {
+	var table struct {
+		Phase  string
+		Winner struct{ Trial uint32 }
+		Trials []struct {
+			Outcome, Digest, Reason string
+			Epochs                  uint32
+			TestAccuracy            float64 `json:"test_accuracy"`
+			TestLoss                float64 `json:"test_loss"`
+		}
+	}
+	path := filepath.Join(r.Sweep, rundir.Table)
+	if err := readJSONFile(path, &table); err != nil {
+		return err
+	}
+	if len(table.Trials) != len(r.Trials) || int(table.Winner.Trial) > len(r.Trials) {
+		return fmt.Errorf("%s does not have the sweep's trials: remove it, and write it again with `%s`", platform.Quote(path), platform.Coordinator("train", "--resume", r.Sweep))
+	}
+	r.Ended, r.EndedUnixNanos, r.Cancelled, r.Winner = true, modified(path), table.Phase == "cancelled", table.Winner.Trial
+	for i, row := range table.Trials {
+		t := r.Trials[i]
+		t.Outcome = api.Outcome(api.Outcome_value["OUTCOME_"+strings.ToUpper(row.Outcome)])
+		t.Epochs, t.TestAccuracy, t.TestLoss, t.Reason = row.Epochs, row.TestAccuracy, row.TestLoss, row.Reason
+		t.Digest, _ = hex.DecodeString(row.Digest) // it is only shown
+	}
+	return nil
+}
+
+// fillTrial gives a trial of an unfinished sweep the figures of its end, or of its last rung.
+func (r *folder) fillTrial(t *api.Trial) error {
+	now, err := r.read()
+	if err != nil {
+		return err
+	}
+	s, epoch := now.status, r.rung(now.status)
+	switch atRung := epoch > 0 && epoch == int(s.Epoch) && s.Step < s.Steps; {
+	case s.Phase == api.Phase_PHASE_FINISHED && atRung:
+		t.Outcome = api.Outcome_OUTCOME_STOPPED
+	case s.Phase == api.Phase_PHASE_FINISHED:
+		t.Outcome, epoch = api.Outcome_OUTCOME_FINISHED, int(s.Epoch)
+	case s.Phase == api.Phase_PHASE_CANCELLED:
+		t.Outcome = api.Outcome_OUTCOME_CANCELLED
+	case s.Phase.Ended():
+		t.Outcome, t.Reason = api.Outcome_OUTCOME_FAILED, s.Reason
+	case atRung:
+		t.Outcome = api.Outcome_OUTCOME_WAITING
+	}
+	if i := slices.IndexFunc(now.epochs, func(e EpochJSON) bool { return e.Epoch == epoch }); i >= 0 {
+		t.Epochs, t.TestAccuracy, t.TestLoss = uint32(epoch), now.epochs[i].TestAccuracy, now.epochs[i].TestLoss
+	}
+	return nil
+}
+
+// rung returns the epoch of the last rung that a trial has reached, or 0.
+func (r *folder) rung(s *api.JobStatus) (epoch int) {
+	if r.plan == nil || s.Steps == 0 {
+		return 0
+	}
+	for _, rung := range r.plan.Rungs {
+		if uint64(rung.Epochs)*s.Steps <= s.Step*uint64(s.Epochs) {
+			epoch = rung.Epochs
+		}
+	}
+	return epoch
+}
+
+func (f *Folders) WatchSweep(ctx context.Context, id string, see func(*api.SweepRecord) error) error {
+	return changes(ctx, id, func() (*api.SweepRecord, error) { return f.Sweep(ctx, id) }, (*api.SweepRecord).GetEnded, see)
+}
+
+// Sweeps reports a damaged sweep by an error, and continues if the caller does.
+func (f *Folders) Sweeps(ctx context.Context) iter.Seq2[*api.SweepSummary, error] {
+	return func(yield func(*api.SweepSummary, error) bool) {
+		firsts := slices.DeleteFunc(slices.Clone(f.all(ctx)), func(r *folder) bool { return r.number != 1 })
+		slices.SortStableFunc(firsts, func(a, b *folder) int {
+			return cmp.Compare(modified(filepath.Join(b.home, rundir.Plan)), modified(filepath.Join(a.home, rundir.Plan)))
+		})
+		for _, first := range firsts {
+			r, err := f.Sweep(ctx, first.home)
+			if !NotFound(err) && !yield(summary(r), err) { // only a trial of it may be among the folders
+				return
+			}
+		}
+	}
+}
+
+func summary(r *api.SweepRecord) *api.SweepSummary {
+	s := &api.SweepSummary{Record: r, Trials: uint32(len(r.GetTrials()))}
+	for i, t := range r.GetTrials() {
+		if t.Outcome.Ended() {
+			s.EndedTrials++
+		}
+		if i+1 == int(r.Winner) {
+			s.Winner = t
+		}
+	}
+	if r != nil {
+		r.Trials = nil
+	}
+	return s
+}
