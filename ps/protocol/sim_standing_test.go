@@ -48,7 +48,7 @@ func (v *invariants) best(r *simShell) {
 	}
 	lost := int(file.GetStep()) != j.bestStep()
 	v.lostBest = v.lostBest || lost
-	if lost && !majorityOf(r.members, func(id string) bool { return r.at(id).mayLackBest }) {
+	if lost && majorityOf(r.members, func(id string) bool { return !r.at(id).mayLackBest }) {
 		sim.violated("I8: the best checkpoint is of state %d, want %d", file.GetStep(), j.bestStep())
 	}
 }
