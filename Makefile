@@ -14,7 +14,6 @@ FUZZTIME ?= 10s
 SEEDS ?= 10000
 FIRST ?= 1
 RACETIME ?= 10m
-PAIRS ?= 30
 
 # One way to compile for all targets, so that each finds what the others have compiled.
 export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
@@ -158,12 +157,8 @@ browser: build ## the page in Chromium, on a cluster whose leader is killed; nee
 	go -C tools/browser test -vet=off -count=1 .
 
 .PHONY: screenshots
-screenshots: build ## docs/web: pictures of the page during real training
-	go -C tools/browser test -vet=off -count=1 -run TestScreenshots . -screenshots "$(CURDIR)/docs/web"
-
-.PHONY: bench-page
-bench-page: build ## docs/web.md: first paint, the browser's memory, and a job's speed with five pages; 6 minutes
-	go -C tools/browser test -vet=off -count=1 -timeout 0 -v -run TestCost . -pairs $(PAIRS)
+screenshots: build ## docs/images: pictures of the page during real training
+	go -C tools/browser test -vet=off -count=1 -run TestScreenshots . -screenshots "$(CURDIR)/docs/images"
 
 PROMTOOL ?= $(or $(shell command -v promtool),$(CURDIR)/bin/promtool)
 
@@ -189,35 +184,15 @@ fuzz: ## every fuzz target for FUZZTIME (10s)
 			go test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) "$$(dirname "$$file")" || exit 1; \
 		done; done
 
-# MACHINE names the page in bench/results that the figures go to.
-# MODELS=lenet,vgg11 and PARTS=steps,train,layers,errors measure less.
-MACHINE ?= here
-
-.PHONY: bench-torch
-bench-torch: build ## bench/results: Convoy and PyTorch in turn on two cores, over an hour
+.PHONY: bench
+bench: build ## bench/results: measure PARTS, such as steps:lenet; bench/README.md lists them
 	bench/torch/install.sh
-	go run ./bench/compare --machine "$(MACHINE)" --models "$(MODELS)" --only "$(PARTS)"
-
-# PHOTOGRAPHS is the folder that CIFAR-10's images were unpacked to: train/CLASS/FILE
-# beside test/CLASS/FILE.
-.PHONY: accuracy-torch
-accuracy-torch: build ## losses and accuracy on PHOTOGRAPHS beside PyTorch's
-	bench/torch/install.sh
-	go run ./bench/accuracy --data-dir "$(PHOTOGRAPHS)" examples/cifar-vgg.yaml examples/cifar-nin.yaml examples/cifar-googlenet.yaml
+	go run ./bench $(PARTS)
 
 .PHONY: interop
 interop: build ## weights and exported models against PyTorch, timm and onnxruntime
 	bench/torch/install.sh
 	bench/torch/python bench/torch/interop.py --coordinator "$(CURDIR)/bin/coordinator"
-
-.PHONY: reliability
-reliability: build ## bench/results: what faults and replication cost, beside PyTorch's DDP, an hour
-	bench/torch/install.sh
-	go run ./bench/reliability --machine "$(MACHINE)" --only "$(PARTS)"
-
-.PHONY: scaling
-scaling: build ## docs/scaling.md: clusters over limited links, beside a model; needs root and nftables
-	go run ./bench/links --only "$(PARTS)"
 
 .PHONY: images
 images: ## the images convoy-coordinator and convoy-worker

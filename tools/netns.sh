@@ -10,10 +10,6 @@
 # tools/netns.sh sums does the same with a job whose sums the workers add. First only the
 # path between the two workers is cut, so that the leader has to add. Called by `make faults`.
 #
-# tools/netns.sh link RATE MODEL BATCH STEPS measures a job on one coordinator and two
-# workers whose links carry RATE (as tc has it, such as 1gbit) in each direction, and
-# prints the seconds that each step took, a line each. Called by `make reliability`.
-#
 # tools/netns.sh readme types what README shows under "Several computers", word for word:
 # each line on the computer that the comment above it names. Compares the digest with
 # that of a run in one process. Called by `make computers`.
@@ -253,25 +249,6 @@ unlimit() {
 	tc -n "${tag}hub" qdisc del dev "$1" root
 }
 
-# link RATE MODEL BATCH STEPS leaves out the first steps, in which workers join.
-link() {
-	local number=10 warm=5
-	for name in r1 w1 w2; do
-		node "$name" $((number++))
-		limit "$name" "$1"
-	done
-	export CONVOY_ADDR=$net.10:7070
-	inside r1 "$BIN/coordinator" serve --insecure --data "$work/r1" --listen "$net.10:7070" --nats-listen "$net.10:4222"
-	workers "$net.10"
-	await "complete cluster" ready 1
-
-	printf 'name: link\nmodel: %s\ndata: digits\nbatch: %d\ninput: {resize: 224x224}\noptimizer: {lr: 0.001}\nworkers: {min: 2}\n' "$2" "$3" >"$work/job.yaml"
-	submit
-	await "steps" past $((warm + $4))
-	coordinator job ledger "$job" --steps "$warm:$((warm + $4))" --output json >"$work/ledger"
-	sed -n 's/.*"took":\([0-9.]*\).*/\1/p' "$work/ledger"
-}
-
 # typed prints README's lines as HOST NUMBER, a space, and the command.
 typed() {
 	awk '/^## /{ here = /Several computers/ } /^```/{ sh = here && /^```sh$/; next }
@@ -327,6 +304,5 @@ case ${1:-cuts} in
 readme) readme ;;
 cuts) cuts ;;
 sums) sums ;;
-link) link "${@:2}" ;;
-*) die "want no argument, sums, readme, or link RATE MODEL BATCH STEPS" ;;
+*) die "want no argument, sums or readme" ;;
 esac

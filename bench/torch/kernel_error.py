@@ -2,7 +2,7 @@
 
   kernel_error.py DIR --threads T
 
-DIR holds cases that `go run ./bench/compare error DIR` has written: NAME.json with the geometry and the shapes of
+DIR holds cases that `go run ./bench rounding` has written: NAME.json with the geometry and the shapes of
 the arrays, and NAME.ARRAY.f32 with each array. The error is relative: the root of the mean square of the difference
 over that of the float64 result."""
 import argparse
@@ -50,6 +50,7 @@ def error(got, want):
     return ((got.double() - want).square().mean() / want.square().mean()).sqrt().item()
 
 
+results = []
 for path in sorted(glob.glob(os.path.join(a.dir, "*.json"))):
     case = json.load(open(path))
     load = lambda name: read(path[: -len(".json")], case, name)
@@ -63,7 +64,8 @@ for path in sorted(glob.glob(os.path.join(a.dir, "*.json"))):
     }
     for algorithm in case["algorithms"]:
         got = [load(f"{algorithm['file']}.{name}") for name in ("y", "gx", "gw")]
-        print(json.dumps({
+        results.append({
             "case": case["name"], "shape": case["shape"], "algorithm": algorithm["name"],
             "ours": dict(zip(DIRECTIONS, map(error, got, want))), "torch": torch_errors,
-        }), flush=True)
+        })
+print(json.dumps(results))

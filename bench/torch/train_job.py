@@ -3,7 +3,7 @@ settings. Prints one JSON object; progress goes to stderr.
 
   train_job.py --plan DIR --data-dir PHOTOGRAPHS --threads 2
 
-DIR is what `go run ./bench/accuracy` exported. PHOTOGRAPHS holds train/CLASS/FILE and test/CLASS/FILE."""
+DIR is what `go run ./bench accuracy` exported. PHOTOGRAPHS holds train/CLASS/FILE and test/CLASS/FILE."""
 import argparse
 import json
 import os

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"convoy/bench"
-	"convoy/bench/scaling"
 	"convoy/internal/cli"
 	"convoy/internal/cli/commands/clustercmd"
 	"convoy/internal/cli/commands/datacmd"
@@ -29,6 +27,8 @@ import (
 	"convoy/internal/cli/page"
 	"convoy/internal/cli/storage"
 	"convoy/internal/lab/chaos"
+	"convoy/internal/lab/scaling"
+	"convoy/internal/lab/speed"
 	"convoy/internal/runs"
 )
 
@@ -38,7 +38,7 @@ var update = flag.Bool("update", false, "write "+schemaFile+" instead of compari
 
 // outputs has the type that each command prints, by the names of their definitions.
 var outputs = map[string]any{
-	"bench-kernels": bench.KernelsResult{}, "bench-scaling": scaling.Result{}, "bench-step": bench.StepResult{}, "chaos": chaos.Report{},
+	"bench-kernels": speed.KernelsResult{}, "bench-scaling": scaling.Result{}, "bench-step": speed.StepResult{}, "chaos": chaos.Report{},
 	"cluster-add cluster-remove cluster-status cluster-transfer-leader": clustercmd.ClusterJSON{},
 	"cluster-backup cluster-restore":                                    clustercmd.BackupJSON{}, "cluster-recover": clustercmd.RecoveryJSON{}, "cluster-retention": clustercmd.RetentionJSON{},
 	"data-delete job-delete": storage.DeletionJSON{}, "data-list job-usage": storage.UsageJSON{},

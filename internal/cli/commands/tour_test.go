@@ -18,11 +18,11 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/spf13/cobra"
 
-	"convoy/bench/scaling"
 	"convoy/client"
 	"convoy/internal/cli/commands/benchcmd"
 	"convoy/internal/cli/page"
 	"convoy/internal/lab/chaos"
+	"convoy/internal/lab/scaling"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"

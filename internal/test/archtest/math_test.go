@@ -17,7 +17,7 @@ import (
 // math. What is not listed may not.
 var cosmetic = map[string]bool{
 	"cmd": true, "internal/cli": true, "internal/web": true, "internal/text": true, "internal/jobs/advice": true,
-	"bench": true, "client": true, "coordinator": true, "internal/lab/local": true, "internal/system/ports": true, "internal/lab/chaos": true, "api": true, "tools": true, ".git": true,
+	"bench": true, "internal/lab/speed": true, "internal/lab/scaling": true, "client": true, "coordinator": true, "internal/lab/local": true, "internal/system/ports": true, "internal/lab/chaos": true, "api": true, "tools": true, ".git": true,
 	"data/internal/glyphgen":   true, // draws the glyphs that are committed
 	"internal/formats/picture": true, // logarithmic axes
 	"internal/test":            true,

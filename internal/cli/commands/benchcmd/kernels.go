@@ -7,16 +7,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/bench"
 	"convoy/internal/cli"
 	"convoy/internal/cli/jsonout"
+	"convoy/internal/lab/speed"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 )
 
 func benchKernelsCommand() *cobra.Command {
 	var run benchRun
-	var o bench.KernelOptions
+	var o speed.KernelOptions
 	c := &cobra.Command{
 		Use:   "kernels",
 		Short: "Measure each layer: forward pass and both gradients",
@@ -37,12 +37,12 @@ of the vectors share one row, with both gradients under WEIGHTS.`,
 			}
 			if run.output == cli.JsonOutput {
 				var k kernelsJSON
-				if err := bench.Kernels(c.Context(), o, &k); err != nil {
+				if err := speed.Kernels(c.Context(), o, &k); err != nil {
 					return err
 				}
 				return jsonout.Line(c.OutOrStdout(), k.KernelsResult)
 			}
-			return bench.Kernels(c.Context(), o, kernelsTable{c.OutOrStdout()})
+			return speed.Kernels(c.Context(), o, kernelsTable{c.OutOrStdout()})
 		},
 	}
 	c.Flags().StringVar(&o.Model, "model", "", "network whose layers are measured (default all)")
@@ -52,19 +52,19 @@ of the vectors share one row, with both gradients under WEIGHTS.`,
 }
 
 // kernelsJSON collects the results, to print them as one line at the end.
-type kernelsJSON struct{ bench.KernelsResult }
+type kernelsJSON struct{ speed.KernelsResult }
 
-func (k *kernelsJSON) Peak(p bench.Peak) error {
+func (k *kernelsJSON) Peak(p speed.Peak) error {
 	k.KernelsResult.Peak = p
 	return nil
 }
 
-func (k *kernelsJSON) Layer(l bench.LayerResult) error {
+func (k *kernelsJSON) Layer(l speed.LayerResult) error {
 	k.Layers = append(k.Layers, l)
 	return nil
 }
 
-func (k *kernelsJSON) Network(n bench.NetworkResult) error {
+func (k *kernelsJSON) Network(n speed.NetworkResult) error {
 	k.Networks = append(k.Networks, n)
 	return nil
 }
@@ -89,7 +89,7 @@ func (k kernelsTable) row(name string, batch any, shape, algorithm, pack string,
 	return err
 }
 
-func (k kernelsTable) Peak(p bench.Peak) error {
+func (k kernelsTable) Peak(p speed.Peak) error {
 	clock := ""
 	if p.GHz > 0 {
 		clock = fmt.Sprintf(" at %.2f GHz", p.GHz)
@@ -99,16 +99,16 @@ func (k kernelsTable) Peak(p bench.Peak) error {
 		[3]string{"FORWARD", "GFLOP/s", "%"}, [3]string{"DATA", "GFLOP/s", "%"}, [3]string{"WEIGHTS", "GFLOP/s", "%"}))
 }
 
-func (k kernelsTable) Layer(l bench.LayerResult) error {
+func (k kernelsTable) Layer(l speed.LayerResult) error {
 	return k.row(l.Model+" "+l.Name, l.Batch, l.Shape(), l.Algorithm, fmt.Sprintf("%.3f", l.PackMS),
 		rateCells(l.Forward), rateCells(l.BackwardData), rateCells(l.BackwardWeights))
 }
 
-func (k kernelsTable) Network(n bench.NetworkResult) error {
+func (k kernelsTable) Network(n speed.NetworkResult) error {
 	return k.row(n.Model, n.Batch, "the whole network", "-", "-", rateCells(n.Forward))
 }
 
-func rateCells(r bench.Rate) [3]string {
+func rateCells(r speed.Rate) [3]string {
 	if r.MS == 0 {
 		return [3]string{"-", "-", "-"}
 	}

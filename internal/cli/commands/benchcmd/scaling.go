@@ -10,14 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/bench"
-	"convoy/bench/report"
-	"convoy/bench/scaling"
 	"convoy/internal/cli"
 	"convoy/internal/cli/jsonout"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/formats/picture"
+	"convoy/internal/lab/scaling"
+	"convoy/internal/lab/speed"
 	"convoy/internal/system/failure"
+	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
 
@@ -84,7 +84,7 @@ func (f *scalingFlags) run(c *cobra.Command) error {
 	f.o.Mode = scaling.Mode(f.mode)
 	f.o.Time = time.Duration(min(max(f.seconds, 0), 1e6) * float64(time.Second))
 	if !c.Flags().Changed("batch") {
-		f.o.Batch = bench.DefaultBatch(f.o.Model)
+		f.o.Batch = speed.DefaultBatch(f.o.Model)
 	}
 	if err := f.o.Check(); err != nil {
 		return failure.Usage(err)
@@ -147,7 +147,7 @@ func PrintScaling(w io.Writer, r scaling.Result) error {
 		rows = append(rows, []string{
 			fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), fmt.Sprint(p.Batch),
 			fmt.Sprintf("%.4g", p.ImagesPerSec), fmt.Sprintf("%.4g", p.Min), fmt.Sprintf("%.4g", p.Max), fmt.Sprintf("%.4g", p.StepMS),
-			fmt.Sprintf("%.2f", p.SpeedUp), report.Percent(p.Efficiency), report.Percent(p.Compute), report.Percent(p.Wait), report.Percent(p.Communication),
+			fmt.Sprintf("%.2f", p.SpeedUp), wholePercent(p.Efficiency), wholePercent(p.Compute), wholePercent(p.Wait), wholePercent(p.Communication),
 			p.Digest[:min(12, len(p.Digest))],
 		})
 	}
@@ -173,15 +173,15 @@ func printStepCosts(w io.Writer, r scaling.Result) error {
 	for _, p := range r.Points {
 		cpu, load := "-", "-"
 		if p.CPUMS > 0 {
-			cpu, load = report.Number(p.CPUMS, 3), report.Percent(p.CoreLoad)
+			cpu, load = text.Significant(p.CPUMS), wholePercent(p.CoreLoad)
 		}
-		row := []string{fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), string(p.AddedBy), report.Number(p.BesidesMS, 3), cpu, load}
+		row := []string{fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), string(p.AddedBy), text.Significant(p.BesidesMS), cpu, load}
 		if t := p.Traffic; t != nil {
 			link := t.BusiestLink
 			if strings.HasPrefix(link, t.Leader+" ") {
 				link += ", leader"
 			}
-			row = append(row, link, report.Number(t.BusiestGradients, 3), report.Number(t.CarriedNeeded, 3), report.Number(t.PayloadNeeded, 3))
+			row = append(row, link, text.Significant(t.BusiestGradients), text.Significant(t.CarriedNeeded), text.Significant(t.PayloadNeeded))
 		}
 		rows = append(rows, row)
 	}
@@ -219,3 +219,5 @@ func scalingPanels(r scaling.Result) []picture.Panel {
 	}
 	return panels
 }
+
+func wholePercent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }

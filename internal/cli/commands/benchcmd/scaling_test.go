@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/bench/scaling"
+	"convoy/internal/lab/scaling"
 )
 
 // Only measurements with --link have the columns and the curve of links.

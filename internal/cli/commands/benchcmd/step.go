@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/bench"
 	"convoy/internal/cli"
 	"convoy/internal/cli/jsonout"
 	"convoy/internal/cli/outfile"
+	"convoy/internal/lab/speed"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 	"convoy/job"
@@ -20,7 +20,7 @@ import (
 
 func benchStepCommand() *cobra.Command {
 	var run benchRun
-	var o bench.StepOptions
+	var o speed.StepOptions
 	var profile string
 	c := &cobra.Command{
 		Use:   "step",
@@ -35,7 +35,7 @@ result is the median of five measurements.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			o.Direct, o.Threads, o.Time = run.algorithm.Direct(), run.threads, run.time()
 			if !c.Flags().Changed("batch") {
-				o.Batch = bench.DefaultBatch(o.Model)
+				o.Batch = speed.DefaultBatch(o.Model)
 			}
 			if examples := job.DefaultsFor(o.Model, job.Data{}).MicroBatch; !c.Flags().Changed("micro-batches") {
 				o.MicroBatches = job.MicroBatchesOf(o.Batch, examples)
@@ -47,7 +47,7 @@ result is the median of five measurements.`,
 			if err != nil {
 				return err
 			}
-			r, err := bench.Step(c.Context(), o)
+			r, err := speed.Step(c.Context(), o)
 			if err = errors.Join(err, stop()); err != nil {
 				return err
 			}
@@ -82,7 +82,7 @@ func startProfile(c *cobra.Command, path string) (stop func() error, err error) 
 	}, pprof.StartCPUProfile(&profile)
 }
 
-func printStep(w io.Writer, r bench.StepResult) error {
+func printStep(w io.Writer, r speed.StepResult) error {
 	return layout.Pairs(w, [][]string{
 		{"model", r.Model},
 		{"batch", fmt.Sprintf("%d in %d micro-batches", r.Batch, r.MicroBatches)},

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"runtime"
+	"strings"
+	"time"
+)
+
+// origin says where and when figures were measured.
+type origin struct {
+	Date     string    `json:"date"`     // UTC
+	Revision string    `json:"revision"` // of Convoy
+	CPU      string    `json:"cpu"`
+	CPUs     int       `json:"cpus"`
+	OS       string    `json:"os"`
+	Go       string    `json:"go"`
+	Torch    string    `json:"torch,omitempty"`
+	Others   []float64 `json:"other_cores,omitempty"`
+}
+
+// origin describes the measurement that has just ended.
+func (m *machine) origin() origin {
+	o := origin{
+		Date: time.Now().UTC().Format(time.DateOnly), CPU: cpu(), CPUs: runtime.NumCPU(), OS: firstLine("uname", "-sr"), Go: runtime.Version(), Others: m.others,
+		Revision: firstLine("git", "log", "-1", "--format=%h", "--abbrev=12"),
+	}
+	if exec.Command("git", "diff", "--quiet", "HEAD", "--", ":!bench/results", ":!*.md").Run() != nil {
+		o.Revision += "-dirty"
+	}
+	if m.torch {
+		o.Torch = firstLine(python, "-c", "import importlib.metadata as m; print(m.version('torch'))")
+	}
+	return o
+}
+
+// firstLine returns the first line that a command prints, or "unknown".
+func firstLine(name string, args ...string) string {
+	b, err := exec.Command(name, args...).Output()
+	line, _, _ := strings.Cut(strings.TrimSpace(string(b)), "\n")
+	if err != nil || line == "" {
+		return "unknown"
+	}
+	return line
+}
+
+// cpu names the processor. Virtual machines give several kinds one name, so family and model follow it.
+func cpu() string {
+	b, _ := os.ReadFile("/proc/cpuinfo") // only Linux has it
+	value := func(key string) string {
+		if m := regexp.MustCompile(`(?m)^` + key + `\s*:\s*(.*)$`).FindSubmatch(b); m != nil {
+			return string(m[1])
+		}
+		return ""
+	}
+	if value("model name") == "" {
+		return "unknown, " + runtime.GOARCH
+	}
+	return fmt.Sprintf("%s, family %s, model %s", value("model name"), value("cpu family"), value("model"))
+}

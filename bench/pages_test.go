@@ -1,0 +1,71 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// The committed pages show the committed figures.
+func TestPagesAreCurrent(t *testing.T) {
+	for _, name := range []string{"avx2", "avx512", clusters} {
+		want, err := folder("results").page(name)
+		got, failed := os.ReadFile("results/" + name + ".md")
+		if err := errors.Join(err, failed); err != nil || string(got) != want {
+			t.Errorf("%s.md differs from its raw files (%v): run `go run ./bench`", name, err)
+		}
+	}
+}
+
+// A page has the tables of the raw files that exist, and keeps the text around them.
+func TestPage(t *testing.T) {
+	results, p := folder(t.TempDir()), stepsPart()
+	p.page = "neon"
+	r := row{[]string{"vgg11/4", "32"}, map[string][]float64{"convoy": {80, 90, 70}, "nchw": {60}, "nhwc": {45, 40, 50}}}
+	path := filepath.Join(string(results), "neon.md")
+	err := errors.Join(os.WriteFile(path, []byte("A note.\n"), 0o644), results.write(p, "vgg11/4", record{origin{Revision: "abc"}, []row{r}}), results.writePages())
+	page, failed := os.ReadFile(path)
+	if err := errors.Join(err, failed); err != nil {
+		t.Fatal(err)
+	}
+	// NCHW is faster, but was not measured in all turns.
+	for _, want := range []string{"A note.\n", "| vgg11/4 | 32 | 80.0 (70.0–90.0) | 60.0 | 45.0 (40.0–50.0) | – | **1.78 (1.40–2.25)** |", "| steps |  | abc |"} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("%q is missing in\n%s", want, page)
+		}
+	}
+	if again, err := results.page("neon"); again != string(page) {
+		t.Errorf("written again it differs (%v):\n%s", err, again)
+	}
+}
+
+func TestChoose(t *testing.T) {
+	got, err := choose([]string{"steps:vgg11,lenet", "bytes"})
+	if err != nil || len(got) != 2 || !slices.Equal(got[0].subjects, []string{"vgg11", "lenet"}) || len(got[1].subjects) != 4 {
+		t.Errorf("%v, %v", got, err)
+	}
+	for arg, advice := range map[string]string{"step": "steps, train", "steps:lenot": "lenet, lenet-relu"} {
+		if _, err := choose([]string{arg}); err == nil || !strings.Contains(err.Error(), advice) {
+			t.Errorf("%s: %v", arg, err)
+		}
+	}
+}
+
+func TestDisturbedMeasurementsAreRepeated(t *testing.T) {
+	var m machine
+	calls := 0
+	if err := m.quietly(func() (float64, error) { calls++; return 1 - 0.3*float64(calls), nil }); calls != 3 || len(m.others) != 1 || err != nil {
+		t.Errorf("%d calls, %v, %v", calls, m.others, err)
+	}
+	busy := func() (float64, error) { calls++; return 1, nil }
+	if err := m.quietly(busy); err == nil || calls != 3+attempts {
+		t.Errorf("%d calls, %v", calls, err)
+	}
+	m.disturbed = true
+	if err := m.quietly(busy); err != nil {
+		t.Error(err)
+	}
+}
