@@ -85,9 +85,9 @@ func rowsOf(result scaling.Result) (rows []row) {
 	}
 	for _, p := range result.Points {
 		r := newRow(result.Model, fmt.Sprintf("%d × %d", p.Workers, p.Batch/p.Workers), p.AddedBy, link)
-		overheadAt := func(rate float64) float64 { return max(0, 1000*float64(p.Batch)/rate-p.StepMS+p.BesidesMS) }
+		overheadAt := func(rate float64) float64 { return max(0, 1000*float64(p.Batch)/rate-p.StepMS+p.OverheadMS) }
 		r.add("images_per_second", p.Min, p.ImagesPerSec, p.Max)
-		r.add("overhead_ms", overheadAt(p.Min), p.BesidesMS, overheadAt(p.Max))
+		r.add("overhead_ms", overheadAt(p.Min), p.OverheadMS, overheadAt(p.Max))
 		r.add("speed_up", p.SpeedUp)
 		r.add("core_load", p.CoreLoad)
 		r.add("busiest_gradients", p.Traffic.BusiestGradients)

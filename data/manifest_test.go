@@ -54,7 +54,7 @@ func TestManifestErrors(t *testing.T) {
 		"in a channel of the":   func(m *Manifest) { m.Train, m.Height, m.Width = 1<<28, 1<<13, 1<<10; m.Channels = 1 },
 		"hold 5 training and 0": func(m *Manifest) { m.Shards = m.Shards[:2] },
 		`split "valid"`:         func(m *Manifest) { m.Shards[2].Split = "valid" },
-		"is no digest":          func(m *Manifest) { m.Shards[0].SHA256 = "0a" },
+		"is not a digest":       func(m *Manifest) { m.Shards[0].SHA256 = "0a" },
 		"want lower case":       func(m *Manifest) { m.Shards[0].SHA256 = strings.Repeat("0A", 32) },
 		"no gap":                func(m *Manifest) { m.Shards[1].First = 4 },
 		"no overlap":            func(m *Manifest) { m.Shards[1].First = 2 },

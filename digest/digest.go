@@ -35,7 +35,7 @@ func (s Sum) IsZero() bool { return s == Sum{} }
 func Parse(text string) (Sum, error) {
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != sha256.Size {
-		return Sum{}, fmt.Errorf("%q is no digest: want %d hex digits", text, 2*sha256.Size)
+		return Sum{}, fmt.Errorf("%q is not a digest: want %d hex digits", text, 2*sha256.Size)
 	}
 	return Sum(b), nil
 }

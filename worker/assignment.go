@@ -140,7 +140,7 @@ func (w *Worker) prepare(ctx context.Context, id string) (*assignment, error) {
 	return a, nil
 }
 
-// poolOf returns a pool with so many threads for a job, and a function that frees its work space.
+// poolOf returns a pool with the given threads for a job, and a function that frees its work space.
 func (w *Worker) poolOf(id string, threads int) (pool *kernels.Pool, leave func()) {
 	if threads == w.pool.Threads() {
 		return w.pool, w.pool.Reset
@@ -181,7 +181,7 @@ func (w *Worker) updatesAhead(a *assignment) bool {
 	return err == nil && !at.Addr().IsLoopback() && a.budget.Copy
 }
 
-// sets opens data sets within the limits of this worker, and holds at most so many bytes.
+// sets opens data sets within the limits of this worker, and holds at most the given bytes.
 func (w *Worker) sets(bytes int64) client.Sets {
 	return client.Sets{
 		Replicas: w.cfg.Replicas, Cache: w.cfg.Cache, CacheBytes: w.cfg.CacheBytes, Memory: min(bytes, w.cfg.DataMemory),

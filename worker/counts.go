@@ -54,7 +54,7 @@ func (w *Worker) count(ev Event) {
 			w.counts.metrics.Repaired(metrics.Gradient, 1)
 		}
 	case FetchedState:
-		if ev.Err == nil && w.machine.keeper != nil { // the first one is no repair
+		if ev.Err == nil && w.machine.keeper != nil { // the first one is not a repair
 			w.counts.metrics.Repaired(metrics.State, 1)
 		}
 	}

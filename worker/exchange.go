@@ -49,7 +49,7 @@ func peers(cluster string, x *api.Exchange) (all []mesh.Peer) {
 	return all
 }
 
-// checkExchange returns an error unless x fits a job with so many micro-batches and sums.
+// checkExchange returns an error unless x fits a job with the given micro-batches and sums.
 func checkExchange(x *api.Exchange, microBatches, sums int) error {
 	if int(x.Owners) > len(x.Workers) || x.Chunks == 0 || int(x.Chunks) > min(sums, state.MaxChunks) {
 		return fmt.Errorf("%d of %d workers own %d chunks of %d floats", x.Owners, len(x.Workers), x.Chunks, sums)

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	spreadVersion = 7
-	spreadChunk   = testFloats / 4
+	allReduceVersion = 7
+	allReduceChunk   = testFloats / 4
 )
 
 func unchanged[T any](T) {}
 
-// spreadPlan lets w1 and w2 compute one half each. w1 owns chunks 0 and 2.
-func spreadPlan(change func(*api.Exchange)) Received {
-	ev := planFor(1, spreadVersion, 0, 2)
+// allReducePlan lets w1 and w2 compute one half each. w1 owns chunks 0 and 2.
+func allReducePlan(change func(*api.Exchange)) Received {
+	ev := planFor(1, allReduceVersion, 0, 2)
 	ev.GetPlan().Exchange = &api.Exchange{
 		Replicas: []string{"r1"}, Workers: []*api.Peer{{Id: "w1", Address: "w1:1"}, {Id: "w2", Address: "w2:1"}},
 		Owners: 2, Chunks: 4, Sources: []*api.Share{{High: 2}, {Worker: 1, Low: 2, High: 4}},
@@ -27,18 +27,18 @@ func spreadPlan(change func(*api.Exchange)) Received {
 	return ev
 }
 
-// addendOf is w2's addend for chunk 0 under spreadPlan.
+// addendOf is w2's addend for chunk 0 under allReducePlan.
 func addendOf(k *state.Keeper, floats int, change func(*api.Addend)) Received {
 	chain := k.Chain()
-	a := &api.Addend{Step: uint64(k.Step()), Chain: chain[:], Plan: spreadVersion, Source: 1}
+	a := &api.Addend{Step: uint64(k.Step()), Chain: chain[:], Plan: allReduceVersion, Source: 1}
 	change(a)
 	return from("w2", 1, &api.Envelope{Body: &api.Envelope_Addend{Addend: a}}, make([]float32, floats))
 }
 
-// partOf is w2's mean of chunk 1 under spreadPlan.
+// partOf is w2's mean of chunk 1 under allReducePlan.
 func partOf(k *state.Keeper, floats int, change func(*api.Part)) Received {
 	hash, chain := k.Job().Hash, k.Chain()
-	p := &api.Part{RecipeHash: hash[:], Step: uint64(k.Step()), Chain: chain[:], Plan: spreadVersion, First: spreadChunk}
+	p := &api.Part{RecipeHash: hash[:], Step: uint64(k.Step()), Chain: chain[:], Plan: allReduceVersion, First: allReduceChunk}
 	change(p)
 	return from("w2", 1, &api.Envelope{Body: &api.Envelope_Part{Part: p}}, make([]float32, floats))
 }
@@ -51,12 +51,12 @@ type exchangeStory struct {
 }
 
 func exchangeStories(k *state.Keeper) []exchangeStory {
-	fine, goodAddend, goodPart := spreadPlan(unchanged), addendOf(k, spreadChunk, unchanged), partOf(k, spreadChunk, unchanged)
-	plan := func(change func(*api.Exchange)) []Event { return []Event{spreadPlan(change)} }
-	addend := func(change func(*api.Addend)) []Event { return []Event{fine, addendOf(k, spreadChunk, change)} }
-	part := func(change func(*api.Part)) []Event { return []Event{fine, partOf(k, spreadChunk, change)} }
-	onlyW2 := spreadPlan(func(x *api.Exchange) { x.Sources = []*api.Share{{Worker: 1, High: 4}} })
-	whole := addendOf(k, spreadChunk, func(a *api.Addend) { a.Source = 0 })
+	fine, goodAddend, goodPart := allReducePlan(unchanged), addendOf(k, allReduceChunk, unchanged), partOf(k, allReduceChunk, unchanged)
+	plan := func(change func(*api.Exchange)) []Event { return []Event{allReducePlan(change)} }
+	addend := func(change func(*api.Addend)) []Event { return []Event{fine, addendOf(k, allReduceChunk, change)} }
+	part := func(change func(*api.Part)) []Event { return []Event{fine, partOf(k, allReduceChunk, change)} }
+	onlyW2 := allReducePlan(func(x *api.Exchange) { x.Sources = []*api.Share{{Worker: 1, High: 4}} })
+	whole := addendOf(k, allReduceChunk, func(a *api.Addend) { a.Source = 0 })
 	return []exchangeStory{
 		{"fine", []Event{fine, goodAddend, goodPart}, nil},
 		{"more owners than workers", plan(func(x *api.Exchange) { x.Owners = 3 }), bus.Malformed},
@@ -64,7 +64,7 @@ func exchangeStories(k *state.Keeper) []exchangeStory {
 		{"a source without a worker", plan(func(x *api.Exchange) { x.Sources[1].Worker = 2 }), bus.Malformed},
 		{"a source that is no node", plan(func(x *api.Exchange) { x.Sources[1].High = 5 }), bus.Malformed},
 		{"sources that overlap", plan(func(x *api.Exchange) { x.Sources[1].Low = 0 }), bus.Malformed},
-		{"an addend without an exchange", []Event{planFor(1, spreadVersion, 0, 0), goodAddend}, bus.Unexpected},
+		{"an addend without an exchange", []Event{planFor(1, allReduceVersion, 0, 0), goodAddend}, bus.Unexpected},
 		{"an addend of a former plan", addend(func(a *api.Addend) { a.Plan-- }), bus.OldTerm},
 		{"an addend of a former step", addend(func(a *api.Addend) { a.Step-- }), bus.OtherStep},
 		{"an addend of a far step", addend(func(a *api.Addend) { a.Step = math.MaxUint64 }), bus.OtherStep},
@@ -81,7 +81,7 @@ func exchangeStories(k *state.Keeper) []exchangeStory {
 		{"a part without a chain", part(func(p *api.Part) { p.Chain = nil }), bus.OtherChain},
 		{"a part of a far step", part(func(p *api.Part) { p.Step = math.MaxUint64 }), bus.OtherStep},
 		{"a part of an evaluation", part(func(p *api.Part) { p.Step, p.First = 4, 0 }), bus.Malformed},
-		{"a part across the end", part(func(p *api.Part) { p.First = testFloats - spreadChunk + 1 }), bus.Malformed},
+		{"a part across the end", part(func(p *api.Part) { p.First = testFloats - allReduceChunk + 1 }), bus.Malformed},
 		{"a part far beyond the end", part(func(p *api.Part) { p.First = math.MaxUint64 }), bus.Malformed},
 		{"an empty part", []Event{fine, partOf(k, 0, unchanged)}, bus.Malformed},
 		{"a part twice", []Event{fine, goodPart, goodPart}, bus.Duplicate},

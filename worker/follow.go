@@ -115,7 +115,7 @@ func (m *Machine) headed(term uint64, h *api.Head) error {
 }
 
 // offer sends the gradient applied last to a new leader that lacks it, so that the step
-// need not be computed again. Whoever made it, it is the gradient.
+// need not be computed again. Every process computes the same gradient.
 func (m *Machine) offer(leader string) {
 	g := m.keeper.Last()
 	if m.cfg.Rules.DropGradient {

@@ -81,7 +81,7 @@ func (w *Worker) answered(answer *api.HeldResponse, err error) {
 }
 
 // unanswered logs that no coordinator answers. The cause may differ with each question, as the
-// port of a failed lookup does, so a new cause is no reason for a new line.
+// port of a failed lookup does, so a new cause does not get a new line.
 func (w *Worker) unanswered(cause error) {
 	if q := &w.locating; !q.silent || time.Since(q.reportedAt) >= repeatEvery {
 		q.silent = true

@@ -63,7 +63,7 @@ type Machine struct {
 	joining  bool          // a Join, or the first FetchState, is under way
 	retryAt  time.Duration // when to try joining again
 	job      *state.Job    // nil until Joined
-	widest   int           // most micro-batches that are computed at once
+	widest   int           // most micro-batches that are computed together
 	limits   Limits
 	keeper   *state.Keeper
 	joinedAt int           // the keeper's first step

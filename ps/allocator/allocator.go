@@ -42,7 +42,7 @@ type Job struct {
 	Leaving bool // it will soon free its Memory
 
 	Least int // with fewer workers it can do nothing
-	First int // workers that it gets in one go, if there are so many
+	First int // workers that it gets together, if there are that many
 	Helps int // more workers do not make it faster; 0 if it has nothing to compute
 	Most  int // workers that it takes, as a reserve too; 0 means any number
 	// Arithmetic is the share of a step that more workers can shorten, 0 to 1.
@@ -64,7 +64,7 @@ type Rules struct {
 	NoOwners   bool // owners do not count
 	NoPassing  bool // a job that cannot run blocks those behind it
 	NoKeeping  bool // workers move although their job keeps its share
-	NoClaim    bool // a job with a minimum waits until so many workers are idle
+	NoClaim    bool // a job with a minimum waits until that many workers are idle
 	NoYield    bool // active jobs keep their memory
 	NoUrgency  bool // a leaving job that must repeat steps waits like any other
 }

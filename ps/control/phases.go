@@ -146,7 +146,7 @@ func settleRest(r *api.JobRecord) {
 }
 
 // resume lets a job continue, unless its turn has changed since the user decided that. A
-// paused job goes back into the queue. One that is still pausing continues at once.
+// paused job goes back into the queue. One that is still pausing continues immediately.
 func (c *FSM) resume(p *api.JobResume) {
 	r := c.jobs.draft(p.Job)
 	switch {

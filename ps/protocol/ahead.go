@@ -37,7 +37,7 @@ func (l *leader) publishPart() {
 	k := l.m.keeper
 	t, n := k.Step(), k.GradientLen(k.Step())
 	chunks := state.Chunks(n, l.m.cfg.ChunkFloats)
-	if chunks < 2 || l.collect.spread || t < int(l.m.record.Committed) || l.checks.any() || l.fan.sending() || !l.mayPublish() {
+	if chunks < 2 || l.collect.allReduce || t < int(l.m.record.Committed) || l.checks.any() || l.fan.sending() || !l.mayPublish() {
 		return
 	}
 	total, from := l.collect.partly(l.schedule.plan.assigned)

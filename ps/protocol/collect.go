@@ -18,19 +18,19 @@ import (
 // the same, whatever workers sent the nodes and in whatever order. The first result of a node
 // counts. Others that were asked for are kept as copies, to be compared with it.
 type collection struct {
-	seq     job.Sequence
-	step    int
-	form    *gradient.Form
-	unit    int  // micro-batches of the smallest node that is accepted
-	round   bool // sums are rounded to bfloat16
-	spread  bool // workers add the floats, and only their digests are here
-	stalled bool // their exchange has, at least once
-	nodes   map[tree.Node]*node
-	parts   map[part]*incoming // that are not whole yet
-	wanted  map[part]bool      // to be kept, even if another worker's result is here
-	copies  map[part]*node     // kept beside the first result of their node
-	speed   float64            // bytes a second at which nodes arrive, smoothed; 0 while unknown
-	rules   rules
+	seq       job.Sequence
+	step      int
+	form      *gradient.Form
+	unit      int  // micro-batches of the smallest node that is accepted
+	round     bool // sums are rounded to bfloat16
+	allReduce bool // workers add the floats, and only their digests are here
+	stalled   bool // their exchange has, at least once
+	nodes     map[tree.Node]*node
+	parts     map[part]*incoming // that are not whole yet
+	wanted    map[part]bool      // to be kept, even if another worker's result is here
+	copies    map[part]*node     // kept beside the first result of their node
+	speed     float64            // bytes a second at which nodes arrive, smoothed; 0 while unknown
+	rules     rules
 }
 
 // part names one worker's result of a node.
@@ -72,9 +72,9 @@ func (c *collection) root() tree.Node { return tree.Node{Low: 0, High: c.seq.Mic
 
 func (c *collection) examples(n tree.Node) int { return state.Examples(c.seq, c.step, n.Low, n.High) }
 
-// floats is the length of a node's vector, 0 in an evaluation or a spread step.
+// floats is the length of a node's vector, 0 in an evaluation or an all-reduce.
 func (c *collection) floats(n tree.Node) int {
-	if c.spread || c.seq.At(c.step).Evaluation {
+	if c.allReduce || c.seq.At(c.step).Evaluation {
 		return 0
 	}
 	return c.form.Len(c.examples(n))
@@ -88,10 +88,10 @@ func (c *collection) add(now time.Duration, worker string, p *api.Partial, data 
 	key := part{worker, n}
 	have := c.nodes[n]
 	switch {
-	case c.spread != (len(p.Digest) == len(digest.Gradient{})):
+	case c.allReduce != (len(p.Digest) == len(digest.Gradient{})):
 		return 0, false, bus.OldTerm
 	case !n.Valid(c.seq.MicroBatches):
-		return 0, false, fmt.Errorf("%v is no node of the tree over %d micro-batches", n, c.seq.MicroBatches)
+		return 0, false, fmt.Errorf("%v is not a node of the tree over %d micro-batches", n, c.seq.MicroBatches)
 	case n.High-n.Low < c.unit:
 		return 0, false, fmt.Errorf("%v is less than the %d micro-batches of a unit", n, c.unit)
 	case c.examples(n) == 0 || p.Chunk == 0 && (int(p.Examples) != c.examples(n) || p.Correct > p.Top5 || p.Top5 > p.Examples):
@@ -118,7 +118,7 @@ func (c *collection) add(now time.Duration, worker string, p *api.Partial, data 
 	if in.Complete() {
 		delete(c.parts, key)
 		c.measure(in)
-		whole := &node{data: in.Data(), buffer: in.Buffer(), worker: worker, sums: in.sums, hashed: c.spread}
+		whole := &node{data: in.Data(), buffer: in.Buffer(), worker: worker, sums: in.sums, hashed: c.allReduce}
 		copy(whole.sum[:], p.Digest)
 		switch {
 		case have == nil:
@@ -161,9 +161,9 @@ func (c *collection) release() {
 }
 
 // restart drops all results. Copies that were wanted still are.
-func (c *collection) restart(spread bool) {
+func (c *collection) restart(allReduce bool) {
 	c.release()
-	c.spread = spread
+	c.allReduce = allReduce
 }
 
 // probe returns how many of the chunks that a worker has sent are here or not needed. A

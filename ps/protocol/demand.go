@@ -26,7 +26,7 @@ func (d *Dispatcher) describe(records map[string]*api.JobRecord) allocator.Clust
 	for id := range sorted(records) {
 		r := records[id]
 		j := demand(r, d.cfg.Machine(id))
-		j.Turn, j.Memory = d.line.turn(r), int64(control.Memory(r, uint64(d.room)))
+		j.Turn, j.Memory = d.queue.turn(r), int64(control.Memory(r, uint64(d.room)))
 		j.Unable = d.unable(id)
 		c.Jobs = append(c.Jobs, j)
 	}

@@ -69,7 +69,7 @@ type Dispatcher struct {
 	watches  map[string]*watch  // by job, while this replica leads
 	endings  map[string]*ending // by job
 	tickedAt time.Duration
-	line     line
+	queue    queue
 
 	decidedAt time.Duration
 	cluster   allocator.Cluster // of the last decision
@@ -90,7 +90,7 @@ func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 		cfg: cfg, out: wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self}, room: anyRoom, workers: Workers{},
 		seats: map[string]*Machine{}, refusals: jobRefusals{}, proposed: map[admission]time.Duration{},
 		watches: map[string]*watch{}, endings: map[string]*ending{},
-		line: line{turns: map[string]allocator.Turn{}, noTurns: cfg.rules.noTurns},
+		queue: queue{turns: map[string]allocator.Turn{}, noTurns: cfg.rules.noTurns},
 	}
 }
 
@@ -103,7 +103,7 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 		d.limitEndings(active)
 		d.judge(active)
 		d.tickedAt = now
-		if now-d.decidedAt >= decideEvery || d.leading && d.line.outdated(d.cfg.Log, d.works) {
+		if now-d.decidedAt >= decideEvery || d.leading && d.queue.outdated(d.cfg.Log, d.works) {
 			d.forget()
 			d.decide()
 		}
@@ -234,7 +234,7 @@ func (d *Dispatcher) decide() {
 	if !d.leading {
 		return
 	}
-	records := d.line.front(d.cfg.Log, len(d.workers), d.works)
+	records := d.queue.front(d.cfg.Log, len(d.workers), d.works)
 	if now := d.describe(records); !reflect.DeepEqual(now, d.cluster) {
 		d.cluster, d.decision = now, allocator.Decide(now)
 	}

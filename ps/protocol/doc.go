@@ -15,7 +15,7 @@
 //     speeds and their progress with the step, and finds late and lost results.
 //   - sizing: how many workers help. The scheduler keeps the others in reserve.
 //   - liveness: whether a silent worker is gone, or its messages wait in a queue.
-//   - owners: whether the workers or the leader add the sums. spread.go leads the steps
+//   - owners: whether the workers or the leader add the sums. allreduce.go leads the steps
 //     that workers add.
 //   - crosscheck: nodes that more than one worker computes. It owns audits, helpers for late
 //     blocks, and the search for the worker that computes wrongly.

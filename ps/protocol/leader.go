@@ -40,12 +40,12 @@ type leader struct {
 	log      proposals
 	watch    stopwatch
 
-	ready   *state.Gradient // of the step being collected, to be published
-	spread  bool            // workers have sent the floats of ready
-	addedBy string          // what the log last said of the sums
-	pending *state.Gradient // published, to be applied here
-	headAt  time.Duration   // when the last head was sent
-	movedAt time.Duration   // when a result last arrived
+	ready     *state.Gradient // of the step being collected, to be published
+	allReduce bool            // workers have sent the floats of ready
+	addedBy   string          // what the log last said of the sums
+	pending   *state.Gradient // published, to be applied here
+	headAt    time.Duration   // when the last head was sent
+	movedAt   time.Duration   // when a result last arrived
 }
 
 func newLeader(m *Machine) *leader {
@@ -153,7 +153,7 @@ func (l *leader) step() {
 		if err != nil {
 			l.m.out.Do(bus.Refused{Kind: "gradient", Err: err})
 		}
-		l.ready, l.spread = g, false
+		l.ready, l.allReduce = g, false
 	}
 	if l.ready == nil && l.log.ending == nil {
 		l.checks.advance()
@@ -172,7 +172,7 @@ func (l *leader) step() {
 func (l *leader) begin() {
 	k, before := l.m.keeper, l.collect
 	l.collect = newCollection(l.m.job.Sequence, k.Step(), k.Form())
-	l.collect.rules, l.collect.spread = l.m.cfg.rules, l.spreads()
+	l.collect.rules, l.collect.allReduce = l.m.cfg.rules, l.allReduces()
 	l.dropParts()
 	l.collect.unit, l.collect.round = l.m.job.Recipe.Unit(), l.m.job.Recipe.Rounds()
 	if before != nil {
@@ -190,7 +190,7 @@ func (l *leader) finish() {
 	k := l.m.keeper
 	total, shares := l.collect.total()
 	var g *state.Gradient
-	if l.collect.spread {
+	if l.collect.allReduce {
 		g = l.gather(total, shares)
 	} else {
 		g = l.add(total)
@@ -213,7 +213,7 @@ func (l *leader) finish() {
 	}
 	l.schedule.finished()
 	l.timeReady()
-	l.ready, l.spread = g, l.collect.spread
+	l.ready, l.allReduce = g, l.collect.allReduce
 }
 
 // add returns the mean of the results, or nil if it is not finite.
@@ -270,7 +270,7 @@ func (l *leader) publish() {
 	if l.schedule.plan.version > 0 {
 		l.arrange(t + 1)
 	}
-	if l.spread {
+	if l.allReduce {
 		l.fan.close(g.Row)
 	} else {
 		l.fan.start(g)
@@ -303,7 +303,7 @@ func (l *leader) partial(msg bus.Message, p *api.Partial) error {
 	} else {
 		err = bus.Duplicate
 	}
-	if !l.collect.spread && (!fresh || count%wire.CreditEvery == 0) { // a chunk comes twice if a credit was lost
+	if !l.collect.allReduce && (!fresh || count%wire.CreditEvery == 0) { // a chunk comes twice if a credit was lost
 		l.sendCredit(worker, &api.Credit{Step: p.Step, Low: p.Low, High: p.High, Chunks: uint32(count)})
 	}
 	return err
@@ -326,9 +326,9 @@ func (l *leader) refuse(worker string, p *api.Partial) error {
 		return bus.OtherStep
 	case !bytes.Equal(p.Chain, chain[:]) && !l.m.cfg.rules.anyChain:
 		return bus.OtherChain
-	case quarantined || w == nil || l.collect.spread && !l.owners.owns(worker):
+	case quarantined || w == nil || l.collect.allReduce && !l.owners.owns(worker):
 		return bus.OtherSender
-	case l.collect.spread && !l.expects(worker, tree.Node{Low: int(p.Low), High: int(p.High)}):
+	case l.collect.allReduce && !l.expects(worker, tree.Node{Low: int(p.Low), High: int(p.High)}):
 		return bus.Duplicate
 	}
 	return nil

@@ -33,9 +33,9 @@ type MachineConfig struct {
 	Voters      []string // replica ids that count for a majority
 	Joining     []string // replica ids that follow, and do not count yet
 	ChunkFloats int      // of a chunk on the wire; 0 means state.ChunkFloats
-	// SpreadFrom is the number of floats in the partials of a step from which on workers add
+	// AllReduceFrom is the number of floats in the partials of a step from which on workers add
 	// them; 0 means 1.5 MB of them.
-	SpreadFrom int
+	AllReduceFrom int
 	// Silence is how long a worker may be silent before others get its blocks; 0 means
 	// 300 ms.
 	Silence time.Duration
@@ -56,8 +56,8 @@ func (c *MachineConfig) setDefaults() {
 	if c.ChunkFloats == 0 {
 		c.ChunkFloats = state.ChunkFloats
 	}
-	if c.SpreadFrom == 0 {
-		c.SpreadFrom = spreadFrom
+	if c.AllReduceFrom == 0 {
+		c.AllReduceFrom = allReduceFrom
 	}
 	if c.Silence == 0 {
 		c.Silence = 300 * time.Millisecond

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// spreadFrom is the number of floats in the partials of a step from which on workers add
+	// allReduceFrom is the number of floats in the partials of a step from which on workers add
 	// them. Below it, more messages cost more than fewer bytes save.
-	spreadFrom = 384 << 10
+	allReduceFrom = 384 << 10
 	// turns is how many chunks each owner should have. Backward finishes a gradient from its
 	// end, so with one chunk each, a single link would carry all of the last one.
 	turns = 4
@@ -37,21 +37,21 @@ type owners struct {
 	why     string        // the leader adds, "" if workers do or there is no need
 }
 
-// worthSpreading reports whether so many workers should add the job's gradients themselves.
-func (m *Machine) worthSpreading(workers int) bool {
-	return workers > 1 && workers*m.keeper.Form().Len(m.job.Recipe.Batch) >= m.cfg.SpreadFrom
+// worthAllReduce reports whether that many workers should add the job's gradients themselves.
+func (m *Machine) worthAllReduce(workers int) bool {
+	return workers > 1 && workers*m.keeper.Form().Len(m.job.Recipe.Batch) >= m.cfg.AllReduceFrom
 }
 
 // exchange returns the exchange for the standing plan from a step on, or nil.
 func (o *owners) exchange(step int) *api.Exchange {
-	if o.why = ""; !o.m.worthSpreading(len(o.m.workers)) {
+	if o.why = ""; !o.m.worthAllReduce(len(o.m.workers)) {
 		return nil
 	}
 	healthy := o.schedule.healthy()
-	if !o.m.worthSpreading(len(healthy)) {
+	if !o.m.worthAllReduce(len(healthy)) {
 		return nil
 	}
-	if o.m.record.Submit.Audit > 0 && !o.m.cfg.rules.spreadAudits {
+	if o.m.record.Submit.Audit > 0 && !o.m.cfg.rules.allReduceAudits {
 		o.why = "the job has audits, which trust no worker's additions"
 		return nil
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	commitRows  = maxUncommitted / 2     // rows that are worth an entry at once
+	commitRows  = maxUncommitted / 2     // rows that are worth an entry without waiting
 	commitEvery = 100 * time.Millisecond // fewer rows wait that long
 	maxEntry    = 3500                   // bytes of rows in an entry
 )

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// A measurement has at least so many steps, and takes at least so long.
+	// A measurement has at least these steps, and takes at least this long.
 	sizingSteps = 5
 	sizingTime  = 2 * time.Second
 	// Fewer workers are first tried after firstTrial measurements, and then every trialEvery.

@@ -28,7 +28,7 @@ func (l *leader) suspect(evidence string) {
 // recorded reports whether a sum of the whole step gives the chain that the log has.
 func (l *leader) recorded(root *node) bool {
 	want, known := l.inLog(l.collect.step)
-	if !known || l.collect.spread {
+	if !known || l.collect.allReduce {
 		return false
 	}
 	g, finite := mean(l.m.keeper, root)

@@ -11,7 +11,7 @@ import (
 	"convoy/ps/wire"
 )
 
-// Bounds of what is kept of workers, whoever says hello.
+// Limits on what is kept about workers, since any process can say hello.
 const (
 	maxWorkers     = 4096
 	maxAddress     = 260 // bytes

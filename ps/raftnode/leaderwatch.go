@@ -16,7 +16,7 @@ import (
 	"convoy/internal/system/platform"
 )
 
-// The kernel closes the connections of a process that dies, at once and however it dies.
+// The kernel closes the connections of a process immediately, however it dies.
 // Heartbeats are missed only after the election timeout. So every voter keeps a
 // connection to the leader that carries nothing. When the leader's side closes it, the
 // voters stand for election without waiting for the timeout: one after the other, so that

@@ -78,7 +78,7 @@ type Node struct {
 	store     *logStore
 	snapshots *snapshotStore
 	transport interface{ Close() error }
-	voice     raft.Transport // reaches the others; nil for a node alone
+	voice     raft.Transport // reaches the others; nil for a single node
 	gate      *gate          // nil for a node that may vote from the start
 	addresses *addressBook
 
@@ -91,7 +91,7 @@ type Node struct {
 	asked   sync.WaitGroup // requests that Raft has not answered yet
 }
 
-// Open opens the log and joins the group. With an empty log a node alone begins its group, and
+// Open opens the log and joins the group. With an empty log a single node begins its group, and
 // any other is a newcomer. A damaged log is an error.
 func Open(cfg Config, host Host) (*Node, error) {
 	logger := newHCLog(host.Log.Named("raft"))
@@ -189,7 +189,7 @@ func (n *Node) reload(change func(*raft.ReloadableConfig)) error {
 	return n.raft.ReloadConfig(c)
 }
 
-// bootstrap writes the seed, or begins the group of a node alone.
+// bootstrap writes the seed, or begins the group of a single node.
 func (n *Node) bootstrap(snapshots *snapshotStore, transport raft.Transport) error {
 	if n.cfg.Seed != nil {
 		return n.seed(snapshots, transport)
@@ -254,7 +254,7 @@ func (n *Node) Snapshot() error {
 	return nil
 }
 
-// Close leaves the group at once, without handing leadership over.
+// Close leaves the group immediately, without handing leadership over.
 func (n *Node) Close() error {
 	n.endRequests()
 	return errors.Join(n.raft.Shutdown().Error(), n.transport.Close(), n.store.Close())

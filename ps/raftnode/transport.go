@@ -11,7 +11,7 @@ import (
 	"convoy/internal/system/platform"
 )
 
-// openTransport returns a transport over TCP, or one in memory for a node alone.
+// openTransport returns a transport over TCP, or one in memory for a single node.
 func (n *Node) openTransport(logger *hcLog) raft.Transport {
 	self := n.Self().logged()
 	if n.cfg.Listener == nil {

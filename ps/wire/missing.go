@@ -24,8 +24,8 @@ func (m *Missing) Broken(step int) { m.broken = step + 1 }
 // Found forgets the gradient: it is arriving, or is being fetched.
 func (m *Missing) Found() { m.since = 0 }
 
-// Late reports whether the keeper's gradient should be fetched. The leader has sent so many
-// gradients, and direct connections have brought so many bytes. Parts from workers do not
+// Late reports whether the keeper's gradient should be fetched. The leader has sent the given number of
+// gradients, and direct connections have brought the given bytes. Parts from workers do not
 // travel in order with heads, so they get more time, and are not late while bytes arrive.
 func (m *Missing) Late(now time.Duration, k *state.Keeper, sent int, received uint64) bool {
 	near := sent-k.Step() <= state.MaxAhead/2

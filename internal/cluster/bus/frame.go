@@ -154,7 +154,7 @@ func (m *Message) setData(b []byte) (err error) {
 	case !m.GetBf16() || len(b) == 0:
 		m.Data, err = floats.View(b)
 	case len(b)%2 != 0:
-		err = fmt.Errorf("%d bytes are no whole number of bfloat16", len(b))
+		err = fmt.Errorf("%d bytes are not a whole number of bfloat16", len(b))
 	default:
 		m.Buffer = floats.GetBuffer(len(b) / 2)
 		m.Data = m.Buffer.Floats

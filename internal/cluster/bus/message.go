@@ -93,7 +93,7 @@ func (m Message) checkRounded() error {
 		at = int(e.First) + len(e.Values)
 	}
 	if !rounded || !floats.IsBF16(m.Data[at:]) {
-		return errors.New("floats that are no bfloat16 follow a head that says they are: round them first")
+		return errors.New("floats that are not bfloat16 follow a head that says they are: round them first")
 	}
 	return nil
 }

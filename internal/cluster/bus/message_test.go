@@ -181,7 +181,7 @@ func TestDecodeRefuses(t *testing.T) {
 		"head not proto":    {headed(0xff), "decode head"},
 		"head altered":      {alter(func(b []byte) []byte { b[len(b)-3] ^= 4; return b }), "checksum of a frame"},
 		"no body":           {headed(), "no body"},
-		"half a float":      {sealed(without(2)), "no whole number"},
+		"half a float":      {sealed(without(2)), "not a whole number"},
 		"a float short":     {without(4), "checksum of a frame"},
 		"a bit flipped":     {alter(func(b []byte) []byte { b[prefixBytes] ^= 1; return b }), "checksum of a frame"},
 		"floats after a plan": {

@@ -28,7 +28,7 @@ type testServer struct {
 
 func startServer(t testing.TB, port int) testServer { return startLimited(t, port, MaxPayload) }
 
-// startLimited starts a server that takes messages of so many bytes.
+// startLimited starts a server that takes messages of the given size.
 func startLimited(t testing.TB, port int, payload int32) testServer {
 	t.Helper()
 	if port == 0 {

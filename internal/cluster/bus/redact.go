@@ -76,7 +76,7 @@ func checkURLs(urls []string) error {
 		case strings.Contains(strings.Join(urls, ""), "@"):
 			return fmt.Errorf("URL %d of %d for NATS cannot be read: want nats://user:password@host:port, where other characters than letters and digits in user and password are written as %%2C for a comma", i+1, len(urls))
 		default:
-			return fmt.Errorf("%q is no URL of a NATS server: want one such as nats://127.0.0.1:4222", address)
+			return fmt.Errorf("%q is not a URL of a NATS server: want one such as nats://127.0.0.1:4222", address)
 		}
 	}
 	return nil

@@ -70,7 +70,7 @@ func judge(sockets []*socket) (doubtful []*socket) {
 	return doubtful
 }
 
-// probe records whether the server greets a new connection. Connecting is no proof: the
+// probe records whether the server greets a new connection. Connecting is not a proof: the
 // system accepts connections for a frozen process too.
 func (s *socket) probe(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)

@@ -63,7 +63,7 @@ func assemble(j *state.Job, net *nn.Net, set *data.Set, inputs *data.Preparation
 // result. Call it before the first Node.
 func (c *Computer) AbandonWhen(done <-chan struct{}) { c.pass.AbandonWhen(done) }
 
-// LimitEvaluation makes evaluations hold at most so many examples at once. Call it before the
+// LimitEvaluation makes evaluations hold at most the given number of examples at a time. Call it before the
 // first Plan.
 func (c *Computer) LimitEvaluation(examples int) { c.pass.LimitEvaluation(examples) }
 

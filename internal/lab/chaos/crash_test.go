@@ -65,7 +65,7 @@ var crashes = map[failpoint.Point]int{
 func crash(t *testing.T, p failpoint.Point) {
 	file, least := smallJob, 1
 	if slices.Contains(failpoint.Owners, p) {
-		file, least = clustertest.SpreadJob(4), 2
+		file, least = clustertest.AllReduceJob(4), 2
 	}
 	want := clustertest.Alone(t, file)
 	o := Options{Cluster: cluster(t, 3, 2), File: []byte(clustertest.OnWorkers(least, file)), Data: clustertest.Small(), Notify: func(string) {}}

@@ -76,7 +76,7 @@ func table(t *testing.T, workers, times int, want string) {
 // TestFaultsWhileWorkersAdd injects each fault while workers add the sums. Pauses strike
 // three times, so that each role has its turn.
 func TestFaultsWhileWorkersAdd(t *testing.T) {
-	file := clustertest.SpreadJob(30)
+	file := clustertest.AllReduceJob(30)
 	o := Options{
 		Cluster: cluster(t, 3, 3), File: []byte(clustertest.OnWorkers(3, file)), Data: clustertest.Small(),
 		Kinds: All, Times: 1, Notify: func(text string) { t.Log(text) },

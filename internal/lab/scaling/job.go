@@ -17,7 +17,7 @@ type Job struct {
 	Model        string
 	Batch        int // examples of a step
 	MicroBatches int
-	Workers      int // it waits for so many
+	Workers      int // the job waits for all of them
 	Wire         string
 	WireUnit     int           // 0: the wire's own
 	Simulate     time.Duration // what workers sleep instead of computing; 0: they compute
@@ -29,7 +29,7 @@ const (
 	seed     = 1
 )
 
-// Submit hands the job in and returns its id.
+// Submit submits the job and returns its id.
 func (j Job) Submit(ctx context.Context, cl *client.Client) (id string, err error) {
 	file, err := j.file()
 	if err != nil {

@@ -138,7 +138,7 @@ func stepLimit(s Step, link hosts.Rate) time.Duration {
 	if link == 0 {
 		return patience
 	}
-	s.spread = false // the slower way, to which a cluster can fall back
+	s.allReduce = false // the slower way, to which a cluster can fall back
 	return patience + time.Duration(4*s.linkSeconds(link))*time.Second
 }
 
@@ -207,10 +207,10 @@ func (p *Point) costs(o Options, cpu time.Duration, cores int) {
 	if o.Simulate > 0 {
 		computeMS, computing = float64(o.Simulate.Milliseconds()), 0
 	}
-	p.BesidesMS = max(0, p.StepMS-computeMS)
+	p.OverheadMS = max(0, p.StepMS-computeMS)
 	p.CPUMS = 1000 * cpu.Seconds() / float64(p.Steps)
-	if p.BesidesMS > 0 {
-		p.CoreLoad = max(0, p.CPUMS-computeMS*float64(computing)) / (p.BesidesMS * float64(cores))
+	if p.OverheadMS > 0 {
+		p.CoreLoad = max(0, p.CPUMS-computeMS*float64(computing)) / (p.OverheadMS * float64(cores))
 	}
 }
 

@@ -104,7 +104,7 @@ func (o Options) Check() error {
 func (o Options) Warnings() []string {
 	var w []string
 	if o.Simulate > 0 {
-		return []string{fmt.Sprintf("nothing is computed: workers sleep %v a step, so images/s tell of the coordination alone", o.Simulate)}
+		return []string{fmt.Sprintf("nothing is computed: workers sleep %v a step, so images/s measure only the coordination", o.Simulate)}
 	}
 	if !local.Pins {
 		w = append(w, "only Linux gives each worker cores of its own: here the figures vary more")
@@ -137,10 +137,10 @@ type Point struct {
 	Wait          float64 `json:"wait"`
 	Communication float64 `json:"communication"`
 	Steps         int     `json:"steps" common:"measured_steps"` // measured
-	// BesidesMS is StepMS without the time in which a worker computes or sleeps.
-	BesidesMS float64 `json:"besides_ms" common:"besides_seconds"`
+	// OverheadMS is StepMS without the time in which a worker computes or sleeps.
+	OverheadMS float64 `json:"besides_ms" common:"besides_seconds"`
 	// CPUMS is the CPU time of the whole machine in a step. CoreLoad is the same without the
-	// computation, relative to what all cores offer in BesidesMS: from about 1 on, the cores
+	// computation, relative to what all cores offer in OverheadMS: from about 1 on, the cores
 	// limit the step and not the links. Only Linux has both.
 	CPUMS    float64 `json:"cpu_ms,omitempty" common:"cpu_seconds"`
 	CoreLoad float64 `json:"core_load,omitempty"`

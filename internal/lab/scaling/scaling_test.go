@@ -141,10 +141,10 @@ func TestWarnings(t *testing.T) {
 
 func TestCosts(t *testing.T) {
 	p := Point{Workers: 1, Steps: 10, StepMS: 400, Compute: 0.5}
-	if p.costs(Options{Threads: 1}, 3*time.Second, 2); p.BesidesMS != 200 || p.CPUMS != 300 || p.CoreLoad != 0.25 {
+	if p.costs(Options{Threads: 1}, 3*time.Second, 2); p.OverheadMS != 200 || p.CPUMS != 300 || p.CoreLoad != 0.25 {
 		t.Errorf("computed: %+v", p)
 	}
-	if p.costs(Options{Threads: 1, Simulate: 250 * time.Millisecond}, 3*time.Second, 2); p.BesidesMS != 150 || p.CoreLoad != 1 {
+	if p.costs(Options{Threads: 1, Simulate: 250 * time.Millisecond}, 3*time.Second, 2); p.OverheadMS != 150 || p.CoreLoad != 1 {
 		t.Errorf("simulated: %+v", p)
 	}
 }

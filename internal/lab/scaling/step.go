@@ -54,7 +54,7 @@ type Step struct {
 	replicas, workers   int
 	batch, microBatches int
 	leader              int  // among the replicas
-	spread              bool // workers add the sums
+	allReduce           bool // workers add the sums
 }
 
 // StepOf returns the step of a point.
@@ -62,7 +62,7 @@ func (n Network) StepOf(p Point) Step {
 	form := job.Recipe{Batch: p.Batch}.WithFactors(n.layout).Form(n.layout)
 	return Step{
 		form: form, floatBytes: n.floatBytes, replicas: p.Replicas, workers: p.Workers,
-		batch: p.Batch, microBatches: p.MicroBatches, spread: p.AddedBy == ByWorkers || p.AddedBy == ByBoth,
+		batch: p.Batch, microBatches: p.MicroBatches, allReduce: p.AddedBy == ByWorkers || p.AddedBy == ByBoth,
 	}
 }
 
@@ -81,7 +81,7 @@ func (s Step) needed() (all, busiest float64) {
 			all += bytes
 		}
 	}
-	if s.spread {
+	if s.allReduce {
 		s.sendAmongWorkers(send)
 	} else {
 		s.sendThroughLeader(send)

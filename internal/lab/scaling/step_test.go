@@ -7,9 +7,9 @@ import (
 )
 
 // toy is a step whose sums have 120 bytes, and whose 8 rows have 1 byte each.
-func toy(replicas, workers int, spread bool) Step {
+func toy(replicas, workers int, allReduce bool) Step {
 	form := &gradient.Form{Sums: 120, Row: 1, Products: []gradient.Product{{In: 9, Out: 10}}}
-	return Step{form: form, floatBytes: 1, replicas: replicas, workers: workers, batch: 8, microBatches: 8, spread: spread}
+	return Step{form: form, floatBytes: 1, replicas: replicas, workers: workers, batch: 8, microBatches: 8, allReduce: allReduce}
 }
 
 func TestNeeded(t *testing.T) {

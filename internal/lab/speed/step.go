@@ -97,7 +97,7 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 		return StepResult{}, err
 	}
 	if math.IsNaN(s.loss) || math.IsInf(s.loss, 0) {
-		return StepResult{}, errors.New("the loss is no number any more: the kernels compute wrongly, or the learning rate of the measurement is too high")
+		return StepResult{}, errors.New("the loss is NaN: the kernels compute wrongly, or the learning rate of the measurement is too high")
 	}
 	images := float64(o.Batch)
 	median := seconds[len(seconds)/2]
@@ -110,7 +110,7 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 	}, nil
 }
 
-// afford returns an error if a measurement of so many bytes does not fit into memory.
+// afford returns an error if a measurement of the given size does not fit into memory.
 func afford(model string, batch, bytes int) error {
 	return host.Afford(fmt.Sprintf("measuring %s with %d examples", model, batch), int64(bytes), "take a smaller batch or model")
 }

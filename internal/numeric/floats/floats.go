@@ -22,7 +22,7 @@ func Bytes(v []float32) []byte {
 // own. The length of b must be a multiple of 4.
 func Decode(b []byte) ([]float32, error) {
 	if len(b)%4 != 0 {
-		return nil, fmt.Errorf("%d bytes are no whole number of float32", len(b))
+		return nil, fmt.Errorf("%d bytes are not a whole number of float32", len(b))
 	}
 	v := make([]float32, len(b)/4)
 	copy(Bytes(v), b)

@@ -33,7 +33,7 @@ const (
 	ShuffleShards Purpose = 8 // i: epoch
 	ShuffleWindow Purpose = 9 // i: epoch, j: window
 
-	Audit Purpose = 10 // i: step, j: node; what it chooses is no part of the arithmetic
+	Audit Purpose = 10 // i: step, j: node; what it chooses is not part of the arithmetic
 	Sweep Purpose = 11 // i: draw, j: parameter
 )
 

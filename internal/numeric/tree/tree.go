@@ -22,7 +22,7 @@ func (n Node) Valid(m int) bool {
 	return n.Low >= 0 && n.High <= m && w > 0 && w&(w-1) == 0 && n.Low%w == 0
 }
 
-// Children returns the two halves of n, which is no leaf.
+// Children returns the two halves of n, which is not a leaf.
 func (n Node) Children() (left, right Node) {
 	mid := (n.Low + n.High) / 2
 	return Node{n.Low, mid}, Node{mid, n.High}

@@ -17,7 +17,7 @@ func TestNode(t *testing.T) {
 	}
 	for _, n := range []Node{{0, 0}, {1, 0}, {1, 3}, {0, 3}, {2, 6}, {0, 16}, {8, 9}, {-2, 0}, {-1, 0}, {math.MinInt, math.MaxInt}} {
 		if n.Valid(8) {
-			t.Errorf("%v is no node of the tree over 8", n)
+			t.Errorf("%v is not a node of the tree over 8", n)
 		}
 	}
 	left, right := Node{8, 16}.Children()

@@ -39,9 +39,9 @@ func Job(epochs int, seed int) string {
 	return fmt.Sprintf("model: %s\ndata: {name: small, dir: .}\nepochs: %d\nbatch: 8\nseed: %d\noptimizer: {lr: 0.05, momentum: 0.5}\n", Network, epochs, seed)
 }
 
-// SpreadJob is a job on Small with little arithmetic, but a gradient that two or more
+// AllReduceJob is a job on Small with little arithmetic, but a gradient that two or more
 // workers add themselves: 0.9 MB of sums, and the factors of one layer.
-func SpreadJob(epochs int) string {
+func AllReduceJob(epochs int) string {
 	return fmt.Sprintf(`name: spread
 model:
   layers:

@@ -30,7 +30,7 @@ func TestStatisticsAndFrozenLayers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			file := strings.NewReplacer("{type: relu}", "{type: batchnorm}", "lr: 0.01, momentum: 0.5", "type: adamw",
-				"model:\n", "model:\n  freeze: ["+c.freeze+"]\n").Replace(clustertest.SpreadJob(longEpochs)) + more
+				"model:\n", "model:\n  freeze: ["+c.freeze+"]\n").Replace(clustertest.AllReduceJob(longEpochs)) + more
 			cluster := clustertest.Start(t, clustertest.Config{Replicas: 2, Workers: c.workers})
 			id := cluster.Submit(clustertest.OnWorkers(c.workers, file), clustertest.Small())
 			waitSums(cluster, id, c.sums)

@@ -175,7 +175,7 @@ func printStepCosts(w io.Writer, r scaling.Result) error {
 		if p.CPUMS > 0 {
 			cpu, load = text.Significant(p.CPUMS), wholePercent(p.CoreLoad)
 		}
-		row := []string{fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), string(p.AddedBy), text.Significant(p.BesidesMS), cpu, load}
+		row := []string{fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), string(p.AddedBy), text.Significant(p.OverheadMS), cpu, load}
 		if t := p.Traffic; t != nil {
 			link := t.BusiestLink
 			if strings.HasPrefix(link, t.Leader+" ") {

@@ -9,7 +9,7 @@ import (
 
 // Only measurements with --link have the columns and the curve of links.
 func TestScalingShowsLinks(t *testing.T) {
-	r := scaling.Result{Model: "nin", Points: []scaling.Point{{Replicas: 3, Workers: 8, AddedBy: scaling.ByLeader, BesidesMS: 200, CPUMS: 300, CoreLoad: 0.75}}}
+	r := scaling.Result{Model: "nin", Points: []scaling.Point{{Replicas: 3, Workers: 8, AddedBy: scaling.ByLeader, OverheadMS: 200, CPUMS: 300, CoreLoad: 0.75}}}
 	shown := func() string {
 		t.Helper()
 		var b strings.Builder

@@ -139,7 +139,7 @@ func assign(h *netlink.Handle, l netlink.Link, ip net.IP) error {
 }
 
 const (
-	burst   = 256 << 10 // bytes that a link may carry at once after a pause
+	burst   = 256 << 10 // bytes that a link may carry immediately after a pause
 	queueMS = 20        // how long a packet waits at most; later ones are dropped
 )
 

@@ -18,7 +18,7 @@ const (
 	least, most = mbit, 100 * gbit
 )
 
-// errRate is the error of texts that are no rate.
+// errRate is the error of texts that are not a rate.
 var errRate = errors.New("want 1mbit to 100gbit, such as 100mbit or 2.5gbit")
 
 // Set reads a rate as tc writes it, such as 10mbit or 1gbit. With String and Type it makes

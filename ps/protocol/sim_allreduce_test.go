@@ -25,27 +25,27 @@ func init() {
 }
 
 var linkScenarios = map[string]scenario{
-	"an owner dies in the middle of a sum": spreading(func(sim *simulation) {
+	"an owner dies in the middle of a sum": withAllReduce(func(sim *simulation) {
 		sim.atPart(func(owner *process) { owner.crash(3 * time.Second) })
-	}, spreadThroughout),
-	"the leader dies in the middle of a sum": spreading(func(sim *simulation) {
+	}, allReduceThroughout),
+	"the leader dies in the middle of a sum": withAllReduce(func(sim *simulation) {
 		sim.atPart(func(*process) { sim.leader().crash(2 * time.Second) })
 	}, nothingRedoneTwice),
-	"NATS fails in the middle of a sum": spreading(func(sim *simulation) {
+	"NATS fails in the middle of a sum": withAllReduce(func(sim *simulation) {
 		sim.atPart(func(*process) { sim.natsFails(time.Second) })
 	}, nothingRedone),
-	"an owner's connections break for a moment": spreading(func(sim *simulation) {
+	"an owner's connections break for a moment": withAllReduce(func(sim *simulation) {
 		sim.atPart(func(owner *process) {
 			sim.after(0, func() { sim.isolate(owner, 50*time.Millisecond, directNet) })
 		})
-	}, spreadThroughout),
-	"a firewall closes a worker's port": spreading(func(sim *simulation) {
+	}, allReduceThroughout),
+	"a firewall closes a worker's port": withAllReduce(func(sim *simulation) {
 		sim.atPart(func(owner *process) { sim.isolate(owner, time.Hour, directNet) })
 	}, briefWaits),
-	"a worker sends wrong chunks and hangs": spreading(func(sim *simulation) {
+	"a worker sends wrong chunks and hangs": withAllReduce(func(sim *simulation) {
 		sim.atPart(func(*process) { sim.workers[0].hangs = true })
-	}, spreadThroughout),
-	"addends overtake the row before them": spreading(func(sim *simulation) {
+	}, allReduceThroughout),
+	"addends overtake the row before them": withAllReduce(func(sim *simulation) {
 		sim.atPart(func(owner *process) {
 			rows := route{&sim.leader().process, owner, bus.Gradients(simCluster, toyjob.ID), true}
 			sim.lastAt[rows] = sim.now + 200*time.Millisecond
@@ -76,7 +76,7 @@ var linkMutations = map[string]mutation{
 		"an owner's connections break for a moment", func(p *scenario) { p.rules.noRetry = true }, "I6: nothing has moved",
 	},
 	"workers add in a job with audits": {
-		"an owner adds wrongly in a job with audits", func(p *scenario) { p.rules.spreadAudits = true }, "I2: ",
+		"an owner adds wrongly in a job with audits", func(p *scenario) { p.rules.allReduceAudits = true }, "I2: ",
 	},
 	"results sent again without a probe": {
 		"links to the leader are slow", func(p *scenario) { p.workerRules.NoProbe = true }, "waste: ",
@@ -86,8 +86,8 @@ var linkMutations = map[string]mutation{
 	},
 }
 
-// spreading is a scenario in which four workers add the sums from the start.
-func spreading(script func(*simulation), demand func(*simulation) string) scenario {
+// withAllReduce is a scenario in which four workers add the sums from the start.
+func withAllReduce(script func(*simulation), demand func(*simulation) string) scenario {
 	return scenario{replicas: 3, workers: 4, microBatches: 8, chunk: 7, calm: true, together: true, adders: workersAdd, script: script, demand: demand}
 }
 
@@ -105,8 +105,8 @@ func (sim *simulation) atPart(do func(owner *process)) {
 	}
 }
 
-// spreadThroughout demands that no result went to the leader.
-func spreadThroughout(sim *simulation) string {
+// allReduceThroughout demands that no result went to the leader.
+func allReduceThroughout(sim *simulation) string {
 	if sim.traffic.toLeader > 0 {
 		return fmt.Sprintf("the leader was sent %d floats of results", sim.traffic.toLeader)
 	}

@@ -25,7 +25,7 @@ func TestWorkersAddWithOneHash(t *testing.T) {
 	for _, wire := range []string{"fp32", "bf16"} {
 		t.Run(wire, func(t *testing.T) {
 			t.Parallel()
-			file := clustertest.SpreadJob(longEpochs) + "wire: " + wire + "\n"
+			file := clustertest.AllReduceJob(longEpochs) + "wire: " + wire + "\n"
 			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 3, Keys: wire == "bf16"})
 			id := c.Submit(clustertest.OnWorkers(3, file), clustertest.Small())
 			checkFactors(c, id)
@@ -54,7 +54,7 @@ func TestLeaderAddsForUnreachableWorker(t *testing.T) {
 	} {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
-			file := clustertest.SpreadJob(longEpochs)
+			file := clustertest.AllReduceJob(longEpochs)
 			c := clustertest.Start(t, clustertest.Config{Replicas: 2, Workers: 2})
 			odd := c.AddWorkerWith(func(w *worker.Config) { change(c, w) })
 			id := c.Submit(clustertest.OnWorkers(3, file), clustertest.Small())

@@ -8,10 +8,10 @@ import (
 	"convoy/ps/control"
 )
 
-// line orders the jobs that wait. They go by submission, but after a job's last step, the other
+// queue orders the jobs that wait. They go by submission, but after a job's last step, the other
 // jobs of its owner go to the end. So owners take turns even on one worker. A new leader
 // begins again with the order of submission.
-type line struct {
+type queue struct {
 	changes uint64           // of the log's queue when it was read
 	depth   int              // jobs of one kind in queued
 	queued  []*api.JobRecord // those that could be next
@@ -22,42 +22,42 @@ type line struct {
 }
 
 // outdated reports whether the queue has changed since front, or a job has taken its last step.
-func (l *line) outdated(log *control.FSM, works func(*api.JobRecord) bool) bool {
-	return l.changes != log.QueueChanges() || slices.ContainsFunc(l.working, func(r *api.JobRecord) bool { return !works(r) })
+func (q *queue) outdated(log *control.FSM, works func(*api.JobRecord) bool) bool {
+	return q.changes != log.QueueChanges() || slices.ContainsFunc(q.working, func(r *api.JobRecord) bool { return !works(r) })
 }
 
-// front returns the active jobs, and the queued ones that could get one of so many workers.
-func (l *line) front(log *control.FSM, workers int, works func(*api.JobRecord) bool) map[string]*api.JobRecord {
-	if changes := log.QueueChanges(); changes != l.changes || workers >= l.depth {
-		l.changes, l.depth = changes, workers+1
-		l.read(log.Queue())
+// front returns the active jobs, and the queued ones that could get one of the given number of workers.
+func (q *queue) front(log *control.FSM, workers int, works func(*api.JobRecord) bool) map[string]*api.JobRecord {
+	if changes := log.QueueChanges(); changes != q.changes || workers >= q.depth {
+		q.changes, q.depth = changes, workers+1
+		q.read(log.Queue())
 	}
-	before, all := l.working, map[string]*api.JobRecord{}
+	before, all := q.working, map[string]*api.JobRecord{}
 	if log.Upgraded() {
-		for _, r := range l.queued {
+		for _, r := range q.queued {
 			all[r.Submit.Job] = r
 		}
 	}
-	l.working = nil
+	q.working = nil
 	for _, r := range log.Active() {
 		if all[r.Submit.Job] = r; works(r) {
-			l.working = append(l.working, r)
+			q.working = append(q.working, r)
 		}
 	}
 	for _, r := range before {
-		if now := all[r.Submit.Job]; (now == nil || !works(now)) && !l.noTurns {
-			l.end.Round++
-			l.turns[r.Submit.Owner] = l.end
+		if now := all[r.Submit.Job]; (now == nil || !works(now)) && !q.noTurns {
+			q.end.Round++
+			q.turns[r.Submit.Owner] = q.end
 		}
 	}
 	if len(all) == 0 {
-		clear(l.turns)
+		clear(q.turns)
 	}
 	return all
 }
 
 // read keeps the first few of the jobs that only their age tells apart.
-func (l *line) read(queue []*api.JobRecord) {
+func (q *queue) read(jobs []*api.JobRecord) {
 	type kind struct {
 		owner, sweep        string
 		priority            int32
@@ -65,19 +65,19 @@ func (l *line) read(queue []*api.JobRecord) {
 		coordinator, worker uint64
 	}
 	seen := map[kind]int{}
-	l.queued = nil
-	for _, r := range queue {
+	q.queued = nil
+	for _, r := range jobs {
 		s := r.Submit
 		k := kind{s.Owner, s.Sweep, s.Priority, demand(r, nil).Least, s.Needs.GetCoordinator(), s.Needs.GetWorker()}
-		if seen[k]++; seen[k] <= l.depth {
-			l.queued = append(l.queued, r)
+		if seen[k]++; seen[k] <= q.depth {
+			q.queued = append(q.queued, r)
 		}
-		l.end.Behind = max(l.end.Behind, r.Number)
+		q.end.Behind = max(q.end.Behind, r.Number)
 	}
 }
 
-func (l *line) turn(r *api.JobRecord) allocator.Turn {
-	t := l.turns[r.Submit.Owner]
+func (q *queue) turn(r *api.JobRecord) allocator.Turn {
+	t := q.turns[r.Submit.Owner]
 	if t.Behind < r.Number {
 		t = allocator.Turn{Behind: r.Number}
 	}

@@ -17,12 +17,12 @@ import (
 	"convoy/ps/wire"
 )
 
-// In a spread step, workers add the sums (worker/exchange.go). The leader collects digests in
+// In an all-reduce, workers add the sums (worker/exchange.go). The leader collects digests in
 // place of results, so it schedules and compares as always. It receives the gradient like
 // everybody else, and publishes only the row.
 
-// spreads reports whether workers add the keeper's step under the standing plan.
-func (l *leader) spreads() bool {
+// allReduces reports whether workers add the keeper's step under the standing plan.
+func (l *leader) allReduces() bool {
 	return l.schedule.plan.exchange.GetOwners() > 0 && l.m.keeper.GradientLen(l.m.keeper.Step()) > 0
 }
 
@@ -43,8 +43,8 @@ func (l *leader) arrange(step int) {
 func (l *leader) rearrange() {
 	l.schedule.revise(l.m.keeper.Step())
 	l.arrange(l.m.keeper.Step())
-	if l.collecting() && (l.collect.spread || l.spreads()) {
-		l.collect.restart(l.spreads())
+	if l.collecting() && (l.collect.allReduce || l.allReduces()) {
+		l.collect.restart(l.allReduces())
 		l.schedule.restart()
 		l.dropParts()
 	}
@@ -139,11 +139,11 @@ func (l *leader) retryIfStalled() {
 // connectedFor is how long a replica keeps its connection to a silent worker.
 const connectedFor = 30 * time.Second
 
-// connect keeps a direct connection to each worker of a job whose sums may be spread.
+// connect keeps a direct connection to each worker of a job whose sums they may add.
 // Replicas dial, so they need no port for it.
 func (m *Machine) connect() {
 	var peers []mesh.Peer
-	if m.keeper == nil || m.record.Submit.Audit > 0 && !m.cfg.rules.spreadAudits {
+	if m.keeper == nil || m.record.Submit.Audit > 0 && !m.cfg.rules.allReduceAudits {
 		return
 	}
 	for id := range sorted(m.workers) {
@@ -151,7 +151,7 @@ func (m *Machine) connect() {
 			peers = append(peers, mesh.Peer{Name: bus.WorkerIn(m.cfg.Cluster, id), Address: w.Hello.Address})
 		}
 	}
-	if !m.worthSpreading(len(peers)) {
+	if !m.worthAllReduce(len(peers)) {
 		peers = nil
 	}
 	if !slices.Equal(peers, m.peers) {
