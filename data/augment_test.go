@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/internal/test/datafiles"
+
 	"convoy/job"
 )
 
@@ -46,7 +48,7 @@ func TestMoveByHand(t *testing.T) {
 // TestColoursByFormula compares the colour changes with torchvision's formulas
 // in float64: a factor f makes f·v + (1−f)·w, kept within a byte.
 func TestColoursByFormula(t *testing.T) {
-	pixels := noise(3 * 64)
+	pixels := datafiles.Noise(3 * 64)
 	g := newAugmenter(job.Augment{}, 3, 8, 8, 1)
 	greyOf := func(i int) float64 {
 		return 0.299*float64(pixels[i]) + 0.587*float64(pixels[64+i]) + 0.114*float64(pixels[128+i])

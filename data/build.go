@@ -4,9 +4,8 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"runtime"
-	"sync"
-	"sync/atomic"
+
+	"convoy/data/internal/parallel"
 
 	"convoy/digest"
 	"convoy/internal/system/host"
@@ -16,21 +15,8 @@ import (
 // may fail.
 type examples interface {
 	Len() int
-	// read writes example i into pixels and returns its label.
-	read(i int, pixels []byte) (label int, err error)
-}
-
-// source is a data set as it was found. about holds its name, generator,
-// classes and the shape of its images.
-type source struct {
-	about       Manifest
-	train, test examples // test is nil if the set has no test examples
-	skipped     []string // files that could not be read, with the reasons
-	notes       []string // see Set
-	testFolder  string   // see Set
-	shard       int      // maximum bytes of a shard, unless one example has more; 0 means shardTarget
-	bulk        *bulk    // has the pixels; set by openSource
-	progress    Progress // of build; may be nil
+	// Read writes example i into pixels and returns its label.
+	Read(i int, pixels []byte) (label int, err error)
 }
 
 func (s source) split(name string) examples {
@@ -70,45 +56,10 @@ func (s source) build(ctx context.Context, sink func(at int, shard Shard, b []by
 	return m, m.Check()
 }
 
-// eachShard is inOrder for the shards of m, on as many cores as have memory for
+// eachShard is parallel.For for the shards of m, on as many cores as have memory for
 // a few copies of one.
 func eachShard(ctx context.Context, m Manifest, do func(at int) error) error {
-	return inOrder(ctx, len(m.Shards), int(max(1, host.Memory()/16/int64(m.Shards[0].Bytes))), do)
-}
-
-// inOrder calls do for 0…n−1 on all cores, but at most on this many. Like a
-// sequential loop, it returns the error of the lowest index that fails. It stops
-// when ctx ends.
-func inOrder(ctx context.Context, n, cores int, do func(i int) error) error {
-	errs := make([]error, n)
-	var next atomic.Int64
-	var stop atomic.Bool
-	var all sync.WaitGroup
-	for range min(n, cores, runtime.GOMAXPROCS(0)) {
-		all.Go(func() {
-			// Goroutines take indices in order and finish each one that they
-			// take. So the lowest index that fails is always tried.
-			for !stop.Load() {
-				i := int(next.Add(1)) - 1
-				if i >= n {
-					return
-				}
-				if errs[i] = ctx.Err(); errs[i] == nil {
-					errs[i] = do(i)
-				}
-				if errs[i] != nil {
-					stop.Store(true)
-				}
-			}
-		})
-	}
-	all.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return parallel.For(ctx, len(m.Shards), int(max(1, host.Memory()/16/int64(m.Shards[0].Bytes))), do)
 }
 
 // buildShard builds shard at of the manifest and sets its digest. For training
@@ -180,7 +131,7 @@ func encodeShard(m Manifest, s Shard, from examples) ([]byte, error) {
 	copy(b, shardHeaderOf(m, s))
 	pixels, labels := shardParts(b, size, s.Count)
 	for i := range s.Count {
-		label, err := from.read(s.First+i, pixels[i*size:(i+1)*size])
+		label, err := from.Read(s.First+i, pixels[i*size:(i+1)*size])
 		if err != nil {
 			return nil, err
 		}
@@ -194,10 +145,10 @@ func encodeShard(m Manifest, s Shard, from examples) ([]byte, error) {
 	return b, nil
 }
 
-// sure makes a Split usable as examples. Reading from it cannot fail.
-type sure struct{ Split }
+// splitReader makes a Split usable as examples. Reading from it cannot fail.
+type splitReader struct{ Split }
 
-func (s sure) read(i int, pixels []byte) (int, error) { return s.Example(i, pixels), nil }
+func (s splitReader) Read(i int, pixels []byte) (int, error) { return s.Example(i, pixels), nil }
 
 // Import makes a set from two splits. about holds the name, generator, classes
 // and the images' shape. Import reads every example once and fills in the
@@ -209,7 +160,7 @@ func Import(about Manifest, train, test Split) (*Set, error) {
 // ImportInShards is like Import, with shards of at most this many bytes. A
 // shard with one example may be larger.
 func ImportInShards(about Manifest, train, test Split, bytes int) (*Set, error) {
-	m, err := source{about: about, train: sure{train}, test: sure{test}, shard: bytes}.build(context.Background(), func(int, Shard, []byte) error { return nil })
+	m, err := source{about: about, train: splitReader{train}, test: splitReader{test}, shard: bytes}.build(context.Background(), func(int, Shard, []byte) error { return nil })
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,8 @@ import (
 	"errors"
 	"fmt"
 
+	"convoy/data/internal/formats"
+
 	"convoy/internal/system/host"
 	"convoy/internal/text/suggest"
 )
@@ -46,7 +48,7 @@ type Set struct {
 	stored func(Shard) ([]byte, error)
 	life   context.Context // of a lazy set; nil if the set is in memory
 	source *fileSource     // nil unless a lazy set reads this machine's files
-	bulk   *bulk           // the files that are open; may be nil
+	close  func() error    // closes the files that are open; may be nil
 }
 
 // Err returns why examples could not be read, or nil. It is always nil for a set
@@ -61,10 +63,10 @@ func (s *Set) Err() error {
 // Close closes the files of a set that is not in memory. Only its description
 // may be used afterwards. The garbage collector also closes them.
 func (s *Set) Close() error {
-	if s.bulk == nil {
+	if s.close == nil {
 		return nil
 	}
-	return s.bulk.close()
+	return s.close()
 }
 
 // Shard returns the bytes of one of the manifest's shards, in the form that a
@@ -73,7 +75,7 @@ func (s *Set) Shard(shard Shard) ([]byte, error) {
 	if s.stored != nil {
 		return s.stored(shard)
 	}
-	return encodeShard(s.Manifest, shard, sure{s.split(shard.Split)})
+	return encodeShard(s.Manifest, shard, splitReader{s.split(shard.Split)})
 }
 
 // TestFrom describes where the test examples come from.
@@ -121,7 +123,7 @@ func orPanic(set *Set) *Set {
 // a set, and reads other examples when they are needed. Check Set.Err after
 // reading examples.
 func Stream(ctx context.Context, name, dir string, o Options) (*Set, error) {
-	return open(ctx, name, dir, o, smallBytes())
+	return open(ctx, name, dir, o, formats.SmallBytes())
 }
 
 // open holds a set in memory if it has at most memory bytes.
@@ -144,13 +146,13 @@ func open(ctx context.Context, name, dir string, o Options, memory int64) (*Set,
 	} else {
 		set, err = s.large(ctx, memory)
 	}
-	if err != nil || set.bulk == nil {
-		err = errors.Join(err, s.bulk.close())
+	if err != nil || set.close == nil {
+		err = errors.Join(err, s.files.Close())
 	}
 	if err != nil {
 		return nil, err
 	}
-	set.Notes, set.testFolder = s.notes, s.testFolder
+	set.Notes, set.testFolder = s.files.Notes, s.files.TestFolder
 	return set, nil
 }
 

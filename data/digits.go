@@ -6,24 +6,12 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"convoy/data/internal/digits"
+
 	"convoy/internal/numeric/floats"
-	"convoy/internal/numeric/rng"
 )
 
-//go:generate go run ./internal/glyphgen glyphs.bin
 //go:generate go test -run TestDigitsManifest -update .
-
-// These constants define the built-in set. To change what an example looks
-// like, raise digitsVersion and generate the manifest again, which changes
-// DigitsManifest.
-const (
-	digitsVersion = 1
-	digitsSeed    = 1998
-	digitsTrain   = 60_000
-	digitsTest    = 10_000
-	digitsSide    = 28 // pixels
-	digitsSize    = digitsSide * digitsSide
-)
 
 // DigitsManifest is the digest of the built-in set's manifest. A test draws
 // every example and compares.
@@ -35,12 +23,12 @@ var digitsManifest []byte
 // Digits returns the built-in set: 60,000 + 10,000 images that look like
 // handwritten digits, 28×28, white on black as in MNIST. All classes have about
 // the same number of examples. Example i of a split is a pure function of i: a
-// random glyph, distorted and drawn at random (see drawDigit). An example is
+// random glyph, distorted and drawn at random. An example is
 // drawn when it is first needed, in about 15 µs (4 µs with AVX-512), and then
 // kept. The whole process shares one set.
-func Digits() *Set { return digits() }
+func Digits() *Set { return digitsSet() }
 
-var digits = sync.OnceValue(func() *Set {
+var digitsSet = sync.OnceValue(func() *Set {
 	m, err := ParseManifest(digitsManifest)
 	if err != nil {
 		panic(err) // the manifest is part of the program
@@ -73,7 +61,7 @@ type drawn struct {
 
 func newDrawn(split uint64, n int) *drawn {
 	pixels := sync.OnceValue(func() []byte {
-		return floats.Bytes(floats.Make(n * digitsSize / 4)) // huge pages, since they are first written to between steps
+		return floats.Bytes(floats.Make(n * digits.Size / 4)) // huge pages, since they are first written to between steps
 	})
 	return &drawn{split: split, there: make([]atomic.Uint64, (n+63)/64), once: make([]sync.Once, n), pixels: pixels, labels: make([]uint8, n)}
 }
@@ -84,23 +72,22 @@ func (d *drawn) Example(i int, pixels []byte) int {
 	if !d.asked.Load() {
 		d.asked.Store(true)
 	}
-	copy(pixels[:digitsSize], d.draw(i))
+	copy(pixels[:digits.Size], d.draw(i))
 	return int(d.labels[i])
 }
 
 func (d *drawn) fetch(i int) {
-	fetch(d.pixels()[i*digitsSize : (i+1)*digitsSize])
+	fetch(d.pixels()[i*digits.Size : (i+1)*digits.Size])
 	fetch(d.labels[i : i+1])
 }
 
 // draw returns example i. It draws the example if that has not happened yet.
 func (d *drawn) draw(i int) []byte {
-	kept := d.pixels()[i*digitsSize : (i+1)*digitsSize]
+	kept := d.pixels()[i*digits.Size : (i+1)*digits.Size]
 	there, bit := &d.there[i/64], uint64(1)<<(i%64)
 	if there.Load()&bit == 0 {
 		d.once[i].Do(func() {
-			stream := rng.At(digitsSeed, rng.Digits, uint64(i), d.split)
-			d.labels[i] = drawDigit(&stream, kept)
+			d.labels[i] = digits.Draw(d.split, i, kept)
 			there.Or(bit)
 		})
 	}

@@ -10,11 +10,15 @@ import (
 	"sync"
 	"testing"
 
+	"convoy/data/internal/digits"
+
 	"convoy/internal/numeric/fmath"
 	"convoy/internal/numeric/rng"
 	"convoy/internal/test/skip"
 	"convoy/job"
 )
+
+const digitsTrain = 60_000
 
 var update = flag.Bool("update", false, "write digits.json")
 
@@ -24,7 +28,7 @@ func TestDigitsManifest(t *testing.T) {
 	train, test := Digits().Train.(*drawn), Digits().Test.(*drawn)
 	drawAll(train)
 	drawAll(test)
-	about := Manifest{Name: "digits", Generator: digitsVersion, Classes: 10, Channels: 1, Height: digitsSide, Width: digitsSide}
+	about := Manifest{Name: "digits", Generator: digits.Version, Classes: 10, Channels: 1, Height: digits.Side, Width: digits.Side}
 	set, err := Import(about, train, test)
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +60,7 @@ func drawAll(d *drawn) {
 	parts := runtime.GOMAXPROCS(0)
 	for p := range parts {
 		wg.Go(func() {
-			pixels := make([]byte, digitsSize)
+			pixels := make([]byte, digits.Size)
 			for i := p * d.Len() / parts; i < (p+1)*d.Len()/parts; i++ {
 				d.Example(i, pixels)
 			}
@@ -69,7 +73,7 @@ func drawAll(d *drawn) {
 // another kind of processor can be tried under emulation.
 func TestDigitsGolden(t *testing.T) {
 	h := sha256.New()
-	pixels := make([]byte, digitsSize)
+	pixels := make([]byte, digits.Size)
 	for i := range 200 {
 		for _, split := range []Split{Digits().Train, Digits().Test} {
 			label := split.Example(i*7, pixels)
@@ -89,7 +93,7 @@ func TestDigitsConcurrently(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {
-			got, want := make([]byte, digitsSize), make([]byte, digitsSize)
+			got, want := make([]byte, digits.Size), make([]byte, digits.Size)
 			for i := range split.Len() {
 				label := split.Example(i, got)
 				if Digits().Test.Example(i, want) != label || string(got) != string(want) {
@@ -106,17 +110,17 @@ func TestDigitsConcurrently(t *testing.T) {
 func TestDrawAhead(t *testing.T) {
 	split := newDrawn(1, 64)
 	split.drawAhead()
-	got, want := slices.Clone(split.pixels()), make([]byte, digitsSize)
+	got, want := slices.Clone(split.pixels()), make([]byte, digits.Size)
 	for i := range split.Len() {
 		Digits().Test.Example(i, want)
-		if !slices.Equal(got[i*digitsSize:(i+1)*digitsSize], want) {
+		if !slices.Equal(got[i*digits.Size:(i+1)*digits.Size], want) {
 			t.Errorf("example %d is not there, or another", i)
 		}
 	}
 	split = newDrawn(1, 64)
 	split.Example(0, want)
 	split.drawAhead()
-	if slices.ContainsFunc(split.pixels()[digitsSize:], func(p byte) bool { return p > 0 }) {
+	if slices.ContainsFunc(split.pixels()[digits.Size:], func(p byte) bool { return p > 0 }) {
 		t.Error("examples are drawn ahead of whoever asks for them")
 	}
 }
@@ -162,18 +166,18 @@ func TestDigitsAreNoLinearTask(t *testing.T) {
 
 // linear is a linear classifier: 10 weights a pixel, and 10 for the constant 1.
 type linear struct {
-	weights, gradient [10 * (digitsSize + 1)]float32
-	image             [digitsSize + 1]float32
+	weights, gradient [10 * (digits.Size + 1)]float32
+	image             [digits.Size + 1]float32
 	scores            [10]float32
 }
 
 func (c *linear) classify(d *drawn, i int) (best uint8) {
-	var pixels [digitsSize]byte
+	var pixels [digits.Size]byte
 	d.Example(i, pixels[:])
 	for p, v := range pixels {
 		c.image[p] = float32(v) / 255
 	}
-	c.image[digitsSize] = 1
+	c.image[digits.Size] = 1
 	c.scores = [10]float32{}
 	for p, v := range &c.image {
 		w := (*[10]float32)(c.weights[10*p:])
@@ -207,14 +211,6 @@ func (c *linear) learn(d *drawn, i int) {
 		for k := range g {
 			g[k] += v * c.scores[k]
 		}
-	}
-}
-
-func BenchmarkDrawDigit(b *testing.B) {
-	pixels := make([]byte, digitsSize)
-	for i := 0; b.Loop(); i++ {
-		stream := rng.At(digitsSeed, rng.Digits, uint64(i), 0)
-		drawDigit(&stream, pixels)
 	}
 }
 

@@ -11,6 +11,9 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/data/internal/formats"
+	"convoy/internal/test/datafiles"
+
 	"convoy/digest"
 )
 
@@ -20,30 +23,30 @@ func TestDecodeImage(t *testing.T) {
 	palette := image.NewPaletted(image.Rect(0, 0, 2, 1), color.Palette{color.NRGBA{1, 2, 3, 255}, color.NRGBA{4, 5, 6, 255}})
 	palette.Pix[1] = 1
 	clear := image.NewPaletted(image.Rect(0, 0, 1, 1), color.Palette{color.NRGBA{1, 2, 3, 128}})
-	whole := colourFile(t, color.NRGBA{7, 8, 9, 255})
+	whole := datafiles.Colour(t, color.NRGBA{7, 8, 9, 255})
 	for name, c := range map[string]struct {
 		file []byte
 		want string // the pixels, or the error
 	}{
-		"grey":        {greyFile(t, 1, 2, 9), "1×2 grey [9 9]"},
+		"grey":        {datafiles.Grey(t, 1, 2, 9), "1×2 grey [9 9]"},
 		"RGB":         {whole, "1×1 RGB [7 8 9]"},
-		"palette":     {pngFile(t, palette), "1×2 RGB [1 4 2 5 3 6]"},
-		"alpha":       {colourFile(t, color.NRGBA{7, 8, 9, 254}), "transparent pixels"},
-		"clear":       {pngFile(t, clear), "transparent pixels"},
-		"16-bit grey": {pngFile(t, grey16), "16 bits"},
-		"16-bit RGB":  {pngFile(t, rgb16), "16 bits"},
+		"palette":     {datafiles.PNG(t, palette), "1×2 RGB [1 4 2 5 3 6]"},
+		"alpha":       {datafiles.Colour(t, color.NRGBA{7, 8, 9, 254}), "transparent pixels"},
+		"clear":       {datafiles.PNG(t, clear), "transparent pixels"},
+		"16-bit grey": {datafiles.PNG(t, grey16), "16 bits"},
+		"16-bit RGB":  {datafiles.PNG(t, rgb16), "16 bits"},
 		"text":        {[]byte("a note"), "text file"},
 		"empty":       {nil, "empty"},
 		"truncated":   {whole[:len(whole)-20], "ends too early"},
 		"damaged":     {bytes.Replace(whole, []byte("IDAT"), []byte("IDAU"), 1), "checksum"},
-		"huge":        {pngFile(t, image.NewGray(image.Rect(0, 0, 1, maxSide+1))), "make it smaller"},
+		"huge":        {datafiles.PNG(t, image.NewGray(image.Rect(0, 0, 1, maxSide+1))), "make it smaller"},
 		"CMYK":        {cmykFile(), "8×8 RGB " + fmt.Sprint(bytes.Repeat([]byte{64}, 3*64))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			pixels, channels, height, width, err := DecodeImage(c.file)
 			if err != nil {
-				checkError(t, err, []string{c.want})
-			} else if got := fmt.Sprint(kind{height, width, channels}, " ", pixels); got != c.want {
+				datafiles.CheckError(t, err, []string{c.want})
+			} else if got := fmt.Sprint(formats.Shape{Channels: channels, Height: height, Width: width}, " ", pixels); got != c.want {
 				t.Errorf("decoded as %s, want %s", got, c.want)
 			}
 		})
@@ -90,8 +93,8 @@ func TestDecodePhoto(t *testing.T) {
 // FuzzDecodeImage checks that no input makes the decoder fail otherwise than by
 // an error, and that it returns as many bytes as it says.
 func FuzzDecodeImage(f *testing.F) {
-	f.Add(greyFile(f, 2, 3, 1))
-	f.Add(colourFile(f, color.NRGBA{1, 2, 3, 255}))
+	f.Add(datafiles.Grey(f, 2, 3, 1))
+	f.Add(datafiles.Colour(f, color.NRGBA{1, 2, 3, 255}))
 	var b bytes.Buffer
 	if err := jpeg.Encode(&b, image.NewGray(image.Rect(0, 0, 9, 9)), nil); err != nil {
 		f.Fatal(err)

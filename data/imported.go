@@ -44,10 +44,10 @@ func ImportFiles(ctx context.Context, name, from, to string, o Options) (done Im
 		return Imported{}, err
 	}
 	m, err := s.write(ctx, stage.dir)
-	if err = errors.Join(err, s.bulk.close()); err != nil {
+	if err = errors.Join(err, s.files.Close()); err != nil {
 		return Imported{}, fmt.Errorf("data set %q: %w", name, err)
 	}
-	return Imported{m, s.skipped, s.notes, testFrom(m, s.testFolder)}, stage.finish()
+	return Imported{m, s.files.Skipped, s.files.Notes, testFrom(m, s.files.TestFolder)}, stage.finish()
 }
 
 // write writes the set to dir, as a Store.
@@ -71,6 +71,11 @@ func IsImported(dir string) bool {
 		}
 	}
 	return true
+}
+
+// Keeps reports whether dir holds an imported set or a Store, and has its data in this entry.
+func Keeps(dir, entry string) bool {
+	return (entry == shardFiles || entry == manifestFiles) && IsImported(dir)
 }
 
 // importedManifest reads the manifest of the set in dir. It changes nothing

@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"convoy/internal/test/datafiles"
 )
 
 func TestImportFiles(t *testing.T) {
-	from, to := writeFiles(t, tinyCIFAR10()), filepath.Join(t.TempDir(), "sets", "cifar")
+	from, to := datafiles.Write(t, datafiles.TinyCIFAR10()), filepath.Join(t.TempDir(), "sets", "cifar")
 	done, err := ImportFiles(context.Background(), "cifar10", from, to, Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -28,18 +30,18 @@ func TestImportFiles(t *testing.T) {
 	if want := source.Manifest.Digest(); done.Manifest.Digest() != want || set.Manifest.Digest() != want {
 		t.Errorf("digests %s imported, %s opened, %s of the files", done.Manifest.Digest(), set.Manifest.Digest(), want)
 	}
-	sameExamples(t, source.Train, set.Train, cifarImage)
-	sameExamples(t, source.Test, set.Test, cifarImage)
+	datafiles.SameExamples(t, source.Train, set.Train, datafiles.CIFARImage)
+	datafiles.SameExamples(t, source.Test, set.Test, datafiles.CIFARImage)
 
 	_, err = Open("cifar", to)
-	checkError(t, err, []string{`holds data set "cifar10", not "cifar"`})
+	datafiles.CheckError(t, err, []string{`holds data set "cifar10", not "cifar"`})
 	_, err = ImportFiles(context.Background(), "cifar10", from, to, Options{})
-	checkError(t, err, []string{to, "is not empty"})
+	datafiles.CheckError(t, err, []string{to, "is not empty"})
 }
 
 // TestOpenLarge opens a set as one is that does not fit into memory.
 func TestOpenLarge(t *testing.T) {
-	from, to := writeFiles(t, tinyCIFAR10()), filepath.Join(t.TempDir(), "set")
+	from, to := datafiles.Write(t, datafiles.TinyCIFAR10()), filepath.Join(t.TempDir(), "set")
 	done, err := ImportFiles(context.Background(), "cifar10", from, to, Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -56,8 +58,8 @@ func TestOpenLarge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sameExamples(t, want.Train, set.Train, cifarImage)
-	sameExamples(t, want.Test, set.Test, cifarImage)
+	datafiles.SameExamples(t, want.Train, set.Train, datafiles.CIFARImage)
+	datafiles.SameExamples(t, want.Test, set.Test, datafiles.CIFARImage)
 	path := filepath.Join(to, shardFiles, done.Manifest.Shards[1].SHA256)
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -71,14 +73,14 @@ func TestOpenLarge(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = set.Shard(done.Manifest.Shards[1])
-	checkError(t, err, []string{"was damaged"})
+	datafiles.CheckError(t, err, []string{"was damaged"})
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	unread.Test.Example(0, make([]byte, cifarImage))
-	checkError(t, unread.Err(), []string{to, "data verify"})
+	unread.Test.Example(0, make([]byte, datafiles.CIFARImage))
+	datafiles.CheckError(t, unread.Err(), []string{to, "data verify"})
 	_, err = openImported(t.Context(), "cifar10", to, 1, nil)
-	checkError(t, err, []string{to, "data verify"})
+	datafiles.CheckError(t, err, []string{to, "data verify"})
 }
 
 // TestImportLeavesNothing checks that an import that fails, at the first file or
@@ -86,7 +88,7 @@ func TestOpenLarge(t *testing.T) {
 func TestImportLeavesNothing(t *testing.T) {
 	interrupted, cancel := context.WithCancel(context.Background())
 	cancel()
-	whole := writeFiles(t, tinyCIFAR10())
+	whole := datafiles.Write(t, datafiles.TinyCIFAR10())
 	for name, c := range map[string]struct {
 		ctx  context.Context
 		from string
@@ -106,7 +108,7 @@ func TestImportLeavesNothing(t *testing.T) {
 
 func TestVerify(t *testing.T) {
 	to := filepath.Join(t.TempDir(), "set")
-	done, err := ImportFiles(context.Background(), "cifar10", writeFiles(t, tinyCIFAR10()), to, Options{})
+	done, err := ImportFiles(context.Background(), "cifar10", datafiles.Write(t, datafiles.TinyCIFAR10()), to, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,21 +141,21 @@ func TestVerify(t *testing.T) {
 		}
 	}
 	_, err = Open("cifar10", to)
-	checkError(t, err, []string{"was damaged", "coordinator data verify " + to})
+	datafiles.CheckError(t, err, []string{"was damaged", "coordinator data verify " + to})
 
 	manifest := filepath.Join(to, manifestFiles, done.Manifest.Digest().String())
 	if err := os.WriteFile(manifest, []byte("{}"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	_, err = Verify(context.Background(), to, nil)
-	checkError(t, err, []string{manifest, "is damaged"})
+	datafiles.CheckError(t, err, []string{manifest, "is damaged"})
 	if err := os.Remove(manifest); err != nil {
 		t.Fatal(err)
 	}
 	_, err = Open("cifar10", to)
-	checkError(t, err, []string{"0 manifests, want 1"})
+	datafiles.CheckError(t, err, []string{"0 manifests, want 1"})
 	_, err = Verify(context.Background(), t.TempDir(), nil)
-	checkError(t, err, []string{"no imported set"})
+	datafiles.CheckError(t, err, []string{"no imported set"})
 	if errors.Is(err, os.ErrNotExist) {
 		t.Error("the error should say what is wanted instead of which file is missing")
 	}

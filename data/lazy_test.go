@@ -10,6 +10,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"convoy/data/internal/digits"
+
+	"convoy/internal/test/datafiles"
+
 	"convoy/digest"
 )
 
@@ -53,8 +57,8 @@ func TestLazy(t *testing.T) {
 	} {
 		set, l, source := lazyImages(t, context.Background(), limit)
 		lazy := l.Set()
-		sameExamples(t, set.Train, lazy.Train, set.Manifest.ImageBytes())
-		sameExamples(t, set.Test, lazy.Test, set.Manifest.ImageBytes())
+		datafiles.SameExamples(t, set.Train, lazy.Train, set.Manifest.ImageBytes())
+		datafiles.SameExamples(t, set.Test, lazy.Test, set.Manifest.ImageBytes())
 		if n := source.gets.Load(); n != 3 {
 			t.Errorf("limit %d: %d shards were loaded in order, want 3", limit, n)
 		}
@@ -78,7 +82,7 @@ func TestLazyConcurrently(t *testing.T) {
 	lazy := l.Set()
 	var all sync.WaitGroup
 	for range 4 {
-		all.Go(func() { sameExamples(t, set.Train, lazy.Train, set.Manifest.ImageBytes()) })
+		all.Go(func() { datafiles.SameExamples(t, set.Train, lazy.Train, set.Manifest.ImageBytes()) })
 		l.Prefetch([]int{2, 0})
 	}
 	all.Wait()
@@ -92,7 +96,7 @@ func TestLazyPrefetch(t *testing.T) {
 	if n := source.gets.Load(); n != 2 {
 		t.Errorf("%d shards were loaded ahead, want 2", n)
 	}
-	sameExamples(t, set.Test, l.Set().Test, set.Manifest.ImageBytes())
+	datafiles.SameExamples(t, set.Test, l.Set().Test, set.Manifest.ImageBytes())
 	if n := source.gets.Load(); n != 2 {
 		t.Errorf("%d shards were loaded, want 2: the test shard was loaded ahead", n)
 	}
@@ -105,7 +109,7 @@ func TestLazyTrouble(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		set, l, source := lazyImages(t, ctx, 1<<30)
 		source.failures.Store(3)
-		sameExamples(t, set.Train, l.Set().Train, set.Manifest.ImageBytes())
+		datafiles.SameExamples(t, set.Train, l.Set().Train, set.Manifest.ImageBytes())
 		if n := source.told.Load(); n != 3 {
 			t.Errorf("%d troubles were told, want 3", n)
 		}
@@ -172,7 +176,7 @@ func smallShards(t *testing.T, name string) (*Set, *files) {
 func sameShuffled(t *testing.T, want, got *Set, epoch int) {
 	t.Helper()
 	order := NewOrder(want.Manifest, 0, 1, epoch)
-	a, b := make([]byte, digitsSize), make([]byte, digitsSize)
+	a, b := make([]byte, digits.Size), make([]byte, digits.Size)
 	for k := range want.Train.Len() {
 		if i := order.At(k); want.Train.Example(i, a) != got.Train.Example(i, b) || !bytes.Equal(a, b) {
 			t.Errorf("epoch %d: example %d differs", epoch, i)
@@ -210,7 +214,7 @@ func TestLazySingleExamples(t *testing.T) {
 		}
 	}
 	sameShuffled(t, set, got, 2)
-	sameExamples(t, set.Test, got.Test, digitsSize)
+	datafiles.SameExamples(t, set.Test, got.Test, digits.Size)
 }
 
 // TestShared: workers share a set that fits and one that does not, each for its

@@ -6,14 +6,20 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"convoy/data/imagefile"
+	"convoy/data/internal/formats"
+
 	"convoy/digest"
 	"convoy/job"
 )
 
 // These are the splits of a set.
 const (
-	Train = "train"
-	Test  = "test"
+	Train = formats.Train
+	Test  = formats.Test
+	// Val is the split that people use for tuning. Options.TestSplit accepts it
+	// like Test.
+	Val = formats.Val
 )
 
 // These limits keep a hostile manifest from making a process allocate memory
@@ -21,11 +27,11 @@ const (
 const (
 	MaxManifestBytes = 16 << 20 // of canonical JSON
 	MaxShardBytes    = 64 << 20
-	maxExamples      = 1 << 28
-	maxClasses       = 1<<16 - 1 // a label has two bytes in a shard; the last value is not a label
+	maxExamples      = formats.MaxExamples
+	maxClasses       = formats.MaxClasses
 	maxChannels      = 64
-	maxSide          = 1 << 14    // pixels
-	maxImageBytes    = 16<<20 - 1 // of one example
+	maxSide          = imagefile.MaxSide
+	maxImageBytes    = formats.MaxImageBytes
 )
 
 // Manifest describes a data set, including the digest of every shard. Its own
@@ -173,8 +179,8 @@ func (m Manifest) checkShape() error {
 		return fmt.Errorf("manifest of %q: %d class names for %d classes: want as many, or none", m.Name, len(m.ClassNames), m.Classes)
 	}
 	for _, name := range m.ClassNames {
-		if name == "" || len(name) > 256 || !utf8.ValidString(name) {
-			return fmt.Errorf("manifest of %q: class name %.80q: want 1 to 256 bytes of UTF-8", m.Name, name)
+		if name == "" || len(name) > formats.MaxClassName || !utf8.ValidString(name) {
+			return fmt.Errorf("manifest of %q: class name %.80q: want 1 to %d bytes of UTF-8", m.Name, name, formats.MaxClassName)
 		}
 	}
 	return nil

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"convoy/internal/test/datafiles"
 )
 
 // small is a manifest that Check accepts.
@@ -71,7 +73,7 @@ func TestManifestErrors(t *testing.T) {
 			m := small()
 			change(&m)
 			_, err := ParseManifest(m.Canonical())
-			checkError(t, err, []string{want})
+			datafiles.CheckError(t, err, []string{want})
 		})
 	}
 }
@@ -93,7 +95,7 @@ func TestManifestSpelling(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := ParseManifest(c.text)
-			checkError(t, err, []string{c.want})
+			datafiles.CheckError(t, err, []string{c.want})
 		})
 	}
 }

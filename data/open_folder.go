@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"convoy/data/internal/formats"
 )
 
 // OpenFolder calls Open for a folder whose set has no given name. An imported
@@ -28,9 +30,8 @@ func FolderName(dir string) (string, error) {
 // DefaultName returns the name of the set in dir if the user gives none:
 // cifar10, cifar100 or the folder's name.
 func DefaultName(dir, format string) string {
-	_, found, err := detect(dir, format)
-	if err == nil && (found.name == FormatCIFAR10 || found.name == FormatCIFAR100) {
-		return found.name
+	if found := formats.Detect(dir, format); found == FormatCIFAR10 || found == FormatCIFAR100 {
+		return found
 	}
 	if full, err := filepath.Abs(dir); err == nil {
 		dir = full

@@ -3,6 +3,8 @@ package data
 import (
 	"path/filepath"
 	"testing"
+
+	"convoy/internal/test/datafiles"
 )
 
 func TestNameOf(t *testing.T) {
@@ -18,10 +20,10 @@ func TestNameOf(t *testing.T) {
 // TestOpenFolder: an imported set keeps its name, files are named by their folder.
 func TestOpenFolder(t *testing.T) {
 	files := map[string][]byte{}
-	for name, b := range twoClasses(t) {
+	for name, b := range datafiles.TwoClasses(t) {
 		files["Small Set/"+name] = b
 	}
-	from := filepath.Join(writeTree(t, files), "Small Set")
+	from := filepath.Join(datafiles.Write(t, files), "Small Set")
 	to := filepath.Join(t.TempDir(), "imported")
 	done, err := ImportFiles(t.Context(), "mine", from, to, Options{})
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"convoy/data/internal/formats"
+
 	"convoy/digest"
 )
 
@@ -59,7 +61,7 @@ type ownFiles struct {
 func (f ownFiles) shard(s Shard) ([]byte, error) {
 	b, err := encodeShard(f.manifest, s, f.split(s.Split))
 	if err == nil && digest.Of(b) != s.Digest() {
-		err = errChanged
+		err = formats.ErrChanged
 	}
 	if err != nil {
 		return nil, fmt.Errorf("data set %q: %w", f.manifest.Name, err)
@@ -68,6 +70,6 @@ func (f ownFiles) shard(s Shard) ([]byte, error) {
 }
 
 func (f ownFiles) example(s Shard, i int, pixels []byte) error {
-	_, err := f.split(s.Split).read(s.First+i, pixels)
+	_, err := f.split(s.Split).Read(s.First+i, pixels)
 	return err
 }

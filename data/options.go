@@ -1,9 +1,12 @@
 package data
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+
+	"convoy/data/internal/formats"
 
 	"convoy/data/imagefile"
 )
@@ -44,9 +47,21 @@ type Options struct {
 	Scratch string
 	// Progress receives the progress of reading the files. It may be nil.
 	Progress Progress
-
-	bulk *bulk // set by openSource
 }
+
+// These are the values of Options.Format.
+const (
+	FormatAuto     = formats.Auto     // detect the format
+	FormatIDX      = formats.IDX      // MNIST's files
+	FormatCIFAR10  = formats.CIFAR10  // the binary or the Python version
+	FormatCIFAR100 = formats.CIFAR100 // likewise
+	FormatNumpy    = formats.Numpy    // .npz or .npy files
+	FormatCSV      = formats.CSV      // tables with an image in each row
+	FormatFolder   = formats.Folder   // a folder of images for each class
+)
+
+// Formats lists the valid values of Options.Format.
+func Formats() []string { return formats.Names() }
 
 // ValidationUnit is the total that Options.Validation refers to.
 const ValidationUnit = 10_000
@@ -62,11 +77,27 @@ func (o Options) check() error {
 		return fmt.Errorf("background %q: choose %s or %s", o.Background, imagefile.White, imagefile.Black)
 	case o.Validation < 0 || o.Validation >= ValidationUnit:
 		return fmt.Errorf("a validation part of %d in %d: want less than all", o.Validation, ValidationUnit)
-	case (o.Height == 0) != (o.Width == 0) || o.Height < 0 || o.Height > maxSide || o.Width < 0 || o.Width > maxSide:
-		return fmt.Errorf("resize to %d×%d: want sides of 1 to %d pixels", o.Height, o.Width, maxSide)
 	}
-	if (o.FitHeight == 0) != (o.FitWidth == 0) || o.FitHeight < 0 || o.FitHeight > maxSide || o.FitWidth < 0 || o.FitWidth > maxSide {
-		return fmt.Errorf("resize to %d×%d: want sides of 1 to %d pixels", o.FitHeight, o.FitWidth, maxSide)
+	return cmp.Or(checkResize(o.Height, o.Width), checkResize(o.FitHeight, o.FitWidth))
+}
+
+func checkResize(height, width int) error {
+	if (height == 0) != (width == 0) || min(height, width) < 0 || max(height, width) > maxSide {
+		return fmt.Errorf("resize to %d×%d: want sides of 1 to %d pixels", height, width, maxSide)
 	}
 	return nil
+}
+
+func (o Options) forReader() formats.Options {
+	return formats.Options{
+		Form:   formats.Form{Background: o.Background, RGB: o.RGB, Height: o.Height, Width: o.Width},
+		Format: o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch,
+		Coarse: o.Coarse, SkipBroken: o.SkipBroken, Nested: o.Nested, FitHeight: o.FitHeight, FitWidth: o.FitWidth,
+		Begin: func(stage string, total int) func(int) { return begin(o.Progress, Stage(stage), total) },
+		Fits: func(s formats.Set, n int) error {
+			m := describe(s)
+			m.Train = n
+			return m.divide(0)
+		},
+	}
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/test/datafiles"
+
 	"convoy/digest"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/rng"
@@ -181,7 +183,7 @@ func TestChange(t *testing.T) {
 
 func TestPrepareAllocatesNothing(t *testing.T) {
 	skip.Under(t, skip.Emulation, "memory is allocated alike everywhere")
-	var split Split = kept(noise(3 * 30 * 32))
+	var split Split = kept(datafiles.Noise(3 * 30 * 32))
 	p := prepared(t, photographs{30, 32}.manifest(), everything, allChanges)
 	indices := []int{1, 2, 3}
 	images, labels := make([]float32, 3*p.Len()), make([]int32, 3)
@@ -219,7 +221,7 @@ func BenchmarkPrepare(b *testing.B) {
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			p := prepared(b, c.m, c.in, c.a)
-			var split Split = kept(noise(c.m.ImageBytes()))
+			var split Split = kept(datafiles.Noise(c.m.ImageBytes()))
 			images, labels := make([]float32, p.Len()), make([]int32, 1)
 			indices := make([]int, 1)
 			b.ReportAllocs()

@@ -1,6 +1,10 @@
 package data
 
-import "sync"
+import (
+	"sync"
+
+	"convoy/data/internal/formats"
+)
 
 // Stage names a part of the work on a set's files, in words for a user.
 type Stage string
@@ -8,12 +12,12 @@ type Stage string
 // These are the stages, in their order. A set passes only through those that
 // its format needs.
 const (
-	StageList   Stage = "listing files"       // counts files; the total is unknown
-	StageUnpack Stage = "unpacking"           // counts bytes; the total is unknown
-	StageSizes  Stage = "reading image sizes" // counts files
-	StageDecode Stage = "decoding images"     // counts files
-	StageShard  Stage = "making shards"       // counts examples
-	StageCheck  Stage = "checking shards"     // counts shards
+	StageList   Stage = formats.StageList   // counts files; the total is unknown
+	StageUnpack Stage = formats.StageUnpack // counts bytes; the total is unknown
+	StageSizes  Stage = formats.StageSizes  // counts files
+	StageDecode Stage = formats.StageDecode // counts files
+	StageShard  Stage = "making shards"     // counts examples
+	StageCheck  Stage = "checking shards"   // counts shards
 )
 
 // Progress receives the progress of opening, importing or verifying a set.

@@ -3,6 +3,8 @@ package data
 import (
 	"fmt"
 
+	"convoy/data/internal/formats"
+
 	"convoy/internal/numeric/rng"
 	"convoy/internal/text/printable"
 )
@@ -27,72 +29,63 @@ func testFrom(m Manifest, folder string) string {
 	return "the set's own"
 }
 
-// labelled is a list of examples whose labels are known without reading them.
-type labelled interface {
-	examples
-	label(i int) int
+// divide takes a part of every class's training examples as test examples. A set
+// with one image of each class has none to spare, so it counts as one class.
+func (a Aside) divide(s *formats.Set) {
+	train, test := a.choose(s.Train.Labels, s.Classes)
+	if len(test) == 0 {
+		train, test = a.choose(make([]uint16, s.Train.Len()), 1)
+		s.Notes = append(s.Notes, "one image of each class: the accuracy says nothing")
+	}
+	s.Train, s.Test = selected(s.Train, train), selected(s.Train, test)
 }
 
-// chosen holds the examples that indices select, in that order.
-type chosen struct {
-	from    examples
-	indices []int
-}
-
-func (c chosen) Len() int { return len(c.indices) }
-
-func (c chosen) read(i int, pixels []byte) (int, error) { return c.from.read(c.indices[i], pixels) }
-
-// setAside takes a part of every class's training examples as test examples:
-// that part of the class's size, rounded to the nearest integer, but at least
-// one and never all. The choice depends only on the seed and the class. Both
-// splits keep the examples' order.
-func (s source) setAside(o Options) source {
-	part := o.Validation
-	if part == 0 {
-		part = defaultValidation
+// choose returns the indices of both splits, in order. The test gets the part of
+// each class's size, rounded to the nearest integer, but at least one example
+// and never all. The choice depends only on the seed and the class.
+func (a Aside) choose(labels []uint16, classes int) (train, test []int) {
+	byClass := make([][]int, classes)
+	for i, label := range labels {
+		byClass[label] = append(byClass[label], i)
 	}
-	all := s.train.(labelled)
-	classes := make([][]int, s.about.Classes)
-	for i := range all.Len() {
-		classes[all.label(i)] = append(classes[all.label(i)], i)
-	}
-	aside := make([]bool, all.Len())
-	for class, members := range classes {
+	aside := make([]bool, len(labels))
+	for class, members := range byClass {
 		if len(members) < 2 {
 			continue
 		}
-		take := (2*len(members)*part + ValidationUnit) / (2 * ValidationUnit)
-		order := rng.PermutationOf(o.Seed, rng.Validation, uint64(class), 0, len(members))
+		take := (2*len(members)*a.Of10000 + ValidationUnit) / (2 * ValidationUnit)
+		order := rng.PermutationOf(a.Seed, rng.Validation, uint64(class), 0, len(members))
 		for k := range min(max(take, 1), len(members)-1) {
 			aside[members[order.At(k)]] = true
 		}
 	}
-	train, test := chosen{from: all}, chosen{from: all}
 	for i, taken := range aside {
 		if taken {
-			test.indices = append(test.indices, i)
+			test = append(test, i)
 		} else {
-			train.indices = append(train.indices, i)
+			train = append(train, i)
 		}
 	}
-	s.train, s.test = train, test
-	s.about.Validation = &Aside{Of10000: part, Seed: o.Seed}
-	return s
+	return train, test
 }
 
-// shuffle mixes the training examples, so that any few shards contain all
-// classes.
-func (s source) shuffle(seed uint64) source {
-	n := s.train.Len()
-	if n == 0 {
-		return s
+// shuffled mixes examples, so that any few shards contain all classes.
+func shuffled(e formats.Examples, seed uint64) formats.Examples {
+	if e.Len() == 0 {
+		return e
 	}
-	mixed := chosen{from: s.train, indices: make([]int, n)}
-	order := rng.PermutationOf(seed, rng.Mix, 0, 0, n)
-	for i := range mixed.indices {
-		mixed.indices[i] = order.At(i)
+	indices, order := make([]int, e.Len()), rng.PermutationOf(seed, rng.Mix, 0, 0, e.Len())
+	for i := range indices {
+		indices[i] = order.At(i)
 	}
-	s.train = mixed
-	return s
+	return selected(e, indices)
+}
+
+// selected returns the examples at indices, in that order.
+func selected(e formats.Examples, indices []int) formats.Examples {
+	labels := make([]uint16, len(indices))
+	for i, at := range indices {
+		labels[i] = e.Labels[at]
+	}
+	return formats.Examples{Labels: labels, Image: func(i int, pixels []byte) error { return e.Image(indices[i], pixels) }}
 }

@@ -4,19 +4,21 @@ import (
 	"context"
 	"fmt"
 	"testing"
+
+	"convoy/internal/test/datafiles"
 )
 
 // manyFiles is a folder without a split: 20 images of one class, 5 of another
 // and 1 of a third; each image's pixel is its number.
 func manyFiles(t testing.TB) string {
-	files := map[string][]byte{"c/only.png": greyFile(t, 1, 1, 200)}
+	files := map[string][]byte{"c/only.png": datafiles.Grey(t, 1, 1, 200)}
 	for i := range 20 {
-		files[fmt.Sprintf("a/%02d.png", i)] = greyFile(t, 1, 1, byte(i))
+		files[fmt.Sprintf("a/%02d.png", i)] = datafiles.Grey(t, 1, 1, byte(i))
 	}
 	for i := range 5 {
-		files[fmt.Sprintf("b/%02d.png", i)] = greyFile(t, 1, 1, byte(100+i))
+		files[fmt.Sprintf("b/%02d.png", i)] = datafiles.Grey(t, 1, 1, byte(100+i))
 	}
-	return writeTree(t, files)
+	return datafiles.Write(t, files)
 }
 
 func TestSetAside(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"convoy/data/internal/digits"
+
 	"convoy/digest"
 	"convoy/internal/system/panics"
 )
@@ -39,7 +41,7 @@ func TestAPanicWhileAShardLoads(t *testing.T) {
 	}
 	lazy.Prefetch([]int{0})
 	lazy.Wait()
-	pixels := make([]byte, digitsSize)
+	pixels := make([]byte, digits.Size)
 	if caught := panics.Catch(func() { lazy.Set().Train.Example(1, pixels) }); caught == nil || caught.Value != "a bug" {
 		t.Errorf("the reader meets %v", caught)
 	}

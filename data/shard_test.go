@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"convoy/internal/test/datafiles"
+
 	"convoy/digest"
 	"convoy/internal/system/platform"
 )
@@ -61,8 +63,8 @@ func TestShards(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sameExamples(t, set.Train, again.Train, set.Manifest.ImageBytes())
-	sameExamples(t, set.Test, again.Test, set.Manifest.ImageBytes())
+	datafiles.SameExamples(t, set.Train, again.Train, set.Manifest.ImageBytes())
+	datafiles.SameExamples(t, set.Test, again.Test, set.Manifest.ImageBytes())
 	second, err := Import(Manifest{
 		Name: "big", Classes: 7, ClassNames: set.Manifest.ClassNames, Channels: 3, Height: 500, Width: 500,
 	}, again.Train, again.Test)
@@ -86,26 +88,13 @@ func shardsOfSet(t testing.TB, set *Set) iter.Seq2[Shard, []byte] {
 	}
 }
 
-func sameExamples(t *testing.T, a, b Split, size int) {
-	t.Helper()
-	if a.Len() != b.Len() {
-		t.Fatalf("%d examples against %d", a.Len(), b.Len())
-	}
-	pa, pb := make([]byte, size), make([]byte, size)
-	for i := range a.Len() {
-		if la, lb := a.Example(i, pa), b.Example(i, pb); la != lb || !bytes.Equal(pa, pb) {
-			t.Errorf("example %d differs: labels %d and %d", i, la, lb)
-		}
-	}
-}
-
 func TestImportChecksLabels(t *testing.T) {
 	for _, classes := range []int{1, 6} {
 		_, err := Import(Manifest{Name: "c", Classes: classes, Channels: 1, Height: 1, Width: 1}, counted{9, 1}, counted{9, 1})
-		checkError(t, err, []string{"train example", "label"})
+		datafiles.CheckError(t, err, []string{"train example", "label"})
 	}
 	_, err := Import(Manifest{Name: "c", Classes: 7, Channels: 1, Height: 1, Width: 1}, counted{9, 1}, counted{0, 1})
-	checkError(t, err, []string{"test is 0"})
+	datafiles.CheckError(t, err, []string{"test is 0"})
 }
 
 func TestFromShardsErrors(t *testing.T) {
@@ -132,7 +121,7 @@ func TestFromShardsErrors(t *testing.T) {
 				m.Shards[0].SHA256 = digest.Of(b).String() // wrong in itself, not on the way
 			}
 			_, err := FromShards(m, func(digest.Sum) ([]byte, error) { return c.get() })
-			checkError(t, err, []string{c.want})
+			datafiles.CheckError(t, err, []string{c.want})
 		})
 	}
 }
@@ -153,7 +142,7 @@ func TestStore(t *testing.T) {
 	if _, err := store.Get(sum); !errors.Is(err, ErrMissing) || store.Has(sum) {
 		t.Errorf("get from an empty store: %v", err)
 	}
-	checkError(t, store.Put(sum, []byte("other")), []string{"has digest", "send it again"})
+	datafiles.CheckError(t, store.Put(sum, []byte("other")), []string{"has digest", "send it again"})
 	for range 2 {
 		if err := store.Put(sum, content); err != nil {
 			t.Fatal(err)
@@ -169,7 +158,7 @@ func TestStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := store.Get(sum)
-		checkError(t, err, []string{path, "damaged", "fetch it again"})
+		datafiles.CheckError(t, err, []string{path, "damaged", "fetch it again"})
 		if !errors.Is(err, ErrMissing) || store.Has(sum) {
 			t.Errorf("%s: a damaged file still counts: %v", name, err)
 		}
@@ -200,7 +189,7 @@ func TestStoreManifest(t *testing.T) {
 		t.Errorf("got %v, %v", got, err)
 	}
 	m.Train++
-	checkError(t, store.PutManifest(m), []string{"shards hold 7 training"})
+	datafiles.CheckError(t, store.PutManifest(m), []string{"shards hold 7 training"})
 }
 
 func TestStoreSweep(t *testing.T) {
@@ -284,4 +273,27 @@ func FuzzShard(f *testing.F) {
 			t.Errorf("%d pixels and %d labels of %d examples", len(pixels), len(labels), count)
 		}
 	})
+}
+
+// TestDivide: a set whose manifest would be too long takes larger shards, or is
+// refused, without listing them first.
+func TestDivide(t *testing.T) {
+	for name, c := range map[string]struct {
+		train, side int
+		shard       int // bytes at most, 0 for a refusal
+	}{
+		"usual":        {60_000, 28, shardTarget},
+		"photographs":  {800_000, 512, 2 * shardTarget},
+		"larger still": {maxExamples, 1000, 0},
+	} {
+		m := Manifest{Name: "x", Classes: 2, Channels: 3, Height: c.side, Width: c.side, Train: c.train, Test: 1}
+		err := m.divide(0)
+		if c.shard == 0 {
+			datafiles.CheckError(t, err, []string{"more than a manifest can list"})
+			continue
+		}
+		if err != nil || m.Shards[0].Bytes > c.shard || m.Shards[0].Bytes < c.shard/2 {
+			t.Errorf("%s: first shard %+v, %v, want about %d bytes", name, m.Shards[0], err, c.shard)
+		}
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"convoy/internal/test/datafiles"
 )
 
 // TestLookUp: every pixel gets its value's very bits, whatever the length.
@@ -13,7 +15,7 @@ func TestLookUp(t *testing.T) {
 		of[i] = math.Float32frombits(uint32(i)*0x9e3779b1&0x7f7fffff | uint32(i)<<31)
 	}
 	values := newPixelValues(of)
-	src := noise(784)
+	src := datafiles.Noise(784)
 	for _, n := range []int{0, 1, 7, 8, 63, 64, 65, 128, 784} {
 		got, want := make([]float32, n+1), make([]float32, n+1)
 		for i, b := range src[:n] {

@@ -1,6 +1,6 @@
 // Command glyphgen draws the glyphs for the built-in data set `digits` and
-// writes them to data/glyphs.bin, which is committed. So the libraries used
-// here never run during training, and their rounding cannot affect a model.
+// writes them to ../digits/glyphs.bin, which is committed. So the libraries
+// used here never run during training, and their rounding cannot affect a model.
 //
 // Each glyph is a field of distances to the middle of its stroke, so the data
 // set can draw it with a pen of any width. Some glyphs are defined by hand in

@@ -9,7 +9,7 @@ import (
 // It draws with package math, which on another processor may round one unit
 // apart; the committed file is what counts.
 func TestGlyphs(t *testing.T) {
-	committed, err := os.ReadFile("../../glyphs.bin")
+	committed, err := os.ReadFile("../digits/glyphs.bin")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -18,11 +18,11 @@ func TestGlyphs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(drawn) != len(committed) {
-		t.Fatalf("draws %d bytes, %d are committed: run go generate ./data", len(drawn), len(committed))
+		t.Fatalf("draws %d bytes, %d are committed: run go generate ./data/...", len(drawn), len(committed))
 	}
 	for i := range drawn {
 		if d := int(drawn[i]) - int(committed[i]); d < -1 || d > 1 {
-			t.Fatalf("byte %d is %d, committed %d: run go generate ./data", i, drawn[i], committed[i])
+			t.Fatalf("byte %d is %d, committed %d: run go generate ./data/...", i, drawn[i], committed[i])
 		}
 	}
 }

@@ -1,0 +1,29 @@
+//go:build !purego
+
+package digits
+
+import (
+	"bytes"
+	"testing"
+
+	"convoy/internal/numeric/rng"
+)
+
+// TestRowVectors: with vectors and without examples are the same.
+func TestRowVectors(t *testing.T) {
+	if !hasRows {
+		t.Skip("no AVX-512")
+	}
+	defer func() { hasRows = true }()
+	var images [2][Size]byte
+	for i := range uint64(2000) {
+		for k := range images {
+			hasRows = k == 0
+			stream := rng.At(7, rng.Digits, i, 0)
+			drawDigit(&stream, images[k][:])
+		}
+		if !bytes.Equal(images[0][:], images[1][:]) {
+			t.Fatalf("example %d differs", i)
+		}
+	}
+}

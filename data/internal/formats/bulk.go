@@ -1,0 +1,163 @@
+package formats
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+
+	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
+)
+
+// bulk gives the readers of formats access to pixels that may not fit into
+// memory. Plain files are read in place. What must be unpacked, parsed or
+// decoded first is appended to the bulk: in memory while it is small, and then
+// in a scratch file. Reads may run in parallel, but not beside a write.
+type bulk struct {
+	ctx      context.Context // ends writes
+	dir      string          // for the scratch file
+	opened   []*os.File
+	progress func() (advance func(bytes int)) // begins a stage at the first Write
+
+	scratch *os.File // nil while everything is in tail
+	flushed int64    // bytes in scratch
+	tail    []byte   // the bytes after those
+	most    int      // bytes in tail
+	failed  error    // of Write; readers would blame their input for it
+}
+
+// bulkBuffer is the size of the writes to a scratch file.
+const bulkBuffer = 1 << 20
+
+// SmallBytes returns how many bytes of pixels a command holds without counting
+// them.
+var SmallBytes = func() int64 { return min(64<<20, host.Memory()/16) }
+
+func newBulk(ctx context.Context, o Options) *bulk {
+	progress := sync.OnceValue(func() func(int) { return o.Begin(StageUnpack, 0) })
+	return &bulk{ctx: ctx, dir: cmp.Or(o.Scratch, os.TempDir()), progress: progress, most: int(SmallBytes())}
+}
+
+// open returns the content of a file, which stays open until close.
+func (b *bulk) open(path string) (*io.SectionReader, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	b.opened = append(b.opened, f)
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	return io.NewSectionReader(f, 0, info.Size()), nil
+}
+
+func (b *bulk) close() (err error) {
+	for _, f := range b.opened {
+		err = errors.Join(err, f.Close())
+	}
+	*b = bulk{}
+	return err
+}
+
+func (b *bulk) size() int64 { return b.flushed + int64(len(b.tail)) }
+
+// since returns what was written after the bulk had this size.
+func (b *bulk) since(size int64) *io.SectionReader {
+	return io.NewSectionReader(b, size, b.size()-size)
+}
+
+// keep appends the rest of r, and returns it.
+func (b *bulk) keep(r io.Reader) (*io.SectionReader, error) {
+	start := b.size()
+	_, err := io.Copy(b, r)
+	return b.since(start), err
+}
+
+func (b *bulk) Write(p []byte) (int, error) {
+	if b.failed = cmp.Or(b.failed, b.ctx.Err()); b.failed != nil {
+		return 0, b.failed
+	}
+	if err := b.add(p); err != nil {
+		b.failed = fmt.Errorf("its pixels are unpacked into a temporary file in %s: %w: %s", b.dir, err, b.remedy())
+		return 0, b.failed
+	}
+	b.progress()(len(p))
+	return len(p), nil
+}
+
+func (b *bulk) remedy() string {
+	if b.dir == os.TempDir() {
+		return "make room there, or name another folder in TMPDIR (TMP on Windows)"
+	}
+	return "make room there, or write to another disk"
+}
+
+// add appends p, or changes nothing.
+func (b *bulk) add(p []byte) error {
+	if n := len(b.tail) + len(p); n > b.most {
+		// A machine without a folder for scratch files can still read what fits.
+		if err := b.flush(); err != nil && (b.scratch != nil || int64(n) > host.Memory()/8) {
+			return err
+		} else if err != nil {
+			b.most = n + bulkBuffer
+		}
+	}
+	b.tail = append(b.tail, p...)
+	return nil
+}
+
+func (b *bulk) flush() (err error) {
+	if b.scratch == nil {
+		if b.scratch, err = platform.Scratch(b.dir); err != nil {
+			return err
+		}
+		b.opened = append(b.opened, b.scratch)
+	}
+	if _, err := b.scratch.WriteAt(b.tail, b.flushed); err != nil {
+		return err
+	}
+	b.flushed, b.tail = b.size(), b.tail[:0]
+	if b.most != bulkBuffer {
+		b.tail, b.most = nil, bulkBuffer
+	}
+	return nil
+}
+
+func (b *bulk) ReadAt(p []byte, offset int64) (n int, err error) {
+	if offset < b.flushed {
+		if n, err = b.scratch.ReadAt(p[:min(int64(len(p)), b.flushed-offset)], offset); err != nil {
+			return n, err
+		}
+	}
+	if at := offset + int64(n) - b.flushed; at >= 0 && at < int64(len(b.tail)) {
+		n += copy(p[n:], b.tail[at:])
+	}
+	if n < len(p) {
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+// rest returns the content of r from offset on.
+func rest(r *io.SectionReader, offset int64) *io.SectionReader {
+	return io.NewSectionReader(r, offset, r.Size()-offset)
+}
+
+// These are about the bytes of memory that an example needs while its set is
+// read, without its pixels.
+const (
+	labelBytes = 64
+	rowBytes   = 128 // in a table
+	fileBytes  = 512 // in a folder
+)
+
+// affordExamples returns an error if the list of n examples does not fit into
+// memory.
+func affordExamples(n, each int) error {
+	return host.Afford(fmt.Sprintf("the list of %d examples", n), int64(n)*int64(each), "import the set on another machine with `coordinator data import`")
+}

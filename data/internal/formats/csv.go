@@ -1,0 +1,130 @@
+package formats
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// A table has a picture in each row, a pixel in each column and a column of
+// labels, as in Kaggle's digit-recognizer and many copies of MNIST.
+
+// minColumns is the minimum width of a table of pictures when a whole folder is
+// searched. Narrower tables hold measurements.
+const minColumns = 25
+
+// sniffed is the number of bytes that are read to recognise a file: more than
+// one row.
+const sniffed = 1 << 16
+
+func isTable(name string) bool {
+	name = strings.TrimSuffix(strings.ToLower(name), ".gz")
+	return slices.Contains([]string{".csv", ".tsv", ".txt"}, filepath.Ext(name))
+}
+
+// CSV is the format of tables with a picture in each row.
+const CSV = "csv"
+
+var csvFormat = format{name: CSV, files: "a table with a row of pixels for each picture", detect: isCSV, read: readCSV, loose: true}
+
+// isCSV reports whether the folder holds a table of pictures.
+func isCSV(at place) bool { return len(imageTables(at)) > 0 }
+
+// imageTables returns the tables whose first row is long enough for an image.
+// It accepts a table that the user named: reading it reports what is wrong.
+func imageTables(at place) []string {
+	const most = 32 // a folder with more has one table for each image
+	names := slices.DeleteFunc(slices.Clone(at.files), func(name string) bool { return !isTable(name) })
+	if len(names) > most {
+		return nil
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return at.named == "" && !holdsImages(at.join(name)) })
+}
+
+// holdsImages reports whether the columns of a table can hold a square image,
+// with or without a label and a row number.
+func holdsImages(path string) (square bool) {
+	err := withFile(path, func(file *io.SectionReader) error {
+		t, err := openTable(file)
+		for more := 0; err == nil && t.width >= minColumns && more < 3 && !square; more++ {
+			_, square = squareOf(t.width - more)
+		}
+		return err
+	})
+	return err == nil && square
+}
+
+// readCSV reads the tables of a set. Their names say which is for training and
+// which for tests.
+func readCSV(ctx context.Context, at place, o request) (Set, error) {
+	var t tables
+	from := map[string]string{}
+	names := imageTables(at)
+	if len(names) == 0 {
+		return Set{}, fmt.Errorf("%s holds no table with a row for each picture: want label,pixel0,pixel1 and so on", at.path)
+	}
+	for _, name := range names {
+		split, _ := splitOf(strings.TrimSuffix(name, filepath.Ext(name)))
+		if split == "" {
+			split = Train
+		}
+		if other := from[split]; other != "" {
+			return Set{}, fmt.Errorf("%s and %s in %s may both be meant: name the one, or move the other away", other, name, at.path)
+		}
+		from[split] = name
+	}
+	if from[Train] == "" && len(from) == 1 { // named by the user
+		from = map[string]string{Train: names[0]}
+	}
+	used := ""
+	for _, split := range []string{Train, Test, Val} {
+		name := from[split]
+		if name == "" {
+			continue
+		}
+		read, err := readTable(ctx, at.join(name), o.bulk)
+		switch {
+		case err != nil:
+			return Set{}, fmt.Errorf("%s: %w", at.join(name), err)
+		case len(read.numbers) == 0 && split == Train:
+			return Set{}, fmt.Errorf("%s has no column of labels: name the table that has one", at.join(name))
+		case len(read.numbers) == 0:
+			t.leftOut(name, "it has no labels")
+		case split == Train:
+			t.train = read
+		case used != "":
+			t.leftOut(name, used+" has the test examples")
+		default:
+			t.test, used = read, name
+		}
+	}
+	s, err := t.set()
+	if err != nil {
+		return Set{}, fmt.Errorf("%s: %w", filepath.Join(at.path, from[Train]), err)
+	}
+	return s, nil
+}
+
+// readTable reads a table, whose cells go to b.
+func readTable(ctx context.Context, path string, b *bulk) (tabled, error) {
+	f, err := os.Open(path) // it may be a pipe
+	if err != nil {
+		return tabled{}, err
+	}
+	defer func() { _ = f.Close() }() // nothing was written
+	start := b.size()
+	t, err := openTable(f)
+	for err == nil {
+		if err = ctx.Err(); err == nil {
+			err = t.row(b)
+		}
+	}
+	if err != io.EOF || t == nil {
+		return tabled{}, err
+	}
+	return t.finish(b.since(start))
+}

@@ -1,0 +1,192 @@
+package formats_test
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"convoy/data"
+	"convoy/data/internal/formats"
+	"convoy/internal/test/datafiles"
+)
+
+// sortedColumns is a table with its columns in the alphabet's order.
+func sortedColumns(text string) (sorted string) {
+	var rows [][]string
+	for row := range strings.SplitSeq(strings.TrimSpace(text), "\n") {
+		rows = append(rows, strings.Split(row, ","))
+	}
+	order := make([]int, len(rows[0]))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int { return strings.Compare(rows[0][a], rows[0][b]) })
+	for _, row := range rows {
+		var cells []string
+		for _, i := range order {
+			cells = append(cells, row[i])
+		}
+		sorted += strings.Join(cells, ",") + "\n"
+	}
+	return sorted
+}
+
+func inUTF16(text string, order binary.AppendByteOrder) (b []byte) {
+	for _, u := range utf16.Encode([]rune(text)) {
+		b = order.AppendUint16(b, u)
+	}
+	return b
+}
+
+// TestTables: a table gives the same set however it was saved.
+func TestTables(t *testing.T) {
+	labels := []int{2, 0, 1, 2, 1, 0}
+	plain := formats.TableOf(labels, formats.LabelFirst)
+	headed := formats.TableHeader + plain
+	want, err := data.Open("mine", datafiles.Write(t, map[string][]byte{"train.csv": []byte(headed)}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m := want.Manifest; m.Classes != 3 || m.Channels != 1 || m.Height != 8 || m.Width != 8 || m.Train != 3 || m.Test != 3 {
+		t.Errorf("manifest %+v", m)
+	}
+	each := func(from, to string) string { return strings.ReplaceAll(headed, from, to) }
+	for name, text := range map[string]string{
+		"no header": plain,
+		"CRLF":      each("\n", "\r\n"), "semicolons": each(",", ";"), "tabs": each(",", "\t"), "spaces after commas": each(",", ", "),
+		"only spaces": strings.ReplaceAll(plain, ",", "  "), "byte-order mark": "\ufeff" + headed,
+		"UTF-16":         string(inUTF16("\ufeff"+headed, binary.LittleEndian)),
+		"UTF-16, big":    string(inUTF16("\ufeff"+headed, binary.BigEndian)),
+		"UTF-16, bare":   string(inUTF16(headed, binary.LittleEndian)),
+		"quoted":         `"` + strings.ReplaceAll(each(",", `","`), "\n", "\"\n\"") + `"`,
+		"title":          "My digits\n\n" + headed,
+		"padded title":   "My digits" + strings.Repeat(",", 64) + "\n" + headed,
+		"empty rows":     each("\n", "\n\n") + strings.Repeat(",", 64) + "\n",
+		"separator last": each("\n", ",\n"), "separator named": "sep=;\n" + each(",", ";"),
+		"fractions": formats.TableOf(labels, func(i int, l string, p []string) []string {
+			return formats.LabelFirst(i, l+".0", append(p[:63:63], p[63]+".000"))
+		}),
+		"decimal commas": strings.ReplaceAll(strings.ReplaceAll(plain, ",", ";"), ";", ",0;"),
+		"packed":         string(datafiles.Gzip(t, []byte(headed))),
+		"old Mac":        each("\n", "\r"),
+		"sorted columns": sortedColumns(headed),
+		"pandas": func() string {
+			names := ""
+			for i := range 65 {
+				names += fmt.Sprintf(",%d", i)
+			}
+			return names + "\n" + formats.TableOf(labels, func(i int, l string, p []string) []string { return append([]string{fmt.Sprint(i), l}, p...) })
+		}(),
+		"pandas, no index": func() string {
+			names := "0"
+			for i := range 64 {
+				names += fmt.Sprintf(",%d", i+1)
+			}
+			return names + "\n" + plain
+		}(),
+		"label last":       formats.TableOf(labels, func(_ int, l string, p []string) []string { return append(p, l) }),
+		"index column":     "," + formats.TableHeader + formats.TableOf(labels, func(i int, l string, p []string) []string { return append([]string{fmt.Sprint(1000 + i), l}, p...) }),
+		"index, no header": formats.TableOf(labels, func(i int, l string, p []string) []string { return append([]string{fmt.Sprint(1000 + i), l}, p...) }),
+	} {
+		t.Run(name, func(t *testing.T) {
+			set, err := data.Open("mine", datafiles.Write(t, map[string][]byte{"train.csv": []byte(text)}))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if set.Manifest.Digest() != want.Manifest.Digest() {
+				t.Errorf("another set: %+v", set.Manifest)
+			}
+		})
+	}
+}
+
+// TestTableSplits: files are told apart by their names, and one file may be named.
+func TestTableSplits(t *testing.T) {
+	train, test := formats.TableOf([]int{0, 1, 0, 1}, formats.LabelFirst), formats.TableOf([]int{1, 0}, formats.LabelFirst)
+	dir := datafiles.Write(t, map[string][]byte{"mnist_train.csv": []byte(train), "mnist_test.csv": []byte(test), "sample_submission.csv": []byte("ImageId,Label\n1,0\n")})
+	set, err := data.Open("mnist", dir)
+	if err != nil || set.Manifest.Train != 4 || set.Manifest.Test != 2 || set.Manifest.Validation != nil {
+		t.Fatalf("%v, %+v", err, set)
+	}
+	one, err := data.Open("mnist", dir+"/mnist_train.csv")
+	if err != nil || one.Manifest.Train != 2 || one.Manifest.Validation == nil {
+		t.Errorf("one file: %v, %+v", err, one)
+	}
+	// Kaggle's test pictures have no labels: they are left out, and named.
+	unlabelled := formats.TableOf([]int{1, 0}, func(_ int, _ string, p []string) []string { return p })
+	s, err := data.OpenWith(t.Context(), "digits2", datafiles.Write(t, map[string][]byte{"train.csv": []byte(train), "test.csv": []byte(unlabelled)}), data.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(s.Notes) != 1 || !strings.Contains(s.Notes[0], "test.csv left out: it has no labels") {
+		t.Errorf("left out %v", s.Notes)
+	}
+	_, err = data.Open("mnist", datafiles.Write(t, map[string][]byte{"a.csv": []byte(train), "b.csv": []byte(test)}))
+	datafiles.CheckError(t, err, []string{"a.csv and b.csv", "may both be meant"})
+}
+
+// TestTableLabels: labels with gaps are classes by name, as in the sign language's
+// alphabet, where J and Z are movements.
+func TestTableLabels(t *testing.T) {
+	set, err := data.Open("signs", datafiles.Write(t, map[string][]byte{
+		"train.csv": []byte(formats.TableOf([]int{8, 10, 0}, formats.LabelFirst)), "test.csv": []byte(formats.TableOf([]int{10}, formats.LabelFirst)),
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if names := set.Manifest.ClassNames; !slices.Equal(names, []string{"0", "8", "10"}) || set.Test.Example(0, make([]byte, 64)) != 2 {
+		t.Errorf("classes %v", names)
+	}
+}
+
+// TestTableColours: a pixel's colours stand together or in planes; both are found.
+func TestTableColours(t *testing.T) {
+	var interleaved, planes strings.Builder
+	for i := range 4 {
+		a, b := []string{fmt.Sprint(i % 2)}, []string{fmt.Sprint(i % 2)}
+		for at := range 192 {
+			a = append(a, fmt.Sprint(formats.Cell(i, at/24, at/3%8, at%3)%256))
+			b = append(b, fmt.Sprint(formats.Cell(i, at%64/8, at%8, at/64)%256))
+		}
+		interleaved.WriteString(strings.Join(a, ",") + "\n")
+		planes.WriteString(strings.Join(b, ",") + "\n")
+	}
+	var digests []string
+	for _, text := range []string{interleaved.String(), planes.String()} {
+		set, err := data.Open("mine", datafiles.Write(t, map[string][]byte{"train.csv": []byte(text)}))
+		if err != nil || set.Manifest.Channels != 3 {
+			t.Fatalf("%v, %+v", err, set)
+		}
+		digests = append(digests, set.Manifest.Digest().String())
+	}
+	if digests[0] != digests[1] {
+		t.Errorf("digests %v", digests)
+	}
+}
+
+func TestTableErrors(t *testing.T) {
+	good := formats.TableHeader + formats.TableOf([]int{0, 1, 0, 1}, formats.LabelFirst)
+	for name, c := range map[string]struct {
+		text string
+		want []string
+	}{
+		"no pixel":    {strings.Replace(good, "\n1,1,", "\n1,x,", 1), []string{"train.csv: row 3, column 2", `"pixel0"`, `is "x"`, "0 to 255"}},
+		"too bright":  {strings.Replace(good, ",63\n", ",256\n", 1) + strings.Replace(formats.TableOf([]int{1}, formats.LabelFirst), ",70\n", ",256\n", 1), []string{"row 6, column 65", `is "256"`}},
+		"a part":      {strings.Replace(good, "\n1,1,3,", "\n1,1,0.5,", 1), []string{"row 3, column 3", `is "0.5"`}},
+		"empty cell":  {strings.Replace(good, "\n1,1,3,", "\n1,1,,", 1), []string{"row 3, column 3", `is ""`}},
+		"cut off":     {good[:len(good)-9], []string{"row 5 has", "cut off"}},
+		"no square":   {strings.ReplaceAll(good, "\n", ",7,7\n"), []string{"66 values", "want a square"}},
+		"remarks":     {strings.ReplaceAll(good, "\n", ",seen\n"), []string{"row 2, column 66", "remove columns"}},
+		"only names":  {formats.TableHeader, []string{"no rows of numbers", "a row for each picture"}},
+		"only labels": {"label\n1\n", []string{"train.csv"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := datafiles.Write(t, map[string][]byte{"train.csv": []byte(c.text)})
+			_, err := data.Open("mine", dir+"/train.csv")
+			datafiles.CheckError(t, err, c.want)
+		})
+	}
+}

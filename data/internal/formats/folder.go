@@ -1,0 +1,100 @@
+package formats
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+)
+
+// A folder of images is ROOT/train/CLASS/FILE and ROOT/test/CLASS/FILE, or
+// ROOT/CLASS/FILE. People name and wrap these folders in many ways, which
+// layout.go handles. Classes are in bytewise order of their names, and examples
+// in bytewise order of class and file. So the digest depends on the content,
+// not on the file system's order.
+
+// Folder is the format of folders of images.
+const Folder = "folder"
+
+var folderFormat = format{name: Folder, files: "folders of classes with pictures", detect: isImages, read: readImages}
+
+// isImages reports whether the folder holds folders, which may be classes.
+func isImages(at place) bool { return len(at.folders) > 0 }
+
+func readImages(ctx context.Context, at place, o request) (set Set, err error) {
+	s, err := findFolder(ctx, at.path, o.Options)
+	if err == nil {
+		set, err = s.scan(ctx, o)
+	}
+	if kind := boxes(at); err != nil && kind != "" {
+		return Set{}, fmt.Errorf("%s is a set for object detection, with %s's labels: classes are learned from a folder of images for each class", at.path, kind)
+	}
+	return set, err
+}
+
+// scanned describes a folder's content.
+type scanned struct {
+	root       string
+	classes    []string
+	files      []file // the training examples, then the test examples
+	train      int    // number of training examples
+	testFolder string // "" if there are no test examples
+	notes      []string
+}
+
+// file is an image file of a set. scan fills in what decoding it shows.
+type file struct {
+	path  string // relative to the root
+	class int
+	kept  decoded
+	shape Shape
+	err   error
+}
+
+// findFolder finds the classes and files in root.
+func findFolder(ctx context.Context, root string, o Options) (*scanned, error) {
+	top, notes, err := listFolder(ctx, root, o.Begin(StageList, 0))
+	if err != nil {
+		return nil, err
+	}
+	l, err := findLayout(root, top, o)
+	if err != nil {
+		return nil, err
+	}
+	s := &scanned{root: root, testFolder: l.testFolder, notes: append(notes, l.notes...)}
+	var others []string
+	for i, c := range l.train {
+		s.classes = append(s.classes, c.name)
+		others = append(others, s.add(l, c, i)...)
+	}
+	s.train = len(s.files)
+	for i, c := range l.test {
+		others = append(others, s.add(l, c, i)...)
+	}
+	if n := len(s.files); n > MaxExamples {
+		return nil, fmt.Errorf("%s holds %d files: at most %d are read", root, n, MaxExamples)
+	}
+	if n := len(others); n > 0 {
+		s.notes = append(s.notes, fmt.Sprintf("left out %s that %s, such as %s", amount(n, "file"), plural(n, "is not an image", "are not images"), others[0]))
+	}
+	return s, nil
+}
+
+// add lists the images of a class and returns its files that are not images.
+func (s *scanned) add(l *layout, c class, number int) (others []string) {
+	var walk func(f *folder)
+	walk = func(f *folder) {
+		for _, name := range f.images {
+			s.files = append(s.files, file{path: filepath.Join(f.path, name), class: number})
+		}
+		for _, name := range f.others {
+			others = append(others, filepath.Join(f.path, name))
+		}
+		for _, inner := range l.holding(f) {
+			walk(inner)
+		}
+	}
+	for _, f := range c.folders {
+		walk(f)
+	}
+	return others
+}

@@ -1,0 +1,157 @@
+package formats
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// readClasses reads the folders in at as classes.
+func (l *layout) readClasses(at *folder) (err error) {
+	if l.o.TestSplit != "" {
+		return fmt.Errorf("%s has no folder of training examples beside one called %s: leave out the test split", l.full(at), l.o.TestSplit)
+	}
+	l.train, err = l.classesIn(at, 2)
+	return err
+}
+
+// classesIn returns the classes whose folders are in f, in bytewise order of
+// their names. It returns an error if there are fewer than least.
+func (l *layout) classesIn(f *folder, least int) ([]class, error) {
+	inner := l.holding(f)
+	if err := l.checkFolders(f, inner); err != nil {
+		return nil, err
+	}
+	if !l.o.Nested {
+		var err error
+		if inner, err = l.checkNested(f, inner); err != nil {
+			return nil, err
+		}
+	}
+	var classes []class
+	at := map[string]int{}
+	for _, c := range inner {
+		if c.err != nil {
+			return nil, c.err
+		}
+		if len(c.name) > MaxClassName || !utf8.ValidString(c.name) {
+			return nil, fmt.Errorf("folder %.80q in %s: a class's name has at most %d bytes of UTF-8: rename the folder", c.name, l.full(f), MaxClassName)
+		}
+		if i, found := at[c.name]; found {
+			l.note("two folders in %s are called %s, in different bytes for the same letters, and are read as one class", l.full(f), c.name)
+			classes[i].folders = append(classes[i].folders, c)
+			continue
+		}
+		at[c.name] = len(classes)
+		classes = append(classes, class{c.name, []*folder{c}})
+	}
+	slices.SortFunc(classes, func(a, b class) int { return strings.Compare(a.name, b.name) })
+	if len(classes) < least || len(classes) > MaxClasses {
+		return nil, l.wrongNumber(f, classes)
+	}
+	l.noteEmpty(f)
+	if n := len(f.images); n > 0 {
+		l.note("%s beside the folders of classes %s not used, such as %s", amount(n, "image"), plural(n, "is", "are"), filepath.Join(f.path, f.images[0]))
+	}
+	return classes, nil
+}
+
+func (l *layout) wrongNumber(f *folder, classes []class) error {
+	if len(classes) == 1 {
+		found := classes[0].name
+		if empty := f.withoutImages(); len(empty) > 0 {
+			found += ", and no images in " + firstOf(empty)
+		}
+		return fmt.Errorf("%s holds only one class, %s: a network needs at least two to tell apart, each in a folder of its own", l.full(f), found)
+	}
+	return fmt.Errorf("%s holds %d folders of classes: at most %d are read", l.full(f), len(classes), MaxClasses)
+}
+
+// checkFolders rejects folders of images that are not folders of classes.
+func (l *layout) checkFolders(f *folder, inner []*folder) error {
+	const sort = "put the images of each class into a folder of its own"
+	switch {
+	case len(inner) == 0 && f.total == 0 && len(f.others) > 0:
+		return fmt.Errorf("%s holds no images, only files such as %s: name the folder of a data set", l.full(f), f.others[0])
+	case len(inner) == 0 && f.total == 0:
+		return fmt.Errorf("%s holds no images: name the folder that holds the folders of classes", l.full(f))
+	case len(inner) == 0:
+		return fmt.Errorf("%s holds %s and no folders of classes: %s, such as %s%s; if it is one of the classes, name the folder around it",
+			l.full(f), amount(f.total, "image"), sort, filepath.Join(l.full(f), "cat"), l.table(f))
+	}
+	isSplit := func(c *folder) bool { split, _ := splitOf(c.name); return split != "" }
+	isImage := func(c *folder) bool { return isCalled(c.name, imageWords) }
+	splits := !slices.ContainsFunc(inner, func(c *folder) bool { return !isSplit(c) })
+	// Inside a split, the folders of classes may have any name.
+	splits = splits && !isSplit(f)
+	pictures := !slices.ContainsFunc(inner, func(c *folder) bool { return !isImage(c) })
+	besideMarkings := slices.ContainsFunc(f.folders, func(c *folder) bool { return c.total > 0 && !slices.Contains(inner, c) })
+	if !splits && !(pictures && (len(inner) == 1 || besideMarkings)) {
+		return nil
+	}
+	if at := slices.IndexFunc(inner, l.holdsClasses); splits && at >= 0 {
+		return fmt.Errorf("%s holds %s and no folder of training examples: call that one train, or name a folder to be divided, such as %s",
+			l.full(f), firstOf(namesOf(inner)), l.full(inner[at]))
+	}
+	for _, c := range inner {
+		if only := l.holding(c); len(only) == 1 && len(c.images) == 0 {
+			return l.wrongNumber(c, []class{{name: only[0].name}})
+		}
+	}
+	return fmt.Errorf("%s holds images in %s, which is not the name of a class: %s, such as %s%s",
+		l.full(f), firstOf(namesOf(inner)), sort, filepath.Join(l.full(inner[0]), "cat"), l.table(inner[0]))
+}
+
+// table names a file next to the images that may hold their labels.
+func (l *layout) table(f *folder) string {
+	for _, name := range f.others {
+		switch strings.ToLower(filepath.Ext(name)) {
+		case ".csv", ".tsv", ".txt", ".json", ".xlsx":
+			return fmt.Sprintf(" (labels in files such as %s are not read)", name)
+		}
+	}
+	return ""
+}
+
+// checkNested handles classes whose images are in several folders. It reads
+// these as one class, unless the inner folders may be the classes.
+func (l *layout) checkNested(f *folder, inner []*folder) ([]*folder, error) {
+	count := map[string]int{}
+	var nested []*folder
+	var shared []string
+	for _, c := range inner {
+		parts := l.classFolders(c)
+		if len(parts) < 2 {
+			continue
+		}
+		nested = append(nested, c)
+		for _, name := range namesOf(parts) {
+			if count[name]++; count[name] == 2 {
+				shared = append(shared, name)
+			}
+		}
+	}
+	slices.Sort(shared)
+	// Names that several folders share are the classes, unless the outer
+	// folders are.
+	remedy := func(of []string) string {
+		return fmt.Sprintf("call the folder of training examples train and the other test, or name the one to read, such as %s; if %s are the classes, use %s, and train on that folder",
+			l.full(nested[0]), firstOf(of), importing(l.root, "--nested"))
+	}
+	switch {
+	case len(nested) == 0:
+		return inner, nil
+	case len(shared) > 1:
+		return nil, fmt.Errorf("in %s, several folders hold folders called %s: %s", l.full(f), firstOf(shared), remedy(namesOf(nested)))
+	case len(nested) == 1 && l.sharesClasses(nested[0], inner): // as when an archive was unpacked twice
+		l.note("the folder %s is not used: it holds the same classes once more", nested[0].path)
+		return slices.DeleteFunc(inner, func(c *folder) bool { return c == nested[0] }), nil
+	case len(nested) == 1 && len(inner) == 2 && len(nested[0].images) == 0:
+		parts := namesOf(l.classFolders(nested[0]))
+		return nil, fmt.Errorf("in %s, only %s holds folders of its own, %s: %s", l.full(f), nested[0].name, firstOf(parts), remedy(namesOf(inner)))
+	}
+	l.note("the images of %s are in several folders, which are read as one class", firstOf(namesOf(nested)))
+	return inner, nil
+}

@@ -1,0 +1,283 @@
+package formats
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/internal/system/platform"
+)
+
+// class is a class of a folder of images.
+type class struct {
+	name string // composed
+	// folders hold the class's images. There are several if their names differ
+	// in bytes but are the same text. There are none if the class has no test
+	// examples.
+	folders []*folder
+}
+
+// layout says which folders of a set hold its examples. A folder is a split if
+// it has a split's name and holds folders of classes. If there are no splits,
+// the folders are the classes. Outer folders that only wrap these are skipped.
+type layout struct {
+	root        string
+	o           Options
+	train, test []class // the same classes; test is nil if no folder holds test examples
+	testFolder  string  // path below the root
+	notes       []string
+}
+
+func findLayout(root string, top *folder, o Options) (*layout, error) {
+	l := &layout{root: root, o: o}
+	for at := top; ; {
+		train, err := l.trainIn(at)
+		if err != nil {
+			return nil, err
+		}
+		if train != nil {
+			return l, l.readSplits(at, train)
+		}
+		inner := l.holding(at)
+		if len(inner) != 1 || len(at.images) > 0 || len(l.holding(inner[0])) == 0 {
+			return l, l.readClasses(at)
+		}
+		l.noteEmpty(at)
+		at = inner[0]
+	}
+}
+
+// full returns a folder's path including the root, for messages.
+func (l *layout) full(f *folder) string { return filepath.Join(l.root, f.path) }
+
+// note adds a sentence to the notes, unless they already contain it.
+func (l *layout) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(l.notes, text) {
+		l.notes = append(l.notes, text)
+	}
+}
+
+// holding returns the folders in f that hold images. It leaves out masks and
+// other markings that lie next to a folder of the pictures themselves.
+func (l *layout) holding(f *folder) []*folder {
+	inner := slices.DeleteFunc(slices.Clone(f.folders), func(f *folder) bool { return f.total == 0 && f.err == nil })
+	isMarking := func(f *folder) bool { return isCalled(f.name, markingWords) }
+	isImage := func(f *folder) bool { return isCalled(f.name, imageWords) }
+	if !slices.ContainsFunc(inner, isImage) || slices.ContainsFunc(inner, func(f *folder) bool { return !isImage(f) && !isMarking(f) }) {
+		return inner
+	}
+	return slices.DeleteFunc(inner, func(f *folder) bool {
+		if isMarking(f) {
+			l.note("folders called %s are not used: they lie beside the pictures themselves", f.name)
+		}
+		return isMarking(f)
+	})
+}
+
+// within returns the folder that directly holds the classes of f: f itself or a
+// folder inside it. If isClass accepts the name of a single inner folder, that
+// folder is a class and not a wrapper.
+func (l *layout) within(f *folder, isClass func(name string) bool) *folder {
+	for {
+		inner := l.holding(f)
+		if len(inner) != 1 || len(f.images) > 0 || isClass(inner[0].name) {
+			return f
+		}
+		f = inner[0]
+	}
+}
+
+func noClass(string) bool { return false }
+
+// holdsClasses reports whether f may be a split.
+func (l *layout) holdsClasses(f *folder) bool { return len(l.classFolders(f)) > 1 }
+
+// classFolders returns the folders that are the classes if f is a split.
+func (l *layout) classFolders(f *folder) []*folder { return l.holding(l.within(f, noClass)) }
+
+// trainIn returns the folder of training examples in at, or nil if at holds no
+// splits. A folder without a split's name is accepted if all others hold test
+// examples of the same classes, as with rps and rps-test-set.
+func (l *layout) trainIn(at *folder) (*folder, error) {
+	var train, other, heldOut []*folder
+	best := 3
+	for _, f := range at.folders {
+		split, rank := splitOf(f.name)
+		switch {
+		case !l.holdsClasses(f):
+		case split == "":
+			other = append(other, f)
+		case split != Train:
+			heldOut = append(heldOut, f)
+		case rank < best:
+			train, best = []*folder{f}, rank
+		case rank == best:
+			train = append(train, f)
+		}
+	}
+	switch {
+	case len(train) == 1:
+		return train[0], nil
+	case len(train) > 1:
+		return nil, fmt.Errorf("%s holds several folders of training examples, %s: give the right one the name train", l.full(at), firstOf(namesOf(train)))
+	case len(heldOut) > 0 && len(other) == 1 && l.sharesClasses(other[0], l.classFolders(heldOut[0])):
+		return other[0], nil
+	}
+	return nil, nil
+}
+
+// sharesClasses reports whether all classes in f have the name of one of others.
+func (l *layout) sharesClasses(f *folder, others []*folder) bool {
+	names := namesOf(others)
+	return !slices.ContainsFunc(l.classFolders(f), func(c *folder) bool { return !slices.Contains(names, c.name) })
+}
+
+func namesOf(folders []*folder) (names []string) {
+	for _, f := range folders {
+		names = append(names, f.name)
+	}
+	return names
+}
+
+// readSplits finds the classes in the folder train, and the test examples next
+// to it.
+func (l *layout) readSplits(at, train *folder) (err error) {
+	if l.train, err = l.classesIn(l.within(train, noClass), 2); err != nil {
+		return err
+	}
+	chosen, others := l.chooseTest(at, train)
+	if l.o.TestSplit != "" && len(chosen) == 0 {
+		return fmt.Errorf("%s has no folder of classes that is called %s: the folders there are %s", l.full(at), l.o.TestSplit, firstOf(namesOf(at.folders)))
+	}
+	if len(chosen) > 1 {
+		return fmt.Errorf("%s holds several folders of test examples, %s: choose one with --test-split %s",
+			l.full(at), firstOf(namesOf(chosen)), platform.Quote(chosen[0].name))
+	}
+	if len(chosen) == 1 {
+		if err := l.readTest(chosen[0]); err != nil {
+			return err
+		}
+	}
+	for _, f := range others {
+		switch split, _ := splitOf(f.name); {
+		case split == Train:
+			l.note("the folder %s is not used, since %s holds the training examples", f.path, train.path)
+		case split == "":
+			l.note("the folder %s is not used: it is called neither train nor test", f.path)
+		case !l.hasLabels(f):
+			l.note("the folder %s is not used: its images are not in folders of the classes that train has", f.path)
+		default:
+			l.note("the folder %s is not used, since %s holds the test examples: --test-split %s chooses it", f.path, chosen[0].path, platform.Quote(f.name))
+		}
+	}
+	l.noteEmpty(at)
+	return nil
+}
+
+// chooseTest returns the folder next to train that holds the test examples, or
+// several if they match equally well. It also returns the other folders with
+// images. It prefers test to val, and a split's own name to other names.
+func (l *layout) chooseTest(at, train *folder) (chosen, others []*folder) {
+	const never = 100
+	best := never
+	wanted, _ := splitOf(l.o.TestSplit) // validation is val
+	for _, f := range at.folders {
+		if f == train || f.total == 0 {
+			continue
+		}
+		split, value := splitOf(f.name)
+		if split == Val {
+			value += 10
+		}
+		switch want := l.o.TestSplit; {
+		case want != "" && strings.EqualFold(f.name, want):
+			value = -1
+		case split == "" || split == Train || want != "" && split != wanted:
+			value = never
+		}
+		if value == never || !l.hasLabels(f) || value > best {
+			others = append(others, f)
+			continue
+		}
+		if value < best {
+			others, chosen, best = append(others, chosen...), nil, value
+		}
+		chosen = append(chosen, f)
+	}
+	return chosen, others
+}
+
+// isClass reports whether the training examples have a class with this name.
+func (l *layout) isClass(name string) bool {
+	return slices.ContainsFunc(l.train, func(c class) bool { return strings.EqualFold(c.name, name) })
+}
+
+// hasLabels reports whether the images of a held-out folder are in folders of
+// classes. A single folder that is not named after a class does not count.
+func (l *layout) hasLabels(f *folder) bool {
+	inner := l.holding(l.within(f, l.isClass))
+	return len(inner) > 1 || len(inner) == 1 && l.isClass(inner[0].name)
+}
+
+// readTest finds the test examples of each class of the training examples in f.
+func (l *layout) readTest(f *folder) error {
+	found, err := l.classesIn(l.within(f, l.isClass), 1)
+	if err != nil {
+		return err
+	}
+	l.testFolder = f.path
+	l.test = make([]class, len(l.train))
+	var missing []string
+	for i, c := range l.train {
+		// Windows and macOS treat names as equal that differ only in case.
+		at := slices.IndexFunc(found, func(t class) bool { return t.name == c.name })
+		if at < 0 {
+			at = slices.IndexFunc(found, func(t class) bool {
+				return strings.EqualFold(t.name, c.name) && !slices.ContainsFunc(l.train, func(c class) bool { return c.name == t.name })
+			})
+		}
+		l.test[i].name = c.name
+		if at < 0 {
+			missing = append(missing, c.name)
+			continue
+		}
+		l.test[i].folders = found[at].folders
+		found = slices.Delete(found, at, at+1)
+	}
+	if len(found) > 0 {
+		var only []string
+		for _, c := range found {
+			only = append(only, c.name)
+		}
+		text := "only " + f.name + " has " + firstOf(only)
+		if len(missing) > 0 {
+			text = "only the training examples have " + firstOf(missing) + "; " + text
+		}
+		return fmt.Errorf("the classes in %s differ: %s: give the folders of a class the same name, or move away the folders that are not classes", l.full(f), text)
+	}
+	if len(missing) > 0 {
+		l.note("%s has no images of %s: the accuracy says nothing about them", f.path, firstOf(missing))
+	}
+	return nil
+}
+
+// noteEmpty adds a note about the folders in f that hold no images.
+func (l *layout) noteEmpty(f *folder) {
+	switch empty := f.withoutImages(); {
+	case len(empty) == 1:
+		l.note("the folder %s is not used: it holds no images", empty[0])
+	case len(empty) > 1:
+		l.note("%d folders are not used, since they hold no images: %s", len(empty), firstOf(empty))
+	}
+}
+
+// withoutImages returns the paths of the folders in f that hold no images.
+func (f *folder) withoutImages() (paths []string) {
+	for _, inner := range f.folders {
+		if inner.total == 0 && inner.err == nil {
+			paths = append(paths, inner.path)
+		}
+	}
+	return paths
+}

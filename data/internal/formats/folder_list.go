@@ -1,0 +1,156 @@
+package formats
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"convoy/data/imagefile"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+// folder describes a user's folder without leftovers. layout.go decides what
+// the inner folders mean.
+type folder struct {
+	path    string    // relative to the root, as on disk; "" for the root
+	name    string    // in Unicode's composed form, since macOS and Linux encode umlauts differently
+	folders []*folder // in bytewise order of their names on disk
+	images  []string  // files that are images according to their ending or content, in the same order
+	others  []string  // other files
+	total   int       // number of images in this folder and all folders inside it
+	err     error     // why the folder cannot be listed
+}
+
+// These limits stop the search if the user named the wrong folder.
+const (
+	maxFolders = 1 << 20
+	maxDepth   = 32
+)
+
+// lister lists a folder and everything inside it.
+type lister struct {
+	ctx     context.Context
+	root    string
+	folders int
+	files   int
+	notes   []string
+	advance func(files int)
+}
+
+// listFolder lists the folder root with everything inside it, and notes what it
+// skipped.
+func listFolder(ctx context.Context, root string, advance func(files int)) (*folder, []string, error) {
+	l := &lister{ctx: ctx, root: root, advance: advance}
+	f, err := l.list("", nil)
+	if err == nil {
+		err = f.err
+	}
+	return f, l.notes, err
+}
+
+// list lists the folder at path, relative to the root. above holds the outer
+// folders.
+func (l *lister) list(path string, above []fs.FileInfo) (*folder, error) {
+	f := &folder{path: path, name: norm.NFC.String(filepath.Base(path))}
+	if l.folders++; l.folders > maxFolders || len(above) > maxDepth {
+		return nil, fmt.Errorf("%s holds more than %d folders, or more than %d in one another: name the folder that holds the classes", l.root, maxFolders, maxDepth)
+	}
+	if err := l.ctx.Err(); err != nil {
+		return nil, err
+	}
+	full := filepath.Join(l.root, path)
+	info, err := os.Stat(full)
+	if err != nil {
+		f.err = err
+		return f, nil
+	}
+	if slices.ContainsFunc(above, func(a fs.FileInfo) bool { return os.SameFile(a, info) }) {
+		l.note("%s leads back to a folder around it and is not followed", path)
+		return f, nil
+	}
+	entries, err := os.ReadDir(full)
+	if err != nil {
+		f.err = err
+		return f, nil
+	}
+	for _, e := range entries {
+		if leftover(e.Name(), !e.Type().IsRegular()) {
+			continue
+		}
+		l.advance(1)
+		if l.files++; l.files%1024 == 0 {
+			if err := affordExamples(l.files, fileBytes); err != nil {
+				return nil, err
+			}
+		}
+		if err := l.entry(f, e, append(above, info)); err != nil {
+			return nil, err
+		}
+	}
+	f.total += len(f.images)
+	return f, nil
+}
+
+// entry adds the directory entry e to the folder f.
+func (l *lister) entry(f *folder, e fs.DirEntry, above []fs.FileInfo) error {
+	path := filepath.Join(f.path, e.Name())
+	full := filepath.Join(l.root, path)
+	mode := e.Type()
+	if mode&(fs.ModeSymlink|fs.ModeIrregular) != 0 { // a link, or one of Windows' reparse points
+		info, err := os.Stat(full)
+		switch {
+		case err == nil:
+			mode = info.Mode()
+		case imagefile.HasEnding(e.Name()):
+			mode = 0 // an image that cannot be read
+		default:
+			l.note("the link %s leads nowhere and is not used: what it names may be on a disk that is not there", path)
+			return nil
+		}
+	}
+	switch {
+	case mode.IsDir():
+		inner, err := l.list(path, above)
+		if err != nil {
+			return err
+		}
+		f.folders = append(f.folders, inner)
+		f.total += inner.total
+	case !mode.IsRegular():
+		l.note("%s is a pipe, a socket or a device, not a file, and is not used", path)
+	case imagefile.HasEnding(e.Name()) || hasImageContent(full):
+		f.images = append(f.images, e.Name())
+	default:
+		f.others = append(f.others, e.Name())
+	}
+	return nil
+}
+
+func (l *lister) note(format string, args ...any) {
+	l.notes = append(l.notes, fmt.Sprintf(format, args...))
+}
+
+// hasImageContent recognises images whose names have no image's ending.
+func hasImageContent(path string) bool {
+	head := make([]byte, 12)
+	err := withFile(path, func(file *io.SectionReader) error {
+		head = head[:min(int64(len(head)), file.Size())]
+		_, err := io.ReadFull(file, head)
+		return err
+	})
+	if err != nil {
+		return false
+	}
+	for _, magic := range []string{"\x89PNG\r\n\x1a\n", "\xff\xd8\xff", "GIF87a", "GIF89a", "II*\x00", "MM\x00*"} {
+		if bytes.HasPrefix(head, []byte(magic)) {
+			return true
+		}
+	}
+	return bytes.HasPrefix(head, []byte("RIFF")) && bytes.HasSuffix(head, []byte("WEBP"))
+}

@@ -1,0 +1,169 @@
+// Package formats reads data sets in the forms in which people have them. It
+// finds the format, checks the files and returns labelled images. It knows
+// nothing of shards or manifests.
+//
+// To add a format, write a file with a format value, and list that in formats.
+package formats
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"convoy/data/imagefile"
+	"convoy/internal/text/printable"
+)
+
+// A format is one of the forms in which a set's files are distributed.
+type format struct {
+	name  string
+	files string // describes its files, for the error if no format matches
+	// detect reports whether the files at a place have this format.
+	detect func(at place) bool
+	read   func(ctx context.Context, at place, o request) (Set, error)
+	// loose means that folders of images may also contain such files, with
+	// features or measurements of the images.
+	loose bool
+}
+
+// formats lists the formats in the order in which they are tried. A folder of
+// images can hold any file, so it comes last.
+var formats = []format{idxFormat, cifar10Format, cifar100Format, numpyFormat, csvFormat, folderFormat}
+
+// Auto detects the format.
+const Auto = "auto"
+
+// Names lists the valid values of Options.Format.
+func Names() []string {
+	names := []string{Auto}
+	for _, f := range formats {
+		names = append(names, f.name)
+	}
+	return names
+}
+
+// These are the limits of a set.
+const (
+	MaxExamples   = 1 << 28
+	MaxClasses    = 1<<16 - 1  // a label has two bytes; the last value is not a label
+	MaxClassName  = 256        // bytes
+	MaxImageBytes = 16<<20 - 1 // of one example
+)
+
+// These are the stages that readers report to Options.Begin.
+const (
+	StageList   = "listing files"
+	StageUnpack = "unpacking"
+	StageSizes  = "reading image sizes"
+	StageDecode = "decoding images"
+)
+
+// Options say how to read a set. data.Options describes the fields of the same
+// names.
+type Options struct {
+	Form
+	Format, TestSplit, Scratch string
+	Coarse, SkipBroken, Nested bool
+	FitHeight, FitWidth        int
+	// Begin reports the start of a stage with total units, or 0 if that is
+	// unknown. Several goroutines may call advance.
+	Begin func(stage string, total int) (advance func(n int))
+	// Fits returns an error if the caller cannot store n examples like those of s.
+	// Slow readers call it before they decode anything.
+	Fits func(s Set, n int) error
+}
+
+// Form says how to convert an image. It is data.ImageForm.
+type Form struct {
+	Background    imagefile.Background
+	RGB           bool
+	Height, Width int
+}
+
+// request is what a format's reader gets.
+type request struct {
+	Options
+	name string // the user's name for the set
+	bulk *bulk
+}
+
+// Shape is the size of an image.
+type Shape struct{ Channels, Height, Width int }
+
+// Bytes returns the size of the image's pixels.
+func (s Shape) Bytes() int { return s.Channels * s.Height * s.Width }
+
+func (s Shape) String() string {
+	return fmt.Sprintf("%d×%d %s", s.Height, s.Width, plural(s.Channels, "grey", "RGB"))
+}
+
+// Examples is a list of labelled images, whose pixels are read on demand.
+type Examples struct {
+	Labels []uint16
+	// Image writes image i into pixels, channel by channel. It is safe for
+	// concurrent use.
+	Image func(i int, pixels []byte) error
+}
+
+// Len returns the number of examples.
+func (e Examples) Len() int { return len(e.Labels) }
+
+// Read writes example i into pixels and returns its label.
+func (e Examples) Read(i int, pixels []byte) (int, error) {
+	return int(e.Labels[i]), e.Image(i, pixels)
+}
+
+// Set is a data set as its files have it.
+type Set struct {
+	Shape
+	Classes     int
+	ClassNames  []string // one for each class, or none
+	Train, Test Examples // Test is empty if the files have no test examples
+	TestFolder  string   // the folder with the test examples, if they came from one
+	Skipped     []string // files that could not be read, with the reasons
+	Notes       []string // what the reader decided, for the user
+	// Close closes the files from which the pixels are read.
+	Close func() error
+}
+
+// Read reads the set called name from dir, which may also be one of its files.
+// The notes and errors are safe for a terminal. Close the set after use.
+func Read(ctx context.Context, name, dir string, o Options) (Set, error) {
+	o.Begin(StageList, 0)
+	at, f, err := detect(dir, o.Format)
+	if err == nil {
+		err = o.suit(f.name, dir)
+	}
+	if err != nil {
+		return Set{}, escaped{err}
+	}
+	b := newBulk(ctx, o)
+	s, err := f.read(ctx, at, request{o, name, b})
+	if err = cmp.Or(b.failed, err); err != nil {
+		return Set{}, errors.Join(escaped{err}, b.close())
+	}
+	for _, texts := range [][]string{s.Notes, s.Skipped} {
+		for i := range texts {
+			texts[i] = printable.Text(texts[i])
+		}
+	}
+	s.Close = b.close
+	return s, nil
+}
+
+// suit returns an error if an option does not apply to the format of dir.
+func (o Options) suit(format, dir string) error {
+	var why string
+	switch {
+	case (o.Height != 0 || o.SkipBroken || o.RGB) && format != Folder:
+		why = "resizing, RGB and leaving out broken files are for folders of images"
+	case o.TestSplit != "" && format != Folder:
+		why = "a test split is chosen among folders of images"
+	case o.Coarse && format != CIFAR100:
+		why = "coarse classes are CIFAR-100's"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%s holds a set of format %s: %s", dir, format, why)
+}

@@ -1,0 +1,275 @@
+package formats
+
+import (
+	"archive/zip"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// numpy has two file formats (numpy.lib.format). An .npy file holds one array.
+// An .npz file is a zip archive of .npy files. A set is an .npz file, such as
+// Keras's mnist.npz, or a folder of .npy files: pictures and labels, for
+// training and for testing.
+
+// namedArray is an array and the role that its name or shape gives it.
+type namedArray struct {
+	array
+	name   string // as the user knows it
+	split  string // Train, Test or Val
+	labels bool
+}
+
+// Numpy is the format of numpy's arrays.
+const Numpy = "numpy"
+
+var numpyFormat = format{name: Numpy, files: "an .npz file", detect: isNumpy, read: readNumpy, loose: true}
+
+// isNumpy reports whether the folder holds one .npz file, or .npy files with
+// labels and with pictures.
+func isNumpy(at place) bool {
+	packed, labels, images := 0, false, false
+	for _, name := range at.files {
+		switch strings.ToLower(filepath.Ext(name)) {
+		case ".npz":
+			packed++
+		case ".npy":
+			_, l := arrayRole(name)
+			labels, images = labels || l, images || !l
+		}
+	}
+	return packed == 1 || labels && images || at.named != "" && labels != images
+}
+
+// readNumpy reads a set of arrays.
+func readNumpy(_ context.Context, at place, o request) (Set, error) {
+	if at.named != "" && strings.EqualFold(filepath.Ext(at.named), ".npy") { // the other arrays lie next to it
+		var err error
+		if at, err = placeOf(at.path); err != nil {
+			return Set{}, err
+		}
+	}
+	var list []namedArray
+	where := at.path
+	for _, name := range at.files {
+		var found []namedArray
+		var err error
+		switch strings.ToLower(filepath.Ext(name)) {
+		case ".npz":
+			where = at.join(name)
+			found, err = readNPZ(where, o.bulk)
+		case ".npy":
+			var f *io.SectionReader
+			if f, err = o.bulk.open(at.join(name)); err == nil {
+				var a array
+				a, err = readNPY(f, o.bulk)
+				found = []namedArray{nameArray(name, a)}
+			}
+		}
+		if err != nil {
+			return Set{}, fmt.Errorf("%s: %w", at.join(name), err)
+		}
+		list = append(list, found...)
+	}
+	var other error
+	list = slices.DeleteFunc(list, func(a namedArray) bool {
+		if a.width() == 0 && other == nil {
+			other = fmt.Errorf("%s: %s: %w", where, a.name, a.check())
+		}
+		return a.width() == 0
+	})
+	slices.SortStableFunc(list, func(a, b namedArray) int { return strings.Compare(a.name, b.name) })
+	s, err := arraySet(list, o.bulk)
+	if err != nil {
+		return Set{}, cmp.Or(other, fmt.Errorf("%s: %w", where, err))
+	}
+	return s, nil
+}
+
+// readNPZ reads the arrays of an archive.
+func readNPZ(path string, b *bulk) (list []namedArray, err error) {
+	archive, err := zip.OpenReader(path)
+	if err != nil {
+		return nil, fmt.Errorf("%w: the file is damaged, fetch it again", err)
+	}
+	defer func() { err = errors.Join(err, archive.Close()) }()
+	for _, f := range archive.File {
+		r, err := f.Open()
+		if err != nil {
+			return nil, err
+		}
+		a, err := readNPY(r, b)
+		if err = errors.Join(err, r.Close()); err != nil {
+			return nil, fmt.Errorf("%s: %w", f.Name, err)
+		}
+		list = append(list, nameArray(f.Name, a))
+	}
+	return list, nil
+}
+
+// The header of an .npy file is a Python dictionary with three keys, written as
+// text.
+var (
+	npyKind    = regexp.MustCompile(`'descr': *'([^']*)'`)
+	npyFortran = regexp.MustCompile(`'fortran_order': *True`)
+	npyShape   = regexp.MustCompile(`'shape': *\(([0-9, L]*)\)`)
+)
+
+// readNPY reads an array. It leaves out the content if it does not consist of
+// numbers. The content stays in r if that is a file, and otherwise goes to b.
+func readNPY(r io.Reader, b *bulk) (array, error) {
+	head := make([]byte, 10)
+	if _, err := io.ReadFull(r, head); err != nil || string(head[:6]) != "\x93NUMPY" {
+		return array{}, errors.New("is not an .npy file: fetch it again")
+	}
+	length := int(binary.LittleEndian.Uint16(head[8:]))
+	if head[6] > 1 { // the length has four bytes in versions 2 and 3
+		more := make([]byte, 2)
+		if _, err := io.ReadFull(r, more); err != nil || more[0]|more[1] != 0 {
+			return array{}, errors.New("its header is damaged: fetch it again")
+		}
+		head = append(head, more...)
+	}
+	text := make([]byte, length)
+	if _, err := io.ReadFull(r, text); err != nil {
+		return array{}, errors.New("its header is damaged: fetch it again")
+	}
+	kind, shape := npyKind.FindSubmatch(text), npyShape.FindSubmatch(text)
+	if kind == nil || shape == nil {
+		return array{}, errors.New("holds no plain array of numbers: save pictures and labels as arrays of their own")
+	}
+	a := array{kind: string(kind[1]), fortran: npyFortran.Match(text)}
+	for side := range strings.SplitSeq(strings.ReplaceAll(string(shape[1]), "L", ""), ",") {
+		if side = strings.TrimSpace(side); side != "" {
+			n, err := strconv.Atoi(side)
+			if err != nil {
+				return array{}, fmt.Errorf("its shape is damaged: %w", err)
+			}
+			a.shape = append(a.shape, n)
+		}
+	}
+	if a.width() == 0 { // such as the classes' names, which are not needed
+		return a, nil
+	}
+	n, err := a.count()
+	if err != nil {
+		return array{}, err
+	}
+	if file, is := r.(*io.SectionReader); is {
+		a.data = rest(file, int64(len(head)+len(text)))
+	} else if a.data, err = b.keep(io.LimitReader(r, int64(n*a.width())+1)); err != nil {
+		return array{}, fmt.Errorf("%w: the file is damaged, fetch it again", err)
+	}
+	return a, a.check()
+}
+
+// arrayRole finds an array's split and role in its name, such as x_train,
+// test_labels or ytrain.
+func arrayRole(name string) (split string, labels bool) {
+	name = strings.TrimSuffix(name, filepath.Ext(name))
+	split, _ = splitOf(name)
+	for _, word := range wordsOf(name) {
+		rest, isY := strings.CutPrefix(word, "y")
+		labels = labels || isY && (rest == "" || splitOfWord(rest) != "") || slices.Contains([]string{"label", "labels", "target", "targets", "class", "classes"}, word)
+		if rest = strings.TrimLeft(word, "xy"); split == "" {
+			split = splitOfWord(rest)
+		}
+	}
+	return split, labels
+}
+
+// nameArray determines the role of an array by its name or else by its shape:
+// only labels have one number for each picture.
+func nameArray(name string, a array) namedArray {
+	split, labels := arrayRole(name)
+	long := a.long()
+	return namedArray{array: a, name: strings.TrimSuffix(name, ".npy"), split: split, labels: labels && len(long) < 3 || len(long) < 2}
+}
+
+// arraySet combines arrays to a set. Arrays without a split in their names are
+// training examples first and then test examples, in the order in which savez
+// numbers them.
+func arraySet(list []namedArray, b *bulk) (Set, error) {
+	type pair struct{ images, labels *namedArray }
+	splits := map[string]*pair{Train: {}, Test: {}, Val: {}}
+	for i := range list {
+		a := &list[i]
+		for _, split := range []string{Train, Test, Val} {
+			p := splits[split]
+			place := &p.images
+			if a.labels {
+				place = &p.labels
+			}
+			if a.split == split && *place != nil {
+				return Set{}, fmt.Errorf("%s and %s may both be meant: keep one of them there", (*place).name, a.name)
+			}
+			if (a.split == split || a.split == "") && *place == nil {
+				*place = a
+				break
+			}
+		}
+	}
+	for _, split := range []string{Train, Test, Val} {
+		p := splits[split]
+		if (p.images == nil) != (p.labels == nil) || split == Train && p.images == nil {
+			var names []string
+			for _, a := range list {
+				names = append(names, fmt.Sprintf("%s %v", a.name, a.shape))
+			}
+			return Set{}, fmt.Errorf("holds %s: want pictures and labels of each split, named x_train, y_train, x_test and y_test", firstOf(names))
+		}
+	}
+	test, other := splits[Test], splits[Val]
+	if test.images == nil {
+		test, other = other, test
+	}
+	var t tables
+	if other.images != nil {
+		t.leftOut(other.images.name+" and "+other.labels.name, test.images.name+" has the test examples")
+	}
+	var err error
+	if t.train, err = arraySplit(splits[Train].images, splits[Train].labels, b); err == nil && test.images != nil {
+		t.test, err = arraySplit(test.images, test.labels, b)
+	}
+	if err != nil {
+		return Set{}, err
+	}
+	return t.set()
+}
+
+// arraySplit combines pictures and labels to a split.
+func arraySplit(images, labels *namedArray, b *bulk) (t tabled, err error) {
+	if t.numbers, err = labels.numbers(b); err != nil {
+		return t, fmt.Errorf("%s: %w", labels.name, err)
+	}
+	if t.pixels.from, err = images.bytes(b); err != nil {
+		return t, fmt.Errorf("%s: %w", images.name, err)
+	}
+	n := len(t.numbers)
+	if n == 0 || images.shape[0] != n {
+		return t, fmt.Errorf("%s is %v and %s has %d: want as many pictures as labels", images.name, images.shape, labels.name, n)
+	}
+	t.pixels.width = images.len() / n
+	isColour := func(side int) bool { return side == 1 || side == 3 }
+	switch shape := images.shape; {
+	case len(shape) == 2:
+		t.size = shape[1]
+	case len(shape) == 3:
+		t.shape = Shape{1, shape[1], shape[2]}
+	case len(shape) == 4 && isColour(shape[3]):
+		t.shape, t.interleaved = Shape{shape[3], shape[1], shape[2]}, true
+	case len(shape) == 4 && isColour(shape[1]):
+		t.shape = Shape{shape[1], shape[2], shape[3]}
+	default:
+		return t, fmt.Errorf("%s is %v: want pictures × height × width, with 1 or 3 channels before or behind", images.name, shape)
+	}
+	return t, nil
+}

@@ -1,0 +1,216 @@
+package formats
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+)
+
+// rows are images in a file, one after the other.
+type rows struct {
+	from  io.ReaderAt
+	width int     // bytes from one image to the next
+	order []int32 // where each pixel is in its row; nil if they are in order
+}
+
+// ErrChanged is the error for files that differ from what they were when their set
+// was opened.
+var ErrChanged = errors.New("its files have changed while they were read: do not change them meanwhile")
+
+func (r rows) image(i int, pixels []byte) error {
+	row := pixels
+	if r.order != nil {
+		row = make([]byte, r.width)
+	}
+	if n, err := r.from.ReadAt(row, int64(i)*int64(r.width)); n < len(row) && err == io.EOF {
+		return ErrChanged
+	} else if n < len(row) {
+		return err
+	}
+	for k, at := range r.order {
+		pixels[k] = row[at]
+	}
+	return nil
+}
+
+// transposed returns r with each image read as a matrix of a × b values, and
+// transposed.
+func (r rows) transposed(a, b int) rows {
+	order := make([]int32, a*b)
+	for i := range order {
+		if order[i] = int32(i%a*b + i/a); r.order != nil {
+			order[i] = r.order[order[i]]
+		}
+	}
+	r.order = order
+	return r
+}
+
+// tabled is a split read from tables or arrays: pixels, and a number for each
+// picture's class.
+type tabled struct {
+	numbers     []int
+	pixels      rows
+	shape       Shape
+	size        int  // values of an image, if its shape is unknown
+	interleaved bool // the channels of each pixel are adjacent
+}
+
+// tables holds the splits of a set. If there are no test examples, test has no
+// numbers.
+type tables struct {
+	train, test tabled
+	notes       []string
+}
+
+// leftOut adds a note about something that is not used.
+func (t *tables) leftOut(name, why string) { t.notes = append(t.notes, name+" left out: "+why) }
+
+// set combines the splits to a set.
+func (t tables) set() (Set, error) {
+	if size := max(t.train.size, t.train.shape.Bytes()); size > MaxImageBytes {
+		return Set{}, fmt.Errorf("its images have %d values, and an example has at most %d: make them smaller", size, MaxImageBytes)
+	}
+	if t.train.size != 0 {
+		if err := t.findShape(); err != nil {
+			return Set{}, err
+		}
+	}
+	shape := t.train.shape
+	if len(t.test.numbers) > 0 && t.test.shape != shape {
+		return Set{}, fmt.Errorf("training images are %v, test images %v: take both from one set", shape, t.test.shape)
+	}
+	classes, names, class, err := numbered(t.train.numbers, t.test.numbers, shape.Bytes())
+	if err != nil {
+		return Set{}, err
+	}
+	s := Set{Shape: shape, Classes: classes, ClassNames: names, Train: t.train.examples(class), Test: t.test.examples(class), Notes: t.notes}
+	if names == nil {
+		s.ClassNames = knownClasses(s)
+	}
+	return s, nil
+}
+
+// examples converts the numbers to classes, and the pixels to the order of a set.
+func (t tabled) examples(class func(int) uint16) Examples {
+	labels := make([]uint16, len(t.numbers))
+	for i, n := range t.numbers {
+		labels[i] = class(n)
+	}
+	if s := t.shape; t.interleaved && s.Channels > 1 {
+		t.pixels = t.pixels.transposed(s.Height*s.Width, s.Channels)
+	}
+	return Examples{labels, t.pixels.image}
+}
+
+// findShape determines the images' shape from their number of values. They
+// must be square, in grey or RGB.
+func (t *tables) findShape() (err error) {
+	size := t.train.size
+	if len(t.test.numbers) > 0 && t.test.size != size {
+		return fmt.Errorf("training images have %d values, test images %d: take both from one set", size, t.test.size)
+	}
+	shape, found := squareOf(size)
+	if !found {
+		return fmt.Errorf("its images have %d values: want a square, such as 28×28 or 32×32×3", size)
+	}
+	t.train.shape, t.test.shape = shape, shape
+	if shape.Channels == 3 {
+		t.train.interleaved, err = t.train.looksInterleaved()
+		t.test.interleaved = t.train.interleaved
+	}
+	return err
+}
+
+// squareOf returns the shape of the square picture with this number of values.
+func squareOf(size int) (shape Shape, found bool) {
+	for _, channels := range []int{1, 3} {
+		if side := int(math.Sqrt(float64(size / channels))); side > 0 && side*side*channels == size {
+			return Shape{channels, side, side}, true
+		}
+	}
+	return shape, false
+}
+
+// looksInterleaved reports whether the colours of each pixel are adjacent, as
+// numpy and Keras flatten pictures, or in separate planes, as in CIFAR.
+// Neighbouring pixels are similar, so it chooses the interpretation with the
+// smaller differences.
+func (t tabled) looksInterleaved() (bool, error) {
+	const enough = 1000 // pictures
+	side := t.shape.Height
+	picture := make([]byte, 3*side*side)
+	var planes, together int
+	for i := range min(enough, len(t.numbers)) {
+		if err := t.pixels.image(i, picture); err != nil {
+			return false, err
+		}
+		planes += apart(picture, 1) + apart(picture, side)
+		together += apart(picture, 3) + apart(picture, 3*side)
+	}
+	return together <= planes, nil
+}
+
+// apart returns the sum of the differences between values at distance step.
+func apart(values []byte, step int) (sum int) {
+	for i := step; i < len(values); i++ {
+		d := int(values[i]) - int(values[i-step])
+		sum += max(d, -d)
+	}
+	return sum
+}
+
+var fashionClasses = []string{"T-shirt/top", "Trouser", "Pullover", "Dress", "Coat", "Sandal", "Shirt", "Sneaker", "Bag", "Ankle boot"}
+
+// knownClasses returns the class names of a set whose files lack them. It
+// recognises the set by its training images and returns nil for an unknown set.
+func knownClasses(s Set) []string {
+	if s.Classes != 10 || s.Channels != 1 || s.Bytes() != 28*28 || s.Train.Len() != 60_000 {
+		return nil
+	}
+	// Sums do not depend on the order of the images, which differs between copies.
+	var sum, squares uint64
+	pixels := make([]byte, s.Bytes())
+	for i := range s.Train.Len() {
+		if s.Train.Image(i, pixels) != nil {
+			return nil // the caller gets the error when it reads the example
+		}
+		for _, v := range pixels {
+			sum, squares = sum+uint64(v), squares+uint64(v)*uint64(v)
+		}
+	}
+	if sum == 3431114169 && squares == 631470052347 {
+		return fashionClasses
+	}
+	return nil
+}
+
+// numbered derives classes from the numbers that a table or an array uses as
+// labels. If the numbers run from 0 without a gap, they are the classes.
+// Otherwise each number that occurs becomes a class, with the number as its
+// name. Sets of digits like MNIST always get ten classes if more than five
+// digits occur, since a small part of such a set may lack some.
+func numbered(train, test []int, size int) (classes int, names []string, of func(int) uint16, err error) {
+	numbers := slices.Concat(train, test)
+	slices.Sort(numbers)
+	numbers = slices.Compact(numbers)
+	last := numbers[len(numbers)-1]
+	same := func(n int) uint16 { return uint16(n) }
+	switch {
+	case len(numbers) > MaxClasses:
+		return 0, nil, nil, fmt.Errorf("its labels have %d values: at most %d classes are read", len(numbers), MaxClasses)
+	case numbers[0] == 0 && last == len(numbers)-1:
+		return len(numbers), nil, same, nil
+	case size == 28*28 && numbers[0] >= 0 && last <= 9 && len(numbers) > 5:
+		return 10, nil, same, nil
+	}
+	class := map[int]uint16{}
+	for i, n := range numbers {
+		class[n] = uint16(i)
+		names = append(names, strconv.Itoa(n))
+	}
+	return len(numbers), names, func(n int) uint16 { return class[n] }, nil
+}
