@@ -8,6 +8,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/bus"
+	"convoy/internal/test/skip"
 	"convoy/internal/test/toyjob"
 )
 
@@ -472,7 +473,7 @@ func TestAimedFaults(t *testing.T) {
 				return
 			}
 			occurred, runs := 0, uint64(scenarioSeeds)
-			if testing.Short() {
+			if !skip.Full() {
 				runs /= 2
 			}
 			for seed := uint64(1); seed <= runs; seed++ {

@@ -25,6 +25,9 @@ func TestNormalisedNetworksHaveOneHash(t *testing.T) {
 				skip.Large(t)
 				steps = 8
 			}
+			if m.Name != "lenet-bn" {
+				skip.Long(t)
+			}
 			if m.Divided != nil {
 				m.Name += "/8"
 			}
