@@ -33,18 +33,6 @@ func Default() File {
 	}
 }
 
-// InitBalanced derives the size of the initial weights from their place in the
-// network, even if the model's authors prescribe another initialisation. Values
-// then keep their scale through the network, and all classes start with equal
-// scores.
-const InitBalanced = "balanced"
-
-// InitIdentity lets the first outputs of each convolution pass its inputs on unchanged. All
-// other weights are uniform in ±1 ÷ √inputs, as in PyTorch.
-const InitIdentity = "identity"
-
-func init() { inits = append(inits, InitBalanced, InitIdentity) }
-
 // Defaults holds the settings with which a network learns in the default number
 // of epochs.
 type Defaults struct {

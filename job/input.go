@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -175,9 +176,10 @@ func checkInput(i Input, a Augment) (key string, err error) {
 	return "", nil
 }
 
+var normalizations = []string{NormalizeAuto, NormalizeUnit, NormalizeSet, NormalizeImageNet, NormalizeRange}
+
 func checkNormalize(n string) error {
-	switch n {
-	case NormalizeAuto, NormalizeUnit, NormalizeSet, NormalizeImageNet, NormalizeRange:
+	if slices.Contains(normalizations, n) {
 		return nil
 	}
 	return fmt.Errorf("input.normalize %q: want %s (the model's own), %s (÷ 255), %s (by its mean and deviation), %s (by ImageNet's) or %s (input.low to input.high)",
@@ -225,12 +227,6 @@ func (i Input) resize() string {
 		return strconv.Itoa(i.Height)
 	}
 	return fmt.Sprintf("%dx%d", i.Height, i.Width)
-}
-
-// jitterKey describes a key of ColorJitter's kind: the range of a random
-// factor.
-func jitterKey(path string, field func(*File) *float32) key {
-	return floatKey(path, field, func(v float32) bool { return v >= 0 && v <= maxJitter }, fmt.Sprintf("from 0 to %d", maxJitter))
 }
 
 // checkImages checks the input and augmentation of a recipe, which may come

@@ -1,196 +1,102 @@
 package job
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
-
-	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/token"
-
-	"convoy/internal/text/suggest"
 )
 
-// key describes one key of a job file: the field that it sets and its valid
-// values.
-type key struct {
-	path  string
-	text  func(f *File) *string // the field of a text key, else nil
-	get   func(f *File) any     // the value; nil for a list
-	set   func(f *File, n ast.Node) error
-	check func(f *File) error // checks the key's own range; errors have no position
-}
-
-// keys lists all keys of a job file, in the order in which YAML writes them.
+// keys lists all keys of a job file. A row has the path, the field, the valid values and the
+// meaning. The reference of job files is made from it.
 var keys = []key{
-	textKey("name", func(f *File) *string { return &f.Name }, checkName),
-	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel),
-	boolKey("model.auxiliary", func(f *File) *bool { return &f.Auxiliary }),
-	textKey("model.init", func(f *File) *string { return &f.Init }, func(f *File) error { return checkInit(f.Init) }),
-	{path: "model.layers", set: setLayers, check: func(f *File) error { _, err := networkOf(f.Layers); return err }},
-	textKey("data.name", func(f *File) *string { return &f.Data.Name }, checkDataName),
-	pathKey("data.dir", func(f *File) *string { return &f.Data.Dir }, noCheck),
-	wholeKey("data.window", func(f *File) *int { return &f.Data.Window }, 0, maxDataWindow),
-	textKey("data.test_split", func(f *File) *string { return &f.Data.TestSplit }, checkTestSplit),
-	{path: "input.resize", get: func(f *File) any { return f.Input.resize() }, set: setResize, check: checkResize},
-	wholeKey("input.pad", func(f *File) *int { return &f.Input.Pad }, 0, maxPad),
-	textKey("input.normalize", func(f *File) *string { return &f.Input.Normalize }, func(f *File) error { return checkNormalize(f.Input.Normalize) }),
-	floatKey("input.low", func(f *File) *float32 { return &f.Input.Low }, finite, "such as 0"),
-	floatKey("input.high", func(f *File) *float32 { return &f.Input.High }, finite, "such as 1"),
-	{path: "augment.flip", get: func(f *File) any { return f.Augment.flip() }, set: setFlip, check: checkFlip},
-	wholeKey("augment.crop", func(f *File) *int { return &f.Augment.Crop }, 0, maxPad),
-	wholeKey("augment.shift", func(f *File) *int { return &f.Augment.Shift }, 0, maxPad),
-	jitterKey("augment.brightness", func(f *File) *float32 { return &f.Augment.Brightness }),
-	jitterKey("augment.contrast", func(f *File) *float32 { return &f.Augment.Contrast }),
-	jitterKey("augment.saturation", func(f *File) *float32 { return &f.Augment.Saturation }),
-	wholeKey("augment.cutout", func(f *File) *int { return &f.Augment.Cutout }, 0, maxInputSide),
-	wholeKey("epochs", func(f *File) *int { return &f.Epochs }, 1, maxCount),
-	wholeKey("batch", func(f *File) *int { return &f.Batch }, 1, maxCount),
-	{path: "micro_batches", get: func(f *File) any { return f.MicroBatches }, set: setWhole("micro_batches", func(f *File) *int { return &f.MicroBatches }), check: func(f *File) error {
-		return checkMicroBatches(f.MicroBatches)
-	}},
-	{path: "seed", get: func(f *File) any { return f.Seed }, set: setSeed, check: func(*File) error { return nil }},
-	textKey("algorithm", func(f *File) *string { return &f.Algorithm }, func(f *File) error { return checkAlgorithm(f.Algorithm) }),
-	textKey("loss", func(f *File) *string { return &f.Loss }, func(f *File) error { return checkLoss(f.Loss) }),
-	floatKey("label_smoothing", func(f *File) *float32 { return &f.LabelSmoothing }, fraction, "from 0 to below 1"),
-	boolKey("evaluation.flip", func(f *File) *bool { return &f.Evaluation.Flip }),
-	wholeKey("evaluation.shift", func(f *File) *int { return &f.Evaluation.Shift }, 0, maxPad),
-	textKey("evaluation.views", func(f *File) *string { return &f.Evaluation.Views }, checkViews),
-	wholeKey("early_stop.patience", func(f *File) *int { return &f.EarlyStop.Patience }, 0, maxCount),
-	floatKey("early_stop.min_delta", func(f *File) *float32 { return &f.EarlyStop.MinDelta }, notNegative, "0 or more"),
-	textKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, checkStopMetric),
-	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, func(*File) error { return nil }), // optim.Check knows the types
-	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "above 0"),
-	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "from 0 to below 1"),
-	boolKey("optimizer.nesterov", func(f *File) *bool { return &f.Optimizer.Nesterov }),
-	floatKey("optimizer.weight_decay", func(f *File) *float32 { return &f.Optimizer.WeightDecay }, notNegative, "0 or more"),
-	boolKey("optimizer.decay_biases", func(f *File) *bool { return &f.Optimizer.DecayBiases }),
-	floatKey("optimizer.clip_norm", func(f *File) *float32 { return &f.Optimizer.ClipNorm }, notNegative, "above 0, or 0 for no clipping"),
-	optionalKey("optimizer.beta1", func(f *File) *Optional { return &f.Optimizer.Beta1 }, fraction, "from 0 to below 1"),
-	optionalKey("optimizer.beta2", func(f *File) *Optional { return &f.Optimizer.Beta2 }, fraction, "from 0 to below 1"),
-	optionalKey("optimizer.epsilon", func(f *File) *Optional { return &f.Optimizer.Epsilon }, positive, "above 0"),
-	optionalKey("optimizer.bias.lr_factor", func(f *File) *Optional { return &f.Optimizer.Bias.LRFactor }, notNegative, "0 or more"),
-	optionalKey("optimizer.bias.weight_decay", func(f *File) *Optional { return &f.Optimizer.Bias.WeightDecay }, notNegative, "0 or more"),
-	optionalKey("optimizer.scale.lr_factor", func(f *File) *Optional { return &f.Optimizer.Scale.LRFactor }, notNegative, "0 or more"),
-	optionalKey("optimizer.scale.weight_decay", func(f *File) *Optional { return &f.Optimizer.Scale.WeightDecay }, notNegative, "0 or more"),
-	floatKey("average.decay", func(f *File) *float32 { return &f.Optimizer.Average.Decay }, fraction, "from 0 to below 1"),
-	wholeKey("average.ramp", func(f *File) *int { return &f.Optimizer.Average.Ramp }, 0, maxRamp),
-	boolKey("average.lookahead", func(f *File) *bool { return &f.Optimizer.Average.Lookahead }),
-	wholeKey("average.every", func(f *File) *int { return &f.Optimizer.Average.Every }, 0, maxCount),
-	textKey("schedule.type", func(f *File) *string { return &f.Schedule.Type }, checkScheduleType),
-	{path: "schedule.milestones", set: setMilestones, check: checkMilestones},
-	wholeKey("schedule.every", func(f *File) *int { return &f.Schedule.Every }, 0, maxCount),
-	floatKey("schedule.gamma", func(f *File) *float32 { return &f.Schedule.Gamma }, func(v float32) bool { return v > 0 && v <= 1 }, "above 0 and at most 1"),
-	floatKey("schedule.final_lr", func(f *File) *float32 { return &f.Schedule.FinalLR }, notNegative, "0 or more"),
-	wholeKey("schedule.warmup_epochs", func(f *File) *int { return &f.Schedule.WarmupEpochs }, 0, maxCount),
-	wholeKey("schedule.warmup_steps", func(f *File) *int { return &f.Schedule.WarmupSteps }, 0, maxCount),
-	wholeKey("schedule.scale_batch", func(f *File) *int { return &f.Schedule.ScaleBatch }, 0, maxCount),
-	optionalKey("schedule.warmup_from", func(f *File) *Optional { return &f.Schedule.WarmupFrom }, fraction, "from 0 to below 1"),
-	textKey("wire.format", func(f *File) *string { return &f.Wire.Format }, func(f *File) error { return checkWireFormat(f.Wire.Format) }),
-	wholeKey("wire.unit", func(f *File) *int { return &f.Wire.Unit }, 0, maxMicroBatches),
-	wholeKey("simulate_compute_ms", func(f *File) *int { return &f.SimulateComputeMS }, 0, int(MaxSimulate.Milliseconds())),
-	wholeKey("workers.min", func(f *File) *int { return &f.Workers.Min }, 1, maxWorkers),
-	wholeKey("workers.max", func(f *File) *int { return &f.Workers.Max }, 0, maxWorkers),
-	wholeKey("checkpoint.every", func(f *File) *int { return &f.Checkpoint.Every }, 0, maxCount),
-	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16),
-	textKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, checkBest),
-	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100),
-	floatKey("audit", func(f *File) *float32 { return &f.Audit }, func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1: the share of the blocks that a second worker computes too"),
-	{path: "tags", set: setTags, check: func(f *File) error { return Labels{Tags: f.Labels.Tags}.Check() }},
-	{path: "notes", text: func(f *File) *string { return &f.Labels.Notes }, set: setNotes, check: func(f *File) error { return Labels{Notes: f.Labels.Notes}.Check() }},
+	textKey("name", func(f *File) *string { return &f.Name }, checkName, "name of the job: lower-case letters, digits, dots, dashes and underscores").or("the model's name"),
+	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "a model by name, such as resnet18 or vgg11/4").or("required, or model.layers"),
+	boolKey("model.auxiliary", func(f *File) *bool { return &f.Auxiliary }, "also train the model's auxiliary classifiers"),
+	textKey("model.init", func(f *File) *string { return &f.Init }, func(f *File) error { return checkInit(f.Init) }, "initial weights; auto is the model's own method, else Xavier's").of(inits...).or(byModel(InitAuto)),
+	customKey("model.layers", "list of layers", nil, setLayers, checkLayers, "the network, layer by layer; the last layer gives one value for each class"),
+	textKey("data.name", func(f *File) *string { return &f.Data.Name }, checkDataName, "a data set by name, such as digits").or("required, or data.dir"),
+	pathKey("data.dir", func(f *File) *string { return &f.Data.Dir }, noCheck, "the folder of the data set's files; searched in the current folder, then beside the job file"),
+	wholeKey("data.window", func(f *File) *int { return &f.Data.Window }, 0, maxDataWindow, "shuffles examples within this many shards; 0 shuffles all"),
+	textKey("data.test_split", func(f *File) *string { return &f.Data.TestSplit }, checkTestSplit, "which part of a folder has the test examples: test, val or a subfolder's name").or("test"),
+	customKey("input.resize", "a side, or HEIGHTxWIDTH", func(f *File) any { return f.Input.resize() }, setResize, checkResize, "resizes images to this many pixels; 0 keeps their size"),
+	wholeKey("input.pad", func(f *File) *int { return &f.Input.Pad }, 0, maxPad, "black pixels on every side of the resized image"),
+	textKey("input.normalize", func(f *File) *string { return &f.Input.Normalize }, func(f *File) error { return checkNormalize(f.Input.Normalize) }, "how pixels become floats: the model's own way, ÷ 255, by the mean and deviation of the data set or of ImageNet, or from input.low to input.high").of(normalizations...).or(byModel(NormalizeAuto)),
+	floatKey("input.low", func(f *File) *float32 { return &f.Input.Low }, bounds{finite, "such as 0"}, "the value of a black pixel with normalize: range"),
+	floatKey("input.high", func(f *File) *float32 { return &f.Input.High }, bounds{finite, "such as 1"}, "the value of a white pixel with normalize: range"),
+	customKey("augment.flip", "true, false or alternate", func(f *File) any { return f.Augment.flip() }, setFlip, checkFlip, "mirrors half of the examples; alternate mirrors each one in every second epoch"),
+	wholeKey("augment.crop", func(f *File) *int { return &f.Augment.Crop }, 0, maxPad, "moves the image by up to this many pixels each way, and fills with black"),
+	wholeKey("augment.shift", func(f *File) *int { return &f.Augment.Shift }, 0, maxPad, "like augment.crop, but repeats the image's edge"),
+	floatKey("augment.brightness", func(f *File) *float32 { return &f.Augment.Brightness }, jitter, "b multiplies the brightness by a random factor from max(0, 1−b) to 1+b"),
+	floatKey("augment.contrast", func(f *File) *float32 { return &f.Augment.Contrast }, jitter, "b multiplies the contrast by a random factor from max(0, 1−b) to 1+b"),
+	floatKey("augment.saturation", func(f *File) *float32 { return &f.Augment.Saturation }, jitter, "b multiplies the saturation by a random factor from max(0, 1−b) to 1+b"),
+	wholeKey("augment.cutout", func(f *File) *int { return &f.Augment.Cutout }, 0, maxInputSide, "side of a random square that is filled with the mean colour"),
+	wholeKey("epochs", func(f *File) *int { return &f.Epochs }, 1, maxCount, "passes over the training examples"),
+	wholeKey("batch", func(f *File) *int { return &f.Batch }, 1, maxCount, "examples of a step").or("256, less for small data sets"),
+	fieldKey("micro_batches", fmt.Sprint("power of two from 1 to ", maxMicroBatches), func(f *File) *int { return &f.MicroBatches }, wholeNumber, func(f *File) error { return checkMicroBatches(f.MicroBatches) }, "slices of a batch that workers share; batch normalisation measures each separately").or("8, fewer for small batches with batch normalisation"),
+	fieldKey("seed", wholeKind(0, maxCount), func(f *File) *uint64 { return &f.Seed }, seedOf, noCheck, "seed of everything random"),
+	textKey("algorithm", func(f *File) *string { return &f.Algorithm }, func(f *File) error { return checkAlgorithm(f.Algorithm) }, "for convolutions: the fastest for each shape, or the sums of the definition").of(AlgorithmAuto, AlgorithmDirect),
+	textKey("loss", func(f *File) *string { return &f.Loss }, func(f *File) error { return checkLoss(f.Loss) }, "what training minimises; auto is the model's own").of(losses...),
+	floatKey("label_smoothing", func(f *File) *float32 { return &f.LabelSmoothing }, fraction, "share of the target that cross-entropy spreads over all classes"),
+	boolKey("evaluation.flip", func(f *File) *bool { return &f.Evaluation.Flip }, "averages the outputs with those of each view's mirror image"),
+	wholeKey("evaluation.shift", func(f *File) *int { return &f.Evaluation.Shift }, 0, maxPad, "adds two views, moved up and down the diagonal by this many pixels"),
+	textKey("evaluation.views", func(f *File) *string { return &f.Evaluation.Views }, checkViews, "which epochs' evaluations use the views; last excludes early_stop").of(ViewsAlways, ViewsLast),
+	wholeKey("early_stop.patience", func(f *File) *int { return &f.EarlyStop.Patience }, 0, maxCount, "finishes after this many epochs in a row without an improvement; 0 never does"),
+	floatKey("early_stop.min_delta", func(f *File) *float32 { return &f.EarlyStop.MinDelta }, notNegative, "an improvement must be larger than this; for accuracy, 0.01 is one percentage point"),
+	textKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, checkStopMetric, "what must improve on the test examples").of(MetricAccuracy, MetricLoss),
+	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "the update rule, as in PyTorch").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW), // optim.Check knows the types
+	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "learning rate; giving it turns off the model's other defaults").or("the model's; 0.001 for Adam and AdamW"),
+	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "SGD: share of the velocity that each step keeps").or(byModel("0")),
+	boolKey("optimizer.nesterov", func(f *File) *bool { return &f.Optimizer.Nesterov }, "SGD: looks ahead along the velocity; needs a momentum"),
+	floatKey("optimizer.weight_decay", func(f *File) *float32 { return &f.Optimizer.WeightDecay }, notNegative, "pulls parameters towards 0").or("0; 0.01 for AdamW"),
+	boolKey("optimizer.decay_biases", func(f *File) *bool { return &f.Optimizer.DecayBiases }, "false: only weights decay, not biases or scales"),
+	floatKey("optimizer.clip_norm", func(f *File) *float32 { return &f.Optimizer.ClipNorm }, bounds{notNegative.contain, "above 0, or 0 for no clipping"}, "largest norm of the whole gradient").or(byModel("0")),
+	optionalKey("optimizer.beta1", func(f *File) *Optional { return &f.Optimizer.Beta1 }, fraction, "Adam and AdamW: decay of the mean gradient"),
+	optionalKey("optimizer.beta2", func(f *File) *Optional { return &f.Optimizer.Beta2 }, fraction, "Adam and AdamW: decay of the mean squared gradient"),
+	optionalKey("optimizer.epsilon", func(f *File) *Optional { return &f.Optimizer.Epsilon }, positive, "Adam and AdamW: added to the denominator"),
+	optionalKey("optimizer.bias.lr_factor", func(f *File) *Optional { return &f.Optimizer.Bias.LRFactor }, notNegative, "multiplies the learning rate of biases, including those of normalisations"),
+	optionalKey("optimizer.bias.weight_decay", func(f *File) *Optional { return &f.Optimizer.Bias.WeightDecay }, notNegative, "decay of biases, whatever decay_biases says").or("as decay_biases says"),
+	optionalKey("optimizer.scale.lr_factor", func(f *File) *Optional { return &f.Optimizer.Scale.LRFactor }, notNegative, "multiplies the learning rate of the factors of normalisation and subsampling"),
+	optionalKey("optimizer.scale.weight_decay", func(f *File) *Optional { return &f.Optimizer.Scale.WeightDecay }, notNegative, "decay of those factors, whatever decay_biases says").or("as decay_biases says"),
+	floatKey("average.decay", func(f *File) *float32 { return &f.Optimizer.Average.Decay }, fraction, "evaluates and saves an exponential average of the weights over about 1/(1 − decay) updates; 0 keeps none"),
+	wholeKey("average.ramp", func(f *File) *int { return &f.Optimizer.Average.Ramp }, 0, maxRamp, "multiplies the decay by (step ÷ steps)^ramp, so that the average follows the weights closely at first"),
+	boolKey("average.lookahead", func(f *File) *bool { return &f.Optimizer.Average.Lookahead }, "sets the weights to the average after each of its updates"),
+	wholeKey("average.every", func(f *File) *int { return &f.Optimizer.Average.Every }, 0, maxCount, "training steps between updates of the average").or("1"),
+	textKey("schedule.type", func(f *File) *string { return &f.Schedule.Type }, checkScheduleType, "how the learning rate changes").of(schedules...).or(byModel(ScheduleConstant)),
+	customKey("schedule.milestones", "list of epochs", nil, setMilestones, checkMilestones, "step: multiplies the learning rate by gamma after each of these epochs"),
+	wholeKey("schedule.every", func(f *File) *int { return &f.Schedule.Every }, 0, maxCount, "step: multiplies the learning rate by gamma every N epochs"),
+	floatKey("schedule.gamma", func(f *File) *float32 { return &f.Schedule.Gamma }, bounds{func(v float32) bool { return v > 0 && v <= 1 }, "above 0 and at most 1"}, "step: the factor"),
+	floatKey("schedule.final_lr", func(f *File) *float32 { return &f.Schedule.FinalLR }, notNegative, "cosine and linear: the learning rate at the end"),
+	wholeKey("schedule.warmup_epochs", func(f *File) *int { return &f.Schedule.WarmupEpochs }, 0, maxCount, "epochs in which the learning rate first rises linearly"),
+	wholeKey("schedule.warmup_steps", func(f *File) *int { return &f.Schedule.WarmupSteps }, 0, maxCount, "the warm-up in training steps, instead of epochs"),
+	wholeKey("schedule.scale_batch", func(f *File) *int { return &f.Schedule.ScaleBatch }, 0, maxCount, "multiplies the learning rate by batch ÷ scale_batch; 0 does not"),
+	optionalKey("schedule.warmup_from", func(f *File) *Optional { return &f.Schedule.WarmupFrom }, fraction, "share of the learning rate at which the warm-up starts").or("1 ÷ (warm-up steps + 1)"),
+	textKey("wire.format", func(f *File) *string { return &f.Wire.Format }, func(f *File) error { return checkWireFormat(f.Wire.Format) }, "format of gradients on the network; bf16 halves their bytes and changes the model").of(WireFloat32, WireBFloat16),
+	wholeKey("wire.unit", func(f *File) *int { return &f.Wire.Unit }, 0, maxMicroBatches, "bf16: micro-batches in the smallest sum that is sent, a power of two").or("1"),
+	wholeKey("simulate_compute_ms", func(f *File) *int { return &f.SimulateComputeMS }, 0, int(MaxSimulate.Milliseconds()), "for measuring clusters: workers sleep this long instead of computing"),
+	wholeKey("workers.min", func(f *File) *int { return &f.Workers.Min }, 1, maxWorkers, "workers to wait for before the first step"),
+	wholeKey("workers.max", func(f *File) *int { return &f.Workers.Max }, 0, maxWorkers, "workers to use at most; 0 is any number"),
+	wholeKey("checkpoint.every", func(f *File) *int { return &f.Checkpoint.Every }, 0, maxCount, "training steps between checkpoints; 0 is the end of each epoch"),
+	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16, "checkpoints to keep, besides the best one"),
+	textKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, checkBest, "what chooses the best checkpoint").of(MetricAccuracy, MetricLoss, BestNone).or("early_stop.metric"),
+	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100, "jobs with a higher one get workers first"),
+	floatKey("audit", func(f *File) *float32 { return &f.Audit }, bounds{func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1"}, "share of the blocks that a second worker computes too"),
+	customKey("tags", "list of words", nil, setTags, func(f *File) error { return Labels{Tags: f.Labels.Tags}.Check() }, "words to find the job by"),
+	{path: "notes", kind: "text", text: func(f *File) *string { return &f.Labels.Notes }, set: setNotes, check: func(f *File) error { return Labels{Notes: f.Labels.Notes}.Check() }, meaning: "a text to find the job by"},
+	wholeKey("schedule.start.epochs", func(f *File) *int { return &f.Schedule.Start.Epochs }, 0, maxCount, "written by train --resume: epochs that led to the state that the job starts from"),
+	textKey("schedule.start.state", func(f *File) *string { return &f.Schedule.Start.State }, noCheck, "written by train --resume: the digest of that state"),
+	textKey("schedule.start.manifest", func(f *File) *string { return &f.Schedule.Start.Manifest }, noCheck, "written by train --resume: the digest of that state's manifest"),
+	wholeKey("schedule.start.missed", func(f *File) *int { return &f.Schedule.Start.Missed }, -maxCount, maxCount, "written by train --resume: earlier training steps that Adam's moments have not seen"),
+	pathKey("schedule.start.run", func(f *File) *string { return &f.Schedule.Start.Run }, noCheck, "written by train --resume: the run that the job continues"),
+	pathKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom, "weights to start from: a file, a run's folder or a cluster's job"),
+	customKey("model.freeze", "list of names", nil, setFreeze, func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }, "layers or blocks that are not trained; backbone is all but the last layer with weights"),
+	textKey("model.loaded.digest", func(f *File) *string { return &f.Weights.Loaded.Digest }, noCheck, "written on submission: the digest of the weights that fit the network"),
+	textKey("model.loaded.manifest", func(f *File) *string { return &f.Weights.Loaded.Manifest }, noCheck, "written on submission: the digest of their manifest"),
+	textKey("model.loaded.for", func(f *File) *string { return &f.Weights.Loaded.For }, noCheck, "written on submission: a checksum of the settings that they were loaded for"),
 }
 
-// setText sets the value of a text key.
-func (k *key) setText(f *File, value string) {
-	if k.path == "model.name" {
-		f.setModel(value, nil)
-		return
-	}
-	*k.text(f) = value
-}
-
-// setModel changes the network. A job that is named after its model is renamed
-// too.
-func (f *File) setModel(name string, layers []Layer) {
-	if f.Name == f.Model {
-		f.Name = name
-	}
-	f.Model, f.Layers = name, layers
-}
-
-func textKey(path string, field func(*File) *string, check func(*File) error) key {
-	k := key{path: path, text: field, get: getter(field), check: check}
-	k.set = func(f *File, n ast.Node) error {
-		s, ok := n.(*ast.StringNode)
-		if !ok {
-			return fmt.Errorf("%s: want text; if it is meant as text put it in quotes%s", describe(path, n), several(n))
-		}
-		k.setText(f, s.Value)
-		return nil
-	}
-	return k
-}
-
-func wholeKey(path string, field func(*File) *int, low, high int) key {
-	return key{path: path, get: getter(field), set: setWhole(path, field), check: func(f *File) error {
-		if v := *field(f); v < low || v > high {
-			return fmt.Errorf("%s %d: want %d to %d", path, v, low, high)
-		}
-		return nil
-	}}
-}
-
-func setWhole(path string, field func(*File) *int) func(*File, ast.Node) error {
-	return func(f *File, n ast.Node) error {
-		v, err := wholeNumber(path, n)
-		if err == nil {
-			*field(f) = v
-		}
-		return err
-	}
-}
-
-func floatKey(path string, field func(*File) *float32, fine func(float32) bool, want string) key {
-	set := func(f *File, n ast.Node) error {
-		v, err := realNumber(path, n)
-		if err == nil {
-			*field(f) = v
-		}
-		return err
-	}
-	return key{path: path, get: getter(field), set: set, check: func(f *File) error {
-		v := *field(f)
-		if !fine(v) || !finite(v) {
-			return fmt.Errorf("%s %v: want a finite number %s", path, v, want)
-		}
-		return nil
-	}}
-}
-
-func boolKey(path string, field func(*File) *bool) key {
-	return key{path: path, get: getter(field), check: func(*File) error { return nil }, set: func(f *File, n ast.Node) error {
-		v, err := truth(path, n)
-		if err == nil {
-			*field(f) = v
-		}
-		return err
-	}}
-}
-
-// truth reads a node that is true or false.
-func truth(path string, n ast.Node) (bool, error) {
-	switch strings.ToLower(scalar(n)) {
-	case "true":
-		return true, nil
-	case "false":
-		return false, nil
-	}
-	return false, fmt.Errorf("%s: want true or false", describe(path, n))
+// byModel describes a default that the model chooses unless the job gives a learning rate.
+func byModel(otherwise string) string {
+	return "the model's; " + otherwise + " if optimizer.lr is given"
 }
 
 // shorthands lists the groups that may be written as one text, with the key
@@ -230,114 +136,3 @@ func children(prefix string) []string {
 	}
 	return names
 }
-
-// unknown returns the error for a key that does not exist under prefix.
-func unknown(path, prefix string) error {
-	if remedy := cmp.Or(Absent(path), Absent(strings.TrimPrefix(path, prefix))); remedy != "" {
-		return fmt.Errorf("unknown key %q: %s", clip(path), remedy)
-	}
-	if best := nearest(path, prefix); best != "" {
-		return fmt.Errorf("unknown key %q, did you mean %q?", clip(path), best)
-	}
-	return fmt.Errorf("unknown key %q: the keys here are %s", clip(path), strings.Join(children(prefix), ", "))
-}
-
-// nearest returns the existing key that the user probably meant by path, or "".
-// At the top level it also finds keys of groups by their last name, such as lr.
-func nearest(path, prefix string) string {
-	if len(path) > 64 {
-		return ""
-	}
-	if key := meantUnder(path, prefix); key != "" {
-		return key
-	}
-	var names []string
-	meant := map[string]string{} // the first key of each name
-	offer := func(name, key string) {
-		if meant[name] == "" {
-			names, meant[name] = append(names, name), key
-		}
-	}
-	for _, name := range children(prefix) {
-		offer(name, prefix+name)
-	}
-	if prefix == "" {
-		for _, k := range keys {
-			offer(k.path, k.path)
-			offer(k.path[strings.LastIndexByte(k.path, '.')+1:], k.path)
-		}
-	}
-	return meant[suggest.Closest(strings.TrimPrefix(path, prefix), names)]
-}
-
-// entriesOf returns the entries of a mapping; ok is false for anything else.
-func entriesOf(n ast.Node) (entries []*ast.MappingValueNode, ok bool) {
-	switch n := n.(type) {
-	case *ast.MappingNode:
-		return n.Values, true
-	case *ast.MappingValueNode:
-		return []*ast.MappingValueNode{n}, true
-	}
-	return nil, false
-}
-
-// describe says what the file has at a path where it needs something else.
-func describe(path string, n ast.Node) string {
-	what := ""
-	switch n.(type) {
-	case *ast.MappingNode, *ast.MappingValueNode:
-		what = "a mapping"
-	case *ast.SequenceNode:
-		what = "a list"
-	case *ast.AnchorNode, *ast.AliasNode, *ast.TagNode, *ast.MergeKeyNode:
-		what = "an anchor, alias or tag, which job files do not have"
-	case *ast.LiteralNode:
-		what = "a block of text"
-	case *ast.NullNode:
-		what = "empty"
-	case *ast.InfinityNode, *ast.NanNode, *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode:
-		what = clip(n.GetToken().Value)
-	default:
-		what = strconv.Quote(clip(n.GetToken().Value))
-	}
-	if path = strings.TrimSuffix(path, "."); path == "" {
-		path = "the file"
-	}
-	return path + " is " + what
-}
-
-func clip(s string) string {
-	if len(s) > 40 {
-		return strings.ToValidUTF8(s[:40], "") + "…"
-	}
-	return s
-}
-
-func position(filename string, t *token.Token) string {
-	if t == nil || t.Position == nil {
-		return filename
-	}
-	return fmt.Sprintf("%s:%d:%d", filename, t.Position.Line, t.Position.Column)
-}
-
-// syntaxError shortens the parser's error, which quotes the source, to one
-// line.
-func syntaxError(filename string, err error) error {
-	remedy := "write lines of key: value, with a space behind the colon and the keys of a group indented alike"
-	if strings.Contains(err.Error(), "escape character") {
-		remedy = "between double quotes a backslash means another character, so write a path without quotes"
-	}
-	var at yaml.Error
-	if errors.As(err, &at) {
-		return fmt.Errorf("%s: not valid YAML (%s): %s", position(filename, at.GetToken()), at.GetMessage(), remedy)
-	}
-	return fmt.Errorf("%s: not valid YAML (%w): %s", filename, err, remedy)
-}
-
-func finite(v float32) bool { return !math.IsNaN(float64(v)) && !math.IsInf(float64(v), 0) }
-
-func positive(v float32) bool { return v > 0 }
-
-func notNegative(v float32) bool { return v >= 0 }
-
-func fraction(v float32) bool { return v >= 0 && v < 1 }

@@ -22,6 +22,11 @@ func setLayers(f *File, n ast.Node) error {
 	return nil
 }
 
+func checkLayers(f *File) error {
+	_, err := networkOf(f.Layers)
+	return err
+}
+
 // readNetwork reads a list of layers. It also checks their attributes, because
 // only here can errors give the position in the file.
 func readNetwork(name string, n ast.Node) (nn.Chain, error) {

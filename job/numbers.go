@@ -97,14 +97,22 @@ func realNumber(path string, n ast.Node) (float32, error) {
 	return float32(v), nil
 }
 
-func setSeed(f *File, n ast.Node) error {
+func seedOf(path string, n ast.Node) (uint64, error) {
 	const want = "a whole number from 0 to 18446744073709551615"
-	negative, v, err := integer("seed", n, want)
+	negative, v, err := integer(path, n, want)
 	if err == nil && negative {
-		err = fmt.Errorf("%s: want %s", describe("seed", n), want)
+		err = fmt.Errorf("%s: want %s", describe(path, n), want)
 	}
-	if err == nil {
-		f.Seed = v
+	return v, err
+}
+
+// truth reads a node that is true or false.
+func truth(path string, n ast.Node) (bool, error) {
+	switch strings.ToLower(scalar(n)) {
+	case "true":
+		return true, nil
+	case "false":
+		return false, nil
 	}
-	return err
+	return false, fmt.Errorf("%s: want true or false", describe(path, n))
 }

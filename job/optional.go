@@ -40,16 +40,16 @@ func (o Optional) write(line func(string, ...any), key string) {
 }
 
 // optionalKey is floatKey for an Optional.
-func optionalKey(path string, field func(*File) *Optional, fine func(float32) bool, want string) key {
-	number := floatKey(path, func(f *File) *float32 { return &field(f).value }, fine, want)
-	set := func(f *File, n ast.Node) error {
-		field(f).given = true
-		return number.set(f, n)
+func optionalKey(path string, field func(*File) *Optional, b bounds, meaning string) key {
+	number := floatKey(path, func(f *File) *float32 { return &field(f).value }, b, meaning)
+	read := func(path string, n ast.Node) (Optional, error) {
+		v, err := realNumber(path, n)
+		return Given(v), err
 	}
-	return key{path: path, get: getter(field), set: set, check: func(f *File) error {
+	return fieldKey(path, number.kind, field, read, func(f *File) error {
 		if !field(f).given {
 			return nil
 		}
 		return number.check(f)
-	}}
+	}, meaning)
 }

@@ -38,15 +38,15 @@ func quotedPath(path string) string {
 }
 
 // pathKey is textKey for the path of a file or folder, which may have any bytes but 0.
-func pathKey(name string, field func(*File) *string, check func(*File) error) key {
+func pathKey(name string, field func(*File) *string, check func(*File) error, meaning string) key {
 	k := textKey(name, field, func(f *File) error {
 		if path := *field(f); len(path) > maxPath || strings.ContainsRune(path, 0) {
 			return fmt.Errorf("%s %q is no path: want at most %d bytes, none of them 0", name, clip(path), maxPath)
 		}
 		return check(f)
-	})
+	}, meaning)
 	setText := k.set
-	k.set = func(f *File, n ast.Node) error {
+	k.kind, k.set = "path", func(f *File, n ast.Node) error {
 		if err := setText(f, n); err != nil {
 			return err
 		}

@@ -147,9 +147,16 @@ const (
 	InitAuto  = "auto"  // the model's own; Xavier's method for a list of layers
 	InitHe    = "he"    // normal distribution with variance 2 ÷ inputs, for ReLU
 	InitLeCun = "lecun" // uniform distribution in ±2.4 ÷ inputs, for sigmoid and tanh
+
+	// InitBalanced derives the size of the initial weights from their place in the network.
+	// Values then keep their scale through the network, and all classes start with equal scores.
+	InitBalanced = "balanced"
+	// InitIdentity lets the first outputs of each convolution pass its inputs on unchanged. All
+	// other weights are uniform in ±1 ÷ √inputs, as in PyTorch.
+	InitIdentity = "identity"
 )
 
-var inits = []string{InitAuto, InitHe, InitLeCun}
+var inits = []string{InitAuto, InitHe, InitLeCun, InitBalanced, InitIdentity}
 
 // These are the limits of a recipe. Other processes send recipes, so values
 // within the limits must neither overflow an int nor make a reader allocate too

@@ -3,6 +3,7 @@ package job
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
@@ -185,13 +186,13 @@ func (r Recipe) checkSchedule() error {
 	return nil
 }
 
+var schedules = []string{ScheduleConstant, ScheduleStep, ScheduleCosine, ScheduleLinear}
+
 func checkScheduleType(f *File) error {
-	switch t := f.Schedule.Type; t {
-	case ScheduleConstant, ScheduleStep, ScheduleCosine, ScheduleLinear:
-		return nil
-	default:
-		return fmt.Errorf("schedule.type %q: want %s, %s, %s or %s", clip(t), ScheduleConstant, ScheduleStep, ScheduleCosine, ScheduleLinear)
+	if !slices.Contains(schedules, f.Schedule.Type) {
+		return fmt.Errorf("schedule.type %q: want %s", clip(f.Schedule.Type), alternatives(schedules))
 	}
+	return nil
 }
 
 func setMilestones(f *File, n ast.Node) error {
@@ -204,10 +205,11 @@ func setMilestones(f *File, n ast.Node) error {
 	}
 	f.Schedule.Milestones = make([]int, len(list.Values))
 	for i, v := range list.Values {
-		set := setWhole(fmt.Sprintf("schedule.milestones[%d]", i), func(f *File) *int { return &f.Schedule.Milestones[i] })
-		if err := set(f, v); err != nil {
+		epoch, err := wholeNumber(fmt.Sprintf("schedule.milestones[%d]", i), v)
+		if err != nil {
 			return err
 		}
+		f.Schedule.Milestones[i] = epoch
 	}
 	return nil
 }

@@ -24,10 +24,16 @@ type Setting struct {
 // Settings lists the keys of a job file, without tags and notes. Do not change the result.
 func Settings() []Setting { return settings() }
 
-var settings = sync.OnceValue(func() (all []Setting) {
+// spelledOut returns Default with values in the fields whose zero value stands for a default.
+func spelledOut() File {
 	f := Default()
 	f.Model, f.Optimizer.Type, f.Evaluation.Views, f.EarlyStop.Metric = Listed, OptimizerSGD, ViewsAlways, MetricAccuracy
 	f.Optimizer.Bias.LRFactor, f.Optimizer.Scale.LRFactor = Given(1), Given(1)
+	return f
+}
+
+var settings = sync.OnceValue(func() (all []Setting) {
+	f := spelledOut()
 	for _, k := range keys {
 		if k.path == "tags" || k.path == "notes" || strings.HasPrefix(k.path, "model.loaded.") {
 			continue
@@ -46,10 +52,6 @@ var settings = sync.OnceValue(func() (all []Setting) {
 	}
 	return all
 })
-
-func getter[T any](field func(*File) *T) func(*File) any {
-	return func(f *File) any { return *field(f) }
-}
 
 func textOf(value any) string {
 	switch o, optional := value.(Optional); {

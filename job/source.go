@@ -1,7 +1,13 @@
 package job
 
 import (
+	"errors"
 	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/token"
 
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
@@ -57,4 +63,68 @@ func parseValue(value string) (ast.Node, error) {
 		return nil, fmt.Errorf("%q is no value", clip(value))
 	}
 	return tree.Docs[0].Body, nil
+}
+
+// entriesOf returns the entries of a mapping; ok is false for anything else.
+func entriesOf(n ast.Node) (entries []*ast.MappingValueNode, ok bool) {
+	switch n := n.(type) {
+	case *ast.MappingNode:
+		return n.Values, true
+	case *ast.MappingValueNode:
+		return []*ast.MappingValueNode{n}, true
+	}
+	return nil, false
+}
+
+// describe says what the file has at a path where it needs something else.
+func describe(path string, n ast.Node) string {
+	what := ""
+	switch n.(type) {
+	case *ast.MappingNode, *ast.MappingValueNode:
+		what = "a mapping"
+	case *ast.SequenceNode:
+		what = "a list"
+	case *ast.AnchorNode, *ast.AliasNode, *ast.TagNode, *ast.MergeKeyNode:
+		what = "an anchor, alias or tag, which job files do not have"
+	case *ast.LiteralNode:
+		what = "a block of text"
+	case *ast.NullNode:
+		what = "empty"
+	case *ast.InfinityNode, *ast.NanNode, *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode:
+		what = clip(n.GetToken().Value)
+	default:
+		what = strconv.Quote(clip(n.GetToken().Value))
+	}
+	if path = strings.TrimSuffix(path, "."); path == "" {
+		path = "the file"
+	}
+	return path + " is " + what
+}
+
+func clip(s string) string {
+	if len(s) > 40 {
+		return strings.ToValidUTF8(s[:40], "") + "…"
+	}
+	return s
+}
+
+func position(filename string, t *token.Token) string {
+	if t == nil || t.Position == nil {
+		return filename
+	}
+	return fmt.Sprintf("%s:%d:%d", filename, t.Position.Line, t.Position.Column)
+}
+
+// syntaxError shortens the parser's error, which quotes the source, to one
+// line.
+func syntaxError(filename string, err error) error {
+	remedy := "write lines of key: value, with a space behind the colon and the keys of a group indented alike"
+	if strings.Contains(err.Error(), "escape character") {
+		remedy = "between double quotes a backslash means another character, so write a path without quotes"
+	}
+	var at yaml.Error
+	if errors.As(err, &at) {
+		return fmt.Errorf("%s: not valid YAML (%s): %s", position(filename, at.GetToken()), at.GetMessage(), remedy)
+	}
+	return fmt.Errorf("%s: not valid YAML (%w): %s", filename, err, remedy)
 }

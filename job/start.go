@@ -18,21 +18,6 @@ type Start struct {
 	Run string `json:"-"`
 }
 
-// startKeys lists the keys under schedule.start. `coordinator train --resume`
-// writes them; people rarely do.
-var startKeys = []key{
-	wholeKey("schedule.start.epochs", func(f *File) *int { return &f.Schedule.Start.Epochs }, 0, maxCount),
-	textKey("schedule.start.state", func(f *File) *string { return &f.Schedule.Start.State }, noCheck),
-	textKey("schedule.start.manifest", func(f *File) *string { return &f.Schedule.Start.Manifest }, noCheck),
-	wholeKey("schedule.start.missed", func(f *File) *int { return &f.Schedule.Start.Missed }, -maxCount, maxCount),
-	pathKey("schedule.start.run", func(f *File) *string { return &f.Schedule.Start.Run }, noCheck),
-}
-
-func init() { keys = append(keys, startKeys...) }
-
-// noCheck is the check of keys that need none of their own.
-func noCheck(*File) error { return nil }
-
 // check returns what is wrong with the start of a job that trains up to an
 // epoch.
 func (s Start) check(epochs int) error {

@@ -78,7 +78,7 @@ func splitSweep(body ast.Node, filename string) (*search, File, error) {
 	if err := base.read("", &ast.MappingNode{Values: rest}, body); err != nil {
 		return nil, base, err
 	}
-	s := &search{metric: MetricAccuracy, seed: 1, factor: 3, minEpochs: 1, at: map[string]place{"": {filename, entries[i].Key}}}
+	s := newSearch(place{filename, entries[i].Key})
 	return s, base, place{filename, entries[i].Value}.each("sweep", s.set)
 }
 

@@ -25,6 +25,11 @@ type search struct {
 	at                map[string]place // of the given keys; "" is the section
 }
 
+// newSearch returns a section with its defaults.
+func newSearch(at place) *search {
+	return &search{metric: MetricAccuracy, seed: 1, factor: 3, minEpochs: 1, at: map[string]place{"": at}}
+}
+
 // place is a node in a file or in an override.
 type place struct {
 	source string
@@ -70,47 +75,66 @@ func (s *search) override(text string) error {
 	return s.set(strings.TrimSpace(name), place{text, node}, place{text, node})
 }
 
-func (s *search) set(name string, key, value place) (err error) {
+func (s *search) set(name string, key, value place) error {
 	if path, ok := strings.CutPrefix(name, "parameters."); ok {
 		return s.vary(path, key, value)
 	}
 	s.at[name] = value
-	switch path := "sweep." + name; name {
-	case "parameters":
-		return value.each(path, s.vary)
-	case "method":
-		s.method, err = oneOf(path, value.node, methodGrid, methodRandom, methodHalving)
-	case "metric":
-		s.metric, err = oneOf(path, value.node, MetricAccuracy, MetricLoss)
-	case "trials":
-		s.trials, err = wholeIn(path, value.node, 1, MaxTrials)
-	case "factor":
-		s.factor, err = wholeIn(path, value.node, 2, MaxTrials)
-	case "min_epochs":
-		s.minEpochs, err = wholeIn(path, value.node, 1, maxCount)
-	case "seed":
-		var f File
-		err = setSeed(&f, value.node)
-		s.seed = f.Seed
-	default:
-		return key.errorf("unknown key %q: the keys here are method, metric, trials, seed, factor, min_epochs, parameters", clip(path))
-	}
-	return value.wrap(err)
+	return setOption(s.options(), "sweep.", name, key, value)
 }
 
-func oneOf(path string, n ast.Node, words ...string) (string, error) {
-	if !slices.Contains(words, scalar(n)) {
-		return "", fmt.Errorf("%s: want %s", describe(path, n), strings.Join(words, " or "))
-	}
-	return scalar(n), nil
+// An option is a key of a sweep, or of a range in it.
+type option struct {
+	Key
+	set func(path string, value place) error
 }
 
-func wholeIn(path string, n ast.Node, low, high int) (int, error) {
-	v, err := wholeNumber(path, n)
-	if err == nil && (v < low || v > high) {
-		err = fmt.Errorf("%s %d: want %d to %d", path, v, low, high)
+// options lists the keys of the section sweep.
+func (s *search) options() []option {
+	return []option{
+		wordOption("method", &s.method, "grid, or random with sweep.trials", "grid runs all combinations and random draws some; halving does either, and stops the worse trials early", methodGrid, methodRandom, methodHalving),
+		wordOption("metric", &s.metric, s.metric, "what compares the trials, on the test examples", MetricAccuracy, MetricLoss),
+		wholeOption("trials", &s.trials, 1, MaxTrials, "all combinations", "number of random draws; no combination is drawn twice"),
+		optionOf(Key{"seed", wholeKind(0, maxCount), fmt.Sprint(s.seed), "seed of the draws; more trials with the same seed begin with the same ones"}, &s.seed, seedOf),
+		wholeOption("factor", &s.factor, 2, MaxTrials, fmt.Sprint(s.factor), "halving keeps one in N trials, and trains them N times as long"),
+		wholeOption("min_epochs", &s.minEpochs, 1, maxCount, fmt.Sprint(s.minEpochs), "halving first compares after this epoch"),
+		{Key{"parameters", "mapping", "required", "keys of the job, each with a list of values such as [64, 128] or a range such as {min: 1, max: 5}"}, func(path string, value place) error { return value.each(path, s.vary) }},
 	}
-	return v, err
+}
+
+// setOption sets the option with a name. prefix is the path before the name.
+func setOption(options []option, prefix, name string, key, value place) error {
+	var names []string
+	for _, o := range options {
+		if o.Name == name {
+			return o.set(prefix+name, value)
+		}
+		names = append(names, o.Name)
+	}
+	return key.errorf("unknown key %q: the keys here are %s", clip(prefix+name), strings.Join(names, ", "))
+}
+
+func optionOf[T any](k Key, field *T, read func(string, ast.Node) (T, error)) option {
+	return option{k, func(path string, value place) (err error) {
+		*field, err = read(path, value.node)
+		return value.wrap(err)
+	}}
+}
+
+func wordOption(name string, field *string, initial, meaning string, words ...string) option {
+	return optionOf(Key{name, alternatives(words), initial, meaning}, field, func(path string, n ast.Node) (string, error) {
+		if !slices.Contains(words, scalar(n)) {
+			return "", fmt.Errorf("%s: want %s", describe(path, n), strings.Join(words, " or "))
+		}
+		return scalar(n), nil
+	})
+}
+
+func wholeOption(name string, field *int, low, high int, initial, meaning string) option {
+	return optionOf(Key{name, wholeKind(low, high), initial, meaning}, field, func(path string, n ast.Node) (int, error) {
+		v, err := wholeNumber(path, n)
+		return v, cmp.Or(err, inRange(path, v, low, high))
+	})
 }
 
 // vary reads the values of a job's key. An override replaces those of the file.

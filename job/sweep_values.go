@@ -22,6 +22,7 @@ type parameter struct {
 	values     []ast.Node // of a list, or of a range with steps
 	low, high  float64    // of a range
 	log, whole bool
+	steps      int
 }
 
 // key returns the same path for model and model.name.
@@ -48,21 +49,12 @@ func (p *parameter) readRange() error {
 		return p.at.errorf("%s is not a number, so it has no range: list its values in brackets", p.path)
 	}
 	p.whole, p.low, p.high = !takes(0.5), math.NaN(), math.NaN()
-	steps := 0
-	err := p.at.each(p.path, func(name string, key, value place) (err error) {
-		switch path := p.path + "." + name; name {
-		case "min":
-			p.low, err = p.bound(path, value.node)
-		case "max":
-			p.high, err = p.bound(path, value.node)
-		case "log":
-			p.log, err = truth(path, value.node)
-		case "steps":
-			steps, err = wholeIn(path, value.node, 2, MaxTrials)
-		default:
+	err := p.at.each(p.path, func(name string, key, value place) error {
+		options := p.options()
+		if !slices.ContainsFunc(options, func(o option) bool { return o.Name == name }) {
 			return key.errorf("unknown key %q: a range has min, max, log and steps; write a list as %s: [A, B]", clip(name), p.path)
 		}
-		return value.wrap(err)
+		return setOption(options, p.path+".", name, key, value)
 	})
 	switch {
 	case err != nil:
@@ -72,8 +64,18 @@ func (p *parameter) readRange() error {
 	case p.log && p.low <= 0:
 		return p.at.errorf("the range of %s has log: true, so it needs a min above 0", p.path)
 	}
-	p.divide(steps)
+	p.divide(p.steps)
 	return nil
+}
+
+// options lists the keys of a range.
+func (p *parameter) options() []option {
+	return []option{
+		optionOf(Key{"min", "number", "required", "the lowest value of a range"}, &p.low, p.bound),
+		optionOf(Key{"max", "number", "required", "the highest value of a range"}, &p.high, p.bound),
+		optionOf(Key{"log", trueOrFalse, "false", "spreads the values evenly in the logarithm"}, &p.log, truth),
+		wholeOption("steps", &p.steps, 2, MaxTrials, "none", "number of evenly spread values; a grid needs it, except for whole numbers without log"),
+	}
 }
 
 func (p parameter) bound(path string, n ast.Node) (float64, error) {

@@ -61,16 +61,6 @@ func (w Weights) suit(s Defaults) Defaults {
 	return s
 }
 
-var weightsKeys = []key{
-	pathKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom),
-	{path: "model.freeze", set: setFreeze, check: func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }},
-	textKey("model.loaded.digest", func(f *File) *string { return &f.Weights.Loaded.Digest }, noCheck),
-	textKey("model.loaded.manifest", func(f *File) *string { return &f.Weights.Loaded.Manifest }, noCheck),
-	textKey("model.loaded.for", func(f *File) *string { return &f.Weights.Loaded.For }, noCheck),
-}
-
-func init() { keys = append(keys, weightsKeys...) }
-
 func checkWeightsFrom(f *File) error {
 	switch from := f.Weights.From; {
 	case strings.Contains(from, "://"):

@@ -1,8 +1,12 @@
 package job
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
+
+	"convoy/internal/text/suggest"
 )
 
 // words maps names from PyTorch, Keras, Lightning and Hugging Face to keys of a
@@ -126,4 +130,43 @@ func meantUnder(path, prefix string) string {
 		return ""
 	}
 	return key
+}
+
+// unknown returns the error for a key that does not exist under prefix.
+func unknown(path, prefix string) error {
+	if remedy := cmp.Or(Absent(path), Absent(strings.TrimPrefix(path, prefix))); remedy != "" {
+		return fmt.Errorf("unknown key %q: %s", clip(path), remedy)
+	}
+	if best := nearest(path, prefix); best != "" {
+		return fmt.Errorf("unknown key %q, did you mean %q?", clip(path), best)
+	}
+	return fmt.Errorf("unknown key %q: the keys here are %s", clip(path), strings.Join(children(prefix), ", "))
+}
+
+// nearest returns the existing key that the user probably meant by path, or "".
+// At the top level it also finds keys of groups by their last name, such as lr.
+func nearest(path, prefix string) string {
+	if len(path) > 64 {
+		return ""
+	}
+	if key := meantUnder(path, prefix); key != "" {
+		return key
+	}
+	var names []string
+	meant := map[string]string{} // the first key of each name
+	offer := func(name, key string) {
+		if meant[name] == "" {
+			names, meant[name] = append(names, name), key
+		}
+	}
+	for _, name := range children(prefix) {
+		offer(name, prefix+name)
+	}
+	if prefix == "" {
+		for _, k := range keys {
+			offer(k.path, k.path)
+			offer(k.path[strings.LastIndexByte(k.path, '.')+1:], k.path)
+		}
+	}
+	return meant[suggest.Closest(strings.TrimPrefix(path, prefix), names)]
 }

@@ -27,11 +27,11 @@ const defaultMomentum = 0.1
 func (l BatchNorm) String() string { return "BatchNorm" + without(l.NoScale, "scale") }
 func (BatchNorm) kind() string     { return "batchnorm" }
 
-var batchNormForm = newForm(BatchNorm{Epsilon: 0.01, Momentum: 0.3}, Shape{3, 3, 4},
+var batchNormForm = newForm(BatchNorm{Epsilon: 0.01, Momentum: 0.3}, Shape{3, 3, 4}, "batch normalisation of maps or flat vectors, by the statistics of each micro-batch",
 	epsilon(func(l *BatchNorm) *float32 { return &l.Epsilon }),
-	number("momentum", "above 0 and at most 1", func(v float32) bool { return v > 0 && v <= 1 }, func(l *BatchNorm) *float32 { return &l.Momentum }).
+	number("momentum", "above 0 and at most 1", func(v float32) bool { return v > 0 && v <= 1 }, func(l *BatchNorm) *float32 { return &l.Momentum }, "weight of a step in the running mean and variance").
 		or(func(l *BatchNorm) { l.Momentum = defaultMomentum }),
-	unless("scale", func(l *BatchNorm) *bool { return &l.NoScale }),
+	truth("scale", func(l *BatchNorm) *Off { return (*Off)(&l.NoScale) }, "multiplies each channel by a trained factor"),
 )
 
 func (l BatchNorm) bind(b *binder, in Shape) (operator, error) {

@@ -19,11 +19,20 @@ func (l MaxPool) String() string {
 
 func (MaxPool) kind() string { return "maxpool" }
 
-var maxPoolForm = newForm(MaxPool{Kernel: 3, Stride: 2, Pad: 1}, Shape{2, 5, 6},
-	integer("kernel", 1, maxWindow, func(l *MaxPool) *int { return &l.Kernel }),
-	integer("stride", 1, maxWindow, func(l *MaxPool) *int { return &l.Stride }).or(func(l *MaxPool) { l.Stride = l.Kernel }),
-	integer("padding", 0, maxWindow, func(l *MaxPool) *int { return &l.Pad }).orZero(),
+var maxPoolForm = newForm(MaxPool{Kernel: 3, Stride: 2, Pad: 1}, Shape{2, 5, 6}, "maximum of each window",
+	poolAttributes(func(l *MaxPool) *MaxPool { return l })...,
 )
+
+// poolAttributes are the attributes of a layer with the fields of MaxPool.
+func poolAttributes[L Layer](fields func(*L) *MaxPool) []attribute[L] {
+	stride := integer("stride", 1, maxWindow, func(l *L) *int { return &fields(l).Stride }, "step between windows")
+	stride.from, stride.unset = "kernel", func(l *L) { fields(l).Stride = fields(l).Kernel }
+	return []attribute[L]{
+		integer("kernel", 1, maxWindow, func(l *L) *int { return &fields(l).Kernel }, "side of the square window"),
+		stride,
+		integer("padding", 0, maxWindow, func(l *L) *int { return &fields(l).Pad }, "border on every side, at most half the kernel").orZero(),
+	}
+}
 
 func (l MaxPool) stage(s *kernels.LaneStage) bool {
 	return halves(l.Kernel, l.Stride, l.Pad) && stagePooling(s, kernels.MaxPooled)
@@ -96,10 +105,8 @@ func (l AvgPool) String() string {
 
 func (AvgPool) kind() string { return "avgpool" }
 
-var avgPoolForm = newForm(AvgPool{Kernel: 3, Stride: 1, Pad: 1}, Shape{2, 5, 4},
-	integer("kernel", 1, maxWindow, func(l *AvgPool) *int { return &l.Kernel }),
-	integer("stride", 1, maxWindow, func(l *AvgPool) *int { return &l.Stride }).or(func(l *AvgPool) { l.Stride = l.Kernel }),
-	integer("padding", 0, maxWindow, func(l *AvgPool) *int { return &l.Pad }).orZero(),
+var avgPoolForm = newForm(AvgPool{Kernel: 3, Stride: 1, Pad: 1}, Shape{2, 5, 4}, "mean of each window, including the padding's zeros",
+	poolAttributes(func(l *AvgPool) *MaxPool { return (*MaxPool)(l) })...,
 )
 
 func (l AvgPool) stage(s *kernels.LaneStage) bool {
@@ -121,7 +128,7 @@ type GlobalAvgPool struct{}
 func (GlobalAvgPool) String() string { return "GlobalAvgPool" }
 func (GlobalAvgPool) kind() string   { return "gap" }
 
-var globalAvgPoolForm = newForm(GlobalAvgPool{}, Shape{3, 4, 5})
+var globalAvgPoolForm = newForm(GlobalAvgPool{}, Shape{3, 4, 5}, "mean of each channel, as a flat vector")
 
 func (GlobalAvgPool) bind(_ *binder, in Shape) (operator, error) {
 	s := kernels.Pool2D{C: in.C, H: in.H, W: in.W, KH: in.H, KW: in.W, StrideH: 1, StrideW: 1}

@@ -9,7 +9,7 @@ func (ReLU) String() string       { return "ReLU" }
 func (ReLU) kind() string         { return "relu" }
 func (ReLU) curve() kernels.Curve { return kernels.Curve{Kind: kernels.CurveReLU} }
 
-var reluForm = newForm(ReLU{}, Shape{2, 3, 4})
+var reluForm = newForm(ReLU{}, Shape{2, 3, 4}, "max(x, 0)")
 
 func (ReLU) stage(s *kernels.LaneStage) bool { return stageActivation(s, kernels.ReLU) }
 

@@ -9,7 +9,7 @@ func (ReLU6) String() string       { return "ReLU6" }
 func (ReLU6) kind() string         { return "relu6" }
 func (ReLU6) curve() kernels.Curve { return kernels.Curve{Kind: kernels.CurveReLU6} }
 
-var relu6Form = newForm(ReLU6{}, Shape{8, 4, 5})
+var relu6Form = newForm(ReLU6{}, Shape{8, 4, 5}, "min(max(x, 0), 6)")
 
 func (l ReLU6) bind(_ *binder, in Shape) (operator, error) {
 	return newChannelwise(in, 1, l.curve()), nil

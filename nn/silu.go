@@ -10,7 +10,7 @@ func (SiLU) String() string       { return "SiLU" }
 func (SiLU) kind() string         { return "silu" }
 func (SiLU) curve() kernels.Curve { return kernels.Curve{Kind: kernels.CurveSiLU} }
 
-var siluForm = newForm(SiLU{}, Shape{2, 3, 4})
+var siluForm = newForm(SiLU{}, Shape{2, 3, 4}, "x·sigmoid(x)")
 
 func (l SiLU) bind(_ *binder, in Shape) (operator, error) {
 	return newChannelwise(in, 1, l.curve()), nil

@@ -19,6 +19,7 @@ var forms = []form{
 // A Spec is a layer as a job file writes it: a type, and attributes with names.
 type Spec struct {
 	Type       string
+	Meaning    string      // one line
 	Attributes []Attribute // in the order in which a job file is written
 	layer      func() Layer
 }
@@ -28,15 +29,18 @@ func (s *Spec) Layer() Layer { return s.layer() }
 
 // An Attribute is one setting of a Spec's layer.
 type Attribute struct {
-	Name string
+	Name    string
+	Meaning string // one line
 	// Value points to the setting. It is an *int, a *float32, a *bool, an *Off or a *Chain,
 	// or an encoding.TextUnmarshaler that is an encoding.TextMarshaler too.
 	Value any
-	// Want describes the text that Value takes, if it takes text.
+	// Want describes the valid values.
 	Want string
 	// Default sets Value if the job file leaves the attribute out. Call it after all
 	// given attributes are set. It is nil if the attribute is required.
 	Default func()
+	// DefaultFrom names the attribute whose value Default copies, if any.
+	DefaultFrom string
 	// Check returns an error if Value is out of range. Its text follows the name, as
 	// in "0: want 1 to 4096".
 	Check func() error
@@ -94,7 +98,7 @@ type form struct {
 }
 
 // newForm declares how a job file writes layers of type L.
-func newForm[L Layer](example L, in Shape, attributes ...attribute[L]) form {
+func newForm[L Layer](example L, in Shape, meaning string, attributes ...attribute[L]) form {
 	of := func(l Layer) *Spec {
 		v := new(L)
 		if given, ok := l.(L); ok {
@@ -102,7 +106,7 @@ func newForm[L Layer](example L, in Shape, attributes ...attribute[L]) form {
 		} else if l != nil {
 			return nil
 		}
-		s := &Spec{Type: example.kind(), layer: func() Layer { return *v }}
+		s := &Spec{Type: example.kind(), Meaning: meaning, layer: func() Layer { return *v }}
 		for _, a := range attributes {
 			s.Attributes = append(s.Attributes, a.of(v))
 		}
@@ -113,14 +117,14 @@ func newForm[L Layer](example L, in Shape, attributes ...attribute[L]) form {
 
 // An attribute is an Attribute of any layer of type L.
 type attribute[L Layer] struct {
-	name, want string
-	value      func(*L) any
-	check      func(*L) error
-	unset      func(*L) // sets the default; nil if the attribute is required
+	name, want, meaning, from string
+	value                     func(*L) any
+	check                     func(*L) error
+	unset                     func(*L) // sets the default; nil if the attribute is required
 }
 
 func (a attribute[L]) of(l *L) Attribute {
-	b := Attribute{Name: a.name, Want: a.want, Value: a.value(l), Check: func() error { return a.check(l) }}
+	b := Attribute{Name: a.name, Meaning: a.meaning, Want: a.want, DefaultFrom: a.from, Value: a.value(l), Check: func() error { return a.check(l) }}
 	if a.unset != nil {
 		b.Default = func() { a.unset(l) }
 	}
@@ -144,8 +148,9 @@ const (
 )
 
 // integer is an attribute from low to high.
-func integer[L Layer](name string, low, high int, field func(*L) *int) attribute[L] {
-	return attribute[L]{name: name, value: func(l *L) any { return field(l) }, check: func(l *L) error {
+func integer[L Layer](name string, low, high int, field func(*L) *int, meaning string) attribute[L] {
+	want := fmt.Sprintf("whole number from %d to %d", low, high)
+	return attribute[L]{name: name, want: want, meaning: meaning, value: func(l *L) any { return field(l) }, check: func(l *L) error {
 		if v := *field(l); v < low || v > high {
 			return fmt.Errorf("%d: want %d to %d", v, low, high)
 		}
@@ -154,14 +159,14 @@ func integer[L Layer](name string, low, high int, field func(*L) *int) attribute
 }
 
 // channels is a number of channels.
-func channels[L Layer](name string, field func(*L) *int) attribute[L] {
-	return integer(name, 1, maxChannels, field)
+func channels[L Layer](name string, field func(*L) *int, meaning string) attribute[L] {
+	return integer(name, 1, maxChannels, field, meaning)
 }
 
 // number is a finite attribute for which fine holds; want says in words what fine
 // asks for.
-func number[L Layer](name, want string, fine func(float32) bool, field func(*L) *float32) attribute[L] {
-	return attribute[L]{name: name, value: func(l *L) any { return field(l) }, check: func(l *L) error {
+func number[L Layer](name, want string, fine func(float32) bool, field func(*L) *float32, meaning string) attribute[L] {
+	return attribute[L]{name: name, want: "number, " + want, meaning: meaning, value: func(l *L) any { return field(l) }, check: func(l *L) error {
 		if v := *field(l); !fine(v) || math.IsInf(float64(v), 0) || math.IsNaN(float64(v)) {
 			return fmt.Errorf("%v: want a finite number %s", v, want)
 		}
@@ -169,8 +174,10 @@ func number[L Layer](name, want string, fine func(float32) bool, field func(*L) 
 	}}
 }
 
-// truth is an attribute that is true or false.
-func truth[L Layer](name string, field func(*L) *bool) attribute[L] { return unchecked(name, field) }
+// truth is an optional attribute that is true or false. An Off is true by default.
+func truth[L Layer, V bool | Off](name string, field func(*L) *V, meaning string) attribute[L] {
+	return unchecked(name, "true or false", field, meaning).orZero()
+}
 
 // Off is the value of an attribute that is true unless it is switched off, as by bias: false.
 // Its JSON is that of the attribute.
@@ -187,15 +194,12 @@ func (o *Off) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// unless is an optional attribute that is true unless the field is set.
-func unless[L Layer](name string, field func(*L) *bool) attribute[L] {
-	return unchecked(name, func(l *L) *Off { return (*Off)(field(l)) }).orZero()
+// layers is an attribute that lists layers. They have checks of their own.
+func layers[L Layer](name string, field func(*L) *Chain, meaning string) attribute[L] {
+	return unchecked(name, "list of layers", field, meaning)
 }
 
-// layers is an attribute that lists layers. They have checks of their own.
-func layers[L Layer](name string, field func(*L) *Chain) attribute[L] { return unchecked(name, field) }
-
 // unchecked is an attribute that takes all values of its type.
-func unchecked[L Layer, V any](name string, field func(*L) *V) attribute[L] {
-	return attribute[L]{name: name, value: func(l *L) any { return field(l) }, check: func(*L) error { return nil }}
+func unchecked[L Layer, V any](name, want string, field func(*L) *V, meaning string) attribute[L] {
+	return attribute[L]{name: name, want: want, meaning: meaning, value: func(l *L) any { return field(l) }, check: func(*L) error { return nil }}
 }

@@ -55,5 +55,5 @@ func root() *cobra.Command {
 gives one model, bit for bit, however many workers compute it and whatever
 happens to them on the way. Start with `+"`coordinator train`"+`: it needs nothing
 else.`,
-		traincmd.Command(), servecmd.Command(), servecmd.NATSCommand(), benchcmd.ChaosCommand(), jobcmd.Command(), clustercmd.Command(), keyscmd.Command(), modelcmd.Command(), datacmd.Command(), benchcmd.Command(), doctorcmd.Command(), servecmd.HealthcheckCommand(), cli.Version("coordinator"))
+		traincmd.Command(), servecmd.Command(), servecmd.NATSCommand(), benchcmd.ChaosCommand(), jobcmd.Command(), clustercmd.Command(), keyscmd.Command(), modelcmd.Command(), datacmd.Command(), benchcmd.Command(), doctorcmd.Command(), servecmd.HealthcheckCommand(), cli.Version("coordinator"), jobFileTopic())
 }

@@ -182,7 +182,7 @@ func TestEveryCommand(test *testing.T) {
 	eachCommand(root(), func(c *cobra.Command) {
 		help, _ := t.run(0, commandName(c)+" --help")
 		t.fits(c.CommandPath(), help)
-		if group := c.HasSubCommands() && c.Use == c.Name(); !group && c.Name() != "serve" && c.Name() != "nats" && !t.seen[definitionOf(c)] {
+		if group := c.HasSubCommands() && c.Use == c.Name(); !group && c.Runnable() && c.Name() != "serve" && c.Name() != "nats" && !t.seen[definitionOf(c)] {
 			t.Errorf("%s needs -o json, an entry in outputs, and a place in this test", c.CommandPath())
 		}
 	})

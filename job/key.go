@@ -1,0 +1,135 @@
+package job
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/goccy/go-yaml/ast"
+)
+
+// key describes one key of a job file: the field that it sets, its valid values and its meaning.
+type key struct {
+	path  string
+	text  func(f *File) *string // the field of a text key, else nil
+	get   func(f *File) any     // the value; nil for a list
+	set   func(f *File, n ast.Node) error
+	check func(f *File) error // checks the key's own range; errors have no position
+
+	kind, meaning string // see Key
+	initial       string // describes the default if the value in Default would mislead
+}
+
+// or describes a key's default.
+func (k key) or(initial string) key {
+	k.initial = initial
+	return k
+}
+
+// of names the words that a text key takes.
+func (k key) of(words ...string) key {
+	k.kind = alternatives(words)
+	return k
+}
+
+// alternatives formats several words as "a, b or c".
+func alternatives(words []string) string {
+	return strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
+}
+
+// setText sets the value of a text key.
+func (k *key) setText(f *File, value string) {
+	if k.path == "model.name" {
+		f.setModel(value, nil)
+		return
+	}
+	*k.text(f) = value
+}
+
+// setModel changes the network. A job that is named after its model is renamed
+// too.
+func (f *File) setModel(name string, layers []Layer) {
+	if f.Name == f.Model {
+		f.Name = name
+	}
+	f.Model, f.Layers = name, layers
+}
+
+func customKey(path, kind string, get func(*File) any, set func(*File, ast.Node) error, check func(*File) error, meaning string) key {
+	return key{path: path, kind: kind, meaning: meaning, get: get, set: set, check: check}
+}
+
+// fieldKey is a key whose value is one field, which read parses.
+func fieldKey[T any](path, kind string, field func(*File) *T, read func(string, ast.Node) (T, error), check func(*File) error, meaning string) key {
+	return customKey(path, kind, func(f *File) any { return *field(f) }, func(f *File, n ast.Node) error {
+		v, err := read(path, n)
+		if err == nil {
+			*field(f) = v
+		}
+		return err
+	}, check, meaning)
+}
+
+// noCheck is the check of keys that need none of their own.
+func noCheck(*File) error { return nil }
+
+func textKey(path string, field func(*File) *string, check func(*File) error, meaning string) key {
+	k := fieldKey(path, "text", field, nil, check, meaning)
+	k.text, k.set = field, func(f *File, n ast.Node) error {
+		s, ok := n.(*ast.StringNode)
+		if !ok {
+			return fmt.Errorf("%s: want text; if it is meant as text put it in quotes%s", describe(path, n), several(n))
+		}
+		k.setText(f, s.Value)
+		return nil
+	}
+	return k
+}
+
+func boolKey(path string, field func(*File) *bool, meaning string) key {
+	return fieldKey(path, trueOrFalse, field, truth, noCheck, meaning)
+}
+
+func wholeKey(path string, field func(*File) *int, low, high int, meaning string) key {
+	return fieldKey(path, wholeKind(low, high), field, wholeNumber, func(f *File) error { return inRange(path, *field(f), low, high) }, meaning)
+}
+
+const trueOrFalse = "true or false"
+
+func wholeKind(low, high int) string {
+	if low >= 0 && high == maxCount {
+		return fmt.Sprintf("whole number, %d or more", low)
+	}
+	return fmt.Sprintf("whole number from %d to %d", low, high)
+}
+
+func inRange(path string, v, low, high int) error {
+	if v < low || v > high {
+		return fmt.Errorf("%s %d: want %d to %d", path, v, low, high)
+	}
+	return nil
+}
+
+// bounds are the valid values of a number. Their text follows the word "number".
+type bounds struct {
+	contain func(float32) bool
+	text    string
+}
+
+var (
+	positive    = bounds{func(v float32) bool { return v > 0 }, "above 0"}
+	notNegative = bounds{func(v float32) bool { return v >= 0 }, "0 or more"}
+	fraction    = bounds{func(v float32) bool { return v >= 0 && v < 1 }, "from 0 to below 1"}
+	jitter      = bounds{func(v float32) bool { return v >= 0 && v <= maxJitter }, fmt.Sprint("from 0 to ", maxJitter)}
+)
+
+func finite(v float32) bool { return !math.IsNaN(float64(v)) && !math.IsInf(float64(v), 0) }
+
+func floatKey(path string, field func(*File) *float32, b bounds, meaning string) key {
+	return fieldKey(path, "number, "+b.text, field, realNumber, func(f *File) error {
+		if v := *field(f); !b.contain(v) || !finite(v) {
+			return fmt.Errorf("%s %v: want a finite number %s", path, v, b.text)
+		}
+		return nil
+	}, meaning)
+}
