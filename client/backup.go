@@ -13,8 +13,8 @@ import (
 // Backup replaces the content of f with a backup of the cluster. It starts again if the leader
 // changes. With keys it needs an admin's.
 func (c *Client) Backup(ctx context.Context, f *os.File) error {
-	err := c.download(ctx, "downloading the backup", f, patience{first: c.timeout}, func(ctx context.Context, jobs services) (pieceStream, error) {
-		return jobs.Backup(ctx, &api.BackupRequest{})
+	err := c.download(ctx, "downloading the backup", f, patience{first: c.timeout}, func(ctx context.Context, r replica) (pieceStream, error) {
+		return r.Backup(ctx, &api.BackupRequest{})
 	})
 	if e := (*Error)(nil); errors.As(err, &e) && e.Code == codes.Unimplemented {
 		return &Error{e.Code, "the cluster has an earlier release, which writes no backups: stop a coordinator and copy its data folder"}

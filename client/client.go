@@ -22,11 +22,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
-	"google.golang.org/grpc/keepalive"
 
 	"convoy/api"
+	"convoy/internal/cluster/rpc"
 	"convoy/keys"
 )
 
@@ -44,13 +43,8 @@ const (
 const (
 	// maxMessage bounds what a client receives in one message, in bytes.
 	maxMessage = 64 << 20
-	// connectTimeout limits one attempt to connect.
-	connectTimeout = 2 * time.Second
 	// retryFirst and retryMost bound the pause after trying all replicas.
 	retryFirst, retryMost = 50 * time.Millisecond, time.Second
-	// After keepaliveTime without data the client pings a replica, which must answer
-	// within keepaliveTimeout.
-	keepaliveTime, keepaliveTimeout = 10 * time.Second, 5 * time.Second
 	// uploadTimeout limits the upload of one shard. The call returns once a majority of
 	// replicas has the shard on disk.
 	uploadTimeout = time.Minute
@@ -96,16 +90,16 @@ type Client struct {
 	closed  bool
 }
 
+// replica is a connection to one coordinator.
 type replica struct {
 	address string
 	conn    *grpc.ClientConn
-	jobs    services
-}
-
-type services struct {
 	api.JobsClient
 	api.ExperimentsClient
 	api.OperationsClient
+	api.StorageClient
+	api.KeysClient
+	api.ReplicasClient
 }
 
 // Dial returns a client for the coordinators at addresses, a comma-separated list of
@@ -119,10 +113,7 @@ func Dial(addresses string, o Options) (*Client, error) {
 	if o.OnBehalf != nil && (o.Keys == nil || o.Keys.Self().Role != keys.Coordinator) {
 		return nil, errors.New("only a coordinator's key can call in another's name")
 	}
-	c := &Client{timeout: o.Timeout, dialer: o.Dialer, keys: o.Keys, behalf: o.OnBehalf, progress: o.Progress, conns: map[string]replica{}, named: list}
-	if c.timeout == 0 {
-		c.timeout = DefaultTimeout
-	}
+	c := &Client{timeout: cmp.Or(o.Timeout, DefaultTimeout), dialer: o.Dialer, keys: o.Keys, behalf: o.OnBehalf, progress: o.Progress, conns: map[string]replica{}, named: list}
 	c.current.Store(&list[0])
 	c.failFast.Store(o.FailFast || o.Prompt)
 	if err := c.use(list); err != nil {
@@ -131,31 +122,17 @@ func Dial(addresses string, o Options) (*Client, error) {
 	return c, nil
 }
 
-func (c *Client) connect(address string) (*grpc.ClientConn, error) {
-	dialer := c.dialer
-	if dialer == nil {
-		dialer = func(ctx context.Context, address string) (net.Conn, error) {
-			var d net.Dialer
-			return d.DialContext(ctx, "tcp", address)
-		}
-	}
-	// passthrough looks up the name at each attempt to connect.
-	conn, err := grpc.NewClient("passthrough:///"+address,
+func (c *Client) connect(address string) (replica, error) {
+	conn, err := rpc.Connect(address, c.keys, c.dialer,
 		grpc.WithChainUnaryInterceptor(explainCalls), grpc.WithChainStreamInterceptor(explainStreams),
-		grpc.WithTransportCredentials(c.keys.Credentials(nil)),
-		grpc.WithPerRPCCredentials(c.behalf),
-		grpc.WithContextDialer(dialer),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),
-		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: retryFirst, Multiplier: 1.6, Jitter: 0.2, MaxDelay: retryMost},
-			MinConnectTimeout: connectTimeout,
-		}),
-		// A stream can be silent for long, so only pings find a replica that hangs.
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout}))
+		grpc.WithPerRPCCredentials(c.behalf), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)))
 	if err != nil {
-		return nil, fmt.Errorf("address %q: %w", address, err)
+		return replica{}, fmt.Errorf("address %q: %w", address, err)
 	}
-	return conn, nil
+	return replica{
+		address, conn, api.NewJobsClient(conn), api.NewExperimentsClient(conn), api.NewOperationsClient(conn),
+		api.NewStorageClient(conn), api.NewKeysClient(conn), api.NewReplicasClient(conn),
+	}, nil
 }
 
 // Connections returns a gRPC connection to each known coordinator, for calls of other
@@ -208,12 +185,20 @@ func Addresses(addresses string) ([]string, error) {
 	return list, nil
 }
 
-// call tries do on one replica after the other until one answers, limit has passed or ctx
-// ends. do must be safe to repeat.
-func (c *Client) call(ctx context.Context, limit time.Duration, do func(context.Context, services) error) error {
-	return c.ask(ctx, limit, func(ctx context.Context, r replica) error { return do(ctx, r.jobs) })
+// method is a unary call of a replica, such as replica.Status.
+type method[Request, Reply any] = func(replica, context.Context, Request, ...grpc.CallOption) (Reply, error)
+
+// call is ask for one method.
+func call[Request, Reply any](ctx context.Context, c *Client, limit time.Duration, do method[Request, Reply], request Request) (reply Reply, err error) {
+	err = c.ask(ctx, limit, func(ctx context.Context, r replica) (err error) {
+		reply, err = do(r, ctx, request)
+		return err
+	})
+	return reply, err
 }
 
+// ask tries do on one replica after the other until one answers, limit has passed or ctx
+// ends. do must be safe to repeat.
 func (c *Client) ask(ctx context.Context, limit time.Duration, do func(context.Context, replica) error) error {
 	a := c.attempts(limit)
 	for {
@@ -312,10 +297,8 @@ func (a *attempts) next(ctx context.Context, reason error) error {
 	if left <= pause {
 		return a.unreachable()
 	}
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(pause):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

@@ -22,7 +22,7 @@ func (c *Client) Health(ctx context.Context) error {
 			return err
 		}
 		why := "is stopping"
-		switch h, err := api.NewReplicasClient(r.conn).Held(ctx, &api.HeldRequest{}); {
+		switch h, err := r.Held(ctx, &api.HeldRequest{}); {
 		case ctx.Err() != nil && unready != "":
 			return ctx.Err()
 		case h.GetUnready() != "":

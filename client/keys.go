@@ -15,7 +15,7 @@ import (
 )
 
 // RefreshKey learns from each coordinator which keys are revoked, and renews the client's own if
-// that is due. Coordinators that do not answer are passed over.
+// that is due. Coordinators that do not answer are skipped.
 func (c *Client) RefreshKey(ctx context.Context) error {
 	if c.keys == nil {
 		return nil
@@ -23,7 +23,7 @@ func (c *Client) RefreshKey(ctx context.Context) error {
 	errs := []error{c.keys.Refresh()}
 	for _, r := range c.replicas() {
 		one, cancel := context.WithTimeout(ctx, learnTimeout)
-		answer, err := api.NewKeysClient(r.conn).Refresh(one, &api.RefreshRequest{Renew: c.keys.Due()})
+		answer, err := r.Refresh(one, &api.RefreshRequest{Renew: c.keys.Due()})
 		cancel()
 		if trouble := keyTrouble(err); trouble != "" {
 			errs = append(errs, fmt.Errorf("%s: %s", r.address, trouble))
@@ -40,30 +40,23 @@ const keysEvery = 5 * time.Second
 
 // KeepKey calls RefreshKey every five seconds until ctx ends, and reports each new error.
 func (c *Client) KeepKey(ctx context.Context, report func(error)) {
-	pause := time.NewTicker(keysEvery)
-	defer pause.Stop()
-	for last := ""; c.keys != nil; {
+	if c.keys == nil {
+		return
+	}
+	last := ""
+	every(ctx, keysEvery, func() {
 		err := c.RefreshKey(ctx)
 		if err != nil && err.Error() != last {
 			report(err)
 		}
 		last = fmt.Sprint(err)
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+	})
 }
 
 // Revoke makes the cluster refuse the keys on an authority's lists. It needs an admin's key.
 func (c *Client) Revoke(ctx context.Context, lists [][]byte) error {
 	for _, list := range lists {
-		err := c.ask(ctx, c.timeout, func(ctx context.Context, r replica) error {
-			_, err := api.NewKeysClient(r.conn).Revoke(ctx, &api.KeysRevoke{List: list})
-			return err
-		})
-		if err != nil {
+		if _, err := call(ctx, c, c.timeout, replica.Revoke, &api.KeysRevoke{List: list}); err != nil {
 			return err
 		}
 	}

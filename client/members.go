@@ -18,7 +18,7 @@ const (
 	mostReplicas = 64
 )
 
-// replicas are those known now: first the ones that Dial was given.
+// replicas returns the known replicas, first the ones that Dial was given.
 func (c *Client) replicas() []replica { return *c.known.Load() }
 
 // use replaces the known replicas by those at addresses, and connects to new ones.
@@ -32,11 +32,10 @@ func (c *Client) use(addresses []string) error {
 			if c.closed || len(c.conns) >= mostReplicas {
 				continue
 			}
-			conn, err := c.connect(address)
-			if err != nil {
+			var err error
+			if r, err = c.connect(address); err != nil {
 				return err
 			}
-			r = replica{address, conn, services{api.NewJobsClient(conn), api.NewExperimentsClient(conn), api.NewOperationsClient(conn)}}
 			c.conns[address] = r
 		}
 		list = append(list, r)
@@ -47,14 +46,14 @@ func (c *Client) use(addresses []string) error {
 
 // learn adds the members that a replica reports. The addresses given to Dial stay: if the
 // client reaches the cluster through other addresses than its own, only they work.
-func (c *Client) learn(members []*api.Member) {
+func learn[M interface{ GetAddress() string }](c *Client, members []M) {
 	list := slices.Clone(c.named)
 	for _, m := range members {
 		if m.GetAddress() != "" && !slices.Contains(list, m.GetAddress()) {
 			list = append(list, m.GetAddress())
 		}
 	}
-	_ = c.use(list) // an address that is none cannot be used, and the others can
+	_ = c.use(list) // an invalid address cannot be used, and the others can
 }
 
 // learnNowAndThen asks the replica that just answered for the other members.
@@ -65,32 +64,40 @@ func (c *Client) learnNowAndThen(ctx context.Context, r replica) {
 		c.learned = time.Now()
 	}
 	c.mu.Unlock()
-	if !due {
-		return
+	if due {
+		c.learnFrom(ctx, r)
 	}
+}
+
+// learnFrom asks a replica for the members, and reports whether it answered.
+func (c *Client) learnFrom(ctx context.Context, r replica) bool {
 	ctx, cancel := context.WithTimeout(ctx, learnTimeout)
 	defer cancel()
-	if answer, err := api.NewReplicasClient(r.conn).Held(ctx, &api.HeldRequest{}); err == nil {
-		c.learn(answer.GetMembers())
+	answer, err := r.Held(ctx, &api.HeldRequest{})
+	if err == nil {
+		learn(c, answer.GetMembers())
 	}
+	return err == nil
 }
 
 // KeepUp looks for new coordinators until ctx ends. Run it if you use Connections for long.
 func (c *Client) KeepUp(ctx context.Context) {
-	for pause := time.NewTicker(learnEvery); ; {
+	every(ctx, learnEvery, func() {
 		for _, r := range c.replicas() {
-			one, cancel := context.WithTimeout(ctx, learnTimeout)
-			answer, err := api.NewReplicasClient(r.conn).Held(one, &api.HeldRequest{})
-			cancel()
-			if err == nil {
-				c.learn(answer.GetMembers())
+			if c.learnFrom(ctx, r) {
 				break
 			}
 		}
+	})
+}
+
+// every calls do immediately and then at each interval, until ctx ends.
+func every(ctx context.Context, interval time.Duration, do func()) {
+	for ticks := time.Tick(interval); ; {
+		do()
 		select {
-		case <-pause.C:
+		case <-ticks:
 		case <-ctx.Done():
-			pause.Stop()
 			return
 		}
 	}
@@ -98,27 +105,21 @@ func (c *Client) KeepUp(ctx context.Context) {
 
 // Cluster returns the status of the cluster.
 func (c *Client) Cluster(ctx context.Context) (*api.ClusterStatus, error) {
-	return c.cluster(ctx, c.timeout, func(ctx context.Context, jobs services) (*api.ClusterStatus, error) {
-		return jobs.Cluster(ctx, &api.ClusterRequest{})
-	})
+	return c.learnStatus(call(ctx, c, c.timeout, replica.Cluster, &api.ClusterRequest{}))
 }
 
 // changeTimeout is how long a change of the cluster may take at least: a leader
-// that goes hands over first.
+// that leaves hands over first.
 const changeTimeout = 30 * time.Second
 
 // AddReplica adds a coordinator to the cluster. It votes once it is ready.
 func (c *Client) AddReplica(ctx context.Context, id, address, raftAddress string) (*api.ClusterStatus, error) {
-	return c.cluster(ctx, max(changeTimeout, c.timeout), func(ctx context.Context, jobs services) (*api.ClusterStatus, error) {
-		return jobs.AddReplica(ctx, &api.AddReplicaRequest{Id: id, Address: address, RaftAddress: raftAddress})
-	})
+	return c.learnStatus(call(ctx, c, max(changeTimeout, c.timeout), replica.AddReplica, &api.AddReplicaRequest{Id: id, Address: address, RaftAddress: raftAddress}))
 }
 
 // RemoveReplica removes a coordinator from the cluster.
 func (c *Client) RemoveReplica(ctx context.Context, id string) (*api.ClusterStatus, error) {
-	return c.cluster(ctx, max(changeTimeout, c.timeout), func(ctx context.Context, jobs services) (*api.ClusterStatus, error) {
-		return jobs.RemoveReplica(ctx, &api.RemoveReplicaRequest{Id: id})
-	})
+	return c.learnStatus(call(ctx, c, max(changeTimeout, c.timeout), replica.RemoveReplica, &api.RemoveReplicaRequest{Id: id}))
 }
 
 // TransferLeader transfers leadership to the coordinator id, or to the most suitable one if id
@@ -135,24 +136,13 @@ func (c *Client) TransferLeader(ctx context.Context, id string) (*api.ClusterSta
 	if id == "" { // a repeated call must not move leadership twice
 		request.From = now.GetLeader()
 	}
-	return c.cluster(ctx, max(changeTimeout, c.timeout), func(ctx context.Context, jobs services) (*api.ClusterStatus, error) {
-		return jobs.TransferLeader(ctx, request)
-	})
+	return c.learnStatus(call(ctx, c, max(changeTimeout, c.timeout), replica.TransferLeader, request))
 }
 
-// cluster makes a call that answers with the cluster's status, and learns from it.
-func (c *Client) cluster(ctx context.Context, limit time.Duration, do func(context.Context, services) (*api.ClusterStatus, error)) (*api.ClusterStatus, error) {
-	var s *api.ClusterStatus
-	err := c.call(ctx, limit, func(ctx context.Context, jobs services) (err error) {
-		s, err = do(ctx, jobs)
-		return err
-	})
-	var members []*api.Member
-	for _, r := range s.GetReplicas() {
-		members = append(members, &api.Member{Address: r.GetAddress()})
-	}
+// learnStatus passes on the result of a call, and learns the members from it.
+func (c *Client) learnStatus(s *api.ClusterStatus, err error) (*api.ClusterStatus, error) {
 	if err == nil {
-		c.learn(members)
+		learn(c, s.GetReplicas())
 	}
 	return s, err
 }

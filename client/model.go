@@ -16,6 +16,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/system/platform"
 	"convoy/job"
 )
@@ -77,9 +78,9 @@ func (c *Client) WriteModel(ctx context.Context, job string, best bool, f *os.Fi
 // receive writes the model to f and returns its SHA-256 in hex.
 func (c *Client) receive(ctx context.Context, req *api.JobRequest, f *os.File) (string, error) {
 	h := sha256.New()
-	err := c.download(ctx, "downloading the model", f, patience{c.timeout, c.timeout}, func(ctx context.Context, jobs services) (pieceStream, error) {
+	err := c.download(ctx, "downloading the model", f, patience{c.timeout, c.timeout}, func(ctx context.Context, r replica) (pieceStream, error) {
 		h.Reset()
-		return jobs.Model(ctx, req)
+		return r.Model(ctx, req)
 	}, h)
 	return hex.EncodeToString(h.Sum(nil)), err
 }
@@ -89,10 +90,10 @@ type pieceStream = grpc.ServerStreamingClient[api.Piece]
 // download replaces the content of f with a stream's, which it also writes to copies. If the
 // connection breaks, it opens the stream again and starts over.
 func (c *Client) download(ctx context.Context, what string, f *os.File, p patience,
-	open func(context.Context, services) (pieceStream, error), copies ...io.Writer,
+	open func(context.Context, replica) (pieceStream, error), copies ...io.Writer,
 ) error {
 	m, out := newMeter(c.progress, what, 0), io.MultiWriter(append(copies, f)...)
-	restart := func(ctx context.Context, jobs services) (pieceStream, error) {
+	restart := func(ctx context.Context, r replica) (pieceStream, error) {
 		m.Done = 0
 		if _, err := f.Seek(0, io.SeekStart); err != nil {
 			return nil, err
@@ -100,7 +101,7 @@ func (c *Client) download(ctx context.Context, what string, f *os.File, p patien
 		if err := f.Truncate(0); err != nil {
 			return nil, err
 		}
-		return open(ctx, jobs)
+		return open(ctx, r)
 	}
 	err := follow(ctx, c, stream[api.Piece]{restart, func(p *api.Piece) error { return m.write(out, p) }, nil, p})
 	if err == nil {
@@ -141,19 +142,11 @@ func (c *Client) fetchCheckpoint(ctx context.Context, from api.ReplicasClient, r
 	}
 	return replace(path, func(f *os.File) error {
 		m := newMeter(c.progress, fmt.Sprintf("downloading the checkpoint of step %d", req.Step), 0)
-		for {
-			piece, err := pieces.Recv()
-			switch {
-			case errors.Is(err, io.EOF):
-				m.finish()
-				return nil
-			case err != nil:
-				return sentence(err)
-			}
-			if err := m.write(f, piece); err != nil {
-				return err
-			}
+		if err := rpc.Each(pieces, func(p *api.Piece) error { return m.write(f, p) }); err != nil {
+			return sentence(err)
 		}
+		m.finish()
+		return nil
 	})
 }
 

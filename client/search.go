@@ -57,7 +57,7 @@ func (c *Client) Search(ctx context.Context, q Query) (jobs []*api.JobStatus, to
 	seen := map[string]bool{} // a running job may move to a later page
 	for {
 		request.Query.PageSize = uint32(min(max(0, q.Limit-len(jobs)), math.MaxInt32))
-		page, err := c.listPage(ctx, request)
+		page, err := call(ctx, c, c.timeout, replica.List, request)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -94,7 +94,7 @@ func (c *Client) SearchPage(ctx context.Context, q Query, token string) (Page, e
 		return Page{}, err
 	}
 	asked := &api.JobQuery{Where: parsed.Where(), Sort: q.Sort, PageSize: uint32(min(max(0, q.Limit), math.MaxInt32))}
-	page, err := c.listPage(ctx, &api.ListRequest{Paged: true, Query: asked, PageToken: token})
+	page, err := call(ctx, c, c.timeout, replica.List, &api.ListRequest{Paged: true, Query: asked, PageToken: token})
 	if err == nil && !page.GetQueried() {
 		jobs, total, err := c.searchHere(ctx, q, page)
 		return Page{Jobs: jobs, Total: total}, err
@@ -106,18 +106,10 @@ func (c *Client) SearchPage(ctx context.Context, q Query, token string) (Page, e
 func (c *Client) searchHere(ctx context.Context, q Query, page *api.ListResponse) (jobs []*api.JobStatus, total int, err error) {
 	all := page.GetJobs()
 	for page.GetMore() && len(page.GetJobs()) > 0 {
-		if page, err = c.listPage(ctx, &api.ListRequest{Paged: true, After: all[len(all)-1].GetJob()}); err != nil {
+		if page, err = call(ctx, c, c.timeout, replica.List, &api.ListRequest{Paged: true, After: all[len(all)-1].GetJob()}); err != nil {
 			return nil, 0, err
 		}
 		all = append(all, page.GetJobs()...)
 	}
 	return q.Among(all)
-}
-
-func (c *Client) listPage(ctx context.Context, request *api.ListRequest) (page *api.ListResponse, err error) {
-	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs services) (err error) {
-		page, err = jobs.List(ctx, request)
-		return err
-	})
-	return page, err
 }

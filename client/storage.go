@@ -4,27 +4,15 @@ import (
 	"context"
 	"slices"
 
-	"google.golang.org/grpc"
-
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
 )
 
-func storage[Request, Reply any](ctx context.Context, c *Client,
-	do func(api.StorageClient, context.Context, Request, ...grpc.CallOption) (Reply, error), request Request,
-) (reply Reply, err error) {
-	err = c.ask(ctx, c.timeout, func(ctx context.Context, r replica) (err error) {
-		reply, err = do(api.NewStorageClient(r.conn), ctx, request)
-		return err
-	})
-	return reply, err
-}
-
 // Usage returns a page of the jobs, or of the data sets and blobs, largest first, and the
 // coordinators' free space.
 func (c *Client) Usage(ctx context.Context, request *api.UsageRequest) (*api.UsageResponse, error) {
-	u, err := storage(ctx, c, api.StorageClient.Usage, request)
+	u, err := call(ctx, c, c.timeout, replica.Usage, request)
 	if err == nil {
 		u.Blobs += c.addKinds(ctx, u.Sets)
 	}
@@ -61,7 +49,7 @@ const jobsInCall = 1000
 func (c *Client) PlanJobDeletion(ctx context.Context, jobs []string, skipProtected bool) (*api.Deletion, error) {
 	plan, seen := &api.Deletion{}, map[string]bool{}
 	for batch := range slices.Chunk(jobs, jobsInCall) {
-		part, err := storage(ctx, c, api.StorageClient.DeleteJobs, &api.DeleteJobsRequest{Jobs: batch, DryRun: true, SkipProtected: skipProtected})
+		part, err := call(ctx, c, c.timeout, replica.DeleteJobs, &api.DeleteJobsRequest{Jobs: batch, DryRun: true, SkipProtected: skipProtected})
 		if err != nil {
 			return nil, err
 		}
@@ -79,7 +67,7 @@ func (c *Client) PlanJobDeletion(ctx context.Context, jobs []string, skipProtect
 func (c *Client) PlanDataDeletion(ctx context.Context, sets []string) (*api.Deletion, error) {
 	plan := &api.Deletion{}
 	for _, name := range sets {
-		part, err := storage(ctx, c, api.StorageClient.DeleteData, &api.DeleteDataRequest{Set: name, DryRun: true})
+		part, err := call(ctx, c, c.timeout, replica.DeleteData, &api.DeleteDataRequest{Set: name, DryRun: true})
 		if err != nil {
 			return nil, err
 		}
@@ -101,12 +89,12 @@ func (c *Client) Delete(ctx context.Context, plan *api.Deletion) error {
 		for _, j := range batch {
 			request.Jobs = append(request.Jobs, j.Job)
 		}
-		if _, err := storage(ctx, c, api.StorageClient.DeleteJobs, request); err != nil {
+		if _, err := call(ctx, c, c.timeout, replica.DeleteJobs, request); err != nil {
 			return err
 		}
 	}
 	for _, set := range plan.GetSets() {
-		if _, err := storage(ctx, c, api.StorageClient.DeleteData, &api.DeleteDataRequest{Set: set.Manifest, Deletions: set.Deletions}); err != nil {
+		if _, err := call(ctx, c, c.timeout, replica.DeleteData, &api.DeleteDataRequest{Set: set.Manifest, Deletions: set.Deletions}); err != nil {
 			return err
 		}
 	}
@@ -115,7 +103,7 @@ func (c *Client) Delete(ctx context.Context, plan *api.Deletion) error {
 
 // Retain shows or sets the retention policy, and returns what it deletes next.
 func (c *Client) Retain(ctx context.Context, request *api.RetainRequest) (*api.RetainResponse, error) {
-	r, err := storage(ctx, c, api.StorageClient.Retain, request)
+	r, err := call(ctx, c, c.timeout, replica.Retain, request)
 	c.addKinds(ctx, r.GetDue().GetSets())
 	return r, err
 }

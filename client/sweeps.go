@@ -68,11 +68,7 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 		}
 		request.Trials = append(request.Trials, trial)
 	}
-	err = c.call(ctx, limit, func(ctx context.Context, jobs services) (err error) {
-		r, err = jobs.SubmitSweep(ctx, request)
-		return err
-	})
-	return r, err
+	return call(ctx, c, limit, replica.SubmitSweep, request)
 }
 
 // PlanOf returns the plan that a sweep has in a cluster.
@@ -86,21 +82,14 @@ func PlanOf(s job.Sweep) *api.SweepPlan {
 
 // Sweep returns a sweep's record. All calls that take a sweep accept its ID, or a name or the
 // beginning of an ID that only one sweep has.
-func (c *Client) Sweep(ctx context.Context, sweep string) (r *api.SweepRecord, err error) {
-	err = c.call(ctx, c.timeout, func(ctx context.Context, jobs services) (err error) {
-		r, err = jobs.Sweep(ctx, &api.SweepRequest{Sweep: sweep})
-		return err
-	})
-	return r, err
+func (c *Client) Sweep(ctx context.Context, sweep string) (*api.SweepRecord, error) {
+	return call(ctx, c, c.timeout, replica.Sweep, &api.SweepRequest{Sweep: sweep})
 }
 
 // CancelSweep is Cancel for a sweep and its trials.
 func (c *Client) CancelSweep(ctx context.Context, sweep string) (r *api.SweepRecord, err error) {
 	for {
-		err = c.call(ctx, c.timeout, func(ctx context.Context, jobs services) (err error) {
-			r, err = jobs.CancelSweep(ctx, &api.SweepRequest{Sweep: sweep, Patient: true})
-			return err
-		})
+		r, err = call(ctx, c, c.timeout, replica.CancelSweep, &api.SweepRequest{Sweep: sweep, Patient: true})
 		if err != nil || r.GetEnded() {
 			return r, err
 		}
@@ -110,8 +99,8 @@ func (c *Client) CancelSweep(ctx context.Context, sweep string) (r *api.SweepRec
 
 // WatchSweep is Watch for a sweep.
 func (c *Client) WatchSweep(ctx context.Context, sweep string, see func(*api.SweepRecord) error) error {
-	open := func(ctx context.Context, jobs services) (grpc.ServerStreamingClient[api.SweepRecord], error) {
-		return jobs.WatchSweep(ctx, &api.SweepRequest{Sweep: sweep})
+	open := func(ctx context.Context, r replica) (grpc.ServerStreamingClient[api.SweepRecord], error) {
+		return r.WatchSweep(ctx, &api.SweepRequest{Sweep: sweep})
 	}
 	ended := false
 	take := func(r *api.SweepRecord) error {
@@ -126,15 +115,13 @@ func (c *Client) WatchSweep(ctx context.Context, sweep string, see func(*api.Swe
 func (c *Client) Sweeps(ctx context.Context) iter.Seq2[*api.SweepSummary, error] {
 	return func(yield func(*api.SweepSummary, error) bool) {
 		request := &api.ListSweepsRequest{}
-		for page := (&api.ListSweepsResponse{More: true}); page.GetMore(); {
-			err := c.call(ctx, c.timeout, func(ctx context.Context, jobs services) (err error) {
-				page, err = jobs.ListSweeps(ctx, request)
-				return err
-			})
+		for more := true; more; {
+			page, err := call(ctx, c, c.timeout, replica.ListSweeps, request)
 			if err != nil {
 				yield(nil, err)
 				return
 			}
+			more = page.GetMore()
 			for _, s := range page.GetSweeps() {
 				if request.Before = s.GetRecord().GetNumber(); !yield(s, nil) {
 					return

@@ -39,11 +39,7 @@ func (c *Client) PutBlob(ctx context.Context, blob *data.Blob) error {
 // canonical manifest.
 func (c *Client) upload(ctx context.Context, m data.Manifest, read func(data.Shard) ([]byte, error)) ([]byte, error) {
 	manifest := m.Canonical()
-	var response *api.MissingShardsResponse
-	err := c.call(ctx, ManifestLimit(c.timeout, manifest), func(ctx context.Context, jobs services) (err error) {
-		response, err = jobs.MissingShards(ctx, &api.MissingShardsRequest{Manifest: manifest})
-		return err
-	})
+	response, err := call(ctx, c, ManifestLimit(c.timeout, manifest), replica.MissingShards, &api.MissingShardsRequest{Manifest: manifest})
 	if err != nil || len(response.GetSha256()) == 0 {
 		return manifest, err
 	}
@@ -67,10 +63,8 @@ func (c *Client) upload(ctx context.Context, m data.Manifest, read func(data.Sha
 }
 
 func (c *Client) putShard(ctx context.Context, sum digest.Sum, content []byte) error {
-	return c.call(ctx, max(uploadTimeout, c.timeout), func(ctx context.Context, jobs services) error {
-		_, err := jobs.PutShard(ctx, &api.PutShardRequest{Sha256: sum[:], Data: content})
-		return err
-	})
+	_, err := call(ctx, c, max(uploadTimeout, c.timeout), replica.PutShard, &api.PutShardRequest{Sha256: sum[:], Data: content})
+	return err
 }
 
 // reuploading repeats an upload and its submission once if the cluster lacks a part. A deletion

@@ -19,6 +19,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/backup"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/runs/rundir"
 	"convoy/ps/raftnode"
 )
@@ -32,7 +33,7 @@ const (
 // Backup copies the files that a state of the log names, and then that state. It locks nothing.
 // If a file has gone meanwhile, it takes the newer state and copies what that adds.
 func (s *jobService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
-	ctx, out := ss.Context(), bufio.NewWriterSize(pieces{ss}, pieceBytes)
+	ctx, out := ss.Context(), bufio.NewWriterSize(rpc.Pieces{To: ss}, rpc.PieceBytes)
 	head := backup.Head{Format: backup.Format, Cluster: s.cfg.Cluster, Release: s.cfg.Release, Begun: time.Now().UTC()}
 	c := copier{s.Server, backup.NewWriter(out, head)}
 	if err := out.Flush(); err != nil { // the client waits only briefly for the first piece
@@ -54,20 +55,6 @@ func (s *jobService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[
 			return err
 		}
 	}
-}
-
-// pieces sends what is written to it.
-type pieces struct {
-	to grpc.ServerStreamingServer[api.Piece]
-}
-
-func (p pieces) Write(b []byte) (int, error) {
-	for piece := range slices.Chunk(b, pieceBytes) {
-		if err := p.to.Send(&api.Piece{Data: bytes.Clone(piece)}); err != nil { // gRPC may read it later
-			return 0, err
-		}
-	}
-	return len(b), nil
 }
 
 // copier fills a backup.

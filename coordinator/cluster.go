@@ -68,8 +68,7 @@ func (s *Server) changed(ctx context.Context, err error) (*api.ClusterStatus, er
 // watchVoters says what the number of voters means, at start and when it changes.
 func (s *Server) watchVoters(ctx context.Context) {
 	told := 0
-	for {
-		changed := s.replica.Changed()
+	for range changes(ctx, s.replica.Changed) {
 		if n := s.voters(); n != told {
 			told = n
 			switch n {
@@ -84,11 +83,6 @@ func (s *Server) watchVoters(ctx context.Context) {
 				s.log.Warn("the command line names no other coordinator: after the loss of its folder, this one begins a second cluster unless the others run",
 					zap.String("advice", "give it all coordinators in --peers, or --join"))
 			}
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
 		}
 	}
 }

@@ -97,7 +97,7 @@ func (s *Server) collect(ctx context.Context) error {
 	}
 	askAll(ctx, s, time.Minute, func(ctx context.Context, c storeClient) (*api.CollectResponse, error) {
 		return c.Collect(ctx, req)
-	}, func([]answer[*api.CollectResponse]) bool { return false })
+	}, nil)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/system/platform"
 	"convoy/keys"
 	"convoy/optim"
@@ -85,15 +87,8 @@ const (
 
 // checked fills in defaults and returns an error for settings that cannot work.
 func (c Config) checked() (Config, error) {
-	if c.ID == "" {
-		c.ID = defaultID
-	}
-	if c.Cluster == "" {
-		c.Cluster = defaultCluster
-	}
-	if c.LeaderWait == 0 {
-		c.LeaderWait = defaultLeaderWait
-	}
+	c.ID, c.Cluster = cmp.Or(c.ID, defaultID), cmp.Or(c.Cluster, defaultCluster)
+	c.LeaderWait = cmp.Or(c.LeaderWait, defaultLeaderWait)
 	if c.Log == nil {
 		c.Log = zap.NewNop()
 	}
@@ -114,16 +109,16 @@ func (c Config) checked() (Config, error) {
 		return c, nil
 	}
 	c.Members = slices.Clone(c.Members)
-	alone := !slices.ContainsFunc(c.Members, func(p raftnode.Member) bool { return p.ID != c.ID })
+	single := !slices.ContainsFunc(c.Members, func(p raftnode.Member) bool { return p.ID != c.ID })
 	switch {
 	case c.Listener == nil && c.Listen == "":
 		return c, errors.New("no address to listen on: give one such as :7070")
-	case (!alone || len(c.Join) > 0) && c.RaftListen == "" && c.RaftListener == nil:
+	case (!single || len(c.Join) > 0) && c.RaftListen == "" && c.RaftListener == nil:
 		return c, errors.New("no address for Raft, which a cluster of several coordinators needs: give one such as :7071")
 	case c.carrier == nil && c.Embedded == nil && len(c.NATS) == 0:
 		return c, errors.New("no NATS server: give its URL, such as nats://127.0.0.1:4222, or run an embedded one")
 	}
-	if len(c.Join) > 0 && !alone {
+	if len(c.Join) > 0 && !single {
 		return c, errors.New("start a new cluster or join one, not both")
 	}
 	for i, p := range c.Members {
@@ -158,8 +153,8 @@ func listen(what, address string) (net.Listener, error) {
 }
 
 // openListeners opens the configured listeners, and sets the address that others use. raft
-// is nil for a coordinator alone.
-func (c *Config) openListeners() (rpc, raft net.Listener, err error) {
+// is nil for a single coordinator.
+func (c *Config) openListeners() (calls, raft net.Listener, err error) {
 	if c.InProcess {
 		memory := bufconn.Listen(inProcessBuffer)
 		c.Advertise = inProcessAddress
@@ -167,25 +162,22 @@ func (c *Config) openListeners() (rpc, raft net.Listener, err error) {
 		return memory, nil, nil
 	}
 	if c.dial == nil {
-		c.dial = func(ctx context.Context, address string) (net.Conn, error) {
-			var d net.Dialer
-			return d.DialContext(ctx, "tcp", address)
-		}
+		c.dial = rpc.DialTCP
 	}
-	if rpc = c.Listener; rpc == nil {
-		if rpc, err = listen("gRPC API", c.Listen); err != nil {
+	if calls = c.Listener; calls == nil {
+		if calls, err = listen("gRPC API", c.Listen); err != nil {
 			return nil, nil, err
 		}
 	}
 	if raft = c.RaftListener; raft == nil && c.RaftListen != "" {
 		if raft, err = listen("Raft", c.RaftListen); err != nil {
-			return nil, nil, errors.Join(err, rpc.Close())
+			return nil, nil, errors.Join(err, calls.Close())
 		}
 	}
 	if c.Advertise == "" {
-		c.Advertise = reachable(rpc.Addr().String())
+		c.Advertise = reachable(calls.Addr().String())
 	}
-	return rpc, raft, nil
+	return calls, raft, nil
 }
 
 // reachable replaces a host that means all interfaces with the machine's name.

@@ -7,13 +7,11 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/keepalive"
 
 	"convoy/data"
+	"convoy/internal/cluster/rpc"
 	"convoy/keys"
 	"convoy/ps/raftnode"
 )
@@ -32,7 +30,7 @@ type connections struct {
 }
 
 // to returns the connection to an address. The first call dials it, and returns the error if
-// nobody answers.
+// that fails.
 func (p *connections) to(address string) (grpc.ClientConnInterface, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -42,19 +40,7 @@ func (p *connections) to(address string) (grpc.ClientConnInterface, error) {
 	if c, ok := p.conns[address]; ok {
 		return c, nil
 	}
-	// With passthrough, every attempt to connect resolves the name. So a container that
-	// restarts at another address is found at once. gRPC's own resolver asks again only
-	// after half a minute.
-	c, err := grpc.NewClient("passthrough:///"+address,
-		grpc.WithTransportCredentials(p.keys.Credentials(nil)),
-		grpc.WithContextDialer(p.dial),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)),
-		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.5, Jitter: 0.2, MaxDelay: time.Second},
-			MinConnectTimeout: 2 * time.Second,
-		}),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
-	)
+	c, err := rpc.Connect(address, p.keys, p.dial, grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)))
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
@@ -79,13 +65,8 @@ func (p *connections) close() error {
 
 // members lists the cluster's coordinators by id, as the log has them, and always this one.
 func (s *Server) members() []raftnode.Member {
-	var list []raftnode.Member
-	here := false
-	for _, m := range s.replica.Members() {
-		here = here || m.ID == s.cfg.ID
-		list = append(list, m)
-	}
-	if !here { // it was not added yet, or was removed; its data is still here
+	list := slices.Clone(s.replica.Members())
+	if !slices.ContainsFunc(list, func(m raftnode.Member) bool { return m.ID == s.cfg.ID }) { // it was not added yet, or was removed; its data is still here
 		list = append(list, raftnode.Member{ID: s.cfg.ID, Address: s.cfg.Advertise})
 	}
 	return list

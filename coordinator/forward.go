@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -34,7 +35,7 @@ const retryPause = 50 * time.Millisecond
 
 // leaderCalls are the calls that the leader answers.
 //
-// With alone, any coordinator answers if it finds no leader. The answer of Cluster says
+// With leaderless, any coordinator answers if it finds no leader. The answer of Cluster says
 // that there is none, and that of Model says which step it has. With fresh, a majority first
 // confirms the leader, which makes the call linearizable. Without, the answer may come from a
 // leader that does not know yet that another one was elected.
@@ -43,7 +44,7 @@ const retryPause = 50 * time.Millisecond
 // second Cancel finds the job cancelled, and a second Pause or Resume finds another turn. A
 // second Label, AddReplica or RemoveReplica finds nothing to do. TransferLeader says from whom. A
 // second deletion finds a tombstone. The others only read.
-var leaderCalls = map[string]struct{ alone, fresh bool }{
+var leaderCalls = map[string]struct{ leaderless, fresh bool }{
 	api.Jobs_Submit_FullMethodName:       {fresh: true},
 	api.Jobs_List_FullMethodName:         {fresh: true},
 	api.Jobs_Status_FullMethodName:       {fresh: true},
@@ -53,10 +54,10 @@ var leaderCalls = map[string]struct{ alone, fresh bool }{
 	api.Jobs_Pause_FullMethodName:        {fresh: true},
 	api.Jobs_Resume_FullMethodName:       {fresh: true},
 	api.Experiments_Label_FullMethodName: {fresh: true},
-	api.Jobs_Model_FullMethodName:        {alone: true},
+	api.Jobs_Model_FullMethodName:        {leaderless: true},
 	api.Operations_Backup_FullMethodName: {fresh: true},
 	api.Jobs_Rows_FullMethodName:         {},
-	api.Jobs_Cluster_FullMethodName:      {alone: true},
+	api.Jobs_Cluster_FullMethodName:      {leaderless: true},
 
 	api.Experiments_SubmitSweep_FullMethodName: {fresh: true},
 	api.Experiments_Sweep_FullMethodName:       {fresh: true},
@@ -99,7 +100,7 @@ func (f *forwarder) unary(ctx context.Context, req any, info *grpc.UnaryServerIn
 		return handler(ctx, req)
 	}
 	var reply any
-	err := f.atLeader(ctx, info.FullMethod, noted{}, func(ctx context.Context) (err error) {
+	err := f.atLeader(ctx, info.FullMethod, &notes{}, func(ctx context.Context) (err error) {
 		reply, err = handler(ctx, req)
 		return err
 	}, func(ctx context.Context, conn grpc.ClientConnInterface) error {
@@ -139,13 +140,13 @@ func (f *forwarder) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServe
 // atLeader makes a call at the leader: with local if that is this replica, else with
 // remote. It tries again while leadership moves or the leader does not answer. It gives up
 // after f.wait without progress, or at the call's own deadline.
-func (f *forwarder) atLeader(ctx context.Context, method string, n notes,
+func (f *forwarder) atLeader(ctx context.Context, method string, n *notes,
 	local func(context.Context) error, remote func(context.Context, grpc.ClientConnInterface) error,
 ) error {
 	forwarded := marked(ctx, hopKey)
-	alone := leaderCalls[method].alone && !forwarded
+	leaderless := leaderCalls[method].leaderless && !forwarded
 	wait := f.wait
-	if alone {
+	if leaderless {
 		wait = min(wait, time.Second)
 	}
 	if deadline, ok := ctx.Deadline(); ok {
@@ -156,7 +157,7 @@ func (f *forwarder) atLeader(ctx context.Context, method string, n notes,
 	for {
 		changed := f.replica.Changed()
 		id, address, _ := f.replica.Leader()
-		before := n.count()
+		before := n.sent
 		err := errLeaderMoved
 		switch {
 		case f.replica.IsLeader():
@@ -175,25 +176,21 @@ func (f *forwarder) atLeader(ctx context.Context, method string, n notes,
 			return f.notLeader("coordinator %s does not lead: ask it again without %s", f.id, hopKey)
 		case !n.again():
 			return f.notLeader("coordinator %s lost the leader in the middle of the answer: ask again", f.id)
-		case n.count() > before:
+		case n.sent > before:
 			timer.Reset(wait)
 		}
-		pause := time.NewTimer(retryPause)
 		select {
 		case <-changed:
-		case <-pause.C:
+		case <-time.After(retryPause):
 		case <-ctx.Done():
 		case <-f.stopping:
-			pause.Stop()
 			return f.notLeader("coordinator %s stops: ask another one", f.id)
 		case <-timer.C:
-			pause.Stop()
-			if alone {
+			if leaderless {
 				return local(ctx)
 			}
 			return f.noLeader(id, address, wait, err)
 		}
-		pause.Stop()
 		if ctx.Err() != nil {
 			return status.FromContextError(ctx.Err()).Err()
 		}
@@ -209,15 +206,9 @@ func (f *forwarder) remote(ctx context.Context, id, address string, call func(co
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		for {
-			changed := f.replica.Changed()
-			if now, _, _ := f.replica.Leader(); now != "" && now != id {
+		for range changes(ctx, f.replica.Changed) {
+			if leader, _, _ := f.replica.Leader(); leader != "" && leader != id {
 				cancel(errLeaderMoved)
-			}
-			select {
-			case <-changed:
-			case <-ctx.Done():
-				return
 			}
 		}
 	})
@@ -261,7 +252,7 @@ func marked(ctx context.Context, key string) bool {
 
 // messages returns an empty request and an empty reply of a method.
 func messages(fullMethod string) (req, reply proto.Message, err error) {
-	name := protoreflect.FullName(replaceSlash(fullMethod))
+	name := protoreflect.FullName(strings.ReplaceAll(strings.TrimPrefix(fullMethod, "/"), "/", "."))
 	d, err := protoregistry.GlobalFiles.FindDescriptorByName(name)
 	if err != nil {
 		return nil, nil, fmt.Errorf("method %s: %w", fullMethod, err)

@@ -87,20 +87,19 @@ func (s *jobService) MissingShards(ctx context.Context, req *api.MissingShardsRe
 	holders := map[digest.Sum]int{}
 	for _, a := range askAll(ctx, s.Server, client.ManifestLimit(askLimit, req.GetManifest()), func(ctx context.Context, c storeClient) (*api.MissingShardsResponse, error) {
 		return c.Lacking(ctx, req)
-	}, func([]answer[*api.MissingShardsResponse]) bool { return false }) {
+	}, nil) {
 		if a.err != nil || !a.Voter {
 			continue
 		}
-		lacking := map[digest.Sum]bool{}
+		skip := map[digest.Sum]bool{} // lacking there, or counted
 		for _, b := range a.value.GetSha256() {
 			if sum, ok := digest.FromBytes(b); ok {
-				lacking[sum] = true
+				skip[sum] = true
 			}
 		}
-		seen := map[digest.Sum]bool{}
 		for _, shard := range m.Shards {
-			if sum := shard.Digest(); !lacking[sum] && !seen[sum] {
-				seen[sum] = true
+			if sum := shard.Digest(); !skip[sum] {
+				skip[sum] = true
 				holders[sum]++
 			}
 		}

@@ -53,20 +53,18 @@ func (s *Server) prepareFolder(raft net.Listener) error {
 func (s *Server) askCluster() (*api.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), joinLimit)
 	defer cancel()
-	for pause := time.NewTicker(200 * time.Millisecond); ; {
+	for pause := time.Tick(200 * time.Millisecond); ; {
 		var errs []error
 		for _, address := range s.cfg.Join {
 			cluster, err := s.askClusterAt(ctx, address)
 			if err == nil {
-				pause.Stop()
 				return cluster, nil
 			}
 			errs = append(errs, fmt.Errorf("%s: %w", address, err))
 		}
 		select {
-		case <-pause.C:
+		case <-pause:
 		case <-ctx.Done():
-			pause.Stop()
 			return nil, fmt.Errorf("join a cluster: %w; give the gRPC address of a coordinator that runs, as host:port", errors.Join(errs...))
 		}
 	}

@@ -24,7 +24,7 @@ type answer[T any] struct {
 }
 
 // askAll asks all coordinators at the same time, including this one. It returns all
-// answers, or those that it has when enough returns true. Then it cancels the other calls
+// answers, or those that it has when enough, which may be nil, returns true. Then it cancels the other calls
 // and waits for them.
 func askAll[T any](ctx context.Context, s *Server, limit time.Duration, question func(context.Context, storeClient) (T, error), enough func([]answer[T]) bool) []answer[T] {
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -46,7 +46,7 @@ func askAll[T any](ctx context.Context, s *Server, limit time.Duration, question
 	var answers []answer[T]
 	for range all {
 		answers = append(answers, <-answered)
-		if enough(answers) {
+		if enough != nil && enough(answers) {
 			break
 		}
 	}

@@ -52,3 +52,17 @@ type replica interface {
 	// BestCheckpoint is Checkpoint for the best one.
 	BestCheckpoint(job string) (path string, record *api.CheckpointRecord, ok bool)
 }
+
+// changes yields immediately, and after each change of a replica until ctx ends. It misses no
+// change that happens during the loop's body.
+func changes(ctx context.Context, changed func() <-chan struct{}) func(func() bool) {
+	return func(yield func() bool) {
+		for next := changed(); yield(); next = changed() {
+			select {
+			case <-next:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}

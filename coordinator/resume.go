@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"strings"
+	"maps"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
@@ -14,103 +14,56 @@ import (
 
 // notes records what a call has sent to its client, so that the next leader can continue
 // where the last one stopped.
-type notes interface {
-	// take notes a message before it is sent. It returns false if the client already has
-	// it.
-	take(m any) bool
-	// again reports whether the call can continue at another leader.
-	again() bool
-	// count is the number of messages sent.
-	count() int
-}
+type notes struct {
+	sent   int              // messages
+	inFile bool             // a file cannot continue in the middle
+	rows   *api.RowsRequest // asks the next leader for the rows that are still missing
 
-// notesFor returns the notes of a streaming call. Those of a RowsRequest change req.
-func notesFor(req proto.Message) notes {
-	switch req := req.(type) {
-	case *api.RowsRequest:
-		return &rowNotes{req: req}
-	case *api.LogsRequest:
-		return &logNotes{last: map[string]int64{}}
-	default:
-		return &plainNotes{}
-	}
-}
-
-// noted are the notes of a unary call.
-type noted struct{}
-
-func (noted) take(any) bool { return true }
-func (noted) again() bool   { return true }
-func (noted) count() int    { return 0 }
-
-// plainNotes are those of Watch, which continues with the newest status, and of Model, which
-// cannot continue in the middle of a file.
-type plainNotes struct {
-	n     int
-	bytes bool
-}
-
-func (p *plainNotes) take(m any) bool {
-	if _, ok := m.(*api.Piece); ok {
-		p.bytes = true
-	}
-	p.n++
-	return true
-}
-func (p *plainNotes) again() bool { return !p.bytes }
-func (p *plainNotes) count() int  { return p.n }
-
-// rowNotes ask the next leader for the rows that are still missing.
-type rowNotes struct {
-	req *api.RowsRequest
-	n   int
-}
-
-func (r *rowNotes) take(m any) bool {
-	row := m.(*api.LedgerRow)
-	if row.Step < r.req.From {
-		return false
-	}
-	r.req.From = row.Step + 1
-	r.n++
-	return true
-}
-func (r *rowNotes) again() bool { return true }
-func (r *rowNotes) count() int  { return r.n }
-
-// logNotes drop the lines that the last leader has sent. The lines of one replica come in the
-// order in which it wrote them, so their times show which ones those are. Several lines can
-// have the same time. If the leader changes between them, the later ones are lost.
-type logNotes struct {
-	last  map[string]int64 // unix nanoseconds by replica
+	// The lines of one replica come in the order in which it wrote them, so their times show
+	// which ones the last leader has sent. Several lines can have the same time. If the leader
+	// changes between them, the later ones are lost.
+	last  map[string]int64 // Unix nanoseconds by replica
 	floor map[string]int64 // last, as it was when the call moved
-	n     int
 }
 
-func (l *logNotes) take(m any) bool {
-	line := m.(*api.LogLine)
-	if floor, ok := l.floor[line.Replica]; ok && line.UnixNanos <= floor {
-		return false
+// notesFor returns the notes of a call. They change req if it asks for rows.
+func notesFor(req any) *notes {
+	rows, _ := req.(*api.RowsRequest)
+	return &notes{rows: rows, last: map[string]int64{}}
+}
+
+// take notes a message before it is sent. It returns false if the client already has it. A
+// Watch needs nothing, since it continues with the newest status.
+func (n *notes) take(m any) bool {
+	switch m := m.(type) {
+	case *api.Piece:
+		n.inFile = true
+	case *api.LedgerRow:
+		if m.Step < n.rows.From {
+			return false
+		}
+		n.rows.From = m.Step + 1
+	case *api.LogLine:
+		if floor, ok := n.floor[m.Replica]; ok && m.UnixNanos <= floor {
+			return false
+		}
+		n.last[m.Replica] = m.UnixNanos
 	}
-	l.last[line.Replica] = line.UnixNanos
-	l.n++
+	n.sent++
 	return true
 }
 
-func (l *logNotes) again() bool {
-	l.floor = make(map[string]int64, len(l.last))
-	for replica, nanos := range l.last {
-		l.floor[replica] = nanos
-	}
-	return true
+// again reports whether the call can continue at another leader.
+func (n *notes) again() bool {
+	n.floor = maps.Clone(n.last)
+	return !n.inFile
 }
-func (l *logNotes) count() int { return l.n }
 
 // begun is a server stream whose request has been read.
 type begun struct {
 	grpc.ServerStream
 	req   proto.Message
-	notes notes
+	notes *notes
 }
 
 func (b *begun) RecvMsg(m any) error {
@@ -156,9 +109,4 @@ func relay(ctx context.Context, conn grpc.ClientConnInterface, method string, re
 			return err
 		}
 	}
-}
-
-// replaceSlash turns "/convoy.v1.Jobs/Watch" into "convoy.v1.Jobs.Watch".
-func replaceSlash(method string) string {
-	return strings.ReplaceAll(strings.TrimPrefix(method, "/"), "/", ".")
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -55,7 +56,7 @@ type Server struct {
 	replica  replica
 	grpc     *grpc.Server
 	health   *health.Server
-	builtins map[digest.Sum]bool        // manifests of data that every process generates
+	digits   digest.Sum                 // of the built-in data set's manifest
 	recheck  chan struct{}              // something is to be fetched: see recheckShards
 	stopping chan struct{}              // closed when Run begins to stop
 	looked   atomic.Pointer[shardsLook] // nil until completeShards has looked
@@ -70,7 +71,7 @@ func Open(cfg Config) (_ *Server, err error) {
 		return nil, err
 	}
 	cfg.Log = cfg.Log.With(zap.String("replica", cfg.ID))
-	s := &Server{cfg: cfg, log: cfg.Log, stopping: make(chan struct{}), recheck: make(chan struct{}, 1), builtins: builtins()}
+	s := &Server{cfg: cfg, log: cfg.Log, stopping: make(chan struct{}), recheck: make(chan struct{}, 1), digits: data.Digits().Manifest.Digest()}
 	s.seldom = logs.Seldom(s.log, 10*time.Second)
 	defer func() {
 		if err != nil {
@@ -280,16 +281,10 @@ func (s *Server) Run(ctx context.Context) error {
 // watchHealth reports the coordinator as serving while its replica is ready. Calls about jobs
 // need only a leader.
 func (s *Server) watchHealth(ctx context.Context) {
-	for {
-		changed := s.replica.Changed()
+	for range changes(ctx, s.replica.Changed) {
 		leader, _, _ := s.replica.Leader()
 		s.health.SetServingStatus("", serving(s.replica.Unready() == ""))
 		s.health.SetServingStatus(api.Jobs_ServiceDesc.ServiceName, serving(leader != ""))
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
 	}
 }
 
@@ -316,11 +311,10 @@ func (s *Server) stop(gracefully bool) {
 
 func (s *Server) releaseAll() error {
 	var errs []error
-	for len(s.release) > 0 {
-		last := len(s.release) - 1
-		errs = append(errs, s.release[last]())
-		s.release = s.release[:last]
+	for _, release := range slices.Backward(s.release) {
+		errs = append(errs, release())
 	}
+	s.release = nil
 	return errors.Join(errs...)
 }
 
@@ -350,8 +344,4 @@ func (s *Server) NATSURL() string {
 }
 
 // builtin reports whether every process generates the data of a manifest.
-func (s *Server) builtin(sum digest.Sum) bool { return s.builtins[sum] }
-
-func builtins() map[digest.Sum]bool {
-	return map[digest.Sum]bool{data.Digits().Manifest.Digest(): true}
-}
+func (s *Server) builtin(sum digest.Sum) bool { return sum == s.digits }

@@ -61,7 +61,7 @@ func askSpace(ctx context.Context, c storeClient) (*api.DiskSpace, error) {
 
 // disks returns the space of all coordinators.
 func (s *Server) disks(ctx context.Context) (all []*api.DiskSpace) {
-	for _, a := range askAll(ctx, s, spaceLimit, askSpace, func([]answer[*api.DiskSpace]) bool { return false }) {
+	for _, a := range askAll(ctx, s, spaceLimit, askSpace, nil) {
 		if a.err != nil {
 			a.value = &api.DiskSpace{Replica: a.ID, Problem: "does not answer"}
 		}
@@ -96,7 +96,7 @@ func (s *Server) hasSpaceFor(ctx context.Context, m data.Manifest, missing int64
 	if missing == 0 {
 		return nil
 	}
-	return s.hasSpace(ctx, fmt.Sprintf("%s of data set %s", host.Bytes(missing), m.Name), missing)
+	return s.hasSpace(ctx, fmt.Sprintf("%s of %s", host.Bytes(missing), m.Title()), missing)
 }
 
 // whatCanGo gives commands that delete the largest ended jobs and unused sets.

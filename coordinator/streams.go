@@ -2,11 +2,12 @@ package coordinator
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/internal/cluster/rpc"
 	"convoy/ps/raftnode"
 )
 
@@ -27,7 +29,6 @@ const (
 	watchPause = 100 * time.Millisecond // between two statuses of a Watch
 	logsPause  = 300 * time.Millisecond // between two reads of all logs
 	logsLimit  = 2 * time.Second        // for one coordinator's log
-	pieceBytes = 1 << 20                // of a model's file in one message
 )
 
 // Watch sends a job's status after every change until the job has ended. If leadership
@@ -75,10 +76,8 @@ func watch[M proto.Message](s *Server, ss grpc.ServerStream, read func() (m M, e
 
 // pause waits. If the call or this coordinator ends, it returns early with an error.
 func (s *Server) pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return nil
 	case <-ctx.Done():
 		return status.FromContextError(ctx.Err()).Err()
@@ -160,13 +159,7 @@ func merged(lines []*api.LogLine) []*api.LogLine {
 		return copied
 	})
 	slices.SortStableFunc(lines, func(a, b *api.LogLine) int {
-		if a.UnixNanos != b.UnixNanos {
-			if a.UnixNanos < b.UnixNanos {
-				return -1
-			}
-			return 1
-		}
-		return strings.Compare(a.Replica, b.Replica)
+		return cmp.Or(cmp.Compare(a.UnixNanos, b.UnixNanos), strings.Compare(a.Replica, b.Replica))
 	})
 	return lines
 }
@@ -174,33 +167,18 @@ func merged(lines []*api.LogLine) []*api.LogLine {
 // logOf returns the lines that one coordinator wrote. It ignores errors, because a log is
 // useful without the lines of a coordinator that is down.
 func (s *Server) logOf(ctx context.Context, m raftnode.Member, job string) []*api.LogLine {
-	req := &api.JobRequest{Job: job}
+	req, c := &api.JobRequest{Job: job}, &collector{ctx: ctx}
 	if m.ID == s.cfg.ID {
-		c := &collector{ctx: ctx}
-		if err := s.replica.FetchLog(req, c); err != nil {
-			return nil
+		_ = s.replica.FetchLog(req, c)
+	} else if conn, err := s.conns.to(m.Address); err == nil {
+		if stream, err := api.NewReplicasClient(conn).FetchLog(ctx, req); err == nil {
+			_ = rpc.Each(stream, c.Send)
 		}
-		return c.lines
 	}
-	conn, err := s.conns.to(m.Address)
-	if err != nil {
-		return nil
-	}
-	stream, err := api.NewReplicasClient(conn).FetchLog(ctx, req)
-	if err != nil {
-		return nil
-	}
-	var lines []*api.LogLine
-	for {
-		line, err := stream.Recv()
-		if err != nil {
-			return lines
-		}
-		lines = append(lines, line)
-	}
+	return c.lines
 }
 
-// collector is the stream of a FetchLog that this process calls on itself.
+// collector is a stream of FetchLog that keeps the lines.
 type collector struct {
 	grpc.ServerStream
 	ctx   context.Context
@@ -244,7 +222,7 @@ func (s *jobService) Model(req *api.JobRequest, ss grpc.ServerStreamingServer[ap
 	if here { // an older one is better than none
 		return s.sendFile(path, record.GetSha256(), ss)
 	}
-	return status.Errorf(codes.FailedPrecondition, "no coordinator in reach has the checkpoint of job %s at step %d: start the others and ask again", j.GetJob(), step)
+	return status.Errorf(codes.FailedPrecondition, "no reachable coordinator has the checkpoint of job %s at step %d: start the others and ask again", j.GetJob(), step)
 }
 
 // modelFrom sends another coordinator's file. If sent is true, the client has got a part of
@@ -261,58 +239,29 @@ func (s *jobService) modelFrom(m raftnode.Member, req *api.JobRequest, want stri
 		return false, err
 	}
 	sum := sha256.New()
-	for {
-		piece, err := stream.Recv()
-		switch {
-		case errors.Is(err, io.EOF) && sent:
-			if hex.EncodeToString(sum.Sum(nil)) != want {
-				return true, status.Errorf(codes.DataLoss, "coordinator %s sent another checkpoint than the recorded one: ask again", m.ID)
-			}
-			return true, nil
-		case err != nil:
-			return sent, err
-		}
-		sum.Write(piece.GetData()) // a hash never fails
-		if err := ss.Send(piece); err != nil {
-			return true, err
-		}
+	err = rpc.Each(stream, func(piece *api.Piece) error {
 		sent = true
+		sum.Write(piece.GetData()) // a hash never fails
+		return ss.Send(piece)
+	})
+	if err == nil && hex.EncodeToString(sum.Sum(nil)) != want {
+		err = status.Errorf(codes.DataLoss, "coordinator %s sent another checkpoint than the recorded one: ask again", m.ID)
 	}
+	return sent, err
 }
 
 // sendFile streams a checkpoint's file and checks its SHA-256.
-func (s *jobService) sendFile(path string, want []byte, ss grpc.ServerStreamingServer[api.Piece]) (err error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return status.Errorf(codes.Internal, "coordinator %s: %v: ask again", s.cfg.ID, err)
-	}
-	defer func() {
-		if cerr := f.Close(); err == nil && cerr != nil {
-			err = status.Errorf(codes.Internal, "coordinator %s: %v", s.cfg.ID, cerr)
-		}
-	}()
-	info, err := f.Stat()
-	if err != nil {
-		return status.Errorf(codes.Internal, "coordinator %s: %v: ask again", s.cfg.ID, err)
-	}
+func (s *jobService) sendFile(path string, want []byte, ss grpc.ServerStreamingServer[api.Piece]) error {
 	sum := sha256.New()
-	for {
-		buffer := make([]byte, pieceBytes) // gRPC may read it after Send has returned
-		n, err := io.ReadFull(f, buffer)
-		if n > 0 {
-			sum.Write(buffer[:n]) // a hash never fails
-			if err := ss.Send(&api.Piece{Data: buffer[:n], FileBytes: info.Size()}); err != nil {
-				return err
-			}
-		}
-		switch {
-		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-			if !bytes.Equal(sum.Sum(nil), want) {
-				return status.Errorf(codes.DataLoss, "coordinator %s: checkpoint %s is not the file that was recorded: its disk damaged it; take the file from another coordinator", s.cfg.ID, path)
-			}
-			return nil
-		case err != nil:
-			return status.Errorf(codes.Internal, "coordinator %s: read %s: %v", s.cfg.ID, path, err)
-		}
+	f, err := os.Open(path)
+	if err == nil {
+		err = cmp.Or(rpc.SendFile(ss, f, sum), f.Close())
 	}
+	switch {
+	case errors.As(err, new(*fs.PathError)):
+		return status.Errorf(codes.Internal, "coordinator %s: %v: ask again", s.cfg.ID, err)
+	case err == nil && !bytes.Equal(sum.Sum(nil), want):
+		return status.Errorf(codes.DataLoss, "coordinator %s: checkpoint %s is not the file that was recorded: its disk damaged it; take the file from another coordinator", s.cfg.ID, path)
+	}
+	return err
 }

@@ -52,10 +52,8 @@ func (s *Server) reportEnd(ctx context.Context, r *api.JobRecord) bool {
 	defer cancel()
 	watching.Go(func() {
 		defer cancel()
-		for changed := s.replica.Changed(); s.replica.IsLeader(); changed = s.replica.Changed() {
-			select {
-			case <-changed:
-			case <-ctx.Done():
+		for range changes(ctx, s.replica.Changed) {
+			if !s.replica.IsLeader() {
 				return
 			}
 		}

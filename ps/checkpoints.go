@@ -1,10 +1,12 @@
 package ps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -19,6 +21,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/digest"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/logs"
@@ -168,25 +171,15 @@ func (c *checkpoints) fetchFrom(ctx context.Context, m raftnode.Member, req *api
 	if err != nil {
 		return err
 	}
-	for {
-		piece, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
+	return rpc.Each(stream, func(piece *api.Piece) error {
 		if err := disk.Room(c.dir, int64(len(piece.Data))); err != nil {
 			c.full, c.fullAt = err, time.Now()
 			return err
 		}
-		if _, err := to.Write(piece.Data); err != nil {
-			return err
-		}
-	}
+		_, err := to.Write(piece.Data)
+		return err
+	})
 }
-
-const pieceBytes = 1 << 20 // of a file in one message
 
 // send sends a checkpoint's file as it is here. The receiver knows its SHA-256.
 func (c *checkpoints) send(req *api.FetchCheckpointRequest, out grpc.ServerStreamingServer[api.Piece]) error {
@@ -200,24 +193,8 @@ func (c *checkpoints) send(req *api.FetchCheckpointRequest, out grpc.ServerStrea
 	if err != nil {
 		return status.Errorf(codes.NotFound, "replica %s does not have the checkpoint of job %s at step %d: ask another one", c.members.self, req.Job, req.Step)
 	}
-	defer func() { _ = f.Close() }() // only read
-	info, err := f.Stat()
-	if err != nil {
+	if err = cmp.Or(rpc.SendFile(out, f, io.Discard), f.Close()); errors.As(err, new(*fs.PathError)) {
 		return status.Errorf(codes.Internal, "replica %s: read a checkpoint of job %s: %v", c.members.self, req.Job, err)
 	}
-	for {
-		buffer := make([]byte, pieceBytes) // gRPC may read it after Send has returned
-		n, err := f.Read(buffer)
-		if n > 0 {
-			if err := out.Send(&api.Piece{Data: buffer[:n], FileBytes: info.Size()}); err != nil {
-				return err
-			}
-		}
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
-			return status.Errorf(codes.Internal, "replica %s: read a checkpoint of job %s: %v", c.members.self, req.Job, err)
-		}
-	}
+	return err
 }

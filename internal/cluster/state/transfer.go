@@ -1,16 +1,16 @@
 package state
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
 	"convoy/digest"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/numeric/floats"
 	"convoy/optim"
 )
@@ -86,14 +86,6 @@ func untilSilent(ctx context.Context, silence time.Duration) (_ context.Context,
 	}
 }
 
-// received returns why the context ended, or the stream's error.
-func received(ctx context.Context, err error) error {
-	if cause := context.Cause(ctx); cause != nil {
-		return cause
-	}
-	return err
-}
-
 // FetchState reads a state from a replica into a state of the same shape, which the result
 // keeps, and checks its digest. It gives up after a silence of stateSilence.
 func FetchState(ctx context.Context, from api.ReplicasClient, job string, into *optim.State) (*Copy, error) {
@@ -110,23 +102,15 @@ func FetchState(ctx context.Context, from api.ReplicasClient, job string, into *
 	for _, v := range vectors {
 		missing += len(v)
 	}
-	for {
-		piece, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return nil, fmt.Errorf("fetch the state: %w", received(ctx, err))
-		}
+	err = rpc.Each(stream, func(piece *api.StatePiece) error {
 		heard()
-		if head == nil {
-			head = piece
-		}
+		head = cmp.Or(head, piece)
 		n, err := place(vectors, piece)
-		if err != nil {
-			return nil, fmt.Errorf("fetch the state: %w", err)
-		}
 		missing -= n
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("fetch the state: %w", cmp.Or(context.Cause(ctx), err))
 	}
 	if head == nil || missing != 0 {
 		return nil, fmt.Errorf("fetch the state: %d floats are missing; it is fetched again", missing)
@@ -185,23 +169,18 @@ func FetchGradient(ctx context.Context, from api.ReplicasClient, job string, ste
 		return nil, fmt.Errorf("fetch gradient %d: %w", step, err)
 	}
 	g := &Gradient{}
-	for {
-		piece, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return nil, fmt.Errorf("fetch gradient %d: %w", step, received(ctx, err))
-		}
+	err = rpc.Each(stream, func(piece *api.GradientPiece) error {
 		heard()
-		if piece.Row != nil && g.Row == nil {
-			g.Row = piece.Row
-		}
+		g.Row = cmp.Or(g.Row, piece.Row)
 		v, err := floats.Decode(piece.Data)
 		if err != nil || piece.First != uint64(len(g.Data)) || len(g.Data)+len(v) > maxFloats {
-			return nil, fmt.Errorf("fetch gradient %d: a piece at %d does not follow on %d floats", step, piece.First, len(g.Data))
+			return fmt.Errorf("a piece at %d does not follow on %d floats", piece.First, len(g.Data))
 		}
 		g.Data = append(g.Data, v...)
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("fetch gradient %d: %w", step, cmp.Or(context.Cause(ctx), err))
 	}
 	if g.Row == nil || g.Row.Step != uint64(step) {
 		return nil, fmt.Errorf("fetch gradient %d: the answer has no row of that step", step)
