@@ -34,7 +34,7 @@ type StorageClient interface {
 	// Usage lists jobs, or data sets and blobs, largest first.
 	Usage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageResponse, error)
 	// DeleteJobs deletes up to 1000 jobs. If one of them cannot be deleted, it
-	// deletes none. The ID of a job that is already deleted is no error.
+	// deletes none. The ID of a job that is already deleted is not an error.
 	DeleteJobs(ctx context.Context, in *DeleteJobsRequest, opts ...grpc.CallOption) (*Deletion, error)
 	// DeleteData deletes a data set that no unfinished job or sweep needs.
 	DeleteData(ctx context.Context, in *DeleteDataRequest, opts ...grpc.CallOption) (*Deletion, error)
@@ -99,7 +99,7 @@ type StorageServer interface {
 	// Usage lists jobs, or data sets and blobs, largest first.
 	Usage(context.Context, *UsageRequest) (*UsageResponse, error)
 	// DeleteJobs deletes up to 1000 jobs. If one of them cannot be deleted, it
-	// deletes none. The ID of a job that is already deleted is no error.
+	// deletes none. The ID of a job that is already deleted is not an error.
 	DeleteJobs(context.Context, *DeleteJobsRequest) (*Deletion, error)
 	// DeleteData deletes a data set that no unfinished job or sweep needs.
 	DeleteData(context.Context, *DeleteDataRequest) (*Deletion, error)

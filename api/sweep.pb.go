@@ -27,7 +27,7 @@ const (
 	Outcome_OUTCOME_PENDING   Outcome = 0 // on its way to the next rung, or to its end
 	Outcome_OUTCOME_WAITING   Outcome = 1 // at a rung, for the other trials
 	Outcome_OUTCOME_STOPPED   Outcome = 2 // at a rung
-	Outcome_OUTCOME_FINISHED  Outcome = 3 // it ran as far as the job would alone
+	Outcome_OUTCOME_FINISHED  Outcome = 3 // it ran as far as the job would outside a sweep
 	Outcome_OUTCOME_FAILED    Outcome = 4
 	Outcome_OUTCOME_CANCELLED Outcome = 5
 )

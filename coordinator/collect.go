@@ -19,7 +19,7 @@ import (
 // until the set's next deletion, and after that deletion the log refuses the DataCommit. So
 // no removal can take a shard of a committed set, however far behind a coordinator is.
 
-// keepManifest stores the manifest of a set that has been deleted so many times.
+// keepManifest stores the manifest of a set with the number of its deletions.
 func (s *shardService) keepManifest(m data.Manifest, deletions uint64) error {
 	s.removing.RLock()
 	defer s.removing.RUnlock()

@@ -81,7 +81,7 @@ func (g guarded) RecvMsg(req any) error {
 	return err
 }
 
-// checkRequest refuses a request for somebody else's things, or in another's name.
+// checkRequest refuses a request for another user's things, or in another's name.
 func (s *Server) checkRequest(ctx context.Context, method string, req any) error {
 	who := caller(ctx)
 	if held, is := req.(*api.HeldRequest); is && held.Worker != "" && who.Role != "" && (who.Role != keys.Worker || !who.Covers(held.Worker)) {

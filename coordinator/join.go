@@ -35,7 +35,7 @@ func (s *Server) prepareFolder(raft net.Listener) error {
 	cluster, err := s.askCluster()
 	switch {
 	case err != nil && folder.UID != "":
-		s.log.Warn("the cluster does not answer; going on as the member that this folder belongs to", zap.Error(err))
+		s.log.Warn("the cluster does not answer; continuing as the member that this folder belongs to", zap.Error(err))
 		return nil
 	case err != nil:
 		return err

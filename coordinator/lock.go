@@ -13,7 +13,7 @@ import (
 )
 
 // lockFolder creates dir and locks it for this process. The kernel releases the lock when
-// the process ends, however it ends. So a lock file that is left behind locks nobody out.
+// the process ends, however it ends. So a lock file that is left behind blocks nothing.
 func lockFolder(dir string) (unlock func() error, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("run folder %s cannot be made: %w: choose a folder that you may write to", dir, err)

@@ -93,7 +93,7 @@ func (r room) admit(submit *api.JobSubmit, recipe job.Recipe, jobs int) error {
 	return r.hasWorkers(need.Worker, int(submit.WorkersMin))
 }
 
-// hasWorkers returns an error if too few of the present workers have so much memory. Without
+// hasWorkers returns an error if too few of the present workers have enough memory. Without
 // workers it returns nil, because others may come.
 func (r room) hasWorkers(need int64, least int) error {
 	if r.inProcess {

@@ -37,7 +37,7 @@ type arrival struct {
 
 const (
 	arrivalPause = 50 * time.Millisecond // between two rounds at least
-	quietFor     = 2 * time.Second       // a start may wait so long without a warning
+	quietFor     = 2 * time.Second       // a start may wait this long without a warning
 	remindEvery  = time.Minute
 	replaceLimit = 15 * time.Second // for two changes of members
 )
@@ -89,7 +89,7 @@ func (a *arrival) run(ctx context.Context) error {
 	return nil
 }
 
-// pause waits at least d. Its length varies, so that founders do not all stand for election at once.
+// pause waits at least d. Its length varies, so that founders do not all stand for election together.
 func pause(ctx context.Context, d time.Duration) {
 	var share [1]byte
 	_, _ = rand.Read(share[:]) // it never fails
@@ -186,8 +186,8 @@ func (a *arrival) follow(ctx context.Context, leader *api.HeldResponse) error {
 	return nil
 }
 
-// replace does what a user would do with a leader of an earlier release. It leaves a member alone
-// that is another process with this one's name.
+// replace does what a user would do with a leader of an earlier release. It skips a member that is
+// another process with this one's name.
 func (a *arrival) replace(ctx context.Context, d protocol.Decision) error {
 	if h, err := a.askAt(ctx, d.Member.Address, false); err != nil || h.Replica != a.cfg.ID || !protocol.Forgot(h) {
 		return err

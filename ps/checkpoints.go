@@ -144,7 +144,7 @@ func (c *checkpoints) install(ctx context.Context, id string, record *api.Checkp
 	if time.Since(c.fullAt) < fullPause {
 		return c.full
 	}
-	errs := []error{fmt.Errorf("the checkpoint at step %d is on no other replica in reach", step)}
+	errs := []error{fmt.Errorf("no other reachable replica has the checkpoint at step %d", step)}
 	for _, m := range c.members.others() {
 		err := checkpoint.Install(path, sum, func(to io.Writer) error {
 			return c.fetchFrom(ctx, m, &api.FetchCheckpointRequest{Job: id, Step: step}, to)
@@ -184,7 +184,7 @@ func (c *checkpoints) fetchFrom(ctx context.Context, m raftnode.Member, req *api
 // send sends a checkpoint's file as it is here. The receiver knows its SHA-256.
 func (c *checkpoints) send(req *api.FetchCheckpointRequest, out grpc.ServerStreamingServer[api.Piece]) error {
 	if !jobID.MatchString(req.Job) || req.Step > 1<<40 {
-		return status.Errorf(codes.InvalidArgument, "%q at step %d is no checkpoint of a job", req.Job, req.Step)
+		return status.Errorf(codes.InvalidArgument, "%q at step %d is not a checkpoint of a job", req.Job, req.Step)
 	}
 	if _, record, ok := c.Checkpoint(req.Job); record.GetStep() == req.Step && !ok {
 		return status.Errorf(codes.NotFound, "replica %s does not have the checkpoint of job %s at step %d as it was recorded: ask another one", c.members.self, req.Job, req.Step)

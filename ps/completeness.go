@@ -34,7 +34,7 @@ type completeness struct {
 	found     map[string]*completed // of the jobs that are unfinished or lack something
 	lacking   map[string]string     // what jobs lack for a vote
 	backlog   []string              // jobs to look at when there is time
-	surveying int                   // so many at the front of backlog have not been looked at
+	surveying int                   // how many at the front of backlog have not been looked at
 }
 
 // completed is what is known to be here of one job.

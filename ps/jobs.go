@@ -229,7 +229,7 @@ func (j *jobs) logLost(worker, text string) {
 }
 
 // turning is the line of a job's log about the end of its work, for good or for a while. It
-// is "" if the job goes on, or r is nil.
+// is "" if the job continues, or r is nil.
 func turning(r *api.JobRecord) string {
 	switch r.GetPhase() {
 	case api.Phase_PHASE_FINISHED:
@@ -250,7 +250,7 @@ func turning(r *api.JobRecord) string {
 			return fmt.Sprintf("back in the queue after %d committed steps", r.Committed)
 		}
 		if r.Turn > 0 && !r.Active {
-			return "resumed: it goes on when its turn comes"
+			return "resumed: it continues when its turn comes"
 		}
 	}
 	return ""

@@ -69,7 +69,7 @@ type jobShell struct {
 	preparing bool // the first state is being prepared, or there is one
 }
 
-// newJobShell starts the shell of a job. It calls unable if the job cannot go on here.
+// newJobShell starts the shell of a job. It calls unable if the job cannot continue here.
 func newJobShell(cfg shellConfig, record *api.JobRecord, unable func(job string, err error)) (*jobShell, error) {
 	recipe, err := job.ParseRecipe(record.Submit.Recipe)
 	if err == nil {
@@ -114,7 +114,7 @@ func (s *jobShell) close() {
 	s.loop.task(func(context.Context) { s.leave() })
 }
 
-// task runs f beside the loop. If f panics, the job cannot go on here.
+// task runs f beside the loop. If f panics, the job cannot continue here.
 func (s *jobShell) task(f func()) {
 	s.loop.task(func(context.Context) {
 		if err := panics.Catch(f); err != nil {
@@ -123,7 +123,7 @@ func (s *jobShell) task(f func()) {
 	})
 }
 
-// giveUp tells the loop from a task that the job cannot go on here.
+// giveUp tells the loop from a task that the job cannot continue here.
 func (s *jobShell) giveUp(err error) {
 	s.loop.post(func() {
 		if !s.closed {

@@ -59,7 +59,7 @@ func (s *jobShell) repairCheckpoint(record *api.JobRecord) {
 	}
 	if err := s.checkpoints.fetch(s.ctx, s.id(), record.Checkpoint); err != nil {
 		s.journal.write(s.id(), logs.Event("recorded checkpoint missing", zap.Error(err)),
-			fmt.Sprintf("going on without the recorded checkpoint: %v", err))
+			fmt.Sprintf("continuing without the recorded checkpoint: %v", err))
 	}
 }
 
@@ -73,20 +73,20 @@ func (s *jobShell) fromCheckpoint(record *api.JobRecord) (keeper *state.Keeper, 
 		}
 		from, meta, err := s.load(files[i].Path)
 		if err == nil && meta.Recipe.Hash() != s.job.Hash {
-			err = fmt.Errorf("%s is of another recipe", files[i].Path)
+			err = fmt.Errorf("%s belongs to another recipe", files[i].Path)
 		}
 		var sha digest.Sum
 		if err == nil {
 			sha, err = fileDigest(files[i].Path)
 		}
 		if err != nil {
-			s.journal.write(s.id(), logs.Event("checkpoint passed over", zap.Error(err)), fmt.Sprintf("checkpoint passed over: %v", err))
+			s.journal.write(s.id(), logs.Event("checkpoint passed over", zap.Error(err)), fmt.Sprintf("checkpoint skipped: %v", err))
 			continue
 		}
 		saved = append(saved, protocol.CheckpointWritten{Step: meta.Step, SHA256: sha})
 		if keeper == nil {
 			s.journal.write(s.id(), logs.Event("checkpoint loaded", zap.Int("step", meta.Step)),
-				fmt.Sprintf("going on from the checkpoint at step %d", meta.Step))
+				fmt.Sprintf("continuing from the checkpoint at step %d", meta.Step))
 			keeper = state.NewKeeper(s.job, from, meta.Step, meta.Chain)
 		}
 	}

@@ -71,7 +71,7 @@ var jobID = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,80}$`)
 // read returns a job's events. It skips a line that a crash has cut off.
 func (j *journal) read(job string) ([]*api.LogLine, error) {
 	if !jobID.MatchString(job) {
-		return nil, fmt.Errorf("%q is no job ID", job)
+		return nil, fmt.Errorf("%q is not a job ID", job)
 	}
 	f, err := os.Open(j.path(job))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -73,7 +73,7 @@ func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 	if !l.IsLeader() {
 		return raftnode.ErrNotLeader
 	}
-	// A member of an earlier release passes over the steps of a recipe that it cannot read.
+	// A member of an earlier release skips the steps of a recipe that it cannot read.
 	newRecipe := e.GetJobSubmit() != nil && l.control.Mixed() && len(l.members.others()) > 0
 	if control.NeedsUpgrade(e) || newRecipe {
 		if err := l.awaitUpgrade(ctx); err != nil {
@@ -116,7 +116,7 @@ func (l *leadership) Fresh(ctx context.Context) error {
 }
 
 const (
-	natsLostFor   = time.Second     // a leader without NATS for so long hands over
+	natsLostFor   = time.Second     // a leader without NATS for this long hands over
 	handOverPause = 5 * time.Second // between two attempts
 )
 
@@ -187,7 +187,7 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 	}
 }
 
-// successor returns the voter id if it can lead at once, or with "" the one that is
+// successor returns the voter id if it can lead immediately, or with "" the one that is
 // furthest. Such a voter answers, is connected to NATS, and holds a state of the oldest
 // active job.
 func (l *leadership) successor(ctx context.Context, id string) (raftnode.Member, error) {

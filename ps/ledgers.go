@@ -139,7 +139,7 @@ func (l *ledgers) flush(job *api.JobRecord) {
 }
 
 // note reports an error of the disk. After one, a later success would prove nothing. The
-// folder of a deleted job may vanish during a write, which is no such error.
+// folder of a deleted job may vanish during a write, which is not such an error.
 func (l *ledgers) note(id string, err error) {
 	if errors.Is(err, ledger.ErrDisk) && !l.control.Deleted(id) {
 		l.failed(err)

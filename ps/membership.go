@@ -18,7 +18,7 @@ import (
 
 // membership changes who belongs to the cluster, one change at a time, while this replica
 // leads. Errors for users are gRPC statuses; raftnode.ErrNotLeader means that the next
-// leader has to go on.
+// leader has to continue.
 type membership struct {
 	loop       *loop
 	node       *raftnode.Node
@@ -123,7 +123,7 @@ func (c *membership) checkMajority(ctx context.Context, id string) error {
 		select {
 		case <-pause.C:
 		case <-ctx.Done():
-			return status.Errorf(codes.FailedPrecondition, "without coordinator %s nobody could be elected: the log of %s does not have the last change of members yet; see that Raft's addresses reach each other, and ask again", id, strings.Join(behind, ", "))
+			return status.Errorf(codes.FailedPrecondition, "without coordinator %s no leader could be elected: the log of %s does not have the last change of members yet; see that Raft's addresses reach each other, and ask again", id, strings.Join(behind, ", "))
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// A replica joins in three stages while the job goes on. As a member without a vote it is
+// A replica joins in three stages while the job continues. As a member without a vote it is
 // "joining": it receives the log and the gradients, fetches what it lacks (see
 // completeness), and its receipts do not count. Once it has everything that a voter must
 // have, it is "ready". Then the leader gives it a vote, and it is a "voter".

@@ -11,7 +11,7 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// ErrRemoved says that the cluster goes on without this replica.
+// ErrRemoved says that the cluster continues without this replica.
 var ErrRemoved = errors.New("the cluster has removed this coordinator, which stops: its data folder may be deleted; to take it back, `coordinator cluster add` it and start it again")
 
 const (

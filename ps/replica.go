@@ -43,7 +43,7 @@ type Config struct {
 	Initial func(job.Recipe) (*optim.State, error)
 	// Zeros returns a state of the same shape, which checkpoints are read into.
 	Zeros func(job.Recipe) (*optim.State, error)
-	// Fits returns an error if the coordinator id, which has so many bytes of memory, has no
+	// Fits returns an error if the coordinator id, with this much memory in bytes, has no
 	// room for a recipe's job. A memory of 0 is unknown. Nil means that every job fits.
 	Fits   func(r job.Recipe, id string, memory int64) error
 	Memory int64 // bytes that this process may use; 0 means unknown
@@ -203,7 +203,7 @@ func (r *Replica) assemble() {
 func (r *Replica) uid() string { return cmp.Or(r.control.UID(), r.identity.first.UID) }
 
 // writeIdentity writes down whose data folder this is, once the cluster has an identity.
-// Nobody can join the cluster of a replica alone, so its folder need not say it.
+// No other replica can join one without Raft's address, so its folder need not name the cluster.
 func (r *Replica) writeIdentity() error {
 	if r.node.Alone() {
 		return nil
@@ -212,7 +212,7 @@ func (r *Replica) writeIdentity() error {
 }
 
 // fail ends the replica with an error of its disk. It tries nothing again: after a write or
-// an fsync that failed, nobody knows what is on the disk until the next start reads it.
+// an fsync that failed, the content of the disk is unknown until the next start reads it.
 func (r *Replica) fail(err error) {
 	select {
 	case r.broken <- err:

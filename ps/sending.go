@@ -15,7 +15,7 @@ type sending struct {
 }
 
 // newSending lets the copies take a tenth of the memory, where 0 is unknown. A larger copy is
-// sent alone.
+// sent by itself.
 func newSending(memory int64) sending {
 	if memory == 0 {
 		memory = math.MaxInt64
@@ -23,7 +23,7 @@ func newSending(memory int64) sending {
 	return sending{memory / 10, semaphore.NewWeighted(memory / 10)}
 }
 
-// await waits until there is room for a copy of so many bytes. Call done once it is sent.
+// await waits until there is room for a copy of this size. Call done once it is sent.
 func (s sending) await(ctx context.Context, bytes int64) (done func(), err error) {
 	taken := min(bytes, s.bytes)
 	if err := s.free.Acquire(ctx, taken); err != nil {

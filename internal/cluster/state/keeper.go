@@ -78,7 +78,7 @@ func NewKeeper(j *Job, s *optim.State, step int, chain digest.Sum) *Keeper {
 }
 
 // Share divides the arithmetic on states and gradients among r's threads. The bits do not
-// change. Nobody else may use r during a call of the keeper.
+// change. r must not be used elsewhere during a call of the keeper.
 func (k *Keeper) Share(r optim.Runner) { k.optimizer = optim.New(k.job.Rule, r) }
 
 // LimitAhead makes the keeper buffer fewer gradients beyond the next one than MaxAhead.
@@ -158,7 +158,7 @@ func (k *Keeper) AddChunk(c *api.Gradient, data []float32) (count int, err error
 	}
 	in := k.at(int(c.Step))
 	if in.data == nil || in.data.Chunks() != int(c.Chunks) {
-		in.data = NewAssembly(int(c.Chunks)) // another sender cuts otherwise: begin anew
+		in.data = NewAssembly(int(c.Chunks)) // another sender has other chunks: begin again
 	}
 	fresh, err := in.data.Add(k.GradientLen(int(c.Step)), int(c.Chunks), int(c.Chunk), data)
 	if err != nil {

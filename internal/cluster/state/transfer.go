@@ -120,7 +120,7 @@ func FetchState(ctx context.Context, from api.ReplicasClient, job string, into *
 		return nil, fmt.Errorf("fetch the state of step %d: it arrived with digest %s, its sender says %x", head.Step, sum, head.Digest)
 	}
 	if head.Step > maxSteps {
-		return nil, fmt.Errorf("fetch the state: it is of step %d, no job has so many", head.Step)
+		return nil, fmt.Errorf("fetch the state: its step %d is beyond any job's last", head.Step)
 	}
 	c.Step, c.Chain, c.Rows = int(head.Step), chain, head.Rows
 	return c, nil
