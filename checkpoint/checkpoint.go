@@ -188,7 +188,7 @@ func Install(path string, sum digest.Sum, fill func(io.Writer) error) error {
 			return err
 		}
 		if got := digest.Sum(sha.Sum(nil)); got != sum {
-			return fmt.Errorf("what came has SHA-256 %s, want %s", got, sum)
+			return fmt.Errorf("the received file has SHA-256 %s, want %s", got, sum)
 		}
 		return nil
 	})
@@ -201,7 +201,7 @@ func Install(path string, sum digest.Sum, fill func(io.Writer) error) error {
 // layout returns the header of a state's file.
 func layout(s *optim.State, m Meta) (*header, error) {
 	if got := s.Digest(); got != m.Digest {
-		return nil, fmt.Errorf("the state of step %d has digest %s, not %s as it should", m.Step, got, m.Digest)
+		return nil, fmt.Errorf("the state of step %d has digest %s, not %s as recorded", m.Step, got, m.Digest)
 	}
 	if err := optim.Check(m.Recipe.Optimizer); err != nil {
 		return nil, err
@@ -305,7 +305,7 @@ func load(f io.ReaderAt, size int64, into *optim.State) (m Meta, err error) {
 }
 
 // ErrDamaged is wrapped by errors about a file whose content has changed since Write.
-var ErrDamaged = errors.New("the file is damaged; go on from an older checkpoint")
+var ErrDamaged = errors.New("the file is damaged; continue from an older checkpoint")
 
 // damaged adds what to do about a damaged file.
 func damaged(err error) error { return fmt.Errorf("%w: %w", err, ErrDamaged) }
@@ -319,7 +319,7 @@ func (h *header) fits(s *optim.State, r job.Recipe) error {
 	case !slices.EqualFunc(h.Tensors[:n], want[:len(s.Layout)], same) || len(slots) > 0 && !isSlot(slots[0].Name):
 		return fmt.Errorf("its tensors are not those of model %s as this program builds it: use the release that wrote it", r.Model)
 	case !slices.EqualFunc(slots, want[n:], same):
-		return fmt.Errorf("%d tensors of optimizer slots, this optimizer has %d: go on with the optimizer that the file was written with", len(slots), len(want)-n)
+		return fmt.Errorf("%d tensors of optimizer slots, this optimizer has %d: continue with the optimizer that the file was written with", len(slots), len(want)-n)
 	}
 	return nil
 }

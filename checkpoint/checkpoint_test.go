@@ -78,11 +78,11 @@ func TestReadsBack(t *testing.T) {
 		if err := Verify(path, sum); err != nil {
 			t.Error(err)
 		}
-		if err := Verify(path, digest.Sum{}); err == nil || !strings.Contains(err.Error(), "go on from an older checkpoint") {
+		if err := Verify(path, digest.Sum{}); err == nil || !strings.Contains(err.Error(), "continue from an older checkpoint") {
 			t.Errorf("another sum: %v", err)
 		}
 		other := optim.SGD{Momentum: 0.9 - momentum}
-		if _, err := Load(path, optim.StateOf(other, s.Layout, s.Params)); err == nil || !strings.Contains(err.Error(), "go on with the optimizer") {
+		if _, err := Load(path, optim.StateOf(other, s.Layout, s.Params)); err == nil || !strings.Contains(err.Error(), "continue with the optimizer") {
 			t.Errorf("another optimizer: %v", err)
 		}
 		if _, err := Load(path, optim.StateOf(other, s.Layout[:2], s.Params[:10])); err == nil || !strings.Contains(err.Error(), "not those of model lenet") {
@@ -132,9 +132,9 @@ func TestReadRefuses(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "a.safetensors")
 	for name, c := range map[string]struct{ header, want string }{
-		"no JSON":        {"[]", "no JSON object"},
-		"foreign":        {`{"a":{"dtype":"F32","shape":[1],"data_offsets":[0,4]}}`, "no checkpoint of convoy"},
-		"twice":          {`{"a":{"dtype":"F32","shape":[1],"data_offsets":[0,4]},"a":{"dtype":"F32","shape":[1],"data_offsets":[0,4]}}`, "comes twice"},
+		"no JSON":        {"[]", "not a JSON object"},
+		"foreign":        {`{"a":{"dtype":"F32","shape":[1],"data_offsets":[0,4]}}`, "not a checkpoint of convoy"},
+		"twice":          {`{"a":{"dtype":"F32","shape":[1],"data_offsets":[0,4]},"a":{"dtype":"F32","shape":[1],"data_offsets":[0,4]}}`, "appears twice"},
 		"gap":            {`{"a":{"dtype":"F32","shape":[1],"data_offsets":[4,8]}}`, "begins at byte 4"},
 		"too long":       {`{"a":{"dtype":"F32","shape":[2],"data_offsets":[0,8]}}`, "announces 8"},
 		"shape":          {`{"a":{"dtype":"F32","shape":[2],"data_offsets":[0,4]}}`, "shape [2] of F32 in 4 bytes"},

@@ -14,13 +14,13 @@ const want = "name the folder of a run, or a .safetensors file that convoy wrote
 
 // beginnings are the first bytes of files that users mistake for checkpoints.
 var beginnings = []struct{ name, magic string }{
-	{"a picture", "\x89PNG"},
-	{"a picture", "\xff\xd8\xff"},
-	{"a picture", "GIF8"},
-	{"a picture", "BM"},
-	{"a picture", "II*\x00"},
-	{"a picture", "MM\x00*"},
-	{"a picture or a sound", "RIFF"},
+	{"an image", "\x89PNG"},
+	{"an image", "\xff\xd8\xff"},
+	{"an image", "GIF8"},
+	{"an image", "BM"},
+	{"an image", "II*\x00"},
+	{"an image", "MM\x00*"},
+	{"an image or a sound", "RIFF"},
 	{"a ZIP archive, as PyTorch, Keras and NumPy save models and arrays", "PK\x03\x04"},
 	{"a pickle, as PyTorch and scikit-learn save models", "\x80\x02"},
 	{"a pickle, as PyTorch and scikit-learn save models", "\x80\x03"},
@@ -58,7 +58,7 @@ func unreadable(f io.ReaderAt, err error) error {
 	}
 	for _, b := range beginnings {
 		if bytes.HasPrefix(head, []byte(b.magic)) {
-			return fmt.Errorf("no safetensors file but %s: %s", b.name, want)
+			return fmt.Errorf("not a safetensors file but %s: %s", b.name, want)
 		}
 	}
 	if n > lengthSize && bytes.HasPrefix(bytes.TrimSpace(head[lengthSize:]), []byte("{")) {
@@ -80,7 +80,7 @@ type changedError struct{ got, want digest.Sum }
 func (e changedError) Unwrap() error { return ErrDamaged }
 
 func (e changedError) Error() string {
-	return fmt.Sprintf("the state's digest is %s, the file says %s: another program changed it, or the file is damaged; go on from an older checkpoint%s", e.got, e.want, asWeights)
+	return fmt.Sprintf("the state's digest is %s, the file says %s: another program changed it, or the file is damaged; continue from an older checkpoint%s", e.got, e.want, asWeights)
 }
 
 // IsExport reports whether path is a safetensors file that `coordinator model export` wrote.
@@ -102,7 +102,7 @@ func (h *header) exported() bool {
 // network its tensors belong to, or what it was trained on.
 func errForeign(h *header) error {
 	if h.exported() {
-		return errors.New("no checkpoint but a file that `model export` wrote for other programs: name the run that it came from" + asWeights)
+		return errors.New("not a checkpoint but a file that `model export` wrote for other programs: name the run that it came from" + asWeights)
 	}
 	const named = 3
 	about := "without tensors"
@@ -115,5 +115,5 @@ func errForeign(h *header) error {
 	if more := len(h.Tensors) - named; more > 0 {
 		about += fmt.Sprintf(" and %d more", more)
 	}
-	return fmt.Errorf("no checkpoint of convoy but a safetensors file of another program %s, which does not say what network they belong to: %s", about, want+asWeights)
+	return fmt.Errorf("not a checkpoint of convoy but a safetensors file of another program %s, which does not say what network they belong to: %s", about, want+asWeights)
 }

@@ -24,7 +24,7 @@ func TestForeign(t *testing.T) {
 		"empty":                {tensors(`{}`, 0), "without tensors"},
 		"a type of the future": {tensors(`{"w":{"dtype":"F2","shape":[4],"data_offsets":[0,1]}}`, 1), "a safetensors file of another program"},
 		"half a download":      {tensors(`{"w":{"dtype":"F32","shape":[9],"data_offsets":[0,36]}}`, 7), "a part of one"},
-		"a picture":            {"\x89PNG\r\n\x1a\n0123456789", "a picture"},
+		"an image":             {"\x89PNG\r\n\x1a\n0123456789", "an image"},
 		"PyTorch's own format": {"PK\x03\x04archive/data.pkl", "as PyTorch"},
 	} {
 		path := filepath.Join(t.TempDir(), "x.safetensors")

@@ -102,14 +102,14 @@ type description struct {
 func readHeader(in io.ReaderAt, size int64) (*header, error) {
 	var length [lengthSize]byte
 	if size < lengthSize {
-		return nil, fmt.Errorf("%d bytes are no safetensors file", size)
+		return nil, fmt.Errorf("%d bytes are not a safetensors file", size)
 	}
 	if _, err := in.ReadAt(length[:], 0); err != nil {
 		return nil, err
 	}
 	n := binary.LittleEndian.Uint64(length[:])
 	if n < 2 || n > maxHeader || int64(n) > size-lengthSize {
-		return nil, fmt.Errorf("a header of %d bytes in a file of %d is no safetensors file", n, size)
+		return nil, fmt.Errorf("a header of %d bytes in a file of %d is not a safetensors file", n, size)
 	}
 	text := make([]byte, n)
 	if _, err := in.ReadAt(text, lengthSize); err != nil {
@@ -135,13 +135,13 @@ func readHeader(in io.ReaderAt, size int64) (*header, error) {
 	return h, nil
 }
 
-// parseHeader reads the JSON. A name that comes twice is an error, which is why
+// parseHeader reads the JSON. A name that appears twice is an error, which is why
 // the object is not simply decoded into a map.
 func parseHeader(text []byte) (*header, error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return nil, errors.New("no JSON object")
+		return nil, errors.New("not a JSON object")
 	}
 	h := &header{}
 	seen := map[string]bool{}
@@ -152,7 +152,7 @@ func parseHeader(text []byte) (*header, error) {
 		}
 		name, ok := t.(string)
 		if !ok || seen[name] {
-			return nil, fmt.Errorf("name %v comes twice", t)
+			return nil, fmt.Errorf("name %v appears twice", t)
 		}
 		seen[name] = true
 		if name == metadataKey {
@@ -186,7 +186,7 @@ func (v description) entry(name string) (entry, error) {
 	size, known := elementBits[v.DType]
 	switch {
 	case !known && !typeName.MatchString(v.DType):
-		return entry{}, fmt.Errorf("type %q is not known", v.DType)
+		return entry{}, fmt.Errorf("type %q is unknown", v.DType)
 	case len(v.Offsets) != 2 || v.Offsets[0] < 0 || v.Offsets[1] < v.Offsets[0] || v.Offsets[1] > maxFile:
 		return entry{}, fmt.Errorf("offsets %v", v.Offsets)
 	case len(v.Shape) > maxDims:

@@ -72,7 +72,7 @@ func viewOf(value any) (view, error) {
 	}
 	// A further argument has flags that change the values, such as a pending negation.
 	if n := len(call.Args); n < 4 || n > plainArguments[call.Function] {
-		return view{dims: dimsIn(call.Args)}, unconvertible{fmt.Errorf("it is no plain tensor (%.80q): save a dense copy in float32", call.Function)}
+		return view{dims: dimsIn(call.Args)}, unconvertible{fmt.Errorf("it is not a plain tensor (%.80q): save a dense copy in float32", call.Function)}
 	}
 	s, isStorage := storageOf(call.Args[0])
 	offset, isOffset := natural(call.Args[1])
@@ -114,7 +114,7 @@ func dimsIn(args pickle.Tuple) []int {
 	return nil
 }
 
-// container is the memory of a tensor beside its values, in bytes.
+// container is the memory of a tensor without its values, in bytes.
 const container = 256
 
 // values copies the tensor out of its storage's bytes.

@@ -140,7 +140,7 @@ func otherType(name string) error {
 	return unconvertible{fmt.Errorf("it has the type %.80s: convert it to float32", name)}
 }
 
-// afford returns an error if so many bytes of weights do not fit into memory.
+// afford returns an error if this many bytes of weights do not fit into memory.
 func afford(bytes int64) error { return host.Afford("reading the weights", bytes, "") }
 
 // readAt reads n bytes. The caller has compared n with the file's size.

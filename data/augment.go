@@ -2,6 +2,7 @@ package data
 
 import (
 	"math"
+	"slices"
 
 	"convoy/internal/numeric/rng"
 	"convoy/job"
@@ -135,7 +136,7 @@ func (g *augmenter) move(dst, src []byte, c changes) {
 		in := src[(channel*g.height+y)*g.width:][:g.width]
 		g.moveRow(out, in, c.dx)
 		if c.flip {
-			reverse(out)
+			slices.Reverse(out)
 		}
 	}
 }
@@ -159,12 +160,6 @@ func (g *augmenter) fill(out []byte, edge byte) {
 	}
 	for i := range out {
 		out[i] = edge
-	}
-}
-
-func reverse(row []byte) {
-	for i, j := 0, len(row)-1; i < j; i, j = i+1, j-1 {
-		row[i], row[j] = row[j], row[i]
 	}
 }
 

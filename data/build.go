@@ -66,7 +66,7 @@ func eachShard(ctx context.Context, m Manifest, do func(at int) error) error {
 // examples it also returns the sums of their pixels.
 func (s source) buildShard(m Manifest, at int, sink func(int, Shard, []byte) error) (sums []PixelSums, err error) {
 	shard := &m.Shards[at]
-	b, err := encodeShard(m, *shard, s.split(shard.Split))
+	b, err := s.encodeShard(m, *shard)
 	if err != nil {
 		return nil, err
 	}
@@ -124,14 +124,14 @@ func cut(split string, n, size, target int) (shards []Shard) {
 	return shards
 }
 
-// encodeShard returns the bytes of the shard that s describes.
-func encodeShard(m Manifest, s Shard, from examples) ([]byte, error) {
-	size := m.ImageBytes()
-	b := make([]byte, shardBytes(size, s.Count))
-	copy(b, shardHeaderOf(m, s))
-	pixels, labels := shardParts(b, size, s.Count)
-	for i := range s.Count {
-		label, err := from.Read(s.First+i, pixels[i*size:(i+1)*size])
+// encodeShard returns the bytes of the shard that the manifest describes.
+func (s source) encodeShard(m Manifest, shard Shard) ([]byte, error) {
+	from, size := s.split(shard.Split), m.ImageBytes()
+	b := make([]byte, shardBytes(size, shard.Count))
+	copy(b, shardHeaderOf(m, shard))
+	pixels, labels := shardParts(b, size, shard.Count)
+	for i := range shard.Count {
+		label, err := from.Read(shard.First+i, pixels[i*size:(i+1)*size])
 		if err != nil {
 			return nil, err
 		}

@@ -75,18 +75,11 @@ func (s *Set) Shard(shard Shard) ([]byte, error) {
 	if s.stored != nil {
 		return s.stored(shard)
 	}
-	return encodeShard(s.Manifest, shard, splitReader{s.split(shard.Split)})
+	return source{train: splitReader{s.Train}, test: splitReader{s.Test}}.encodeShard(s.Manifest, shard)
 }
 
 // TestFrom describes where the test examples come from.
 func (s *Set) TestFrom() string { return testFrom(s.Manifest, s.testFolder) }
-
-func (s *Set) split(name string) Split {
-	if name == Train {
-		return s.Train
-	}
-	return s.Test
-}
 
 // Builtin reports whether the set called name needs no files.
 func Builtin(name string) bool { return name == builtin }
@@ -108,15 +101,10 @@ func Open(name, dir string) (*Set, error) {
 // that was damaged or removed causes a panic.
 func OpenWith(ctx context.Context, name, dir string, o Options) (*Set, error) {
 	set, err := open(ctx, name, dir, o, min(MaxResidentBytes, host.Memory()/2))
-	return orPanic(set), err
-}
-
-// orPanic makes a failed read of set panic, for callers that do not check Err.
-func orPanic(set *Set) *Set {
-	if set != nil && set.source != nil {
+	if err == nil && set.source != nil { // callers do not check Err
 		set.source.fail = func(err error) { panic("data: " + err.Error()) }
 	}
-	return set
+	return set, err
 }
 
 // Stream is like OpenWith, but needs little memory. It holds at most 64 MiB of

@@ -76,9 +76,9 @@ func (d *drawn) Example(i int, pixels []byte) int {
 	return int(d.labels[i])
 }
 
-func (d *drawn) fetch(i int) {
-	fetch(d.pixels()[i*digits.Size : (i+1)*digits.Size])
-	fetch(d.labels[i : i+1])
+func (d *drawn) prefetch(i int) {
+	prefetch(d.pixels()[i*digits.Size : (i+1)*digits.Size])
+	prefetch(d.labels[i : i+1])
 }
 
 // draw returns example i. It draws the example if that has not happened yet.

@@ -30,14 +30,14 @@ type Preparation struct {
 	free []*workspace
 }
 
-// A fetcher is a split that can prefetch an example's pixels into the cache. An
+// A prefetcher is a split that can prefetch an example's pixels into the cache. An
 // epoch's order is random, and waiting for each small image in turn takes
 // longer than preparing it.
-type fetcher interface{ fetch(i int) }
+type prefetcher interface{ prefetch(i int) }
 
-// fetchedBytes is the largest image that is prefetched. For larger images the
+// prefetchedBytes is the largest image that is prefetched. For larger images the
 // processor's own prefetching suffices.
-const fetchedBytes = 4 << 10
+const prefetchedBytes = 4 << 10
 
 // workspace is the memory for preparing one example.
 type workspace struct {
@@ -84,9 +84,9 @@ func (p *Preparation) fill(s Split, indices []int, images []float32, labels []in
 	}
 	w := p.take()
 	defer p.give(w)
-	if f, ok := s.(fetcher); ok && len(w.image) <= fetchedBytes {
+	if f, ok := s.(prefetcher); ok && len(w.image) <= prefetchedBytes {
 		for _, i := range indices {
-			f.fetch(i)
+			f.prefetch(i)
 		}
 	}
 	for k, i := range indices {

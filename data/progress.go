@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"sync"
 
 	"convoy/data/internal/formats"
@@ -12,13 +13,18 @@ type Stage string
 // These are the stages, in their order. A set passes only through those that
 // its format needs.
 const (
-	StageList   Stage = formats.StageList   // counts files; the total is unknown
-	StageUnpack Stage = formats.StageUnpack // counts bytes; the total is unknown
-	StageSizes  Stage = formats.StageSizes  // counts files
-	StageDecode Stage = formats.StageDecode // counts files
-	StageShard  Stage = "making shards"     // counts examples
-	StageCheck  Stage = "checking shards"   // counts shards
+	StageList   Stage = formats.StageList   // the total is unknown
+	StageUnpack Stage = formats.StageUnpack // the total is unknown
+	StageSizes  Stage = formats.StageSizes
+	StageDecode Stage = formats.StageDecode
+	StageShard  Stage = "making shards"
+	StageCheck  Stage = "checking shards"
 )
+
+// Unit returns the noun, in the plural, that the stage counts.
+func (s Stage) Unit() string {
+	return cmp.Or(map[Stage]string{StageUnpack: "bytes", StageShard: "examples", StageCheck: "shards"}[s], "files")
+}
 
 // Progress receives the progress of opening, importing or verifying a set.
 type Progress interface {

@@ -137,9 +137,9 @@ func (r *resident) Example(i int, pixels []byte) int {
 	return p.example(i-p.first, r.size, pixels)
 }
 
-func (r *resident) fetch(i int) {
+func (r *resident) prefetch(i int) {
 	p := r.partOf(i)
-	fetch(p.image(i-p.first, r.size))
+	prefetch(p.image(i-p.first, r.size))
 }
 
 // partOf returns the last part that begins at or before example i.

@@ -3,6 +3,7 @@ package data
 import (
 	"context"
 	"maps"
+	"slices"
 
 	"convoy/digest"
 )
@@ -69,11 +70,6 @@ func (s *Shared) free(memory int64) int64 {
 	return min(memory, MaxResidentBytes)
 }
 
-func living(all []context.Context) (alive []context.Context) {
-	for _, life := range all {
-		if life.Err() == nil {
-			alive = append(alive, life)
-		}
-	}
-	return alive
+func living(all []context.Context) []context.Context {
+	return slices.DeleteFunc(slices.Clone(all), func(life context.Context) bool { return life.Err() != nil })
 }

@@ -14,11 +14,11 @@ import (
 	"convoy/internal/system/platform"
 )
 
-// stage is a temporary folder next to its destination. finish gives it the
-// final name. A locked file next to it shows that its process is alive. After a
+// staging is a temporary folder, the stage, next to its destination. finish gives
+// it the final name. A locked file next to it shows that its process is alive. After a
 // process was killed, the next one that writes to the same destination removes
 // its stage.
-type stage struct {
+type staging struct {
 	to, dir string
 	lock    *os.File
 	made    []string // outer folders that had to be created, the innermost first
@@ -28,8 +28,8 @@ type stage struct {
 const lockEnding = ".lock"
 
 // newStage creates a stage for the folder to.
-func newStage(to string) (*stage, error) {
-	s := &stage{to: filepath.Clean(to)}
+func newStage(to string) (*staging, error) {
+	s := &staging{to: filepath.Clean(to)}
 	parent := filepath.Dir(s.to)
 	for dir := parent; ; dir = filepath.Dir(dir) {
 		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
@@ -67,7 +67,7 @@ func newStage(to string) (*stage, error) {
 }
 
 // finish gives the folder its final name.
-func (s *stage) finish() error {
+func (s *staging) finish() error {
 	// The destination may be an empty folder, which not every system replaces.
 	if err := remove(s.to); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (s *stage) finish() error {
 
 // close removes the stage, unless it was finished, and the folders that
 // newStage created for it.
-func (s *stage) close() error {
+func (s *staging) close() error {
 	err := errors.Join(os.RemoveAll(s.dir), s.lock.Close(), remove(s.lock.Name()))
 	if _, missing := os.Stat(s.to); missing != nil {
 		for _, dir := range s.made {

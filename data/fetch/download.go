@@ -116,7 +116,7 @@ func (d *download) attempt(ctx context.Context) (size int64, err error) {
 	case http.StatusOK:
 	case http.StatusPartialContent:
 		if _, err := fmt.Sscanf(response.Header.Get("Content-Range"), "bytes %d-", &at); err != nil || at > have {
-			return 0, refused{fmt.Errorf("its answer has no sensible Content-Range")}
+			return 0, refused{errors.New("its answer has no valid Content-Range")}
 		}
 	case http.StatusRequestedRangeNotSatisfiable: // the part has all bytes of the file, or too many
 		return have, nil
@@ -213,9 +213,9 @@ func (d *download) check() error {
 		}
 	}
 	if start[0] == '<' {
-		return refused{errors.New("a web page came instead of the file, as from a network that wants you to log in")}
+		return refused{errors.New("the server sent a web page instead of the file, as networks do that want you to log in")}
 	}
-	return refused{errors.New("what came is not the published file: its digest differs")}
+	return refused{errors.New("the download is not the published file: its digest differs")}
 }
 
 // digest returns the SHA-256 of the file at path, in the sense of File.SHA256.

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,12 +43,7 @@ type Got struct {
 // Have reports whether dir holds all of the set's files. Files get their names
 // only when they are complete, so Have checks only the names.
 func (s Set) Have(dir string) bool {
-	for _, f := range s.Files {
-		if !f.in(dir) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(s.Files, func(f File) bool { return !f.in(dir) })
 }
 
 func (f File) in(dir string) bool {
@@ -81,7 +77,7 @@ func (s Set) Fetch(ctx context.Context, dir string, o Options) (got Got, err err
 	for _, f := range s.Files {
 		got.Files = append(got.Files, f.names()...)
 		if f.in(dir) {
-			if err := f.whole(dir); err != nil {
+			if err := f.checkExisting(dir); err != nil {
 				return Got{}, err
 			}
 			continue
@@ -95,9 +91,9 @@ func (s Set) Fetch(ctx context.Context, dir string, o Options) (got Got, err err
 	return got, nil
 }
 
-// whole checks a file that exists already. Files from an archive have no
+// checkExisting checks a file that exists already. Files from an archive have no
 // published digest.
-func (f File) whole(dir string) error {
+func (f File) checkExisting(dir string) error {
 	if f.Holds != nil {
 		return nil
 	}
@@ -118,11 +114,11 @@ func (f File) fetch(ctx context.Context, hosts []string, dir string, o Options) 
 	part := filepath.Join(dir, "."+f.Name+".part")
 	var errs []error
 	for _, host := range hosts {
-		from, err := address(host, f.Name)
+		folder, err := url.Parse(host)
 		if err != nil {
 			return 0, err
 		}
-		d := download{file: f, from: from, part: part, o: o}
+		d := download{file: f, from: folder.JoinPath(f.Name), part: part, o: o}
 		n, err := d.run(ctx)
 		if err == nil {
 			return n, f.place(part, dir)
@@ -133,7 +129,7 @@ func (f File) fetch(ctx context.Context, hosts []string, dir string, o Options) 
 		if local := (*fs.PathError)(nil); errors.As(err, &local) {
 			return 0, fmt.Errorf("%w: make room there, or name another folder", err)
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", from.Redacted(), err))
+		errs = append(errs, fmt.Errorf("%s: %w", d.from.Redacted(), err))
 	}
 	return 0, Unreachable{File: f.Name, Dir: dir, err: errors.Join(errs...)}
 }
@@ -145,19 +141,10 @@ type Unreachable struct {
 }
 
 func (e Unreachable) Error() string {
-	return fmt.Sprintf("%s did not come: %s", e.File, strings.ReplaceAll(e.err.Error(), "\n", "; "))
+	return fmt.Sprintf("%s could not be downloaded: %s", e.File, strings.ReplaceAll(e.err.Error(), "\n", "; "))
 }
 
 func (e Unreachable) Unwrap() error { return e.err }
-
-// address returns the address of a file in a folder.
-func address(host, name string) (*url.URL, error) {
-	u, err := url.Parse(host)
-	if err != nil {
-		return nil, err
-	}
-	return u.JoinPath(name), nil
-}
 
 // place gives a complete download its name, or unpacks the files of an archive.
 func (f File) place(part, dir string) error {

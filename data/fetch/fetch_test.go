@@ -239,7 +239,7 @@ func TestFetchErrors(t *testing.T) {
 		"login page": {func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
 			_, _ = w.Write([]byte("<html>Welcome to our network"))
 			return true
-		}, "wants you to log in", 1},
+		}, "want you to log in", 1},
 		"another file": {func(w http.ResponseWriter, _ *http.Request, b []byte) bool {
 			_, _ = w.Write(b[:len(b)-1])
 			return true

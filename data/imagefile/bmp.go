@@ -160,7 +160,7 @@ func (b *bmpFile) row(rows []byte, y int) ([]byte, error) {
 		y = b.height - 1 - y
 	}
 	if len(rows) < y*size+(b.width*b.bits+7)/8 {
-		return nil, errors.New("its last rows are missing")
+		return nil, errRows
 	}
 	return rows[y*size:], nil
 }
@@ -238,7 +238,7 @@ func (b *bmpFile) runs(m *image.Paletted, in *bytes.Reader) error {
 	var pair [2]byte
 	for y < b.height {
 		if n, _ := in.Read(pair[:]); n < 2 {
-			return errors.New("its last rows are missing")
+			return errRows
 		}
 		count, v := int(pair[0]), pair[1]
 		switch {
@@ -250,7 +250,7 @@ func (b *bmpFile) runs(m *image.Paletted, in *bytes.Reader) error {
 			return nil
 		case v == 2: // a step right and up
 			if n, _ := in.Read(pair[:]); n < 2 {
-				return errors.New("its last rows are missing")
+				return errRows
 			}
 			x, y = x+int(pair[0]), y+int(pair[1])
 		default: // v unencoded pixels, padded to an even number of bytes
@@ -260,7 +260,7 @@ func (b *bmpFile) runs(m *image.Paletted, in *bytes.Reader) error {
 			}
 			plain := make([]byte, stored+stored%2)
 			if n, _ := in.Read(plain); n < stored {
-				return errors.New("its last rows are missing")
+				return errRows
 			}
 			pixels(int(v), func() byte { first := plain[0]; plain = plain[1:]; return first })
 		}

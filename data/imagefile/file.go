@@ -1,9 +1,10 @@
 package imagefile
 
 import (
+	"bytes"
 	"errors"
 	"io"
-	"strings"
+	"slices"
 )
 
 // file allows reads at any offset, so that headers can be found without reading
@@ -12,6 +13,13 @@ type file struct {
 	io.ReaderAt
 	size int64
 }
+
+func fileOf(content []byte) file { return file{bytes.NewReader(content), int64(len(content))} }
+
+var (
+	errHeader = errors.New("its header is incomplete")
+	errRows   = errors.New("its last rows are missing")
+)
 
 // at returns exactly n bytes from offset, or an error.
 func (f file) at(offset int64, n int) ([]byte, error) {
@@ -33,17 +41,10 @@ func (f file) upTo(offset int64, n int) ([]byte, error) {
 // starts returns a function that matches files starting with one of the given
 // texts.
 func starts(with ...string) func([]byte) bool {
-	return func(head []byte) bool {
-		for _, w := range with {
-			if has(head, 0, w) {
-				return true
-			}
-		}
-		return false
-	}
+	return func(head []byte) bool { return has(head, 0, with...) }
 }
 
-// has reports whether head contains text at an offset.
-func has(head []byte, offset int, text string) bool {
-	return len(head) >= offset && strings.HasPrefix(string(head[offset:]), text)
+// has reports whether head contains one of the texts at an offset.
+func has(head []byte, offset int, texts ...string) bool {
+	return len(head) >= offset && slices.ContainsFunc(texts, func(text string) bool { return bytes.HasPrefix(head[offset:], []byte(text)) })
 }

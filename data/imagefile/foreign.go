@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// foreign returns an error if a file is known not to be a supported picture.
+// foreign returns an error if a file is known not to be a supported image.
 // The error says what the file is and how to convert it. Otherwise foreign
 // returns nil.
 func foreign(head []byte, size int64) error {
@@ -18,10 +18,8 @@ func foreign(head []byte, size int64) error {
 		return k.error()
 	}
 	for _, k := range foreignKinds {
-		for _, magic := range k.magic {
-			if has(head, k.offset, magic) {
-				return k.error()
-			}
+		if has(head, k.offset, k.magic...) {
+			return k.error()
 		}
 	}
 	if isPNM(head) {
@@ -45,7 +43,7 @@ func (k kind) error() error {
 	return unsupported{fmt.Sprintf("this is %s: %s", k.name, k.remedy)}
 }
 
-// convert returns the error for pictures in unsupported formats, with the
+// convert returns the error for images in unsupported formats, with the
 // remedy.
 func convert(name string) error {
 	return unsupported{fmt.Sprintf("this is %s, which is not read: convert it to PNG or JPEG, for example with ImageMagick: magick OLD NEW.png", name)}
@@ -55,7 +53,7 @@ const (
 	unpackIt   = "unpack it first"
 	takeFrames = "save single frames of it as PNG, for example with ffmpeg: ffmpeg -i FILE frame%04d.png"
 	removeIt   = "remove it"
-	exportIt   = "export the picture in it as PNG"
+	exportIt   = "export the image in it as PNG"
 )
 
 var foreignKinds = []kind{
@@ -78,7 +76,7 @@ var foreignKinds = []kind{
 	{"a DirectDraw surface (DDS)", "", 0, []string{"DDS "}},
 	{"a FITS file", "", 0, []string{"SIMPLE  ="}},
 	{"a DICOM file", "", 128, []string{"DICM"}},
-	{"a PFM picture of floating-point numbers", "", 0, []string{"PF\n", "Pf\n"}},
+	{"a PFM image of floating-point numbers", "", 0, []string{"PF\n", "Pf\n"}},
 	{"camera raw", "", 0, []string{"FUJIFILMCCD-RAW", "IIRO", "IIRS", "MMOR", "IIU\x00", "FOVb", "\x00MRM"}},
 	{"camera raw", "", 8, []string{"CR\x02\x00"}},
 	{"a video", takeFrames, 8, []string{"AVI "}},
@@ -90,9 +88,9 @@ var foreignKinds = []kind{
 	{"an IDX file of a whole data set", exportIt, 0, []string{"\x00\x00\x08\x01", "\x00\x00\x08\x03"}},
 	{"a NumPy array", exportIt, 0, []string{"\x93NUMPY"}},
 	{"an HDF5 or MATLAB file", exportIt, 0, []string{"\x89HDF", "MATLAB 5.0"}},
-	{"a file of macOS about another file, without a picture", removeIt, 0, []string{"\x00\x05\x16\x07", "\x00\x05\x16\x00"}},
+	{"a file of macOS about another file, without an image", removeIt, 0, []string{"\x00\x05\x16\x07", "\x00\x05\x16\x00"}},
 	{
-		"a pointer of Git LFS, not the picture itself", "fetch the picture with `git lfs pull`",
+		"a pointer of Git LFS, not the image itself", "fetch the image with `git lfs pull`",
 		0,
 		[]string{"version https://git-lfs"},
 	},
@@ -117,16 +115,16 @@ func isoMedia(head []byte) (k kind) {
 	return kind{name: "a video", remedy: takeFrames}
 }
 
-// text recognises text files that were saved under a picture's name.
+// text recognises text files that were saved under an image's name.
 func text(head []byte) error {
 	start := bytes.ToLower(bytes.TrimSpace(bytes.TrimPrefix(head, []byte("\xef\xbb\xbf"))))
 	switch {
 	case bytes.HasPrefix(start, []byte("<")) && (bytes.Contains(start, []byte("<svg")) || bytes.Contains(start, []byte("<!doctype svg"))):
 		return convert("a drawing in SVG")
 	case bytes.HasPrefix(start, []byte("<!doctype html")), bytes.HasPrefix(start, []byte("<")) && bytes.Contains(start, []byte("<html")):
-		return unsupported{"this is a web page, not a picture: download the picture itself"}
-	case has(head, 0, "\xff\xfe"), has(head, 0, "\xfe\xff"), isText(head):
-		return unsupported{"this is a text file, not a picture: remove it, or download the picture again"}
+		return unsupported{"this is a web page, not an image: download the image itself"}
+	case has(head, 0, "\xff\xfe", "\xfe\xff"), isText(head):
+		return unsupported{"this is a text file, not an image: remove it, or download the image again"}
 	}
 	return nil
 }

@@ -16,10 +16,10 @@ func gifHeader(f file) (h Header, err error) {
 	return h, nil
 }
 
-// decodeGIF reads the first picture of an animation. If it is smaller than the
+// decodeGIF reads the first image of an animation. If it is smaller than the
 // file's canvas, the pixels around it are transparent.
 func decodeGIF(content []byte) (image.Image, error) {
-	h, err := gifHeader(file{bytes.NewReader(content), int64(len(content))})
+	h, err := gifHeader(fileOf(content))
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +34,7 @@ func decodeGIF(content []byte) (image.Image, error) {
 	return onCanvas(first, canvas), nil
 }
 
-// onCanvas places a picture on a larger, transparent canvas.
+// onCanvas places an image on a larger, transparent canvas.
 func onCanvas(m image.Image, canvas image.Rectangle) image.Image {
 	whole := image.NewNRGBA(canvas)
 	at := m.Bounds().Intersect(canvas)

@@ -1,9 +1,9 @@
-// Package imagefile reads common picture files: PNG, JPEG, BMP, GIF, WebP, TIFF
+// Package imagefile reads common image files: PNG, JPEG, BMP, GIF, WebP, TIFF
 // and PNM. It recognises a format by the file's first bytes, not by its name.
 //
-// A picture has 8 bits a channel and is grey or RGB. Files with fewer bits or a
+// An image has 8 bits a channel and is grey or RGB. Files with fewer bits or a
 // palette are converted, which loses nothing. Files with more bits a channel
-// would lose some, so they are rejected with a remedy. Pictures are returned
+// would lose some, so they are rejected with a remedy. Images are returned
 // upright, according to the orientation that cameras record in Exif. All
 // arithmetic uses integers, so every machine reads the same bytes.
 //
@@ -13,18 +13,19 @@
 package imagefile
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"image"
 	"io"
+	"path/filepath"
+	"slices"
 	"strings"
 )
 
-// Header describes a picture. It can be read without decoding pixels.
+// Header describes an image. It can be read without decoding pixels.
 type Header struct {
 	Format        string // "JPEG"
-	Height, Width int    // of the upright picture, in pixels
+	Height, Width int    // of the upright image, in pixels
 	Orientation   Orientation
 }
 
@@ -38,9 +39,9 @@ const (
 func (h Header) check() error {
 	switch {
 	case h.Height < 1 || h.Width < 1:
-		return fmt.Errorf("this %s file says that it is %d×%d pixels large: save the picture again", h.Format, h.Width, h.Height)
+		return fmt.Errorf("this %s file says that it is %d×%d pixels large: save the image again", h.Format, h.Width, h.Height)
 	case h.Height > MaxSide || h.Width > MaxSide || h.Height*h.Width > MaxPixels:
-		return fmt.Errorf("the picture has %d×%d pixels, and sides of at most %d with %d million pixels in all are read: make it smaller",
+		return fmt.Errorf("the image has %d×%d pixels, and sides of at most %d with %d million pixels in all are read: make it smaller",
 			h.Width, h.Height, MaxSide, MaxPixels/1_000_000)
 	}
 	return nil
@@ -51,7 +52,7 @@ type format struct {
 	name string
 	// is recognises the format by the file's first bytes, at most sniffed.
 	is func(head []byte) bool
-	// header reads the size of the stored picture and its orientation.
+	// header reads the size of the stored image and its orientation.
 	header func(f file) (Header, error)
 	decode func(content []byte) (image.Image, error)
 }
@@ -61,7 +62,7 @@ var formats = []format{
 	{"JPEG", starts("\xff\xd8"), jpegHeader, decodeJPEG},
 	{"GIF", starts("GIF87a", "GIF89a"), gifHeader, decodeGIF},
 	{"BMP", isBMP, bmpHeader, decodeBMP},
-	{"WebP", func(head []byte) bool { return starts("RIFF")(head) && has(head, 8, "WEBP") }, webpHeader, decodeWebP},
+	{"WebP", isWebP, webpHeader, decodeWebP},
 	{"TIFF", isTIFF, tiffHeader, decodeTIFF},
 	{"PNM", isPNM, pnmHeader, decodePNM},
 }
@@ -85,10 +86,10 @@ func formatOf(f file) (format, error) {
 			return known, nil
 		}
 	}
-	return format{}, errors.New("this is no picture that can be read: convert it to PNG or JPEG")
+	return format{}, errors.New("this is not an image in a format that is read: convert it to PNG or JPEG")
 }
 
-// ReadHeader reads the size and orientation of the picture in a file. size is
+// ReadHeader reads the size and orientation of the image in a file. size is
 // the file's size in bytes. ReadHeader reads little of the file, and no pixels.
 func ReadHeader(r io.ReaderAt, size int64) (Header, error) {
 	_, h, err := open(file{r, size})
@@ -111,21 +112,21 @@ func open(f file) (format, Header, error) {
 	return found, h, h.check()
 }
 
-// Picture holds decoded pixels, channel by channel, row by row.
-type Picture struct {
+// Image holds decoded pixels, channel by channel, row by row.
+type Image struct {
 	Header
 	Channels    int // 1 is grey, 3 is RGB
 	Pixels      []byte
 	Transparent bool // some pixels were transparent and have the background's colour mixed in
 }
 
-// Decode decodes a picture file. It blends transparent pixels with the
+// Decode decodes an image file. It blends transparent pixels with the
 // background; without a background, they are an error.
-func Decode(content []byte, on Background) (*Picture, error) {
+func Decode(content []byte, on Background) (*Image, error) {
 	if !on.valid() {
 		return nil, fmt.Errorf("background %q: choose %s or %s", on, White, Black)
 	}
-	found, h, err := open(file{bytes.NewReader(content), int64(len(content))})
+	found, h, err := open(fileOf(content))
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +134,7 @@ func Decode(content []byte, on Background) (*Picture, error) {
 	if err != nil {
 		return nil, wrong(found.name, err)
 	}
-	p := &Picture{Header: h}
+	p := &Image{Header: h}
 	if err := p.fill(m, on); err != nil {
 		return nil, err
 	}
@@ -158,4 +159,23 @@ func wrong(format string, err error) error {
 		return fmt.Errorf("this %s file ends too early: copy or download it again", format)
 	}
 	return fmt.Errorf("this %s file is damaged (%w): copy or download it again", format, err)
+}
+
+// endings lists the endings of image files. It includes formats that cannot be
+// decoded, so that such a file is an error and is not silently ignored.
+var endings = []string{
+	".png", ".apng", ".jpg", ".jpeg", ".jpe", ".jfif", ".jif", ".bmp", ".dib", ".gif", ".webp", ".tif", ".tiff",
+	".ppm", ".pgm", ".pbm", ".pnm", ".pam", ".heic", ".heif", ".hif", ".avif", ".jp2", ".jxl",
+}
+
+// HasEnding reports whether a file's name has the ending of an image file, in
+// upper or lower case.
+func HasEnding(name string) bool {
+	return slices.Contains(endings, strings.ToLower(filepath.Ext(name)))
+}
+
+// HasSignature reports whether a file's first 12 bytes show that it is an image.
+// BMP and PNM do not count: a text may begin like them.
+func HasSignature(head []byte) bool {
+	return isWebP(head) || has(head, 0, "\x89PNG\r\n\x1a\n", "\xff\xd8\xff", "GIF87a", "GIF89a", "II*\x00", "MM\x00*")
 }

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/image/tiff"
 )
 
-// The picture of these tests has 5×3 pixels, each of another colour.
+// The image of these tests has 5×3 pixels, each of another colour.
 const wide, high = 5, 3
 
 func at(x, y int) color.NRGBA {
@@ -45,7 +45,7 @@ func made(t testing.TB, encode func(io.Writer, image.Image) error, m image.Image
 	return b.Bytes()
 }
 
-// stored are files of the same picture in forms that no Go package writes; Pillow 12
+// stored are files of the same image in forms that no Go package writes; Pillow 12
 // wrote them. The one in CMYK has the nearest colours, and "fax" is black where a
 // pixel's place is even.
 var stored = map[string]string{
@@ -68,7 +68,7 @@ func file64(t testing.TB, name string) []byte {
 	return b
 }
 
-// plainText is the picture in PNM's form for people.
+// plainText is the image in PNM's form for people.
 func plainText() []byte {
 	b := fmt.Appendf(nil, "P3 # a comment\n%d %d\n255\n", wide, high)
 	for i := range wide * high {
@@ -212,7 +212,7 @@ func TestForeign(t *testing.T) {
 		"PK\x03\x04":                                    "a ZIP archive",
 		"dear diary":                                    "a text file",
 		"":                                              "the file is empty",
-		"\x00\x00\x00\x00\x00":                          "no picture that can be read",
+		"\x00\x00\x00\x00\x00":                          "not an image in a format that is read",
 	} {
 		if _, err := Decode([]byte(file), White); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: %v, want %q", file, err, want)

@@ -45,7 +45,7 @@ func readFrame(f file) (frame jpegFrame, err error) {
 			return frame, errors.New("it has no pixels")
 		case marker == 0xda:
 			if frame.components == 0 {
-				return frame, errors.New("it does not say how large the picture is")
+				return frame, errors.New("it does not say how large the image is")
 			}
 			if frame.Orientation == 0 {
 				frame.Orientation = xmp
@@ -102,7 +102,7 @@ func (j *jpegFrame) start(f file, at int64, marker byte) error {
 }
 
 func decodeJPEG(content []byte) (image.Image, error) {
-	frame, err := readFrame(file{bytes.NewReader(content), int64(len(content))})
+	frame, err := readFrame(fileOf(content))
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func plainCMYK(content []byte) (image.Image, error) {
 	}
 	cmyk, ok := m.(*image.CMYK)
 	if !ok {
-		return nil, errors.New("its four channels are no inks")
+		return nil, errors.New("the four channels are not CMYK")
 	}
 	for i, v := range cmyk.Pix {
 		cmyk.Pix[i] = 255 - v

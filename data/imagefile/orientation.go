@@ -20,7 +20,7 @@ const orientationTag = 274
 // file without pixels. It returns 0 if the data is damaged or has no valid tag.
 func exifOrientation(exif []byte) Orientation {
 	exif = bytes.TrimPrefix(exif, []byte("Exif\x00\x00"))
-	d, err := newDirectory(file{bytes.NewReader(exif), int64(len(exif))})
+	d, err := newDirectory(fileOf(exif))
 	if err != nil {
 		return 0
 	}

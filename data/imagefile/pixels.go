@@ -9,7 +9,7 @@ import (
 // Background is the colour behind transparent pixels.
 type Background string
 
-// None rejects pictures with transparent pixels, since their look depends on
+// None rejects images with transparent pixels, since their look depends on
 // the background.
 const (
 	None  Background = ""
@@ -20,7 +20,7 @@ const (
 func (b Background) valid() bool { return b == None || b == White || b == Black }
 
 // fill copies the pixels of m, channel by channel.
-func (p *Picture) fill(m image.Image, on Background) error {
+func (p *Image) fill(m image.Image, on Background) error {
 	at := m.Bounds()
 	width, area := at.Dx(), at.Dx()*at.Dy()
 	if grey, ok := m.(*image.Gray); ok {
@@ -46,7 +46,7 @@ func (p *Picture) fill(m image.Image, on Background) error {
 			c := colour(x, y)
 			if c.A != 0xff {
 				if on == None {
-					return unsupported{"the picture has transparent pixels: put it on white or black first, for example with ImageMagick: magick OLD -background white -flatten NEW.png"}
+					return unsupported{"the image has transparent pixels: put it on white or black first, for example with ImageMagick: magick OLD -background white -flatten NEW.png"}
 				}
 				p.Transparent = true
 				c.R, c.G, c.B = over(c.R, c.A, ground), over(c.G, c.A, ground), over(c.B, c.A, ground)
@@ -63,10 +63,10 @@ func over(v, a uint8, ground uint32) uint8 {
 	return uint8((uint32(v)*uint32(a) + ground*(255-uint32(a)) + 127) / 255)
 }
 
-// moreBits returns the error for pictures with more than 8 bits a channel, in
+// moreBits returns the error for images with more than 8 bits a channel, in
 // any format.
 func moreBits(bits int) error {
-	return unsupported{fmt.Sprintf("the picture has %d bits a channel, and 8 are read: convert it, for example with ImageMagick: magick OLD -depth 8 NEW.png", bits)}
+	return unsupported{fmt.Sprintf("the image has %d bits a channel, and 8 are read: convert it, for example with ImageMagick: magick OLD -depth 8 NEW.png", bits)}
 }
 
 // colours returns a function that reads the pixels of an image with 8 bits a
@@ -109,7 +109,7 @@ func cmykToRGB(c color.CMYK) color.NRGBA {
 }
 
 // grey converts a paletted image to a grey one if the palette has only opaque
-// greys. BMP and GIF have no other way to store a grey picture.
+// greys. BMP and GIF have no other way to store a grey image.
 func grey(m *image.Paletted) image.Image {
 	var table [256]uint8
 	for i, c := range m.Palette {

@@ -2,7 +2,6 @@ package imagefile
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"image"
 	"strconv"
@@ -54,7 +53,7 @@ func parsePNM(content []byte) (p pnm, err error) {
 		}
 		for _, v := range into {
 			if *v, err = strconv.Atoi(p.word()); err != nil {
-				return p, errors.New("its header is not whole")
+				return p, errHeader
 			}
 		}
 		if len(p.rest) > 0 {
@@ -72,20 +71,20 @@ func parsePNM(content []byte) (p pnm, err error) {
 	return p, nil
 }
 
-// word reads the next word. It skips comments, which go from # to the end of
-// the line.
-func (p *pnm) word() string {
-	for len(p.rest) > 0 {
-		switch {
-		case isSpace(p.rest[0]):
-			p.rest = p.rest[1:]
-			continue
-		case p.rest[0] == '#':
+// skip skips spaces and comments, which go from # to the end of the line.
+func (p *pnm) skip() {
+	for len(p.rest) > 0 && (isSpace(p.rest[0]) || p.rest[0] == '#') {
+		if p.rest[0] == '#' {
 			_, p.rest, _ = bytes.Cut(p.rest, []byte("\n"))
-			continue
+		} else {
+			p.rest = p.rest[1:]
 		}
-		break
 	}
+}
+
+// word reads the next word.
+func (p *pnm) word() string {
+	p.skip()
 	n := 0
 	for n < len(p.rest) && !isSpace(p.rest[n]) && p.rest[n] != '#' {
 		n++
@@ -101,7 +100,7 @@ func (p *pnm) pam() error {
 	for {
 		line, rest, more := bytes.Cut(p.rest, []byte("\n"))
 		if !more {
-			return errors.New("its header is not whole")
+			return errHeader
 		}
 		p.rest = rest
 		key, value, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
@@ -147,19 +146,12 @@ func decodePNM(content []byte) (image.Image, error) {
 // samples returns the values of all pixels, from 0 to 255.
 func (p *pnm) samples() ([]byte, error) {
 	values := make([]byte, p.width*p.height*p.depth)
-	short := errors.New("it has fewer pixels than its header says")
 	switch p.kind {
 	case '1': // bits need not be separated by spaces
 		for i := range values {
-			for len(p.rest) > 0 && (isSpace(p.rest[0]) || p.rest[0] == '#') {
-				if p.rest[0] == '#' {
-					_, p.rest, _ = bytes.Cut(p.rest, []byte("\n"))
-					continue
-				}
-				p.rest = p.rest[1:]
-			}
+			p.skip()
 			if len(p.rest) == 0 {
-				return nil, short
+				return nil, errRows
 			}
 			values[i] = 1 - p.rest[0]&1
 			p.rest = p.rest[1:]
@@ -168,14 +160,14 @@ func (p *pnm) samples() ([]byte, error) {
 		for i := range values {
 			v, err := strconv.Atoi(p.word())
 			if err != nil {
-				return nil, short
+				return nil, errRows
 			}
 			values[i] = byte(min(max(v, 0), p.greatest))
 		}
 	case '4':
 		row := (p.width + 7) / 8
 		if len(p.rest) < row*p.height {
-			return nil, short
+			return nil, errRows
 		}
 		for i := range values {
 			y, x := i/p.width, i%p.width
@@ -183,7 +175,7 @@ func (p *pnm) samples() ([]byte, error) {
 		}
 	default:
 		if copy(values, p.rest) < len(values) {
-			return nil, short
+			return nil, errRows
 		}
 	}
 	p.widen(values)

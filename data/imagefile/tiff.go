@@ -1,7 +1,6 @@
 package imagefile
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"image"
@@ -13,7 +12,7 @@ import (
 // golang.org/x/image provides the decoders for LZW and fax codes. Its own TIFF
 // reader does not support separate planes, JPEG blocks, CMYK, and 2 and 4 bits.
 
-func isTIFF(head []byte) bool { return starts("II*\x00", "MM\x00*", "II+\x00", "MM\x00+")(head) }
+func isTIFF(head []byte) bool { return has(head, 0, "II*\x00", "MM\x00*", "II+\x00", "MM\x00+") }
 
 // These are the tags in a TIFF file's directory.
 const (
@@ -114,7 +113,7 @@ func parseTIFF(f file) (t tiffFile, err error) {
 	case t.entries[tagRawDimensions] != nil || reduced&1 == 1:
 		return t, convert("camera raw, or a TIFF that begins with a thumbnail")
 	case format != 1:
-		return t, unsupported{"the picture has signed or floating-point numbers, and whole ones from 0 to 255 are read: convert it to PNG with 8 bits a channel"}
+		return t, unsupported{"the image has signed or floating-point numbers, and whole ones from 0 to 255 are read: convert it to PNG with 8 bits a channel"}
 	case t.bits > 8:
 		return t, moreBits(t.bits)
 	case t.bits != 1 && t.bits != 2 && t.bits != 4 && t.bits != 8:
@@ -142,7 +141,7 @@ func (t *tiffFile) checkColours() error {
 }
 
 func decodeTIFF(content []byte) (image.Image, error) {
-	t, err := parseTIFF(file{bytes.NewReader(content), int64(len(content))})
+	t, err := parseTIFF(fileOf(content))
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +217,7 @@ func (t *tiffFile) paletted(m *image.NRGBA) (image.Image, error) {
 	return p, nil
 }
 
-// place copies a block's samples to their positions in the picture. The block
+// place copies a block's samples to their positions in the image. The block
 // has n channels, which go to channel first and those after it. Colours are
 // widened to 8 bits; indices into a palette stay unchanged.
 func (t *tiffFile) place(pix, block []byte, at image.Rectangle, stride, first, n int) error {
@@ -230,7 +229,7 @@ func (t *tiffFile) place(pix, block []byte, at image.Rectangle, stride, first, n
 	for y := at.Min.Y; y < min(at.Max.Y, t.height); y++ {
 		from := (y - at.Min.Y) * row
 		if from+row > len(block) {
-			return errors.New("its pixels are not whole")
+			return errRows
 		}
 		line := block[from : from+row]
 		for x := at.Min.X; x < min(at.Max.X, t.width); x++ {

@@ -26,7 +26,7 @@ const (
 	packedZip32 = 32946 // an older number for the same method
 )
 
-// blocks reads all strips or tiles into a picture of four bytes a pixel.
+// blocks reads all strips or tiles into an image of four bytes a pixel.
 func (t *tiffFile) blocks(pix []byte) error {
 	width, height := t.width, t.height
 	offsetTag, lengthTag := tagStripOffsets, tagStripLengths
@@ -52,7 +52,7 @@ func (t *tiffFile) blocks(pix []byte) error {
 		return err
 	}
 	across, down := (t.width+width-1)/width, (t.height+height-1)/height
-	passes, samples := 1, t.samples // passes through the picture, and channels in each
+	passes, samples := 1, t.samples // passes through the image, and channels in each
 	if t.planes {
 		passes, samples = t.samples, 1
 	}

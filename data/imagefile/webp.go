@@ -9,7 +9,9 @@ import (
 	"golang.org/x/image/webp"
 )
 
-// webpFile holds a WebP's first picture and its position in the animation.
+func isWebP(head []byte) bool { return has(head, 0, "RIFF") && has(head, 8, "WEBP") }
+
+// webpFile holds a WebP's first image and its position in the animation.
 type webpFile struct {
 	Header
 	extended bool
@@ -49,7 +51,7 @@ func webpHeader(f file) (Header, error) {
 }
 
 // readWebP finds the size, the orientation and, if pixels is true, the first
-// picture.
+// image.
 func readWebP(f file, pixels bool) (w webpFile, err error) {
 	var xmp Orientation
 	var visit func(c chunk) (bool, error)
@@ -59,7 +61,7 @@ func readWebP(f file, pixels bool) (w webpFile, err error) {
 		case "VP8X":
 			b, err := data(10)
 			if err != nil || len(b) < 10 {
-				return false, errors.Join(err, errors.New("its header is not whole"))
+				return false, errors.Join(err, errHeader)
 			}
 			w.extended, w.Width, w.Height = true, 1+int(three(b[4:])), 1+int(three(b[7:]))
 		case "VP8 ", "VP8L":
@@ -80,7 +82,7 @@ func readWebP(f file, pixels bool) (w webpFile, err error) {
 			if pixels && w.pixels == nil {
 				w.alpha, err = f.at(c.start-chunkHead, int(c.size)+chunkHead)
 			}
-		case "ANMF": // a picture of an animation, after 16 bytes that describe it
+		case "ANMF": // an image of an animation, after 16 bytes that describe it
 			if b, err := data(6); err != nil || len(b) < 6 || !pixels || w.pixels != nil {
 				return true, err
 			} else {
@@ -112,7 +114,7 @@ func three(b []byte) uint32 { return uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2
 // section 9.1, and RFC 9649, section 3.4).
 func streamSize(name string, b []byte) (width, height int, err error) {
 	if len(b) < 10 {
-		return 0, 0, errors.New("its header is not whole")
+		return 0, 0, errHeader
 	}
 	if name == "VP8L" {
 		v := binary.LittleEndian.Uint32(b[1:])
@@ -121,9 +123,9 @@ func streamSize(name string, b []byte) (width, height int, err error) {
 	return int(binary.LittleEndian.Uint16(b[6:]) & 0x3fff), int(binary.LittleEndian.Uint16(b[8:]) & 0x3fff), nil
 }
 
-// decodeWebP reads a picture, or the first picture of an animation.
+// decodeWebP reads an image, or the first image of an animation.
 func decodeWebP(content []byte) (image.Image, error) {
-	w, err := readWebP(file{bytes.NewReader(content), int64(len(content))}, true)
+	w, err := readWebP(fileOf(content), true)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +137,7 @@ func decodeWebP(content []byte) (image.Image, error) {
 		return nil, err
 	}
 	if width > w.Width || height > w.Height {
-		return nil, errors.New("its picture is larger than its canvas")
+		return nil, errors.New("its image is larger than its canvas")
 	}
 	m, err := webp.Decode(bytes.NewReader(w.single(width, height)))
 	if err != nil {
@@ -154,7 +156,7 @@ func decodeWebP(content []byte) (image.Image, error) {
 	return m, nil
 }
 
-// single returns a file with one picture that golang.org/x/image/webp can read.
+// single returns a file with one image that golang.org/x/image/webp can read.
 func (w *webpFile) single(width, height int) []byte {
 	var b bytes.Buffer
 	b.WriteString("RIFF\x00\x00\x00\x00WEBP")

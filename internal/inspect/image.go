@@ -104,7 +104,7 @@ func (t *Trained) Image(path string, o ImageOptions) (*Image, error) {
 const pale = 230
 
 // decode reads a picture on a background on which it is visible.
-func decode(file []byte) (*imagefile.Picture, imagefile.Background, error) {
+func decode(file []byte) (*imagefile.Image, imagefile.Background, error) {
 	p, err := imagefile.Decode(file, imagefile.White)
 	if err != nil || !p.Transparent || slices.Min(p.Pixels) < pale {
 		return p, imagefile.White, err
@@ -114,7 +114,7 @@ func decode(file []byte) (*imagefile.Picture, imagefile.Background, error) {
 }
 
 // example converts a picture to the shape of the examples, and its figure to their form.
-func (t *Trained) example(p *Image, read *imagefile.Picture, o ImageOptions) []byte {
+func (t *Trained) example(p *Image, read *imagefile.Image, o ImageOptions) []byte {
 	d := t.Recipe.Data
 	pixels := inChannels(read.Pixels, read.Channels, d.Channels)
 	same := read.Height == d.Height && read.Width == d.Width

@@ -151,7 +151,7 @@ func TestPictureRefuses(t *testing.T) {
 	for path, want := range map[string]string{
 		"nowhere.png": "picture nowhere.png: no such file",
 		broken:        "damaged (png: invalid format: not enough pixel data): copy or download it again",
-		text:          "a text file, not a picture",
+		text:          "a text file, not an image",
 		t.TempDir():   "name a picture file",
 		save(t, "long.png", 1, 1<<14+1, func(int, int) color.Color { return color.Gray{1} }): "1×16385 pixels",
 	} {

@@ -252,7 +252,7 @@ func TestOpenRefuses(t *testing.T) {
 		empty:                               "holds no run",
 		filepath.Dir(filepath.Dir(waiting)): "has no checkpoint: if it is training",
 		both:                                "holds 2 jobs: name one of their folders",
-		text:                                "no safetensors file",
+		text:                                "not a safetensors file",
 	} {
 		if _, err := Open(path); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", path, err, want)

@@ -1,7 +1,9 @@
 package formats
 
 import (
+	"bufio"
 	"cmp"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +18,7 @@ import (
 // bulk gives the readers of formats access to pixels that may not fit into
 // memory. Plain files are read in place. What must be unpacked, parsed or
 // decoded first is appended to the bulk: in memory while it is small, and then
-// in a scratch file. Reads may run in parallel, but not beside a write.
+// in a scratch file. Reads may run in parallel, but not during a write.
 type bulk struct {
 	ctx      context.Context // ends writes
 	dir      string          // for the scratch file
@@ -161,3 +163,31 @@ const (
 func affordExamples(n, each int) error {
 	return host.Afford(fmt.Sprintf("the list of %d examples", n), int64(n)*int64(each), "import the set on another machine with `coordinator data import`")
 }
+
+// unpacked decompresses r if it is packed with gzip, even twice. It ignores the
+// file's name, since browsers pack or unpack files without renaming them.
+func unpacked(r io.Reader) (io.Reader, error) {
+	const most = 2 // a packed file that a server packed again
+	for range most {
+		buffered := bufio.NewReaderSize(r, 1<<16)
+		r = buffered
+		if start, err := buffered.Peek(2); err != nil || string(start) != gzipMagic {
+			return r, nil // callers reject empty files
+		}
+		packed, err := gzip.NewReader(buffered)
+		if err != nil {
+			return nil, err
+		}
+		r = packed
+	}
+	return r, nil
+}
+
+// isPacked reports whether a file is packed with gzip.
+func isPacked(file io.ReaderAt) bool {
+	start := make([]byte, 2)
+	_, err := file.ReadAt(start, 0)
+	return err == nil && string(start) == gzipMagic
+}
+
+const gzipMagic = "\x1f\x8b"

@@ -26,7 +26,7 @@ func replace(t *testing.T, f *func() int64, bytes int64) {
 
 // everyFormat returns the folder of a small set in each form that has its own way to its pixels.
 func everyFormat(t *testing.T) map[string]string {
-	packed, pickled, pictures := formats.TinyIDX(), map[string][]byte{}, datafiles.TwoClasses(t)
+	packed, pickled, images := formats.TinyIDX(), map[string][]byte{}, datafiles.TwoClasses(t)
 	for name, b := range packed {
 		packed[name] = datafiles.Gzip(t, b)
 	}
@@ -36,19 +36,19 @@ func everyFormat(t *testing.T) map[string]string {
 		}
 	}
 	for _, class := range []string{"cat", "dog"} {
-		pictures["train/"+class+"/colour.png"] = datafiles.Colour(t, color.NRGBA{10, 20, 30, 255})
+		images["train/"+class+"/colour.png"] = datafiles.Colour(t, color.NRGBA{10, 20, 30, 255})
 	}
 	x, y := datafiles.Noise(7*2*4*3), formats.NPY("|u1", false, []byte{0, 1, 0, 1, 0, 1, 0}, 7)
 	return map[string]string{
-		"idx":      datafiles.Write(t, formats.TinyIDX()),
-		"idx.gz":   datafiles.Write(t, packed),
-		"cifar":    datafiles.Write(t, datafiles.TinyCIFAR10()),
-		"pickles":  datafiles.Write(t, pickled),
-		"npy":      datafiles.Write(t, map[string][]byte{"x.npy": formats.NPY("|u1", false, x, 7, 2, 4, 3), "y.npy": y}),
-		"fortran":  datafiles.Write(t, map[string][]byte{"x.npy": formats.NPY("|u1", true, x, 7, 2, 4, 3), "y.npy": y}),
-		"npz":      datafiles.Write(t, map[string][]byte{"a.npz": npz(t, map[string][]byte{"x": formats.NPY("<i8", true, wide(x, int64s), 7, 2, 4, 3), "y": y})}),
-		"table":    datafiles.Write(t, map[string][]byte{"train.csv": []byte(sortedColumns(formats.TableHeader + formats.TableOf([]int{0, 1, 0, 1}, formats.LabelFirst)))}),
-		"pictures": datafiles.Write(t, pictures),
+		"idx":     datafiles.Write(t, formats.TinyIDX()),
+		"idx.gz":  datafiles.Write(t, packed),
+		"cifar":   datafiles.Write(t, datafiles.TinyCIFAR10()),
+		"pickles": datafiles.Write(t, pickled),
+		"npy":     datafiles.Write(t, map[string][]byte{"x.npy": formats.NPY("|u1", false, x, 7, 2, 4, 3), "y.npy": y}),
+		"fortran": datafiles.Write(t, map[string][]byte{"x.npy": formats.NPY("|u1", true, x, 7, 2, 4, 3), "y.npy": y}),
+		"npz":     datafiles.Write(t, map[string][]byte{"a.npz": npz(t, map[string][]byte{"x": formats.NPY("<i8", true, wide(x, int64s), 7, 2, 4, 3), "y": y})}),
+		"table":   datafiles.Write(t, map[string][]byte{"train.csv": []byte(sortedColumns(formats.TableHeader + formats.TableOf([]int{0, 1, 0, 1}, formats.LabelFirst)))}),
+		"images":  datafiles.Write(t, images),
 	}
 }
 
@@ -120,8 +120,8 @@ func TestShortage(t *testing.T) {
 	dirs := everyFormat(t)
 	dirs["row"] = datafiles.Write(t, map[string][]byte{"a.csv": bytes.Repeat([]byte("1,"), 1<<18)}) + "/a.csv"
 	replace(t, &host.Memory, 32<<20+64)
-	for name, want := range map[string]string{"pickles": "binary version", "pictures": "make it smaller", "npy": "list of 7 examples", "row": "a row of this table"} {
-		_, err := data.OpenWith(t.Context(), "some", dirs[name], data.Options{SkipBroken: name == "pictures", FitHeight: 4, FitWidth: 4})
+	for name, want := range map[string]string{"pickles": "binary version", "images": "make it smaller", "npy": "list of 7 examples", "row": "a row of this table"} {
+		_, err := data.OpenWith(t.Context(), "some", dirs[name], data.Options{SkipBroken: name == "images", FitHeight: 4, FitWidth: 4})
 		datafiles.CheckError(t, err, []string{want, "of memory, and this process has"})
 	}
 }

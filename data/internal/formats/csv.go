@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// A table has a picture in each row, a pixel in each column and a column of
+// A table has an image in each row, a pixel in each column and a column of
 // labels, as in Kaggle's digit-recognizer and many copies of MNIST.
 
-// minColumns is the minimum width of a table of pictures when a whole folder is
+// minColumns is the minimum width of a table of images when a whole folder is
 // searched. Narrower tables hold measurements.
 const minColumns = 25
 
@@ -26,12 +26,12 @@ func isTable(name string) bool {
 	return slices.Contains([]string{".csv", ".tsv", ".txt"}, filepath.Ext(name))
 }
 
-// CSV is the format of tables with a picture in each row.
+// CSV is the format of tables with an image in each row.
 const CSV = "csv"
 
-var csvFormat = format{name: CSV, files: "a table with a row of pixels for each picture", detect: isCSV, read: readCSV, loose: true}
+var csvFormat = format{name: CSV, files: "a table with a row of pixels for each image", detect: isCSV, read: readCSV, loose: true}
 
-// isCSV reports whether the folder holds a table of pictures.
+// isCSV reports whether the folder holds a table of images.
 func isCSV(at place) bool { return len(imageTables(at)) > 0 }
 
 // imageTables returns the tables whose first row is long enough for an image.
@@ -65,7 +65,7 @@ func readCSV(ctx context.Context, at place, o request) (Set, error) {
 	from := map[string]string{}
 	names := imageTables(at)
 	if len(names) == 0 {
-		return Set{}, fmt.Errorf("%s holds no table with a row for each picture: want label,pixel0,pixel1 and so on", at.path)
+		return Set{}, fmt.Errorf("%s holds no table with a row for each image: want label,pixel0,pixel1 and so on", at.path)
 	}
 	for _, name := range names {
 		split, _ := splitOf(strings.TrimSuffix(name, filepath.Ext(name)))

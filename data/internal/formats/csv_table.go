@@ -20,7 +20,7 @@ import (
 	"convoy/internal/system/host"
 )
 
-// table reads rows of numbers as pictures. Sometimes only the end of the file
+// table reads rows of numbers as images. Sometimes only the end of the file
 // shows which column holds the labels. So the outer columns are kept as numbers
 // too.
 type table struct {
@@ -135,7 +135,7 @@ func (t *table) begin() error {
 	for {
 		row, err := t.read()
 		if err == io.EOF {
-			return errors.New("holds no rows of numbers: want a row for each picture, with its label and its pixels")
+			return errors.New("holds no rows of numbers: want a row for each image, with its label and its pixels")
 		} else if err != nil {
 			return err
 		}
@@ -298,7 +298,7 @@ func (t *table) finish(cells io.ReaderAt) (tabled, error) {
 
 // columns finds the column of labels, or -1, and the other columns that are not
 // pixels. It uses the header, or else the number of columns that a square
-// picture leaves over.
+// image leaves over.
 func (t *table) columns() (label int, drop []int) {
 	label = slices.IndexFunc(t.header, isLabel)
 	for i, name := range t.header {
@@ -342,7 +342,7 @@ func (t *table) pixelOrder(drop []int) (order []int) {
 		}
 		m := pixelName.FindStringSubmatch(name)
 		if m == nil || m[1]+m[3] == "" || len(order) > 0 && m[1] != stem {
-			return nil // plain numbers may be the first picture, mistaken for names
+			return nil // plain numbers may be the first image, mistaken for names
 		}
 		stem = m[1]
 		a, errA := strconv.Atoi(m[2])

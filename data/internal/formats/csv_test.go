@@ -115,7 +115,7 @@ func TestTableSplits(t *testing.T) {
 	if err != nil || one.Manifest.Train != 2 || one.Manifest.Validation == nil {
 		t.Errorf("one file: %v, %+v", err, one)
 	}
-	// Kaggle's test pictures have no labels: they are left out, and named.
+	// Kaggle's test images have no labels: they are left out, and named.
 	unlabelled := formats.TableOf([]int{1, 0}, func(_ int, _ string, p []string) []string { return p })
 	s, err := data.OpenWith(t.Context(), "digits2", datafiles.Write(t, map[string][]byte{"train.csv": []byte(train), "test.csv": []byte(unlabelled)}), data.Options{})
 	if err != nil {
@@ -180,7 +180,7 @@ func TestTableErrors(t *testing.T) {
 		"cut off":     {good[:len(good)-9], []string{"row 5 has", "cut off"}},
 		"no square":   {strings.ReplaceAll(good, "\n", ",7,7\n"), []string{"66 values", "want a square"}},
 		"remarks":     {strings.ReplaceAll(good, "\n", ",seen\n"), []string{"row 2, column 66", "remove columns"}},
-		"only names":  {formats.TableHeader, []string{"no rows of numbers", "a row for each picture"}},
+		"only names":  {formats.TableHeader, []string{"no rows of numbers", "a row for each image"}},
 		"only labels": {"label\n1\n", []string{"train.csv"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -53,7 +53,7 @@ func TestNameOfFile(t *testing.T) {
 	}
 }
 
-// TestLooseFiles: arrays and tables beside folders of pictures do not make another set
+// TestLooseFiles: arrays and tables beside folders of images do not make another set
 // of them.
 func TestLooseFiles(t *testing.T) {
 	files := datafiles.TwoClasses(t)

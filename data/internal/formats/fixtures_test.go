@@ -53,10 +53,10 @@ func NPY(kind string, fortran bool, data []byte, shape ...int) []byte {
 	return append(append(b, head...), data...)
 }
 
-// Cell is the pixel at a place of a picture, alike to its neighbours.
-func Cell(picture, row, column, channel int) int { return 100*channel + 8*row + 2*column + picture }
+// Cell is the pixel at a place of an image, alike to its neighbours.
+func Cell(image, row, column, channel int) int { return 100*channel + 8*row + 2*column + image }
 
-// rowOf is picture i of 8×8 grey pixels as a table has it.
+// rowOf is image i of 8×8 grey pixels as a table has it.
 func rowOf(i int) (row []string) {
 	for at := range 64 {
 		row = append(row, fmt.Sprint(Cell(i, at/8, at%8, 0)))
@@ -64,7 +64,7 @@ func rowOf(i int) (row []string) {
 	return row
 }
 
-// TableOf is a table of the pictures whose labels are given; change may edit a row.
+// TableOf is a table of the images whose labels are given; change may edit a row.
 func TableOf(labels []int, change func(i int, label string, pixels []string) []string) string {
 	var b strings.Builder
 	for i, label := range labels {
@@ -85,7 +85,7 @@ var TableHeader = func() string {
 	return strings.Join(names, ",") + "\n"
 }()
 
-// Pickles returns files that numpy 2.4 wrote by each protocol: two pictures of the
+// Pickles returns files that numpy 2.4 wrote by each protocol: two images of the
 // values 1 and 2, with the labels 3 and 9, coarse 0 and 19, fine 99 and 4.
 func Pickles(t testing.TB) map[string][]byte {
 	t.Helper()

@@ -15,7 +15,7 @@ import (
 // Folder is the format of folders of images.
 const Folder = "folder"
 
-var folderFormat = format{name: Folder, files: "folders of classes with pictures", detect: isImages, read: readImages}
+var folderFormat = format{name: Folder, files: "folders of classes with images", detect: isImages, read: readImages}
 
 // isImages reports whether the folder holds folders, which may be classes.
 func isImages(at place) bool { return len(at.folders) > 0 }

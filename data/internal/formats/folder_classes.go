@@ -86,9 +86,9 @@ func (l *layout) checkFolders(f *folder, inner []*folder) error {
 	splits := !slices.ContainsFunc(inner, func(c *folder) bool { return !isSplit(c) })
 	// Inside a split, the folders of classes may have any name.
 	splits = splits && !isSplit(f)
-	pictures := !slices.ContainsFunc(inner, func(c *folder) bool { return !isImage(c) })
+	onlyImages := !slices.ContainsFunc(inner, func(c *folder) bool { return !isImage(c) })
 	besideMarkings := slices.ContainsFunc(f.folders, func(c *folder) bool { return c.total > 0 && !slices.Contains(inner, c) })
-	if !splits && !(pictures && (len(inner) == 1 || besideMarkings)) {
+	if !splits && !(onlyImages && (len(inner) == 1 || besideMarkings)) {
 		return nil
 	}
 	if at := slices.IndexFunc(inner, l.holdsClasses); splits && at >= 0 {

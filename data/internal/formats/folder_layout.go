@@ -59,7 +59,7 @@ func (l *layout) note(format string, args ...any) {
 }
 
 // holding returns the folders in f that hold images. It leaves out masks and
-// other markings that lie next to a folder of the pictures themselves.
+// other markings that lie next to a folder of the images themselves.
 func (l *layout) holding(f *folder) []*folder {
 	inner := slices.DeleteFunc(slices.Clone(f.folders), func(f *folder) bool { return f.total == 0 && f.err == nil })
 	isMarking := func(f *folder) bool { return isCalled(f.name, markingWords) }
@@ -69,7 +69,7 @@ func (l *layout) holding(f *folder) []*folder {
 	}
 	return slices.DeleteFunc(inner, func(f *folder) bool {
 		if isMarking(f) {
-			l.note("folders called %s are not used: they lie beside the pictures themselves", f.name)
+			l.note("folders called %s are not used: they are next to the folder of the images", f.name)
 		}
 		return isMarking(f)
 	})

@@ -1,7 +1,6 @@
 package formats
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -144,13 +143,5 @@ func hasImageContent(path string) bool {
 		_, err := io.ReadFull(file, head)
 		return err
 	})
-	if err != nil {
-		return false
-	}
-	for _, magic := range []string{"\x89PNG\r\n\x1a\n", "\xff\xd8\xff", "GIF87a", "GIF89a", "II*\x00", "MM\x00*"} {
-		if bytes.HasPrefix(head, []byte(magic)) {
-			return true
-		}
-	}
-	return bytes.HasPrefix(head, []byte("RIFF")) && bytes.HasSuffix(head, []byte("WEBP"))
+	return err == nil && imagefile.HasSignature(head)
 }

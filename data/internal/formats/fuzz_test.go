@@ -62,7 +62,7 @@ func TestPickleErrors(t *testing.T) {
 		"empty stack":    {"\x87.", "damaged"},
 		"unknown memo":   {"h\x05.", "damaged"},
 		"other labels":   {strings.Replace(string(published), "K\x03K\x09e", "K\x03K\x0ae", 1), "is 10, want 0 to 9"},
-		"a label more":   {strings.Replace(string(published), "K\x03K\x09e", "K\x03K\x03K\x09e", 1), "2 pictures and 3 labels"},
+		"a label more":   {strings.Replace(string(published), "K\x03K\x09e", "K\x03K\x03K\x09e", 1), "2 images and 3 labels"},
 		"another shape":  {strings.Replace(string(published), "K\x02M\x00\x0c\x86", "K\x04M\x00\x0c\x86", 1), "12288"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -107,7 +107,7 @@ func FuzzNPY(f *testing.F) {
 }
 
 // FuzzTable checks that no input makes the reader fail otherwise than by an error, and
-// that what it accepts are whole pictures.
+// that what it accepts are whole images.
 func FuzzTable(f *testing.F) {
 	f.Add([]byte(TableHeader + TableOf([]int{0, 1}, LabelFirst)))
 	f.Add([]byte("1;2;3;4;5\r\n6;7;8;9;0"))
@@ -115,7 +115,7 @@ func FuzzTable(f *testing.F) {
 		dir := datafiles.Write(t, map[string][]byte{"train.csv": b})
 		read, err := readTable(t.Context(), dir+"/train.csv", testBulk(t))
 		if n := len(read.numbers); err == nil && n > 0 && (len(read.pixels.order) != read.size || read.pixels.image(n-1, make([]byte, read.size)) != nil) {
-			t.Errorf("the last of %d pictures of %d is not whole", n, read.size)
+			t.Errorf("the last of %d images of %d is not whole", n, read.size)
 		}
 	})
 }

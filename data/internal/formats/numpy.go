@@ -17,7 +17,7 @@ import (
 
 // numpy has two file formats (numpy.lib.format). An .npy file holds one array.
 // An .npz file is a zip archive of .npy files. A set is an .npz file, such as
-// Keras's mnist.npz, or a folder of .npy files: pictures and labels, for
+// Keras's mnist.npz, or a folder of .npy files: images and labels, for
 // training and for testing.
 
 // namedArray is an array and the role that its name or shape gives it.
@@ -34,7 +34,7 @@ const Numpy = "numpy"
 var numpyFormat = format{name: Numpy, files: "an .npz file", detect: isNumpy, read: readNumpy, loose: true}
 
 // isNumpy reports whether the folder holds one .npz file, or .npy files with
-// labels and with pictures.
+// labels and with images.
 func isNumpy(at place) bool {
 	packed, labels, images := 0, false, false
 	for _, name := range at.files {
@@ -144,7 +144,7 @@ func readNPY(r io.Reader, b *bulk) (array, error) {
 	}
 	kind, shape := npyKind.FindSubmatch(text), npyShape.FindSubmatch(text)
 	if kind == nil || shape == nil {
-		return array{}, errors.New("holds no plain array of numbers: save pictures and labels as arrays of their own")
+		return array{}, errors.New("holds no plain array of numbers: save images and labels as arrays of their own")
 	}
 	a := array{kind: string(kind[1]), fortran: npyFortran.Match(text)}
 	for side := range strings.SplitSeq(strings.ReplaceAll(string(shape[1]), "L", ""), ",") {
@@ -187,7 +187,7 @@ func arrayRole(name string) (split string, labels bool) {
 }
 
 // nameArray determines the role of an array by its name or else by its shape:
-// only labels have one number for each picture.
+// only labels have one number for each image.
 func nameArray(name string, a array) namedArray {
 	split, labels := arrayRole(name)
 	long := a.long()
@@ -224,7 +224,7 @@ func arraySet(list []namedArray, b *bulk) (Set, error) {
 			for _, a := range list {
 				names = append(names, fmt.Sprintf("%s %v", a.name, a.shape))
 			}
-			return Set{}, fmt.Errorf("holds %s: want pictures and labels of each split, named x_train, y_train, x_test and y_test", firstOf(names))
+			return Set{}, fmt.Errorf("holds %s: want images and labels of each split, named x_train, y_train, x_test and y_test", firstOf(names))
 		}
 	}
 	test, other := splits[Test], splits[Val]
@@ -245,7 +245,7 @@ func arraySet(list []namedArray, b *bulk) (Set, error) {
 	return t.set()
 }
 
-// arraySplit combines pictures and labels to a split.
+// arraySplit combines images and labels to a split.
 func arraySplit(images, labels *namedArray, b *bulk) (t tabled, err error) {
 	if t.numbers, err = labels.numbers(b); err != nil {
 		return t, fmt.Errorf("%s: %w", labels.name, err)
@@ -255,7 +255,7 @@ func arraySplit(images, labels *namedArray, b *bulk) (t tabled, err error) {
 	}
 	n := len(t.numbers)
 	if n == 0 || images.shape[0] != n {
-		return t, fmt.Errorf("%s is %v and %s has %d: want as many pictures as labels", images.name, images.shape, labels.name, n)
+		return t, fmt.Errorf("%s is %v and %s has %d: want as many images as labels", images.name, images.shape, labels.name, n)
 	}
 	t.pixels.width = images.len() / n
 	isColour := func(side int) bool { return side == 1 || side == 3 }
@@ -269,7 +269,7 @@ func arraySplit(images, labels *namedArray, b *bulk) (t tabled, err error) {
 	case len(shape) == 4 && isColour(shape[1]):
 		t.shape = Shape{shape[1], shape[2], shape[3]}
 	default:
-		return t, fmt.Errorf("%s is %v: want pictures × height × width, with 1 or 3 channels before or behind", images.name, shape)
+		return t, fmt.Errorf("%s is %v: want images × height × width, with 1 or 3 channels before or behind", images.name, shape)
 	}
 	return t, nil
 }

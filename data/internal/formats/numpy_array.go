@@ -42,16 +42,13 @@ func (a array) width() int {
 // larger than the largest file that is read.
 func (a array) count() (int, error) {
 	n := 1
-	for _, side := range a.shape {
+	for _, side := range append([]int{max(1, a.width())}, a.shape...) {
 		if side < 0 || side > 0 && n > maxFileBytes/side {
 			return 0, fmt.Errorf("an array of %v is too large: at most %d bytes are read", a.shape, int64(maxFileBytes))
 		}
 		n *= side
 	}
-	if n > maxFileBytes/max(1, a.width()) {
-		return 0, fmt.Errorf("an array of %v is too large: at most %d bytes are read", a.shape, int64(maxFileBytes))
-	}
-	return n, nil
+	return n / max(1, a.width()), nil
 }
 
 // check returns the reason why a cannot be read, or nil.
@@ -145,7 +142,7 @@ func (a array) element() func(b []byte) float64 {
 	}[a.kind[1:]]
 }
 
-// arrayChunk is the number of elements that are converted at once.
+// arrayChunk is the number of elements that are converted at a time.
 const arrayChunk = 1 << 13
 
 // chunks calls do with the elements, some at a time, until it returns an error.
@@ -219,7 +216,7 @@ func (a array) numbers(b *bulk) (labels []int, err error) {
 	if len(shape) == 2 {
 		row = max(1, shape[1])
 	} else if len(shape) > 2 {
-		return nil, fmt.Errorf("labels of %v: want one a picture", a.shape)
+		return nil, fmt.Errorf("labels of %v: want one for each image", a.shape)
 	}
 	if err := affordExamples(a.len()/row, labelBytes); err != nil {
 		return nil, err
@@ -246,7 +243,7 @@ func (a array) numbers(b *bulk) (labels []int, err error) {
 				continue
 			}
 			if ones != 1 {
-				return errors.New("its labels have several values a picture: want one, y.argmax(1)")
+				return errors.New("its labels have several values for an image: want one, y.argmax(1)")
 			}
 			labels, ones = append(labels, label), 0
 		}

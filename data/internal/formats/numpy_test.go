@@ -41,7 +41,7 @@ func wide(content []byte, number func(b []byte, v byte) []byte) (out []byte) {
 
 func int64s(b []byte, v byte) []byte { return binary.LittleEndian.AppendUint64(b, uint64(v)) }
 
-// TestNumpy: arrays give the set that IDX files of the same pictures give.
+// TestNumpy: arrays give the set that IDX files of the same images give.
 func TestNumpy(t *testing.T) {
 	want, err := data.Open("mine", datafiles.Write(t, map[string][]byte{
 		"train-images-idx3-ubyte": formats.IDXBytes(formats.IDXImages, []byte("abcdefghijklmnopqrstuvwxyz0123"), 10, 1, 3),
@@ -135,9 +135,9 @@ func TestNumpyErrors(t *testing.T) {
 		"huge":             {map[string][]byte{"x_train": formats.NPY("<f8", false, nil, 1<<40, 1<<40), "y_train": y}, "too large"},
 		"negative":         {map[string][]byte{"x_train": formats.NPY("|i1", false, []byte("\xffbcdef"), 2, 1, 3), "y_train": y}, "element 0 is -1"},
 		"no number":        {map[string][]byte{"x_train": formats.NPY("<f4", false, nan, 2, 1, 3), "y_train": y}, "NaN"},
-		"no labels":        {map[string][]byte{"x_train": x}, "want pictures and labels"},
-		"a label more":     {map[string][]byte{"x_train": x, "y_train": formats.NPY("|u1", false, []byte{0, 1, 0}, 3)}, "as many pictures as labels"},
-		"several a row":    {map[string][]byte{"x_train": x, "y_train": formats.NPY("|u1", false, []byte{1, 1, 0, 1}, 2, 2)}, "several values a picture"},
+		"no labels":        {map[string][]byte{"x_train": x}, "want images and labels"},
+		"a label more":     {map[string][]byte{"x_train": x, "y_train": formats.NPY("|u1", false, []byte{0, 1, 0}, 3)}, "as many images as labels"},
+		"several a row":    {map[string][]byte{"x_train": x, "y_train": formats.NPY("|u1", false, []byte{1, 1, 0, 1}, 2, 2)}, "several values for an image"},
 		"no .npy":          {map[string][]byte{"x_train": []byte("what is this?"), "y_train": y}, "is not an .npy file"},
 		"two, one meaning": {map[string][]byte{"x_train": x, "images_train": x, "y_train": y}, "may both be meant"},
 	} {

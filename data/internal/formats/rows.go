@@ -50,7 +50,7 @@ func (r rows) transposed(a, b int) rows {
 }
 
 // tabled is a split read from tables or arrays: pixels, and a number for each
-// picture's class.
+// image's class.
 type tabled struct {
 	numbers     []int
 	pixels      rows
@@ -125,7 +125,7 @@ func (t *tables) findShape() (err error) {
 	return err
 }
 
-// squareOf returns the shape of the square picture with this number of values.
+// squareOf returns the shape of the square image with this number of values.
 func squareOf(size int) (shape Shape, found bool) {
 	for _, channels := range []int{1, 3} {
 		if side := int(math.Sqrt(float64(size / channels))); side > 0 && side*side*channels == size {
@@ -136,20 +136,20 @@ func squareOf(size int) (shape Shape, found bool) {
 }
 
 // looksInterleaved reports whether the colours of each pixel are adjacent, as
-// numpy and Keras flatten pictures, or in separate planes, as in CIFAR.
+// numpy and Keras flatten images, or in separate planes, as in CIFAR.
 // Neighbouring pixels are similar, so it chooses the interpretation with the
 // smaller differences.
 func (t tabled) looksInterleaved() (bool, error) {
-	const enough = 1000 // pictures
+	const enough = 1000 // images
 	side := t.shape.Height
-	picture := make([]byte, 3*side*side)
+	pixels := make([]byte, 3*side*side)
 	var planes, together int
 	for i := range min(enough, len(t.numbers)) {
-		if err := t.pixels.image(i, picture); err != nil {
+		if err := t.pixels.image(i, pixels); err != nil {
 			return false, err
 		}
-		planes += apart(picture, 1) + apart(picture, side)
-		together += apart(picture, 3) + apart(picture, 3*side)
+		planes += apart(pixels, 1) + apart(pixels, side)
+		together += apart(pixels, 3) + apart(pixels, 3*side)
 	}
 	return together <= planes, nil
 }

@@ -36,7 +36,7 @@ var unreadSets = []unread{
 	{"an archive", regexp.MustCompile(`\.(tar|tar\.\w+|tgz|tbz2?|txz)$`), "unpack it with `tar -xf FILE` and name the folder that comes out"},
 	{"an archive", regexp.MustCompile(`\.zip$`), "unpack it with `python3 -m zipfile -e FILE unpacked` or a double click, and name the folder that comes out"},
 	{"an archive", regexp.MustCompile(`\.(rar|7z)$`), "unpack it with `7z x FILE` and name the folder that comes out"},
-	{"half of a download", regexp.MustCompile(`\.(part|partial|crdownload|download)$`), "let the browser finish it, or download it again"},
+	{"an incomplete download", regexp.MustCompile(`\.(part|partial|crdownload|download)$`), "let the browser finish it, or download it again"},
 	{
 		"SVHN in MATLAB's format", regexp.MustCompile(`^(train|test|extra)_32x32\.mat$`),
 		python("numpy scipy", "import numpy as n, scipy.io as s; a, b = s.loadmat('train_32x32.mat'), s.loadmat('test_32x32.mat'); n.savez('svhn.npz', x_train=a['X'].transpose(3, 0, 1, 2), y_train=a['y'] % 10, x_test=b['X'].transpose(3, 0, 1, 2), y_test=b['y'] % 10)"),
@@ -77,7 +77,7 @@ var unreadSets = []unread{
 func notRead(at place) error {
 	files := at.files
 	if at.named == "" {
-		files = halfLoaded(at)
+		files = withIncomplete(at)
 	}
 	for _, u := range unreadSets {
 		for _, name := range files {
@@ -89,9 +89,9 @@ func notRead(at place) error {
 	return nil
 }
 
-// halfLoaded returns the files at a place including incomplete downloads, which
+// withIncomplete returns the files at a place including incomplete downloads, which
 // place leaves out.
-func halfLoaded(at place) []string {
+func withIncomplete(at place) []string {
 	entries, err := os.ReadDir(at.path)
 	if err != nil {
 		return at.files
@@ -106,8 +106,8 @@ func halfLoaded(at place) []string {
 }
 
 // boxes returns COCO or YOLO if a folder has such labels for object detection
-// next to its pictures, else "". These labels say where objects are, not what a
-// picture shows.
+// next to its images, else "". These labels say where objects are, not what a
+// image shows.
 func boxes(at place) string {
 	for _, name := range at.folders {
 		if name != "annotations" && name != "labels" {

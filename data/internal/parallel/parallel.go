@@ -5,36 +5,23 @@ import (
 	"cmp"
 	"context"
 	"runtime"
-	"sync"
-	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 )
 
-// For calls do for 0…n−1 on all cores, but at most on cores of them. Like a
-// sequential loop, it returns the error of the lowest index that fails. It stops
-// when ctx ends.
+// For calls do for 0…n−1 on all cores, but at most on cores of them. It stops
+// when ctx ends. Like a sequential loop, it returns the error of the lowest
+// index that fails: calls start in order, and each one that starts is finished.
 func For(ctx context.Context, n, cores int, do func(i int) error) error {
 	errs := make([]error, n)
-	var next atomic.Int64
-	var stop atomic.Bool
-	var all sync.WaitGroup
-	for range min(n, cores, runtime.GOMAXPROCS(0)) {
-		all.Go(func() {
-			// Goroutines take indices in order and finish each one that they
-			// take. So the lowest index that fails is always tried.
-			for !stop.Load() {
-				i := int(next.Add(1)) - 1
-				if i >= n {
-					return
-				}
-				if errs[i] = ctx.Err(); errs[i] == nil {
-					errs[i] = do(i)
-				}
-				if errs[i] != nil {
-					stop.Store(true)
-				}
-			}
+	calls, running := errgroup.WithContext(ctx)
+	calls.SetLimit(min(cores, runtime.GOMAXPROCS(0)))
+	for i := 0; i < n && running.Err() == nil; i++ {
+		calls.Go(func() error {
+			errs[i] = do(i)
+			return errs[i]
 		})
 	}
-	all.Wait()
-	return cmp.Or(errs...)
+	_ = calls.Wait() // its error is the earliest in time, which varies
+	return cmp.Or(cmp.Or(errs...), ctx.Err())
 }

@@ -7,6 +7,10 @@ import (
 	"strconv"
 	"strings"
 
+	"convoy/internal/cli/progress"
+
+	"convoy/internal/system/host"
+
 	"github.com/spf13/cobra"
 
 	"convoy/data"
@@ -18,12 +22,21 @@ import (
 	"convoy/internal/text/printable"
 )
 
+// Command returns `coordinator data`.
 func Command() *cobra.Command {
 	return cli.Group("data", "Fetch, import, check, show and delete data sets",
 		`Training can read a data set from its own files. Importing the set decodes and
 checks all images once, and writes shards that are named by their SHA-256. The
 digest of the set's manifest is part of a job's recipe.`,
-		dataImportCommand(), dataFetchCommand(), dataVerifyCommand(), dataSampleCommand(), storage.DataListCommand(), dataDeleteCommand())
+		importCommand(), fetchCommand(), verifyCommand(), sampleCommand(), storage.DataListCommand(), deleteCommand())
+}
+
+// onMeter shows the stages of reading a set on m.
+func onMeter(m *progress.Meter) data.ProgressFunc {
+	return func(stage data.Stage, done, total int64) {
+		m.Stage(string(stage), progress.Unit(stage.Unit()))
+		m.Set(done, total)
+	}
 }
 
 // ImportedJSON describes an imported set.
@@ -68,7 +81,7 @@ func printManifest(w io.Writer, m data.Manifest, testFrom string, more [][]strin
 		{"test", test},
 		{"mean", perChannel(mean)},
 		{"deviation", perChannel(deviation)},
-		{"shards", fmt.Sprintf("%d, %.1f MB", len(m.Shards), float64(m.Bytes())/1e6)},
+		{"shards", fmt.Sprintf("%d, %s", len(m.Shards), host.Bytes(m.Bytes()))},
 	}
 	return layout.Pairs(w, append(rows, more...))
 }

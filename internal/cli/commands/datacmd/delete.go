@@ -11,7 +11,7 @@ import (
 	"convoy/internal/cli/storage"
 )
 
-func dataDeleteCommand() *cobra.Command {
+func deleteCommand() *cobra.Command {
 	var r remote.Flags
 	var d storage.Deleting
 	c := &cobra.Command{

@@ -4,6 +4,10 @@ import (
 	"fmt"
 	"strings"
 
+	"convoy/internal/cli/progress"
+
+	"convoy/internal/system/host"
+
 	"github.com/spf13/cobra"
 
 	"convoy/data/fetch"
@@ -13,12 +17,11 @@ import (
 	"convoy/internal/jobs/source"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/suggest"
 )
 
-func dataFetchCommand() *cobra.Command {
+func fetchCommand() *cobra.Command {
 	var f inputs.FetchFlags
 	c := &cobra.Command{
 		Use:   "fetch " + strings.Join(source.FetchNames(), "|"),
@@ -36,6 +39,7 @@ continues where it stopped. The command uses HTTPS_PROXY and HTTP_PROXY.`,
 	}
 	f.Out.Flag(c, "folder for the files")
 	c.Flags().StringVar(&f.Mirror, "mirror", "", "address of a folder that holds the same files, instead of the publisher's")
+	progress.Flag(c)
 	return c
 }
 
@@ -75,7 +79,7 @@ func fetchSet(c *cobra.Command, f inputs.FetchFlags, name string) error {
 	if f.Out.Output == cli.JsonOutput {
 		return cli.WriteJSON(c.OutOrStdout(), FetchJSON{set.Name, dir, got.Files, got.Downloaded, got.Bytes})
 	}
-	what := text.Megabytes(got.Bytes) + ": " + strings.Join(got.Downloaded, ", ")
+	what := host.Bytes(got.Bytes) + ": " + strings.Join(got.Downloaded, ", ")
 	if len(got.Downloaded) == 0 {
 		what = "was there already"
 	}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"convoy/internal/cli/progress"
+
 	"github.com/spf13/cobra"
 
 	"convoy/data"
@@ -24,7 +26,7 @@ type importFlags struct {
 	o                        data.Options
 }
 
-func dataImportCommand() *cobra.Command {
+func importCommand() *cobra.Command {
 	var f importFlags
 	c := &cobra.Command{
 		Use:   "import SOURCE",
@@ -56,6 +58,7 @@ complete.`,
 	flags.StringVar((*string)(&f.o.Background), "background", "", "background for transparent pixels: white or black")
 	flags.BoolVar(&f.o.SkipBroken, "skip-broken", false, "leave out images that cannot be read, and list them")
 	flags.BoolVar(&f.o.Coarse, "coarse", false, "use CIFAR-100's 20 superclasses instead of its 100 classes")
+	progress.Flag(c)
 	return c
 }
 
@@ -70,11 +73,13 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	if err := cmp.Or(f.parse(), outfile.CheckFolder(f.out.Path)); err != nil {
 		return failure.Usage(err)
 	}
-	name := f.name
-	if name == "" {
-		name = data.DefaultName(from, f.o.Format)
+	meter := progress.Start(c, string(data.StageList), "")
+	f.o.Progress = onMeter(meter)
+	if f.name == "" {
+		f.name = data.DefaultName(from, f.o.Format)
 	}
-	done, err := data.ImportFiles(c.Context(), name, from, f.out.Path, f.o)
+	done, err := data.ImportFiles(c.Context(), f.name, from, f.out.Path, f.o)
+	meter.Close()
 	if err != nil {
 		if c.Context().Err() != nil {
 			return failure.Interruptedf("interrupted: nothing was written to %s", f.out.Path)

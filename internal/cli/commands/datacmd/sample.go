@@ -6,6 +6,8 @@ import (
 	"image/color"
 	"strconv"
 
+	"convoy/internal/cli/progress"
+
 	"github.com/spf13/cobra"
 
 	"convoy/data"
@@ -30,6 +32,7 @@ type sampleFlags struct {
 	seed    uint64
 }
 
+// SampleJSON is what `data sample -o json` prints.
 type SampleJSON struct {
 	File string `json:"file"`
 	runs.DataJSON
@@ -41,7 +44,7 @@ type SampleJSON struct {
 // maxSample bounds the examples of a picture.
 const maxSample = 1024
 
-func dataSampleCommand() *cobra.Command {
+func sampleCommand() *cobra.Command {
 	var f sampleFlags
 	c := &cobra.Command{
 		Use:   "sample SET",
@@ -91,6 +94,7 @@ an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
 	c.Flags().StringVar(&f.augment, "augment", "", "job file whose augmentation to apply, as in its first epoch")
 	f.out.Flag(c, "file to draw into, PNG")
 	outfile.Flag(c)
+	progress.Flag(c)
 	return c
 }
 
@@ -152,7 +156,7 @@ func (f sampleFlags) changes(m data.Manifest) (func(i int, pixels []byte), error
 	return func(i int, pixels []byte) { p.Change(0, i, pixels) }, nil
 }
 
-// tile converts an example to a picture.
+// tile converts an example to an image.
 func tile(pixels []byte, m data.Manifest) image.Image {
 	img := image.NewRGBA(image.Rect(0, 0, m.Width, m.Height))
 	area := m.Height * m.Width

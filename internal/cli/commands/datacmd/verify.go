@@ -3,6 +3,8 @@ package datacmd
 import (
 	"fmt"
 
+	"convoy/internal/cli/progress"
+
 	"github.com/spf13/cobra"
 
 	"convoy/data"
@@ -10,7 +12,7 @@ import (
 	"convoy/internal/text/layout"
 )
 
-func dataVerifyCommand() *cobra.Command {
+func verifyCommand() *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "verify DIR",
@@ -22,11 +24,13 @@ and exits with 1 if it found any.`,
 		Args:    cli.One("the folder of an imported set"),
 		RunE: func(c *cobra.Command, args []string) error {
 			var bad []string
-			m, err := data.Verify(c.Context(), args[0], func(at int, s data.Shard, err error) {
+			meter := progress.Start(c, string(data.StageCheck), "")
+			m, err := data.VerifyWith(c.Context(), args[0], onMeter(meter), func(at int, s data.Shard, err error) {
 				bad = append(bad, fmt.Sprintf("shard %d, %s examples %d to %d: %v", at, s.Split, s.First, s.First+s.Count-1, err))
 				// If stderr is gone, the exit code still reports the damage.
-				_ = layout.Printf(c.ErrOrStderr(), "%s\n", bad[len(bad)-1])
+				meter.Above(func() { _ = layout.Printf(c.ErrOrStderr(), "%s\n", bad[len(bad)-1]) })
 			})
+			meter.Close()
 			if err != nil {
 				return err
 			}
@@ -42,5 +46,6 @@ and exits with 1 if it found any.`,
 		},
 	}
 	o.Flag(c)
+	progress.Flag(c)
 	return c
 }

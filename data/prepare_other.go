@@ -3,3 +3,5 @@
 package data
 
 func lookUpBlocks([]float32, []byte, *pixelValues) int { return 0 }
+
+func prefetch([]byte) {}
