@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,19 +93,16 @@ func (f *Finder) Runs(ctx context.Context, names ...string) (list []Listed, err 
 		}
 	}
 	list = found.read(list)
-	for _, err := range found.damaged {
-		f.Note(err.Error())
-	}
-	if len(list) == 0 && len(found.damaged) > 0 {
-		return nil, failure.Usagef("no run in %s can be read: restore the files named above", platform.Command(names...))
-	}
-	return list, ctx.Err()
+	return list, cmp.Or(f.leaveOut(found.damaged, len(list), names...), ctx.Err())
 }
 
-// Sweep returns the sweep that a name means, and the source that has it.
+// Sweep returns the sweep that a name means, and the source that has it. A trial means its sweep.
 func (f *Finder) Sweep(ctx context.Context, name string) (from Source, r *api.SweepRecord, err error) {
 	r, err = find(f, name, func() (*api.SweepRecord, error) {
 		dir := filepath.Clean(name)
+		if !rundir.IsSweep(dir) && (trialAt(dir) != nil || exists(dir) && !IsFolder(dir)) {
+			dir = filepath.Dir(dir)
+		}
 		if !rundir.IsSweep(dir) {
 			return nil, failure.Usagef("%s is not the folder of a sweep: name one that `coordinator train --sweep` made", platform.Quote(name))
 		}
@@ -112,9 +110,57 @@ func (f *Finder) Sweep(ctx context.Context, name string) (from Source, r *api.Sw
 		return from.Sweep(ctx, dir)
 	}, func(cl *client.Client) (*api.SweepRecord, error) {
 		from = cl
-		return cl.Sweep(ctx, name)
+		return f.clusterSweep(ctx, name)
 	})
 	return from, r, err
+}
+
+func (f *Finder) clusterSweep(ctx context.Context, name string) (*api.SweepRecord, error) {
+	r, err := f.client.Sweep(ctx, name)
+	if NotFound(err) {
+		if s, _ := f.client.Status(ctx, name); s.GetSweep() != "" {
+			return f.client.Sweep(ctx, s.Sweep)
+		}
+	}
+	return r, err
+}
+
+// Sweeps returns the sweeps that names mean, newest first. A folder means those in and below it.
+// It notes damaged sweeps, and fails only if all are.
+func (f *Finder) Sweeps(ctx context.Context, names ...string) (all []*api.SweepSummary, err error) {
+	found, dirs := newScanner(), []string{}
+	for _, name := range names {
+		r, err := find(f, name, func() (*api.SweepRecord, error) {
+			dirs = append(dirs, name)
+			return nil, found.add(ctx, name)
+		}, func(*client.Client) (*api.SweepRecord, error) { return f.clusterSweep(ctx, name) })
+		if err != nil {
+			return nil, err
+		}
+		if r != nil {
+			all = append(all, summary(r))
+		}
+	}
+	for s, err := range NewFolders(dirs...).Sweeps(ctx) {
+		if !found.failed(s.GetRecord().GetSweep(), err) {
+			all = append(all, s)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *api.SweepSummary) int {
+		return cmp.Compare(b.Record.SubmittedUnixNanos, a.Record.SubmittedUnixNanos)
+	})
+	return all, f.leaveOut(found.damaged, len(all), names...)
+}
+
+// leaveOut notes what is damaged, and fails if nothing is whole.
+func (f *Finder) leaveOut(damaged []error, whole int, names ...string) error {
+	for _, err := range damaged {
+		f.Note(err.Error())
+	}
+	if whole == 0 && len(damaged) > 0 {
+		return failure.Usagef("no run in %s can be read: restore the files named above", platform.Command(names...))
+	}
+	return nil
 }
 
 // fileEndings are those of weights. A job's name may have dots, but not these.
@@ -137,7 +183,7 @@ func find[T any](f *Finder, name string, onDisk func() (T, error), inCluster fun
 	if err == nil {
 		found, err = inCluster(f.client)
 	}
-	if exists(name) && (NotFound(err) || client.BadInput(err) || errors.As(err, new(*client.UnreachableError))) {
+	if exists(name) && NotInCluster(err) {
 		return onDisk()
 	}
 	return found, err
@@ -149,11 +195,12 @@ func (f *Finder) winner(r *api.SweepRecord) (string, error) {
 		f.Note(fmt.Sprintf("%s is a sweep: using its winner, %s", platform.Quote(r.Sweep), platform.Quote(r.Trials[n-1].Job)))
 		return r.Trials[n-1].Job, nil
 	}
-	why := "has no winner yet: wait until it ends, or name"
+	name := platform.Operand(r.Sweep)
+	why := fmt.Sprintf("has no winner yet: wait for it with `%s`, or", platform.Coordinator("job", "sweep", "watch", name))
 	if r.Ended {
-		why = "ended without a winner: name"
+		why = "ended without a winner:"
 	}
-	return "", failure.Usagef("sweep %s %s one of the trials that `%s` shows", platform.Quote(r.Sweep), why, platform.Coordinator("job", "list", platform.Operand(r.Sweep)))
+	return "", failure.Usagef("sweep %s %s name one of the trials that `%s` shows", platform.Quote(r.Sweep), why, platform.Coordinator("job", "list", name))
 }
 
 // download returns a path in the temporary folder.
@@ -170,4 +217,10 @@ func (f *Finder) download(name string) (_ string, err error) {
 func NotFound(err error) bool {
 	answer, ok := errors.AsType[*client.Error](err)
 	return ok && answer.Code == codes.NotFound
+}
+
+// NotInCluster reports whether a call has failed because there is no cluster, or nothing of the
+// given name in it.
+func NotInCluster(err error) bool {
+	return NotFound(err) || client.BadInput(err) || errors.As(err, new(*client.UnreachableError))
 }

@@ -53,10 +53,6 @@ func Open(dir string) Run { return runAt(dir) }
 func (r *folder) ID() string     { return r.dir }
 func (r *folder) Source() Source { return &Folders{fixed: true, runs: []*folder{r}} }
 
-func (r *folder) Again() string {
-	return platform.Coordinator("train", "--job", filepath.Join(r.dir, rundir.JobFile))
-}
-
 // fileSum is the SHA-256 of a checkpoint.
 type fileSum struct {
 	path, sha256 string
@@ -125,16 +121,30 @@ func (r *folder) Rows(_ context.Context, from uint64) iter.Seq2[*api.LedgerRow, 
 			return
 		}
 		for row, err := range ledger.Read(r.ledger()) {
-			if (err != nil || row.Step >= from) && !yield(row, err) {
+			if (err != nil || row.Step >= from) && !yield(row, failure.Usage(err)) {
 				return
 			}
 		}
 	}
 }
 
-func (r *folder) History(context.Context) ([]EpochJSON, error) {
+func (r *folder) Began() int64 {
+	for row := range ledger.Read(r.ledger()) {
+		return row.DoneUnixNanos()
+	}
+	return 0
+}
+
+func (r *folder) History(ctx context.Context) ([]EpochJSON, error) {
 	now, err := r.read()
-	return now.epochs, failure.Usage(err)
+	if err == nil {
+		return now.epochs, nil
+	}
+	var h History // the ledger may be whole although the result or the job file is not
+	if h.recipe, err = recipeOf(r); err == nil {
+		h.epochs, err = ledger.History(h.recipe, r.Rows(ctx, 0))
+	}
+	return h.JSON(), failure.Usage(err)
 }
 
 // checkpoints lists those in the job's folder, newest first.

@@ -2,9 +2,11 @@ package runs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
@@ -37,8 +39,18 @@ type Folders struct {
 	expires time.Time
 }
 
-// NewFolders returns the source of the runs in folders with clean paths. It finds later runs too.
-func NewFolders(dirs ...string) *Folders { return &Folders{dirs: dirs} }
+// NewFolders returns the source of the runs in folders, including those that start later. A trial's
+// folder stands for its sweep.
+func NewFolders(dirs ...string) *Folders {
+	f := &Folders{}
+	for _, dir := range dirs {
+		if dir = filepath.Clean(dir); trialAt(dir) != nil {
+			dir = filepath.Dir(dir)
+		}
+		f.dirs = append(f.dirs, dir)
+	}
+	return f
+}
 
 func (f *Folders) all(ctx context.Context) []*folder {
 	f.mu.Lock()
@@ -157,6 +169,9 @@ func (f *Folders) Rows(ctx context.Context, id string, step uint64) iter.Seq2[*a
 	return r.started().Rows(ctx, step)
 }
 
+// ErrNoLog is the error of Logs for a run whose events are not in its folder.
+var ErrNoLog = errors.New("has no log")
+
 func (f *Folders) Logs(ctx context.Context, id string, following bool, see func(*api.LogLine) error) error {
 	r, err := f.run(ctx, id)
 	if err != nil {
@@ -166,7 +181,7 @@ func (f *Folders) Logs(ctx context.Context, id string, following bool, see func(
 	return repeat(ctx, r.home, func() (ended bool, err error) {
 		events := r.started().events()
 		if len(events) == 0 && r.plan == nil && !inUse(r.home) {
-			return true, failure.Usagef("%s has no log: name the folder of a run that has started", platform.Quote(id))
+			return true, failure.Usagef("%s %w: name the folder in which `coordinator train` ran", platform.Quote(id), ErrNoLog)
 		}
 		for ; seen < len(events) && err == nil; seen++ {
 			ended, err = ended || endingOf(events[seen]) != nil, see(events[seen])

@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"path/filepath"
 	"time"
 
 	"convoy/api"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/jobs/advice"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 	"convoy/job"
 )
 
@@ -79,4 +82,20 @@ func Seconds(epochs []EpochJSON) (sum float64) {
 		sum += e.Seconds
 	}
 	return sum
+}
+
+// Advice says what to do if a job has finished and its network did not learn. If the ledger cannot
+// be read, there is none: the status is worth showing without it.
+func Advice(ctx context.Context, from Source, s *api.JobStatus) string {
+	if s.Phase != api.Phase_PHASE_FINISHED {
+		return ""
+	}
+	h, err := HistoryOf(ctx, from, s)
+	if err != nil {
+		return ""
+	}
+	if _, local := from.(*Folders); local {
+		return h.Advice(platform.Coordinator("train", "--job", filepath.Join(s.Job, rundir.JobFile)))
+	}
+	return h.Advice(platform.Coordinator("job", "submit", "JOB.yaml"))
 }

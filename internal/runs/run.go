@@ -30,12 +30,13 @@ type Run interface {
 	Recipe() ([]byte, error)
 	// Rows returns the rows of the ledger, starting with a step.
 	Rows(ctx context.Context, from uint64) iter.Seq2[*api.LedgerRow, error]
+	// Began returns the time from which the ledger's times count, in Unix nanoseconds: the job's
+	// start or, because a folder may have no log, its first step. It is 0 before that.
+	Began() int64
 	// History returns the results of the finished epochs.
 	History(ctx context.Context) ([]EpochJSON, error)
 	// Label changes the tags and notes, and returns them. An empty change needs no permission.
 	Label(ctx context.Context, change *api.JobLabel) (job.Labels, error)
-	// Again returns the command that trains the job again.
-	Again() string
 
 	// Model returns the path of the newest or the best checkpoint. That of a cluster's job is a
 	// download, which the Finder's Close removes.

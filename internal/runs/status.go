@@ -217,7 +217,7 @@ const speedRows = 32
 func takeRow(s *api.JobStatus, row *api.LedgerRow) {
 	s.Step, s.Epoch, s.Workers = row.Step+1, row.Epoch, uint32(len(row.Workers))
 	if !row.Evaluation {
-		s.HasTrainLoss, s.TrainLoss = true, row.LossSum/float64(max(1, row.Examples))
+		s.HasTrainLoss, s.TrainLoss = true, ledger.MeanLoss(row)
 	}
 	for _, share := range row.Shares {
 		if int(share.Worker) < len(row.Workers) {

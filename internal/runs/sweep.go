@@ -41,15 +41,21 @@ func (f *Folders) Sweep(ctx context.Context, id string) (*api.SweepRecord, error
 	for i, t := range trials {
 		r.Trials = append(r.Trials, &api.Trial{Job: t.dir, Values: plan.Trials[i].Values})
 	}
-	if err := readTable(r); !errors.Is(err, fs.ErrNotExist) {
-		return r, failure.Usage(err)
-	}
-	for i, t := range trials {
-		if err := t.fillTrial(r.Trials[i]); err != nil {
-			return nil, failure.Usagef("%s: %w", platform.Quote(t.dir), err)
+	err := readTable(r)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+		for i, t := range trials {
+			err = cmp.Or(err, t.fillTrial(r.Trials[i]))
 		}
 	}
-	return r, nil
+	for _, rung := range r.Plan.Rungs {
+		if r.Ended || slices.ContainsFunc(r.Trials, func(t *api.Trial) bool {
+			return t.Epochs > rung.Epochs || t.Epochs == rung.Epochs && t.Outcome == api.Outcome_OUTCOME_STOPPED
+		}) {
+			r.Decided++
+		}
+	}
+	return r, failure.Usage(err)
 }
 
 // readTable takes the results from the table of a sweep that has ended.
@@ -85,7 +91,7 @@ func readTable(r *api.SweepRecord) error {
 func (r *folder) fillTrial(t *api.Trial) error {
 	now, err := r.read()
 	if err != nil {
-		return err
+		return fmt.Errorf("%s: %w", platform.Quote(r.dir), err)
 	}
 	s, epoch := now.status, r.rung(now.status)
 	switch atRung := epoch > 0 && epoch == int(s.Epoch) && s.Step < s.Steps; {
@@ -131,8 +137,7 @@ func (f *Folders) Sweeps(ctx context.Context) iter.Seq2[*api.SweepSummary, error
 			return cmp.Compare(modified(filepath.Join(b.home, rundir.Plan)), modified(filepath.Join(a.home, rundir.Plan)))
 		})
 		for _, first := range firsts {
-			r, err := f.Sweep(ctx, first.home)
-			if !NotFound(err) && !yield(summary(r), err) { // only a trial of it may be among the folders
+			if r, err := f.Sweep(ctx, first.home); !yield(summary(r), err) {
 				return
 			}
 		}

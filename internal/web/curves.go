@@ -52,7 +52,7 @@ func (v *visit) curves(heading string, runs []run) curves {
 			if c.ByTime {
 				x = best.Seconds
 			}
-			testLoss.Best, accuracy.Best = &picture.Point{X: x, Y: best.TestLoss}, &picture.Point{X: x, Y: 100 * best.Accuracy}
+			testLoss.Best, accuracy.Best = &picture.Point{X: x, Y: best.TestLoss}, &picture.Point{X: x, Y: 100 * best.TestAccuracy}
 		}
 		losses = append(losses, h.loss.Curve(c.ByTime, c.Smoothing))
 		testLosses, accuracies = append(testLosses, testLoss), append(accuracies, accuracy)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -129,7 +130,7 @@ func (*fake) Usage(context.Context, *api.UsageRequest) (*api.UsageResponse, erro
 	return &api.UsageResponse{Sets: []*api.SetUsage{{Name: markup, Manifest: markup}}}, nil
 }
 
-func (*fake) Model(context.Context, string, string) (*api.JobStatus, error) {
+func (*fake) WriteModel(context.Context, string, bool, *os.File) (*api.JobStatus, error) {
 	return nil, refusal(codes.NotFound, "download")
 }
 

@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/cluster/ledger"
 	"convoy/internal/formats/picture"
+	"convoy/internal/runs"
+	"convoy/job"
 )
 
 const (
@@ -23,41 +26,37 @@ type history struct {
 	mostAccurate, leastLoss  epoch
 	next                     uint64 // the first unread step
 	cut                      bool   // at maxRead
-	trainingSteps            int
+	tally                    ledger.Tally
 	startUnixNanos           int64
 	seconds                  float64 // from the first step to the last
-	lossSum, examples        float64 // of the current epoch
 }
 
 type epoch struct {
-	Number                                 uint32
-	TrainingSteps                          int
-	Seconds, TrainLoss, TestLoss, Accuracy float64
+	*api.Evaluated
+	TrainingSteps      int
+	Seconds, TrainLoss float64
 }
-
-func meanLoss(row *api.LedgerRow) float64 { return row.LossSum / float64(row.Examples) }
 
 func (h *history) add(row *api.LedgerRow) {
 	at := row.DoneUnixNanos()
 	h.next, h.startUnixNanos = row.Step+1, cmp.Or(h.startUnixNanos, at)
 	h.seconds = max(h.seconds, float64(at-h.startUnixNanos)/1e9) // a new leader's clock may be behind
-	n := float64(row.Examples)
-	if !row.Evaluation {
-		h.trainingSteps++
-		h.lossSum, h.examples = h.lossSum+row.LossSum, h.examples+n
-		h.loss.Add(float64(h.trainingSteps), h.seconds, meanLoss(row))
+	sum, ended := h.tally.Add(row)
+	steps := h.tally.TrainingSteps
+	if !ended {
+		h.loss.Add(float64(steps), h.seconds, ledger.MeanLoss(row))
 		return
 	}
-	e := epoch{row.Epoch, h.trainingSteps, h.seconds, h.lossSum / h.examples, meanLoss(row), float64(row.Correct) / n}
-	h.testLoss.Add(float64(h.trainingSteps), h.seconds, e.TestLoss)
-	h.accuracy.Add(float64(h.trainingSteps), h.seconds, 100*e.Accuracy)
-	if len(h.Epochs) == 0 || e.Accuracy > h.mostAccurate.Accuracy {
+	e := epoch{&api.Evaluated{Epoch: row.Epoch, TestLoss: sum.TestLoss, TestAccuracy: sum.TestAccuracy}, steps, h.seconds, sum.TrainLoss}
+	h.testLoss.Add(float64(steps), h.seconds, e.TestLoss)
+	h.accuracy.Add(float64(steps), h.seconds, 100*e.TestAccuracy)
+	if ledger.Beats(e.Evaluated, h.mostAccurate.Evaluated, job.MetricAccuracy, 0) {
 		h.mostAccurate = e
 	}
-	if len(h.Epochs) == 0 || e.TestLoss < h.leastLoss.TestLoss {
+	if ledger.Beats(e.Evaluated, h.leastLoss.Evaluated, job.MetricLoss, 0) {
 		h.leastLoss = e
 	}
-	h.Epochs, h.lossSum, h.examples = keepLast(h.Epochs, e, maxEpochs), 0, 0
+	h.Epochs = keepLast(h.Epochs, e, maxEpochs)
 }
 
 // keepLast appends an element, and keeps at most n.
@@ -75,7 +74,7 @@ func (v *visit) history(j *api.JobStatus) *history {
 		version = j.Committed
 	}
 	h, err := v.page.histories.get(v.ctx, identity(j), version, func(ctx context.Context, old *history) (*history, time.Duration, error) {
-		return readOn(ctx, v.page.cluster, j, old)
+		return readOn(ctx, v.page.source, j, old)
 	})
 	if v.note(err); h == nil {
 		return new(history)
@@ -87,7 +86,7 @@ func (v *visit) history(j *api.JobStatus) *history {
 }
 
 // readOn returns old, which may be nil, with the rows that follow it.
-func readOn(ctx context.Context, c Cluster, j *api.JobStatus, old *history) (*history, time.Duration, error) {
+func readOn(ctx context.Context, c runs.Source, j *api.JobStatus, old *history) (*history, time.Duration, error) {
 	h := new(history)
 	if old != nil {
 		if old.next >= j.Committed && !old.cut {

@@ -78,7 +78,7 @@ func (v *visit) network() view {
 		key := fmt.Sprint(identity(j), " ", chosen, " ", layer)
 		drawn, err := p.drawings.get(v.ctx, key, j.CheckpointSha256, func(ctx context.Context, old *drawing) (*drawing, time.Duration, error) {
 			following := old != nil && j.Phase.Running()
-			drawn, err := p.painter.paint(ctx, p.cluster, j, layer, chosen, following)
+			drawn, err := p.painter.paint(ctx, p.source, j, layer, chosen, following)
 			switch {
 			case errors.Is(err, errResting):
 				return nil, 0, err

@@ -54,10 +54,12 @@ func (v *visit) overview() view {
 	q := client.Query{Where: conditions(v.Query.Get("where")), Sort: []string{o.Sort}, Limit: pageJobs}
 	o.Table = v.search(q, v.Query.Get("page"), version, tablePace)
 	o.Sweeps = v.newestSweeps(version)
-	o.Cluster = ask(v, &v.page.machines, "", version, func(ctx context.Context) (*api.ClusterStatus, time.Duration, error) {
-		status, err := v.page.cluster.Cluster(ctx)
-		return status, tick + often, err
-	})
+	if v.HasCluster() {
+		o.Cluster = ask(v, &v.page.machines, "", version, func(ctx context.Context) (*api.ClusterStatus, time.Duration, error) {
+			status, err := v.page.cluster.Cluster(ctx)
+			return status, tick + often, err
+		})
+	}
 	switch running := o.Activity.Running; {
 	case len(running) > maxRuns:
 		o.Curves = v.curves("Curves of the first running jobs", running)

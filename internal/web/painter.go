@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/internal/inspect"
+	"convoy/internal/runs"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"
@@ -44,7 +44,7 @@ type painter struct {
 	forget *time.Timer
 }
 
-func (p *painter) paint(ctx context.Context, c Cluster, j *api.JobStatus, layer string, chosen int, following bool) (*drawing, error) {
+func (p *painter) paint(ctx context.Context, c runs.Source, j *api.JobStatus, layer string, chosen int, following bool) (*drawing, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	began := time.Now()
@@ -56,7 +56,7 @@ func (p *painter) paint(ctx context.Context, c Cluster, j *api.JobStatus, layer 
 		return nil, err
 	}
 	defer p.forgetLater()
-	if err := p.loaded.renew(ctx, c, j); err != nil {
+	if err := p.loaded.renew(ctx, c, j, false); err != nil {
 		p.paid = began.Add(debt + restFactor*min(time.Since(began), time.Second)) // it has mostly waited
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func checkSize(j *api.JobStatus) error {
 	return nil
 }
 
-// download is a model from a cluster.
+// download is a copy of a job's model.
 type download struct {
 	model    model
 	sha256   string // of its checkpoint
@@ -115,13 +115,14 @@ type download struct {
 	examples []inspect.Example
 }
 
-// renew fetches what it lacks of a job's newest checkpoint and examples.
-func (d *download) renew(ctx context.Context, c Cluster, j *api.JobStatus) error {
-	if d.sha256 == j.CheckpointSha256 {
+// renew fetches what it lacks of a job's newest or best checkpoint, and of its examples.
+func (d *download) renew(ctx context.Context, c runs.Source, j *api.JobStatus, best bool) error {
+	_, sha256 := j.Checkpoint(best)
+	if d.sha256 == sha256 && sha256 != "" {
 		return nil
 	}
 	d.model, d.sha256 = model{}, "" // never two in memory
-	t, err := fetchCheckpoint(ctx, c, j)
+	t, err := fetchCheckpoint(ctx, c, j.Job, best)
 	if err != nil {
 		return err
 	}
@@ -140,20 +141,20 @@ func (d *download) renew(ctx context.Context, c Cluster, j *api.JobStatus) error
 		return err
 	}
 	if d.model, err = classify(t, d.examples); err == nil {
-		d.sha256 = j.CheckpointSha256
+		d.sha256 = sha256
 	}
 	return err
 }
 
-func fetchCheckpoint(ctx context.Context, c Cluster, j *api.JobStatus) (*inspect.Trained, error) {
-	dir, err := os.MkdirTemp("", "convoy-page-")
+func fetchCheckpoint(ctx context.Context, c runs.Source, job string, best bool) (*inspect.Trained, error) {
+	f, err := os.CreateTemp("", "convoy-page-*.safetensors")
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	path := filepath.Join(dir, "model.safetensors")
-	if _, err := c.Model(ctx, j.Job, path); err != nil { // a fast job may have a newer one than j says
+	defer func() { _ = os.Remove(f.Name()) }()
+	_, err = c.WriteModel(ctx, job, best, f) // a fast job may have a newer one than its status said
+	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
-	return inspect.Open(path)
+	return inspect.Open(f.Name())
 }

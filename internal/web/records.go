@@ -53,7 +53,7 @@ func (v *visit) ledger() view {
 		}
 		key := fmt.Sprint(identity(j), " ", v.Query.Get("from"))
 		d.Ledger.Rows = ask(v, &v.page.ledgers, key, p.End, func(ctx context.Context) (rows []*api.LedgerRow, _ time.Duration, _ error) {
-			for row, err := range v.page.cluster.Rows(ctx, j.Job, uint64(p.From)) {
+			for row, err := range v.page.source.Rows(ctx, j.Job, uint64(p.From)) {
 				if rows = append(rows, row); err != nil || len(rows) == p.End-p.From {
 					return rows, time.Hour, err
 				}
@@ -85,7 +85,7 @@ func (v *visit) log() view {
 	return v.ofJob(v.Query.Get("job"), func(d *jobView) {
 		j := d.Run.JobStatus
 		d.Log = ask(v, &v.page.logs, identity(j), j.Phase, func(ctx context.Context) (l eventLog, _ time.Duration, err error) {
-			err = v.page.cluster.Logs(ctx, j.Job, false, l.add)
+			err = v.page.source.Logs(ctx, j.Job, false, l.add)
 			return l, often + time.Duration(l.Total)*2*time.Millisecond, err // each call reads the whole log
 		})
 	}, "log")

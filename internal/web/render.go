@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"convoy/internal/cluster/ledger"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )
@@ -57,7 +58,7 @@ var templates = sync.OnceValue(func() *template.Template {
 
 		"phase": text.Phase, "loss": text.Loss, "trainLoss": text.TrainLoss, "testLoss": text.TestLoss, "accuracy": text.Accuracy,
 		"percent": text.Percent, "rate": text.Rate, "time": text.Local, "short": text.Short,
-		"outcome": text.Outcome, "sweepPhase": text.SweepPhase, "size": text.Megabytes, "join": strings.Join, "meanLoss": meanLoss,
+		"outcome": text.Outcome, "sweepPhase": text.SweepPhase, "size": text.Megabytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
 		"name": printable.Text,
 
 		"ms": func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) },

@@ -49,7 +49,7 @@ func (r run) BestEpoch() *epoch {
 	switch h := r.History; {
 	case len(h.Epochs) == 0:
 		return nil
-	case h.leastLoss.Number == r.Best.GetEpoch():
+	case h.leastLoss.Epoch == r.Best.GetEpoch():
 		return &h.leastLoss
 	default:
 		return &h.mostAccurate

@@ -1,5 +1,5 @@
-// Package web shows jobs in a browser, live or as one file. It reads and changes a cluster only
-// through a client, so roles and the audit log apply as they do to commands.
+// Package web shows jobs and the runs in folders in a browser, live or as one file. It reads and
+// changes a cluster only through a client, so roles and the audit log apply as they do to commands.
 //
 // A view is a function that collects data, and a file of templates that render its parts. An open
 // page's stream repeats both, and sends the parts that have changed. Views get their data from
@@ -8,7 +8,6 @@ package web
 
 import (
 	"context"
-	"iter"
 	"net/http"
 	"strings"
 	"sync"
@@ -17,25 +16,14 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
-	"convoy/digest"
-	"convoy/job"
+	"convoy/internal/runs"
 )
 
 // Cluster is the part of client.Client that the page uses.
 type Cluster interface {
-	SearchPage(ctx context.Context, q client.Query, token string) (client.Page, error)
-	Status(ctx context.Context, job string) (*api.JobStatus, error)
+	runs.Source
 	Cluster(context.Context) (*api.ClusterStatus, error)
-	Sweeps(context.Context) iter.Seq2[*api.SweepSummary, error]
-	Sweep(ctx context.Context, sweep string) (*api.SweepRecord, error)
-	Rows(ctx context.Context, job string, step uint64) iter.Seq2[*api.LedgerRow, error]
-	Logs(ctx context.Context, job string, following bool, see func(*api.LogLine) error) error
-
 	Usage(context.Context, *api.UsageRequest) (*api.UsageResponse, error)
-	Model(ctx context.Context, job, path string) (*api.JobStatus, error)
-	Manifest(context.Context, job.Data) (data.Manifest, error)
-	Shard(context.Context, digest.Sum) ([]byte, error)
 
 	Submit(context.Context, client.Submission) (*api.JobStatus, error)
 	Pause(ctx context.Context, job string) (*api.JobStatus, error)
@@ -50,7 +38,8 @@ type Page struct {
 	// that it is over. Set it before the first request.
 	OpenOnRun bool
 
-	cluster Cluster
+	source  runs.Source
+	cluster Cluster // the same, or nil if the source is folders
 	mux     http.ServeMux
 	streams chan struct{} // an element for each open stream
 	finish  sync.Once
@@ -83,13 +72,20 @@ var views = map[string]func(*visit) view{
 	"submit":  (*visit).form,
 }
 
-// New returns the page of a cluster.
-func New(c Cluster) *Page {
-	p := &Page{cluster: c, streams: make(chan struct{}, maxStreams), over: make(chan struct{})}
+// ReadOnly returns a page that shows the jobs of a source, without machines, forms or buttons.
+func ReadOnly(source runs.Source) *Page {
+	p := &Page{source: source, streams: make(chan struct{}, maxStreams), over: make(chan struct{})}
 	p.drawings.size, p.lists.size, p.logs.size, p.sweeps.size = 32, 64, 64, 64
 	p.mux.HandleFunc("GET /{$}", p.show)
 	p.mux.HandleFunc("GET /{view}", p.show)
 	p.mux.HandleFunc("GET /events", p.events)
+	return p
+}
+
+// New returns the page of a cluster.
+func New(c Cluster) *Page {
+	p := ReadOnly(c)
+	p.cluster = c
 	p.mux.HandleFunc("POST /submit", p.submit)
 	p.mux.HandleFunc("POST /pause", action(p, "./", "job", c.Pause))
 	p.mux.HandleFunc("POST /resume", action(p, "./", "job", c.Resume))

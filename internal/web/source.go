@@ -44,7 +44,7 @@ func (v *visit) status(job string) *api.JobStatus {
 		return nil
 	}
 	return ask(v, &v.page.statuses, job, nil, func(ctx context.Context) (*api.JobStatus, time.Duration, error) {
-		j, err := v.page.cluster.Status(ctx, job)
+		j, err := v.page.source.Status(ctx, job)
 		if j.GetPhase().Ended() {
 			return j, seldom, err
 		}
@@ -59,6 +59,7 @@ func identity(j *api.JobStatus) string { return fmt.Sprint(j.Job, "/", j.Submitt
 type list struct {
 	client.Page
 	Known    bool        // the cluster has answered
+	Owners   bool        // jobs have them, unlike runs
 	Settings []query.Key // the first few that differ
 
 	Rows func() (template.HTML, error) // renders them once for all viewers and updates
@@ -79,12 +80,12 @@ var (
 func (v *visit) search(q client.Query, token string, version any, p pace) list {
 	key := fmt.Sprintf("%q %q %d %s", q.Where, q.Sort, q.Limit, token)
 	return ask(v, &v.page.lists, key, version, func(ctx context.Context) (list, time.Duration, error) {
-		page, err := v.page.cluster.SearchPage(ctx, q, token)
+		page, err := v.page.source.SearchPage(ctx, q, token)
 		if page.Total > manyJobs {
 			v.page.crowded.Store(true)
 		}
 		settings := query.Differing(page.Jobs)
-		l := list{Page: page, Known: true, Settings: settings[:min(len(settings), 3)]}
+		l := list{Page: page, Known: true, Owners: v.HasCluster(), Settings: settings[:min(len(settings), 3)]}
 		l.Rows = sync.OnceValues(func() (template.HTML, error) { return fragment("rows", l) })
 		return l, p.least + time.Duration(page.Total)*p.perJob, err
 	})
@@ -94,7 +95,7 @@ const maxSweeps = 10
 
 func (v *visit) newestSweeps(version string) []*api.SweepSummary {
 	return ask(v, &v.page.sweepList, "", version, func(ctx context.Context) (all []*api.SweepSummary, _ time.Duration, _ error) {
-		for s, err := range v.page.cluster.Sweeps(ctx) {
+		for s, err := range v.page.source.Sweeps(ctx) {
 			if all = append(all, s); err != nil || len(all) == maxSweeps {
 				return all, seldom, err
 			}

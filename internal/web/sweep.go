@@ -26,7 +26,7 @@ func (v *visit) sweep() view { return v.sweepNamed(v.Query.Get("sweep")) }
 
 func (v *visit) sweepNamed(id string) view {
 	record := ask(v, &v.page.sweeps, id, nil, func(ctx context.Context) (*api.SweepRecord, time.Duration, error) {
-		r, err := v.page.cluster.Sweep(ctx, id)
+		r, err := v.page.source.Sweep(ctx, id)
 		return r, often, err
 	})
 	if record == nil {

@@ -125,18 +125,21 @@ func (v *visit) With(pairs ...any) string {
 // Served is false in a report.
 func (v *visit) Served() bool { return v.page != nil }
 
+// HasCluster is false in a report, and on the page of folders.
+func (v *visit) HasCluster() bool { return v.Served() && v.page.cluster != nil }
+
 // Over reports whether the process that trained and served the page is ending.
 func (v *visit) Over() bool { return v.Served() && v.page.OpenOnRun && v.page.finished() }
 
 // MaySubmit reports whether the visitor may submit jobs.
-func (v *visit) MaySubmit() bool { return v.Served() && !v.Visitor.WatchOnly && !v.page.OpenOnRun }
+func (v *visit) MaySubmit() bool { return v.HasCluster() && !v.Visitor.WatchOnly && !v.page.OpenOnRun }
 
 // MaySee reports whether the visitor may see an owner's models and data.
 func (v *visit) MaySee(owner string) bool {
-	return v.Visitor.Role == "" || v.Visitor.Role == keys.Admin || v.Visitor.Name == owner
+	return !v.HasCluster() || v.Visitor.Role == "" || v.Visitor.Role == keys.Admin || v.Visitor.Name == owner
 }
 
 // MayChange reports whether the visitor may pause and cancel an owner's jobs.
 func (v *visit) MayChange(owner string) bool {
-	return v.Served() && !v.Over() && !v.Visitor.WatchOnly && v.MaySee(owner)
+	return v.HasCluster() && !v.Over() && !v.Visitor.WatchOnly && v.MaySee(owner)
 }

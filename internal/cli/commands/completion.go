@@ -64,8 +64,8 @@ var argumentKinds = map[string]string{
 	"cluster transfer-leader ID": "COORDINATOR",
 	"data import SOURCE":         "DIR",
 	"data sample SET":            "DATA|FOLDER",
-	"job diff A":                 "JOB|RUN",
-	"job diff B":                 "JOB|RUN",
+	"job diff A":                 "JOB|SWEEP|RUN",
+	"job diff B":                 "JOB|SWEEP|RUN",
 	"keys revoke NAME":           "HOLDER",
 }
 

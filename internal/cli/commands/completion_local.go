@@ -122,7 +122,7 @@ func (t tab) folders() []string { return t.paths(data.IsImported) }
 func (t tab) runs() []string {
 	checkpoints := t.c.Parent().Name() != "job"
 	return t.paths(func(path string) bool {
-		return runs.MadeByTrain(path) && !rundir.IsSweep(path) || checkpoints && filepath.Ext(path) == ".safetensors"
+		return runs.MadeByTrain(path) || rundir.IsSweep(path) || checkpoints && filepath.Ext(path) == ".safetensors"
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // ARun says how to name a run on the command line; see runs.Finder.
-const ARun = "a cluster's job or sweep (see `coordinator job list`), or the folder of a run or sweep"
+const ARun = cli.AJob + ", a sweep, or the folder of a run or sweep"
 
 // WithRun calls do with the run that a name means.
 func (r *Flags) WithRun(c *cobra.Command, name string, do func(runs.Run) error) error {

@@ -53,27 +53,31 @@ func History(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]Epoch, erro
 
 // A Tally sums up rows by epoch in fixed memory. The zero value is ready for step 0.
 type Tally struct {
-	TrainingSteps int     // of all epochs
-	Loss          float64 // mean of the last training step
-
-	train totals // of the current epoch
+	TrainingSteps int    // of all epochs
+	train         totals // of the current epoch
 }
 
 // Add takes the next row. If that is an evaluation, it returns the epoch that has ended, without
 // its learning rate and time.
 func (t *Tally) Add(row *api.LedgerRow) (e Epoch, ended bool) {
-	var own totals
-	if own.add(row); !row.GetEvaluation() {
-		t.TrainingSteps, t.Loss = t.TrainingSteps+1, own.loss()
+	if !row.GetEvaluation() {
+		t.TrainingSteps++
 		t.train.add(row)
 		return e, false
 	}
+	var own totals
+	own.add(row)
 	e = Epoch{
 		Epoch: int(row.GetEpoch()), TrainLoss: t.train.loss(), TrainAccuracy: t.train.share(t.train.correct),
 		TestLoss: own.loss(), TestAccuracy: own.share(own.correct), TestTop5: own.share(own.top5),
 	}
 	t.train = totals{}
 	return e, true
+}
+
+// MeanLoss returns the mean loss of a step's examples.
+func MeanLoss(row *api.LedgerRow) float64 {
+	return row.GetLossSum() / float64(max(1, row.GetExamples()))
 }
 
 // Beats reports whether a is better than b, which may be nil, by more than a margin. The gain

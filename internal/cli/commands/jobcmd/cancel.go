@@ -22,7 +22,7 @@ func jobCancelCommand(r *remote.Flags) *cobra.Command {
 		Example: "  coordinator job cancel lenet-relu-k3v9qa",
 		Args:    cli.One(cli.AJob),
 		RunE: func(c *cobra.Command, args []string) error {
-			return r.With(func(cl *client.Client) error {
+			return changeCluster(r, args, func(cl *client.Client) error {
 				s, err := cl.Cancel(c.Context(), args[0])
 				if errors.Is(err, context.Canceled) {
 					return failure.Interruptedf("interrupted: the job may end all the same; see `coordinator job status %s`", args[0])

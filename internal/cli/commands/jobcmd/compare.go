@@ -26,20 +26,19 @@ import (
 const drawnWidth = 32
 
 func jobCompareCommand(r *remote.Flags) *cobra.Command {
-	var o cli.Output
-	var out string
+	var out cli.Destination
 	c := &cobra.Command{
 		Use:   "compare JOB|SWEEP|RUN...",
 		Short: "Compare the settings, results and curves of jobs or runs",
 		Long: `Prints the settings that differ between jobs, their best epochs and the results
 of their last ones. --out also draws them, with the curves by epoch, in one
-picture. JOB is a cluster's job, and the id of a SWEEP stands for its trials. RUN
+picture. JOB is a cluster's job, and a SWEEP stands for its trials. RUN
 is the folder of a run, or one with several runs in it. They may be mixed, and
 may still be training.`,
-		Example: "  coordinator job compare runs/lenet-1 runs/lenet-2 lenet-relu-k3v9qa\n  coordinator job compare runs --out runs.png",
+		Example: "  coordinator job compare runs/lenet-1 runs/lenet-2 lenet-relu-k3v9qa\n  coordinator job compare runs -o runs.png",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			file, err := outfile.ClaimPicture(c, out, picture.Formats)
+			file, err := outfile.ClaimPicture(c, out.Path, picture.Formats)
 			if err != nil {
 				return err
 			}
@@ -50,15 +49,14 @@ may still be training.`,
 			switch {
 			case err != nil:
 				return err
-			case o == cli.JsonOutput:
+			case out.Output == cli.JsonOutput:
 				return cli.WriteJSON(c.OutOrStdout(), jobs.json())
 			}
 			return jobs.print(c.OutOrStdout())
 		},
 	}
-	c.Flags().StringVar(&out, "out", "", "`file` to draw into, SVG or PNG")
+	out.Flag(c, "file to draw into, SVG or PNG")
 	outfile.Flag(c)
-	o.Flag(c)
 	return c
 }
 

@@ -36,7 +36,7 @@ your key may not delete.`,
 			if (len(args) == 0) == (len(where) == 0) {
 				return failure.Usagef("want either jobs or a filter such as --where phase=failed; `coordinator job usage` lists the largest jobs")
 			}
-			return r.With(func(cl *client.Client) error {
+			return changeCluster(r, args, func(cl *client.Client) error {
 				plan, err := planJobDeletion(c, cl, args, where)
 				if err != nil {
 					return err

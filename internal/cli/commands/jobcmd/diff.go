@@ -7,12 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
-	"convoy/internal/inspect"
+	"convoy/internal/runs"
 	"convoy/internal/runs/verify"
-	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
 )
@@ -22,13 +20,13 @@ func jobDiffCommand(r *remote.Flags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "diff A B",
 		Short: "Find the first difference between two runs",
-		Long: `Compares two runs. Each is a cluster's job, a run's folder or a ledger file.
-First the command compares the keys of the recipes, which include the data set's
-manifest and the arithmetic version, and then the record of each step. It prints
-the first step that differs, and what differs there. It ignores which workers
-computed a step, and when. If one run continues another, steps are compared by
-their place in the training. Exit code 0 means that there is no difference, 1
-that there is one.`,
+		Long: `Compares two runs. Each is a cluster's job, a run's folder, a sweep (its winner)
+or a ledger file. First the command compares the keys of the recipes, which
+include the data set's manifest and the arithmetic version, and then the record
+of each step. It prints the first step that differs, and what differs there. It
+ignores which workers computed a step, and when. If one run continues another,
+steps are compared by their place in the training. Exit code 0 means that there
+is no difference, 1 that there is one.`,
 		Example: `  coordinator job diff runs/lenet-relu-1 runs/lenet-relu-2
   coordinator job diff runs/lenet-relu-1 lenet-relu-k3v9qa --addr 10.0.0.5:7070 -o json`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -38,10 +36,14 @@ that there is one.`,
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			return withSide(c, r, args[0], func(a verify.Side) error {
-				return withSide(c, r, args[1], func(b verify.Side) error {
-					return diff(c, o, args, a, b)
-				})
+			return r.WithFinder(c, func(f *runs.Finder) (err error) {
+				var sides [2]verify.Side
+				for i, name := range args {
+					if sides[i], err = sideOf(c, f, name); err != nil {
+						return err
+					}
+				}
+				return diff(c, o, args, sides[0], sides[1])
 			})
 		},
 	}
@@ -49,29 +51,16 @@ that there is one.`,
 	return c
 }
 
-// withSide opens a run's folder or a cluster's job as one side of a comparison, and calls do.
-func withSide(c *cobra.Command, r *remote.Flags, name string, do func(verify.Side) error) error {
-	if cli.OnDisk(name) {
-		rec, err := inspect.OpenRecord(name)
-		if err != nil {
-			return failure.Usage(err)
-		}
-		recipe, err := rec.Recipe()
-		if err != nil {
-			return failure.Usage(err)
-		}
-		if len(recipe) == 0 {
-			cli.Note(c, name+" has neither a checkpoint nor the job file: its recipe is not compared")
-		}
-		return do(verify.Side{Recipe: recipe, Rows: rec.Rows()})
+func sideOf(c *cobra.Command, f *runs.Finder, name string) (verify.Side, error) {
+	run, err := f.Run(c.Context(), name)
+	if err != nil {
+		return verify.Side{}, err
 	}
-	return r.With(func(cl *client.Client) error {
-		s, err := cl.Status(c.Context(), name)
-		if err != nil {
-			return err
-		}
-		return do(verify.Side{Recipe: []byte(s.GetRecipe()), Rows: cl.Rows(c.Context(), name, 0)})
-	})
+	recipe, err := run.Recipe()
+	if err == nil && len(recipe) == 0 {
+		f.Note(name + " has neither a checkpoint nor the job file: its recipe is not compared")
+	}
+	return verify.Side{Recipe: recipe, Rows: run.Rows(c.Context(), 0)}, err
 }
 
 func diff(c *cobra.Command, o cli.Output, names []string, a, b verify.Side) error {

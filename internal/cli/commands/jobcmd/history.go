@@ -12,7 +12,7 @@ import (
 func jobHistoryCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
-		Use:   "history JOB|RUN",
+		Use:   "history JOB|SWEEP|RUN",
 		Short: "Print loss and accuracy of each epoch",
 		Long: `Prints a line for each finished epoch: its learning rate, its mean loss and
 accuracy on the training examples, each measured before the step's update, and
@@ -20,7 +20,7 @@ then loss, top-1 and top-5 accuracy on the test examples. There is no top-5
 accuracy with five classes or fewer. The time excludes the first step and
 interruptions. RUN is the folder of a run, which may still be training.`,
 		Example: "  coordinator job history lenet-relu-k3v9qa\n  coordinator job history runs/lenet-relu-1 -o json",
-		Args:    cli.One(cli.AJob + ", or a run's folder"),
+		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
 			return r.WithRun(c, args[0], func(run runs.Run) error {
 				epochs, err := run.History(c.Context())

@@ -2,8 +2,10 @@
 package jobcmd
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +15,8 @@ import (
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/remote"
 	"convoy/internal/cli/storage"
+	"convoy/internal/runs"
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 )
 
@@ -20,15 +24,29 @@ func Command() *cobra.Command {
 	var r remote.Flags
 	c := cli.Group("job", "Submit, follow and control jobs of a cluster",
 		`These commands talk to the coordinators of a cluster (see `+"`coordinator serve`"+`).
-Name any of them: the others forward calls to the leader.`,
+Name any of them: the others forward calls to the leader.
+
+The commands that only read also take the folder of a run (RUN), without a
+cluster. A JOB is given by its ID, the beginning of it, or its name. A SWEEP, by
+its ID or its folder, stands for its winner; in lists it stands for its trials.`,
 		jobSubmitCommand(&r), jobListCommand(&r), jobStatusCommand(&r), jobWatchCommand(&r), jobLogsCommand(&r),
 		jobCompareCommand(&r), jobTagCommand(&r), jobNoteCommand(&r),
 		storage.JobUsageCommand(&r), jobDeleteCommand(&r),
 		jobPauseCommand(&r), jobResumeCommand(&r), jobCancelCommand(&r), jobModelCommand(&r), jobHistoryCommand(&r), jobLedgerCommand(&r), jobVerifyCommand(&r), jobDiffCommand(&r), jobPlotCommand(&r))
 	c.AddCommand(jobSweepCommand(&r), jobWebCommand(&r), jobReportCommand(&r))
 	r.Flags(c, client.DefaultTimeout)
-	explainFolders(c)
 	return c
+}
+
+// changeCluster is r.With for a command that changes jobs or sweeps. Its neighbours take folders,
+// so it explains itself if it gets one: the advice to start a coordinator would mislead.
+func changeCluster(r *remote.Flags, names []string, do func(*client.Client) error) error {
+	err := r.With(do)
+	if i := slices.IndexFunc(names, runs.IsFolder); i >= 0 && runs.NotInCluster(err) {
+		return errors.Join(fmt.Errorf("%s is a folder, but this command is for a cluster: `%s` shows the runs in it",
+			platform.Quote(names[i]), platform.Coordinator("job", "list", platform.Operand(names[i]))), err)
+	}
+	return err
 }
 
 // showPhase prints the result of a command that changes a job's phase.

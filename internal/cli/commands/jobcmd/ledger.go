@@ -1,7 +1,6 @@
 package jobcmd
 
 import (
-	"context"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -13,11 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/jsonout"
 	"convoy/internal/cli/remote"
-	"convoy/internal/inspect"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -72,7 +70,7 @@ func jobLedgerCommand(r *remote.Flags) *cobra.Command {
 	var wanted Steps
 	var from uint64
 	c := &cobra.Command{
-		Use:   "ledger JOB|RUN",
+		Use:   "ledger JOB|SWEEP|RUN",
 		Short: "Print the ledger: who computed each step",
 		Long: `Prints the ledger of a cluster's job or of a run's folder. Each committed step
 has a row with its loss, chain and time, and with the micro-batches that each
@@ -84,7 +82,7 @@ of the record, which covers about a tenth of a second. -o json prints one JSON
 object on each line.`,
 		Example: `  coordinator job ledger lenet-relu-k3v9qa --from 700
   coordinator job ledger runs/lenet-relu-1 --steps 100:110 -o json`,
-		Args: cli.One("the id that submit printed (see `coordinator job list`), or a run's folder"),
+		Args: cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
 			if c.Flags().Changed("from") {
 				if c.Flags().Changed("steps") {
@@ -92,7 +90,9 @@ object on each line.`,
 				}
 				wanted.from = int(min(from, 1<<40))
 			}
-			return ledgerOf(c.Context(), r, args[0], wanted, func(rows iter.Seq2[timedRow, error]) error {
+			return r.WithRun(c, args[0], func(run runs.Run) error {
+				before := uint64(max(0, wanted.from-1)) // needed for the time that the first step took
+				rows := Timed(run.Rows(c.Context(), before), run.Began(), wanted)
 				if o == cli.JsonOutput {
 					return ledgerJSON(c.OutOrStdout(), rows)
 				}
@@ -104,25 +104,6 @@ object on each line.`,
 	c.Flags().Uint64Var(&from, "from", 0, "first step to print; the same as --steps A:")
 	o.Flag(c)
 	return c
-}
-
-// ledgerOf calls do with the wanted rows of a run's folder or of a cluster's job.
-func ledgerOf(ctx context.Context, r *remote.Flags, name string, wanted Steps, do func(iter.Seq2[timedRow, error]) error) error {
-	if cli.OnDisk(name) {
-		rows, err := inspect.Rows(name)
-		if err != nil {
-			return failure.Usage(err)
-		}
-		return do(Timed(rows, 0, wanted))
-	}
-	return r.With(func(cl *client.Client) error {
-		s, err := cl.Status(ctx, name)
-		if err != nil {
-			return err
-		}
-		before := uint64(max(0, wanted.from-1)) // needed for the time that the first step took
-		return do(Timed(cl.Rows(ctx, name, before), s.GetStartedUnixNanos(), wanted))
-	})
 }
 
 // timedRow is a row with its times.

@@ -36,10 +36,10 @@ type listFlags struct {
 func jobListCommand(r *remote.Flags) *cobra.Command {
 	var f listFlags
 	c := &cobra.Command{
-		Use:   "list [FOLDER...]",
+		Use:   "list [SWEEP|RUN...]",
 		Short: "List, filter and sort jobs or runs",
-		Long: `Lists the jobs of the cluster, or the runs in folders, in the order in which they
-were submitted, with the settings that differ between them.
+		Long: `Lists the jobs of the cluster, the trials of sweeps, or the runs in and below
+folders. They are in the order of submission, with the settings that differ.
 
 A condition is a key, one of = != < <= > >= ~ (contains), and a value. * stands
 for any text, and | separates alternatives. A key is one of the job file, such
@@ -49,7 +49,7 @@ started, ended, age, duration, images_per_second, digest, recipe_hash.`,
 		Example: `  coordinator job list --addr 10.0.0.5:7070
   coordinator job list --where "optimizer.lr>=0.05" --sort -accuracy --limit 10
   coordinator job list runs --tag baseline --where "age<7d"`,
-		RunE: func(c *cobra.Command, folders []string) error { return f.list(c, r, folders) },
+		RunE: func(c *cobra.Command, names []string) error { return f.list(c, r, names) },
 	}
 	c.Flags().StringArrayVar(&f.query.Where, "where", nil, "only jobs that meet this `condition`; may be repeated")
 	c.Flags().StringSliceVar(&f.tags, "tag", nil, "only jobs with all of these `tags`")
@@ -60,7 +60,7 @@ started, ended, age, duration, images_per_second, digest, recipe_hash.`,
 	return c
 }
 
-func (f listFlags) list(c *cobra.Command, r *remote.Flags, folders []string) error {
+func (f listFlags) list(c *cobra.Command, r *remote.Flags, names []string) error {
 	q, w := f.query, c.OutOrStdout()
 	if q.Limit < 0 {
 		return failure.Usagef("--limit %d: want a number of jobs, or 0 for all", q.Limit)
@@ -79,7 +79,7 @@ func (f listFlags) list(c *cobra.Command, r *remote.Flags, folders []string) err
 	if newest {
 		q.Sort = []string{query.NewestFirst}
 	}
-	jobs, total, err := searchJobs(c, r, folders, q)
+	jobs, total, err := searchJobs(c, r, names, q)
 	if newest {
 		slices.Reverse(jobs)
 	}
@@ -94,10 +94,10 @@ func (f listFlags) list(c *cobra.Command, r *remote.Flags, folders []string) err
 		}
 	case len(q.Where) > 0:
 		_, err = fmt.Fprintln(w, "no job meets the conditions")
-	case len(folders) > 0:
+	case len(names) > 0:
 		_, err = fmt.Fprintln(w, "no runs there: `coordinator train` makes one")
 	default:
-		_, err = fmt.Fprintln(w, "no jobs yet: hand one in with `coordinator job submit FILE`")
+		_, err = fmt.Fprintln(w, "no jobs yet: submit one with `coordinator job submit FILE`")
 	}
 	return err
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/jsonout"
 	"convoy/internal/cli/remote"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -19,16 +19,16 @@ func jobLogsCommand(r *remote.Flags) *cobra.Command {
 	var following bool
 	var o cli.Output
 	c := &cobra.Command{
-		Use:   "logs JOB",
+		Use:   "logs JOB|SWEEP|RUN",
 		Short: "Print a job's events",
 		Long: `Prints what happened to a job, oldest first: which workers joined and left,
 which coordinator led, and why the job waited. Each coordinator stores its own
 lines. If one is unreachable, a line says what is missing.`,
 		Example: "  coordinator job logs lenet-relu-k3v9qa --follow",
-		Args:    cli.One(cli.AJob),
+		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
-			return r.With(func(cl *client.Client) error {
-				return cl.Logs(c.Context(), args[0], following, func(l *api.LogLine) error {
+			return r.WithRun(c, args[0], func(run runs.Run) error {
+				return run.Source().Logs(c.Context(), run.ID(), following, func(l *api.LogLine) error {
 					return printLogLine(c.OutOrStdout(), o, l)
 				})
 			})

@@ -15,7 +15,7 @@ import (
 func jobNoteCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
-		Use:   "note JOB|RUN [TEXT]",
+		Use:   "note JOB|SWEEP|RUN [TEXT]",
 		Short: "Set the notes of a job or run",
 		Long: `Replaces the notes of a cluster's job or the folder of a run, at any time, and
 prints its tags and notes. An empty text removes the notes.`,

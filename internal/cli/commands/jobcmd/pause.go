@@ -26,7 +26,7 @@ paused.`,
 		Example: "  coordinator job pause lenet-relu-k3v9qa",
 		Args:    cli.One(cli.AJob),
 		RunE: func(c *cobra.Command, args []string) error {
-			return r.With(func(cl *client.Client) error {
+			return changeCluster(r, args, func(cl *client.Client) error {
 				s, err := cl.Pause(c.Context(), args[0])
 				if err == nil && s.GetPhase() == api.Phase_PHASE_PAUSING {
 					s, err = follow.Rest(c.Context(), cl, args[0])

@@ -1,25 +1,27 @@
 package jobcmd
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
-	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cli/remote"
+	"convoy/internal/cluster/ledger"
 	"convoy/internal/formats/picture"
-	"convoy/internal/inspect"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 )
 
 func jobPlotCommand(r *remote.Flags) *cobra.Command {
 	var out cli.Destination
 	c := &cobra.Command{
-		Use:   "plot RUN|JOB...",
+		Use:   "plot JOB|SWEEP|RUN...",
 		Short: "Draw the curves of one or more runs",
 		Long: `Draws the training loss by step and the test accuracy by epoch. Several runs
 share one picture. RUN is the folder of a run, which may still be training; JOB
@@ -36,22 +38,28 @@ is the id of a cluster's job. The file name ends in .svg or .png.`,
 			if err != nil {
 				return err
 			}
-			var runs []picture.Run
-			for _, name := range args {
-				run, err := curvesOf(c, r, name)
-				if err != nil {
-					return err
+			var drawn []picture.Run
+			err = r.WithFinder(c, func(f *runs.Finder) error {
+				for _, name := range args {
+					curves, err := curvesOf(c.Context(), f, name)
+					if err != nil {
+						return err
+					}
+					drawn = append(drawn, curves)
 				}
-				runs = append(runs, run)
+				return nil
+			})
+			if err != nil {
+				return err
 			}
-			content, err := picture.Curves(runs, file.Format)
+			content, err := picture.Curves(drawn, file.Format)
 			if err != nil {
 				return err
 			}
 			if err := file.Write(content); err != nil {
 				return err
 			}
-			return printCurves(c, out, runs)
+			return printCurves(c, out, drawn)
 		},
 	}
 	out.Flag(c, "file to draw into, SVG or PNG")
@@ -59,30 +67,40 @@ is the id of a cluster's job. The file name ends in .svg or .png.`,
 	return c
 }
 
-// curvesOf reads the curves of a run's folder, or of a cluster's job if there is no such
-// folder.
-func curvesOf(c *cobra.Command, r *remote.Flags, name string) (run picture.Run, err error) {
-	if cli.OnDisk(name) {
-		rows, err := inspect.Rows(name)
-		if err == nil {
-			run, err = inspect.Curves(filepath.Base(filepath.Clean(name)), rows)
-		}
-		return run, failure.Usage(err)
+// curvesOf returns a run's training loss by step and its test accuracy by epoch.
+func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.Run, err error) {
+	run, err := f.Run(ctx, name)
+	if err != nil {
+		return curves, err
 	}
-	err = r.With(func(cl *client.Client) (err error) {
-		run, err = inspect.Curves(name, cl.Rows(c.Context(), name, 0))
-		return err
-	})
-	return run, err
+	curves.Name = filepath.Base(run.ID())
+	var tally ledger.Tally
+	for row, err := range run.Rows(ctx, 0) {
+		if err != nil {
+			return curves, err
+		}
+		if row.GetExamples() == 0 {
+			return curves, failure.Usagef("the ledger's row of step %d has no examples: see `%s`", row.GetStep(), platform.Coordinator("job", "ledger", platform.Operand(name)))
+		}
+		if e, ended := tally.Add(row); ended {
+			curves.Accuracy = append(curves.Accuracy, picture.Point{X: float64(e.Epoch), Y: e.TestAccuracy})
+		} else {
+			curves.Loss = append(curves.Loss, picture.Point{X: float64(tally.TrainingSteps), Y: ledger.MeanLoss(row)})
+		}
+	}
+	if len(curves.Loss) == 0 {
+		return curves, fmt.Errorf("%s has no training steps yet: wait until its first ones are committed", platform.Quote(name))
+	}
+	return curves, nil
 }
 
 // printCurves prints what was drawn.
-func printCurves(c *cobra.Command, out cli.Destination, runs []picture.Run) error {
+func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run) error {
 	if out.Output == cli.JsonOutput {
 		return cli.WriteJSON(c.OutOrStdout(), cli.FileJSON{File: out.Path})
 	}
 	rows := [][]string{{"RUN", "STEPS", "LOSS", "EPOCHS", "ACCURACY"}}
-	for _, r := range runs {
+	for _, r := range drawn {
 		last, accuracy := r.Loss[len(r.Loss)-1], ""
 		if n := len(r.Accuracy); n > 0 {
 			accuracy = text.Percent(r.Accuracy[n-1].Y)

@@ -3,8 +3,6 @@ package jobcmd
 import (
 	"github.com/spf13/cobra"
 
-	"convoy/api"
-	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cli/remote"
@@ -15,12 +13,13 @@ import (
 
 func jobReportCommand(r *remote.Flags) *cobra.Command {
 	var out cli.Destination
+	var best bool
 	c := &cobra.Command{
-		Use:     "report JOB|RUN",
+		Use:     "report JOB|SWEEP|RUN",
 		Short:   "Write a job's page into one HTML file",
 		Long:    "Writes results, curves, pictures of the network, settings, log and the end of\nthe ledger into a page that opens without a server.",
 		Example: "  coordinator job report runs/lenet-relu-1 -o run.html",
-		Args:    cli.One(cli.AJob + ", or a run's folder"),
+		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
 			if _, err := outfile.FormatOf(c, out.Path, "html"); err != nil {
 				return failure.Usagef("name a file that ends in .html with -o")
@@ -29,7 +28,11 @@ func jobReportCommand(r *remote.Flags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			content, err := reportPage(c, r, args[0])
+			var content []byte
+			err = r.WithRun(c, args[0], func(run runs.Run) (err error) {
+				content, err = web.Report(c.Context(), run.Source(), run.ID(), best)
+				return err
+			})
 			if err != nil {
 				return err
 			}
@@ -40,27 +43,7 @@ func jobReportCommand(r *remote.Flags) *cobra.Command {
 		},
 	}
 	out.Flag(c, "HTML file to write")
+	c.Flags().BoolVar(&best, "best", false, "draw the network of the best epoch instead of the newest checkpoint")
 	outfile.Flag(c)
 	return c
-}
-
-func reportPage(c *cobra.Command, r *remote.Flags, name string) (content []byte, err error) {
-	if !cli.OnDisk(name) {
-		err = r.With(func(cl *client.Client) error {
-			content, err = web.JobReport(c.Context(), cl, name)
-			return err
-		})
-		return content, err
-	}
-	err = r.WithRun(c, name, func(run runs.Run) error {
-		s, err := run.Status(c.Context())
-		if err != nil {
-			return err
-		}
-		var events []*api.LogLine
-		_ = run.Source().Logs(c.Context(), run.ID(), false, func(l *api.LogLine) error { events = append(events, l); return nil })
-		content, err = web.RunReport(c.Context(), run.ID(), s, events)
-		return failure.Usage(err)
-	})
-	return content, err
 }

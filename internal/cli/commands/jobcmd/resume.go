@@ -19,7 +19,7 @@ that is not paused does not change.`,
 		Example: "  coordinator job resume lenet-relu-k3v9qa",
 		Args:    cli.One(cli.AJob),
 		RunE: func(c *cobra.Command, args []string) error {
-			return r.With(func(cl *client.Client) error {
+			return changeCluster(r, args, func(cl *client.Client) error {
 				s, err := cl.Resume(c.Context(), args[0])
 				return showPhase(c.OutOrStdout(), o, s, err)
 			})

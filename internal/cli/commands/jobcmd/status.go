@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/remote"
@@ -24,21 +23,24 @@ func jobStatusCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	var why bool
 	c := &cobra.Command{
-		Use:     "status JOB",
-		Short:   "Show the status of a job",
+		Use:     "status JOB|SWEEP|RUN",
+		Short:   "Show the status of a job or run",
 		Long:    "Shows a job's phase, progress, loss, accuracy and digest, and why it waits.",
-		Example: "  coordinator job status lenet-relu-k3v9qa\n  coordinator job status lenet-relu-k3v9qa -o json | jq .test_accuracy",
-		Args:    cli.One(cli.AJob),
+		Example: "  coordinator job status lenet-relu-k3v9qa\n  coordinator job status runs/lenet-relu-1 -o json | jq .test_accuracy",
+		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
-			return r.With(func(cl *client.Client) error {
-				s, err := cl.Status(c.Context(), args[0])
+			return r.WithRun(c, args[0], func(run runs.Run) error {
+				s, err := run.Status(c.Context())
 				if err != nil {
 					return err
 				}
 				if why && o != cli.JsonOutput {
+					if _, local := run.Source().(*runs.Folders); local && (s.Reason == "" || s.Phase.Ended()) {
+						return layout.Printf(c.OutOrStdout(), "run %s is %s: its folder does not record where the time of a step goes, but the page of `coordinator train --web` shows it\n", s.Job, text.Phase(s.Phase))
+					}
 					return PrintWhy(c.OutOrStdout(), s)
 				}
-				return showStatus(c, cl, o, s, runs.DataOf([]byte(s.GetRecipe())))
+				return showStatus(c, run.Source(), o, s, runs.DataOf([]byte(s.GetRecipe())))
 			})
 		},
 	}
@@ -47,8 +49,8 @@ func jobStatusCommand(r *remote.Flags) *cobra.Command {
 	return c
 }
 
-func showStatus(c *cobra.Command, cl *client.Client, o cli.Output, s *api.JobStatus, about runs.DataJSON) error {
-	w, advice := c.OutOrStdout(), follow.AdviceFor(s, cl.Rows(c.Context(), s.GetJob(), 0))
+func showStatus(c *cobra.Command, from runs.Source, o cli.Output, s *api.JobStatus, about runs.DataJSON) error {
+	w, advice := c.OutOrStdout(), runs.Advice(c.Context(), from, s)
 	if o == cli.JsonOutput {
 		j := follow.StatusOf(s)
 		j.DataJSON, j.Advice = about, advice
@@ -67,8 +69,8 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 		phase += ": " + strings.TrimPrefix(s.GetReason(), phase+": ")
 	}
 	rows := [][]string{
-		{"job", s.GetJob()},
-		{"phase", phase},
+		{"job", printable.Text(s.GetJob())},
+		{"phase", printable.Text(phase)},
 		{"data", about.String()},
 		{"epoch", text.Of(s.GetEpoch(), s.GetEpochs())},
 		{"step", text.Of(s.GetStep(), s.GetSteps())},

@@ -22,7 +22,7 @@ func jobTagCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	var remove []string
 	c := &cobra.Command{
-		Use:   "tag JOB|RUN [TAG...]",
+		Use:   "tag JOB|SWEEP|RUN [TAG...]",
 		Short: "Add or remove tags of a job or run",
 		Long: `Adds tags to a cluster's job or the folder of a run, at any time, and prints its
 tags and notes. ` + "`coordinator job list --tag TAG`" + ` finds it again.`,

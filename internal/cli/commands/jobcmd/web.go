@@ -9,7 +9,10 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/page"
 	"convoy/internal/cli/remote"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/web"
 	"convoy/internal/web/door"
 	"convoy/keys"
@@ -26,29 +29,35 @@ type webFlags struct {
 func jobWebCommand(r *remote.Flags) *cobra.Command {
 	f := webFlags{valid: 12 * 3600}
 	c := &cobra.Command{
-		Use:   "web",
-		Short: "Show a cluster's jobs in a browser",
+		Use:   "web [RUN...]",
+		Short: "Show a cluster's jobs, or the runs in folders, in a browser",
 		Long: `With --link, prints links to the pages that the coordinators serve. Without it,
 serves a page on this machine, and prints a full link and one that only watches.
 Either page continues when a coordinator fails. A link acts in your name, so
-keep it secret, and give others a watch-only one.`,
+keep it secret, and give others a watch-only one.
+
+With folders, the page shows the runs and sweeps in and below them, also while
+they train. It needs no cluster and changes nothing.`,
 		Example: `  coordinator job web --addr 10.0.0.5 --tls keys/ada --link
   coordinator job web --tls keys/ada --link --watch-only --valid 2h
-  coordinator job web --addr 10.0.0.5`,
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
+  coordinator job web --addr 10.0.0.5
+  coordinator job web runs`,
+		RunE: func(c *cobra.Command, dirs []string) error {
 			ring, err := cli.OpenKey(r.TLS, keys.User, keys.Admin)
 			if err == nil {
-				err = f.check(c, ring)
+				err = f.check(c, ring, dirs)
 			}
 			if err != nil {
 				return err
+			}
+			if len(dirs) > 0 {
+				return f.serveFolders(c, ring, dirs)
 			}
 			return r.WithKey(ring, func(cl *client.Client) error {
 				if f.link {
 					return f.printLinks(c, cl, ring)
 				}
-				return f.serve(c, cl, ring)
+				return f.serve(c, ring, web.New(cl), cl)
 			})
 		},
 	}
@@ -63,7 +72,15 @@ keep it secret, and give others a watch-only one.`,
 }
 
 // check rejects flags that would have no effect.
-func (f *webFlags) check(c *cobra.Command, ring *keys.Ring) error {
+func (f *webFlags) check(c *cobra.Command, ring *keys.Ring, dirs []string) error {
+	for _, dir := range dirs {
+		if !runs.IsFolder(dir) {
+			return failure.Usagef("%s is not a folder: name one with runs in it, or leave it out for the cluster's jobs", platform.Quote(dir))
+		}
+		if f.link {
+			return failure.Usagef("--link is for a cluster's pages: leave it out to serve a page for %s", platform.Quote(dir))
+		}
+	}
 	for _, flag := range []string{"watch-only", "valid"} {
 		if c.Flags().Changed(flag) && (!f.link || ring == nil) {
 			return failure.Usagef("--%s needs --link and a key (--tls): without them, `coordinator job web` prints a watch-only link that works until it ends", flag)
@@ -80,23 +97,33 @@ func (f *webFlags) check(c *cobra.Command, ring *keys.Ring) error {
 	return nil
 }
 
-// serve serves the page until c is interrupted.
-func (f *webFlags) serve(c *cobra.Command, cl *client.Client, ring *keys.Ring) error {
+func (f *webFlags) serveFolders(c *cobra.Command, ring *keys.Ring, dirs []string) error {
+	shown := web.ReadOnly(runs.NewFolders(dirs...))
+	shown.OpenOnRun = len(dirs) == 1 && (runs.MadeByTrain(dirs[0]) || rundir.IsSweep(dirs[0]))
+	return f.serve(c, ring, shown, nil)
+}
+
+// serve serves a page until c is interrupted. cl is the page's cluster, or nil.
+func (f *webFlags) serve(c *cobra.Command, ring *keys.Ring, shown *web.Page, cl *client.Client) error {
 	p, err := f.page.OpenPersonal(ring)
 	if err != nil {
 		return err
 	}
 	defer p.Close()
-	if _, err := cl.Cluster(c.Context()); err != nil {
-		return err
+	if cl != nil {
+		if _, err := cl.Cluster(c.Context()); err != nil {
+			return orRunsHere(err, "job", "web", "runs")
+		}
 	}
 	if f.output != cli.JsonOutput {
 		p.Announce(c)
 	} else if err := cli.WriteJSON(c.OutOrStdout(), p.Links()); err != nil {
 		return err
 	}
-	return p.Beside(c.Context(), door.ForSecrets(p.Secrets, p.Person, web.New(cl)), func(ctx context.Context) error {
-		cl.KeepUp(ctx)
+	return p.Beside(c.Context(), door.ForSecrets(p.Secrets, p.Person, shown), func(ctx context.Context) error {
+		if cl != nil {
+			cl.KeepUp(ctx)
+		}
 		<-ctx.Done()
 		return nil
 	}, nil)
