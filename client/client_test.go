@@ -148,6 +148,8 @@ func dialFakes(t *testing.T, timeout time.Duration, servers ...*fake) *Client {
 		f.health = health.NewServer()
 		s := grpc.NewServer()
 		api.RegisterJobsServer(s, f)
+		api.RegisterStorageServer(s, oldStore{fake: f})
+		api.RegisterShardsServer(s, oldStore{fake: f})
 		if f.keeper != nil {
 			api.RegisterReplicasServer(s, f.keeper)
 		}

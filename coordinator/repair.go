@@ -1,0 +1,216 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/digest"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/system/disk"
+	"convoy/ps/control"
+)
+
+// fetchPause is the shortest pause between two looks of completeShards.
+const fetchPause = time.Second
+
+// shardsLook is what completeShards lacked of the data sets that the log had.
+type shardsLook struct {
+	sets  map[digest.Sum]control.Set
+	lacks string
+}
+
+// lackingShards says which data set is incomplete here, "" for none.
+func (s *Server) lackingShards() string {
+	if look := s.looked.Load(); look != nil && maps.Equal(look.sets, s.replica.FSM().Sets()) {
+		return look.lacks
+	}
+	return "a check of its data sets"
+}
+
+// recheckShards makes completeShards look at the data sets again.
+func (s *Server) recheckShards() {
+	select {
+	case s.recheck <- struct{}{}:
+	default: // it will look
+	}
+}
+
+// completeShards copies shards of committed data sets that are missing here from other
+// coordinators, until ctx ends. A majority has them; with this, all do. It also reads each
+// data set once, to find damaged shards before a worker needs them. Later damage is found
+// when a shard is read. And it removes the files of deleted sets.
+func (s *Server) completeShards(ctx context.Context) error {
+	pause := time.NewTimer(0)
+	defer pause.Stop()
+	told := "" // the problem that was logged last
+	read := map[digest.Sum]bool{}
+	var tidied map[digest.Sum]control.Set // the sets when files were last removed
+	for {
+		select {
+		case <-pause.C:
+		case <-ctx.Done():
+			return nil
+		}
+		changed := s.replica.Changed()
+		complete, lacks := true, ""
+		sets := s.replica.FSM().Sets()
+		if !maps.Equal(sets, tidied) {
+			if err := s.shards.removeDeleted(sets); err == nil {
+				tidied = sets
+			} else if complete = false; told != err.Error() {
+				told = err.Error()
+				s.log.Warn("files of a deleted data set not removed, trying again", zap.Error(err))
+			}
+		}
+		for _, sum := range slices.SortedFunc(maps.Keys(sets), func(a, b digest.Sum) int { return slices.Compare(a[:], b[:]) }) {
+			if !sets[sum].Present || s.builtin(sum) {
+				continue
+			}
+			err := s.completeSet(ctx, sum)
+			if err == nil && !read[sum] { // the manifest may just have arrived
+				read[sum] = s.readThrough(ctx, sum)
+				err = s.completeSet(ctx, sum)
+			}
+			if err != nil {
+				complete, lacks = false, fmt.Sprintf("shards of data set %.8s", sum)
+				if told == err.Error() {
+					continue
+				}
+				told = err.Error()
+				s.log.Warn("data set is not complete here yet, trying again", zap.String("manifest", sum.String()), zap.Error(err))
+			}
+		}
+		s.looked.Store(&shardsLook{sets, lacks})
+		if complete {
+			select {
+			case <-changed:
+			case <-s.recheck:
+			case <-ctx.Done():
+				return nil
+			}
+		}
+		pause.Reset(fetchPause)
+	}
+}
+
+// readThrough compares the shards of a data set with their digests. The store then drops
+// those that are damaged. It returns false if the manifest is missing.
+func (s *Server) readThrough(ctx context.Context, sum digest.Sum) bool {
+	m, err := s.store.Manifest(sum)
+	if err != nil {
+		return false
+	}
+	for _, shard := range m.Shards {
+		if ctx.Err() != nil {
+			return false
+		}
+		if !s.store.Has(shard.Digest()) {
+			continue
+		}
+		if _, err := s.store.Get(shard.Digest()); err != nil {
+			s.log.Warn("a shard is damaged, fetching it from another coordinator", zap.String("data", m.Name), zap.Error(err))
+		}
+	}
+	return true
+}
+
+// completeSet fetches a manifest and those of its shards that are missing.
+func (s *Server) completeSet(ctx context.Context, sum digest.Sum) error {
+	m, err := s.store.Manifest(sum)
+	if errors.Is(err, data.ErrMissing) {
+		if m, err = s.fetchManifest(ctx, sum); err == nil {
+			err = s.store.PutManifest(m)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for _, shard := range s.store.Lacking(m) {
+		if err := disk.Room(s.cfg.Dir, int64(shard.Bytes)); err != nil {
+			return err
+		}
+		if err := s.fetchShard(ctx, shard.Digest()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// gather stores a manifest and fetches its missing shards.
+func (s *Server) gather(ctx context.Context, m data.Manifest, deletions uint64) error {
+	if err := s.shards.keepManifest(m, deletions); err != nil {
+		return err
+	}
+	return s.completeSet(ctx, m.Digest())
+}
+
+// sendShard copies a shard to another coordinator.
+func (s *Server) sendShard(ctx context.Context, to storeClient, sum []byte) error {
+	sha, err := sumOf(sum)
+	if err != nil {
+		return err
+	}
+	b, err := s.store.Get(sha)
+	if err != nil {
+		return err
+	}
+	_, err = to.StoreShard(ctx, &api.PutShardRequest{Sha256: sum, Data: b})
+	return err
+}
+
+func (s *Server) fetchManifest(ctx context.Context, sum digest.Sum) (m data.Manifest, err error) {
+	err = s.fromOthers(ctx, fmt.Sprintf("manifest %.8s", sum), func(ctx context.Context, c storeClient) error {
+		reply, err := c.FetchManifest(ctx, &api.FetchManifestRequest{Digest: sum[:]})
+		if err != nil {
+			return err
+		}
+		if m, err = data.ParseManifest(reply.GetManifest()); err == nil && m.Digest() != sum {
+			err = fmt.Errorf("it sent a manifest of digest %.8s", m.Digest())
+		}
+		if err == nil {
+			s.cfg.Metrics.Repaired(metrics.Manifest, 1)
+		}
+		return err
+	})
+	return m, err
+}
+
+func (s *Server) fetchShard(ctx context.Context, sum digest.Sum) error {
+	return s.fromOthers(ctx, fmt.Sprintf("shard %.8s", sum), func(ctx context.Context, c storeClient) error {
+		reply, err := c.FetchShard(ctx, &api.FetchShardRequest{Sha256: sum[:]})
+		if err != nil {
+			return err
+		}
+		if err := s.store.Put(sum, reply.GetData()); err != nil {
+			return err
+		}
+		s.cfg.Metrics.Repaired(metrics.Shard, 1)
+		return nil
+	})
+}
+
+// fromOthers calls fetch for the other coordinators, one after the other, until it succeeds.
+func (s *Server) fromOthers(ctx context.Context, what string, fetch func(context.Context, storeClient) error) error {
+	errs := []error{errors.New("no other coordinator has it")}
+	for _, m := range s.others() {
+		c, err := s.shardsAt(m)
+		if err == nil {
+			callCtx, cancel := context.WithTimeout(ctx, askLimit)
+			err = fetch(callCtx, c)
+			cancel()
+		}
+		if err == nil {
+			return nil
+		}
+		errs = append(errs, fmt.Errorf("%s: %w", m.ID, err))
+	}
+	return fmt.Errorf("fetch %s: %w", what, errors.Join(errs...))
+}
