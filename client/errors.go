@@ -7,6 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"convoy/api"
+	"convoy/internal/system/failure"
+
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -96,6 +99,9 @@ func sentence(err error) error {
 	}
 	if s.Code() == codes.Unimplemented {
 		return &Error{s.Code(), "the server is not a Convoy coordinator of this release (" + s.Message() + "): check the address and run the same release everywhere"}
+	}
+	if api.CauseOf(err) == api.Cause_CAUSE_DISK_FULL {
+		return failure.Mark(&Error{s.Code(), s.Message()}, failure.ErrDiskFull)
 	}
 	return &Error{s.Code(), s.Message()}
 }

@@ -164,5 +164,5 @@ func (s *Server) propose(ctx context.Context, e *api.Entry) error {
 	case errors.Is(err, raftnode.ErrNotLeader), !s.replica.IsLeader():
 		return errLeaderMoved
 	}
-	return status.Errorf(codes.Internal, "coordinator %s: write to the log: %v: see its log, and ask again", s.cfg.ID, err)
+	return causeOf(err).Attach(status.Errorf(codes.Internal, "coordinator %s: write to the log: %v: see its log, and ask again", s.cfg.ID, err))
 }

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"convoy/api"
 	"convoy/ps/raftnode"
 )
 
@@ -75,14 +77,16 @@ func (s *Server) onMajority(ctx context.Context, limit time.Duration, what, advi
 		return status.FromContextError(err).Err()
 	}
 	var why []string
+	var cause api.Cause
 	for _, a := range answers {
 		if a.err != nil && a.Voter {
 			why = append(why, fmt.Sprintf("%s: %s", a.ID, status.Convert(a.err).Message()))
+			cause = cmp.Or(cause, api.CauseOf(a.err))
 		}
 	}
 	// Unavailable would make the client ask another coordinator.
-	return status.Errorf(codes.FailedPrecondition, "%s on %d of %d coordinators, a majority is %d (%s): %s",
-		what, done(answers), s.voters(), need, strings.Join(why, "; "), advice)
+	return cause.Attach(status.Errorf(codes.FailedPrecondition, "%s on %d of %d coordinators, a majority is %d (%s): %s",
+		what, done(answers), s.voters(), need, strings.Join(why, "; "), advice))
 }
 
 // majority is the number of voters that make a majority.

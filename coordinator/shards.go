@@ -120,7 +120,7 @@ func (s *shardService) missing(err error) error {
 }
 
 func (s *shardService) unwritable(err error) error {
-	return status.Errorf(codes.Internal, "coordinator %s: %v: look at its disk and send it again", s.id, err)
+	return causeOf(err).Attach(status.Errorf(codes.Internal, "coordinator %s: %v: look at its disk and send it again", s.id, err))
 }
 
 func sumOf(b []byte) (digest.Sum, error) {

@@ -20,6 +20,7 @@ import (
 	"convoy/internal/system/disk"
 	"convoy/internal/system/host"
 	"convoy/internal/system/logs"
+	"convoy/internal/system/platform"
 )
 
 const (
@@ -42,6 +43,14 @@ func (c Config) space() *api.DiskSpace {
 
 // short reports whether a disk has no room for more bytes of new work.
 func short(d *api.DiskSpace, more int64) bool { return d.GetMinFree() > 0 && d.Free-more < d.MinFree }
+
+// causeOf tells a client whether a failed write means a full disk.
+func causeOf(err error) api.Cause {
+	if platform.Full(err) {
+		return api.Cause_CAUSE_DISK_FULL
+	}
+	return api.Cause_CAUSE_UNSPECIFIED
+}
 
 func shortage(d *api.DiskSpace) string {
 	return fmt.Sprintf("coordinator %s has %s free and keeps %s for running jobs", d.Replica, host.Bytes(d.Free), host.Bytes(d.MinFree))

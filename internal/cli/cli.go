@@ -23,7 +23,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/client"
-	"convoy/internal/cli/jsonout"
+	"convoy/internal/formats/jsonout"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"

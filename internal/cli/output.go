@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/internal/cli/jsonout"
+	"convoy/internal/formats/jsonout"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )

@@ -3,7 +3,7 @@ package runs
 import (
 	"bytes"
 
-	"convoy/internal/cli"
+	"convoy/internal/formats/jsonout"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
 )
@@ -12,7 +12,7 @@ func Resumable(dir string) bool { return rundir.IsRun(dir) || rundir.IsSweep(dir
 
 func WriteJSONFile(path string, v any) error {
 	var b bytes.Buffer
-	if err := cli.WriteJSON(&b, v); err != nil {
+	if err := jsonout.Write(&b, v); err != nil {
 		return err
 	}
 	return WriteFile(path, b.Bytes())

@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 
-	"convoy/digest"
-	"convoy/internal/jobs/source"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -25,44 +22,27 @@ type SweepPlan struct {
 	Name, Metric string
 	Keys         []string
 	Rungs        []job.Rung
-	Trials       []plannedTrial
+	Trials       []PlannedTrial
 	// The rest are the largest needs of any trial.
 	Need       models.Need
 	MinWorkers int
 }
 
-type plannedTrial struct {
+// PlannedTrial is a trial with its complete job file.
+type PlannedTrial struct {
 	Values  []string
 	JobFile string
 	Data    DataJSON
 }
 
-func NewSweepPlan(s source.Sweep) (SweepPlan, error) {
-	p := SweepPlan{Name: s.Name, Metric: s.Metric, Keys: s.Keys, Rungs: s.Rungs}
-	identity := fmt.Append(nil, s.Metric, s.Rungs)
-	for i, j := range s.Jobs {
-		need, err := models.NeedWithCheckpoints(j.Recipe, j.File.Checkpoint.Every)
-		if err != nil {
-			return p, s.InTrial(i, err)
-		}
-		p.Need = p.Need.Max(need)
-		if p.MinWorkers = max(p.MinWorkers, j.File.Workers.Min); j.File.Audit == 1 {
-			p.MinWorkers = max(p.MinWorkers, 2)
-		}
-		p.Trials = append(p.Trials, plannedTrial{s.Trials[i].Values, string(j.File.YAML()), AboutSet(j.Set)})
-		identity = append(identity, j.Recipe.Canonical()...)
-	}
-	p.RequestID = "sweep-" + digest.Of(identity).String()[:32]
-	return p, nil
-}
-
+// ReadSweepPlan reads the plan in a sweep's folder.
 func ReadSweepPlan(dir string) (p SweepPlan, err error) {
 	path := filepath.Join(dir, rundir.Plan)
 	b, err := os.ReadFile(path)
 	if err == nil {
 		err = json.Unmarshal(b, &p)
 	}
-	if err == nil && (len(p.Trials) == 0 || slices.ContainsFunc(p.Trials, func(t plannedTrial) bool { return len(t.Values) != len(p.Keys) })) {
+	if err == nil && (len(p.Trials) == 0 || slices.ContainsFunc(p.Trials, func(t PlannedTrial) bool { return len(t.Values) != len(p.Keys) })) {
 		err = errors.New("its trials are incomplete")
 	}
 	if err != nil {
@@ -71,6 +51,7 @@ func ReadSweepPlan(dir string) (p SweepPlan, err error) {
 	return p, nil
 }
 
+// ID returns the sweep's ID in its cluster.
 func (p SweepPlan) ID() string { return job.SweepID(p.Name, p.RequestID) }
 
 // Sweep returns the sweep that the plan in a folder was made from.
@@ -96,6 +77,7 @@ func (p SweepPlan) Workers(cores, threads int, memory int64) int {
 	return max(n, p.MinWorkers, 1)
 }
 
+// TrialFolder returns the folder of a trial. number counts from 1.
 func TrialFolder(sweep string, number, trials int) string {
 	return filepath.Join(sweep, job.TrialID("trial", number, trials))
 }

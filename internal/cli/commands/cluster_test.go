@@ -13,7 +13,6 @@ import (
 
 	"convoy/client"
 	"convoy/coordinator"
-	"convoy/internal/cli/commands/traincmd"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/test/testports"
@@ -141,7 +140,7 @@ func startWorker(t *testing.T, address, natsURL string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, err := worker.New(worker.Config{ID: "w1", Cluster: traincmd.ClusterName, Threads: 1, Cache: t.TempDir(), Carrier: carrier, Replicas: cl.Connections, Log: zap.NewNop()})
+	w, err := worker.New(worker.Config{ID: "w1", Cluster: "convoy", Threads: 1, Cache: t.TempDir(), Carrier: carrier, Replicas: cl.Connections, Log: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,6 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/internal/cli/commands/modelcmd"
-	"convoy/internal/cli/commands/traincmd"
 	"convoy/internal/jobs/query"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
@@ -140,7 +139,7 @@ func (t tab) layers() (names []string) {
 // network returns that of the run in the first argument, or else of --model. It reads no weights.
 func (t tab) network() (*nn.Net, error) {
 	if len(t.args) > 0 {
-		about, err := checkpoint.About(traincmd.LastState(source.Expanded(t.args[0])))
+		about, err := checkpoint.About(rundir.LastState(source.Expanded(t.args[0])))
 		if err != nil {
 			return nil, err
 		}

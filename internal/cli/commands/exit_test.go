@@ -7,14 +7,14 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/cli"
-	"convoy/internal/cli/follow"
+	"convoy/internal/runs"
 )
 
 func TestDetailedExitCodes(t *testing.T) {
 	for detailed, err := range map[int]error{
-		1: follow.Ending(&api.JobStatus{Phase: api.Phase_PHASE_FAILED}),
+		1: runs.Ending(&api.JobStatus{Phase: api.Phase_PHASE_FAILED}),
 		3: &client.UnreachableError{},
-		4: follow.Ending(&api.JobStatus{Phase: api.Phase_PHASE_CANCELLED}),
+		4: runs.Ending(&api.JobStatus{Phase: api.Phase_PHASE_CANCELLED}),
 	} {
 		for _, c := range []struct {
 			variable string

@@ -30,7 +30,7 @@ func TestUnsuitedWorkers(t *testing.T) {
 	} {
 		f := job.Default()
 		f.Workers.Max = c.most
-		got := strings.Join(jobcmd.Unsuited(f, &api.ClusterStatus{Workers: make([]*api.WorkerStatus, c.workers)}), "; ")
+		got := strings.Join(jobcmd.WorkerWarnings(f, &api.ClusterStatus{Workers: make([]*api.WorkerStatus, c.workers)}), "; ")
 		if (c.want == "") != (got == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%d workers, at most %d: %q, want %q", c.workers, c.most, got, c.want)
 		}
@@ -40,7 +40,7 @@ func TestUnsuitedWorkers(t *testing.T) {
 // A suspect job is an error, and its reason says what to do.
 func TestSuspectJobsAreErrors(t *testing.T) {
 	s := &api.JobStatus{Job: "lenet-k3v9qa", Phase: api.Phase_PHASE_SUSPECT, Reason: "suspect at step 7: test the machines"}
-	if err := follow.Ending(s); err == nil || err.Error() != "job lenet-k3v9qa: suspect at step 7: test the machines" {
+	if err := runs.Ending(s); err == nil || err.Error() != "job lenet-k3v9qa: suspect at step 7: test the machines" {
 		t.Errorf("got %v", err)
 	}
 	if text.Phase(s.Phase) != "suspect" {

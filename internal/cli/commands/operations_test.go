@@ -30,7 +30,7 @@ func TestOperations(t *testing.T) {
 	}{
 		{2, "not a regular file", []string{"cluster", "backup", dir, "--addr", addr}},
 		{2, "either --data", []string{"cluster", "restore", file}},
-		{2, "not a backup", []string{"cluster", "restore", "main.go", "--check"}},
+		{2, "not a backup", []string{"cluster", "restore", "commands.go", "--check"}},
 		{2, "--role", []string{"doctor", "--role", "cook"}},
 		{0, "the job needs about", []string{"doctor", "--addr", addr, "--job", "../../../examples/lenet.yaml"}},
 		{0, "Raft of r2", append(own, "r1")},

@@ -153,7 +153,7 @@ func TestOutletsOfTrain(t *testing.T) {
 	t.Parallel()
 	out, later, h := filepath.Join(t.TempDir(), "run"), t.TempDir(), receiveHooks(t, http.StatusNotFound)
 	inside := filepath.Join(out, "tb")
-	for _, bad := range [][]string{{"--tensorboard", "main.go"}, {"--webhook", "HUSH"}, {"--webhook", h.url, "--webhook-secret-file", "HUSH"}, {"--pprof-listen", "6060"}} {
+	for _, bad := range [][]string{{"--tensorboard", "commands.go"}, {"--webhook", "HUSH"}, {"--webhook", h.url, "--webhook-secret-file", "HUSH"}, {"--pprof-listen", "6060"}} {
 		code, _, said := ran(t, append(append(small(t), "--out", out), bad...)...)
 		if code != 2 || runs.IsFolder(out) || strings.Contains(said, "HUSH") {
 			t.Errorf("%v: exit code %d: %s", bad, code, said)

@@ -23,9 +23,9 @@ import (
 	"convoy/internal/cli/commands/modelcmd"
 	"convoy/internal/cli/commands/servecmd"
 	"convoy/internal/cli/follow"
-	"convoy/internal/cli/jsonout"
 	"convoy/internal/cli/page"
 	"convoy/internal/cli/storage"
+	"convoy/internal/formats/jsonout"
 	"convoy/internal/lab/chaos"
 	"convoy/internal/lab/scaling"
 	"convoy/internal/lab/speed"
@@ -48,7 +48,7 @@ var outputs = map[string]any{
 	"job-compare": []jobcmd.ComparedJSON{}, "job-diff": jobcmd.PartingJSON{}, "job-history": []runs.EpochJSON{}, "job-ledger": jobcmd.RowJSON{},
 	"job-list": []follow.StatusJSON{}, "job-logs": jobcmd.LogLineJSON{}, "job-model": jobcmd.DownloadJSON{}, "job-note job-tag": jobcmd.LabelledJSON{},
 	"job-plot job-report model-features": cli.FileJSON{}, "job-verify": jobcmd.VerdictJSON{}, "job-web": page.LinksJSON{}, "job-web-link": jobcmd.LinksJSON{},
-	"job-sweep job-sweep-cancel job-sweep-status job-sweep-watch train-sweep": follow.SweepJSON{},
+	"job-sweep job-sweep-cancel job-sweep-status job-sweep-watch train-sweep": runs.SweepJSON{},
 	"job-sweep-dry-run": jobcmd.PlannedSweepJSON{}, "job-sweep-list": []jobcmd.SweepSummaryJSON{},
 	"keys-add": []keyscmd.AddedKeyJSON{}, "keys-init": keyscmd.AuthorityJSON{}, "keys-list keys-revoke": []keyscmd.KeyJSON{},
 	"model-eval": modelcmd.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []modelcmd.Summary{},

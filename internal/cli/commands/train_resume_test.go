@@ -7,11 +7,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 
 	"convoy/internal/cli"
-	"convoy/internal/cli/commands/traincmd"
 	"convoy/internal/inspect"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
@@ -112,24 +110,5 @@ func TestAdviceAfterDivergence(t *testing.T) {
 			t.Errorf("%s: %+v", advice[1], res)
 		}
 		err = run(t.Context(), []string{"train", "--resume", "runs/lenet-relu-1"}, &bytes.Buffer{}, &bytes.Buffer{})
-	}
-}
-
-// Runs that start together get folders of their own.
-func TestFoldersOfRunsThatStartTogether(t *testing.T) {
-	t.Chdir(t.TempDir())
-	var all sync.Map
-	var group sync.WaitGroup
-	for range 30 {
-		group.Go(func() {
-			dir, err := traincmd.NewFolder("vgg11/4")
-			if _, taken := all.LoadOrStore(dir, true); taken || err != nil {
-				t.Errorf("%q twice, or %v", dir, err)
-			}
-		})
-	}
-	group.Wait()
-	if _, err := os.Stat("runs/vgg11-4-30"); err != nil {
-		t.Error(err)
 	}
 }

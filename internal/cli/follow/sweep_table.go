@@ -2,101 +2,18 @@ package follow
 
 import (
 	"cmp"
-	"context"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
 
 	"convoy/api"
-	"convoy/client"
 	"convoy/internal/cli"
-	"convoy/internal/system/failure"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 )
-
-// SweepJSON is a sweep with its table. When it has ended, nothing in it depends on speed.
-type SweepJSON struct {
-	Sweep  string      `json:"sweep"`
-	Name   string      `json:"name"`
-	Phase  string      `json:"phase"`
-	Metric string      `json:"metric"`
-	Keys   []string    `json:"keys"`
-	Rungs  []*api.Rung `json:"rungs"`
-	Winner *trialJSON  `json:"winner"`
-	Trials []trialJSON `json:"trials,omitempty"`
-}
-
-type trialJSON struct {
-	Trial        int            `json:"trial"`
-	Job          string         `json:"job"`
-	Settings     map[string]any `json:"settings"`
-	Outcome      string         `json:"outcome"`
-	Epochs       uint32         `json:"epochs"`
-	TestAccuracy *float64       `json:"test_accuracy"` // 0 to 1; null with 0 epochs
-	TestLoss     *float64       `json:"test_loss"`
-	Digest       string         `json:"digest"`
-	Reason       string         `json:"reason,omitempty"`
-}
-
-func SweepOf(r *api.SweepRecord) SweepJSON {
-	plan := r.GetPlan()
-	s := SweepJSON{
-		Sweep: r.GetSweep(), Name: plan.GetName(), Phase: text.SweepPhase(r),
-		Metric: plan.GetMetric(), Keys: plan.GetKeys(), Rungs: plan.GetRungs(),
-	}
-	for i, t := range r.GetTrials() {
-		trial := TrialOf(i+1, s.Keys, t)
-		if s.Trials = append(s.Trials, trial); trial.Trial == int(r.GetWinner()) {
-			s.Winner = &trial
-		}
-	}
-	return s
-}
-
-func TrialOf(number int, keys []string, t *api.Trial) trialJSON {
-	j := trialJSON{
-		Trial: number, Job: t.GetJob(), Settings: SettingsJSON(keys, t.GetValues()), Outcome: text.Outcome(t),
-		Epochs: t.GetEpochs(), Digest: hex.EncodeToString(t.GetDigest()), Reason: t.GetReason(),
-	}
-	if j.Epochs > 0 {
-		j.TestAccuracy, j.TestLoss = &t.TestAccuracy, &t.TestLoss
-	}
-	return j
-}
-
-func SettingsJSON(keys, values []string) map[string]any {
-	all := map[string]any{}
-	for i, v := range values {
-		all[keys[i]] = SettingJSON(v)
-	}
-	return all
-}
-
-// SettingJSON keeps a value that is JSON too, such as a number. Others become strings.
-func SettingJSON(value string) any {
-	switch {
-	case value == "":
-		return nil
-	case json.Valid([]byte(value)):
-		return json.RawMessage(value)
-	}
-	return value
-}
-
-// SweepEnding returns an error if a sweep has ended without a winner.
-func SweepEnding(r *api.SweepRecord) error {
-	switch {
-	case r.GetCancelled():
-		return failure.Cancelledf("sweep %s was cancelled", r.GetSweep())
-	case r.GetWinner() == 0:
-		return fmt.Errorf("sweep %s has no winner, because no trial ran to its end: see the reasons with its table", r.GetSweep())
-	}
-	return nil
-}
 
 // PlanText says what a sweep does.
 func PlanText(plan *api.SweepPlan, trials int) string {
@@ -107,19 +24,21 @@ func PlanText(plan *api.SweepPlan, trials int) string {
 	return line
 }
 
-// trialTable is a table with a column for each varied key. Long values stand below it.
-type trialTable struct {
+// TrialTable is a table with a column for each varied key. Long values stand below it.
+type TrialTable struct {
 	rows [][]string
 	long []string
 }
 
-func NewTrialTable(keys []string, columns ...string) *trialTable {
-	t := &trialTable{}
+// NewTrialTable returns a table with these columns after those of the keys.
+func NewTrialTable(keys []string, columns ...string) *TrialTable {
+	t := &TrialTable{}
 	t.Add("TRIAL", keys, columns...)
 	return t
 }
 
-func (t *trialTable) Add(trial any, values []string, cells ...string) {
+// Add adds a trial's row.
+func (t *TrialTable) Add(trial any, values []string, cells ...string) {
 	row := []string{fmt.Sprint(trial)}
 	for _, v := range values {
 		if v = printable.Text(v); len(v) > 40 {
@@ -134,7 +53,7 @@ func (t *trialTable) Add(trial any, values []string, cells ...string) {
 }
 
 // Print prints the table, and below it pairs of a label and a text.
-func (t *trialTable) Print(w io.Writer, below ...[]string) error {
+func (t *TrialTable) Print(w io.Writer, below ...[]string) error {
 	if err := (&layout.Table{Optional: []string{"DIGEST"}, Second: "EPOCHS"}).Print(w, t.rows); err != nil {
 		return err
 	}
@@ -159,7 +78,7 @@ func TrialFigures(t *api.Trial) (accuracy, loss string) {
 // PrintSweep prints a sweep's table and winner. The text ends with more.
 func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, more ...[]string) error {
 	if o == cli.JsonOutput {
-		return cli.WriteJSON(w, SweepOf(r))
+		return cli.WriteJSON(w, runs.SweepOf(r))
 	}
 	all := NewTrialTable(r.GetPlan().GetKeys(), "EPOCHS", "ACCURACY", "LOSS", "DIGEST", "OUTCOME")
 	var failures [][]string
@@ -179,25 +98,14 @@ func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, more ...[]string)
 	return all.Print(w, slices.Concat(failures, summary, more)...)
 }
 
-// FollowSweep prints a line for each new result until a sweep ends, and returns its last record.
-func FollowSweep(ctx context.Context, cl *client.Client, last *api.SweepRecord, w io.Writer) (*api.SweepRecord, error) {
-	err := cl.WatchSweep(ctx, last.GetSweep(), func(r *api.SweepRecord) error {
-		var lines []byte
-		for i, t := range r.GetTrials() {
-			if was := last.GetTrials()[i]; t.GetEpochs() > was.GetEpochs() || t.GetReason() != was.GetReason() {
-				accuracy, loss := TrialFigures(t)
-				figures := fmt.Sprintf("epoch %d  accuracy %s  loss %s", t.GetEpochs(), accuracy, loss)
-				lines = fmt.Appendf(lines, "trial %d/%d  %s\n", i+1, len(r.GetTrials()), cmp.Or(printable.Text(t.GetReason()), figures))
-			}
-		}
-		last = r
-		_, err := w.Write(lines)
-		return err
-	})
-	return last, err
+// SweepLine announces a sweep.
+func SweepLine(r *api.SweepRecord) string {
+	return fmt.Sprintf("sweep %s: %s", r.GetSweep(), PlanText(r.GetPlan(), len(r.GetTrials())))
 }
 
-func AnnounceSweep(w io.Writer, r *api.SweepRecord) error {
-	_, err := fmt.Fprintf(w, "sweep %s: %s\n", r.GetSweep(), PlanText(r.GetPlan(), len(r.GetTrials())))
-	return err
+// TrialLine reports a trial's newest result.
+func TrialLine(number, trials int, t *api.Trial) string {
+	accuracy, loss := TrialFigures(t)
+	figures := fmt.Sprintf("epoch %d  accuracy %s  loss %s", t.GetEpochs(), accuracy, loss)
+	return fmt.Sprintf("trial %d/%d  %s", number, trials, cmp.Or(printable.Text(t.GetReason()), figures))
 }

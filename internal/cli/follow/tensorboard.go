@@ -29,16 +29,8 @@ type boardRun struct {
 	trial *api.Trial // as its sweep had it before the last export
 }
 
-// Within puts the jobs of `train` below the name of their run's folder, because all runs of one
-// recipe have the same job ID.
-func (b *board) Within(run string) {
-	if whole, err := filepath.Abs(run); err == nil && b.dir != "" {
-		b.dir = filepath.Join(b.dir, filepath.Base(whole))
-	}
-}
-
 // export brings a job's file up to date.
-func (b *board) export(ctx context.Context, cl *client.Client, job string) error {
+func (b *board) export(ctx context.Context, cl runs.Source, job string) error {
 	if b.dir == "" {
 		return nil
 	}
@@ -61,7 +53,7 @@ func (b *board) export(ctx context.Context, cl *client.Client, job string) error
 }
 
 // exportSweep exports the trials that run, and those with a new result.
-func (b *board) exportSweep(ctx context.Context, cl *client.Client, sweep string) error {
+func (b *board) exportSweep(ctx context.Context, cl runs.Source, sweep string) error {
 	if b.dir == "" {
 		return nil
 	}
@@ -74,24 +66,23 @@ func (b *board) exportSweep(ctx context.Context, cl *client.Client, sweep string
 		return err
 	}
 	for _, t := range record.GetTrials() {
-		news := t.GetEpochs() > 0 || t.GetOutcome().Ended()
+		changed := t.GetEpochs() > 0 || t.GetOutcome().Ended()
 		if r := b.runs[t.Job]; r != nil {
-			news = !proto.Equal(t, r.trial)
+			changed = !proto.Equal(t, r.trial)
 		}
-		if !news && !slices.ContainsFunc(running, func(s *api.JobStatus) bool { return s.Job == t.Job }) {
+		if !changed && !slices.ContainsFunc(running, func(s *api.JobStatus) bool { return s.Job == t.Job }) {
 			continue
 		}
 		if err := b.export(ctx, cl, t.Job); err == nil {
 			b.runs[t.Job].trial = t
-		} else if !NotFound(err) { // trials of an ended sweep may be deleted
+		} else if !runs.NotFound(err) { // trials of an ended sweep may be deleted
 			return err
 		}
 	}
 	return nil
 }
 
-// ExportFolder exports a run that has finished, without starting its cluster.
-func (b *board) ExportFolder(ctx context.Context, dir string) error {
+func (b *board) exportFolder(ctx context.Context, dir string) error {
 	if b.dir == "" {
 		return nil
 	}
@@ -99,13 +90,13 @@ func (b *board) ExportFolder(ctx context.Context, dir string) error {
 	if err != nil {
 		return fmt.Errorf("find the run's ledger: %w", err)
 	}
-	o, err := runs.RunFiles{Dir: dir, Home: dir, Job: folder}.Read()
+	s, err := runs.Open(dir).Status(ctx)
 	if err != nil {
 		return err
 	}
-	o.Status.Job = filepath.Base(folder)
-	b.Within(dir)
-	run, err := tensorboard.NewRun(b.dir, o.Status)
+	s = proto.CloneOf(s)
+	s.Job = filepath.Base(folder)
+	run, err := tensorboard.NewRun(b.dir, s)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client"
 	"convoy/data"
 	"convoy/data/fetch"
 	"convoy/internal/cli"
@@ -19,11 +20,16 @@ import (
 // Opener returns the opener of a command. It prints on stderr, and on a terminal it offers to
 // fetch a published set. r is nil if the command has no flags for a cluster.
 func Opener(c *cobra.Command, r *remote.Flags) source.Opener {
+	meter := progress.NewStages(c)
 	o := source.Opener{
-		Note:    func(text string) { cli.Note(c, text) },
-		Cluster: cmp.Or(r, remote.Default()).With,
-		Fetch: func(ctx context.Context, set fetch.Set, dir string) (bool, error) {
+		Note: func(text string) { cli.Note(c, text) },
+		Progress: func(stage data.Stage, done, total int64) {
+			meter.Show(string(stage), progress.Unit(source.Unit(stage)), done, total)
+		},
+		Cluster: func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
+		Fetch: func(ctx context.Context, name, dir string) (bool, error) {
 			in, out := c.InOrStdin(), c.ErrOrStderr()
+			set, _ := fetch.Find(source.Fetchable(), name)
 			if !progress.IsTerminal(in) || !progress.IsTerminal(out) || !Agreed(ctx, in, out, set) {
 				return false, nil
 			}
@@ -31,11 +37,8 @@ func Opener(c *cobra.Command, r *remote.Flags) source.Opener {
 			return true, err
 		},
 	}
-	switch {
-	case c.Flags().Lookup("data-dir") != nil:
+	if c.Flags().Lookup("data-dir") != nil {
 		o.DirSetting = "--data-dir"
-	case c.Flags().Lookup("set") != nil:
-		o.DirSetting = "--set data.dir=FOLDER"
 	}
 	return o
 }

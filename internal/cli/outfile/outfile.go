@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/internal/runs/owned"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -64,7 +65,7 @@ func Claim(c *cobra.Command, path string, kind Kind, inputs ...string) (*File, e
 
 // check applies the rule, and returns the path without links.
 func (f *File) check() (place string, err error) {
-	if place, err = resolve(f.Path); err != nil {
+	if place, err = owned.Resolve(f.Path); err != nil {
 		return "", f.unwritable(err)
 	}
 	name := platform.Quote(f.Path)
@@ -75,7 +76,7 @@ func (f *File) check() (place string, err error) {
 	case err == nil && !info.Mode().IsRegular(), err != nil && os.IsPathSeparator(f.Path[len(f.Path)-1]):
 		return "", failure.Usagef("%s is not a regular file: name one", name)
 	}
-	if owner := ownerOf(place); owner != "" {
+	if owner := owned.By(place); owner != "" {
 		return "", failure.Usagef("%s belongs to %s: name another file%s", name, owner, f.kind.where)
 	}
 	if err != nil || info.Size() == 0 {
@@ -139,17 +140,4 @@ func (f *File) Fill(fill func(*os.File) error) error {
 		return err
 	}
 	return platform.SyncFolder(filepath.Dir(place))
-}
-
-// CheckFolder returns an error if a folder that a command will fill belongs to a run, a sweep, an
-// imported set, a key or a coordinator. These commands replace no files.
-func CheckFolder(path string) error {
-	if path == "" {
-		return nil
-	}
-	place, err := resolve(path)
-	if owner := ownerOf(place); err == nil && owner != "" { // the command reports other errors
-		return failure.Usagef("%s belongs to %s: name another folder", platform.Quote(path), owner)
-	}
-	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"convoy/internal/jobs/pace"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -49,7 +50,7 @@ func (p *Download) Show(file string, done, total int64) {
 			return
 		}
 		p.last = now
-		if took := now.Sub(p.began); took >= minPace && done > p.first {
+		if took := now.Sub(p.began); took >= pace.Least && done > p.first {
 			speed := float64(done-p.first) / took.Seconds()
 			out += fmt.Sprintf("  %s/s", text.Megabytes(int64(speed)))
 			if total > done {

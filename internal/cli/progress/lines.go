@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/jobs/pace"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )
@@ -18,7 +19,7 @@ const lineInterval = 2 * time.Second
 type lines struct {
 	w     io.Writer
 	now   func() time.Time
-	pace  Pace
+	pace  pace.Pace
 	last  time.Time // of the last line
 	shown *api.JobStatus
 }
@@ -29,7 +30,7 @@ func (l *lines) Show(s *api.JobStatus) error {
 	if !l.due(now, s) {
 		return nil
 	}
-	out := line(s, l.pace.left(s))
+	out := line(s, l.pace.Left(s))
 	if tested := testLine(s); tested != "" && tested != testLine(l.shown) {
 		out += "\n" + tested
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/jobs/pace"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -70,7 +71,7 @@ func (l *live) Close() error {
 // view turns statuses into text for a terminal.
 type view struct {
 	colors bool // whether it may use 256 of them
-	pace   Pace
+	pace   pace.Pace
 	status *api.JobStatus
 	shown  string
 }
@@ -125,7 +126,7 @@ func (v *view) lines(width int) [][]span {
 		lines = [][]span{{{strong, s.GetJob()}}, {{plain, head}}}
 	}
 	const speedWidth = len("  images/s 123456  left 10h00m")
-	speed := facts("  ", [][2]string{{"images/s", text.Rate(s.GetImagesPerSecond())}, {"left", leftText(v.pace.left(s))}})
+	speed := facts("  ", [][2]string{{"images/s", text.Rate(s.GetImagesPerSecond())}, {"left", leftText(v.pace.Left(s))}})
 	lines = append(lines, append(v.bar(min(width-2-speedWidth, 60)), speed...),
 		facts("", [][2]string{{"loss", text.TrainLoss(s)}, {"test loss", text.TestLoss(s)}, {"accuracy", text.Accuracy(s)}, {"top-5", text.Top5(s)}}))
 	if s.GetReason() != "" {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/internal/jobs/pace"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -171,7 +172,7 @@ func (m *Meter) numbers() string {
 		out += " of " + format(m.total)
 	}
 	out += noun
-	if took := time.Since(m.since); took >= minPace && m.done > m.first {
+	if took := time.Since(m.since); took >= pace.Least && m.done > m.first {
 		speed := float64(m.done-m.first) / took.Seconds()
 		if m.unit == Bytes {
 			out += "  " + format(int64(speed)) + "/s"

@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"convoy/internal/jobs/pace"
 	"convoy/internal/text"
 )
 
@@ -37,7 +38,7 @@ func (c *Steps) Show(done, total int) {
 	}
 	c.last = now
 	line := fmt.Sprintf("step %d/%d", done, total)
-	if took := now.Sub(c.began); took >= minPace {
+	if took := now.Sub(c.began); took >= pace.Least {
 		line += "  " + text.Roughly(time.Duration(float64(took)/float64(done)*float64(total-done))) + " left"
 	}
 	_, _ = fmt.Fprint(c.terminal, "\r\x1b[K"+line) // the work goes on if the terminal is gone

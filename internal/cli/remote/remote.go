@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -50,9 +49,9 @@ func (r *Flags) With(do func(*client.Client) error) error { return r.with(nil, d
 
 // WithProgress is With for a command that uploads or downloads. It shows how far that has come.
 func (r *Flags) WithProgress(c *cobra.Command, do func(*client.Client) error) error {
-	shown := &transfers{command: c}
-	defer shown.close()
-	return r.with(shown.report, do)
+	report, done := transfers(c)
+	defer done()
+	return r.with(report, do)
 }
 
 func (r *Flags) with(report func(client.Progress), do func(*client.Client) error) error {
@@ -97,32 +96,12 @@ func (r *Flags) dialWith(ring *keys.Ring, report func(client.Progress)) (*client
 	}, err
 }
 
-// transfers shows a meter during each upload or download.
-type transfers struct {
-	command *cobra.Command
-	mu      sync.Mutex
-	meter   *progress.Meter
-}
-
-func (t *transfers) report(p client.Progress) {
-	if p.Done == p.Total && p.Total > 0 {
-		t.close()
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.meter == nil {
-		t.meter = progress.Start(t.command, p.What, progress.Bytes)
-	}
-	t.meter.Stage(p.What, progress.Bytes)
-	t.meter.Set(p.Done, p.Total)
-}
-
-func (t *transfers) close() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.meter != nil {
-		t.meter.Close()
-		t.meter = nil
-	}
+// transfers shows each upload or download until it is complete, or done is called.
+func transfers(c *cobra.Command) (report func(client.Progress), done func()) {
+	stages := progress.NewStages(c)
+	return func(p client.Progress) {
+		if stages.Show(p.What, progress.Bytes, p.Done, p.Total); p.Done == p.Total && p.Total > 0 {
+			stages.Close()
+		}
+	}, stages.Close
 }

@@ -27,13 +27,13 @@ func (r *Flags) WithRun(c *cobra.Command, name string, do func(runs.Run) error) 
 
 // WithFinder calls do with a finder, which connects to the cluster only if a name needs it.
 func (r *Flags) WithFinder(c *cobra.Command, do func(*runs.Finder) error) error {
-	shown := &transfers{command: c}
-	defer shown.close()
+	report, done := transfers(c)
+	defer done()
 	finish := func(err error) error { return err }
 	f := &runs.Finder{
 		Note: func(text string) { cli.Note(c, data.Printable(text)) },
 		Dial: func() (*client.Client, error) {
-			cl, hangUp, err := r.dial(shown.report)
+			cl, hangUp, err := r.dial(report)
 			if err == nil {
 				finish = hangUp
 			}

@@ -11,6 +11,7 @@ import (
 	"convoy/data/fetch"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/suggest"
 	"convoy/job"
 )
 
@@ -21,24 +22,16 @@ func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
 	if err := chooseData(f); err != nil {
 		return nil, err
 	}
-	if data.Builtin(f.Data.Name) && isDir(f.Data.Name) {
-		o.note(fmt.Sprintf("%s is the built-in data set; the folder of that name here is ./%s", f.Data.Name, f.Data.Name))
-	}
-	if set, published := fetch.Find(Fetchable(), f.Data.Name); published && f.Data.Dir == "" {
-		if err := o.fetch(ctx, set, &f.Data); err != nil {
-			return nil, err
-		}
-	}
-	settled := f.Errorf("data.test_split", "this data set has its own test examples: leave out the test split")
+	settled := failure.Usage(f.Errorf("data.test_split", "this data set has its own test examples: leave out the test split"))
 	if f.Data.Dir == "" {
-		if f.Data.TestSplit != "" {
-			return nil, failure.Usage(settled)
+		switch set, err := o.withoutFolder(ctx, f); {
+		case err != nil:
+			return nil, err
+		case set != nil && f.Data.TestSplit != "":
+			return nil, settled
+		case set != nil:
+			return set, nil
 		}
-		set, err := data.OpenWith(ctx, f.Data.Name, "", data.Options{})
-		if err != nil {
-			return nil, failure.Usage(f.Errorf("data.name", "%w; sets without a folder are digits, %s", err, strings.Join(FetchNames(), ", ")))
-		}
-		return set, nil
 	}
 	dir, err := locate(f)
 	if err != nil {
@@ -47,7 +40,7 @@ func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
 	f.Data.Dir = dir
 	switch {
 	case f.Data.TestSplit != "" && data.IsImported(dir):
-		return nil, failure.Usage(settled)
+		return nil, settled
 	case f.Data.Name == "" && data.IsImported(dir):
 		if f.Data.Name, err = data.FolderName(dir); err != nil {
 			return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
@@ -56,9 +49,14 @@ func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
 		if f.Data.Name == "" {
 			f.Data.Name = data.DefaultName(dir, data.FormatAuto)
 		}
-		f.Data.Name = strings.NewReplacer(" ", "-", "_", "-").Replace(strings.ToLower(f.Data.Name)) // as in --data MNIST
+		f.Data.Name = normalName(f.Data.Name)
 	}
-	set, err := data.Stream(ctx, f.Data.Name, dir, data.Options{TestSplit: f.Data.TestSplit, FitHeight: f.Input.Height, FitWidth: f.Input.Width, Scratch: o.scratch()})
+	options := data.Options{TestSplit: f.Data.TestSplit, FitHeight: f.Input.Height, FitWidth: f.Input.Width, Scratch: o.scratch()}
+	if o.Progress != nil {
+		options.Progress = o.Progress
+		defer o.Progress("", 0, 0)
+	}
+	set, err := data.Stream(ctx, f.Data.Name, dir, options)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -66,6 +64,45 @@ func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
 		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
 	}
 	return set, nil
+}
+
+// normalName lets users write a set's name as in --data Fashion_MNIST.
+func normalName(name string) string {
+	return strings.NewReplacer(" ", "-", "_", "-").Replace(strings.ToLower(name))
+}
+
+// withoutFolder opens a set that has no folder on this machine: the built-in one, or the
+// cluster's. If it fetches a published set instead, it stores its folder in f and returns nil.
+func (o Opener) withoutFolder(ctx context.Context, f *job.File) (*data.Set, error) {
+	name, cluster := f.Data.Name, ""
+	if data.Builtin(name) {
+		if isDir(name) {
+			o.note(fmt.Sprintf("%s is the built-in data set; the folder of that name here is ./%[1]s", name))
+		}
+		return data.Digits(), nil
+	}
+	if o.ClusterData {
+		held, err := o.heldSets(ctx, name)
+		switch {
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case err != nil:
+			cluster = fmt.Sprintf("; the cluster's data sets are unknown: %v", err)
+		case len(held) == 0:
+			cluster = ", and those that `coordinator data list` shows"
+		default:
+			return o.openHeld(ctx, f, held)
+		}
+	}
+	if set, published := fetch.Find(Fetchable(), name); published {
+		return nil, o.fetch(ctx, set, &f.Data)
+	}
+	hint := ""
+	if suggest.Closest(name, []string{"digits"}) != "" {
+		hint = ` (did you mean "digits", which is built in?)`
+	}
+	return nil, failure.Usage(f.Errorf("data.name", "data set %q needs the folder of its files%s: name it with %s; sets without a folder are digits, %s%s",
+		name, hint, o.dirSetting(), strings.Join(FetchNames(), ", "), cluster))
 }
 
 // scratch returns the nearest folder around o.Scratch that exists.

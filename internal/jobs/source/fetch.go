@@ -48,12 +48,12 @@ func Fetched(name string) (dir string, found bool) {
 	return dir, err == nil && set.Have(dir)
 }
 
-// fetch has a published set downloaded, and stores its name and folder in d.
+// fetch offers to download a published set, and stores its name and folder in d.
 func (o Opener) fetch(ctx context.Context, set fetch.Set, d *job.Source) error {
 	dir, err := FetchedDir(set.Name)
 	fetched := false
 	if err == nil && o.Fetch != nil {
-		fetched, err = o.Fetch(ctx, set, dir)
+		fetched, err = o.Fetch(ctx, set.Name, dir)
 	}
 	if err = cmp.Or(err, ctx.Err()); err == nil && !fetched {
 		err = failure.Usagef("data set %q is not here: fetch it with `coordinator data fetch %s`, or name the folder of its files with %s", set.Name, set.Name, o.dirSetting())

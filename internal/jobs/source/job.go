@@ -37,6 +37,13 @@ func (j Job) Submission(requestID, owner string) client.Submission {
 	return client.Submission{RequestID: requestID, Owner: owner, File: j.File.YAML(), Data: j.Upload(), Start: j.Start}
 }
 
+// Close releases the files of the data set. It does nothing for the zero Job, or a second time.
+func (j Job) Close() {
+	if j.Set != nil {
+		_ = j.Set.Close() // nothing was written that is still needed
+	}
+}
+
 // Sweep is a sweep whose trials can all be trained. Their files are complete.
 type Sweep struct {
 	job.Sweep
@@ -52,6 +59,13 @@ func (s Sweep) Submission(requestID, owner string) client.SweepSubmission {
 	return all
 }
 
+// Close closes all jobs.
+func (s Sweep) Close() {
+	for _, j := range s.Jobs {
+		j.Close()
+	}
+}
+
 // Resolve opens the data set of f and checks that the job can be trained. It loads no weights.
 func (o Opener) Resolve(ctx context.Context, f job.File) (j Job, err error) {
 	if _, err := resolve.Model(f); err != nil {
@@ -60,7 +74,9 @@ func (o Opener) Resolve(ctx context.Context, f job.File) (j Job, err error) {
 	if j.Set, err = o.Data(ctx, &f); err != nil {
 		return j, interruption(ctx, err)
 	}
-	j.File, j.Recipe, err = resolve.Job(f, j.Set.Manifest)
+	if j.File, j.Recipe, err = resolve.Job(f, j.Set.Manifest); err != nil {
+		j.Close()
+	}
 	return j, failure.Usage(err)
 }
 
@@ -70,8 +86,12 @@ func (o Opener) Job(ctx context.Context, f job.File) (Job, error) {
 	if _, err := resolve.Model(f); err != nil {
 		return Job{}, failure.Usage(err)
 	}
-	j, err := newCache(o).job(ctx, f)
-	return j, interruption(ctx, err)
+	c := newCache(o)
+	j, err := c.job(ctx, f)
+	if err != nil {
+		return j, c.abandon(ctx, err)
+	}
+	return j, nil
 }
 
 // Sweep is Job for each trial.
@@ -86,7 +106,7 @@ func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
 	for i, t := range s.Trials {
 		j, err := c.job(ctx, t.File)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return Sweep{}, interruption(ctx, s.InTrial(i, err))
+			return Sweep{}, c.abandon(ctx, s.InTrial(i, err))
 		}
 		c.notes(j.File.Warnings(0)...)
 		opened.Trials[i].File, opened.Jobs = j.File, append(opened.Jobs, j)
@@ -113,6 +133,14 @@ type cache struct {
 
 func newCache(o Opener) *cache {
 	return &cache{o, map[DataKey]Job{}, map[string]*weights.Source{}, map[string]*data.Set{}, map[string]bool{}}
+}
+
+// abandon closes what was opened before err.
+func (c *cache) abandon(ctx context.Context, err error) error {
+	for _, j := range c.data {
+		j.Close()
+	}
+	return interruption(ctx, err)
 }
 
 // DataKey is equal for job files that open the same data set.

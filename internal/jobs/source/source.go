@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"convoy/client"
-	"convoy/data/fetch"
+	"convoy/data"
 	"convoy/internal/system/failure"
 	"convoy/job"
 )
@@ -21,17 +21,34 @@ type Opener struct {
 	DirSetting string
 	// Note receives the decisions that a user should know of.
 	Note func(text string)
+	// Progress follows the reading of a set's files. The last call for a set has an empty stage.
+	Progress data.ProgressFunc
 	// Fetch is called for a published set that is not on this machine. It downloads the set into
 	// dir, or declines by returning false.
-	Fetch func(ctx context.Context, set fetch.Set, dir string) (bool, error)
+	Fetch func(ctx context.Context, name, dir string) (bool, error)
 	// Cluster calls do with a client. It is used only for names that are not on this machine.
 	Cluster func(do func(*client.Client) error) error
+	// ClusterData lets a job name a data set that the cluster holds.
+	ClusterData bool
 }
 
 func (o Opener) note(text string) {
 	if o.Note != nil {
 		o.Note(text)
 	}
+}
+
+// Unit returns what Progress counts in a stage.
+func Unit(stage data.Stage) string {
+	switch stage {
+	case data.StageUnpack:
+		return "bytes"
+	case data.StageShard:
+		return "examples"
+	case data.StageCheck:
+		return "shards"
+	}
+	return "files"
 }
 
 // ReadJobFile reads a job file from disk and applies overrides.

@@ -77,6 +77,20 @@ func IsSweep(dir string) bool {
 	return err == nil
 }
 
+// LastState returns the file with the last state of a finished run, or run itself if it is a
+// file; "" if there is none.
+func LastState(run string) string {
+	info, err := os.Stat(run)
+	if err == nil && info.IsDir() {
+		run = filepath.Join(run, Model)
+		_, err = os.Stat(run)
+	}
+	if err != nil {
+		return ""
+	}
+	return run
+}
+
 // Job returns the folder of a job. The functions below take it.
 func Job(dir, id string) string { return filepath.Join(dir, Jobs, id) }
 

@@ -12,6 +12,7 @@ var (
 	ErrUsage       = errors.New("bad input")
 	ErrInterrupted = errors.New("interrupted")
 	ErrCancelled   = errors.New("cancelled")
+	ErrDiskFull    = errors.New("disk full")
 	ErrUnreachable = errors.New("unreachable")
 )
 
@@ -22,6 +23,9 @@ type marked struct {
 
 func (e marked) Unwrap() error        { return e.error }
 func (e marked) Is(target error) bool { return target == e.kind }
+
+// Mark gives err a kind, and keeps its message.
+func Mark(err, kind error) error { return marked{err, kind} }
 
 // Usage marks err as an error of the command line or an input. It returns nil for nil.
 func Usage(err error) error {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
-	"convoy/internal/cli/jsonout"
+	"convoy/internal/formats/jsonout"
 	"convoy/internal/lab/speed"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
-	"convoy/internal/cli/jsonout"
 	"convoy/internal/cli/outfile"
+	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lab/scaling"
 	"convoy/internal/lab/speed"

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
-	"convoy/internal/cli/jsonout"
 	"convoy/internal/cli/outfile"
+	"convoy/internal/formats/jsonout"
 	"convoy/internal/lab/speed"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"

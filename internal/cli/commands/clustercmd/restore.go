@@ -8,8 +8,8 @@ import (
 
 	"convoy/coordinator"
 	"convoy/internal/cli"
-	"convoy/internal/cli/outfile"
 	"convoy/internal/cluster/backup"
+	"convoy/internal/runs/owned"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 )
@@ -35,7 +35,7 @@ from their checkpoints, to the same digests.`,
 			if info, err := os.Stat(args[0]); err == nil && info.IsDir() {
 				return failure.Usagef("%s is a folder: name a file that `coordinator cluster backup` wrote", args[0])
 			}
-			if err := outfile.CheckFolder(dir); err != nil {
+			if err := owned.CheckFolder(dir); err != nil {
 				return err
 			}
 			f, err := os.Open(args[0])

@@ -13,8 +13,8 @@ import (
 	"convoy/data/fetch"
 	"convoy/internal/cli"
 	"convoy/internal/cli/inputs"
-	"convoy/internal/cli/outfile"
 	"convoy/internal/jobs/source"
+	"convoy/internal/runs/owned"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
@@ -63,7 +63,7 @@ func fetchSet(c *cobra.Command, f inputs.FetchFlags, name string) error {
 			name, did, strings.Join(source.FetchNames(), ", "))
 	}
 	dir := f.Out.Path
-	if err := outfile.CheckFolder(dir); err != nil {
+	if err := owned.CheckFolder(dir); err != nil {
 		return err
 	}
 	if dir == "" {

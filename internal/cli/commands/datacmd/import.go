@@ -14,7 +14,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/cli"
-	"convoy/internal/cli/outfile"
+	"convoy/internal/runs/owned"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -70,7 +70,7 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	if f.out.Path == "" {
 		return failure.Usagef("data import writes a folder: name one with -o, for example -o %s", platform.Quote(filepath.Join("sets", filepath.Base(from))))
 	}
-	if err := cmp.Or(f.parse(), outfile.CheckFolder(f.out.Path)); err != nil {
+	if err := cmp.Or(f.parse(), owned.CheckFolder(f.out.Path)); err != nil {
 		return failure.Usage(err)
 	}
 	meter := progress.Start(c, string(data.StageList), "")

@@ -200,7 +200,7 @@ func (jobs comparison) json() (list []ComparedJSON) {
 	for _, o := range jobs {
 		j := ComparedJSON{follow.StatusOf(o.Status), map[string]any{}, o.Epochs}
 		for _, k := range keys {
-			j.Settings[k.Name] = follow.SettingJSON(k.Show(o.Status))
+			j.Settings[k.Name] = runs.SettingJSON(k.Show(o.Status))
 		}
 		list = append(list, j)
 	}

@@ -13,8 +13,8 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cli"
-	"convoy/internal/cli/jsonout"
 	"convoy/internal/cli/remote"
+	"convoy/internal/formats/jsonout"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"

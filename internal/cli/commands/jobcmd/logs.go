@@ -8,8 +8,8 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cli"
-	"convoy/internal/cli/jsonout"
 	"convoy/internal/cli/remote"
+	"convoy/internal/formats/jsonout"
 	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"

@@ -9,8 +9,8 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/cli"
-	"convoy/internal/cli/follow"
 	"convoy/internal/cli/remote"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 )
 
@@ -29,7 +29,7 @@ paused.`,
 			return changeCluster(r, args, func(cl *client.Client) error {
 				s, err := cl.Pause(c.Context(), args[0])
 				if err == nil && s.GetPhase() == api.Phase_PHASE_PAUSING {
-					s, err = follow.Rest(c.Context(), cl, args[0])
+					s, err = runs.AwaitPause(c.Context(), cl, args[0])
 				}
 				if errors.Is(err, context.Canceled) {
 					return failure.Interruptedf("interrupted: the job may be pausing all the same; see `coordinator job status %s`", args[0])

@@ -14,6 +14,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/inputs"
+	"convoy/internal/cli/progress"
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
@@ -23,36 +24,38 @@ import (
 
 func jobSubmitCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
-	var x follow.Outlets
-	var sets []string
+	var x follow.Reporters
+	var settings inputs.Settings
 	var dryRun, watching bool
 	c := &cobra.Command{
 		Use:   "submit FILE",
 		Short: "Submit a job",
 		Long: `Reads and checks a job file, uploads the parts of the data set that the cluster
-does not have, submits the job and prints its id. Data that is not built in is
-read on this machine, from the folder data.dir. So is model.weights, unless it
-names a job of the cluster.`,
+does not have, submits the job and prints its id. Data and model.weights are
+read on this machine. A data set that is not here may be one that the cluster
+holds, by its name or digest in ` + "`data list`" + `. Weights may be those of one of
+the cluster's jobs.`,
 		Example: `  coordinator job submit examples/lenet.yaml --watch
   coordinator job submit examples/lenet.yaml --set optimizer.lr=0.05 --set seed=7
   coordinator job submit examples/lenet.yaml --dry-run`,
 		Args: cli.One("a job file such as examples/lenet.yaml"),
 		RunE: func(c *cobra.Command, args []string) error {
-			file, err := source.ReadJobFile(args[0], sets)
+			file, err := source.ReadJobFile(args[0], settings.Overrides())
 			if err != nil {
 				return err
 			}
-			job, err := inputs.Opener(c, r).Job(c.Context(), file)
+			job, err := jobOpener(c, r).Job(c.Context(), file)
 			if err != nil {
 				return err
 			}
 			if dryRun {
 				return printDryRun(c.OutOrStdout(), o, job)
 			}
-			return r.With(func(cl *client.Client) error { return submit(c, cl, job, o, &x, watching) })
+			return r.WithProgress(c, func(cl *client.Client) error { return submit(c, cl, job, o, &x, watching) })
 		},
 	}
-	c.Flags().StringArrayVar(&sets, "set", nil, "override a key of the job file, KEY=VALUE; may be given several times")
+	settings.Flags(c.Flags(), inputs.DataSettings...)
+	progress.Flag(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "print the resolved job file and its recipe, and submit nothing")
 	c.Flags().BoolVar(&watching, "watch", false, "follow the job until it ends")
 	o.Flag(c)
@@ -60,15 +63,20 @@ names a job of the cluster.`,
 	return c
 }
 
-func submit(c *cobra.Command, cl *client.Client, in source.Job, o cli.Output, x *follow.Outlets, watching bool) error {
-	s, err := cl.Submit(c.Context(), client.Submission{
-		RequestID: strings.ToLower(rand.Text()), File: in.File.YAML(), Data: in.Upload(), Start: in.Start, Owner: cli.UserName(),
-	})
+// jobOpener returns the opener of jobs for a cluster, which can name its data sets.
+func jobOpener(c *cobra.Command, r *remote.Flags) source.Opener {
+	o := inputs.Opener(c, r)
+	o.ClusterData = true
+	return o
+}
+
+func submit(c *cobra.Command, cl *client.Client, in source.Job, o cli.Output, x *follow.Reporters, watching bool) error {
+	s, err := cl.Submit(c.Context(), in.Submission(strings.ToLower(rand.Text()), cli.UserName()))
 	if err != nil {
 		return err
 	}
 	if fleet, err := cl.Cluster(c.Context()); err == nil { // the job is submitted in any case
-		for _, warning := range Unsuited(in.File, fleet) {
+		for _, warning := range WorkerWarnings(in.File, fleet) {
 			if _, err := fmt.Fprintln(c.ErrOrStderr(), "warning:", warning); err != nil {
 				return err
 			}
@@ -94,8 +102,8 @@ func submit(c *cobra.Command, cl *client.Client, in source.Job, o cli.Output, x 
 	return err
 }
 
-// Unsuited returns warnings about a job that would waste the current workers.
-func Unsuited(file job.File, s *api.ClusterStatus) []string {
+// WorkerWarnings returns warnings about a job that would waste the current workers.
+func WorkerWarnings(file job.File, s *api.ClusterStatus) []string {
 	n := len(s.GetWorkers())
 	if file.Workers.Max > 0 {
 		n = min(n, file.Workers.Max)

@@ -15,6 +15,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/inputs"
+	"convoy/internal/cli/progress"
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
@@ -24,8 +25,8 @@ import (
 
 func jobSweepCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
-	var x follow.Outlets
-	var sets []string
+	var x follow.Reporters
+	var settings inputs.Settings
 	var dryRun, watching bool
 	c := &cobra.Command{
 		Use:   "sweep FILE",
@@ -45,21 +46,22 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`.",
   coordinator job sweep examples/sweep.yaml --set sweep.trials=9 --dry-run`,
 		Args: cli.One("a sweep file such as examples/sweep.yaml"),
 		RunE: func(c *cobra.Command, args []string) error {
-			file, err := source.ReadSweepFile(args[0], sets)
+			file, err := source.ReadSweepFile(args[0], settings.Overrides())
 			if err != nil {
 				return err
 			}
-			sweep, err := inputs.Opener(c, r).Sweep(c.Context(), file)
+			sweep, err := jobOpener(c, r).Sweep(c.Context(), file)
 			if err != nil {
 				return err
 			}
 			if dryRun {
 				return printTrials(c.OutOrStdout(), o, sweep)
 			}
-			return r.With(func(cl *client.Client) error { return submitSweep(c, cl, sweep, o, &x, watching) })
+			return r.WithProgress(c, func(cl *client.Client) error { return submitSweep(c, cl, sweep, o, &x, watching) })
 		},
 	}
-	c.Flags().StringArrayVar(&sets, "set", nil, "override a key of the file, KEY=VALUE; may be given several times")
+	settings.Flags(c.Flags(), inputs.DataSettings...)
+	progress.Flag(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "check and print the trials, and submit nothing")
 	c.Flags().BoolVar(&watching, "watch", false, "follow the sweep until it ends")
 	o.Flag(c)
@@ -68,7 +70,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`.",
 	return c
 }
 
-func submitSweep(c *cobra.Command, cl *client.Client, sweep source.Sweep, o cli.Output, x *follow.Outlets, watching bool) error {
+func submitSweep(c *cobra.Command, cl *client.Client, sweep source.Sweep, o cli.Output, x *follow.Reporters, watching bool) error {
 	s, err := cl.SubmitSweep(c.Context(), sweep.Submission(strings.ToLower(rand.Text()), cli.UserName()))
 	switch {
 	case err != nil:
@@ -86,22 +88,27 @@ func submitSweep(c *cobra.Command, cl *client.Client, sweep source.Sweep, o cli.
 }
 
 // watchSweep shows a sweep's progress until it ends, and then its table.
-func watchSweep(c *cobra.Command, cl *client.Client, s *api.SweepRecord, o cli.Output, x *follow.Outlets) error {
-	if err := follow.AnnounceSweep(c.ErrOrStderr(), s); err != nil {
+func watchSweep(c *cobra.Command, cl *client.Client, s *api.SweepRecord, o cli.Output, x *follow.Reporters) error {
+	if _, err := fmt.Fprintln(c.ErrOrStderr(), follow.SweepLine(s)); err != nil {
 		return err
 	}
 	if fleet, err := cl.Cluster(c.Context()); err == nil && len(fleet.GetWorkers()) == 0 && !s.GetEnded() {
 		cli.Note(c, "the cluster has no worker yet: the trials wait until you start one")
 	}
 	defer x.FollowTrials(c.Context(), cl, s)()
-	s, err := follow.FollowSweep(c.Context(), cl, s, c.ErrOrStderr())
+	trials := len(s.GetTrials())
+	s, err := runs.WatchTrials(c.Context(), cl, s, func(number int, t *api.Trial) {
+		if !progress.Off(c) {
+			_, _ = fmt.Fprintln(c.ErrOrStderr(), follow.TrialLine(number, trials, t)) // the table follows in any case
+		}
+	}, nil)
 	if errors.Is(err, context.Canceled) {
 		return failure.Interruptedf("interrupted: the sweep continues; see `coordinator job sweep watch %s`", s.GetSweep())
 	}
 	if err != nil {
 		return err
 	}
-	return errors.Join(follow.PrintSweep(c.OutOrStdout(), o, s), follow.SweepEnding(s))
+	return errors.Join(follow.PrintSweep(c.OutOrStdout(), o, s), runs.SweepEnding(s))
 }
 
 // PlannedSweepJSON is what `job sweep --dry-run -o json` prints.
@@ -125,7 +132,7 @@ func printTrials(w io.Writer, o cli.Output, s source.Sweep) error {
 	plan, rows := client.PlanOf(s.Sweep), follow.NewTrialTable(s.Keys, "RECIPE")
 	for i, j := range s.Jobs {
 		values, hash := s.Trials[i].Values, j.Recipe.Hash().String()
-		trials = append(trials, plannedTrialJSON{i + 1, follow.SettingsJSON(s.Keys, values), DryRunJSON{string(j.File.YAML()), j.Recipe.Canonical(), hash, runs.AboutSet(j.Set)}})
+		trials = append(trials, plannedTrialJSON{i + 1, runs.SettingsJSON(s.Keys, values), DryRunJSON{string(j.File.YAML()), j.Recipe.Canonical(), hash, runs.AboutSet(j.Set)}})
 		rows.Add(i+1, values, text.Short(hash))
 	}
 	if o == cli.JsonOutput {
@@ -142,7 +149,7 @@ func printTrials(w io.Writer, o cli.Output, s source.Sweep) error {
 func sweepCommands(r *remote.Flags) []*cobra.Command {
 	command := func(name, short, long string, ask func(*client.Client, context.Context, string) (*api.SweepRecord, error), watching bool) *cobra.Command {
 		var o cli.Output
-		var x follow.Outlets
+		var x follow.Reporters
 		c := &cobra.Command{
 			Use: name + " SWEEP", Short: short, Long: long,
 			Example: "  coordinator job sweep " + name + " lenet-relu-k3v9qa",

@@ -73,7 +73,7 @@ func findSweeps(c *cobra.Command, r *remote.Flags, names []string, limit int) (s
 
 // SweepSummaryJSON is a sweep as `job sweep list -o json` prints it.
 type SweepSummaryJSON struct {
-	follow.SweepJSON
+	runs.SweepJSON
 	Owner       string `json:"owner"`
 	TrialsTotal uint32 `json:"trial_count"`
 	TrialsEnded uint32 `json:"ended_trial_count"`
@@ -84,9 +84,9 @@ func sweepSummaries(sweeps []*api.SweepSummary) []SweepSummaryJSON {
 	all := make([]SweepSummaryJSON, len(sweeps))
 	for i, s := range sweeps {
 		r := s.GetRecord()
-		all[i] = SweepSummaryJSON{follow.SweepOf(r), r.GetOwner(), s.GetTrials(), s.GetEndedTrials(), text.Instant(r.GetSubmittedUnixNanos())}
+		all[i] = SweepSummaryJSON{runs.SweepOf(r), r.GetOwner(), s.GetTrials(), s.GetEndedTrials(), text.Instant(r.GetSubmittedUnixNanos())}
 		if s.GetWinner() != nil {
-			winner := follow.TrialOf(int(r.GetWinner()), all[i].Keys, s.GetWinner())
+			winner := runs.TrialOf(int(r.GetWinner()), all[i].Keys, s.GetWinner())
 			all[i].Winner = &winner
 		}
 	}

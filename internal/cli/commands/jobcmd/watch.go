@@ -17,7 +17,7 @@ import (
 
 func jobWatchCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
-	var x follow.Outlets
+	var x follow.Reporters
 	c := &cobra.Command{
 		Use:   "watch JOB",
 		Short: "Follow a job until it ends",
@@ -39,7 +39,7 @@ that it failed, was cancelled, or is suspect because its machines disagree.`,
 
 // watch shows a job's progress until it ends, and then its status. testSource says where its
 // test examples come from, which the cluster does not know.
-func watch(c *cobra.Command, cl *client.Client, job string, o cli.Output, x *follow.Outlets, testSource string) error {
+func watch(c *cobra.Command, cl *client.Client, job string, o cli.Output, x *follow.Reporters, testSource string) error {
 	finish := x.FollowJob(c.Context(), cl, job)
 	last, err := follow.Job(c.Context(), cl, job, progress.New(c.ErrOrStderr()))
 	defer finish(last)
@@ -51,5 +51,5 @@ func watch(c *cobra.Command, cl *client.Client, job string, o cli.Output, x *fol
 	}
 	about := runs.DataOf([]byte(last.GetRecipe()))
 	about.TestSource = testSource
-	return errors.Join(showStatus(c, cl, o, last, about), follow.Ending(last))
+	return errors.Join(showStatus(c, cl, o, last, about), runs.Ending(last))
 }

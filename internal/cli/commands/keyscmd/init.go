@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
-	"convoy/internal/cli/outfile"
+	"convoy/internal/runs/owned"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"
@@ -61,12 +61,12 @@ func initKeys(dir string, flags []string) error {
 		who, folder, _ := strings.Cut(text, "=")
 		role, name, _ := strings.Cut(who, ":")
 		k := wantedKey{keys.Identity{Role: keys.Role(role), Name: name}, folder}
-		if err := cmp.Or(k.Check(), outfile.CheckFolder(folder)); err != nil {
+		if err := cmp.Or(k.Check(), owned.CheckFolder(folder)); err != nil {
 			return fmt.Errorf("--key %q as ROLE:NAME[=FOLDER]: %w", text, err)
 		}
 		wanted = append(wanted, k)
 	}
-	if err := outfile.CheckFolder(dir); err != nil {
+	if err := owned.CheckFolder(dir); err != nil {
 		return err
 	}
 	a, err := keys.Init(dir)

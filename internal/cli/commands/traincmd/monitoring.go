@@ -2,40 +2,127 @@ package traincmd
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"convoy/client"
+	"convoy/coordinator"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
+	"convoy/internal/cli/page"
+	"convoy/internal/cli/progress"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/text/printable"
+	"convoy/train"
 )
 
-// monitoring is what `train` shows to other tools.
+// monitoring shows a run: on stderr, on the page, as metrics, and to TensorBoard and a webhook.
 type monitoring struct {
-	follow.Outlets
-	metrics *metrics.Replica
+	web       bool
+	http      page.Flags
+	probes    cli.Probes
+	security  cli.Security
+	reporters follow.Reporters
+
+	c      *cobra.Command
+	meter  *progress.Stages
+	steps  progress.Progress
+	trials int
+	// These are set while the cluster runs.
+	ctx    context.Context
+	client *client.Client
+	finish func() // ends the reporters
 }
 
-// attach adds the flags to a command that has its RunE. The ports are opened before it runs, so
-// that one that is taken leaves no run folder behind.
+// attach adds the flags to a command that has its RunE.
 func (m *monitoring) attach(c *cobra.Command) {
-	var probes cli.Probes
-	var security cli.Security
-	probes.Flags(c.Flags())
-	security.InsecureFlag(c.Flags(), "allow --http, --metrics-listen and --pprof-listen beyond loopback, without encryption or keys")
-	run := c.RunE
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := cmp.Or(probes.Check(security), security.CheckLocal("--metrics-listen", probes.Metrics)); err != nil {
-			return err
-		}
-		m.metrics = metrics.NewReplica()
-		m.metrics.Release(cli.Release())
-		stop, err := probes.Serve(m.metrics.Page(), func(url string) { cli.Note(c, "listening at "+url) })
-		if err != nil {
-			return err
-		}
-		defer stop()
-		return run(c, args)
+	c.Flags().BoolVar(&m.web, "web", false, "serve a live page on this machine, and print its links; --http implies it")
+	m.http.Flags(c.Flags())
+	m.probes.Flags(c.Flags())
+	m.security.InsecureFlag(c.Flags(), "allow --http, --metrics-listen and --pprof-listen beyond loopback, without encryption or keys")
+	m.reporters.Attach(c)
+}
+
+// start sets the hooks of o. It opens the ports now, so that one that is taken leaves no run's
+// folder behind.
+func (m *monitoring) start(c *cobra.Command, o *train.Options) (stop func(), err error) {
+	if err := cmp.Or(m.probes.Check(m.security), m.security.CheckLocal("--metrics-listen", m.probes.Metrics)); err != nil {
+		return nil, err
 	}
-	m.Outlets.Attach(c)
+	replica := metrics.NewReplica()
+	replica.Release(cli.Release())
+	stopProbes, err := m.probes.Serve(replica.Page(), func(url string) { cli.Note(c, "listening at "+url) })
+	if err != nil {
+		return nil, err
+	}
+	m.c, m.meter = c, progress.NewStages(c)
+	o.Events, o.Around = m.show, m.around
+	o.Configure = func(cfg *coordinator.Config) { cfg.Metrics = replica }
+	stop = func() { m.meter.Close(); stopProbes() }
+	if !m.web && !m.http.Fixed() {
+		return stop, nil
+	}
+	web, err := m.http.OpenPersonal(nil)
+	if err != nil {
+		stop()
+		return nil, err
+	}
+	o.Around = func(ctx context.Context, cl *client.Client, train func(context.Context) error) error {
+		m.meter.Close()
+		return web.During(c, func(ctx context.Context, cl *client.Client) error { return m.around(ctx, cl, train) })(ctx, cl)
+	}
+	return func() { web.Close(); stop() }, nil
+}
+
+// around ends the reporters after train, so a webhook's receiver finds the model written.
+func (m *monitoring) around(ctx context.Context, cl *client.Client, train func(context.Context) error) error {
+	m.ctx, m.client, m.steps, m.finish = ctx, cl, progress.None{}, func() {}
+	err := train(ctx)
+	_ = m.steps.Close()
+	m.finish()
+	return err
+}
+
+// show ignores write errors, because the run is worth finishing if stderr is gone.
+func (m *monitoring) show(event train.Event) {
+	if p, ok := event.(train.Progress); ok {
+		m.meter.Show(p.What, progress.Unit(p.Unit), p.Done, p.Total)
+		return
+	}
+	m.meter.Close()
+	stderr, quiet := m.c.ErrOrStderr(), progress.Off(m.c)
+	switch e := event.(type) {
+	case train.Note:
+		cli.Note(m.c, string(e))
+	case train.Warning:
+		m.print("warning: %s\n", e)
+	case train.Started:
+		job := e.Status.GetJob()
+		m.print("data %s\njob %s, folder %s\n", e.Data, job, printable.Text(e.Dir))
+		if !quiet {
+			m.steps = progress.Patient(progress.New(stderr))
+		}
+		m.reporters.Within(e.Dir)
+		finish := m.reporters.FollowJob(m.ctx, m.client, job)
+		m.finish = func() {
+			last, _ := m.client.Status(m.ctx, job) // if the cluster has failed, the command says why
+			finish(last)
+		}
+	case train.Step:
+		_ = m.steps.Show(e.Status)
+	case train.SweepStarted:
+		m.print("folder %s, --workers %d --threads %d\n%s\n", printable.Text(e.Dir), e.Workers, e.Threads, follow.SweepLine(e.Record))
+		m.reporters.Within(e.Dir)
+		m.trials, m.finish = len(e.Record.GetTrials()), m.reporters.FollowTrials(m.ctx, m.client, e.Record)
+	case train.TrialEvaluated:
+		if !quiet {
+			m.print("%s\n", follow.TrialLine(e.Number, m.trials, e.Trial))
+		}
+	}
+}
+
+func (m *monitoring) print(format string, args ...any) {
+	_, _ = fmt.Fprintf(m.c.ErrOrStderr(), format, args...)
 }

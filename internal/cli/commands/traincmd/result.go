@@ -1,81 +1,23 @@
 package traincmd
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 
-	"github.com/spf13/cobra"
-
-	"convoy/api"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
-	"convoy/internal/cli/progress"
-	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
-	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
+	"convoy/train"
 )
 
-// resultOf returns the result of a finished job.
-func resultOf(r *trainRun, s *api.JobStatus, p *progress.Pace, h runs.History) runs.Result {
-	speed := p.ImagesPerSecond(r.file.Batch)
-	if wall := float64(s.GetEndedUnixNanos()-s.GetStartedUnixNanos()) / 1e9; speed == 0 && wall > 0 {
-		speed = float64(s.GetTrainingSteps()) * float64(r.file.Batch) / wall
-	}
-	res := runs.Result{
-		Job: s.GetJob(), Model: r.file.Model, DataJSON: r.about,
-		Recipe: json.RawMessage(s.GetRecipe()), RecipeHash: s.GetRecipeHash(),
-		Workers: r.workers, WorkersUsed: s.GetWorkersUsed(),
-		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: speed,
-		TrainLoss: s.GetTrainLoss(), TestAccuracy: s.GetTestAccuracy(), TestLoss: s.GetTestLoss(), Digest: s.GetDigest(),
-		Best: runs.BestOf(s), StoppedEarly: s.GetStoppedEarly(), Reason: s.GetReason(), History: h.JSON(),
-	}
-	res.Locate(r.dir)
-	if s.GetHasTestTop5() {
-		res.TestTop5 = &s.TestTop5
-	}
-	res.Advice = h.Advice(platform.Coordinator("train", "--job", filepath.Join(r.dir, rundir.JobFile)))
-	return res
-}
-
-// printFinished prints the result of a run if it has finished, and reports whether it has.
-func printFinished(c *cobra.Command, r *trainRun) (finished bool, err error) {
-	path := filepath.Join(r.dir, rundir.Result)
-	b, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	var res runs.Result
-	if err := json.Unmarshal(b, &res); err != nil {
-		return false, failure.Usagef("%s: %w: remove the file and resume again, which writes a new one", path, err)
-	}
-	res.Locate(r.dir)     // the folder may have moved
-	if res.Classes == 0 { // of an earlier release
-		res.DataJSON = runs.DataOf(res.Recipe)
-	}
-	if err := r.unedited(res.Recipe); err != nil {
-		return false, err
-	}
-	if _, err := fmt.Fprintf(c.ErrOrStderr(), "the run in %s has already finished\n", platform.Quote(r.dir)); err != nil {
-		return true, err
-	}
-	return true, printResult(c.OutOrStdout(), r, res)
-}
-
-func printResult(w io.Writer, r *trainRun, res runs.Result) error {
-	if r.output == cli.JsonOutput {
-		return cli.WriteJSON(w, res)
+func printResult(w io.Writer, o cli.Output, res *train.Result) error {
+	if o == cli.JsonOutput {
+		return cli.WriteJSON(w, res.Summary)
 	}
 	if err := follow.PrintHistory(w, res.History); err != nil {
 		return err
@@ -110,7 +52,7 @@ func printResult(w io.Writer, r *trainRun, res runs.Result) error {
 			return err
 		}
 	}
-	job := filepath.Join(r.dir, rundir.JobFile)
+	job := filepath.Join(res.Dir, rundir.JobFile)
 	// Each command has its own line, so that users can copy it. zsh and cmd would read a
 	// comment after it as arguments.
 	_, err = fmt.Fprintf(layout.Raw(w), `
@@ -123,4 +65,11 @@ What next?
     %s
 `, platform.Coordinator("train", "--job", job, "--workers", "2"), platform.Coordinator("train", "--job", job, "--seed", "2"), platform.Coordinator("train", "--help"))
 	return err
+}
+
+func printSweep(w io.Writer, o cli.Output, res *train.SweepResult) error {
+	if res.ModelFile == "" {
+		return follow.PrintSweep(w, o, res.Record)
+	}
+	return follow.PrintSweep(w, o, res.Record, []string{"model", cli.PathCell(res.ModelFile)}, []string{"job file", cli.PathCell(res.JobFile)})
 }

@@ -2,18 +2,19 @@
 package traincmd
 
 import (
-	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
-	"convoy/internal/cli/page"
+	"convoy/internal/cli/inputs"
+	"convoy/internal/cli/progress"
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
@@ -21,29 +22,25 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/train"
 )
 
 // defaultJob is the job that `train` runs without flags.
 const defaultJob = "model: lenet-relu\ndata: digits\n"
 
-// trainFlags are the flags of `train` that are not part of the job file.
+// trainFlags are the flags of `train`.
 type trainFlags struct {
-	web             bool
-	http            page.Flags
-	page            *page.Personal // opened from web and http; nil without them
-	jobFile, sweep  string
-	sets            []string
-	settings        []*setting
-	workers         int
-	threads         int
-	out, resume     string
-	withoutProgress bool
-	output          cli.Output
-	monitor         *monitoring
+	settings         inputs.Settings
+	jobFile, sweep   string
+	out, resume      string
+	workers, threads int
+	output           cli.Output
+	monitor          monitoring
 }
 
+// Command returns `train`.
 func Command() *cobra.Command {
-	f := trainFlags{settings: settings(), monitor: &monitoring{}}
+	var f trainFlags
 	c := &cobra.Command{
 		Use:   "train",
 		Short: "Train a network in this process",
@@ -61,19 +58,16 @@ nor --threads changes them.`,
   coordinator train --sweep examples/sweep.yaml
   coordinator train --resume runs/four`,
 		Args: noTrainArgument,
-		RunE: func(c *cobra.Command, _ []string) error { return train(c, f) },
+		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
-	addSettings(c.Flags(), f.settings)
+	f.settings.Flags(c.Flags())
 	c.Flags().StringVar(&f.jobFile, "job", "", "read a job file first; other flags override it")
 	c.Flags().StringVar(&f.sweep, "sweep", "", "run all trials of this sweep file, by default with a worker for each core")
-	c.Flags().StringArrayVar(&f.sets, "set", nil, "override a key of the job file, KEY=VALUE; may be given several times")
 	c.Flags().IntVar(&f.workers, "workers", 1, "workers in this process")
 	c.Flags().IntVar(&f.threads, "threads", 0, "threads of each worker (default: the cores divided by the workers)")
 	c.Flags().StringVar(&f.out, "out", "", "folder for the run, new or empty (default runs/NAME-N)")
 	c.Flags().StringVar(&f.resume, "resume", "", "resume the run in this folder")
-	c.Flags().BoolVar(&f.withoutProgress, "no-progress", false, "show no progress")
-	c.Flags().BoolVar(&f.web, "web", false, "serve a live page on this machine, and print its links; --http implies it")
-	f.http.Flags(c.Flags())
+	progress.Flag(c)
 	f.output.Flag(c)
 	f.monitor.attach(c)
 	return c
@@ -97,7 +91,7 @@ func noTrainArgument(_ *cobra.Command, args []string) error {
 	return fmt.Errorf("%s needs its flag: %s", platform.Quote(args[0]), platform.Command(flag, args[0]))
 }
 
-func train(c *cobra.Command, f trainFlags) error {
+func (f *trainFlags) run(c *cobra.Command) error {
 	if f.workers < 1 || f.threads < 0 {
 		return failure.Usagef("--workers %d --threads %d: want at least 1 worker, and 0 threads (the default) or more", f.workers, f.threads)
 	}
@@ -107,74 +101,67 @@ func train(c *cobra.Command, f trainFlags) error {
 	if filepath.Base(f.resume) == rundir.JobFile { // it stands for its run
 		f.resume = filepath.Dir(f.resume)
 	}
-	if f.web || f.http.Fixed() {
-		var err error
-		if f.page, err = f.http.OpenPersonal(nil); err != nil {
-			return err
-		}
-		defer f.page.Close()
+	opener := inputs.Opener(c, nil)
+	o := train.Options{Dir: f.out, Threads: f.threads, Fetch: opener.Fetch, Cluster: opener.Cluster}
+	if c.Flags().Changed("workers") {
+		o.Workers = f.workers
 	}
-	if f.sweep != "" || f.resume != "" && rundir.IsSweep(f.resume) {
-		return f.trainSweep(c)
-	}
-	r, err := f.plan(c)
+	stop, err := f.monitor.start(c, &o)
 	if err != nil {
 		return err
 	}
-	if f.resume != "" {
-		done, err := printFinished(c, r)
-		if done {
-			f.monitor.Incomplete = f.monitor.Board.ExportFolder(c.Context(), r.dir)
-		}
-		if done || err != nil {
+	defer stop()
+	if f.sweep != "" || f.resume != "" && rundir.IsSweep(f.resume) {
+		result, err := f.trainSweep(c.Context(), o)
+		if result == nil {
 			return err
 		}
+		return errors.Join(printSweep(c.OutOrStdout(), f.output, result), err)
 	}
-	return r.diskFull(r.run(c))
+	result, err := f.trainJob(c.Context(), o)
+	if err != nil {
+		return err
+	}
+	if result.Stored {
+		f.monitor.print("the run in %s has already finished\n", platform.Quote(result.Dir))
+		f.monitor.reporters.ReportFolder(c.Context(), result.Dir)
+	}
+	return printResult(c.OutOrStdout(), f.output, result)
 }
 
-// threadsEach returns the threads of each worker.
-func (f trainFlags) threadsEach() int { return cmp.Or(f.threads, runtime.GOMAXPROCS(0)/f.workers, 1) }
-
-// trainRun is one training run in this process.
-type trainRun struct {
-	file    job.File
-	about   runs.DataJSON
-	opened  source.Job // until it is submitted
-	dir     string     // "" means a new folder in runs/
-	resumed bool
-	workers int
-	threads int // of each worker
-	show    bool
-	page    *page.Personal // may be nil
-	output  cli.Output
-	monitor *monitoring
-}
-
-// plan checks the flags and finds the folder. It writes nothing, unless the job continues
-// another one.
-func (f trainFlags) plan(c *cobra.Command) (*trainRun, error) {
-	r := &trainRun{workers: f.workers, threads: f.threadsEach(), show: !f.withoutProgress, page: f.page, output: f.output, monitor: f.monitor}
-	given := f.given(c.Flags())
-	if continued, err := f.planContinued(c, r, given); continued || err != nil {
-		return r, err
-	}
-	if f.resume != "" {
-		r.dir, r.resumed = f.resume, true
-		return r, f.planResume(r, given)
-	}
+func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Result, error) {
+	overrides := f.settings.Overrides()
+	var file job.File
 	var err error
-	if f.jobFile != "" {
-		r.file, err = source.ReadJobFile(f.jobFile, given)
-	} else {
-		r.file, err = job.Parse([]byte(defaultJob), "command line", given...)
+	switch {
+	case f.resume != "" && f.jobFile != "":
+		return nil, failure.Usagef("--resume continues the run in %s with its own settings: leave out --out and --job", platform.Quote(f.resume))
+	case f.resume != "":
+		return train.Resume(ctx, f.resume, o, overrides...)
+	case f.jobFile != "":
+		file, err = source.ReadJobFile(f.jobFile, overrides)
+	default:
+		file, err = job.Parse([]byte(defaultJob), "command line", overrides...)
 	}
 	if err != nil {
 		return nil, failure.Usage(err)
 	}
-	if f.workers < r.file.Workers.Min {
-		return nil, failure.Usagef("--workers %d: the job file asks for at least %d (workers.min)", f.workers, r.file.Workers.Min)
+	return train.Run(ctx, file, o)
+}
+
+func (f *trainFlags) trainSweep(ctx context.Context, o train.Options) (*train.SweepResult, error) {
+	overrides := f.settings.Overrides()
+	switch {
+	case f.resume != "" && (f.sweep != "" || f.jobFile != "" || f.out != "" || len(overrides) > 0):
+		return nil, failure.Usagef("--resume continues a sweep with its own settings: leave out --sweep, --job, --out and all settings; to train a trial further, name the trial's folder")
+	case f.resume != "":
+		return train.ResumeSweep(ctx, f.resume, o)
+	case f.jobFile != "":
+		return nil, failure.Usagef("the file of --sweep has the job's settings too: leave out --job")
 	}
-	r.dir = f.out
-	return r, checkFree(f.out)
+	sweep, err := source.ReadSweepFile(f.sweep, overrides)
+	if err != nil {
+		return nil, err
+	}
+	return train.Sweep(ctx, sweep, o)
 }

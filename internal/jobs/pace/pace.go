@@ -1,4 +1,5 @@
-package progress
+// Package pace measures the speed of a job from its statuses.
+package pace
 
 import (
 	"time"
@@ -14,8 +15,8 @@ type Pace struct {
 	speed float64 // training steps a second
 }
 
-// minPace is the least time to measure before there is an estimate.
-const minPace = time.Second
+// Least is the least time to measure before there is an estimate.
+const Least = time.Second
 
 // See takes in a status that was current at now.
 func (p *Pace) See(now time.Time, s *api.JobStatus) {
@@ -26,13 +27,13 @@ func (p *Pace) See(now time.Time, s *api.JobStatus) {
 		}
 		return
 	}
-	if t := now.Sub(p.since); t >= minPace {
+	if t := now.Sub(p.since); t >= Least {
 		p.speed = float64(done-p.first) / t.Seconds()
 	}
 }
 
-// left returns the time to the end, 0 if it is not known.
-func (p *Pace) left(s *api.JobStatus) time.Duration {
+// Left returns the time to the end, 0 if it is not known.
+func (p *Pace) Left(s *api.JobStatus) time.Duration {
 	if p.speed <= 0 || s.GetPhase() != api.Phase_PHASE_RUNNING {
 		return 0
 	}
@@ -42,15 +43,3 @@ func (p *Pace) left(s *api.JobStatus) time.Duration {
 
 // ImagesPerSecond returns the mean speed, 0 if it is not known.
 func (p *Pace) ImagesPerSecond(batch int) float64 { return p.speed * float64(batch) }
-
-// Measured is a Progress that also measures the job's speed.
-type Measured struct {
-	Progress
-	Pace
-}
-
-// Show takes in the status and shows it.
-func (m *Measured) Show(s *api.JobStatus) error {
-	m.See(time.Now(), s)
-	return m.Progress.Show(s)
-}

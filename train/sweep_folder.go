@@ -1,7 +1,6 @@
-package traincmd
+package train
 
 import (
-	"context"
 	"errors"
 	"io"
 	"os"
@@ -10,56 +9,37 @@ import (
 	"github.com/rogpeppe/go-internal/robustio"
 
 	"convoy/api"
-	"convoy/client"
-	"convoy/internal/cli/follow"
-	"convoy/internal/cli/progress"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
-	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
 )
-
-func (s *sweepRun) makeFolder() (err error) {
-	if s.dir == "" {
-		if s.dir, err = NewFolder(s.plan.Name); err != nil {
-			return err
-		}
-	}
-	if err := os.MkdirAll(s.dir, 0o755); err != nil {
-		return failure.Usagef("folder for the sweep: %w: name one that can be written with --out", err)
-	}
-	return runs.WriteJSONFile(filepath.Join(s.dir, rundir.Plan), s.plan)
-}
 
 // endedTrial is what goes into a trial's folder.
 type endedTrial struct {
 	dir    string
 	status *api.JobStatus
-	result *runs.Result // nil if the job did not finish
+	result *Result // nil if the job did not finish
 }
 
 // results returns the trials of a sweep that has ended, or none if their folders are written.
-func (s *sweepRun) results(ctx context.Context, cl *client.Client, r *api.SweepRecord) (all []endedTrial, err error) {
-	if _, err := os.Stat(filepath.Join(s.dir, rundir.Table)); err == nil {
+func (s *sweepRun) results(c localCluster, r *api.SweepRecord) (all []endedTrial, err error) {
+	if _, err := os.Stat(filepath.Join(s.Dir, rundir.Table)); err == nil {
 		return nil, nil
 	}
 	for i, trial := range r.GetTrials() {
-		t := endedTrial{dir: runs.TrialFolder(s.dir, i+1, len(r.GetTrials()))}
-		if t.status, err = cl.Status(ctx, trial.GetJob()); err != nil {
+		t := endedTrial{dir: runs.TrialFolder(s.Dir, i+1, len(r.GetTrials()))}
+		if t.status, err = c.Status(c.life, trial.GetJob()); err != nil {
 			return nil, err
 		}
 		if t.status.GetPhase() == api.Phase_PHASE_FINISHED && i < len(s.plan.Trials) {
-			run := &trainRun{dir: t.dir, about: s.plan.Trials[i].Data, workers: s.workers}
-			if run.file, err = job.Parse([]byte(t.status.GetJobFile()), "the sweep's log"); err != nil {
+			finished := &run{session: s.session, about: s.plan.Trials[i].Data}
+			if finished.file, err = job.Parse([]byte(t.status.GetJobFile()), "the sweep's log"); err != nil {
 				return nil, err
 			}
-			history, err := runs.HistoryOf(ctx, cl, t.status)
-			if err != nil {
+			if t.result, err = finished.result(c, t.dir, t.status, 0); err != nil {
 				return nil, err
 			}
-			res := resultOf(run, t.status, &progress.Pace{}, history)
-			t.result = &res
 		}
 		all = append(all, t)
 	}
@@ -70,17 +50,17 @@ func (s *sweepRun) results(ctx context.Context, cl *client.Client, r *api.SweepR
 // that --resume completes a folder without one.
 func (s *sweepRun) writeResults(r *api.SweepRecord, trials []endedTrial) error {
 	for i, t := range trials {
-		err := t.write(rundir.Job(s.dir, t.status.GetJob()))
+		err := t.write(rundir.Job(s.Dir, t.status.GetJob()))
 		if err == nil && i+1 == int(r.GetWinner()) {
 			err = errors.Join(
-				linkFile(filepath.Join(t.dir, rundir.Model), filepath.Join(s.dir, rundir.Model)),
-				runs.WriteFile(filepath.Join(s.dir, rundir.JobFile), []byte(t.status.GetJobFile())))
+				linkFile(filepath.Join(t.dir, rundir.Model), filepath.Join(s.Dir, rundir.Model)),
+				runs.WriteFile(filepath.Join(s.Dir, rundir.JobFile), []byte(t.status.GetJobFile())))
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return runs.WriteJSONFile(filepath.Join(s.dir, rundir.Table), follow.SweepOf(r))
+	return runs.WriteJSONFile(filepath.Join(s.Dir, rundir.Table), runs.SweepOf(r))
 }
 
 // write makes a folder that other commands read like that of a run. from is the job's folder in
@@ -106,7 +86,7 @@ func (t endedTrial) write(from string) error {
 			return err
 		}
 	}
-	return runs.WriteJSONFile(filepath.Join(t.dir, rundir.Result), t.result)
+	return runs.WriteJSONFile(filepath.Join(t.dir, rundir.Result), t.result.Summary)
 }
 
 // linkFile gives a file a second name. It copies the file if the file system has no hard links.

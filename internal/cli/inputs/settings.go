@@ -1,15 +1,11 @@
-package traincmd
+package inputs
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/pflag"
 
 	"convoy/internal/cli"
-	"convoy/internal/system/failure"
-	"convoy/job"
 )
 
 // setting is a flag that sets a key of the job file. The job file's own reader parses its
@@ -26,14 +22,23 @@ func (s *setting) Set(text string) error {
 	return nil
 }
 
-// settings returns the flags of `train` that set keys of the job file.
+// Settings are --set and the flags that set keys of the job file.
+type Settings struct {
+	list  []*setting
+	sets  []string
+	flags *pflag.FlagSet
+}
+
+// DataSettings are the flags that errors about a data set advise.
+var DataSettings = []string{"data", "data-dir", "test-split", "resize"}
+
 func settings() []*setting {
 	return []*setting{
 		{flag: "model", key: "model", kind: "name", usage: "network to train (default lenet-relu)"},
 		{flag: "auxiliary", key: "model.auxiliary", kind: "bool", usage: "train the model's auxiliary classifiers too"},
 		{flag: "weights", key: "model.weights", kind: "source", usage: "start from the weights in a .safetensors or .pt file, a run's folder or a cluster's job"},
 		{flag: "freeze", key: "model.freeze", kind: "layers", usage: "layers that are not trained, with commas between them; backbone means all but the last"},
-		{flag: "data", key: "data", kind: "name", usage: "data set by name, or its folder (default digits, which is built in)"},
+		{flag: "data", key: "data", kind: "name", usage: "data set by name, or its folder (default the job file's, or digits, which is built in)"},
 		{flag: "data-dir", key: "data.dir", kind: "folder", usage: "folder of the data set's files; --data gives the set another name than the folder's"},
 		{flag: "test-split", key: "data.test_split", kind: "name", usage: "test examples if a folder has several parts for them: test, val or a folder's name (default test)"},
 		{flag: "resize", key: "input.resize", kind: "size", usage: "resize images to this side in pixels, or to HEIGHTxWIDTH (default: no change)"},
@@ -55,44 +60,32 @@ func settings() []*setting {
 	}
 }
 
-func addSettings(flags *pflag.FlagSet, list []*setting) {
-	for _, s := range list {
-		f := flags.VarPF(s, s.flag, "", s.usage)
-		cli.SetsKey(f, s.key)
-		if s.kind == "bool" {
+// Flags adds --set and the named flags, or all if none is named.
+func (s *Settings) Flags(flags *pflag.FlagSet, names ...string) {
+	s.flags = flags
+	s.list = slices.DeleteFunc(settings(), func(one *setting) bool { return names != nil && !slices.Contains(names, one.flag) })
+	for _, one := range s.list {
+		f := flags.VarPF(one, one.flag, "", one.usage)
+		cli.SetsKey(f, one.key)
+		if one.kind == "bool" {
 			f.NoOptDefVal = "true"
 		}
 	}
+	flags.StringArrayVar(&s.sets, "set", nil, "override a key of the job file, KEY=VALUE; may be given several times")
 }
 
-// given returns what the command line says of the job file, as overrides in their order.
-// --model and --data reset a group of keys, so they come before --set, which may give
-// another key of the group.
-func (f trainFlags) given(flags *pflag.FlagSet) []string {
+// Overrides returns what the command line says of the job file. --model and --data reset a
+// group of keys, so they come before --set, which may give another key of the group.
+func (s *Settings) Overrides() []string {
 	var groups, keys []string
-	for _, s := range f.settings {
-		switch override := s.key + "=" + s.text; {
-		case !flags.Changed(s.flag):
-		case s.key == "model" || s.key == "data":
+	for _, one := range s.list {
+		switch override := one.key + "=" + one.text; {
+		case !s.flags.Changed(one.flag):
+		case one.key == "model" || one.key == "data":
 			groups = append(groups, override)
 		default:
 			keys = append(keys, override)
 		}
 	}
-	return slices.Concat(groups, f.sets, keys)
-}
-
-// contradiction returns the first override that would change f, "" if there is none.
-func contradiction(f job.File, given []string) (string, error) {
-	for _, o := range given {
-		changed := f
-		if err := changed.Set(o); err != nil {
-			return "", failure.Usage(err)
-		}
-		if string(changed.YAML()) != string(f.YAML()) {
-			key, value, _ := strings.Cut(o, "=")
-			return fmt.Sprintf("%s %s", key, value), nil
-		}
-	}
-	return "", nil
+	return slices.Concat(groups, s.sets, keys)
 }

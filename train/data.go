@@ -1,4 +1,4 @@
-package traincmd
+package train
 
 import (
 	"context"
@@ -21,11 +21,12 @@ import (
 	"convoy/models"
 )
 
-// runData gives the workers of `train` their data sets. They share one copy in memory, and read
+// runData gives the workers their data sets. They share one copy in memory, and read
 // the coordinator's shards in place. That is the only copy in the run's folder, so a damaged
 // shard is made again from the set's own files.
 type runData struct {
-	ctx     context.Context // of the command
+	ctx     context.Context // of the call
+	source  source.Opener
 	dir     string
 	workers int
 	need    models.Need
@@ -42,9 +43,9 @@ type runData struct {
 // lostData is the error of a run whose folder has lost a part of its data set.
 type lostData struct{ error }
 
-func newRunData(ctx context.Context, r *trainRun, files []job.File, need models.Need, log *zap.Logger, lose func(error)) *runData {
-	d := &runData{ctx: ctx, dir: r.dir, workers: r.workers, need: need, log: log, lose: lose}
-	d.store = sync.OnceValues(func() (*data.Store, error) { return data.OpenStore(filepath.Join(r.dir, rundir.Data)) })
+func newRunData(ctx context.Context, s *session, files []job.File, need models.Need, log *zap.Logger, lose func(error)) *runData {
+	d := &runData{ctx: ctx, source: source.Opener{Scratch: s.Dir}, dir: s.Dir, workers: s.Workers, need: need, log: log, lose: lose}
+	d.store = sync.OnceValues(func() (*data.Store, error) { return data.OpenStore(filepath.Join(s.Dir, rundir.Data)) })
 	d.shared = data.NewShared(d)
 	for _, f := range files {
 		same := func(other job.File) bool { return source.DataKeyOf(other) == source.DataKeyOf(f) }
@@ -122,7 +123,7 @@ func (d *runData) ReadExample(_ context.Context, s data.Shard, i int, pixels []b
 // Trouble ends the run, because another attempt would fail too.
 func (d *runData) Trouble(err error) {
 	d.lose(lostData{fmt.Errorf("the data set in %s cannot be read: %w: put the set's own files back where the job file names them, and continue with `%s`",
-		platform.Quote(d.dir), err, platform.Coordinator("train", "--resume", d.dir))})
+		platform.Quote(d.dir), err, resumeCommand(d.dir))})
 }
 
 func (d *runData) restoreShard(store *data.Store, sha digest.Sum) (b []byte, err error) {
@@ -175,7 +176,7 @@ func (d *runData) origin(matches func(data.Manifest) bool) *data.Set {
 		if len(d.files) == 0 {
 			return nil
 		}
-		if set, err := (source.Opener{}).Data(d.ctx, &d.files[0]); err == nil {
+		if set, err := d.source.Data(d.ctx, &d.files[0]); err == nil {
 			d.origins = append(d.origins, set)
 		} else {
 			d.log.Warn("the data set's own files cannot be read", zap.Error(err))
@@ -189,13 +190,4 @@ func (d *runData) close() (err error) {
 		err = errors.Join(err, set.Close())
 	}
 	return err
-}
-
-// release closes sets that were uploaded. A set may be nil, or come twice.
-func release(sets ...*data.Set) {
-	for _, set := range sets {
-		if set != nil {
-			_ = set.Close() // nothing was written that is still needed
-		}
-	}
 }

@@ -1,4 +1,4 @@
-package traincmd
+package train
 
 import (
 	"errors"
@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"convoy/internal/cli/outfile"
 	"convoy/internal/runs"
+	"convoy/internal/runs/owned"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -19,7 +19,7 @@ func checkFree(out string) error {
 	if out == "" {
 		return nil
 	}
-	if err := outfile.CheckFolder(out); err != nil {
+	if err := owned.CheckFolder(out); err != nil {
 		return err
 	}
 	entries, err := os.ReadDir(out)
@@ -31,7 +31,7 @@ func checkFree(out string) error {
 	case len(entries) == 0:
 		return nil
 	case runs.Resumable(out):
-		return failure.Usagef("%s already has a run: resume it with `%s`, or name another folder", platform.Quote(out), platform.Coordinator("train", "--resume", out))
+		return failure.Usagef("%s already has a run: resume it with `%s`, or name another folder", platform.Quote(out), resumeCommand(out))
 	}
 	return failure.Usagef("--out %s: the folder is not empty: name one that is new or empty", platform.Quote(out))
 }
@@ -39,11 +39,24 @@ func checkFree(out string) error {
 // runsFolder has the runs for which no folder is named.
 const runsFolder = "runs"
 
-// NewFolder makes the first of runs/NAME-1, runs/NAME-2 and so on that does not exist. Making
+// makeFolder makes the folder of a new run or sweep.
+func (s *session) makeFolder(name string) (err error) {
+	if s.Dir == "" {
+		s.Dir, err = newFolder(name)
+	} else {
+		err = os.MkdirAll(s.Dir, 0o755)
+	}
+	if err != nil {
+		return failure.Usagef("folder for the run: %w: name one that can be written with --out", err)
+	}
+	return nil
+}
+
+// newFolder makes the first of runs/NAME-1, runs/NAME-2 and so on that does not exist. Making
 // the folder claims it, so runs that start together get different ones.
-func NewFolder(name string) (string, error) {
+func newFolder(name string) (string, error) {
 	if err := os.MkdirAll(runsFolder, 0o755); err != nil {
-		return "", failure.Usagef("folder for the run: %w: name one with --out", err)
+		return "", err
 	}
 	name = strings.ReplaceAll(name, "/", "-") // as in vgg11/4
 	for n := 1; ; n++ {
@@ -51,7 +64,7 @@ func NewFolder(name string) (string, error) {
 		if err := os.Mkdir(dir, 0o755); err == nil {
 			return dir, nil
 		} else if !errors.Is(err, fs.ErrExist) {
-			return "", failure.Usagef("folder for the run: %w: name one with --out", err)
+			return "", err
 		}
 	}
 }

@@ -1,0 +1,87 @@
+package source
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/data"
+	"convoy/digest"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+const (
+	leastDigits = 8        // of a digest that names a set, as in `data delete`
+	heldBytes   = 64 << 20 // of a cluster's set in memory
+)
+
+// heldSets returns the cluster's data sets that have this name, or a digest that begins with it.
+func (o Opener) heldSets(ctx context.Context, name string) (found []*api.SetUsage, err error) {
+	name = normalName(name)
+	err = o.Cluster(func(cl *client.Client) error {
+		for request := (&api.UsageRequest{Sets: true}); ; {
+			page, err := cl.Usage(ctx, request)
+			for _, s := range page.GetSets() {
+				byDigest := len(name) >= leastDigits && strings.HasPrefix(s.Manifest, name)
+				if s.Name != "" && !s.IsBlob() && (s.Name == name || byDigest) {
+					found = append(found, s)
+				}
+			}
+			request.Offset += uint32(len(page.GetSets()))
+			if len(page.GetSets()) == 0 || request.Offset >= page.GetCount() {
+				return err
+			}
+		}
+	})
+	return found, err
+}
+
+// openHeld opens the only one of the sets that f can mean, and stores its name in f. The set
+// downloads examples only if they are read, as for a whitening layer, and until ctx ends.
+func (o Opener) openHeld(ctx context.Context, f *job.File, held []*api.SetUsage) (*data.Set, error) {
+	if len(held) > 1 {
+		var choices []string
+		for _, s := range held {
+			choices = append(choices, fmt.Sprintf("%s (%s)", text.Short(s.Manifest), host.Bytes(s.Bytes)))
+		}
+		return nil, failure.Usage(f.Errorf("data.name", "%q matches %d data sets of the cluster, %s: name one by its digest, as in --data %s",
+			f.Data.Name, len(held), strings.Join(choices, ", "), text.Short(held[0].Manifest)))
+	}
+	var m data.Manifest
+	err := o.Cluster(func(cl *client.Client) (err error) {
+		m, err = cl.Manifest(ctx, job.Data{Manifest: held[0].Manifest})
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", held[0].Title(), err)
+	}
+	life, fail := context.WithCancelCause(ctx)
+	lazy, err := data.Lazily(life, m, heldBytes, clusterShards{o, fail})
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", held[0].Title(), err)
+	}
+	o.note(fmt.Sprintf("%s is not on this machine: the job takes the cluster's %s", f.Data.Name, held[0].Title()))
+	f.Data.Name = m.Name
+	return lazy.Set(), nil
+}
+
+// clusterShards is the data.Source of a set that the cluster holds.
+type clusterShards struct {
+	opener Opener
+	fail   func(error)
+}
+
+func (s clusterShards) Trouble(err error) { s.fail(err) }
+
+func (s clusterShards) Get(ctx context.Context, sha digest.Sum) (b []byte, err error) {
+	err = s.opener.Cluster(func(cl *client.Client) (err error) {
+		b, err = cl.Shard(ctx, sha)
+		return err
+	})
+	return b, err
+}

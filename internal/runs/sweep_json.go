@@ -1,0 +1,82 @@
+package runs
+
+import (
+	"encoding/hex"
+	"encoding/json"
+
+	"convoy/api"
+	"convoy/internal/text"
+)
+
+// SweepJSON is a sweep with its table. When it has ended, nothing in it depends on speed.
+type SweepJSON struct {
+	Sweep  string      `json:"sweep"`
+	Name   string      `json:"name"`
+	Phase  string      `json:"phase"`
+	Metric string      `json:"metric"`
+	Keys   []string    `json:"keys"`
+	Rungs  []*api.Rung `json:"rungs"`
+	Winner *TrialJSON  `json:"winner"`
+	Trials []TrialJSON `json:"trials,omitempty"`
+}
+
+// TrialJSON is a row of a sweep's table.
+type TrialJSON struct {
+	Trial        int            `json:"trial"`
+	Job          string         `json:"job"`
+	Settings     map[string]any `json:"settings"`
+	Outcome      string         `json:"outcome"`
+	Epochs       uint32         `json:"epochs"`
+	TestAccuracy *float64       `json:"test_accuracy"` // 0 to 1; null with 0 epochs
+	TestLoss     *float64       `json:"test_loss"`
+	Digest       string         `json:"digest"`
+	Reason       string         `json:"reason,omitempty"`
+}
+
+// SweepOf converts a sweep's record.
+func SweepOf(r *api.SweepRecord) SweepJSON {
+	plan := r.GetPlan()
+	s := SweepJSON{
+		Sweep: r.GetSweep(), Name: plan.GetName(), Phase: text.SweepPhase(r),
+		Metric: plan.GetMetric(), Keys: plan.GetKeys(), Rungs: plan.GetRungs(),
+	}
+	for i, t := range r.GetTrials() {
+		trial := TrialOf(i+1, s.Keys, t)
+		if s.Trials = append(s.Trials, trial); trial.Trial == int(r.GetWinner()) {
+			s.Winner = &trial
+		}
+	}
+	return s
+}
+
+// TrialOf converts a trial. number counts from 1.
+func TrialOf(number int, keys []string, t *api.Trial) TrialJSON {
+	j := TrialJSON{
+		Trial: number, Job: t.GetJob(), Settings: SettingsJSON(keys, t.GetValues()), Outcome: text.Outcome(t),
+		Epochs: t.GetEpochs(), Digest: hex.EncodeToString(t.GetDigest()), Reason: t.GetReason(),
+	}
+	if j.Epochs > 0 {
+		j.TestAccuracy, j.TestLoss = &t.TestAccuracy, &t.TestLoss
+	}
+	return j
+}
+
+// SettingsJSON pairs a sweep's keys with a trial's values.
+func SettingsJSON(keys, values []string) map[string]any {
+	all := map[string]any{}
+	for i, v := range values {
+		all[keys[i]] = SettingJSON(v)
+	}
+	return all
+}
+
+// SettingJSON keeps a value that is JSON too, such as a number. Others become strings.
+func SettingJSON(value string) any {
+	switch {
+	case value == "":
+		return nil
+	case json.Valid([]byte(value)):
+		return json.RawMessage(value)
+	}
+	return value
+}

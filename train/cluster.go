@@ -1,0 +1,134 @@
+package train
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"golang.org/x/sync/errgroup"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/coordinator"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/logs"
+	"convoy/job"
+	"convoy/models"
+	"convoy/worker"
+)
+
+// clusterName is the name of the cluster inside this process.
+const clusterName = "convoy"
+
+// pauseLimit is how long an interrupted run may take to save its state.
+const pauseLimit = 2 * time.Minute
+
+// localCluster is the cluster inside this process.
+type localCluster struct {
+	*client.Client
+	// life ends only if the cluster fails, so jobs can be saved after an interrupt.
+	life context.Context
+}
+
+// interrupted reports whether ctx, a context from withCluster, has ended while the cluster works.
+func (c localCluster) interrupted(ctx context.Context) bool {
+	return ctx.Err() != nil && c.life.Err() == nil
+}
+
+// withCluster runs a cluster in the session's folder until do returns. do's context ends with ctx
+// or with the cluster. files are the jobs', and need is the most that one of several needs.
+func (s *session) withCluster(ctx context.Context, files []job.File, need models.Need, do func(context.Context, localCluster) error) error {
+	log, closeLog, err := openLog(s.Dir)
+	if err != nil {
+		return err
+	}
+	cfg := coordinator.Config{InProcess: true, Cluster: clusterName, Dir: s.Dir, Log: log}
+	if s.Configure != nil {
+		s.Configure(&cfg)
+	}
+	server, err := coordinator.Open(cfg)
+	if err != nil {
+		return errors.Join(err, closeLog())
+	}
+	watching, interrupt := context.WithCancelCause(ctx)
+	defer interrupt(nil)
+	sets := newRunData(ctx, s, files, need, log, interrupt) // lost data saves the state like an interrupt
+	err = s.serve(context.WithoutCancel(ctx), server, sets, log, func(life context.Context, cl *client.Client) error {
+		train := func(life context.Context) error {
+			ctx, cancel := context.WithCancel(life)
+			defer cancel()
+			defer context.AfterFunc(watching, cancel)()
+			copied := func(p client.Progress) { s.emit(Progress{"copying into the run's folder", "bytes", p.Done, p.Total}) }
+			own, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial, Progress: copied})
+			if err != nil {
+				return err
+			}
+			return errors.Join(do(ctx, localCluster{own, life}), own.Close())
+		}
+		if s.Around == nil {
+			return train(life)
+		}
+		return s.Around(life, cl, train)
+	})
+	if lost := (lostData{}); err != nil && errors.As(context.Cause(watching), &lost) {
+		err = lost
+	}
+	return errors.Join(err, sets.close(), closeLog())
+}
+
+// openLog opens the log in a run's folder. Two processes may append to one
+// log; the coordinator's lock protects everything else.
+func openLog(dir string) (*zap.Logger, func() error, error) {
+	f, err := os.OpenFile(filepath.Join(dir, rundir.Log), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+	if err != nil {
+		return nil, nil, failure.Usagef("folder for the run: %w: name one that can be written", err)
+	}
+	core := zapcore.NewCore(logs.JSON(), zapcore.Lock(f), zapcore.InfoLevel)
+	return zap.New(core), f.Close, nil
+}
+
+// serve runs the server and the workers until do returns.
+func (s *session) serve(ctx context.Context, server *coordinator.Server, sets *runData, log *zap.Logger, do func(context.Context, *client.Client) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return server.Run(ctx) })
+	cl, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial})
+	if err != nil {
+		cancel()
+		return errors.Join(err, group.Wait())
+	}
+	for n := range s.Workers {
+		group.Go(func() error { return s.work(ctx, fmt.Sprintf("w%d", n+1), server, cl, sets, log) })
+	}
+	group.Go(func() error {
+		defer cancel()
+		return do(ctx, cl)
+	})
+	return errors.Join(group.Wait(), cl.Close())
+}
+
+// work runs one worker of this process.
+func (s *session) work(ctx context.Context, id string, server *coordinator.Server, cl *client.Client, sets *runData, log *zap.Logger) error {
+	w, err := worker.New(worker.Config{
+		ID: id, Cluster: clusterName, Threads: s.Threads, Beside: s.Workers,
+		Data:     sets.open,
+		Carrier:  server.Carrier(),
+		Replicas: cl.Connections,
+		Log:      log.With(zap.String("worker", id)),
+	})
+	if err != nil {
+		return err
+	}
+	return w.Run(ctx)
+}
+
+func paused(s *api.JobStatus) bool {
+	return s.GetPhase() == api.Phase_PHASE_PAUSED || s.GetPhase() == api.Phase_PHASE_PAUSING
+}

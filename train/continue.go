@@ -1,0 +1,236 @@
+package train
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/checkpoint"
+	"convoy/coordinator"
+	"convoy/data"
+	"convoy/internal/cluster/state"
+	"convoy/internal/inspect"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/job"
+	"convoy/models"
+	"convoy/optim"
+)
+
+// previousRun is a finished training, read from a run's folder or a checkpoint. Another job can
+// continue it.
+type previousRun struct {
+	run    string // as the user named it
+	file   job.File
+	about  checkpoint.Meta
+	state  *optim.State
+	epochs int // trained so far
+}
+
+// continueFrom trains a job that starts from the last state of another one. That state is in the
+// file path, and name is the run as the caller named it.
+func (s *session) continueFrom(ctx context.Context, name, path string, overrides []string) (*Result, error) {
+	p, err := readPreviousRun(name, path)
+	if err != nil {
+		return nil, failure.Usage(err)
+	}
+	file, err := p.extended(overrides)
+	if err = cmp.Or(failure.Usage(err), checkFree(s.Dir)); err != nil {
+		return nil, err
+	}
+	j, err := s.source.Resolve(ctx, file)
+	if err != nil {
+		return nil, err
+	}
+	j.Close()
+	if was := p.about.Recipe.Data; j.Recipe.Data.Manifest != was.Manifest && !names(overrides, "data") {
+		return nil, failure.Usagef("the data set %s in %s is not the one that %s was trained on: restore its files, or name the new data with --data-dir", was.Name, platform.Quote(j.File.Data.Dir), platform.Quote(name))
+	}
+	if j.File.Schedule.Start, j.Start, err = p.start(j.Recipe); err != nil {
+		return nil, failure.Usage(err)
+	}
+	return s.trainContinued(ctx, j)
+}
+
+// repeatContinued trains the job file of a continued run again. The state that it starts from is
+// in the folder of that file.
+func (s *session) repeatContinued(ctx context.Context, file job.File) (*Result, error) {
+	j, err := s.source.Resolve(ctx, file)
+	if err != nil {
+		return nil, err
+	}
+	j.Close()
+	if j.Start, err = inspect.Start(filepath.Dir(file.At("")), file.Schedule.Start); err != nil {
+		return nil, failure.Usage(err)
+	}
+	return s.trainContinued(ctx, j)
+}
+
+// trainContinued prepares a folder with the state that j starts from, and trains in it as in that
+// of a resumed run.
+func (s *session) trainContinued(ctx context.Context, j source.Job) (*Result, error) {
+	named := s.Dir != ""
+	if err := s.makeFolder(j.File.Name); err != nil {
+		return nil, err
+	}
+	if err := prepare(s.Dir, j.File, j.Start); err != nil {
+		if !named {
+			err = errors.Join(err, os.Remove(s.Dir))
+		}
+		return nil, err
+	}
+	from := j.File.Schedule.Start
+	s.emit(Note(fmt.Sprintf("a new job continues from epoch %d of %s, state %s", from.Epochs, platform.Quote(from.Run), from.State)))
+	return (&run{session: s, file: j.File}).train(ctx)
+}
+
+// extended returns the file of the job that continues the run.
+func (p *previousRun) extended(overrides []string) (job.File, error) {
+	file := p.file
+	for _, o := range overrides {
+		if err := file.Set(o); err != nil {
+			return file, err
+		}
+	}
+	other := file.Weights.From != p.file.Weights.From
+	file.Weights = job.Weights{Freeze: file.Weights.Freeze} // the state replaces given weights
+	switch {
+	case other:
+		return file, fmt.Errorf("--resume continues with the weights of %s: leave out --weights or --resume", platform.Quote(p.run))
+	case !names(overrides, "epochs"):
+		return file, fmt.Errorf("%s has trained %d epochs: give the total of the new job with --epochs, for example --epochs %d", platform.Quote(p.run), p.epochs, 2*p.epochs)
+	case file.Epochs <= p.epochs:
+		return file, fmt.Errorf("--epochs %d: %s has already trained %d epochs, and --epochs includes them: ask for more, for example --epochs %d", file.Epochs, platform.Quote(p.run), p.epochs, 2*p.epochs)
+	}
+	return file, file.Check()
+}
+
+// names reports whether an override gives a key, or one of its group.
+func names(overrides []string, key string) bool {
+	return slices.ContainsFunc(overrides, func(o string) bool {
+		name, _, _ := strings.Cut(o, "=")
+		name = strings.TrimSpace(name)
+		return name == key || strings.HasPrefix(name, key+".")
+	})
+}
+
+// asksMore reports whether the overrides give epochs, or a setting that differs from the run's.
+func asksMore(run string, overrides []string) bool {
+	if names(overrides, "epochs") {
+		return true
+	}
+	file, err := source.ReadJobFile(filepath.Join(run, rundir.JobFile), nil)
+	if err != nil {
+		return false // resuming reports why
+	}
+	what, err := contradiction(file, overrides)
+	return what != "" && err == nil
+}
+
+// readPreviousRun reads a finished training from the file with its last state.
+func readPreviousRun(run, path string) (p *previousRun, err error) {
+	p = &previousRun{run: run}
+	if p.about, err = checkpoint.About(path); err != nil {
+		if path == run && filepath.Ext(path) != ".safetensors" {
+			return nil, fmt.Errorf("%s is neither the folder of a run nor a checkpoint: name one of them, such as model.safetensors in the folder that `train` printed", platform.Quote(path))
+		}
+		return nil, err
+	}
+	if err := coordinator.CheckMemory(p.about.Recipe, 1); err != nil {
+		return nil, err
+	}
+	if p.state, err = models.ZerosFor(p.about.Recipe); err != nil {
+		return nil, err
+	}
+	if _, err = checkpoint.Load(path, p.state); err != nil {
+		return nil, err
+	}
+	p.file = job.FileOf(p.about.Recipe)
+	if path != run {
+		if err := p.readJobFile(); err != nil {
+			return nil, err
+		}
+	}
+	seq := p.about.Recipe.Sequence()
+	behind := seq.TrainingBefore(p.about.Step)
+	if behind == 0 || behind%seq.TrainingPerEpoch() != 0 {
+		return nil, fmt.Errorf("%s holds a state from the middle of an epoch, after %d training steps of %d an epoch: name a checkpoint from the end of one", platform.Quote(path), behind, seq.TrainingPerEpoch())
+	}
+	p.epochs = behind / seq.TrainingPerEpoch()
+	return p, nil
+}
+
+// readJobFile adds the settings of the run's job file that the recipe does not have.
+func (p *previousRun) readJobFile() error {
+	path := filepath.Join(p.run, rundir.JobFile)
+	file, err := source.ReadJobFile(path, nil)
+	if err != nil {
+		return err
+	}
+	differences, err := changesSince(p.about.Recipe, file)
+	if err != nil {
+		return err
+	}
+	if len(differences) > 0 {
+		d := differences[0]
+		return fmt.Errorf("%s was changed after the run: %s is %s, and the run had %s; restore it, and give changes as flags", platform.Quote(path), d.Key, d.B, d.A)
+	}
+	p.file = file
+	return nil
+}
+
+// start cuts the state into the pieces that a job starts from. The state must fit the job's
+// network. If the optimizer needs a velocity that the run did not have, it starts with
+// zeros; if it needs none, the run's is dropped.
+func (p *previousRun) start(r job.Recipe) (job.Start, *data.Set, error) {
+	s, err := models.ZerosFor(r)
+	if err != nil {
+		return job.Start{}, nil, err
+	}
+	same := func(a, b optim.Tensor) bool { return a.Name == b.Name && slices.Equal(a.Dims, b.Dims) }
+	if !slices.EqualFunc(s.Layout, p.state.Layout, same) {
+		return job.Start{}, nil, fmt.Errorf("the state of %s is of model %s and does not fit %s with these settings and data: leave out what changes the network, or take the layers that fit with --weights instead of --resume", platform.Quote(p.run), p.about.Recipe.Model, r.Model)
+	}
+	s.Inherit(p.state)
+	pieces, err := state.Pieces(s)
+	if err != nil {
+		return job.Start{}, nil, err
+	}
+	return job.Start{Epochs: p.epochs, Missed: r.Missed(p.about.Recipe, p.epochs), State: s.Digest().String(), Manifest: pieces.Manifest.Digest().String(), Run: p.run}, pieces, nil
+}
+
+// prepare fills the folder of a new run. It writes the state that the run starts from, and
+// the job file last, because that makes the folder a run.
+func prepare(dir string, file job.File, pieces *data.Set) (err error) {
+	content := filepath.Join(dir, rundir.Data)
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, os.RemoveAll(content))
+		}
+	}()
+	store, err := data.OpenStore(content)
+	if err != nil {
+		return err
+	}
+	for _, shard := range pieces.Manifest.Shards {
+		b, err := pieces.Shard(shard)
+		if err == nil {
+			err = store.Put(shard.Digest(), b)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := store.PutManifest(pieces.Manifest); err != nil {
+		return err
+	}
+	return runs.WriteFile(filepath.Join(dir, rundir.JobFile), file.YAML())
+}

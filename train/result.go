@@ -1,0 +1,88 @@
+package train
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"convoy/api"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+)
+
+// Result is the outcome of a run that has finished.
+type Result struct {
+	Summary
+	Dir string // the run's folder
+	// Stored is true if the run had finished before the call.
+	Stored bool
+}
+
+type (
+	// Summary is what result.json in the run's folder holds. Its main fields are Digest, which is
+	// the same for every run of the job, TestAccuracy (0 to 1), TestLoss, TrainLoss, Epochs, Steps,
+	// ModelFile, Best, History and Advice, which is empty unless the network did not learn.
+	Summary = runs.Result
+	// Epoch is an element of a Summary's History. It has Epoch (from 1), LearningRate, TrainLoss,
+	// TrainAccuracy, TestLoss, TestAccuracy, TestTop5 and Seconds.
+	Epoch = runs.EpochJSON
+	// Best is a Summary's best epoch. It has Epoch, Step, TestAccuracy, TestLoss, and the File and
+	// SHA256 of its checkpoint.
+	Best = runs.BestJSON
+	// Data describes a data set. It has the name in Data, and Classes, TrainExamples, TestExamples
+	// and TestSource.
+	Data = runs.DataJSON
+)
+
+// result returns the result of a finished job whose files go to dir. speed is in images a
+// second, 0 if it was not measured.
+func (r *run) result(c localCluster, dir string, s *api.JobStatus, speed float64) (*Result, error) {
+	h, err := runs.HistoryOf(c.life, c.Client, s)
+	if err != nil {
+		return nil, err
+	}
+	if wall := float64(s.GetEndedUnixNanos()-s.GetStartedUnixNanos()) / 1e9; speed == 0 && wall > 0 {
+		speed = float64(s.GetTrainingSteps()) * float64(r.file.Batch) / wall
+	}
+	res := Summary{
+		Job: s.GetJob(), Model: r.file.Model, DataJSON: r.about,
+		Recipe: json.RawMessage(s.GetRecipe()), RecipeHash: s.GetRecipeHash(),
+		Workers: r.Workers, WorkersUsed: s.GetWorkersUsed(),
+		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: speed,
+		TrainLoss: s.GetTrainLoss(), TestAccuracy: s.GetTestAccuracy(), TestLoss: s.GetTestLoss(), Digest: s.GetDigest(),
+		Best: runs.BestOf(s), StoppedEarly: s.GetStoppedEarly(), Reason: s.GetReason(), History: h.JSON(),
+	}
+	res.Locate(dir)
+	if s.GetHasTestTop5() {
+		res.TestTop5 = &s.TestTop5
+	}
+	res.Advice = h.Advice(againCommand(dir))
+	return &Result{Summary: res, Dir: dir}, nil
+}
+
+// storedResult returns the result of the run, nil if it has not finished.
+func (r *run) storedResult() (*Result, error) {
+	path := filepath.Join(r.Dir, rundir.Result)
+	b, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var res Summary
+	if err := json.Unmarshal(b, &res); err != nil {
+		return nil, failure.Usagef("%s: %w: remove the file and resume again, which writes a new one", path, err)
+	}
+	res.Locate(r.Dir)     // the folder may have moved
+	if res.Classes == 0 { // of an earlier release
+		res.DataJSON = runs.DataOf(res.Recipe)
+	}
+	if err := r.unedited(res.Recipe); err != nil {
+		return nil, err
+	}
+	return &Result{Summary: res, Dir: r.Dir, Stored: true}, nil
+}

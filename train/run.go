@@ -1,0 +1,208 @@
+package train
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"convoy/api"
+	"convoy/coordinator"
+	"convoy/data"
+	"convoy/internal/jobs/advice"
+	"convoy/internal/jobs/pace"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/job"
+	"convoy/models"
+)
+
+// Run trains a job in a new folder and returns when it has finished. Make the file with
+// [job.Parse]. Its paths are relative to the working directory, or to the file's name.
+func Run(ctx context.Context, file job.File, o Options) (*Result, error) {
+	return in(ctx, o, "", func(s *session) (*Result, error) {
+		s.setWorkers(1)
+		if err := cmp.Or(failure.Usage(file.Check()), checkFree(s.Dir)); err != nil {
+			return nil, err
+		}
+		if s.Workers < file.Workers.Min {
+			return nil, failure.Usagef("--workers %d: the job file asks for at least %d (workers.min)", s.Workers, file.Workers.Min)
+		}
+		if file.Schedule.Start != (job.Start{}) {
+			return s.repeatContinued(ctx, file)
+		}
+		r := &run{session: s}
+		var err error
+		if r.opened, err = s.source.Job(ctx, file); err != nil {
+			return nil, err
+		}
+		r.file = r.opened.File
+		defer func() { r.opened.Close() }()
+		if err := coordinator.CheckMemory(r.opened.Recipe, s.Workers); err != nil {
+			return nil, err
+		}
+		r.opened.Set.DrawAhead() // while the coordinator starts
+		if err := s.makeFolder(r.file.Name); err != nil {
+			return nil, err
+		}
+		return r.train(ctx)
+	})
+}
+
+// run is the training of one job.
+type run struct {
+	*session
+	file   job.File
+	about  Data
+	opened source.Job // of a new run, until it is submitted
+}
+
+// train runs the job on a cluster in the run's folder.
+func (r *run) train(ctx context.Context) (result *Result, err error) {
+	for _, text := range r.file.Warnings(r.Workers) {
+		r.emit(Warning(text))
+	}
+	err = r.withCluster(ctx, []job.File{r.file}, models.Need{}, func(ctx context.Context, c localCluster) (err error) {
+		result, err = r.follow(ctx, c)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return result, nil
+}
+
+// follow submits or resumes the job, follows it until it ends, and writes the model and the
+// result. If ctx is interrupted, it pauses the job.
+func (r *run) follow(ctx context.Context, c localCluster) (*Result, error) {
+	last, err := r.begin(ctx, c)
+	if err != nil {
+		if c.interrupted(ctx) {
+			err = r.interruption(nil)
+		}
+		return nil, err
+	}
+	r.emit(Started{r.Dir, r.about, last})
+	var speed pace.Pace
+	err = c.Watch(ctx, last.GetJob(), func(s *api.JobStatus) error {
+		last = s
+		speed.See(time.Now(), s)
+		r.emit(Step{s})
+		return nil
+	})
+	if c.interrupted(ctx) {
+		last, err = r.pause(c, last.GetJob())
+	}
+	if err == nil {
+		err = r.ending(last)
+	}
+	if err != nil {
+		return nil, err
+	}
+	last, err = c.Model(c.life, last.GetJob(), filepath.Join(r.Dir, rundir.Model))
+	if err == nil && last.GetBest() != nil {
+		_, err = c.BestModel(c.life, last.GetJob(), filepath.Join(r.Dir, rundir.Best))
+	}
+	if err != nil {
+		return nil, err
+	}
+	result, err := r.result(c, r.Dir, last, speed.ImagesPerSecond(r.file.Batch))
+	if err != nil {
+		return nil, err
+	}
+	return result, runs.WriteJSONFile(filepath.Join(r.Dir, rundir.Result), result.Summary)
+}
+
+// begin resumes the folder's job, or submits it if the folder has none yet. A folder has one
+// job, so the request ID can follow from the recipe.
+func (r *run) begin(ctx context.Context, c localCluster) (*api.JobStatus, error) {
+	j := r.opened
+	r.opened = source.Job{}
+	if j.Set == nil {
+		jobs, err := c.List(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if len(jobs) > 0 {
+			return r.resume(ctx, c, jobs[len(jobs)-1])
+		}
+		if data.Builtin(r.file.Data.Name) {
+			r.file.Data.Dir = "" // older releases wrote a folder that they did not read
+		}
+		if j, err = r.source.Job(ctx, r.file); err != nil {
+			return nil, err
+		}
+	}
+	defer j.Close()
+	r.about = runs.AboutSet(j.Set)
+	err := errors.Join(
+		runs.WriteFile(filepath.Join(r.Dir, rundir.JobFile), j.File.YAML()),
+		runs.WriteJSONFile(filepath.Join(r.Dir, rundir.About), r.about))
+	if err != nil {
+		return nil, err
+	}
+	return c.Submit(ctx, j.Submission("train-"+j.Recipe.Hash().String()[:32], ""))
+}
+
+// pause pauses the job, which saves the state of its current step, and returns the
+// interruption as an error. If the job has ended meanwhile, it returns its status.
+func (r *run) pause(c localCluster, id string) (*api.JobStatus, error) {
+	ctx, cancel := context.WithTimeout(c.life, pauseLimit)
+	defer cancel()
+	s, err := c.Pause(ctx, id)
+	if err == nil && s.GetPhase() == api.Phase_PHASE_PAUSING {
+		s, err = runs.AwaitPause(ctx, c.Client, id)
+	}
+	if err != nil { // it may just have ended
+		if now, problem := c.Status(ctx, id); problem == nil {
+			s = now
+		}
+	}
+	if s.GetPhase().Ended() {
+		return s, nil
+	}
+	return s, r.interruption(s)
+}
+
+// interruption says at which step the run was interrupted, and how to resume it.
+func (r *run) interruption(s *api.JobStatus) error {
+	resume := resumeCommand(r.Dir)
+	switch {
+	case s == nil:
+		return failure.Interruptedf("interrupted while starting: continue with `%s`", resume)
+	case s.GetStep() == 0:
+		return failure.Interruptedf("interrupted before the first step: continue with `%s`", resume)
+	case s.GetPhase() == api.Phase_PHASE_PAUSED:
+		return failure.Interruptedf("interrupted at step %d of %d, which is saved: continue with `%s`", s.GetStep(), s.GetSteps(), resume)
+	}
+	return failure.Interruptedf("interrupted at step %d of %d; the newest checkpoint is of step %d: continue from there with `%s`",
+		s.GetStep(), s.GetSteps(), s.GetCheckpointStep(), resume)
+}
+
+// ending returns an error if the job ended in any way but finished, with what to do.
+func (r *run) ending(s *api.JobStatus) error {
+	err := runs.Ending(s)
+	if err == nil {
+		return nil
+	}
+	again := againCommand(r.Dir)
+	recipe, unread := job.ParseRecipe([]byte(s.GetRecipe()))
+	switch {
+	case s.GetCause() == api.Cause_CAUSE_DISK_FULL:
+		return diskFull(r.Dir)
+	case s.GetCause() == api.Cause_CAUSE_DIVERGED && unread == nil:
+		what, _, _ := strings.Cut(err.Error(), "; ") // the advice replaces the cluster's remedy
+		return failure.Mark(fmt.Errorf("%s. %s", what, advice.Diverged(recipe, again)), ErrDiverged)
+	}
+	return fmt.Errorf("%w; train again with `%s`", err, again)
+}
+
+func againCommand(dir string) string {
+	return platform.Coordinator("train", "--job", filepath.Join(dir, rundir.JobFile))
+}

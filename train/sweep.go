@@ -1,0 +1,228 @@
+package train
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"runtime"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/digest"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
+	"convoy/job"
+	"convoy/models"
+)
+
+// SweepResult is the outcome of a sweep that has ended.
+type SweepResult struct {
+	Dir    string           // the sweep's folder, with a folder for each trial
+	Record *api.SweepRecord // the trials' settings and results, and the winner's number
+	// ModelFile and JobFile are the winner's, or empty.
+	ModelFile, JobFile string
+}
+
+// Sweep trains the trials of a sweep in a new folder. Make the sweep with [job.ParseSweep]. If it
+// ends without a winner, Sweep returns both the result and an error.
+func Sweep(ctx context.Context, sweep job.Sweep, o Options) (*SweepResult, error) {
+	return in(ctx, o, "", func(session *session) (_ *SweepResult, err error) {
+		if len(sweep.Trials) == 0 {
+			return nil, failure.Usagef("the sweep has no trials: make it with job.ParseSweep")
+		}
+		if err := checkFree(o.Dir); err != nil {
+			return nil, err
+		}
+		s := &sweepRun{session: session}
+		if s.opened, err = s.source.Sweep(ctx, sweep); err != nil {
+			return nil, err
+		}
+		defer func() { s.opened.Close() }()
+		if s.plan, err = newPlan(s.opened); err != nil {
+			return nil, err
+		}
+		if err := s.checkWorkers(); err != nil {
+			return nil, err
+		}
+		if err := s.makeFolder(s.plan.Name); err != nil {
+			return nil, err
+		}
+		if err := runs.WriteJSONFile(filepath.Join(s.Dir, rundir.Plan), s.plan); err != nil {
+			return nil, err
+		}
+		return s.train(ctx)
+	})
+}
+
+// ResumeSweep takes up the sweep in a folder, and returns like [Sweep]. o.Dir must be empty.
+func ResumeSweep(ctx context.Context, dir string, o Options) (*SweepResult, error) {
+	return in(ctx, o, dir, func(session *session) (_ *SweepResult, err error) {
+		if o.Dir != "" {
+			return nil, failure.Usagef("--resume continues the sweep in %s: leave out --out", platform.Quote(dir))
+		}
+		s := &sweepRun{session: session}
+		s.Dir = dir
+		if s.plan, err = runs.ReadSweepPlan(dir); err != nil {
+			return nil, err
+		}
+		if err := s.checkWorkers(); err != nil {
+			return nil, err
+		}
+		return s.train(ctx)
+	})
+}
+
+// sweepRun is the training of a sweep.
+type sweepRun struct {
+	*session
+	plan   runs.SweepPlan
+	opened source.Sweep // of a new sweep, until it is submitted
+}
+
+func newPlan(s source.Sweep) (runs.SweepPlan, error) {
+	p := runs.SweepPlan{Name: s.Name, Metric: s.Metric, Keys: s.Keys, Rungs: s.Rungs}
+	identity := fmt.Append(nil, s.Metric, s.Rungs)
+	for i, j := range s.Jobs {
+		need, err := models.NeedWithCheckpoints(j.Recipe, j.File.Checkpoint.Every)
+		if err != nil {
+			return p, s.InTrial(i, err)
+		}
+		p.Need = p.Need.Max(need)
+		if p.MinWorkers = max(p.MinWorkers, j.File.Workers.Min); j.File.Audit == 1 {
+			p.MinWorkers = max(p.MinWorkers, 2)
+		}
+		p.Trials = append(p.Trials, runs.PlannedTrial{Values: s.Trials[i].Values, JobFile: string(j.File.YAML()), Data: runs.AboutSet(j.Set)})
+		identity = append(identity, j.Recipe.Canonical()...)
+	}
+	p.RequestID = "sweep-" + digest.Of(identity).String()[:32]
+	return p, nil
+}
+
+func (s *sweepRun) checkWorkers() error {
+	s.setWorkers(s.plan.Workers(runtime.GOMAXPROCS(0), s.Threads, host.Memory()))
+	if s.Workers < s.plan.MinWorkers {
+		return failure.Usagef("--workers %d: a trial needs at least %d (workers.min or audit)", s.Workers, s.plan.MinWorkers)
+	}
+	return models.Fits("this machine", s.plan.Need.Together(s.Workers), host.Memory())
+}
+
+// train runs the trials on a cluster in the sweep's folder.
+func (s *sweepRun) train(ctx context.Context) (*SweepResult, error) {
+	planned, err := s.plan.Sweep(s.Dir)
+	if err != nil {
+		return nil, err
+	}
+	var files []job.File
+	for _, t := range planned.Trials {
+		files = append(files, t.File)
+	}
+	result := &SweepResult{Dir: s.Dir}
+	var trials []endedTrial
+	err = s.withCluster(ctx, files, s.plan.Need, func(ctx context.Context, c localCluster) (err error) {
+		if result.Record, err = s.follow(ctx, c, planned); err == nil {
+			trials, err = s.results(c, result.Record)
+		}
+		return err
+	})
+	if err == nil {
+		err = s.writeResults(result.Record, trials) // the ledgers are complete and closed
+	}
+	if err != nil {
+		return nil, err
+	}
+	if result.Record.GetWinner() > 0 {
+		result.ModelFile, result.JobFile = filepath.Join(s.Dir, rundir.Model), filepath.Join(s.Dir, rundir.JobFile)
+	}
+	return result, runs.SweepEnding(result.Record)
+}
+
+// follow follows the sweep until it ends. If ctx is interrupted, it saves the trials that run.
+func (s *sweepRun) follow(ctx context.Context, c localCluster, planned job.Sweep) (*api.SweepRecord, error) {
+	record, err := s.begin(ctx, c, planned)
+	if err == nil {
+		s.emit(SweepStarted{s.Dir, s.Workers, s.Threads, record})
+		record, err = runs.WatchTrials(ctx, c.Client, record,
+			func(number int, t *api.Trial) { s.emit(TrialEvaluated{number, t}) },
+			func(number int, t *api.Trial) { s.emit(TrialEnded{number, t}) })
+	}
+	if err == nil || !c.interrupted(ctx) {
+		return record, err
+	}
+	saved := "the trials are saved"
+	if pauseTrials(c.life, c.Client, record) != nil {
+		saved = "the trials keep their newest checkpoints"
+	}
+	return nil, failure.Interruptedf("interrupted; %s: continue with `%s`", saved, resumeCommand(s.Dir))
+}
+
+// begin resumes the folder's sweep, or submits it if the folder has none yet.
+func (s *sweepRun) begin(ctx context.Context, c localCluster, planned job.Sweep) (*api.SweepRecord, error) {
+	opened := s.opened
+	s.opened = source.Sweep{}
+	if opened.Jobs == nil {
+		record, err := c.Sweep(ctx, s.plan.ID())
+		if err == nil {
+			return record, resumeTrials(ctx, c.Client, record)
+		}
+		if !runs.NotFound(err) {
+			return nil, err
+		}
+		if opened, err = s.source.Sweep(ctx, planned); err != nil {
+			return nil, err
+		}
+	}
+	defer opened.Close()
+	return c.SubmitSweep(ctx, opened.Submission(s.plan.RequestID, ""))
+}
+
+// eachOpenTrial calls do with the status of each trial that has not ended.
+func eachOpenTrial(ctx context.Context, cl *client.Client, r *api.SweepRecord, do func(*api.JobStatus) error) error {
+	for _, t := range r.GetTrials() {
+		if t.GetOutcome().Ended() {
+			continue
+		}
+		s, err := cl.Status(ctx, t.GetJob())
+		if err == nil {
+			err = do(s)
+		}
+		if err != nil {
+			if now, _ := cl.Status(ctx, t.GetJob()); !now.GetPhase().Ended() { // it may just have ended
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// pauseTrials pauses the trials that run, and waits until their states are saved.
+func pauseTrials(ctx context.Context, cl *client.Client, r *api.SweepRecord) error {
+	ctx, cancel := context.WithTimeout(ctx, pauseLimit)
+	defer cancel()
+	var pausing []string
+	err := eachOpenTrial(ctx, cl, r, func(s *api.JobStatus) (err error) {
+		if s.GetPhase().Running() {
+			pausing = append(pausing, s.GetJob())
+			_, err = cl.Pause(ctx, s.GetJob())
+		}
+		return err
+	})
+	for _, id := range pausing {
+		_, failed := runs.AwaitPause(ctx, cl, id)
+		err = cmp.Or(err, failed)
+	}
+	return err
+}
+
+func resumeTrials(ctx context.Context, cl *client.Client, r *api.SweepRecord) error {
+	return eachOpenTrial(ctx, cl, r, func(s *api.JobStatus) (err error) {
+		if paused(s) {
+			_, err = cl.Resume(ctx, s.GetJob())
+		}
+		return err
+	})
+}

@@ -1,0 +1,131 @@
+// Package train trains networks in this process, as `coordinator train` does.
+//
+// [Run] trains a job, [Resume] takes up a run again, and [Sweep] and [ResumeSweep] try many
+// settings. They use the code of a cluster: a Raft log with one voter, a parameter server and one
+// or more workers. So the model has the same bits as on any cluster, whatever the [Options].
+//
+// Each run has a folder with all that is needed to resume it, and the command's `job` and `model`
+// commands read that folder. Cancelling the context saves the current step, and the call then
+// returns [ErrInterrupted]. The package prints nothing; see [Event].
+package train
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+
+	"convoy/client"
+	"convoy/coordinator"
+	"convoy/data"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+)
+
+// Options say where and how a job is trained. None of them changes the model.
+type Options struct {
+	// Dir is the folder for a new run, which must be new or empty. The default is runs/NAME-N.
+	Dir string
+	// Workers is the number of workers. The default is 1, and for a sweep one for each core.
+	Workers int
+	// Threads is the number of threads of each worker. The default is the cores divided by the
+	// workers.
+	Threads int
+	// Events receives what happens, one event at a time. The steps do not wait for it.
+	Events func(Event)
+
+	// Fetch is called if the job names a published data set, such as cifar10, that is not on this
+	// machine. It downloads the set into dir, or declines by returning false. Nil declines.
+	Fetch func(ctx context.Context, name, dir string) (bool, error)
+	// Cluster calls do with the client of a cluster. It is used if model.weights is not a path, to
+	// take the weights of the job of that name. Nil means that there is no cluster.
+	Cluster func(do func(*client.Client) error) error
+
+	// Around lets a caller use the cluster inside this process, for example to read the ledger
+	// during training. It must call train once, which returns when the model is written or the
+	// step is saved. Its context outlasts that of the call.
+	Around func(ctx context.Context, cl *client.Client, train func(context.Context) error) error
+	// Configure may change the coordinator's settings before it starts. Unlike this package,
+	// those can change from release to release.
+	Configure func(*coordinator.Config)
+}
+
+// The kinds of errors. Test for them with errors.Is. The messages are the command's, so their
+// advice names its flags.
+var (
+	// ErrBadInput means that the job, its data, the options or the folder must be corrected.
+	ErrBadInput = failure.ErrUsage
+	// ErrInterrupted means that the context has ended. A run that has begun can be resumed.
+	ErrInterrupted = failure.ErrInterrupted
+	// ErrCancelled means that a client has cancelled the job or the sweep.
+	ErrCancelled = failure.ErrCancelled
+	// ErrDiskFull means that the folder's disk is full. A run that has begun can be resumed.
+	ErrDiskFull = failure.ErrDiskFull
+	// ErrDiverged means that the loss or the gradient was not finite.
+	ErrDiverged = errors.New("diverged")
+	// ErrNoWinner means that no trial of a sweep ran to its end.
+	ErrNoWinner = runs.ErrNoWinner
+)
+
+// session is one call of this package.
+type session struct {
+	Options  // Dir is empty until the folder is made, unless the caller has named it
+	source   source.Opener
+	emitting sync.Mutex
+}
+
+// in runs do in a session, and gives its error a kind. resumed is "" for a new run.
+func in[R any](ctx context.Context, o Options, resumed string, do func(*session) (*R, error)) (*R, error) {
+	if o.Workers < 0 || o.Threads < 0 {
+		return nil, failure.Usagef("%d workers with %d threads: want 0 (the default) or more of each", o.Workers, o.Threads)
+	}
+	s := &session{Options: o}
+	s.source = source.Opener{
+		Scratch: cmp.Or(o.Dir, resumed, runsFolder), DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
+		Note: func(text string) { s.emit(Note(text)) },
+		Progress: func(stage data.Stage, done, total int64) {
+			if stage != "" {
+				s.emit(Progress{string(stage), source.Unit(stage), done, total})
+			}
+		},
+	}
+	result, err := do(s)
+	switch {
+	case err == nil, errors.Is(err, ErrInterrupted):
+	case s.Dir != "" && (platform.Full(err) || errors.Is(err, ErrDiskFull)):
+		err = diskFull(s.Dir)
+	case ctx.Err() != nil && errors.Is(err, ctx.Err()):
+		err = failure.Interruptedf("interrupted")
+	case client.BadInput(err):
+		err = failure.Usage(err)
+	}
+	return result, err
+}
+
+func diskFull(dir string) error {
+	remedy := "remove the folder, and start the run again"
+	if runs.Resumable(dir) {
+		remedy = fmt.Sprintf("and continue with `%s`", resumeCommand(dir))
+	}
+	return failure.Mark(fmt.Errorf("the disk of %s is full: free some space, %s", platform.Quote(dir), remedy), ErrDiskFull)
+}
+
+func resumeCommand(dir string) string { return platform.Coordinator("train", "--resume", dir) }
+
+// setWorkers fills in the defaults of Workers and Threads.
+func (s *session) setWorkers(byDefault int) {
+	s.Workers = cmp.Or(s.Workers, byDefault)
+	s.Threads = cmp.Or(s.Threads, runtime.GOMAXPROCS(0)/s.Workers, 1)
+}
+
+func (s *session) emit(e Event) {
+	s.emitting.Lock()
+	defer s.emitting.Unlock()
+	if s.Events != nil {
+		s.Events(e)
+	}
+}
