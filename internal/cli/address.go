@@ -1,10 +1,10 @@
 package cli
 
 import (
-	"errors"
-	"fmt"
 	"net"
 	"strconv"
+
+	"github.com/spf13/pflag"
 
 	"convoy/internal/system/failure"
 )
@@ -21,14 +21,14 @@ func CheckAddress(flag, address string) error {
 // HostPort splits an address. Its port must be a number.
 func HostPort(flag, address string) (string, int, error) {
 	host, text, err := net.SplitHostPort(address)
-	if err == nil {
-		var port int
-		if port, err = strconv.Atoi(text); err == nil && (port < 0 || port > 65535) {
-			err = errors.New("no such port")
-		}
-		if err == nil {
-			return host, port, nil
-		}
+	port, notNumber := strconv.Atoi(text)
+	if err != nil || notNumber != nil || port < 0 || port > 65535 {
+		return "", 0, failure.Usagef("%s %q: want host:port, such as 127.0.0.1:7070", flag, address)
 	}
-	return "", 0, failure.Usage(fmt.Errorf("%s %q: want host:port, such as 127.0.0.1:7070", flag, address))
+	return host, port, nil
+}
+
+// ClusterFlag adds --cluster.
+func ClusterFlag(flags *pflag.FlagSet, name *string) {
+	flags.StringVar(name, "cluster", "convoy", "name of the cluster, the same for all processes")
 }

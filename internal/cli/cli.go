@@ -15,12 +15,9 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"runtime/debug"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"convoy/client"
 	"convoy/internal/formats/jsonout"
@@ -28,7 +25,6 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
-	"convoy/job"
 	"convoy/kernels"
 )
 
@@ -48,8 +44,9 @@ func Signals() (context.Context, context.CancelFunc) {
 	return ctx, stop
 }
 
-// Execute runs the command that args name and returns its error.
-func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, stderr io.Writer) error {
+// Execute runs the command that args name and returns its error. If that advises a flag which
+// the command lacks, Execute adds where the flag belongs, in root or in another program.
+func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, stderr io.Writer, programs ...*cobra.Command) error {
 	for _, w := range []io.Writer{stdout, stderr} {
 		if f, ok := w.(*os.File); ok {
 			platform.ShowEscapes(f)
@@ -73,6 +70,10 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	command, err := root.ExecuteContextC(ctx)
 	if err != nil && !started { // flags or arguments, which cobra checked
 		err = failure.Usagef("%w; see `%s --help`", mistyped(command, args, err), command.CommandPath())
+	} else if err != nil {
+		if more := placed(command, err.Error(), args, programs...); more != "" {
+			err = fmt.Errorf("%w%s", err, more)
+		}
 	}
 	if err != nil && asksForJSON(args) {
 		return jsonError{err}
@@ -125,80 +126,4 @@ func Group(use, short, long string, commands ...*cobra.Command) *cobra.Command {
 	c.SuggestionsMinimumDistance = 2
 	c.AddCommand(commands...)
 	return c
-}
-
-// Environment returns the variable that sets a flag: CONVOY_RAFT_LISTEN for --raft-listen.
-func Environment(flag string) string {
-	return "CONVOY_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
-}
-
-// FromEnvironment sets flags that are not on the command line from their environment
-// variables. It ignores empty variables.
-func FromEnvironment(flags *pflag.FlagSet) error {
-	var err error
-	flags.VisitAll(func(f *pflag.Flag) {
-		value, found := os.LookupEnv(Environment(f.Name))
-		if !found || value == "" || f.Changed || f.Name == "help" || err != nil {
-			return
-		}
-		if e := flags.Set(f.Name, value); e != nil {
-			err = failure.Usagef("%s: %w", Environment(f.Name), e)
-		}
-	})
-	return err
-}
-
-// Build is what `version -o json` prints.
-type Build struct {
-	Program           string `json:"program"`
-	Release           string `json:"release"`
-	ArithmeticVersion int    `json:"arithmetic_version"`
-	Go                string `json:"go_version"`
-	OS                string `json:"os"`
-	Arch              string `json:"arch"`
-}
-
-// Version returns the command that prints the release.
-func Version(program string) *cobra.Command {
-	var output string
-	c := &cobra.Command{
-		Use:     "version",
-		Short:   "Print the release and its arithmetic version",
-		Long:    "Prints the release, the Go release that built it, and the arithmetic version. All\nprocesses of a cluster must have the same one, because the model's bits depend on it.",
-		Example: "  " + program + " version",
-		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			b := Build{program, Release(), job.ArithmeticVersion, runtime.Version(), runtime.GOOS, runtime.GOARCH}
-			if output == JSON {
-				return jsonout.Write(c.OutOrStdout(), b)
-			}
-			_, err := fmt.Fprintf(c.OutOrStdout(), "%s %s, arithmetic version %d, %s %s/%s\n", b.Program, b.Release, b.ArithmeticVersion, b.Go, b.OS, b.Arch)
-			return err
-		},
-	}
-	FormatFlag(c, &output)
-	return c
-}
-
-// version is that of tools/version.sh. The linker sets it for packages and images.
-var version string
-
-// Release returns version, or else the module's version or revision that Go has recorded.
-func Release() string {
-	if version != "" {
-		return version
-	}
-	info, found := debug.ReadBuildInfo()
-	if !found {
-		return "unknown"
-	}
-	if v := info.Main.Version; v != "" && v != "(devel)" {
-		return v
-	}
-	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" {
-			return s.Value[:min(12, len(s.Value))]
-		}
-	}
-	return "development build"
 }

@@ -23,6 +23,8 @@ func SetsKey(f *pflag.Flag, key string) {
 	f.Annotations = map[string][]string{keyAnnotation: {key}}
 }
 
+func keyOf(f *pflag.Flag) string { return strings.Join(f.Annotations[keyAnnotation], "") }
+
 // joined replaces "--flag true" by "--flag=true" for flags that need no value, because pflag
 // would read the next word as an argument.
 func joined(root *cobra.Command, args []string) []string {
@@ -61,6 +63,9 @@ func mistyped(c *cobra.Command, args []string, err error) error {
 			return fmt.Errorf("%s has one dash: type --%s", a, a[1:])
 		}
 	}
+	if invalid := (*pflag.InvalidValueError)(nil); errors.As(err, &invalid) && invalid.GetFlag().Name == "output" && c.Flag("out") != nil {
+		return fmt.Errorf("%w, or name a path with --out", err)
+	}
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
 		return err
@@ -85,7 +90,7 @@ func nearFlag(c *cobra.Command, name string) string {
 			return
 		}
 		names = append(names, f.Name)
-		if keys := f.Annotations[keyAnnotation]; key != "" && len(keys) > 0 && (keys[0] == key || f.Name == key) {
+		if sets := keyOf(f); sets != "" && (sets == key || f.Name == key) {
 			byKey = f.Name
 		}
 	})

@@ -19,27 +19,23 @@ const (
 // Formats lists the values of --output.
 func Formats() []string { return []string{Text, Wide, JSON} }
 
-type format string
+// Output is the -o flag of commands whose output programs can read.
+type Output string
 
-func (f *format) String() string { return string(*f) }
-func (f *format) Type() string   { return "format" }
-
-func (f *format) Set(s string) error {
-	if !slices.Contains(Formats(), s) {
-		return errors.New("want text, wide or json")
-	}
-	*f = format(s)
-	return nil
-}
-
-// FormatFlag gives c the flag --output. Its letter is -o, unless another flag has that.
-func FormatFlag(c *cobra.Command, value *string) {
+// Flag gives c the flag --output. Its letter is -o, unless another flag has that.
+func (o *Output) Flag(c *cobra.Command) {
 	letter := "o"
 	if c.Flags().ShorthandLookup(letter) != nil {
 		letter = ""
 	}
-	*value = Text
-	c.Flags().VarP((*format)(value), "output", letter, "text, wide or json")
+	*o = Text
+	c.Flags().VarP(value{"format", func() string { return string(*o) }, func(s string) error {
+		if !slices.Contains(Formats(), s) {
+			return errors.New("want text, wide or json")
+		}
+		*o = Output(s)
+		return nil
+	}}, "output", letter, "text, wide or json")
 }
 
 // fit makes the streams of a command with --output wrap long lines. Servers and the scripts for

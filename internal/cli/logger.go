@@ -4,18 +4,28 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/spf13/pflag"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"golang.org/x/term"
 
+	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
 )
 
-// NewLogger returns a logger to stderr. Format is "console", "json", or "auto"
-// (also ""), which is console on a terminal and JSON otherwise; level is
-// "debug", "info" (also ""), "warn" or "error".
-func NewLogger(format, level string) (*zap.Logger, error) {
-	return newLogger(zapcore.Lock(os.Stderr), term.IsTerminal(int(os.Stderr.Fd())), format, level)
+// Logging has the flags of a server's log.
+type Logging struct{ format, level string }
+
+// Flags adds --log-format and --log-level.
+func (l *Logging) Flags(flags *pflag.FlagSet) {
+	flags.StringVar(&l.format, "log-format", "auto", "console, json, or auto: console on a terminal")
+	flags.StringVar(&l.level, "log-level", "info", "debug, info, warn or error")
+}
+
+// Open returns a logger to stderr.
+func (l Logging) Open() (*zap.Logger, error) {
+	log, err := newLogger(zapcore.Lock(os.Stderr), term.IsTerminal(int(os.Stderr.Fd())), l.format, l.level)
+	return log, failure.Usage(err)
 }
 
 func newLogger(to zapcore.WriteSyncer, terminal bool, format, level string) (*zap.Logger, error) {

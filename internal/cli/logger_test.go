@@ -31,7 +31,7 @@ func TestLogger(t *testing.T) {
 		}
 	}
 	for _, tt := range [][3]string{{"xml", "", `"xml" is unknown: use auto, console`}, {"", "loud", `"loud" is unknown: use debug`}} {
-		if _, err := NewLogger(tt[0], tt[1]); err == nil || !strings.Contains(err.Error(), tt[2]) {
+		if _, err := (Logging{tt[0], tt[1]}).Open(); err == nil || !strings.Contains(err.Error(), tt[2]) {
 			t.Errorf("error %v, want %s", err, tt[2])
 		}
 	}

@@ -14,16 +14,11 @@ import (
 	"convoy/internal/text/layout"
 )
 
-// Output is the -o flag of commands whose output programs can read.
-type Output string
-
-func (o *Output) Flag(c *cobra.Command) { FormatFlag(c, (*string)(o)) }
-
 const JsonOutput Output = JSON
 
 // Print prints a result as JSON, or else a line of text about it.
 func (o Output) Print(c *cobra.Command, result any, format string, args ...any) error {
-	if o == JsonOutput {
+	if o == JSON {
 		return WriteJSON(c.OutOrStdout(), result)
 	}
 	return layout.Printf(c.OutOrStdout(), format+"\n", args...)
@@ -103,7 +98,9 @@ func TimeCell(w io.Writer, unixNanos int64) string {
 func CellRoom(w io.Writer) int { return layout.Room(w) / 5 * 2 }
 
 // Note prints a note on stderr and ignores errors: a note is never worth a failure.
-func Note(c *cobra.Command, text string) { _ = layout.Printf(c.ErrOrStderr(), "note: %s\n", text) }
+func Note(c *cobra.Command, text string) {
+	_ = layout.Printf(c.ErrOrStderr(), "note: %s%s\n", text, placed(c, text, nil))
+}
 
 // PrintNotes prints the decisions that were made while the set's files were read.
 func PrintNotes(w io.Writer, notes []string) error {
@@ -115,6 +112,7 @@ func PrintNotes(w io.Writer, notes []string) error {
 	return nil
 }
 
+// NumberOf returns n with a noun in the singular or the plural.
 func NumberOf(n int, noun string) string {
 	if n != 1 {
 		noun += "s"

@@ -1,59 +1,96 @@
 package cli
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
+
+	"github.com/spf13/pflag"
+
+	"convoy/internal/text/duration"
 )
 
-// quantity is a flag with a number and a unit. Only 0 needs no unit: a forgotten one must not
-// turn 30 days into 30 seconds.
-type quantity struct {
-	value *int64
-	kind  string
-	units []quantityUnit // largest first
+// value is a pflag.Value made of functions.
+type value struct {
+	kind string
+	get  func() string
+	set  func(string) error
 }
 
-type quantityUnit struct {
+func (v value) Type() string       { return v.kind }
+func (v value) String() string     { return v.get() }
+func (v value) Set(s string) error { return v.set(s) }
+
+type unit struct {
 	name string
 	size int64
 }
 
-func SizeFlag(bytes *int64) quantity {
-	return quantity{bytes, "size", []quantityUnit{
-		{"TiB", 1 << 40}, {"TB", 1e12}, {"GiB", 1 << 30}, {"GB", 1e9}, {"MiB", 1 << 20}, {"MB", 1e6}, {"KiB", 1 << 10}, {"kB", 1e3}, {"B", 1},
-	}}
-}
+// Largest first.
+var (
+	sizeUnits = []unit{{"TiB", 1 << 40}, {"TB", 1e12}, {"GiB", 1 << 30}, {"GB", 1e9}, {"MiB", 1 << 20}, {"MB", 1e6}, {"KiB", 1 << 10}, {"kB", 1e3}, {"B", 1}}
+	ageUnits  = []unit{{"d", 24 * 3600}, {"h", 3600}, {"min", 60}, {"s", 1}}
+)
 
-// AgeFlag has no unit m, which could mean months.
-func AgeFlag(seconds *int64) quantity {
-	return quantity{seconds, "age", []quantityUnit{{"d", 24 * 3600}, {"h", 3600}, {"min", 60}, {"s", 1}}}
-}
-
-func (q quantity) Type() string { return q.kind }
-
-func (q quantity) String() string {
-	for _, u := range q.units {
-		if *q.value != 0 && *q.value%u.size == 0 {
-			return fmt.Sprint(*q.value/u.size, u.name)
+// exact formats n in the largest unit that divides it.
+func exact(n int64, units []unit) string {
+	for _, u := range units {
+		if n != 0 && n%u.size == 0 {
+			return fmt.Sprint(n/u.size, u.name)
 		}
 	}
 	return "0"
 }
 
-func (q quantity) Set(s string) error {
-	number := strings.TrimRightFunc(s, unicode.IsLetter)
-	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	var names []string
-	for _, u := range q.units {
-		v := math.Round(n * float64(u.size))
-		if err == nil && (n == 0 || strings.EqualFold(s[len(number):], u.name) && v >= 1 && v < 1<<62) {
-			*q.value = int64(v)
-			return nil
+// SizeFlag is a number of bytes with a unit. Only 0 needs none.
+func SizeFlag(bytes *int64) pflag.Value { return sizeFlag(bytes, "") }
+
+// MebibytesFlag is a SizeFlag that reads a number without a unit as MiB.
+func MebibytesFlag(bytes *int64) pflag.Value { return sizeFlag(bytes, "MiB") }
+
+func sizeFlag(bytes *int64, implied string) pflag.Value {
+	return value{"size", func() string { return exact(*bytes, sizeUnits) }, func(s string) error {
+		number := strings.TrimRightFunc(s, unicode.IsLetter)
+		n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+		var names []string
+		for _, u := range sizeUnits {
+			v := math.Round(n * float64(u.size))
+			if err == nil && (n == 0 || strings.EqualFold(cmp.Or(s[len(number):], implied), u.name) && v >= 1 && v < 1<<62) {
+				*bytes = int64(v)
+				return nil
+			}
+			names = append(names, u.name)
 		}
-		names = append(names, u.name)
-	}
-	return fmt.Errorf("want 0, or a positive number with one of the units %s", strings.Join(names, ", "))
+		return fmt.Errorf("want 0, or a positive number with one of the units %s", strings.Join(names, ", "))
+	}}
+}
+
+// DurationFlag is a time in the units of package duration.
+func DurationFlag(d *time.Duration) pflag.Value {
+	return value{"duration", func() string { return d.String() }, func(s string) (err error) {
+		*d, err = duration.Parse(s)
+		return err
+	}}
+}
+
+// AgeFlag is a DurationFlag in whole seconds, for times that may be months long. So it refuses
+// the unit m: 6m must not delete all that is older than six minutes.
+func AgeFlag(seconds *int64) pflag.Value {
+	return value{"duration", func() string { return exact(*seconds, ageUnits) }, func(s string) error {
+		d, err := duration.Parse(s)
+		switch *seconds = int64(d.Round(time.Second) / time.Second); {
+		case err != nil:
+			return err
+		case d > 0 && strings.HasSuffix(strings.ToLower(strings.TrimSpace(s)), "m"):
+			return errors.New("m could mean minutes or months: write minutes as 5min, and months in days, as 180d")
+		case d > 0 && *seconds == 0:
+			return errors.New("want 0, or at least 1s")
+		}
+		return nil
+	}}
 }

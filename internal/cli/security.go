@@ -8,10 +8,13 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
+	"go.uber.org/zap"
 
+	"convoy/client"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"
@@ -39,7 +42,7 @@ func (s *Security) InsecureFlag(flags *pflag.FlagSet, usage string) {
 func (s Security) Open(role keys.Role, addresses ...string) (*keys.Ring, error) {
 	switch {
 	case s.dir != "" && s.insecure:
-		return nil, failure.Usagef("--tls and --insecure contradict each other: give one, and see %s and %s", keys.Variable, Environment("insecure"))
+		return nil, failure.Usagef("--tls and --insecure contradict each other: give one, and see %s and %s", keys.Variable, variable("insecure"))
 	case s.dir != "" || s.insecure:
 		return OpenKey(s.dir, role)
 	}
@@ -94,4 +97,17 @@ func loopback(host string) bool {
 	defer cancel()
 	found, err := net.DefaultResolver.LookupIPAddr(ctx, host)
 	return err == nil && !slices.ContainsFunc(found, func(a net.IPAddr) bool { return !a.IP.IsLoopback() })
+}
+
+// KeepConnected keeps a server's connections to the coordinators up and its key fresh, while
+// work runs. Then it closes cl.
+func KeepConnected(ctx context.Context, cl *client.Client, log *zap.Logger, work func() error) error {
+	ctx, stop := context.WithCancel(ctx)
+	var keeping sync.WaitGroup
+	keeping.Go(func() { cl.KeepUp(ctx) })
+	keeping.Go(func() { cl.KeepKey(ctx, func(err error) { log.Warn("refresh the key", zap.Error(err)) }) })
+	err := work()
+	stop()
+	keeping.Wait()
+	return errors.Join(err, cl.Close())
 }

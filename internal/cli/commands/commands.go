@@ -24,6 +24,7 @@ import (
 	"convoy/internal/cli/commands/modelcmd"
 	"convoy/internal/cli/commands/servecmd"
 	"convoy/internal/cli/commands/traincmd"
+	"convoy/internal/cli/commands/workercmd"
 	"convoy/internal/system/panics"
 )
 
@@ -42,7 +43,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	c := root()
 	addCompletion(c)
 	return cli.WithDetailedCodes(c, func() (err error) {
-		if caught := panics.Catch(func() { err = cli.Execute(ctx, c, args, stdout, stderr) }); caught != nil {
+		if caught := panics.Catch(func() { err = cli.Execute(ctx, c, args, stdout, stderr, workercmd.Command()) }); caught != nil {
 			return fmt.Errorf("%w: please report this with the command and its job file", caught)
 		}
 		return err
@@ -55,5 +56,7 @@ func root() *cobra.Command {
 gives one model, bit for bit, however many workers compute it and whatever
 happens to them on the way. Start with `+"`coordinator train`"+`: it needs nothing
 else.`,
-		traincmd.Command(), servecmd.Command(), servecmd.NATSCommand(), benchcmd.ChaosCommand(), jobcmd.Command(), clustercmd.Command(), keyscmd.Command(), modelcmd.Command(), datacmd.Command(), benchcmd.Command(), doctorcmd.Command(), servecmd.HealthcheckCommand(), cli.Version("coordinator"), jobFileTopic())
+		traincmd.Command(), servecmd.Command(), servecmd.NATSCommand(), benchcmd.ChaosCommand(),
+		jobcmd.Command(), clustercmd.Command(), keyscmd.Command(), modelcmd.Command(), datacmd.Command(),
+		benchcmd.Command(), doctorcmd.Command(), servecmd.HealthcheckCommand(), cli.Version("coordinator"), jobFileTopic())
 }

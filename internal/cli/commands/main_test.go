@@ -70,6 +70,7 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	if (code == want) == neg {
 		ts.Fatalf("exit code %d, want %d", code, want)
 	}
+	ts.Check(wrongAdviceOf(args[2:], ts.ReadFile("stderr")))
 }
 
 // sameMatch compares what a pattern, or its group, finds first in two files: same PATTERN A B.
@@ -139,6 +140,9 @@ func ran(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, errs bytes.Buffer
 	code = cli.Exit("coordinator", &errs, run(t.Context(), args, &out, &errs))
+	if err := wrongAdviceOf(args, errs.String()); err != nil {
+		t.Errorf("%q: %v\n%s", args, err, &errs)
+	}
 	return code, out.String(), errs.String()
 }
 

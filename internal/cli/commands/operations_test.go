@@ -22,14 +22,14 @@ func TestOperations(t *testing.T) {
 	if info, err := os.Stat(file); err != nil || info.Mode() != 0o600 && runtime.GOOS != "windows" {
 		t.Errorf("the file is %v, %v", info, err)
 	}
-	own := []string{"doctor", "--data", dir, "--listen", addr, "--nats", c.NATS.ClientURL(), "--min-free", "1MB", "--id"}
+	own := []string{"doctor", "--store", dir, "--listen", addr, "--nats", c.NATS.ClientURL(), "--min-free", "1MB", "--id"}
 	for _, test := range []struct {
 		code int
 		want string
 		args []string
 	}{
 		{2, "not a regular file", []string{"cluster", "backup", dir, "--addr", addr}},
-		{2, "either --data", []string{"cluster", "restore", file}},
+		{2, "either --store", []string{"cluster", "restore", file}},
 		{2, "not a backup", []string{"cluster", "restore", "commands.go", "--check"}},
 		{2, "--role", []string{"doctor", "--role", "cook"}},
 		{0, "the job needs about", []string{"doctor", "--addr", addr, "--job", "../../../examples/lenet.yaml"}},

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/pflag"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
@@ -20,8 +21,8 @@ import (
 	"convoy/client"
 	"convoy/coordinator"
 	"convoy/internal/cli/commands/jobcmd"
-	"convoy/internal/cli/commands/servecmd"
 	"convoy/internal/cli/page"
+	"convoy/internal/cli/serving"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/testkeys"
 	"convoy/internal/test/testports"
@@ -74,15 +75,17 @@ func startPageCluster(t *testing.T) pageCluster {
 		ID: "front", Cluster: clustertest.Name, Dir: t.TempDir(), Listener: l[0], RaftListener: l[1], Log: zap.New(core),
 		Join: strings.Split(c.Addresses(), ","), NATS: []string{c.NATS.ClientURL()}, Keys: c.Authority.Key(keys.Coordinator, "front"),
 	}
-	var f servecmd.Flags
-	c.Must(servecmd.CommandOf(&f).Flags().Set("http", page.AnyPage), "set the flag")
+	var f serving.Flags
+	var flags pflag.FlagSet
+	f.Flags(&flags)
+	c.Must(flags.Set("http", page.AnyPage), "set the flag")
 	d, err := f.OpenPage(cfg)
 	c.Must(err, "listen")
 	cfg.Page = d.Page()
 	server, err := coordinator.Open(cfg)
 	c.Must(err, "open")
 	ended := make(chan error, 1)
-	go func() { ended <- servecmd.WithOwnPage(server, cfg, d)(t.Context()) }()
+	go func() { ended <- serving.RunWithPage(t.Context(), server, cfg, d) }()
 	t.Cleanup(func() { c.Must(<-ended, "serve") })
 	p := pageCluster{c, t, cfg.Page.Url, log}
 	p.as(clustertest.Admin, "cluster", "add", "front="+pair(l), "--wait")

@@ -269,8 +269,8 @@ func (t tour) operations(c *clustertest.Cluster) {
 	t.completes(c, "cluster remove ", "third")
 	t.json(0, "cluster remove third")
 	c.StopReplica("r2")
-	t.both(1, "cluster recover --data "+filepath.Join(c.Dir, "r2"))
-	t.json(0, "cluster recover --yes --data "+filepath.Join(c.Dir, "r2"))
+	t.both(1, "cluster recover --store "+filepath.Join(c.Dir, "r2"))
+	t.json(0, "cluster recover --yes --store "+filepath.Join(c.Dir, "r2"))
 }
 
 // unreachable runs every command that has --addr against a port where nothing listens.

@@ -3,6 +3,7 @@ package progress
 import (
 	"fmt"
 	"io"
+	"os"
 	"strconv"
 	"sync"
 	"time"
@@ -105,6 +106,14 @@ func (m *Meter) Write(p []byte) (int, error) {
 	defer m.mu.Unlock()
 	m.set(m.done+int64(len(p)), m.total)
 	return len(p), nil
+}
+
+// File returns a reader of f that counts towards its size, which a pipe does not have.
+func (m *Meter) File(f *os.File) io.Reader {
+	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+		m.Set(0, info.Size())
+	}
+	return io.TeeReader(f, m)
 }
 
 func (m *Meter) set(done, total int64) {

@@ -60,15 +60,22 @@ func heading(s *api.JobStatus) [headingEvents][]byte {
 }
 
 // hyperparameters is HParamsPluginData.session_start_info, which maps keys to google.protobuf.Value.
+// The key's type decides between number and text, because TensorBoard cannot filter or sort a
+// column that has both.
 func hyperparameters(file string) []byte {
 	var entries [][]byte
 	for i, given := range job.SettingsIn([]byte(file)) {
-		value := text(3, given)
-		if x, err := strconv.ParseFloat(given, 64); err == nil && math.Abs(x) <= math.MaxFloat32 {
+		setting, value := job.Settings()[i], text(3, given)
+		switch setting.Zero.(type) {
+		case int, uint64, float32:
+			x, err := strconv.ParseFloat(given, 64)
+			if err != nil {
+				continue
+			}
 			value = double(2, x)
 		}
 		if given != "" {
-			entries = append(entries, nested(1, text(1, job.Settings()[i].Name()), nested(2, value)))
+			entries = append(entries, nested(1, text(1, setting.Name()), nested(2, value)))
 		}
 	}
 	return nested(3, entries...)

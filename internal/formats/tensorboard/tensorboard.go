@@ -1,7 +1,7 @@
 // Package tensorboard writes a job's ledger as an event file of TensorBoard.
 //
 // The file has a heading and then one event for each row, and its bytes depend only on the job and
-// its ledger. So the file itself says where to continue, whoever wrote it and however that ended.
+// its ledger. So the file itself says where to continue, after any writer and any crash.
 package tensorboard
 
 import (

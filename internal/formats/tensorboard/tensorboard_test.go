@@ -112,3 +112,21 @@ func TestCheck(t *testing.T) {
 		t.Error(left, err)
 	}
 }
+
+// A setting has one type, whether its value looks like a number or not.
+func TestSettingsKeepTheirType(t *testing.T) {
+	const number, word = 0x11, 0x1a // the first byte of a Value
+	for _, s := range job.Settings() {
+		want := byte(word)
+		switch s.Zero.(type) {
+		case int, uint64, float32:
+			want = number
+		}
+		for _, given := range []string{"40", "32x48", "1e3"} {
+			_, value, found := bytes.Cut(hyperparameters(s.Name()+": "+given+"\n"), text(1, s.Name()))
+			if omitted := want == number && given == "32x48"; found == omitted || found && value[2] != want {
+				t.Errorf("%s: %s is written as %.4x, want the type %x", s.Name(), given, value, want)
+			}
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/text/duration"
 )
 
 // condition is one test of a job, such as optimizer.lr>=0.05.
@@ -18,7 +19,7 @@ type condition struct {
 	operator string
 	values   []value        // alternatives, if they are numbers
 	pattern  *regexp.Regexp // otherwise
-	portable string         // the condition in a form that means the same in every time zone
+	portable string         // the condition in a form that means the same in every time zone and release
 }
 
 var (
@@ -55,9 +56,9 @@ func parseCondition(source string, now time.Time) (c condition, err error) {
 	case c.operator != "~" && second.MatchString(operand):
 		return c, errors.New("give each condition with its own --where")
 	case (ordered || c.operator == "~") && slices.Contains(alternatives, ""):
-		return c, fmt.Errorf("want a value behind %s", c.operator)
+		return c, fmt.Errorf("want a value after %s", c.operator)
 	case ordered && kind < number && c.key.Name != "input.resize": // a side, or HEIGHTxWIDTH
-		return c, fmt.Errorf("%s is no number: compare it with =, != or ~", c.key.Name)
+		return c, fmt.Errorf("%s is not a number: compare it with =, != or ~", c.key.Name)
 	case !ordered && kind >= instant && operand != "":
 		return c, fmt.Errorf("%s is a time: compare it with < or >", c.key.Name)
 	case c.operator == "~" && kind >= number:
@@ -75,6 +76,9 @@ func parseCondition(source string, now time.Time) (c condition, err error) {
 			alternatives[i] = time.UnixMicro(int64(v.Number * 1e6)).UTC().Format(time.RFC3339Nano)
 			c.portable = c.key.Name + c.operator + strings.Join(alternatives, "|")
 		}
+	}
+	if c.key.kind == seconds || c.key.kind == age { // coordinators of earlier releases know only m
+		c.portable = c.key.Name + c.operator + strings.ReplaceAll(strings.ToLower(operand), "min", "m")
 	}
 	return c, nil
 }
@@ -125,7 +129,8 @@ func (k kind) read(s string, now time.Time) (value, error) {
 		}
 		return v, errors.New("want a time such as 2026-03-31 or 2026-03-31 14:30; for the last days write age<7d")
 	case k == seconds || k == age:
-		n, err := readSeconds(s)
+		d, err := duration.Parse(s)
+		n := d.Seconds()
 		if k == age {
 			n -= fromNanos(now.UnixNano()).Number
 		}
@@ -143,17 +148,6 @@ func (k kind) read(s string, now time.Time) (value, error) {
 		v = parsed(strconv.FormatFloat(v.Number, 'g', -1, 32))
 	}
 	return v, nil
-}
-
-func readSeconds(s string) (float64, error) {
-	if days, ok := strings.CutSuffix(s, "d"); ok && parsed(days).Number > 0 {
-		s = fmt.Sprintf("%fh", 24*parsed(days).Number)
-	}
-	d, err := time.ParseDuration(s)
-	if err != nil || d < 0 {
-		return 0, errors.New("want a time with its unit, such as 90s, 5m, 2h or 7d")
-	}
-	return d.Seconds(), nil
 }
 
 func (c condition) holds(j subject) bool {

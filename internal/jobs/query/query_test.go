@@ -67,7 +67,7 @@ func TestMistakes(t *testing.T) {
 	for condition, want := range map[string]string{
 		"optimizer.lr": "quotes", "lr=>1": "want a key", "acuracy>0": `mean "accuracy"`, "learning_rate>0": `mean "optimizer.lr"`, "zzz=1": "best_epoch",
 		"accuracy<95": "95%", "lr!=0,05": "want a number", "lr!=nan": "want a number", "lr>": "want a value", "notes~": "want a value", "loss<1": "train_loss",
-		"phase!=done": "finished", "tag!=a,b": "one tag", "name!=a and batch=1": "own --where", "model>3": "no number",
+		"phase!=done": "finished", "tag!=a,b": "one tag", "name!=a and batch=1": "own --where", "model>3": "not a number",
 		"age>7": "unit", "ended=2026-01-01": "< or >", "ended<1.2.2026": "want a time", strings.Repeat("a", 1001): "too long",
 	} {
 		if _, err := Parse([]string{condition}, nil, now); err == nil || !strings.Contains(err.Error(), want) {

@@ -35,6 +35,19 @@ var reworded = map[string]string{
 	"that of docs/benchmarks.md":              "256",
 	"that of docs/benchmarks.md: 256":         "256",
 	"each model's of docs/benchmarks.md: 256": "256",
+	"32768": "32GiB",
+	"8192":  "8GiB",
+}
+
+// renamed has the flags whose released spelling works, but is not in the help.
+var renamed = map[string]string{
+	"coordinator serve --data":           "--store",
+	"coordinator doctor --data":          "--store",
+	"coordinator cluster recover --data": "--store",
+	"coordinator cluster restore --data": "--store",
+	"coordinator bench scaling --link":   "--link-rate",
+	"coordinator bench scaling --loss":   "--packet-loss",
+	"coordinator chaos --quiet":          "--no-progress",
 }
 
 // flagLine is a flag in the help of a command: its letter, name, type, and text.
@@ -96,10 +109,15 @@ func testCommandsAndFlags(t *testing.T, old *release) {
 		for _, key := range slices.Sorted(maps.Keys(before)) {
 			was := before[key]
 			is, ok := now[key]
+			if name := renamed[key]; name != "" {
+				words := strings.Fields(key)
+				is, ok = now[strings.Join(words[:len(words)-1], " ")+" "+name]
+				ok = ok && !strings.Contains(ask(t, binaries.Build(t), program, t.TempDir(), append(words[1:], "1", "--help")...).stderr, "unknown flag")
+			}
 			switch {
 			case !ok:
 				t.Errorf("%s is gone", key)
-			case is.letter != was.letter || (is.kind == "") != (was.kind == ""):
+			case was.letter != "" && is.letter != was.letter || (is.kind == "") != (was.kind == ""):
 				t.Errorf("%s was %+v and is %+v", key, was, is)
 			case is.standard != was.standard && is.standard != reworded[was.standard] && changed[old.commit+" "+key] == "" && !strings.HasSuffix(key, "--id"): // the process's number
 				t.Errorf("the default of %s was %q and is %q", key, was.standard, is.standard)

@@ -10,24 +10,29 @@ import (
 	"convoy/internal/cli"
 )
 
+// Command returns `coordinator bench`.
 func Command() *cobra.Command {
 	return cli.Group("bench", "Measure how fast this machine trains",
 		`step and kernels measure a worker's training step and the kernels of each layer
 on random data, without a cluster. scaling starts clusters on this machine.
 bench/README.md describes the method and compares some machines with PyTorch.`,
-		benchStepCommand(), benchKernelsCommand(), benchScalingCommand())
+		stepCommand(), kernelsCommand(), scalingCommand())
 }
 
-// benchRun has the flags that all measurements share.
-type benchRun struct {
+func workerBinFlag(c *cobra.Command, path *string) {
+	c.Flags().StringVar(path, "worker-bin", "", "path of the program worker (default: beside this one, else on PATH)")
+}
+
+// measurement has the flags that all measurements share.
+type measurement struct {
 	threads   int
 	seconds   float64
 	algorithm cli.Algorithm
 	output    cli.Output
 }
 
-func (r *benchRun) flags(c *cobra.Command, seconds float64) {
-	c.Flags().IntVar(&r.threads, "threads", runtime.GOMAXPROCS(0), "goroutines that compute")
+func (r *measurement) flags(c *cobra.Command, seconds float64) {
+	c.Flags().IntVar(&r.threads, "threads", runtime.GOMAXPROCS(0), "threads that compute")
 	c.Flags().Float64Var(&r.seconds, "seconds", seconds, "time for each figure, the median of five measurements")
 	r.algorithm = "auto"
 	c.Flags().Var(&r.algorithm, "algorithm", "algorithm of convolutions: auto, or direct")
@@ -35,6 +40,6 @@ func (r *benchRun) flags(c *cobra.Command, seconds float64) {
 }
 
 // time converts --seconds. A value that is out of range stays out of range.
-func (r *benchRun) time() time.Duration {
+func (r *measurement) time() time.Duration {
 	return time.Duration(min(max(r.seconds, -1), 1e6) * float64(time.Second))
 }

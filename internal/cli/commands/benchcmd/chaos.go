@@ -11,6 +11,7 @@ import (
 
 	"convoy/internal/cli"
 	"convoy/internal/cli/inputs"
+	"convoy/internal/cli/progress"
 	"convoy/internal/jobs/source"
 	"convoy/internal/lab/chaos"
 	"convoy/internal/system/failure"
@@ -28,16 +29,16 @@ var kindUsage = map[chaos.Kind]string{
 	chaos.Partition:   "disconnect a process from others; on Linux its own calls to them too",
 	chaos.Duplicate:   "deliver messages twice and out of order",
 	chaos.Corrupt:     "flip bits of messages",
-	chaos.KillAll:     "kill all coordinators at once; only if this flag is given",
+	chaos.KillAll:     "kill all coordinators together; only if this flag is given",
 	chaos.KillOwner:   "kill a worker in the middle of a sum that workers add; only if this flag is given",
 	chaos.LoseDisk:    "kill a coordinator and delete its folder; only if this flag is given",
 }
 
+// ChaosCommand returns `coordinator chaos`.
 func ChaosCommand() *cobra.Command {
 	var o chaos.Options
 	var sets []string
 	var format cli.Output
-	var quiet bool
 	kinds := map[chaos.Kind]*bool{}
 	c := &cobra.Command{
 		Use:   "chaos JOB.yaml",
@@ -61,14 +62,14 @@ follow from --seed.`,
 			if err := prepareChaos(c, &o, args[0], sets); err != nil {
 				return err
 			}
-			if !quiet {
+			if !progress.Off(c) {
 				o.Notify = func(text string) { _, _ = fmt.Fprintln(c.ErrOrStderr(), text) } // a notice is not worth a failure
 			}
 			r, err := chaos.Run(c.Context(), o)
 			if err != nil {
 				return err
 			}
-			if format == cli.JsonOutput {
+			if format == cli.JSON {
 				err = cli.WriteJSON(c.OutOrStdout(), r)
 			} else {
 				err = PrintChaos(c.OutOrStdout(), r)
@@ -85,13 +86,14 @@ follow from --seed.`,
 	}
 	flags.Uint64Var(&o.Seed, "seed", 1, "seed for the order, steps and targets of the faults")
 	flags.IntVar(&o.Times, "times", 3, "how often each kind of fault is injected")
-	flags.IntVar(&o.Cluster.Replicas, "replicas", 3, "coordinators")
-	flags.IntVar(&o.Cluster.Workers, "workers", 4, "workers")
+	flags.IntVar(&o.Cluster.Replicas, "replicas", 3, "number of coordinators")
+	flags.IntVar(&o.Cluster.Workers, "workers", 4, "number of workers")
 	flags.IntVar(&o.Cluster.Threads, "threads", 1, "threads of each worker")
 	flags.BoolVar(&o.Cluster.Keys, "keys", false, "give all processes new keys, so that they use TLS")
-	flags.StringVar(&o.Cluster.Worker, "worker-bin", "", "path of the program worker (default: beside this one, else on PATH)")
+	workerBinFlag(c, &o.Cluster.Worker)
 	flags.StringArrayVar(&sets, "set", nil, "override a key of the job file, KEY=VALUE; may be given several times")
-	flags.BoolVar(&quiet, "quiet", false, "print no progress")
+	progress.Flag(c)
+	cli.Alias(flags, "quiet", "no-progress")
 	format.Flag(c)
 	return c
 }
@@ -123,7 +125,7 @@ func PrintChaos(w io.Writer, r chaos.Report) error {
 	for _, e := range r.Timeline {
 		rows = append(rows, []string{fmt.Sprintf("%.1f s", e.AtMS/1000), fmt.Sprint(e.Step), string(e.Kind), e.Target, text.Millis(e.RecoveryMS)})
 	}
-	kinds := [][]string{{"FAULT", "TIMES", "P50", "P99", "MOST"}}
+	kinds := [][]string{{"FAULT", "TIMES", "P50", "P99", "MAX"}}
 	for _, k := range chaos.All {
 		if q, any := r.Recovery[k]; any {
 			kinds = append(kinds, []string{string(k), fmt.Sprint(r.Faults[k]), text.Millis(q.P50MS), text.Millis(q.P99MS), text.Millis(q.MaxMS)})

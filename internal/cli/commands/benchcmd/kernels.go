@@ -14,8 +14,8 @@ import (
 	"convoy/internal/text/layout"
 )
 
-func benchKernelsCommand() *cobra.Command {
-	var run benchRun
+func kernelsCommand() *cobra.Command {
+	var run measurement
 	var o speed.KernelOptions
 	c := &cobra.Command{
 		Use:   "kernels",
@@ -35,7 +35,7 @@ of the vectors share one row, with both gradients under WEIGHTS.`,
 			if err := o.Check(); err != nil {
 				return failure.Usage(err)
 			}
-			if run.output == cli.JsonOutput {
+			if run.output == cli.JSON {
 				var k kernelsJSON
 				if err := speed.Kernels(c.Context(), o, &k); err != nil {
 					return err

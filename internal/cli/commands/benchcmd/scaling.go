@@ -21,8 +21,8 @@ import (
 	"convoy/internal/text/layout"
 )
 
-// scalingFlags are the flags of `bench scaling`, as they are typed.
-type scalingFlags struct {
+// scalingOptions are the flags of `bench scaling`, as they are typed.
+type scalingOptions struct {
 	o       scaling.Options
 	mode    string
 	seconds float64
@@ -30,8 +30,8 @@ type scalingFlags struct {
 	output  cli.Output
 }
 
-func benchScalingCommand() *cobra.Command {
-	var f scalingFlags
+func scalingCommand() *cobra.Command {
+	var f scalingOptions
 	c := &cobra.Command{
 		Use:   "scaling",
 		Short: "Measure clusters of different sizes on this machine",
@@ -42,11 +42,11 @@ On Linux each worker gets its own cores while there are enough. With
 --simulate-compute workers sleep instead of computing, while all traffic is
 real: that measures the coordination, with up to 64 workers.
 
-A second table says who added the sums, and what a step takes besides its
+A second table says who added the sums, and the overhead of a step beyond its
 computation. If CORE LOAD is near or above 100 %, this machine's cores limit
 that time.
 
-With --link each coordinator and worker has a network link of its own, as on
+With --link-rate each coordinator and worker has a network link of its own, as on
 separate computers. It carries the given rate in each direction. Coordinators
 then run the NATS servers. The command also prints the busiest link, how many
 gradients it carried in a step, and the bytes on all links relative to those
@@ -55,7 +55,7 @@ interfaces are not used.`,
 		Example: `  coordinator bench scaling --workers 1,2 --replicas 1,3 --model lenet
   coordinator bench scaling --workers 2 --replicas 3 --model alexnet --batch 32 -o json
   coordinator bench scaling --workers 1,4,16,64 --simulate-compute 50ms --plot coordination.svg
-  sudo coordinator bench scaling --link 1gbit --model nin --simulate-compute 1s`,
+  sudo coordinator bench scaling --link-rate 1gbit --model nin --simulate-compute 1s`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
@@ -71,16 +71,18 @@ interfaces are not used.`,
 	flags.StringVar(&f.o.Wire, "wire", "", "gradients on the wire: fp32, the default, or bf16")
 	flags.IntVar(&f.o.WireUnit, "wire-unit", 0, "with bf16, micro-batches of the smallest sum on the wire")
 	flags.DurationVar(&f.o.Simulate, "simulate-compute", 0, "let each worker sleep this long in each step instead of computing")
-	flags.Var(&f.o.Link, "link", "give each process a network link of its own with this rate, such as 100mbit or 1gbit (Linux, root)")
-	flags.Float64Var(&f.o.Loss, "loss", 0, "with --link, the `percent` of packets that are lost (needs nftables)")
-	flags.StringVar(&f.o.Worker, "worker-bin", "", "the program worker (default: beside this one, else on PATH)")
+	flags.Var(&f.o.Link, "link-rate", "give each process a network link of its own with this rate, such as 100mbit or 1gbit (Linux, root)")
+	flags.Float64Var(&f.o.Loss, "packet-loss", 0, "with --link-rate, the `percent` of packets that are lost (needs nftables)")
+	cli.Alias(flags, "link", "link-rate")
+	cli.Alias(flags, "loss", "packet-loss")
+	workerBinFlag(c, &f.o.Worker)
 	flags.StringVar(&f.plot, "plot", "", "SVG or PNG file for a chart of the results")
 	outfile.Flag(c)
 	f.output.Flag(c)
 	return c
 }
 
-func (f *scalingFlags) run(c *cobra.Command) error {
+func (f *scalingOptions) run(c *cobra.Command) error {
 	f.o.Mode = scaling.Mode(f.mode)
 	f.o.Time = time.Duration(min(max(f.seconds, 0), 1e6) * float64(time.Second))
 	if !c.Flags().Changed("batch") {
@@ -94,14 +96,12 @@ func (f *scalingFlags) run(c *cobra.Command) error {
 		return err
 	}
 	for _, w := range f.o.Warnings() {
-		if _, err := fmt.Fprintf(c.ErrOrStderr(), "note: %s\n", w); err != nil {
-			return err
-		}
+		cli.Note(c, w)
 	}
 	r, err := scaling.Run(c.Context(), f.o, func(p scaling.Point) {
 		_, _ = fmt.Fprintf(c.ErrOrStderr(), "%d replicas, %d workers: %.4g images/s (%.4g to %.4g)\n", p.Replicas, p.Workers, p.ImagesPerSec, p.Min, p.Max)
 		if p.AddedWhy != "" {
-			_, _ = fmt.Fprintf(c.ErrOrStderr(), "note: the leader added the sums, because %s\n", p.AddedWhy)
+			cli.Note(c, "the leader added the sums, because "+p.AddedWhy)
 		}
 	})
 	if err != nil {
@@ -116,7 +116,7 @@ func (f *scalingFlags) run(c *cobra.Command) error {
 			return err
 		}
 	}
-	if f.output == cli.JsonOutput {
+	if f.output == cli.JSON {
 		err = jsonout.Line(c.OutOrStdout(), r)
 	} else {
 		err = PrintScaling(c.OutOrStdout(), r)
@@ -142,13 +142,13 @@ func PrintScaling(w io.Writer, r scaling.Result) error {
 	if _, err := fmt.Fprintf(w, "%s\n\n", &head); err != nil {
 		return err
 	}
-	rows := [][]string{{"REPLICAS", "WORKERS", "BATCH", "IMAGES/S", "LEAST", "MOST", "MS/STEP", "SPEED-UP", "EFFICIENCY", "COMPUTE", "WAIT", "COMMUNICATION", "DIGEST"}}
+	rows := [][]string{{"REPLICAS", "WORKERS", "BATCH", "IMAGES/S", "MIN", "MAX", "MS/STEP", "SPEED-UP", "EFFICIENCY", "COMPUTE", "WAIT", "COMMUNICATION", "DIGEST"}}
 	for _, p := range r.Points {
 		rows = append(rows, []string{
 			fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), fmt.Sprint(p.Batch),
 			fmt.Sprintf("%.4g", p.ImagesPerSec), fmt.Sprintf("%.4g", p.Min), fmt.Sprintf("%.4g", p.Max), fmt.Sprintf("%.4g", p.StepMS),
 			fmt.Sprintf("%.2f", p.SpeedUp), wholePercent(p.Efficiency), wholePercent(p.Compute), wholePercent(p.Wait), wholePercent(p.Communication),
-			p.Digest[:min(12, len(p.Digest))],
+			text.Short(p.Digest),
 		})
 	}
 	if err := (&layout.Table{Keys: 2, Second: "COMPUTE"}).Print(w, rows); err != nil {
@@ -166,7 +166,7 @@ func PrintScaling(w io.Writer, r scaling.Result) error {
 
 // printStepCosts prints what a step costs in time, on the cores and on the links.
 func printStepCosts(w io.Writer, r scaling.Result) error {
-	rows := [][]string{{"REPLICAS", "WORKERS", "ADDED BY", "MS BESIDES", "CPU MS", "CORE LOAD"}}
+	rows := [][]string{{"REPLICAS", "WORKERS", "ADDED BY", "OVERHEAD MS", "CPU MS", "CORE LOAD"}}
 	if r.Link != "" {
 		rows[0] = append(rows[0], "BUSIEST LINK", "GRADIENTS", "CARRIED/NEEDED", "WITHOUT HEADERS")
 	}

@@ -7,7 +7,7 @@ import (
 	"convoy/internal/lab/scaling"
 )
 
-// Only measurements with --link have the columns and the curve of links.
+// Only measurements with --link-rate have the columns and the curve of links.
 func TestScalingShowsLinks(t *testing.T) {
 	r := scaling.Result{Model: "nin", Points: []scaling.Point{{Replicas: 3, Workers: 8, AddedBy: scaling.ByLeader, OverheadMS: 200, CPUMS: 300, CoreLoad: 0.75}}}
 	shown := func() string {
@@ -19,7 +19,7 @@ func TestScalingShowsLinks(t *testing.T) {
 		return strings.Join(strings.Fields(b.String()), " ")
 	}
 	if text := shown(); strings.Contains(text, "LINK") || len(scalingPanels(r)) != 3 {
-		t.Errorf("links are shown without --link: %s", text)
+		t.Errorf("links are shown without --link-rate: %s", text)
 	}
 	r.Link, r.Loss = "1gbit", 0.5
 	r.Points[0].Traffic = &scaling.Traffic{Leader: "r1", BusiestLink: "r1 in", BusiestGradients: 15.83, CarriedNeeded: 1.556, PayloadNeeded: 1.5}

@@ -18,8 +18,8 @@ import (
 	"convoy/job"
 )
 
-func benchStepCommand() *cobra.Command {
-	var run benchRun
+func stepCommand() *cobra.Command {
+	var run measurement
 	var o speed.StepOptions
 	var profile string
 	c := &cobra.Command{
@@ -51,7 +51,7 @@ result is the median of five measurements.`,
 			if err = errors.Join(err, stop()); err != nil {
 				return err
 			}
-			if run.output == cli.JsonOutput {
+			if run.output == cli.JSON {
 				return jsonout.Line(c.OutOrStdout(), r)
 			}
 			return printStep(c.OutOrStdout(), r)

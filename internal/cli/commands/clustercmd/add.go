@@ -1,18 +1,16 @@
 package clustercmd
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/cli"
-	"convoy/internal/cli/commands/servecmd"
 	"convoy/internal/cli/remote"
+	"convoy/internal/cli/serving"
 )
 
-func clusterAddCommand(r *remote.Flags) *cobra.Command {
+func addCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	var wait bool
 	c := &cobra.Command{
@@ -24,11 +22,11 @@ with all coordinators in --peers. It gets a vote once it has the running jobs'
 states, all ledgers, the newest checkpoints and the data sets. Jobs continue
 meanwhile. A member that has lost its folder needs only a start.`,
 		Example: `  coordinator cluster add d=10.0.0.4:7070/10.0.0.4:7071
-  coordinator serve --id d --data d --listen 10.0.0.4:7070 --raft-listen 10.0.0.4:7071 \
+  coordinator serve --id d --store d --listen 10.0.0.4:7070 --raft-listen 10.0.0.4:7071 \
       --nats nats://10.0.0.9:4222 --join 10.0.0.1:7070`,
 		Args: cli.One("the coordinator's name and addresses, as ID=grpc-host:port/raft-host:port"),
 		RunE: func(c *cobra.Command, args []string) error {
-			p, err := servecmd.ParsePeer("the coordinator to add", args[0])
+			p, err := serving.ParsePeer("the coordinator to add", args[0])
 			if err != nil {
 				return err
 			}
@@ -37,12 +35,13 @@ meanwhile. A member that has lost its folder needs only a start.`,
 				if err == nil && wait {
 					s, err = until(c.Context(), cl, func(s *api.ClusterStatus) bool { return stage(s, p.ID) == "voter" })
 				}
-				return showCluster(c.OutOrStdout(), o, s, err, func() string {
-					if stage(s, p.ID) == "voter" {
-						return fmt.Sprintf("coordinator %s votes in cluster %s%s", p.ID, s.GetCluster(), voting(s))
-					}
-					return fmt.Sprintf("coordinator %s joins cluster %s: start it with --join or --peers unless it runs, and see `coordinator cluster status`", p.ID, s.GetCluster())
-				})
+				switch {
+				case err != nil:
+					return err
+				case stage(s, p.ID) == "voter":
+					return o.Print(c, clusterOf(s), "coordinator %s votes in cluster %s%s", p.ID, s.GetCluster(), voting(s))
+				}
+				return o.Print(c, clusterOf(s), "coordinator %s joins cluster %s: unless it runs, start it with `coordinator serve` and --join or --peers, and see `coordinator cluster status`", p.ID, s.GetCluster())
 			})
 		},
 	}

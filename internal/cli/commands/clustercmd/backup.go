@@ -1,11 +1,9 @@
 package clustercmd
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -14,6 +12,7 @@ import (
 	"convoy/coordinator"
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
+	"convoy/internal/cli/progress"
 	"convoy/internal/cli/remote"
 	"convoy/internal/cluster/backup"
 	"convoy/internal/system/failure"
@@ -22,7 +21,7 @@ import (
 	"convoy/internal/text/layout"
 )
 
-func clusterBackupCommand(r *remote.Flags) *cobra.Command {
+func backupCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "backup FILE",
@@ -41,8 +40,8 @@ checked. It has no keys. "cluster restore" opens it.`,
 			if err != nil {
 				return err
 			}
-			return r.With(func(cl *client.Client) error {
-				contents, err := saveBackup(c.Context(), cl, file)
+			return r.WithProgress(c, func(cl *client.Client) error {
+				contents, err := saveBackup(c, cl, file)
 				if err != nil {
 					return backupError(args[0], err)
 				}
@@ -51,18 +50,26 @@ checked. It has no keys. "cluster restore" opens it.`,
 		},
 	}
 	outfile.Flag(c)
+	progress.Flag(c)
 	o.Flag(c)
 	return c
 }
 
-func saveBackup(ctx context.Context, cl *client.Client, file *outfile.File) (c backup.Contents, err error) {
-	err = file.Fill(func(f *os.File) (err error) {
-		if err = cl.Backup(ctx, f); err == nil {
-			c, err = coordinator.CheckBackup(ctx, io.NewSectionReader(f, 0, math.MaxInt64))
+// saveBackup downloads a backup and checks it before it puts the file in its place.
+func saveBackup(c *cobra.Command, cl *client.Client, file *outfile.File) (contents backup.Contents, err error) {
+	err = file.Fill(func(f *os.File) error {
+		if err := cl.Backup(c.Context(), f); err != nil {
+			return err
 		}
+		if _, err := f.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
+		meter := progress.Start(c, "checking the backup", progress.Bytes)
+		defer meter.Close()
+		contents, err = coordinator.CheckBackup(c.Context(), meter.File(f))
 		return err
 	})
-	return c, err
+	return contents, err
 }
 
 func backupError(path string, err error) error {
@@ -75,6 +82,7 @@ func backupError(path string, err error) error {
 	return err
 }
 
+// BackupJSON is what `cluster backup` and `cluster restore` print.
 type BackupJSON struct {
 	File string `json:"file"`
 	backup.Head
@@ -91,7 +99,7 @@ func showBackup(w io.Writer, o cli.Output, path string, c backup.Contents, outco
 			b.Unfinished++
 		}
 	}
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		return cli.WriteJSON(w, b)
 	}
 	return layout.Pairs(w, [][]string{

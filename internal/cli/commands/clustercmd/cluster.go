@@ -4,7 +4,6 @@ package clustercmd
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -17,20 +16,21 @@ import (
 	"convoy/internal/system/failure"
 )
 
+// Command returns `coordinator cluster`.
 func Command() *cobra.Command {
 	var r remote.Flags
 	c := cli.Group("cluster", "Show a cluster and change its coordinators",
 		`These commands show the coordinators and workers of a cluster, and add and
 remove coordinators while jobs run. To replace a coordinator, add the new one,
 wait until it votes, and remove the old one.`,
-		clusterStatusCommand(&r), clusterAddCommand(&r), clusterRemoveCommand(&r), clusterTransferCommand(&r), clusterRecoverCommand(), clusterRetentionCommand(&r),
-		clusterBackupCommand(&r), clusterRestoreCommand())
+		statusCommand(&r), addCommand(&r), removeCommand(&r), transferCommand(&r), recoverCommand(), retentionCommand(&r),
+		backupCommand(&r), restoreCommand())
 	r.Flags(c, client.DefaultTimeout)
 	return c
 }
 
-// lookEvery is how often a command that waits polls the cluster.
-const lookEvery = 200 * time.Millisecond
+// pollEvery is how often a command that waits polls the cluster.
+const pollEvery = 200 * time.Millisecond
 
 // stage returns a coordinator's stage: joining, ready or voter; "" if it is not a member.
 func stage(s *api.ClusterStatus, id string) string {
@@ -56,29 +56,15 @@ func voting(s *api.ClusterStatus) string {
 
 // until polls the cluster until wanted returns true.
 func until(ctx context.Context, cl *client.Client, wanted func(*api.ClusterStatus) bool) (*api.ClusterStatus, error) {
-	for pause := time.NewTicker(lookEvery); ; {
+	for {
 		s, err := cl.Cluster(ctx)
 		if err != nil || wanted(s) {
-			pause.Stop()
 			return s, err
 		}
 		select {
-		case <-pause.C:
+		case <-time.After(pollEvery):
 		case <-ctx.Done():
-			pause.Stop()
-			return nil, failure.Interruptedf("interrupted: the cluster continues with it; see `coordinator cluster status`")
+			return nil, failure.Interruptedf("interrupted: the cluster continues the change; see `coordinator cluster status`")
 		}
 	}
-}
-
-// showCluster prints the result of a command that changes the cluster.
-func showCluster(w io.Writer, o cli.Output, s *api.ClusterStatus, err error, sentence func() string) error {
-	switch {
-	case err != nil:
-		return err
-	case o == cli.JsonOutput:
-		return cli.WriteJSON(w, clusterOf(s))
-	}
-	_, err = fmt.Fprintln(w, sentence())
-	return err
 }

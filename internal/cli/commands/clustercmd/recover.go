@@ -10,16 +10,17 @@ import (
 
 	"convoy/coordinator"
 	"convoy/internal/cli"
+	"convoy/internal/cli/serving"
 	"convoy/internal/system/platform"
 	"convoy/ps"
 )
 
-func clusterRecoverCommand() *cobra.Command {
+func recoverCommand() *cobra.Command {
 	var dir string
 	var yes bool
 	var o cli.Output
 	c := &cobra.Command{
-		Use:   "recover --data DIR",
+		Use:   "recover --store DIR",
 		Short: "Continue with one coordinator after a majority is lost",
 		Long: `Makes a stopped coordinator the only member of its cluster, given its data
 folder. Then start it again and add others. It keeps its jobs, data sets and
@@ -28,7 +29,7 @@ checkpoints; whatever only the other coordinators had is lost.
 Use it only if a majority is gone for good. If the coordinators still have their
 data folders and only their addresses changed, nothing is lost: start all of
 them with the new addresses in --peers.`,
-		Example: "  coordinator cluster recover --data /var/lib/convoy",
+		Example: "  coordinator cluster recover --store /var/lib/convoy",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return coordinator.Remains(dir, func(r *ps.Remains) error {
@@ -36,12 +37,13 @@ them with the new addresses in --peers.`,
 			})
 		},
 	}
-	c.Flags().StringVar(&dir, "data", "convoy-data", "data folder of a coordinator that is stopped")
-	c.Flags().BoolVar(&yes, "yes", false, "recover; without this flag the command only shows what would be lost")
+	serving.StoreFlag(c.Flags(), &dir, serving.DefaultStore, "data folder of a coordinator that is stopped")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "recover; without this flag the command only shows what would be lost")
 	o.Flag(c)
 	return c
 }
 
+// RecoveryJSON is what `cluster recover` prints.
 type RecoveryJSON struct {
 	Cluster   string   `json:"cluster"`
 	Replica   string   `json:"replica"`
@@ -53,21 +55,22 @@ type RecoveryJSON struct {
 
 func recoverCluster(c *cobra.Command, o cli.Output, r *ps.Remains, dir string, yes bool) error {
 	j := RecoveryJSON{Cluster: r.Cluster, Replica: r.Replica, Term: r.Term, Index: r.Index, Recovered: yes}
+	var others []string
 	for _, m := range r.Members {
 		if m.ID != r.Replica {
-			j.Removed = append(j.Removed, m.ID)
+			j.Removed, others = append(j.Removed, m.ID), append(others, fmt.Sprintf("%s (%s)", m.ID, m.Address))
 		}
 	}
 	w := c.OutOrStdout()
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		w = c.ErrOrStderr()
 	}
-	if err := warnOfRecovery(w, r); err != nil {
+	if err := warnOfRecovery(w, r, others); err != nil {
 		return err
 	}
 	if !yes {
-		err := errors.New("nothing has changed yet: to recover, run `" + platform.Coordinator("cluster", "recover", "--data", dir, "--yes") + "`")
-		if o == cli.JsonOutput {
+		err := errors.New("nothing has changed yet: to recover, run `" + platform.Coordinator("cluster", "recover", "--store", dir, "--yes") + "`")
+		if o == cli.JSON {
 			return errors.Join(err, cli.WriteJSON(c.OutOrStdout(), j))
 		}
 		return err
@@ -75,17 +78,11 @@ func recoverCluster(c *cobra.Command, o cli.Output, r *ps.Remains, dir string, y
 	if err := r.Recover(dir); err != nil {
 		return err
 	}
-	return o.Print(c, j, "coordinator %s is the only member: start it with its usual flags and --raft-listen, without --join and --peers", r.Replica)
+	return o.Print(c, j, "coordinator %s is the only member: start it with `coordinator serve`, its usual flags and --raft-listen, without --join and --peers", r.Replica)
 }
 
 // warnOfRecovery prints what a data folder has, and what happens to the other members.
-func warnOfRecovery(w io.Writer, r *ps.Remains) error {
-	var others []string
-	for _, m := range r.Members {
-		if m.ID != r.Replica {
-			others = append(others, fmt.Sprintf("%s (%s)", m.ID, m.Address))
-		}
-	}
+func warnOfRecovery(w io.Writer, r *ps.Remains, others []string) error {
 	_, err := fmt.Fprintf(w, "coordinator %s of cluster %s: its log ends with entry %d of term %d\n", r.Replica, r.Cluster, r.Index, r.Term)
 	if err != nil || len(others) == 0 {
 		return err

@@ -10,7 +10,7 @@ import (
 	"convoy/internal/cli/remote"
 )
 
-func clusterRemoveCommand(r *remote.Flags) *cobra.Command {
+func removeCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "remove ID",
@@ -23,15 +23,16 @@ first. The command fails if no majority would be left running.`,
 			id := args[0]
 			return r.With(func(cl *client.Client) error {
 				s, err := cl.Cluster(c.Context())
-				if err == nil && stage(s, id) == "" {
+				if err != nil {
+					return err
+				}
+				if stage(s, id) == "" {
 					return fmt.Errorf("there is no coordinator %q in cluster %s: `coordinator cluster status` lists them", id, s.GetCluster())
 				}
-				if err == nil {
-					s, err = cl.RemoveReplica(c.Context(), id)
+				if s, err = cl.RemoveReplica(c.Context(), id); err != nil {
+					return err
 				}
-				return showCluster(c.OutOrStdout(), o, s, err, func() string {
-					return fmt.Sprintf("coordinator %s is removed from cluster %s%s", id, s.GetCluster(), voting(s))
-				})
+				return o.Print(c, clusterOf(s), "coordinator %s is removed from cluster %s%s", id, s.GetCluster(), voting(s))
 			})
 		},
 	}

@@ -14,7 +14,7 @@ import (
 	"convoy/internal/text/layout"
 )
 
-func clusterRetentionCommand(r *remote.Flags) *cobra.Command {
+func retentionCommand(r *remote.Flags) *cobra.Command {
 	var d storage.Deleting
 	given := &api.Retention{}
 	c := &cobra.Command{
@@ -23,9 +23,11 @@ func clusterRetentionCommand(r *remote.Flags) *cobra.Command {
 		Long: `Shows or changes the limits beyond which the cluster deletes ended jobs and unused
 data sets, oldest first. There are none by default. A limit that you leave out
 stays as it is, and 0 removes it. Unfinished jobs and sweeps stay, and so do jobs
-with the tag keep. If new limits delete anything, the command shows it and asks.`,
-		Example: "  coordinator cluster retention --max-age 30d --max-size 200GB --dry-run",
-		Args:    cobra.NoArgs,
+with the tag keep. If new limits delete anything, the command shows it and asks.
+Without a terminal it cannot ask, and needs --yes.`,
+		Example: `  coordinator cluster retention --max-age 30d --max-size 200GB --dry-run
+  coordinator cluster retention --max-jobs 500 --yes  # in a script`,
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return r.With(func(cl *client.Client) error {
 				answer, err := retain(c, &d, cl, given)
@@ -74,6 +76,7 @@ func retain(c *cobra.Command, d *storage.Deleting, cl *client.Client, given *api
 	return cl.Retain(c.Context(), &api.RetainRequest{Policy: policy})
 }
 
+// RetentionJSON is what `cluster retention` prints.
 type RetentionJSON struct {
 	MaxAge   int64 `json:"max_age_seconds"`
 	MaxJobs  int64 `json:"max_jobs"`
@@ -83,7 +86,7 @@ type RetentionJSON struct {
 
 func printRetention(c *cobra.Command, d *storage.Deleting, answer *api.RetainResponse) error {
 	w, p := c.OutOrStdout(), answer.Policy
-	if d.Output == cli.JsonOutput {
+	if d.Output == cli.JSON {
 		return cli.WriteJSON(w, RetentionJSON{p.MaxAgeSeconds, p.MaxJobs, p.MaxBytes, d.DeletionOf(answer.Due)})
 	}
 	rows := [][]string{{"max age", cli.AgeFlag(&p.MaxAgeSeconds).String()}, {"max jobs", fmt.Sprint(p.MaxJobs)}, {"max size", cli.SizeFlag(&p.MaxBytes).String()}}

@@ -14,7 +14,7 @@ import (
 	"convoy/internal/text/layout"
 )
 
-func clusterStatusCommand(r *remote.Flags) *cobra.Command {
+func statusCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "status",
@@ -30,7 +30,7 @@ still copies data, "ready" just before it gets a vote, and then "voter".`,
 				if err != nil {
 					return err
 				}
-				if o == cli.JsonOutput {
+				if o == cli.JSON {
 					return cli.WriteJSON(c.OutOrStdout(), clusterOf(s))
 				}
 				return PrintCluster(c.OutOrStdout(), s)
@@ -76,6 +76,7 @@ func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
 	return cli.Table(w, rows, "PROBLEM")
 }
 
+// ClusterJSON is what `cluster status` and the commands that change the members print.
 type ClusterJSON struct {
 	Cluster           string        `json:"cluster"`
 	Leader            string        `json:"leader"`

@@ -1,7 +1,7 @@
 package clustercmd
 
 import (
-	"fmt"
+	"cmp"
 
 	"github.com/spf13/cobra"
 
@@ -11,7 +11,7 @@ import (
 	"convoy/internal/cli/remote"
 )
 
-func clusterTransferCommand(r *remote.Flags) *cobra.Command {
+func transferCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "transfer-leader [ID]",
@@ -21,18 +21,15 @@ that is connected to NATS and furthest with the running job. Jobs continue.`,
 		Example: "  coordinator cluster transfer-leader b",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			id := ""
-			if len(args) == 1 {
-				id = args[0]
-			}
 			return r.With(func(cl *client.Client) error {
-				s, err := cl.TransferLeader(c.Context(), id)
-				if err == nil {
-					s, err = until(c.Context(), cl, func(s *api.ClusterStatus) bool { return s.GetLeader() != "" })
+				if _, err := cl.TransferLeader(c.Context(), cmp.Or(args...)); err != nil {
+					return err
 				}
-				return showCluster(c.OutOrStdout(), o, s, err, func() string {
-					return fmt.Sprintf("coordinator %s leads cluster %s in term %d", s.GetLeader(), s.GetCluster(), s.GetTerm())
-				})
+				s, err := until(c.Context(), cl, func(s *api.ClusterStatus) bool { return s.GetLeader() != "" })
+				if err != nil {
+					return err
+				}
+				return o.Print(c, clusterOf(s), "coordinator %s leads cluster %s in term %d", s.GetLeader(), s.GetCluster(), s.GetTerm())
 			})
 		},
 	}

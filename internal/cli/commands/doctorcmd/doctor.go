@@ -15,7 +15,7 @@ import (
 	"convoy/client"
 	"convoy/coordinator"
 	"convoy/internal/cli"
-	"convoy/internal/cli/commands/servecmd"
+	"convoy/internal/cli/serving"
 	"convoy/internal/jobs/source"
 	"convoy/internal/lab/doctor"
 	"convoy/internal/system/failure"
@@ -27,15 +27,16 @@ import (
 	"convoy/models"
 )
 
-// doctorFlags are the flags of `doctor`, which has those of `serve` too.
-type doctorFlags struct {
-	servecmd.Flags
+// options are the flags of `doctor`, which has those of `serve` too.
+type options struct {
+	serving.Flags
 	addr, role, job string
 	silent          bool // the cluster that must run does not answer
 }
 
+// Command returns `coordinator doctor`.
 func Command() *cobra.Command {
-	var f doctorFlags
+	var f options
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "doctor",
@@ -59,15 +60,15 @@ is 1 if it finds a problem, and 0 if it finds only warnings.`,
 			return err
 		},
 	}
-	c.Flags().AddFlagSet(servecmd.CommandOf(&f.Flags).Flags())
+	f.Flags.Flags(c.Flags())
 	c.Flags().StringVar(&f.addr, "addr", "", "coordinators of a cluster that must be running, host:port,…")
-	c.Flags().StringVar(&f.role, "role", "", "what this machine is: coordinator, worker, user or admin (default: the key's role, else worker with --addr but no --data, else coordinator)")
-	c.Flags().StringVar(&f.job, "job", "", "job file whose need of memory is checked")
+	c.Flags().StringVar(&f.role, "role", "", "what this machine is: coordinator, worker, user or admin (default: the key's role, else worker with --addr but no --store, else coordinator)")
+	c.Flags().StringVar(&f.job, "job", "", "job file to check the memory for")
 	o.Flag(c)
 	return c
 }
 
-func (f *doctorFlags) examine(c *cobra.Command) (all []doctor.Finding, err error) {
+func (f *options) examine(c *cobra.Command) (all []doctor.Finding, err error) {
 	cfg, err := f.Read(c.Flags())
 	if err != nil {
 		return nil, err
@@ -81,10 +82,8 @@ func (f *doctorFlags) examine(c *cobra.Command) (all []doctor.Finding, err error
 		return nil, err
 	}
 	tls := c.Flag("tls").Value.String()
-	if f.HasPage() {
-		if _, err := f.Page.Config(tls != ""); err != nil {
-			return nil, err
-		}
+	if err := f.CheckPage(tls != ""); err != nil {
+		return nil, err
 	}
 	if tls != "" {
 		cfg.Keys, all = doctor.Key(tls, keys.Identity{Role: role, Name: f.ID})
@@ -93,7 +92,7 @@ func (f *doctorFlags) examine(c *cobra.Command) (all []doctor.Finding, err error
 	case role != "":
 	case cfg.Keys != nil:
 		role = cfg.Keys.Self().Role
-	case f.addr != "" && !c.Flags().Changed("data"):
+	case f.addr != "" && !c.Flags().Changed("store"):
 		role = keys.Worker
 	default:
 		role = keys.Coordinator
@@ -105,7 +104,7 @@ func (f *doctorFlags) examine(c *cobra.Command) (all []doctor.Finding, err error
 	switch role {
 	case keys.Coordinator:
 		all = append(all, doctor.Memory("a coordinator here", host.Memory(), need.CoordinatorFor(1)))
-		all = append(all, doctor.Disk(f.Data, f.MinFree)...)
+		all = append(all, doctor.Disk(f.Store, f.MinFree)...)
 	case keys.Worker:
 		all = append(all, doctor.Memory("a worker here", host.Memory(), need.Worker))
 	}
@@ -113,7 +112,7 @@ func (f *doctorFlags) examine(c *cobra.Command) (all []doctor.Finding, err error
 	return append(all, network...), err
 }
 
-func (f *doctorFlags) need(ctx context.Context) (models.Need, error) {
+func (f *options) need(ctx context.Context) (models.Need, error) {
 	if f.job == "" {
 		return models.Need{}, nil
 	}
@@ -129,7 +128,7 @@ func (f *doctorFlags) need(ctx context.Context) (models.Need, error) {
 }
 
 // withoutKey says whether a server would start without --tls.
-func (f *doctorFlags) withoutKey(role keys.Role, cfg coordinator.Config, insecure bool) doctor.Finding {
+func (f *options) withoutKey(role keys.Role, cfg coordinator.Config, insecure bool) doctor.Finding {
 	found := doctor.Finding{Level: doctor.OK, Check: "key", Text: "none, and loopback needs none"}
 	if _, err := (cli.Security{}).Open(role, append(f.Addresses(cfg), f.addr)...); err != nil {
 		found.Level, found.Text, found.Remedy = doctor.Problem, "none, so a "+string(role)+" does not start", err.Error()
@@ -141,7 +140,7 @@ func (f *doctorFlags) withoutKey(role keys.Role, cfg coordinator.Config, insecur
 }
 
 // network checks the ports of a coordinator that has not started, and the cluster if it runs.
-func (f *doctorFlags) network(ctx context.Context, cfg coordinator.Config, cluster doctor.Cluster) (all []doctor.Finding, err error) {
+func (f *options) network(ctx context.Context, cfg coordinator.Config, cluster doctor.Cluster) (all []doctor.Finding, err error) {
 	required := cfg.Join
 	if f.addr != "" {
 		if required, err = client.Addresses(f.addr); err != nil {
@@ -157,7 +156,7 @@ func (f *doctorFlags) network(ctx context.Context, cfg coordinator.Config, clust
 	}
 	answers := cluster.Ask(ctx, addresses...)
 	if cluster.Role == keys.Coordinator && answers[len(required)].GetReplica() != f.ID {
-		all = doctor.Free(f.ports(cfg)...)
+		all = doctor.Free(f.Ports(cfg)...)
 		cluster.Stopped = f.ID
 	}
 	for _, address := range cfg.NATSAddresses() {
@@ -176,15 +175,7 @@ func (f *doctorFlags) network(ctx context.Context, cfg coordinator.Config, clust
 	return append(all, doctor.Finding{Level: doctor.OK, Check: "cluster", Text: "none found, so clocks and other machines are not checked; --addr names one"}), nil
 }
 
-func (f *doctorFlags) ports(cfg coordinator.Config) []doctor.Port {
-	ports := []doctor.Port{{Flag: "--listen", Address: cfg.Listen}, {Flag: "--raft-listen", Address: cfg.RaftListen}, {Flag: "--metrics-listen", Address: f.Probes.Metrics}}
-	ports = append(ports, doctor.Port{Flag: "--pprof-listen", Address: f.Probes.Pprof}, doctor.Port{Flag: "--http", Address: f.FixedPage()})
-	if cfg.Embedded != nil {
-		ports = append(ports, doctor.Port{Flag: "--nats-listen", Address: f.NatsListen}, doctor.Port{Flag: "--nats-cluster-listen", Address: f.NatsClusterListen})
-	}
-	return ports
-}
-
+// DoctorJSON is what `doctor -o json` prints.
 type DoctorJSON struct {
 	Problems int              `json:"problem_count"`
 	Warnings int              `json:"warning_count"`
@@ -202,7 +193,7 @@ func showFindings(w io.Writer, o cli.Output, all []doctor.Finding) (err error) {
 			rows = append(rows, []string{fmt.Sprintf("%15s", "to do:"), printable.Text(f.Remedy)})
 		}
 	}
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		err = cli.WriteJSON(w, DoctorJSON{count[doctor.Problem], count[doctor.Warning], all})
 	} else {
 		err = layout.Pairs(w, rows)

@@ -12,7 +12,7 @@ import (
 	"convoy/keys"
 )
 
-func keysAddCommand() *cobra.Command {
+func addCommand() *cobra.Command {
 	var o cli.Output
 	seconds := int64(keys.DefaultLifetime / time.Second)
 	c := &cobra.Command{
@@ -31,7 +31,7 @@ func keysAddCommand() *cobra.Command {
 				return failure.Usagef("--valid: want 10s to %.0fd", keys.AuthorityLifetime.Hours()/24)
 			}
 			made, err := addKeys(args[0], keys.Role(args[1]), args[2:], time.Duration(seconds)*time.Second)
-			if o == cli.JsonOutput && len(made) > 0 {
+			if o == cli.JSON && len(made) > 0 {
 				return errors.Join(err, cli.WriteJSON(c.OutOrStdout(), made))
 			}
 			var rows [][]string
@@ -46,6 +46,7 @@ func keysAddCommand() *cobra.Command {
 	return c
 }
 
+// AddedKeyJSON is what `keys add` prints for a key.
 type AddedKeyJSON struct {
 	Name   string    `json:"name"`
 	Role   keys.Role `json:"role"`

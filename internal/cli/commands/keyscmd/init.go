@@ -19,7 +19,7 @@ import (
 	"convoy/keys"
 )
 
-func keysInitCommand() *cobra.Command {
+func initCommand() *cobra.Command {
 	var o cli.Output
 	var wanted []string
 	c := &cobra.Command{
@@ -45,6 +45,7 @@ last as long as the authority.`,
 	return c
 }
 
+// AuthorityJSON is what `keys init` prints.
 type AuthorityJSON struct {
 	Folder string `json:"folder"`
 }

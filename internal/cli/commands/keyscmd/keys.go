@@ -11,12 +11,13 @@ import (
 	"convoy/keys"
 )
 
+// Command returns `coordinator keys`.
 func Command() *cobra.Command {
 	return cli.Group("keys", "Make and revoke the keys of a cluster",
 		`A cluster on a network has an authority of its own, which makes a key for each
 coordinator, for the workers, and for each person. A key is a small folder: copy
 it to its holder, who names it with --tls. Keys in use renew themselves.`,
-		keysInitCommand(), keysAddCommand(), keysListCommand(), keysRevokeCommand())
+		initCommand(), addCommand(), listCommand(), revokeCommand())
 }
 
 func openAuthority(dir string) (*keys.Authority, error) {

@@ -10,7 +10,7 @@ import (
 	"convoy/keys"
 )
 
-func keysListCommand() *cobra.Command {
+func listCommand() *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:     "list DIR",
@@ -30,6 +30,7 @@ func keysListCommand() *cobra.Command {
 	return c
 }
 
+// KeyJSON is what `keys list` and `keys revoke` print for a key.
 type KeyJSON struct {
 	Name    string    `json:"name"`
 	Role    keys.Role `json:"role"`
@@ -55,7 +56,7 @@ func printKeys(w io.Writer, o cli.Output, a *keys.Authority, wanted func(name st
 		list = append(list, KeyJSON{k.Name, k.Role, k.Made, k.Expires, k.Revoked})
 		rows = append(rows, []string{k.Name, string(k.Role), k.Made.Format(time.DateOnly), ends})
 	}
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		return cli.WriteJSON(w, list)
 	}
 	return cli.Table(w, rows)

@@ -12,7 +12,7 @@ import (
 	"convoy/internal/system/failure"
 )
 
-func keysRevokeCommand() *cobra.Command {
+func revokeCommand() *cobra.Command {
 	var o cli.Output
 	var r remote.Flags
 	c := &cobra.Command{

@@ -11,6 +11,7 @@ import (
 	"convoy/internal/cli/remote"
 )
 
+// HealthcheckCommand returns `coordinator healthcheck`.
 func HealthcheckCommand() *cobra.Command {
 	var r remote.Flags
 	var o cli.Output
@@ -25,7 +26,7 @@ the coordinator waits for. Containers use it as their health check.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			err := r.With(func(cl *client.Client) error { return cl.Health(c.Context()) })
-			if o == cli.JsonOutput {
+			if o == cli.JSON {
 				return errors.Join(err, cli.WriteJSON(c.OutOrStdout(), HealthJSON{r.Address, err == nil}))
 			}
 			return err
@@ -36,6 +37,7 @@ the coordinator waits for. Containers use it as their health check.`,
 	return c
 }
 
+// HealthJSON is what `healthcheck -o json` prints.
 type HealthJSON struct {
 	Address string `json:"address"`
 	Serving bool   `json:"serving"`

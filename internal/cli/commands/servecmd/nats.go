@@ -5,7 +5,6 @@ import (
 	"context"
 	"net"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,18 +13,18 @@ import (
 	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cluster/bus/embedded"
-	"convoy/internal/system/failure"
 	"convoy/keys"
 )
 
-type natsFlags struct {
-	listen, addr        string
-	logFormat, logLevel string
-	security            cli.Security
+type natsOptions struct {
+	listen, addr string
+	logging      cli.Logging
+	security     cli.Security
 }
 
+// NATSCommand returns `coordinator nats`.
 func NATSCommand() *cobra.Command {
-	var f natsFlags
+	var f natsOptions
 	c := &cobra.Command{
 		Use:   "nats",
 		Short: "Run the NATS server of a cluster",
@@ -45,19 +44,18 @@ without keys, any other nats-server works too (see deploy/nats.conf).`,
 	f.security.Flags(c.Flags())
 	c.Flags().StringVar(&f.addr, "addr", client.DefaultAddress, "with --tls: addresses of the coordinators, host:port,…, which say what keys are revoked")
 	c.Flags().StringVar(&f.listen, "listen", "127.0.0.1:4222", "address to serve on, host:port")
-	c.Flags().StringVar(&f.logFormat, "log-format", "auto", "console, json, or auto: console on a terminal")
-	c.Flags().StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
+	f.logging.Flags(c.Flags())
 	return c
 }
 
-func (f natsFlags) run(ctx context.Context) error {
+func (f natsOptions) run(ctx context.Context) error {
 	host, port, err := cli.HostPort("--listen", f.listen)
 	if err != nil {
 		return err
 	}
-	log, err := cli.NewLogger(f.logFormat, f.logLevel)
+	log, err := f.logging.Open()
 	if err != nil {
-		return failure.Usage(err)
+		return err
 	}
 	ring, err := f.security.Open(keys.Coordinator, net.JoinHostPort(cmp.Or(host, "127.0.0.1"), strconv.Itoa(port)))
 	if err != nil {
@@ -77,20 +75,15 @@ func (f natsFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var keeping sync.WaitGroup
-	keeping.Go(func() { cl.KeepUp(ctx) })
-	keeping.Go(func() { cl.KeepKey(ctx, func(err error) { log.Warn("refresh the key", zap.Error(err)) }) })
-	f.warnWhileAlone(ctx, cl, log)
-	keeping.Wait()
-	return cl.Close()
+	return cli.KeepConnected(ctx, cl, log, func() error { return f.warnWhileUnreachable(ctx, cl, log) })
 }
 
-// warnWhileAlone reports a wrong --addr, which nothing else would show, until ctx ends.
-func (f natsFlags) warnWhileAlone(ctx context.Context, cl *client.Client, log *zap.Logger) {
+// warnWhileUnreachable reports a wrong --addr, which nothing else would show, until ctx ends.
+func (f natsOptions) warnWhileUnreachable(ctx context.Context, cl *client.Client, log *zap.Logger) error {
 	for wait := 10 * time.Second; ; wait = 5 * time.Minute {
 		select {
 		case <-ctx.Done():
-			return
+			return nil
 		case <-time.After(wait):
 		}
 		if _, err := cl.Cluster(ctx); err != nil && ctx.Err() == nil {

@@ -1,4 +1,4 @@
-package main
+package workercmd
 
 import "testing"
 
@@ -12,7 +12,7 @@ func TestPeerAddress(t *testing.T) {
 		{"192.0.2.2:7000", "", "192.0.2.1", "192.0.2.2:7000"},
 		{":7000", "w1.example:8000", "192.0.2.1", ":7000"},
 	} {
-		f := workerFlags{peerListen: c.listen, peerAdvertise: c.advertise}
+		f := options{peerListen: c.listen, peerAdvertise: c.advertise}
 		if got, err := f.peerAddress(c.local), f.checkPeer(); got != c.want || err != nil {
 			t.Errorf("%+v: listens on %q, %v", c, got, err)
 		}

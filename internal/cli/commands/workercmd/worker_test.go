@@ -1,6 +1,7 @@
-package main
+package workercmd
 
 import (
+	"os"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -9,7 +10,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"worker": main})
+	testscript.Main(m, map[string]func(){"worker": func() { os.Exit(Main()) }})
 }
 
 // TestScript runs testdata/script: what a user types and what comes back.

@@ -1,4 +1,4 @@
-package main
+package workercmd
 
 import (
 	"cmp"
@@ -12,7 +12,7 @@ import (
 const off = "off"
 
 // checkPeer checks the flags for direct connections.
-func (f workerFlags) checkPeer() error {
+func (f options) checkPeer() error {
 	var port int
 	if f.peerListen != "" && f.peerListen != off {
 		var err error
@@ -38,7 +38,7 @@ func anyHost(host string) bool { return host == "" || net.ParseIP(host).IsUnspec
 
 // peerAddress returns the address to listen on, "" for none. local is the address from which
 // this machine reaches NATS. It replaces a host that others could not dial.
-func (f workerFlags) peerAddress(local string) string {
+func (f options) peerAddress(local string) string {
 	if f.peerListen == off {
 		return ""
 	}

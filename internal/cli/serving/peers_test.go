@@ -1,19 +1,22 @@
-package servecmd
+package serving
 
 import (
 	"slices"
 	"testing"
+
+	"github.com/spf13/pflag"
 
 	"convoy/ps/raftnode"
 )
 
 func TestPeersWithoutPorts(t *testing.T) {
 	var f Flags
-	c := CommandOf(&f)
-	if err := c.ParseFlags([]string{"--id", "b", "--peers", "a=10.0.0.1,b=10.0.0.2,c=fd00::3", "--nats-listen", "10.0.0.2:4333"}); err != nil {
+	var flags pflag.FlagSet
+	f.Flags(&flags)
+	if err := flags.Parse([]string{"--id", "b", "--peers", "a=10.0.0.1,b=10.0.0.2,c=fd00::3", "--nats-listen", "10.0.0.2:4333"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.atOwnHost(c.Flags()); err != nil {
+	if err := f.atOwnHost(&flags); err != nil {
 		t.Fatal(err)
 	}
 	cfg, err := f.config()

@@ -1,0 +1,182 @@
+// Package workercmd is the command line of the program worker.
+package workercmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"go.uber.org/zap"
+
+	"convoy/client"
+	"convoy/data"
+	"convoy/internal/cli"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
+	"convoy/keys"
+	"convoy/worker"
+)
+
+// Main runs the command that the process was started with, and returns its exit code.
+func Main() int {
+	cli.CalmMonitor()
+	cli.TendMemory()
+	ctx, stop := cli.Signals()
+	defer stop()
+	return cli.Exit("worker", os.Stderr, cli.Execute(ctx, Command(), os.Args[1:], os.Stdout, os.Stderr))
+}
+
+// options are the program's flags.
+type options struct {
+	addr                      string
+	nats                      cli.URLs
+	cluster, id               string
+	threads                   int
+	cache                     string
+	cacheSize, memory         int64 // bytes
+	logging                   cli.Logging
+	probes                    cli.Probes
+	peerListen, peerAdvertise string
+	security                  cli.Security
+}
+
+// Command returns the program's command.
+func Command() *cobra.Command {
+	f := options{nats: cli.URLs{List: []string{"nats://127.0.0.1:4222"}}, cacheSize: 32 << 30, memory: data.MaxResidentBytes}
+	c := &cobra.Command{
+		Use:   "worker",
+		Short: "Compute gradients for a cluster",
+		Long: `Joins a cluster and computes its share of each step. Start one on each machine,
+at any time: it waits for its cluster. If a worker is interrupted, the others
+take over its share.
+Environment variables can set all flags: CONVOY_NATS sets --nats.`,
+		Example: "  worker --tls keys/lab --addr 10.0.0.1:7070,10.0.0.2:7070,10.0.0.3:7070 --nats nats://10.0.0.9:4222",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := cli.FromEnvironment(c.Flags()); err != nil {
+				return err
+			}
+			return f.run(c.Context())
+		},
+	}
+	c.AddCommand(cli.Version("worker"))
+	flags := c.Flags()
+	f.security.Flags(flags)
+	flags.StringVar(&f.addr, "addr", client.DefaultAddress, "addresses of all coordinators, host:port,…")
+	flags.Var(&f.nats, "nats", "URLs of the NATS servers that the coordinators use")
+	cli.ClusterFlag(flags, &f.cluster)
+	flags.StringVar(&f.id, "id", "", "this worker's name, unique in the cluster (default: the machine's name, the process id and four random letters)")
+	flags.IntVar(&f.threads, "threads", 0, "threads (default: one for each core)")
+	flags.StringVar(&f.cache, "cache", defaultCache(), "folder for shards of data sets; several workers can share it")
+	flags.Var(cli.MebibytesFlag(&f.cacheSize), "cache-size", "most space for shards in the cache, 0 for no limit")
+	flags.Var(cli.MebibytesFlag(&f.memory), "data-memory", "most memory for a data set; less if the job leaves less. The rest is read from --cache")
+	flags.StringVar(&f.peerListen, "peer-listen", "", "host:port or :port for gradients from other workers, or off (default: a free port on the address that reaches NATS)")
+	flags.StringVar(&f.peerAdvertise, "peer-advertise", "", "host:port at which others reach --peer-listen, if that is another one")
+	f.probes.Flags(flags)
+	f.logging.Flags(flags)
+	return c
+}
+
+func (f options) run(ctx context.Context) error {
+	if f.threads < 0 {
+		return failure.Usagef("--threads %d: want 1 or more, or 0 for all cores", f.threads)
+	}
+	if f.memory < 1<<20 || f.memory > data.MaxResidentBytes {
+		return failure.Usagef("--data-memory %s: want 1 MiB to %s", host.Bytes(f.memory), host.Bytes(data.MaxResidentBytes))
+	}
+	if err := cmp.Or(f.probes.Check(f.security), f.checkPeer()); err != nil {
+		return err
+	}
+	if err := failure.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
+		return err
+	}
+	log, err := f.logging.Open()
+	if err != nil {
+		return err
+	}
+	ring, err := f.openKey()
+	if err != nil {
+		return err
+	}
+	log = log.With(zap.String("worker", f.id))
+	count := metrics.NewWorker()
+	count.Release(cli.Release())
+	stopProbes, err := f.probes.Serve(count.Page(), cli.LogURL(log))
+	if err != nil {
+		return err
+	}
+	defer stopProbes()
+	cl, err := client.Dial(f.addr, client.Options{Keys: ring})
+	if err != nil {
+		return err
+	}
+	return cli.KeepConnected(ctx, cl, log, func() error {
+		return f.work(ctx, worker.Config{
+			ID: f.id, Cluster: f.cluster, Threads: cmp.Or(f.threads, runtime.GOMAXPROCS(0)), Cache: f.cache, CacheBytes: f.cacheSize, DataMemory: f.memory,
+			Advertise: f.peerAdvertise, Keys: ring, Replicas: cl.Connections, Metrics: count, Log: log,
+		})
+	})
+}
+
+// work waits for NATS, and then runs a worker until ctx ends.
+func (f options) work(ctx context.Context, cfg worker.Config) error {
+	if err := cfg.Check(); err != nil {
+		return err
+	}
+	carrier, err := bus.Await(ctx, bus.Options{URLs: f.nats.List, Name: f.cluster + " worker " + f.id, Keys: cfg.Keys, Worker: f.id, Log: cfg.Log})
+	if errors.Is(err, context.Canceled) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	cfg.Carrier, cfg.Listen = carrier, f.peerAddress(carrier.LocalHost())
+	w, err := worker.New(cfg)
+	if err == nil {
+		err = w.Run(ctx)
+	}
+	return errors.Join(err, carrier.Close())
+}
+
+// openKey returns the key or nil, and chooses a name that it allows.
+func (f *options) openKey() (*keys.Ring, error) {
+	ring, err := f.security.Open(keys.Worker, append([]string{f.addr, f.probes.Metrics, f.peerAddress("")}, f.nats.List...)...)
+	switch {
+	case ring == nil:
+		f.id = cmp.Or(f.id, defaultID(""))
+	case f.id == "":
+		f.id = defaultID(ring.Self().Name + "-")
+	case !ring.Self().Covers(f.id):
+		err = failure.Usagef("--id %s: the key allows only %s, and names that begin with %[2]s-", f.id, ring.Self().Name)
+	}
+	return ring, err
+}
+
+var notInName = regexp.MustCompile(`[^a-z0-9_-]+`)
+
+// defaultID returns the machine's name, the process id and random letters. Containers in the
+// host's network share its name, and all are process 1.
+func defaultID(prefix string) string {
+	name, _ := os.Hostname() // "" if it fails
+	name = prefix + strings.Trim(notInName.ReplaceAllString(strings.ToLower(cmp.Or(name, "worker")), "-"), "-")
+	return name[:min(len(name), 40)] + "-" + strconv.Itoa(os.Getpid()) + "-" + strings.ToLower(rand.Text()[:4])
+}
+
+// defaultCache returns a folder for this user, who could not write to another user's.
+func defaultCache() string {
+	name := "convoy-cache"
+	if id := os.Getuid(); id > 0 { // -1 on Windows, where each user has a temporary folder
+		name += "-" + strconv.Itoa(id)
+	}
+	return filepath.Join(os.TempDir(), name)
+}
