@@ -47,7 +47,7 @@ func TestFigures(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			dir, _ := recordOf(t, set, "000000001")
+			dir, _ := runOn(t, set)
 			if _, found := mustOpen(t, dir).figures(); found != c.want {
 				t.Errorf("figures are looked for: %v, want %v", found, c.want)
 			}

@@ -2,108 +2,15 @@ package inspect
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"iter"
 	"os"
 	"path/filepath"
 
-	"convoy/api"
-	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/cluster/ledger"
 	"convoy/internal/runs/rundir"
 	"convoy/job"
-	"convoy/models"
 )
-
-// A Record is the ledger of a run and, if the folder has them, its recipe, states and data.
-type Record struct {
-	file  string   // the ledger
-	files []string // checkpoints, latest first
-	job   string   // the job file that `train` wrote
-}
-
-// OpenRecord opens the record of a run. run is the run's folder, a job's folder in it, or a
-// ledger's file.
-func OpenRecord(run string) (*Record, error) {
-	info, err := os.Stat(run)
-	if err != nil {
-		return nil, fmt.Errorf("run %s: %w: name the folder of a run (see `coordinator train`), or a ledger's file", run, err)
-	}
-	file := run
-	if info.IsDir() {
-		dir, err := rundir.OnlyJob(run)
-		if err != nil {
-			return nil, err
-		}
-		file = rundir.Ledger(dir)
-	}
-	dir := filepath.Dir(file)
-	return &Record{file: file, job: filepath.Join(rundir.Run(dir), rundir.JobFile), files: newestFirst(dir)}, nil
-}
-
-// Rows returns the ledger's rows. Another process may still write to the ledger.
-func (r *Record) Rows() iter.Seq2[*api.LedgerRow, error] { return ledger.Read(r.file) }
-
-// Recipe returns the canonical recipe from the newest readable checkpoint, which may be
-// another release's. Without a checkpoint it is the recipe that this release reads from the
-// job file. It is empty if the folder has neither.
-func (r *Record) Recipe() ([]byte, error) {
-	var errs []error
-	for _, file := range r.files {
-		recipe, err := checkpoint.Recipe(file)
-		if err == nil {
-			return recipe, nil
-		}
-		errs = append(errs, err)
-	}
-	recipe, err := r.jobRecipe()
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.Join(errs...)
-	}
-	return recipe, err
-}
-
-// jobRecipe returns the recipe of the job file for the data in the run's folder.
-func (r *Record) jobRecipe() ([]byte, error) {
-	source, err := os.ReadFile(r.job)
-	if err != nil {
-		return nil, err
-	}
-	file, err := job.Parse(source, r.job)
-	if err != nil {
-		return nil, err
-	}
-	m, err := ManifestNamed(filepath.Dir(r.job), file.Data.Name)
-	if err != nil {
-		return nil, err
-	}
-	// The job file does not say which layers sent factors, but the ledger's chain does.
-	recipe := file.Recipe(m.ForRecipe())
-	if net, err := models.ForRecipe(recipe); err == nil && !r.beginsWith(recipe) {
-		recipe = recipe.WithFactors(net.Layout())
-	}
-	return recipe.Canonical(), nil
-}
-
-// beginsWith reports whether the ledger's first row links to a recipe.
-func (r *Record) beginsWith(recipe job.Recipe) bool {
-	var initial digest.Sum
-	for row, err := range r.Rows() {
-		if err != nil {
-			return false
-		}
-		copy(initial[:], row.GetStateDigest())
-		break
-	}
-	for _, err := range ledger.Checked(digest.Chain0(recipe.Hash(), initial), r.Rows()) {
-		return err == nil
-	}
-	return false
-}
 
 // ManifestNamed finds the manifest of the data set called name: built in, or in a run's folder.
 func ManifestNamed(run, name string) (data.Manifest, error) {
@@ -129,28 +36,6 @@ func ManifestNamed(run, name string) (data.Manifest, error) {
 		}
 	}
 	return data.Manifest{}, fmt.Errorf("data set %s is not in %s", name, dir)
-}
-
-// States returns the metadata of the folder's checkpoints by path. It leaves out checkpoints
-// that cannot be read, and joins their errors.
-func (r *Record) States() (map[string]checkpoint.Meta, error) {
-	states := map[string]checkpoint.Meta{}
-	var errs []error
-	for _, file := range r.files {
-		about, err := checkpoint.About(file)
-		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		states[file] = about
-	}
-	return states, errors.Join(errs...)
-}
-
-// Data opens the data set that the run was trained on. A set that does not fit into memory can
-// be used until life ends; if one of its shards cannot be read, it calls fail.
-func (r *Record) Data(life context.Context, recipe job.Recipe, fail func(error)) (*data.Set, *data.Lazy, error) {
-	return DataAround(life, filepath.Dir(r.file), recipe, fail)
 }
 
 // ManifestAround returns the manifest of a recipe's data set: built in, or in the run's folder

@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"fmt"
-	"path/filepath"
 
 	"convoy/data"
 	"convoy/digest"
@@ -25,6 +24,3 @@ func Start(dir string, from job.Start) (*data.Set, error) {
 	}
 	return data.FromShards(*m, store.Get)
 }
-
-// Start returns the pieces of the state that the record's run started from.
-func (r *Record) Start(from job.Start) (*data.Set, error) { return Start(filepath.Dir(r.file), from) }

@@ -94,6 +94,18 @@ func (f *Folders) named(r *folder, s *api.JobStatus) *api.JobStatus {
 	return s
 }
 
+// LocalName returns a relative path for files about a job. All runs of one recipe have the same
+// job ID, so that of a run begins with the name of its folder.
+func LocalName(ctx context.Context, from Source, id string) string {
+	if f, ok := from.(*Folders); ok {
+		if r, err := f.run(ctx, id); err == nil {
+			home, _ := filepath.Abs(r.home) // without it, the job's ID serves
+			return filepath.Join(".", filepath.Base(home), filepath.Base(r.started().job))
+		}
+	}
+	return id
+}
+
 func (f *Folders) Status(ctx context.Context, id string) (*api.JobStatus, error) {
 	r, err := f.run(ctx, id)
 	if err != nil {

@@ -86,15 +86,15 @@ func Seconds(epochs []EpochJSON) (sum float64) {
 
 // Advice says what to do if a job has finished and its network did not learn. If the ledger cannot
 // be read, there is none: the status is worth showing without it.
-func Advice(ctx context.Context, from Source, s *api.JobStatus) string {
+func Advice(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) string {
 	if s.Phase != api.Phase_PHASE_FINISHED {
 		return ""
 	}
-	h, err := HistoryOf(ctx, from, s)
+	h, err := HistoryFrom(s, rows)
 	if err != nil {
 		return ""
 	}
-	if _, local := from.(*Folders); local {
+	if MadeByTrain(s.Job) {
 		return h.Advice(platform.Coordinator("train", "--job", filepath.Join(s.Job, rundir.JobFile)))
 	}
 	return h.Advice(platform.Coordinator("job", "submit", "JOB.yaml"))

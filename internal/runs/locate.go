@@ -52,7 +52,7 @@ func (f *Finder) onlyRun(ctx context.Context, dir string) (*folder, error) {
 	switch found := scan(ctx, dir).runs; len(found) {
 	case 0:
 		job, err := rundir.OnlyJob(dir) // the data folder of a coordinator
-		return &folder{dir: dir, home: dir, job: job}, failure.Usage(err)
+		return jobAt(job), failure.Usage(err)
 	case 1:
 		return found[0], nil
 	default:
@@ -120,7 +120,7 @@ func jobAt(job string) *folder {
 	if i := slices.IndexFunc(trials, func(t *folder) bool { return t.job == job }); i >= 0 {
 		return trials[i]
 	}
-	if !MadeByTrain(home) || rundir.Job(home, filepath.Base(job)) != job {
+	if !rundir.IsRun(home) || rundir.Job(home, filepath.Base(job)) != job {
 		return &folder{dir: job, home: home, job: job}
 	}
 	return cmp.Or(trialAt(home), &folder{dir: home, home: home, job: job})

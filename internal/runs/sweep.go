@@ -60,28 +60,25 @@ func (f *Folders) Sweep(ctx context.Context, id string) (*api.SweepRecord, error
 
 // readTable takes the results from the table of a sweep that has ended.
 func readTable(r *api.SweepRecord) error {
-	var table struct {
-		Phase  string
-		Winner struct{ Trial uint32 }
-		Trials []struct {
-			Outcome, Digest, Reason string
-			Epochs                  uint32
-			TestAccuracy            float64 `json:"test_accuracy"`
-			TestLoss                float64 `json:"test_loss"`
-		}
-	}
+	var table SweepJSON
 	path := filepath.Join(r.Sweep, rundir.Table)
 	if err := readJSONFile(path, &table); err != nil {
 		return err
 	}
-	if len(table.Trials) != len(r.Trials) || int(table.Winner.Trial) > len(r.Trials) {
+	if len(table.Trials) != len(r.Trials) {
 		return fmt.Errorf("%s does not have the sweep's trials: remove it, and write it again with `%s`", platform.Quote(path), platform.Coordinator("train", "--resume", r.Sweep))
 	}
-	r.Ended, r.EndedUnixNanos, r.Cancelled, r.Winner = true, modified(path), table.Phase == "cancelled", table.Winner.Trial
+	r.Ended, r.EndedUnixNanos, r.Cancelled = true, modified(path), table.Phase == "cancelled"
 	for i, row := range table.Trials {
 		t := r.Trials[i]
 		t.Outcome = api.Outcome(api.Outcome_value["OUTCOME_"+strings.ToUpper(row.Outcome)])
-		t.Epochs, t.TestAccuracy, t.TestLoss, t.Reason = row.Epochs, row.TestAccuracy, row.TestLoss, row.Reason
+		t.Epochs, t.Reason = row.Epochs, row.Reason
+		if row.TestAccuracy != nil && row.TestLoss != nil {
+			t.TestAccuracy, t.TestLoss = *row.TestAccuracy, *row.TestLoss
+		}
+		if table.Winner != nil && table.Winner.Trial == i+1 {
+			r.Winner = uint32(i + 1)
+		}
 		t.Digest, _ = hex.DecodeString(row.Digest) // it is only shown
 	}
 	return nil

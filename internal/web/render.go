@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"convoy/internal/cluster/ledger"
+	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )
@@ -58,7 +59,7 @@ var templates = sync.OnceValue(func() *template.Template {
 
 		"phase": text.Phase, "loss": text.Loss, "trainLoss": text.TrainLoss, "testLoss": text.TestLoss, "accuracy": text.Accuracy,
 		"percent": text.Percent, "rate": text.Rate, "time": text.Local, "short": text.Short,
-		"outcome": text.Outcome, "sweepPhase": text.SweepPhase, "size": text.Megabytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
+		"outcome": text.Outcome, "sweepPhase": text.SweepPhase, "size": host.Bytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
 		"name": printable.Text,
 
 		"ms": func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) },

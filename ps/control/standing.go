@@ -2,6 +2,7 @@ package control
 
 import (
 	"convoy/api"
+	"convoy/internal/cluster/ledger"
 	"convoy/job"
 )
 
@@ -26,29 +27,17 @@ func After(s *api.Standing, row Row, recipe *job.Recipe, bestBy string) *api.Sta
 		TestLoss: row.GetLossSum() / n, TestAccuracy: float64(row.GetCorrect()) / n,
 	}
 	next := &api.Standing{Best: s.GetBest(), Improved: s.GetImproved()}
-	if bestBy != "" && beats(now, next.Best, bestBy, 0) {
+	if bestBy != "" && ledger.Beats(now, next.Best, bestBy, 0) {
 		next.Best = now
 	}
 	switch stop := recipe.EarlyStop; {
 	case stop.Patience == 0:
-	case beats(now, next.Improved, stop.Metric, stop.MinDelta):
+	case ledger.Beats(now, next.Improved, stop.Metric, stop.MinDelta):
 		next.Improved = now
 	case int(now.Epoch-next.Improved.Epoch) >= stop.Patience && int(now.Epoch) < recipe.Epochs:
 		next.StopStep = now.Step
 	}
 	return next
-}
-
-// beats reports whether a is better than b, which may be nil, by more than a margin. The gain
-// is rounded like the margin, so that one of exactly 0.01 is not more than 0.01.
-func beats(a, b *api.Evaluated, metric string, margin float32) bool {
-	switch {
-	case b == nil:
-		return true
-	case metric == job.MetricLoss:
-		return float32(b.TestLoss-a.TestLoss) > margin
-	}
-	return float32(a.TestAccuracy-b.TestAccuracy) > margin
 }
 
 // End returns the number of a job's steps, as far as its committed evaluations tell.

@@ -18,6 +18,7 @@ import (
 	"convoy/internal/cli/commands/modelcmd"
 	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
+	"convoy/internal/runs"
 	"convoy/internal/text/layout"
 )
 
@@ -45,12 +46,8 @@ func TestEvalIsTheRunsOwn(t *testing.T) {
 func testEvalIsTheRunsOwn(t *testing.T, flags []string) {
 	dir := filepath.Join(t.TempDir(), "run")
 	one, _ := trained(t, append(append(small(t), flags...), "--out", dir)...)
-	rows, err := inspect.Rows(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
 	var evaluations []*api.LedgerRow
-	for row, err := range rows {
+	for row, err := range runs.Open(dir).Rows(t.Context(), 0) {
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -102,7 +102,7 @@ func TestNamesStayText(t *testing.T) {
 	shown(t, 0, append(pasted(t, shown(t, 0, "keys", "init", "--", odder+"keys"), "keys add")[:3], "user", "ada")...)
 
 	for _, line := range []string{
-		"job list .", "job list . --columns notes,data.dir", "job history RUN", "job ledger RUN", "job verify RUN", "job tag RUN keep", "job note RUN",
+		"job list .", "job list . --columns notes,data.dir", "job status RUN", "job status RUN --why", "job watch RUN", "job logs RUN", "job model RUN -o FILE.safetensors", "job history RUN", "job ledger RUN", "job verify RUN", "job tag RUN keep", "job note RUN",
 		"job diff RUN RUN", "job compare RUN MORE --out FILE.svg", "job plot RUN MORE -o FILE-2.svg", "job report RUN -o FILE.html",
 		"job submit RUN/job.yaml --dry-run", "job submit RUN/job.yaml --dry-run --set model.weights=RUN",
 		"model eval RUN --confusion FILE.png", "model predict RUN PICTURE", "model features RUN PICTURE --layer 1 -o FILE.png",

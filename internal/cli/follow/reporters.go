@@ -120,8 +120,8 @@ func (r *Reporters) FollowJob(ctx context.Context, cl runs.Source, job string) (
 
 // ReportFolder exports a run that has finished, without starting its cluster.
 func (r *Reporters) ReportFolder(ctx context.Context, dir string) {
-	r.Within(dir)
-	r.incomplete = r.board.exportFolder(ctx, dir)
+	run := runs.Open(dir)
+	r.incomplete = r.board.export(ctx, run.Source(), run.ID())
 }
 
 // post tries only briefly, because a user waits.

@@ -2,26 +2,11 @@ package follow
 
 import (
 	"encoding/json"
-	"iter"
 
 	"convoy/api"
 	"convoy/internal/runs"
-	"convoy/internal/system/platform"
 	"convoy/internal/text"
 )
-
-// AdviceFor returns the advice for a cluster's job that has finished. If its record cannot
-// be read, there is none: the status is worth showing without it.
-func AdviceFor(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) string {
-	if s.GetPhase() != api.Phase_PHASE_FINISHED {
-		return ""
-	}
-	h, err := runs.HistoryFrom(s, rows)
-	if err != nil {
-		return ""
-	}
-	return h.Advice(platform.Coordinator("job", "submit", "JOB.yaml"))
-}
 
 // StatusJSON is what -o json prints. Programs rely on its names and types. A value that does
 // not exist yet is null or left out, never 0.

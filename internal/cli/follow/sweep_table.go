@@ -82,12 +82,12 @@ func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, more ...[]string)
 	}
 	all := NewTrialTable(r.GetPlan().GetKeys(), "EPOCHS", "ACCURACY", "LOSS", "DIGEST", "OUTCOME")
 	var failures [][]string
-	summary := [][]string{{"sweep", r.GetSweep() + ", " + text.SweepPhase(r)}}
+	summary := [][]string{{"sweep", printable.Text(r.GetSweep()) + ", " + text.SweepPhase(r)}}
 	for i, t := range r.GetTrials() {
 		outcome, sum := text.Outcome(t), hex.EncodeToString(t.GetDigest())
 		if i+1 == int(r.GetWinner()) {
 			outcome = "winner"
-			summary = append(summary, []string{"winner", fmt.Sprintf("trial %d by test %s, job %s", i+1, r.GetPlan().GetMetric(), t.GetJob())}, []string{"digest", sum})
+			summary = append(summary, []string{"winner", fmt.Sprintf("trial %d by test %s, job %s", i+1, r.GetPlan().GetMetric(), printable.Text(t.GetJob()))}, []string{"digest", sum})
 		}
 		if t.GetReason() != "" {
 			failures = append(failures, []string{fmt.Sprint("trial ", i+1), printable.Text(t.GetReason())})

@@ -2,19 +2,15 @@ package follow
 
 import (
 	"context"
-	"fmt"
 	"iter"
-	"path/filepath"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/cluster/ledger"
 	"convoy/internal/formats/tensorboard"
 	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
 )
 
 // board writes the event files of --tensorboard. Without a folder it does nothing.
@@ -42,7 +38,9 @@ func (b *board) export(ctx context.Context, cl runs.Source, job string) error {
 		if err != nil {
 			return err
 		}
-		run, err := tensorboard.NewRun(b.dir, s)
+		named := proto.CloneOf(s)
+		named.Job = runs.LocalName(ctx, cl, s.Job)
+		run, err := tensorboard.NewRun(b.dir, named)
 		if err != nil {
 			return err
 		}
@@ -80,25 +78,4 @@ func (b *board) exportSweep(ctx context.Context, cl runs.Source, sweep string) e
 		}
 	}
 	return nil
-}
-
-func (b *board) exportFolder(ctx context.Context, dir string) error {
-	if b.dir == "" {
-		return nil
-	}
-	folder, err := rundir.OnlyJob(dir)
-	if err != nil {
-		return fmt.Errorf("find the run's ledger: %w", err)
-	}
-	s, err := runs.Open(dir).Status(ctx)
-	if err != nil {
-		return err
-	}
-	s = proto.CloneOf(s)
-	s.Job = filepath.Base(folder)
-	run, err := tensorboard.NewRun(b.dir, s)
-	if err != nil {
-		return err
-	}
-	return run.Update(ctx, func(uint64) iter.Seq2[*api.LedgerRow, error] { return ledger.Read(rundir.Ledger(folder)) })
 }

@@ -18,6 +18,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/cli"
 	"convoy/internal/cluster/webhook"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -103,7 +104,7 @@ func postEnd(ctx context.Context, to *webhook.Sender, s *api.JobStatus, rows ite
 	// Two runs of `train` with one recipe have the same job ID, so the time counts too.
 	id := fmt.Sprintf("evt_%.32s", digest.Of(fmt.Appendln(nil, s.GetJob(), s.GetEndedUnixNanos())))
 	end := EndJSON{ID: id, Event: "job." + s.GetPhase().Name(), Text: endText(s), Job: StatusOf(s)}
-	end.Job.Advice = AdviceFor(s, rows)
+	end.Job.Advice = runs.Advice(s, rows)
 	var body bytes.Buffer
 	if err := cli.WriteJSON(&body, end); err != nil {
 		return err

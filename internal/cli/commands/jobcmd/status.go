@@ -50,7 +50,7 @@ func jobStatusCommand(r *remote.Flags) *cobra.Command {
 }
 
 func showStatus(c *cobra.Command, from runs.Source, o cli.Output, s *api.JobStatus, about runs.DataJSON) error {
-	w, advice := c.OutOrStdout(), runs.Advice(c.Context(), from, s)
+	w, advice := c.OutOrStdout(), runs.Advice(s, from.Rows(c.Context(), s.GetJob(), 0))
 	if o == cli.JsonOutput {
 		j := follow.StatusOf(s)
 		j.DataJSON, j.Advice = about, advice

@@ -18,7 +18,7 @@ func PrintWhy(w io.Writer, s *api.JobStatus) error {
 		if s.GetReason() != "" && !s.GetPhase().Ended() {
 			reason = printable.Text(s.GetReason())
 		}
-		_, err := fmt.Fprintf(w, "job %s is %s: %s\n", s.GetJob(), text.Phase(s.GetPhase()), reason)
+		_, err := fmt.Fprintf(w, "job %s is %s: %s\n", printable.Text(s.GetJob()), text.Phase(s.GetPhase()), reason)
 		return err
 	}
 	ms := func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) }

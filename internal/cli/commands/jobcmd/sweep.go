@@ -1,9 +1,7 @@
 package jobcmd
 
 import (
-	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -19,7 +17,6 @@ import (
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
-	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )
 
@@ -66,7 +63,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`.",
 	c.Flags().BoolVar(&watching, "watch", false, "follow the sweep until it ends")
 	o.Flag(c)
 	x.Attach(c)
-	c.AddCommand(append(sweepCommands(r), jobSweepListCommand(r))...)
+	c.AddCommand(sweepStatusCommand(r), sweepWatchCommand(r), sweepCancelCommand(r), jobSweepListCommand(r))
 	return c
 }
 
@@ -85,30 +82,6 @@ func submitSweep(c *cobra.Command, cl *client.Client, sweep source.Sweep, o cli.
 	}
 	_, err = fmt.Fprintf(c.ErrOrStderr(), "follow it with `coordinator job sweep watch %s`\n", s.GetSweep())
 	return err
-}
-
-// watchSweep shows a sweep's progress until it ends, and then its table.
-func watchSweep(c *cobra.Command, cl *client.Client, s *api.SweepRecord, o cli.Output, x *follow.Reporters) error {
-	if _, err := fmt.Fprintln(c.ErrOrStderr(), follow.SweepLine(s)); err != nil {
-		return err
-	}
-	if fleet, err := cl.Cluster(c.Context()); err == nil && len(fleet.GetWorkers()) == 0 && !s.GetEnded() {
-		cli.Note(c, "the cluster has no worker yet: the trials wait until you start one")
-	}
-	defer x.FollowTrials(c.Context(), cl, s)()
-	trials := len(s.GetTrials())
-	s, err := runs.WatchTrials(c.Context(), cl, s, func(number int, t *api.Trial) {
-		if !progress.Off(c) {
-			_, _ = fmt.Fprintln(c.ErrOrStderr(), follow.TrialLine(number, trials, t)) // the table follows in any case
-		}
-	}, nil)
-	if errors.Is(err, context.Canceled) {
-		return failure.Interruptedf("interrupted: the sweep continues; see `coordinator job sweep watch %s`", s.GetSweep())
-	}
-	if err != nil {
-		return err
-	}
-	return errors.Join(follow.PrintSweep(c.OutOrStdout(), o, s), runs.SweepEnding(s))
 }
 
 // PlannedSweepJSON is what `job sweep --dry-run -o json` prints.
@@ -143,39 +116,4 @@ func printTrials(w io.Writer, o cli.Output, s source.Sweep) error {
 	}
 	_, err := fmt.Fprintln(w, follow.PlanText(plan, len(trials)))
 	return err
-}
-
-// sweepCommands returns the commands about one sweep.
-func sweepCommands(r *remote.Flags) []*cobra.Command {
-	command := func(name, short, long string, ask func(*client.Client, context.Context, string) (*api.SweepRecord, error), watching bool) *cobra.Command {
-		var o cli.Output
-		var x follow.Reporters
-		c := &cobra.Command{
-			Use: name + " SWEEP", Short: short, Long: long,
-			Example: "  coordinator job sweep " + name + " lenet-relu-k3v9qa",
-			Args:    cli.One("a sweep's id from `coordinator job sweep list`"),
-			RunE: func(c *cobra.Command, args []string) error {
-				return r.With(func(cl *client.Client) error {
-					s, err := ask(cl, c.Context(), args[0])
-					if err != nil {
-						return err
-					}
-					if watching {
-						return watchSweep(c, cl, s, o, &x)
-					}
-					return follow.PrintSweep(c.OutOrStdout(), o, s)
-				})
-			},
-		}
-		o.Flag(c)
-		if watching {
-			x.Attach(c)
-		}
-		return c
-	}
-	return []*cobra.Command{
-		command("status", "Show a sweep's table and winner", "Shows the settings and the result of each trial.", (*client.Client).Sweep, false),
-		command("watch", "Follow a sweep until it ends", "Shows new results on stderr, then the table. Exit code 1 means no winner.", (*client.Client).Sweep, true),
-		command("cancel", "Cancel a sweep", "Cancels the trials that have not ended, and shows the table. Checkpoints stay.", (*client.Client).CancelSweep, false),
-	}
 }
