@@ -3,38 +3,28 @@ package inspect
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 
-	"gorgonia.org/tensor"
-
 	"convoy/internal/formats/picture"
+	"convoy/internal/text"
 	"convoy/kernels"
 	"convoy/nn"
 )
 
-// Features returns the output of a layer for a picture, float32 [C][H][W] (see nn.Net.Observe).
-func (t *Trained) Features(pool *kernels.Pool, p *Image, layer string) (*tensor.Dense, error) {
-	// No layers are fused, and the result is copied and drawn.
-	if err := t.Afford("the output of a layer", 3*t.footprint.example, ""); err != nil {
-		return nil, err
-	}
-	shape, values, err := t.Net.Observe(pool, t.Params, p.values(), layer)
-	if err != nil {
-		return nil, fmt.Errorf("model %s: %w", t.Recipe.Model, err)
-	}
-	return tensor.New(tensor.WithShape(shape.C, shape.H, shape.W), tensor.WithBacking(values)), nil
-}
-
-// FeatureGrid draws the feature maps of a layer for a picture. Each map has its own range:
+// FeatureGrid draws the feature maps of a layer for an image. Each map has its own range:
 // white is its largest value, and black its smallest, or 0 if no value of the layer is
 // negative. The values of a flat vector share one range.
 func (t *Trained) FeatureGrid(pool *kernels.Pool, p *Image, layer string) (picture.Grid, error) {
-	maps, err := t.Features(pool, p, layer)
-	if err != nil {
+	// No layers are fused, and the result is copied and drawn.
+	if err := t.Afford("the output of a layer", 3*t.footprint.example, ""); err != nil {
 		return picture.Grid{}, err
 	}
-	shape, v := maps.Shape(), maps.Data().([]float32)
-	c, h, w := shape[0], shape[1], shape[2]
+	shape, v, err := t.Net.Observe(pool, t.Params, p.Input, layer)
+	if err != nil {
+		return picture.Grid{}, fmt.Errorf("model %s: %w", t.Recipe.Model, err)
+	}
+	c, h, w := shape.C, shape.H, shape.W
 	size := h * w
 	least, greatest := picture.Range(v)
 	g := picture.Grid{
@@ -86,11 +76,10 @@ const maxFilterTiles = 4096
 // three channels, otherwise one grey tile for each input channel. Each tile has its own
 // range; in grey ones black is the smallest weight.
 func (t *Trained) Filters() (picture.Grid, error) {
-	layer, weights := t.firstKernels()
-	if weights == nil {
+	layer, shape, v := t.firstKernels()
+	if v == nil {
 		return picture.Grid{}, fmt.Errorf("model %s has no convolution: it has no kernels to draw", t.Recipe.Model)
 	}
-	shape, v := weights.Shape(), weights.Data().([]float32)
 	out, c, h, w := shape[0], shape[1], shape[2], shape[3]
 	low, high := picture.Range(v)
 	g := picture.Grid{
@@ -125,12 +114,33 @@ func (t *Trained) Filters() (picture.Grid, error) {
 }
 
 // firstKernels returns the first layer with kernels, and the kernels as [out][in][h][w].
-func (t *Trained) firstKernels() (nn.Info, *tensor.Dense) {
-	named := t.Parameters()
+func (t *Trained) firstKernels() (_ nn.Info, shape []int, weights []float32) {
+	tensors := t.Net.Tensors()
 	for _, l := range t.Net.Layers() {
-		if w := named[l.Name+".weight"]; w != nil && w.Dims() == 4 {
-			return l, w
+		for _, x := range tensors {
+			if x.Name == l.Name+".weight" && len(x.Dims) == 4 {
+				return l, x.Dims, t.Params[x.Offset : x.Offset+x.Len]
+			}
 		}
 	}
-	return nn.Info{}, nil
+	return nn.Info{}, nil, nil
+}
+
+// drawnClasses is the most rows of a drawn matrix. With more classes, a row stands for several.
+const drawnClasses = 1000
+
+// Picture returns the confusion matrix for drawing. names are those of the classes.
+func (e Evaluation) Picture(title string, names []string) picture.Confusion {
+	group := (len(names) + drawnClasses - 1) / drawnClasses
+	c := picture.Confusion{
+		Title: title, Names: names, Counts: e.Confusion.Matrix(group),
+		Lines: []string{fmt.Sprintf("%d examples, accuracy %s", e.Examples, text.Percent(e.Accuracy()))},
+	}
+	if group > 1 {
+		c.Names, c.Lines = nil, append(c.Lines, fmt.Sprintf("each row and column is a group of %d classes", group))
+		for some := range slices.Chunk(names, group) {
+			c.Names = append(c.Names, "from "+some[0])
+		}
+	}
+	return c
 }

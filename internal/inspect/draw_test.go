@@ -35,11 +35,11 @@ func TestFeatureGrid(t *testing.T) {
 		if g.Title != c.title || len(g.Tiles) != c.tiles || g.Tiles[0].Image.Bounds().Dx() != c.side || !strings.HasPrefix(g.Lines[1], c.legend) {
 			t.Errorf("layer %s: %q, %q, %d tiles of %v", c.layer, g.Title, g.Lines, len(g.Tiles), g.Tiles[0].Image.Bounds())
 		}
-		maps, err := tr.Features(pool(t, 1), p, c.layer)
+		_, maps, err := tr.Net.Observe(pool(t, 1), tr.Params, p.Input, c.layer)
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkTiles(t, c.layer, maps.Data().([]float32), c.side*c.side, g.Tiles[0].Image.(*image.Gray), strings.Contains(c.legend, "is 0"))
+		checkTiles(t, c.layer, maps, c.side*c.side, g.Tiles[0].Image.(*image.Gray), strings.Contains(c.legend, "is 0"))
 	}
 	_, err = tr.FeatureGrid(pool(t, 1), p, "conv1")
 	if err == nil || !strings.Contains(err.Error(), `model lenet-relu: the network has no layer "conv1"`) || !strings.Contains(err.Error(), "11 (Linear 10)") {
@@ -81,11 +81,11 @@ func TestFilters(t *testing.T) {
 	if g, err = tr.Filters(); err != nil {
 		t.Fatal(err)
 	}
-	w := tr.Parameters()["0.weight"]
-	if fmt.Sprint(w.Shape()) != "(6, 3, 5, 5)" {
-		t.Errorf("weights of shape %v", w.Shape())
+	_, shape, v := tr.firstKernels()
+	if fmt.Sprint(shape) != "[6 3 5 5]" {
+		t.Errorf("weights of shape %v", shape)
 	}
-	v := w.Data().([]float32)[:75]
+	v = v[:75]
 	low, high := slices.Min(v), slices.Max(v)
 	tile := g.Tiles[0].Image.(*image.RGBA)
 	for i := range 25 {

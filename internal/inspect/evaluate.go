@@ -1,8 +1,10 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"convoy/data"
 	"convoy/kernels"
@@ -21,14 +23,17 @@ type Evaluation struct {
 // Loss returns the mean over the examples.
 func (e Evaluation) Loss() float64 { return e.LossSum / float64(e.Examples) }
 
-// topN is the number of highest scores that count for Top5.
-const topN = 5
+// Accuracy returns the share of correct examples.
+func (e Evaluation) Accuracy() float64 { return float64(e.Correct) / float64(e.Examples) }
 
-// Evaluate evaluates all examples of a split, like the evaluation after an epoch: loss and
+// TopN is the number of highest scores that count for Top5.
+const TopN = 5
+
+// Evaluate evaluates all examples of a set's split, like the evaluation after an epoch: loss and
 // counts are the same to the bit, with any number of threads. The network must accept the
-// data set.
-func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, m data.Manifest, split data.Split) (Evaluation, error) {
-	if err := t.Accepts(m); err != nil {
+// data set. progress may be nil.
+func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Set, split data.Split, progress func(done, total int)) (Evaluation, error) {
+	if err := t.Accepts(set.Manifest); err != nil {
 		return Evaluation{}, err
 	}
 	inputs, err := t.preparation()
@@ -41,15 +46,21 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, m data.Manif
 	}
 	e := Evaluation{Examples: n, Confusion: make(Confusion, classes)}
 	losses := make([]float64, n)
-	block := t.atOnce(n)
+	block := t.perPass(n)
 	labels, images, scores := make([]int32, block), make([]float32, block*size), make([]float32, block*classes)
 	pass := t.viewer(pool)
 	for low := 0; low < n; low += block {
 		if err := ctx.Err(); err != nil {
 			return Evaluation{}, fmt.Errorf("evaluate: %w", err)
 		}
+		if progress != nil {
+			progress(low, n)
+		}
 		count := min(block, n-low)
 		prepare(pool, inputs, split, low, images[:count*size], labels[:count])
+		if err := set.Err(); err != nil {
+			return Evaluation{}, err
+		}
 		pass.Examine(t.Params, images[:count*size], labels[:count], losses[low:low+count], scores[:count*classes])
 		for i, label := range labels[:count] {
 			e.count(scores[i*classes:(i+1)*classes], int(label))
@@ -57,6 +68,26 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, m data.Manif
 	}
 	e.LossSum = nn.SumLosses(losses, cuts(n, t.Recipe.MicroBatches))
 	return e, nil
+}
+
+// prepare writes the network's input for examples low to low+len(labels) of a split to
+// images, and their labels to labels.
+func prepare(pool *kernels.Pool, p *data.Preparation, split data.Split, low int, images []float32, labels []int32) {
+	const perTask = 16
+	n, size := len(labels), p.Len()
+	pool.Run((n+perTask-1)/perTask, func(task int) {
+		first, last := task*perTask, min((task+1)*perTask, n)
+		p.Evaluate(split, upTo(low+first, low+last), images[first*size:last*size], labels[first:last])
+	})
+}
+
+// upTo returns the integers from first to end−1.
+func upTo(first, end int) []int {
+	list := make([]int, end-first)
+	for i := range list {
+		list[i] = first + i
+	}
+	return list
 }
 
 // cuts returns the boundaries of an evaluation's micro-batches (see job.Sequence).
@@ -83,9 +114,34 @@ func (e *Evaluation) count(scores []float32, label int) {
 	if greatest == label {
 		e.Correct++
 	}
-	if greater < topN {
+	if greater < TopN {
 		e.Top5++
 	}
+}
+
+// Confusion counts examples by class, and then by the predicted class. Its rows are sparse,
+// because a matrix of 65,535 classes would have 34 GB.
+type Confusion []map[int]int
+
+func (c Confusion) add(class, predicted int) {
+	if c[class] == nil {
+		c[class] = map[int]int{}
+	}
+	c[class][predicted]++
+}
+
+// Matrix returns all counts. A row or column stands for group classes that follow each other.
+func (c Confusion) Matrix(group int) [][]int {
+	matrix := make([][]int, (len(c)+group-1)/group)
+	for i := range matrix {
+		matrix[i] = make([]int, len(matrix))
+	}
+	for class, row := range c {
+		for predicted, n := range row {
+			matrix[class/group][predicted/group] += n
+		}
+	}
+	return matrix
 }
 
 // ClassScore has the counts of one class.
@@ -93,21 +149,16 @@ type ClassScore struct {
 	Examples  int // of the class
 	Predicted int // examples for which the class was predicted
 	Correct   int
+
+	Precision *float64 // nil if the class was never predicted
+	Recall    *float64 // nil if the class has no examples
 }
 
-// Precision returns the share of the class's predictions that are right; false if there are
-// none.
-func (s ClassScore) Precision() (float64, bool) { return part(s.Correct, s.Predicted) }
-
-// Recall returns the share of the class's examples that are predicted right; false if there are
-// none.
-func (s ClassScore) Recall() (float64, bool) { return part(s.Correct, s.Examples) }
-
-func part(n, of int) (float64, bool) {
+func share(n, of int) *float64 {
 	if of == 0 {
-		return 0, false
+		return nil
 	}
-	return float64(n) / float64(of), true
+	return new(float64(n) / float64(of))
 }
 
 // Scores returns the counts of all classes.
@@ -120,5 +171,35 @@ func (e Evaluation) Scores() []ClassScore {
 		}
 		scores[i].Correct = row[i]
 	}
+	for i, s := range scores {
+		scores[i].Precision, scores[i].Recall = share(s.Correct, s.Predicted), share(s.Correct, s.Examples)
+	}
 	return scores
+}
+
+// WorstClasses returns the n classes with the lowest recall, the lowest first.
+func (e Evaluation) WorstClasses(n int) []int {
+	misses := make([]float64, len(e.Confusion))
+	for i, s := range e.Scores() {
+		if s.Recall != nil {
+			misses[i] = 1 - *s.Recall
+		}
+	}
+	return greatest(misses, n)
+}
+
+// A Mistake counts the examples of a class for which another class was predicted.
+type Mistake struct{ Class, Predicted, Examples int }
+
+// Mistakes returns the n most frequent mistakes, the most frequent first.
+func (c Confusion) Mistakes(n int) (list []Mistake) {
+	for class, row := range c {
+		for predicted, examples := range row {
+			if class != predicted && examples > 0 {
+				list = append(list, Mistake{class, predicted, examples})
+			}
+		}
+	}
+	slices.SortFunc(list, func(a, b Mistake) int { return cmp.Or(b.Examples-a.Examples, a.Class-b.Class, a.Predicted-b.Predicted) })
+	return list[:min(n, len(list))]
 }

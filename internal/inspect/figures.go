@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"fmt"
 	"slices"
 
 	"convoy/data"
@@ -27,16 +28,32 @@ func (t *Trained) findForm() (none figure.Form) {
 		return none
 	}
 	form := figure.Form{Height: d.Height, Width: d.Width}
+	set, err := t.Set()
+	if err != nil {
+		return none
+	}
 	fit := false
-	if !t.someExamples(func(s data.Split) { form.Box, fit = boxOf(form, s) }) || !fit {
+	if form.Box, fit = boxOf(form, set.Test); !fit || set.Err() != nil {
 		return none
 	}
 	return form
 }
 
+// FigureTrouble returns why images cannot be given the form of the examples, although those may be
+// single figures. Then Image uses whole images.
+func (t *Trained) FigureTrouble() error {
+	if t.Recipe.Data.Channels == 1 && t.manifest == nil {
+		return fmt.Errorf("the data set %s that the network was trained on is not near %s", t.Recipe.Data.Name, t.File)
+	}
+	if _, ok := t.figures(); !ok && t.examples != nil && t.examples.Err() != nil {
+		return fmt.Errorf("data set %s cannot be read (%w)", t.Recipe.Data.Name, t.examples.Err())
+	}
+	return nil
+}
+
 // boxOf returns the longer side of the figures in a split's first examples, and whether
 // they are single figures with space around them. In Fashion-MNIST, for example, clothes
-// fill the pictures.
+// fill the images.
 func boxOf(form figure.Form, s data.Split) (side int, ok bool) {
 	n, fits := min(judged, s.Len()), 0
 	sides := make([]int, n)
@@ -51,19 +68,4 @@ func boxOf(form figure.Form, s data.Split) (side int, ok bool) {
 	slices.Sort(sides)
 	side = sides[n/2]
 	return side, 100*fits >= 95*n && side <= max(form.Height, form.Width)-2
-}
-
-// someExamples calls look with the examples that the network was trained on, and reports
-// whether they could be read. For a set in a run's folder it only reads the shards that
-// look uses.
-func (t *Trained) someExamples(look func(data.Split)) bool {
-	set, err := t.examples, error(nil)
-	if set == nil {
-		set, err = t.Set()
-	}
-	if err != nil {
-		return false
-	}
-	look(set.Test)
-	return set.Err() == nil
 }

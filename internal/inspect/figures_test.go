@@ -26,7 +26,7 @@ func (s some) Example(i int, pixels []byte) int {
 	return label
 }
 
-// TestFigures: the examples in a run's folder tell whether the figure of a picture is looked
+// TestFigures: the examples in a run's folder tell whether the figure of an image is looked
 // for, and how large it is shown.
 func TestFigures(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -70,7 +70,7 @@ func TestFigures(t *testing.T) {
 	}
 }
 
-// TestChanges: what was done to a picture is named.
+// TestChanges: what was done to an image is named.
 func TestChanges(t *testing.T) {
 	grey := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))
 	rgb := mustOpen(t, write(t, "lenet-relu", colourful(t).Manifest))

@@ -8,29 +8,29 @@ import (
 	"slices"
 	"strings"
 
-	"gorgonia.org/tensor"
-
 	"convoy/data"
 	"convoy/data/imagefile"
 	"convoy/internal/inspect/figure"
+	"convoy/internal/system/host"
+	"convoy/internal/text/printable"
 )
 
-// Image is a user's picture, converted to a network's input.
+// Image is a user's image, converted to a network's input.
 type Image struct {
 	Path          string
-	Height, Width int           // of the upright picture
-	Input         *tensor.Dense // float32 [C][H][W]
+	Height, Width int       // of the upright image
+	Input         []float32 // [C][H][W]
 	// Light is true if the network takes grey images and the border is lighter than the rest.
 	// Digits in MNIST are light on a dark background.
 	Light bool
 	Changes
 }
 
-// Changes are the changes to a picture besides resizing it.
+// Changes are the changes to an image besides resizing it.
 type Changes struct {
 	Turned     bool            // upright, as the camera recorded
 	Background string          // background of transparent pixels, or ""
-	Figure     image.Rectangle // the part that was cut out and centred; empty if the whole picture was used
+	Figure     image.Rectangle // the part that was cut out and centred; empty if the whole image was used
 	Inverted   bool            // a dark figure became light
 }
 
@@ -52,37 +52,39 @@ func (c Changes) String() string {
 	return strings.Join(done, ", ")
 }
 
-// ImageOptions are settings for reading a picture.
+// ImageOptions are settings for reading an image.
 type ImageOptions struct {
 	Invert bool // every value v becomes 255 − v
-	Whole  bool // use the whole picture: do not look for a figure
+	Whole  bool // use the whole image: do not look for a figure
 }
 
-// values returns the data of the input.
-func (p *Image) values() []float32 { return p.Input.Data().([]float32) }
-
-// Image reads a picture file for the network and turns it upright. Transparent pixels get
-// a white background, or a black one if the picture would be invisible on white. Then
+// Image reads an image file for the network and turns it upright. Transparent pixels get
+// a white background, or a black one if the image would be invisible on white. Then
 //
 //   - for a network with one channel, colours become Y' of ITU-R BT.601 in integers,
 //     (19595 R + 38470 G + 7471 B + 2¹⁵) ÷ 2¹⁶ rounded down, as in Pillow; for one with three
 //     channels, grey is repeated three times;
-//   - data.Resize resizes the picture to the size of the examples;
-//   - if the examples are single figures like MNIST's, the picture's figure is cut out and
+//   - data.Resize resizes the image to the size of the examples;
+//   - if the examples are single figures like MNIST's, the image's figure is cut out and
 //     drawn in their form instead (see package figure), unless it already has that form;
 //   - finally it is prepared like the examples of an evaluation.
-func (t *Trained) Image(path string, o ImageOptions) (*Image, error) {
+func (t *Trained) Image(path string, o ImageOptions) (_ *Image, err error) {
+	defer func() {
+		if err != nil {
+			err = errors.New(printable.Text(fmt.Sprintf("image %s: %v", path, err)))
+		}
+	}()
 	d := t.Recipe.Data
 	if d.Channels != 1 && d.Channels != 3 {
-		return nil, fmt.Errorf("picture %s: the network takes images of %d channels: pictures have 1 or 3", path, d.Channels)
+		return nil, fmt.Errorf("the network takes %d channels, but image files have 1 or 3", d.Channels)
 	}
 	file, err := t.readImage(path)
 	if err != nil {
-		return nil, fmt.Errorf("picture %s: %w", path, err)
+		return nil, err
 	}
 	read, on, err := decode(file)
 	if err != nil {
-		return nil, fmt.Errorf("picture %s: %w", path, err)
+		return nil, err
 	}
 	p := &Image{Path: path, Height: read.Height, Width: read.Width}
 	p.Turned = read.Orientation > 1
@@ -91,19 +93,17 @@ func (t *Trained) Image(path string, o ImageOptions) (*Image, error) {
 	}
 	inputs, err := t.preparation()
 	if err != nil {
-		return nil, fmt.Errorf("picture %s: %w", path, err)
+		return nil, err
 	}
-	in := t.Net.Input()
-	values := make([]float32, in.Len())
-	inputs.Image(t.example(p, read, o), values)
-	p.Input = tensor.New(tensor.WithShape(in.C, in.H, in.W), tensor.WithBacking(values))
+	p.Input = make([]float32, inputs.Len())
+	inputs.Image(t.example(p, read, o), p.Input)
 	return p, nil
 }
 
 // pale is the darkest value that is almost invisible on white.
 const pale = 230
 
-// decode reads a picture on a background on which it is visible.
+// decode reads an image on a background on which it is visible.
 func decode(file []byte) (*imagefile.Image, imagefile.Background, error) {
 	p, err := imagefile.Decode(file, imagefile.White)
 	if err != nil || !p.Transparent || slices.Min(p.Pixels) < pale {
@@ -113,7 +113,7 @@ func decode(file []byte) (*imagefile.Image, imagefile.Background, error) {
 	return p, imagefile.Black, err
 }
 
-// example converts a picture to the shape of the examples, and its figure to their form.
+// example converts an image to the shape of the examples, and its figure to their form.
 func (t *Trained) example(p *Image, read *imagefile.Image, o ImageOptions) []byte {
 	d := t.Recipe.Data
 	pixels := inChannels(read.Pixels, read.Channels, d.Channels)
@@ -140,7 +140,7 @@ func (t *Trained) example(p *Image, read *imagefile.Image, o ImageOptions) []byt
 	return pixels
 }
 
-// maxFile is the largest size of a picture's file in bytes.
+// maxFile is the largest size of an image's file in bytes.
 const maxFile = 512 << 20
 
 // readImage reads a file, up to maxFile, if there is memory to decode it.
@@ -150,7 +150,7 @@ func (t *Trained) readImage(path string) ([]byte, error) {
 		return nil, errors.Unwrap(err) // the caller adds the path
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxFile {
-		return nil, fmt.Errorf("no file of at most %d bytes: name a picture file", maxFile)
+		return nil, fmt.Errorf("it is not a regular file of at most %s: name an image file", host.Bytes(maxFile))
 	}
 	const perPixel = 12 // bytes, for decoding and for finding the figure
 	if height, width, err := data.ImageSize(path); err != nil {
@@ -194,9 +194,6 @@ func lightBorder(pixels []byte, height, width int) bool {
 	}
 	return border > 128*n
 }
-
-// HasData reports whether the manifest of the training data is available.
-func (t *Trained) HasData() bool { return t.manifest != nil }
 
 // TrainedOnDark reports whether the network was trained on mostly dark grey images like
 // MNIST's. It returns false if that is not known.

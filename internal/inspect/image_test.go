@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"fmt"
 	"image"
 	"image/color"
 	"image/jpeg"
@@ -16,7 +15,7 @@ import (
 	"convoy/data"
 )
 
-// save writes a picture of the size w×h whose pixels f gives.
+// save writes an image of the size w×h whose pixels f gives.
 func save(t *testing.T, name string, w, h int, f func(x, y int) color.Color) string {
 	t.Helper()
 	img := image.NewNRGBA(image.Rect(0, 0, w, h))
@@ -44,9 +43,9 @@ func save(t *testing.T, name string, w, h int, f func(x, y int) color.Color) str
 	return path
 }
 
-// TestPictureIsTheExample: a digit of the set, saved as a file, is the very input
+// TestImageIsTheExample: a digit of the set, saved as a file, is the very input
 // that training sees.
-func TestPictureIsTheExample(t *testing.T) {
+func TestImageIsTheExample(t *testing.T) {
 	set := data.Digits()
 	tr := mustOpen(t, write(t, "lenet-relu", set.Manifest))
 	pixels := make([]byte, 28*28)
@@ -58,8 +57,8 @@ func TestPictureIsTheExample(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !slices.Equal(p.values(), want) || p.Light != invert || p.Height != 28 || fmt.Sprint(p.Input.Shape()) != "(1, 28, 28)" {
-			t.Errorf("invert %v: the picture is not the example: %+v", invert, p)
+		if !slices.Equal(p.Input, want) || p.Light != invert || p.Height != 28 || len(p.Input) != 28*28 {
+			t.Errorf("invert %v: the image is not the example: %+v", invert, p)
 		}
 		for i := range want {
 			want[i] = float32(255-pixels[i]) / 255
@@ -70,7 +69,7 @@ func TestPictureIsTheExample(t *testing.T) {
 	}
 }
 
-// TestInputOfTheRecipe: pictures and examples are resized, bordered and normalised
+// TestInputOfTheRecipe: images and examples are resized, bordered and normalised
 // as the recipe says, and never changed at random.
 func TestInputOfTheRecipe(t *testing.T) {
 	set := colourful(t)
@@ -78,7 +77,7 @@ func TestInputOfTheRecipe(t *testing.T) {
 	file := save(t, "a.png", 50, 40, func(x, y int) color.Color { return color.NRGBA{uint8(5 * x), uint8(6 * y), 7, 255} })
 	for _, ask := range []func() error{
 		func() error { _, err := tr.Image(file, ImageOptions{}); return err },
-		func() error { _, err := tr.Evaluate(t.Context(), pool(t, 1), set.Manifest, set.Test); return err },
+		func() error { _, err := tr.Evaluate(t.Context(), pool(t, 1), set, set.Test, nil); return err },
 	} {
 		if err := ask(); err == nil || !strings.Contains(err.Error(), "normalised by the mean and deviation of data set colours") || !strings.Contains(err.Error(), "name it with --data") {
 			t.Errorf("without the set: %v", err)
@@ -89,7 +88,7 @@ func TestInputOfTheRecipe(t *testing.T) {
 	}
 	b := batchOf(t, tr, set, 20)
 	want := tr.Net.NewPass(pool(t, 1)).Evaluate(tr.Params, b)
-	if e, err := tr.Evaluate(t.Context(), pool(t, 2), set.Manifest, set.Test); err != nil || e.LossSum != want.Loss || e.Correct != want.Correct {
+	if e, err := tr.Evaluate(t.Context(), pool(t, 2), set, set.Test, nil); err != nil || e.LossSum != want.Loss || e.Correct != want.Correct {
 		t.Errorf("%+v, %v; training has %+v", e, err, want)
 	}
 	pixels := make([]byte, 3*32*32)
@@ -98,30 +97,30 @@ func TestInputOfTheRecipe(t *testing.T) {
 		return color.NRGBA{pixels[32*y+x], pixels[1024+32*y+x], pixels[2048+32*y+x], 255}
 	})
 	p, err := tr.Image(example, ImageOptions{})
-	if err != nil || fmt.Sprint(p.Input.Shape()) != "(3, 24, 28)" {
-		t.Fatalf("%v of shape %v", err, p.Input.Shape())
+	if err != nil || len(p.Input) != 3*24*28 {
+		t.Fatalf("%v: %+v", err, p)
 	}
-	if size := 3 * 24 * 28; !slices.Equal(p.values(), b.Images[3*size:4*size]) {
-		t.Error("an example's picture is not what the network is trained on")
+	if size := 3 * 24 * 28; !slices.Equal(p.Input, b.Images[3*size:4*size]) {
+		t.Error("an example's image is not what the network is trained on")
 	}
 }
 
-// TestPictureModes: grey of colours by BT.601, colours of grey three times.
-func TestPictureModes(t *testing.T) {
+// TestImageModes: grey of colours by BT.601, colours of grey three times.
+func TestImageModes(t *testing.T) {
 	grey := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))
 	rgb := mustOpen(t, write(t, "lenet-relu", colourful(t).Manifest))
 	colour := color.NRGBA{200, 100, 50, 255}
 	coloured := save(t, "coloured.png", 28, 28, func(int, int) color.Color { return colour })
 	p, err := grey.Image(coloured, ImageOptions{})
-	if want := float32(124) / 255; err != nil || p.values()[0] != want || p.values()[783] != want {
-		t.Errorf("a colour as grey is %v, %v; want %v", p.values()[0]*255, err, want*255)
+	if want := float32(124) / 255; err != nil || p.Input[0] != want || p.Input[783] != want {
+		t.Errorf("a colour as grey is %v, %v; want %v", p.Input[0]*255, err, want*255)
 	}
 	p, err = rgb.Image(coloured, ImageOptions{}) // 28×28 grows to 32×32
 	if err != nil {
 		t.Fatal(err)
 	}
 	for channel, want := range []float32{200, 100, 50} {
-		if got := p.values()[channel*32*32+17]; got != want/255 {
+		if got := p.Input[channel*32*32+17]; got != want/255 {
 			t.Errorf("channel %d is %v, want %v", channel, got*255, want)
 		}
 	}
@@ -129,12 +128,12 @@ func TestPictureModes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if v := p.values(); p.Height != 48 || p.Width != 64 || slices.Min(v) != float32(99)/255 || slices.Max(v) != float32(99)/255 {
-		t.Errorf("a grey picture has values from %v to %v", slices.Min(v)*255, slices.Max(v)*255)
+	if v := p.Input; p.Height != 48 || p.Width != 64 || slices.Min(v) != float32(99)/255 || slices.Max(v) != float32(99)/255 {
+		t.Errorf("a grey image has values from %v to %v", slices.Min(v)*255, slices.Max(v)*255)
 	}
 }
 
-func TestPictureRefuses(t *testing.T) {
+func TestImageRefuses(t *testing.T) {
 	tr := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))
 	broken := filepath.Join(t.TempDir(), "broken.png")
 	whole, err := os.ReadFile(save(t, "whole.png", 28, 28, func(x, y int) color.Color { return color.Gray{uint8(x * y)} }))
@@ -149,13 +148,13 @@ func TestPictureRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]string{
-		"nowhere.png": "picture nowhere.png: no such file",
+		"nowhere.png": "image nowhere.png: no such file",
 		broken:        "damaged (png: invalid format: not enough pixel data): copy or download it again",
 		text:          "a text file, not an image",
-		t.TempDir():   "name a picture file",
+		t.TempDir():   "name an image file",
 		save(t, "long.png", 1, 1<<14+1, func(int, int) color.Color { return color.Gray{1} }): "1×16385 pixels",
 	} {
-		if _, err := tr.Image(path, ImageOptions{}); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "picture "+path) {
+		if _, err := tr.Image(path, ImageOptions{}); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "image "+path) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}
 	}
@@ -177,7 +176,7 @@ func TestPredict(t *testing.T) {
 	}
 	all := tr.Predict(pool(t, 2), []*Image{a, b}, 10)
 	for i, p := range []*Image{a, b} {
-		logits, err := tr.Features(pool(t, 1), p, "11")
+		_, v, err := tr.Net.Observe(pool(t, 1), tr.Params, p.Input, "11")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -185,23 +184,22 @@ func TestPredict(t *testing.T) {
 		for k, c := range all[i] {
 			sum += c.Probability
 			if k > 0 && c.Probability > all[i][k-1].Probability {
-				t.Errorf("picture %d: %v after %v", i, c, all[i][k-1])
+				t.Errorf("image %d: %v after %v", i, c, all[i][k-1])
 			}
 			if c.Name != set.Manifest.ClassNames[c.Class] {
-				t.Errorf("picture %d: class %d is named %q", i, c.Class, c.Name)
+				t.Errorf("image %d: class %d is named %q", i, c.Class, c.Name)
 			}
 			// Probabilities stand to each other as the exponentials of the logits.
-			v := logits.Data().([]float32)
 			want := math.Exp(float64(v[c.Class] - v[all[i][0].Class]))
 			if got := c.Probability / all[i][0].Probability; math.Abs(got-want) > 1e-5 {
-				t.Errorf("picture %d, class %d: %v of the first's probability, want %v", i, c.Class, got, want)
+				t.Errorf("image %d, class %d: %v of the first's probability, want %v", i, c.Class, got, want)
 			}
 		}
 		if math.Abs(sum-1) > 1e-12 || len(all[i]) != 10 {
-			t.Errorf("picture %d: %d classes, probabilities of %v together", i, len(all[i]), sum)
+			t.Errorf("image %d: %d classes, probabilities of %v together", i, len(all[i]), sum)
 		}
 	}
 	if two := tr.Predict(pool(t, 1), []*Image{b}, 2); !slices.Equal(two[0], all[1][:2]) {
-		t.Errorf("alone the picture gives %v, with another %v", two[0], all[1])
+		t.Errorf("alone the image gives %v, with another %v", two[0], all[1])
 	}
 }

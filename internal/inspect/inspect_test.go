@@ -5,6 +5,7 @@ import (
 	"image/color"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -118,7 +119,7 @@ func TestEvaluateIsTrainings(t *testing.T) {
 	b := batchOf(t, tr, set, n)
 	want := tr.Net.NewPass(pool(t, 1)).Evaluate(tr.Params, b)
 	for _, threads := range []int{1, 3} {
-		e, err := tr.Evaluate(t.Context(), pool(t, threads), set.Manifest, first{set.Test, n})
+		e, err := tr.Evaluate(t.Context(), pool(t, threads), set, first{set.Test, n}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -150,7 +151,7 @@ func TestPenalties(t *testing.T) {
 	tr := mustOpen(t, write(t, "lenet5", set.Manifest))
 	b := batchOf(t, tr, set, 20)
 	want := tr.Net.NewPass(pool(t, 1)).Evaluate(tr.Params, b)
-	e, err := tr.Evaluate(t.Context(), pool(t, 1), set.Manifest, set.Test)
+	e, err := tr.Evaluate(t.Context(), pool(t, 1), set, set.Test, nil)
 	if err != nil || e.LossSum != want.Loss || e.Correct != want.Correct || e.Top5 != want.Top5 {
 		t.Errorf("%+v, %v; training has %+v", e, err, want)
 	}
@@ -158,11 +159,10 @@ func TestPenalties(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	penalties, err := tr.Features(pool(t, 1), p, "OUTPUT")
+	_, v, err := tr.Net.Observe(pool(t, 1), tr.Params, p.Input, "OUTPUT")
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := penalties.Data().([]float32)
 	if got, least := tr.Predict(pool(t, 1), []*Image{p}, 1)[0][0].Class, slices.Index(v, slices.Min(v)); got != least {
 		t.Errorf("class %d is predicted, the least penalty of %v is that of %d", got, v, least)
 	}
@@ -188,22 +188,17 @@ func TestCount(t *testing.T) {
 		t.Errorf("in groups of three classes: %s", got)
 	}
 	scores := e.Scores()
-	if s := scores[1]; s != (ClassScore{Examples: 1, Predicted: 2, Correct: 1}) {
+	if s := scores[1]; !reflect.DeepEqual(s, ClassScore{Examples: 1, Predicted: 2, Correct: 1, Precision: new(0.5), Recall: new(1.0)}) {
 		t.Errorf("class 1 has %+v", s)
 	}
-	precision, ok := scores[1].Precision()
-	recall, ok2 := scores[1].Recall()
-	if precision != 0.5 || recall != 1 || !ok || !ok2 {
-		t.Errorf("precision %v, recall %v", precision, recall)
-	}
-	if _, ok := scores[6].Recall(); ok {
+	if scores[6].Recall != nil {
 		t.Error("a class without examples has a recall")
 	}
 }
 
 func TestAccepts(t *testing.T) {
 	tr := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))
-	_, err := tr.Evaluate(t.Context(), pool(t, 1), colourful(t).Manifest, colours(3))
+	_, err := tr.Evaluate(t.Context(), pool(t, 1), colourful(t), colours(3), nil)
 	if err == nil || !strings.Contains(err.Error(), "data set colours has images of 3×32×32, the network was trained on 1×28×28") {
 		t.Errorf("%v", err)
 	}

@@ -24,15 +24,15 @@ func footprintOf(net *nn.Net, r job.Recipe) footprint {
 	}
 }
 
-// Afford returns an error if work on the network does not fit into memory. It needs so many
-// bytes besides the network itself.
+// Afford returns an error if work on the network does not fit into memory. bytes is what the work
+// needs besides the network itself.
 func (t *Trained) Afford(work string, bytes int64, remedy string) error {
 	return host.Afford(work, t.footprint.fixed+t.footprint.example+bytes, remedy)
 }
 
-// atOnce returns how many of n examples to compute together: they get a quarter of the
+// perPass returns how many of n examples to compute together: they get a quarter of the
 // memory that the network leaves.
-func (t *Trained) atOnce(n int) int {
+func (t *Trained) perPass(n int) int {
 	const examples, bytes = 512, 256 << 20 // more are not faster
 	spare := min(bytes, (host.Memory()-t.footprint.fixed)/4)
 	return max(1, min(n, examples, int(spare/t.footprint.example)))

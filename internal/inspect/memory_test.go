@@ -17,13 +17,13 @@ func TestLittleMemory(t *testing.T) {
 	}
 	path := write(t, "lenet5", set.Manifest)
 	tr := mustOpen(t, path)
-	want, err := tr.Evaluate(t.Context(), pool(t, 1), set.Manifest, set.Test)
+	want, err := tr.Evaluate(t.Context(), pool(t, 1), set, set.Test, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	tr.footprint.example = host.Memory() / 6
-	if got, err := tr.Evaluate(t.Context(), pool(t, 1), set.Manifest, set.Test); err != nil || tr.atOnce(20) != 1 || got.LossSum != want.LossSum {
-		t.Errorf("%d at once: loss %v, want %v; %v", tr.atOnce(20), got.LossSum, want.LossSum, err)
+	if got, err := tr.Evaluate(t.Context(), pool(t, 1), set, set.Test, nil); err != nil || tr.perPass(20) != 1 || got.LossSum != want.LossSum {
+		t.Errorf("%d at once: loss %v, want %v; %v", tr.perPass(20), got.LossSum, want.LossSum, err)
 	}
 	defer func(before func() int64) { host.Memory = before }(host.Memory)
 	host.Memory = func() int64 { return 32<<20 + tr.footprint.fixed/2 }

@@ -1,9 +1,18 @@
 package inspect
 
 import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 
+	"convoy/data/imagefile"
 	"convoy/internal/numeric/fmath"
+	"convoy/internal/system/platform"
+	"convoy/internal/text/printable"
 	"convoy/kernels"
 )
 
@@ -14,29 +23,83 @@ type Prediction struct {
 	Probability float64
 }
 
-// Predict returns the at most n most probable classes of each picture, the most probable
-// first and of equals the first class: the softmax of the scores (see nn.Pass.Examine).
-func (t *Trained) Predict(pool *kernels.Pool, pictures []*Image, n int) [][]Prediction {
-	classes, block := t.Net.Classes(), t.atOnce(len(pictures))
-	images, scores := make([]float32, 0, block*t.Net.Input().Len()), make([]float32, block*classes)
-	viewer := t.viewer(pool)
-	all := make([][]Prediction, 0, len(pictures))
-	for some := range slices.Chunk(pictures, block) {
-		images = images[:0]
-		for _, p := range some {
-			images = append(images, p.values()...)
+// Predict returns the n most probable classes of each image, the most probable first and of equals
+// the first class: the softmax of the scores (see nn.Pass.Examine). It computes all images in one pass.
+func (t *Trained) Predict(pool *kernels.Pool, images []*Image, n int) (all [][]Prediction) {
+	inputs, scores := make([]float32, 0, len(images)*t.Net.Input().Len()), make([]float32, len(images)*t.Net.Classes())
+	for _, p := range images {
+		inputs = append(inputs, p.Input...)
+	}
+	t.viewer(pool).Examine(t.Params, inputs, nil, nil, scores)
+	for row := range slices.Chunk(scores, t.Net.Classes()) {
+		probabilities := softmax(row)
+		var best []Prediction
+		for _, c := range greatest(probabilities, n) {
+			best = append(best, Prediction{c, t.names[c], probabilities[c]})
 		}
-		viewer.Examine(t.Params, images, nil, nil, scores[:len(some)*classes])
-		for row := range slices.Chunk(scores[:len(some)*classes], classes) {
-			probabilities := softmax(row)
-			var best []Prediction
-			for _, c := range greatest(probabilities, n) {
-				best = append(best, Prediction{c, t.names[c], probabilities[c]})
-			}
-			all = append(all, best)
-		}
+		all = append(all, best)
 	}
 	return all
+}
+
+// Classified is an image file with its TopN most probable classes.
+type Classified struct {
+	*Image      // without its Input
+	Predictions []Prediction
+}
+
+// Classify reads and classifies image files and the images in folders, as many at a time as fit
+// into memory. It returns those that can be read, with the errors of the others.
+func (t *Trained) Classify(ctx context.Context, pool *kernels.Pool, paths []string, o ImageOptions, progress func(done, total int)) (list []Classified, _ error) {
+	var files []string
+	var unread []error
+	for _, path := range paths {
+		some, err := ImageFiles(path)
+		files, unread = append(files, some...), append(unread, err)
+	}
+	var images []*Image
+	block := t.perPass(len(files))
+	for i, file := range files {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		progress(i, len(files))
+		if p, err := t.Image(file, o); err != nil {
+			unread = append(unread, err)
+		} else {
+			images = append(images, p)
+		}
+		if len(images) == block || len(images) > 0 && i == len(files)-1 {
+			for k, best := range t.Predict(pool, images, TopN) {
+				images[k].Input = nil
+				list = append(list, Classified{images[k], best})
+			}
+			images = nil
+		}
+	}
+	return list, errors.Join(unread...)
+}
+
+// ImageFiles returns a folder's images in the order of their names, or path itself if it is
+// not a folder.
+func ImageFiles(path string) (files []string, _ error) {
+	if info, err := os.Stat(path); err != nil || !info.IsDir() {
+		return []string{path}, nil // reading it says what is wrong
+	}
+	entries, err := os.ReadDir(path)
+	for _, e := range entries {
+		if !e.IsDir() && e.Name()[0] != '.' && imagefile.HasEnding(e.Name()) {
+			files = append(files, filepath.Join(path, e.Name()))
+		}
+	}
+	switch {
+	case err != nil || len(files) > 0:
+		return files, err
+	case slices.ContainsFunc(entries, os.DirEntry.IsDir):
+		return nil, fmt.Errorf("folder %s has only folders in it: name one of them, or evaluate a whole data set with `coordinator model eval RUN --data %s`",
+			printable.Text(path), platform.Quote(path))
+	}
+	return nil, fmt.Errorf("folder %s has no images: name an image file", printable.Text(path))
 }
 
 // softmax returns exp(x[i]) ÷ Σ exp(x[j]). It subtracts the largest score first, to avoid
@@ -57,18 +120,7 @@ func softmax(scores []float32) []float64 {
 
 // greatest returns the indices of the n largest values in descending order.
 func greatest(values []float64, n int) []int {
-	order := make([]int, len(values))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortStableFunc(order, func(a, b int) int {
-		switch {
-		case values[a] > values[b]:
-			return -1
-		case values[a] < values[b]:
-			return 1
-		}
-		return 0
-	})
+	order := upTo(0, len(values))
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(values[b], values[a]) })
 	return order[:min(n, len(order))]
 }

@@ -6,8 +6,6 @@ import (
 	"image"
 	"slices"
 
-	"gorgonia.org/tensor"
-
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/formats/picture"
@@ -30,29 +28,21 @@ type Example struct {
 	pixels       []byte
 }
 
-// shardSource ends a lazy set at its first error.
-type shardSource struct {
-	get  func(context.Context, digest.Sum) ([]byte, error)
-	fail context.CancelCauseFunc
-}
-
-func (s shardSource) Get(ctx context.Context, sha digest.Sum) ([]byte, error) { return s.get(ctx, sha) }
-
-func (s shardSource) Trouble(err error) { s.fail(err) }
-
 // ChooseExamples returns test examples from all over a set, always the same ones. It calls get for
 // at most four shards, and for none if the set is built in.
 func ChooseExamples(ctx context.Context, m data.Manifest, get func(context.Context, digest.Sum) ([]byte, error)) ([]Example, error) {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	lazy, err := data.Lazily(ctx, m, 0, shardSource{get, fail}) // one shard at a time
+	if m.Builtin() {
+		return chooseExamples(data.Digits())
+	}
+	set, err := lazily(m, 0, func(sha digest.Sum) ([]byte, error) { return get(ctx, sha) }) // one shard at a time
 	if err != nil {
 		return nil, err
 	}
-	split := lazy.Set().Test
-	if m.Builtin() {
-		split = data.Digits().Test
-	}
+	return chooseExamples(set)
+}
+
+func chooseExamples(set *data.Set) ([]Example, error) {
+	m := set.Manifest
 	shards := slices.DeleteFunc(slices.Clone(m.Shards), func(s data.Shard) bool { return s.Split != data.Test })
 	var examples []Example
 	used := min(len(shards), sampleShards)
@@ -61,23 +51,20 @@ func ChooseExamples(ctx context.Context, m data.Manifest, get func(context.Conte
 		n := min(s.Count, (MaxSamples-len(examples))/(used-k))
 		for i := range n {
 			e := Example{Index: s.First + i*s.Count/n, pixels: make([]byte, m.ImageBytes())}
-			e.Class = split.Example(e.Index, e.pixels)
+			e.Class = set.Test.Example(e.Index, e.pixels)
 			examples = append(examples, e)
 		}
 	}
-	return examples, context.Cause(ctx)
+	return examples, set.Err()
 }
 
 // Examples is ChooseExamples for the data in the run's folder.
-func (t *Trained) Examples(ctx context.Context) ([]Example, error) {
-	store, _, err := t.store()
+func (t *Trained) Examples(context.Context) ([]Example, error) {
+	set, err := t.Set()
 	if err != nil {
 		return nil, err
 	}
-	if t.manifest == nil || store == nil && !t.manifest.Builtin() {
-		return nil, fmt.Errorf("data set %s is not in a run's folder around %s", t.Recipe.Data.Name, t.File)
-	}
-	return ChooseExamples(ctx, *t.manifest, func(_ context.Context, sha digest.Sum) ([]byte, error) { return store.Get(sha) })
+	return chooseExamples(set)
 }
 
 // Sample is an example with the network's answer.
@@ -95,17 +82,13 @@ func (t *Trained) Samples(pool *kernels.Pool, examples []Example) ([]Sample, err
 	if err != nil {
 		return nil, err
 	}
-	in := t.Net.Input()
 	var samples []Sample
 	for some := range slices.Chunk(examples, SamplesAtOnce) {
 		var inputs []*Image
 		for _, e := range some {
-			values := make([]float32, in.Len())
-			preparation.Image(e.pixels, values)
-			inputs = append(inputs, &Image{
-				Path:  fmt.Sprint("test example ", e.Index),
-				Input: tensor.New(tensor.WithShape(in.C, in.H, in.W), tensor.WithBacking(values)),
-			})
+			input := &Image{Path: fmt.Sprint("test example ", e.Index), Input: make([]float32, preparation.Len())}
+			preparation.Image(e.pixels, input.Input)
+			inputs = append(inputs, input)
 		}
 		for i, answers := range t.Predict(pool, inputs, 1) {
 			e := some[i]

@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/job"
+	"convoy/models"
 )
 
 // runDepth is how many folders above a checkpoint to search for its run's.
@@ -16,16 +20,6 @@ const runDepth = 4
 
 // manifestsDir is the folder of the manifests in a data.Store.
 const manifestsDir = "manifests"
-
-// store returns the data store of the checkpoint's run and the manifest of its data, nil if
-// there is none.
-func (t *Trained) store() (*data.Store, *data.Manifest, error) {
-	sum, err := digest.Parse(t.Recipe.Data.Manifest)
-	if err != nil {
-		return nil, nil, err
-	}
-	return storeAround(filepath.Dir(t.File), sum)
-}
 
 // storeAround searches dir and the folders above it for a data store with the manifest sum. It
 // returns nil if there is none.
@@ -45,50 +39,71 @@ func storeAround(dir string, sum digest.Sum) (*data.Store, *data.Manifest, error
 	return nil, nil, nil
 }
 
-// findManifest returns the manifest of the data that the network was trained on, nil if it is
-// not found.
-func (t *Trained) findManifest() (*data.Manifest, error) {
-	if data.Builtin(t.Recipe.Data.Name) {
-		set, err := t.Set()
-		if err != nil {
-			return nil, err
-		}
-		return &set.Manifest, nil
-	}
-	_, m, err := t.store()
-	return m, err
-}
-
-// Set opens the data set that the network was trained on: built in, or from the run's shards.
-// Those are read when they are needed, so check the set's Err afterwards.
-func (t *Trained) Set() (*data.Set, error) {
+// findData looks for the data set that the network was trained on: built in, or in the run's
+// folder around the checkpoint. It is not an error if there is none.
+func (t *Trained) findData() error {
 	d := t.Recipe.Data
 	if data.Builtin(d.Name) {
 		set, err := data.Open(d.Name, "")
-		if err == nil && set.Manifest.Digest().String() != d.Manifest {
-			err = fmt.Errorf("data set %s is not the one that %s was trained on: use the release that trained it", d.Name, t.File)
+		if err != nil {
+			return err
 		}
-		return set, err
+		if set.Manifest.Digest().String() != d.Manifest {
+			return fmt.Errorf("data set %s is not the one that %s was trained on: use the release that trained it", d.Name, t.File)
+		}
+		return t.SetData(set)
 	}
-	store, m, err := t.store()
+	sum, err := digest.Parse(d.Manifest)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if m == nil {
-		return nil, fmt.Errorf("data set %s is not in a run's folder around %s: name it with --data", d.Name, t.File)
+	store, m, err := storeAround(filepath.Dir(t.File), sum)
+	if err != nil || m == nil {
+		return err
 	}
-	return lazily(store, *m)
+	return t.SetShards(*m, func(sha digest.Sum) ([]byte, error) {
+		shard, err := store.Get(sha)
+		return shard, failure.Usage(err)
+	})
 }
 
-// lazily opens a set in a store for reading in order. It ends at its first error.
-func lazily(store *data.Store, m data.Manifest) (*data.Set, error) {
+// Set returns the data set that the network was trained on. It may read its shards only when they
+// are needed, so check its Err afterwards.
+func (t *Trained) Set() (*data.Set, error) {
+	if t.examples == nil {
+		return nil, fmt.Errorf("data set %s is not in a run's folder around %s: name it with --data", t.Recipe.Data.Name, t.File)
+	}
+	return t.examples, nil
+}
+
+// SetShards is SetData for a set whose shards get reads. It is called only for those that are used.
+func (t *Trained) SetShards(m data.Manifest, get func(digest.Sum) ([]byte, error)) error {
+	set, err := lazily(m, m.Needs(max(1, runtime.GOMAXPROCS(0)/2)), get) // a shard for each thread, and some to spare
+	if err != nil {
+		return err
+	}
+	return t.SetData(set)
+}
+
+// lazily opens a set for reading in order, with limit bytes of shards in memory. It ends at its
+// first error.
+func lazily(m data.Manifest, limit int64, get func(digest.Sum) ([]byte, error)) (*data.Set, error) {
 	life, fail := context.WithCancelCause(context.Background())
-	lazy, err := data.Lazily(life, m, m.IndexBytes()+m.Needs(1), folder{store, fail})
+	lazy, err := data.Lazily(life, m, limit, shardSource{get, fail})
 	if err != nil {
 		return nil, err
 	}
 	return lazy.Set(), nil
 }
+
+type shardSource struct {
+	get  func(digest.Sum) ([]byte, error)
+	fail context.CancelCauseFunc
+}
+
+func (s shardSource) Get(_ context.Context, sha digest.Sum) ([]byte, error) { return s.get(sha) }
+
+func (s shardSource) Trouble(err error) { s.fail(err) }
 
 // Accepts returns an error if the network cannot classify a data set's examples.
 func (t *Trained) Accepts(m data.Manifest) error {
@@ -113,11 +128,11 @@ func (t *Trained) SetManifest(m data.Manifest) error {
 	if m.Digest().String() == t.Recipe.Data.Manifest {
 		t.manifest = &m
 	}
-	t.names = classNames(m)
+	t.names = ClassNamesOf(m)
 	return nil
 }
 
-// SetData is SetManifest for an open data set. Its examples then show which form pictures should have.
+// SetData is SetManifest for an open data set. Its examples then show which form images should have.
 func (t *Trained) SetData(set *data.Set) error {
 	if err := t.SetManifest(set.Manifest); err != nil {
 		return err
@@ -126,4 +141,24 @@ func (t *Trained) SetData(set *data.Set) error {
 		t.examples = set
 	}
 	return nil
+}
+
+// preparation returns the recipe's preparation of examples and images. If it uses the
+// mean and deviation of the training data, the manifest must be available.
+func (t *Trained) preparation() (*data.Preparation, error) {
+	in, err := models.InputOf(t.Recipe)
+	if err != nil {
+		return nil, err
+	}
+	d := t.Recipe.Data
+	m := data.Manifest{
+		Name: d.Name, Train: d.Train, Channels: d.Channels, Height: d.Height, Width: d.Width,
+		PixelSums: make([]data.PixelSums, d.Channels),
+	}
+	if t.manifest != nil {
+		m = *t.manifest
+	} else if in.Normalize == job.NormalizeSet {
+		return nil, fmt.Errorf("%s takes inputs normalised by the mean and deviation of data set %s, which is not in a run's folder around it: name it with --data", t.File, d.Name)
+	}
+	return data.NewPreparation(m, in, t.Recipe.Augment, t.Recipe.Seed)
 }

@@ -1,10 +1,9 @@
-// Package inspect examines trained networks: their predictions for pictures, their accuracy
+// Package inspect examines trained networks: their predictions for images, their accuracy
 // on a data set, the feature maps of their layers, and the record of a run.
 //
 // It reads a run's folder or a checkpoint and never writes to them. It computes with the same
 // code as the evaluations of training (data.Preparation, nn.Pass), so loss and counts have
-// the same bits as the run's record. Its API uses gorgonia's tensors for named parameters,
-// pictures and feature maps.
+// the same bits as the run's record.
 package inspect
 
 import (
@@ -15,8 +14,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-
-	"gorgonia.org/tensor"
 
 	"convoy/checkpoint"
 	"convoy/data"
@@ -33,7 +30,7 @@ import (
 
 // Trained is a trained network: the state of a checkpoint and its recipe.
 type Trained struct {
-	File   string // the checkpoint's path
+	File   string // the checkpoint's path, or another name for it in messages
 	Recipe job.Recipe
 	Step   int // of the run
 	Digest digest.Sum
@@ -43,7 +40,7 @@ type Trained struct {
 	footprint footprint
 	manifest  *data.Manifest // of the data that it was trained on, nil if it was not found
 	names     []string       // of the classes
-	examples  *data.Set      // passed to SetData
+	examples  *data.Set      // that data set, or nil
 	form      *figure.Form   // of the examples' figures, nil until it is needed
 }
 
@@ -71,12 +68,9 @@ func Open(run string) (*Trained, error) {
 		return nil, err
 	}
 	t.Params = state.Model()
-	if t.manifest, err = t.findManifest(); err != nil {
+	t.names = ClassNamesOf(data.Manifest{Classes: t.Recipe.Data.Classes})
+	if err := t.findData(); err != nil {
 		return nil, err
-	}
-	t.names = classNames(data.Manifest{Classes: t.Recipe.Data.Classes})
-	if t.manifest != nil {
-		t.names = classNames(*t.manifest)
 	}
 	return t, nil
 }
@@ -86,22 +80,15 @@ func (t *Trained) viewer(pool *kernels.Pool) *nn.Viewer {
 	return t.Net.NewPass(pool).Viewer(t.Recipe.Views(t.Step))
 }
 
-// Parameters returns the network's parameters by their names in PyTorch. They share memory
-// with Params.
-func (t *Trained) Parameters() map[string]*tensor.Dense {
-	named := map[string]*tensor.Dense{}
-	for _, x := range t.Net.Tensors() {
-		window := t.Params[x.Offset : x.Offset+x.Len]
-		named[x.Name] = tensor.New(tensor.WithShape(x.Dims...), tensor.WithBacking(window))
-	}
-	return named
-}
+// Manifest describes the data that the network was trained on. It is nil if that was not found.
+func (t *Trained) Manifest() *data.Manifest { return t.manifest }
 
 // ClassNames returns a name for each class, from the data set that the network was trained on
 // or that was passed to SetManifest. Classes without names have their numbers.
 func (t *Trained) ClassNames() []string { return slices.Clone(t.names) }
 
-func classNames(m data.Manifest) []string {
+// ClassNamesOf returns a name for each class of a data set.
+func ClassNamesOf(m data.Manifest) []string {
 	if len(m.ClassNames) == m.Classes {
 		return slices.Clone(m.ClassNames)
 	}

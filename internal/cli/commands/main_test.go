@@ -18,6 +18,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/formats/picture"
 	"convoy/internal/test/binaries"
+	"convoy/internal/test/testports"
 )
 
 // leakChecked fails a run of tests that passed but left goroutines behind.
@@ -42,6 +43,10 @@ func TestScript(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
+		Setup: func(env *testscript.Env) error { // a mistyped name must not reach a cluster on this machine
+			env.Setenv("CONVOY_ADDR", testports.Address(t))
+			return nil
+		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"exits":    exits,
 			"idx":      idx,

@@ -1,13 +1,9 @@
 package commands
 
 import (
-	"bytes"
-	"fmt"
 	"image"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -17,9 +13,7 @@ import (
 	"convoy/data"
 	"convoy/internal/cli/commands/modelcmd"
 	"convoy/internal/formats/picture"
-	"convoy/internal/inspect"
 	"convoy/internal/runs"
-	"convoy/internal/text/layout"
 )
 
 // digit writes a digit of the built-in set as a PNG file: digit FILE.
@@ -85,69 +79,4 @@ func evaluation(t *testing.T, run string, flags ...string) modelcmd.EvaluationJS
 	t.Helper()
 	out := command(t, append([]string{"model", "eval", run, "-o", "json"}, flags...)...)
 	return decode[modelcmd.EvaluationJSON](t, out)
-}
-
-func TestEvaluationsFit(t *testing.T) {
-	for _, classes := range []int{modelcmd.PrintedClasses, 1000} {
-		r := modelcmd.Evaluated{T: &inspect.Trained{}}
-		for i := range classes {
-			r.Names = append(r.Names, fmt.Sprint(i, strings.Repeat("柴犬 dog", 30)))
-			r.Confusion = append(r.Confusion, maps.Collect(slices.All(slices.Repeat([]int{12345}, classes))))
-		}
-		var out strings.Builder
-		must(t, r.Print(layout.Screen{Stream: &out, Width: layout.Standard, Notes: &out}))
-		tour{T: t}.fits("model eval", out.String())
-	}
-}
-
-// TestPrintedEvaluation pins the tables of few and of many classes.
-func TestPrintedEvaluation(t *testing.T) {
-	e := inspect.Evaluation{Examples: 10, LossSum: 5, Correct: 7, Top5: 10, Confusion: inspect.Confusion{{0: 4, 2: 1}, {0: 1, 1: 3, 2: 1}, nil}}
-	r := modelcmd.Evaluated{
-		T: &inspect.Trained{File: "model.safetensors", Step: 12}, Data: data.Manifest{Name: "pets"}, Split: "test",
-		Evaluation: e, Names: []string{"cat", "dog", "2"},
-	}
-	r.T.Recipe.Model = "lenet"
-	var out bytes.Buffer
-	if err := r.Print(&out); err != nil {
-		t.Fatal(err)
-	}
-	const want = `model     lenet, state 12 of model.safetensors
-data      pets, 10 test examples
-loss      0.5000
-accuracy  70.00 %
-
-CLASS  EXAMPLES  PRECISION  RECALL
-cat    5         80.00 %    80.00 %
-dog    5         100.00 %   60.00 %
-2      0         0.00 %     -
-
-rows are the classes, columns the predictions
-        0   1   2
-0 cat   4   ·   1
-1 dog   1   3   1
-2       ·   ·   ·
-`
-	if out.String() != want {
-		t.Errorf("printed\n%s\nwant\n%s", out.String(), want)
-	}
-	const n = 21
-	r.Evaluation, r.Names = inspect.Evaluation{Examples: n, Confusion: make(inspect.Confusion, n)}, make([]string, n)
-	for i := range n {
-		r.Names[i] = string(rune('a' + i))
-		r.Confusion[i] = map[int]int{i: 20 + i}
-	}
-	r.Confusion[3][4], r.Confusion[7][9] = 2, 5
-	out.Reset()
-	if err := r.Print(&out); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{
-		"the 10 of 21 classes with the lowest recall\n", "\nh      32        100.00 %   84.38 %\nd      25        100.00 %   92.00 %\n",
-		"the most frequent confusions\nCLASS  PREDICTED  EXAMPLES\nh      j          5\nd      e          2\n",
-	} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("printed\n%s\nwant in it\n%s", out.String(), want)
-		}
-	}
 }

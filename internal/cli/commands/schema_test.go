@@ -26,6 +26,7 @@ import (
 	"convoy/internal/cli/page"
 	"convoy/internal/cli/storage"
 	"convoy/internal/formats/jsonout"
+	"convoy/internal/inspect"
 	"convoy/internal/lab/chaos"
 	"convoy/internal/lab/scaling"
 	"convoy/internal/lab/speed"
@@ -51,8 +52,8 @@ var outputs = map[string]any{
 	"job-sweep job-sweep-cancel job-sweep-status job-sweep-watch train-sweep": runs.SweepJSON{},
 	"job-sweep-dry-run": jobcmd.PlannedSweepJSON{}, "job-sweep-list": []jobcmd.SweepSummaryJSON{},
 	"keys-add": []keyscmd.AddedKeyJSON{}, "keys-init": keyscmd.AuthorityJSON{}, "keys-list keys-revoke": []keyscmd.KeyJSON{},
-	"model-eval": modelcmd.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []modelcmd.Summary{},
-	"model-predict": []modelcmd.PredictionJSON{}, "model-summary": modelcmd.Summary{}, "train": runs.Result{}, "webhook": follow.EndJSON{},
+	"model-eval": modelcmd.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []inspect.Summary{},
+	"model-predict": []modelcmd.PredictionJSON{}, "model-summary": inspect.Summary{}, "train": runs.Result{}, "webhook": follow.EndJSON{},
 }
 
 // synonym matches names for things that have another one.

@@ -1,7 +1,7 @@
 // Package figure finds a single figure in a photograph, such as a digit on paper, and draws
 // it like the examples of MNIST: light on black, with a given size, centred by its mass.
 //
-// The figure can be dark or light, have any colour, and be anywhere in the picture, and the
+// The figure can be dark or light, have any colour, and be anywhere in the image, and the
 // light can be uneven. But it must differ from the background, which must be visible around
 // it. LeCun, Bottou, Bengio and Haffner, "Gradient-based learning applied to document
 // recognition", 1998, section III-A, describe how MNIST was made from scans.
@@ -19,9 +19,9 @@ type Image struct {
 	Channels, Height, Width int
 }
 
-// Figure is a figure in a picture.
+// Figure is a figure in an image.
 type Figure struct {
-	At   image.Rectangle // in the picture
+	At   image.Rectangle // in the image
 	Dark bool            // darker than its background
 
 	ink            field // how much each of its pixels differs from the background
@@ -32,7 +32,7 @@ type Figure struct {
 	corners        bool    // its outline is a rectangle
 }
 
-// Find searches a small copy of the picture. Then it measures the figure in a copy of its
+// Find searches a small copy of the image. Then it measures the figure in a copy of its
 // surroundings, so that a small figure in a large photograph is not blurred.
 const (
 	overview = 256 // pixels, the longer side
@@ -60,7 +60,7 @@ func Find(p Image) (Figure, bool) {
 	return f, true
 }
 
-// find finds the figure in a part of the picture.
+// find finds the figure in a part of the image.
 func (p Image) find(within image.Rectangle) (f Figure, found bool) {
 	if within.Dx() < 2 || within.Dy() < 2 {
 		return f, false
@@ -93,7 +93,7 @@ func (p Image) find(within image.Rectangle) (f Figure, found bool) {
 	return f, true
 }
 
-// cut returns a part of the picture, resized so that its longer side has a length.
+// cut returns a part of the image, resized so that its longer side has a length.
 func (p Image) cut(part image.Rectangle, side int) Image {
 	c := Image{Channels: p.Channels, Height: part.Dy(), Width: part.Dx()}
 	c.Pixels = make([]byte, 0, c.Channels*c.Height*c.Width)
@@ -109,7 +109,7 @@ func (p Image) cut(part image.Rectangle, side int) Image {
 	return c
 }
 
-// fitted scales the sides of a picture so that the longer one has length side.
+// fitted scales the sides of an image so that the longer one has length side.
 func fitted(height, width, side int) (int, int) {
 	longer := max(height, width)
 	scale := func(v int) int { return max(1, (2*v*side+longer)/(2*longer)) }

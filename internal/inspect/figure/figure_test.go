@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// page is a picture of one colour on which rectangles are painted one after the other.
+// page is an image of one colour on which rectangles are painted one after the other.
 type page struct{ Image }
 
 func newPage(width, height int, colour ...byte) page {
@@ -33,14 +33,14 @@ func (p page) four(x, y int, ink ...byte) image.Rectangle {
 	return image.Rect(x, y, x+60, y+100)
 }
 
-// shaded darkens a picture from left to right.
+// shaded darkens an image from left to right.
 func (p page) shaded(by float64) {
 	for i, v := range p.Pixels {
 		p.Pixels[i] = byte(float64(v) * (1 - by*float64(i%p.Width)/float64(p.Width)))
 	}
 }
 
-// scenes are pictures with a four, and where it is.
+// scenes are images with a four, and where it is.
 var scenes = map[string]func() (page, image.Rectangle){
 	"on paper": func() (page, image.Rectangle) {
 		p := newPage(300, 300, 250)

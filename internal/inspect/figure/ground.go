@@ -28,7 +28,7 @@ func (s surface) at(b [terms]float64) int {
 type sample struct {
 	basis [terms]float64
 	value int
-	edge  bool // near the picture's edge
+	edge  bool // near the image's edge
 }
 
 // sampled is how many pixels of a row or column are looked at, at most.
@@ -46,7 +46,7 @@ func samples(plane []byte, height, width int) (all []sample) {
 	return all
 }
 
-// ground fits a surface to a channel. It starts from the light at the picture's edge,
+// ground fits a surface to a channel. It starts from the light at the image's edge,
 // which a figure hardly touches. Where the edge also shows something else, a table for
 // instance, a surface through all of the edge bends towards it, and one that starts even
 // may not follow a strong shade: the one near which more pixels lie is taken.

@@ -81,7 +81,7 @@ func (f field) figure(in image.Rectangle) (at image.Rectangle, ok bool) {
 }
 
 // surrounds reports whether a part is rather something around the figure: a table or a
-// shadow along the picture's edge, or a frame.
+// shadow along the image's edge, or a frame.
 func (f field) surrounds(p part) bool {
 	if 2*p.edge > p.at.Dx()+p.at.Dy() {
 		return true
@@ -134,7 +134,7 @@ func (f field) only(keep []bool) {
 type part struct {
 	pixels []int
 	at     image.Rectangle
-	edge   int // pixels at the picture's edge
+	edge   int // pixels at the image's edge
 }
 
 // parts finds what is connected, diagonally too.

@@ -8,68 +8,62 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client"
 	"convoy/data"
 	"convoy/internal/cli"
-	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/outfile"
-	"convoy/internal/cli/remote"
-	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/weights"
 )
 
 // exportFlags are the flags of `model export`.
 type exportFlags struct {
-	format  string
-	out     cli.Destination
-	data    inputs.DataFlags
-	cluster remote.Flags
-
-	file *outfile.File
+	format string
+	out    cli.Destination
+	networkFlags
 }
 
-func modelExportCommand() *cobra.Command {
+func exportCommand() *cobra.Command {
 	var f exportFlags
 	c := &cobra.Command{
 		Use:   "export RUN|JOB|FILE",
 		Short: "Write a trained network for ONNX runtimes or PyTorch",
-		Long: `Writes the network of a run's folder, a cluster's job or a checkpoint for other
-programs. An ONNX file has the whole network, for batches of any size. A
-safetensors file has the state_dict that PyTorch expects. The metadata of both
-has the names of the classes, and says how to prepare an image. The file appears
-only once it is complete.`,
+		Long: `Writes a trained network for other programs. An ONNX file has the whole network,
+for batches of any size. A safetensors file has the state_dict that PyTorch
+expects. The metadata of both has the names of the classes, and says how to
+prepare an image. The file appears only once it is complete.` + networkHelp,
 		Example: `  coordinator model export runs/resnet18-1 -o pets.onnx
   coordinator model export resnet18-k3v9qa --format safetensors -o pets.safetensors`,
-		Args: cli.One("the folder of a run, a cluster's job or a checkpoint"),
+		Args: cli.One(aNetwork),
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
 	}
 	c.Flags().StringVar(&f.format, "format", "", "onnx or safetensors (default: by the ending of --out)")
 	f.out.Flag(c, "file to write")
 	outfile.Flag(c)
-	f.data.Flags(c, "the run's own")
-	f.cluster.Flags(c, client.DefaultTimeout)
+	f.flags(c)
 	return c
 }
 
-func (f *exportFlags) run(c *cobra.Command, name string) (err error) {
+func (f *exportFlags) run(c *cobra.Command, name string) error {
 	if err := f.check(); err != nil {
 		return err
 	}
-	if f.file, err = outfile.Claim(c, f.out.Path, outfile.Export, name, f.data.Name, f.data.Dir); err != nil {
+	file, err := outfile.Claim(c, f.out.Path, outfile.Export, name, f.data.Name, f.data.Dir)
+	if err != nil {
 		return err
 	}
-	if !cli.OnDisk(name) && !source.FileName.MatchString(name) {
-		return inputs.Opener(c, &f.cluster).WithModel(c.Context(), name, func(path string, m data.Manifest) error { return f.write(c, path, &m) })
-	}
-	switch set, err := f.data.Open(c); {
-	case err != nil:
-		return err
-	case set != nil:
-		return f.write(c, name, &set.Manifest)
-	}
-	return f.write(c, name, nil)
+	return f.withCheckpoint(c, name, func(run runs.Run, path string, set *data.Set) error {
+		if set != nil {
+			return f.write(c, file, path, &set.Manifest)
+		}
+		m, err := run.Manifest(c.Context())
+		if err != nil {
+			return err
+		}
+		return f.write(c, file, path, m)
+	})
 }
 
 // check checks the flags and settles the format.
@@ -88,20 +82,21 @@ func (f *exportFlags) check() error {
 	return nil
 }
 
-func (f *exportFlags) write(c *cobra.Command, path string, m *data.Manifest) error {
-	file, notes, err := weights.Export(path, f.format, m)
+func (f *exportFlags) write(c *cobra.Command, file *outfile.File, path string, m *data.Manifest) error {
+	content, notes, err := weights.Export(path, f.format, m)
 	if err != nil {
 		return failure.Usage(err)
 	}
-	if err := f.file.Write(file); err != nil {
+	if err := file.Write(content); err != nil {
 		return err
 	}
 	if err := cli.PrintNotes(c.ErrOrStderr(), notes); err != nil {
 		return err
 	}
-	return f.out.Print(c, ExportJSON{f.out.Path, f.format, len(file)}, "%s: %s, %.1f MB", f.out.Path, f.format, float64(len(file))/1e6)
+	return f.out.Print(c, ExportJSON{f.out.Path, f.format, len(content)}, "%s: %s, %s", f.out.Path, f.format, host.Bytes(int64(len(content))))
 }
 
+// ExportJSON is what `model export -o json` prints.
 type ExportJSON struct {
 	File   string `json:"file"`
 	Format string `json:"file_format"`

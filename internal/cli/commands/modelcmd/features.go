@@ -1,10 +1,12 @@
 package modelcmd
 
 import (
+	"image"
+
 	"github.com/spf13/cobra"
 
+	"convoy/data"
 	"convoy/internal/cli"
-	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
@@ -17,21 +19,20 @@ type featureFlags struct {
 	layer   string
 	out     cli.Destination
 	filters bool
-	picture pictureFlags
-	data    inputs.DataFlags
+	image   imageFlags
+	networkFlags
 }
 
-func modelFeaturesCommand() *cobra.Command {
+func featuresCommand() *cobra.Command {
 	var f featureFlags
 	c := &cobra.Command{
-		Use:   "features RUN [IMAGE]",
+		Use:   "features RUN|JOB|FILE [IMAGE]",
 		Short: "Draw the feature maps of a layer",
-		Long: `Draws the feature maps that a layer of a trained network computes for a picture:
+		Long: `Draws the feature maps that a layer of a trained network computes for an image:
 one tile for each channel, each scaled to its own range of values. The names of
-the layers are those of ` + "`coordinator model summary`" + `. Pictures are read as by
+the layers are those of ` + "`coordinator model summary`" + `. Images are read as by
 ` + "`coordinator model predict`" + `. With --filters the command draws the kernels of the
-first convolution instead, which needs no picture. RUN is the folder of a run, or
-a checkpoint's .safetensors file.`,
+first convolution instead, which needs no image.` + networkHelp,
 		Example: `  coordinator model features runs/lenet-relu-1 seven.png --layer 1 -o maps.png
   coordinator model features runs/lenet-relu-1 --filters -o kernels.png`,
 		Args: cobra.RangeArgs(1, 2),
@@ -43,62 +44,69 @@ a checkpoint's .safetensors file.`,
 			if err != nil {
 				return err
 			}
-			t, _, err := openRun(c, args[0], f.data)
-			if err != nil {
-				return err
-			}
-			g, err := f.grid(c, t, args[1:])
-			if err != nil {
-				return err
-			}
-			img, err := g.Draw()
-			if err != nil {
-				return failure.Usage(err)
-			}
-			if err := file.WritePNG(img); err != nil {
-				return err
-			}
-			return f.out.Print(c, cli.FileJSON{File: f.out.Path}, "%s: %s; %s", f.out.Path, g.Title, g.Lines[0])
+			return f.withNetwork(c, args[0], func(t *inspect.Trained, _ *data.Set) error { return f.draw(c, file, t, args[1:]) })
 		},
 	}
 	c.Flags().StringVar(&f.layer, "layer", "", "layer to draw")
 	c.Flags().BoolVar(&f.filters, "filters", false, "draw the kernels of the first convolution")
-	f.picture.flags(c)
-	f.data.Flags(c, "the run's own")
+	f.image.flags(c)
+	f.flags(c)
 	f.out.Flag(c, "file to draw into, PNG")
 	outfile.Flag(c)
 	return c
 }
 
 // check rejects flags that contradict each other.
-func (f featureFlags) check(args []string) error {
+func (f *featureFlags) check(args []string) error {
 	switch {
 	case f.out.Path == "":
 		return failure.Usagef("name the file to draw into with -o")
 	case f.filters && (f.layer != "" || len(args) > 1):
-		return failure.Usagef("--filters draws the first convolution's kernels: leave out --layer and the picture")
+		return failure.Usagef("--filters draws the first convolution's kernels: leave out --layer and the image")
 	case !f.filters && len(args) < 2:
-		return failure.Usagef("name a picture, or draw the first convolution's kernels with --filters")
+		return failure.Usagef("name an image, or draw the first convolution's kernels with --filters")
 	case !f.filters && f.layer == "":
 		return failure.Usagef("name the layer to draw with --layer (see `coordinator model summary`)")
 	}
 	return nil
 }
 
-// grid draws the picture that the flags ask for.
-func (f featureFlags) grid(c *cobra.Command, t *inspect.Trained, images []string) (picture.Grid, error) {
-	if f.filters {
-		g, err := t.Filters()
-		return g, failure.Usage(err)
-	}
-	pictures, err := f.picture.open(c, t, images)
+func (f *featureFlags) draw(c *cobra.Command, file *outfile.PictureFile, t *inspect.Trained, images []string) error {
+	g, err := f.grid(c, t, images)
 	if err != nil {
-		return picture.Grid{}, err
-	}
-	var g picture.Grid
-	err = cli.WithPool(0, func(pool *kernels.Pool) (err error) {
-		g, err = t.FeatureGrid(pool, pictures[0], f.layer)
 		return failure.Usage(err)
+	}
+	if err := drawInto(file, g.Draw); err != nil {
+		return err
+	}
+	return f.out.Print(c, cli.FileJSON{File: f.out.Path}, "%s: %s; %s", f.out.Path, g.Title, g.Lines[0])
+}
+
+func drawInto(file *outfile.PictureFile, draw func() (*image.RGBA, error)) error {
+	img, err := draw()
+	if err != nil {
+		return failure.Usage(err)
+	}
+	return file.WritePNG(img)
+}
+
+// grid returns the tiles that the flags ask for. A folder stands for its first image.
+func (f *featureFlags) grid(c *cobra.Command, t *inspect.Trained, images []string) (g picture.Grid, err error) {
+	if f.filters {
+		return t.Filters()
+	}
+	files, err := inspect.ImageFiles(images[0])
+	if err != nil {
+		return g, err
+	}
+	p, err := t.Image(files[0], f.image.ImageOptions)
+	if err != nil {
+		return g, err
+	}
+	f.image.warn(c, t, p)
+	err = cli.WithPool(0, func(pool *kernels.Pool) (err error) {
+		g, err = t.FeatureGrid(pool, p, f.layer)
+		return err
 	})
 	return g, err
 }

@@ -6,12 +6,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
+	"convoy/internal/inspect"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/job"
 	"convoy/models"
 )
 
-func modelListCommand() *cobra.Command {
+func listCommand() *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "list",
@@ -21,10 +23,10 @@ ten classes, and the default learning rate.`,
 		Example: "  coordinator model list",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			list := []Summary{}
+			list := []inspect.Summary{}
 			rows := [][]string{{"MODEL", "INPUT", "PARAMETERS", "MACS", "LR", "ABOUT"}}
 			for _, m := range models.All() {
-				s, err := summaryOf(m, summaryOptions{input: m.Input, classes: DefaultClasses, algorithm: "auto"})
+				s, err := inspect.Summarize(m, inspect.SummaryOptions{Input: m.Input, Classes: DefaultClasses, Algorithm: job.AlgorithmAuto})
 				if err != nil {
 					return err
 				}

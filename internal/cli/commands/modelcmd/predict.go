@@ -1,86 +1,116 @@
 package modelcmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"convoy/data"
 	"convoy/internal/cli"
-	"convoy/internal/cli/inputs"
+	"convoy/internal/cli/progress"
 	"convoy/internal/inspect"
+	"convoy/internal/system/failure"
 	"convoy/internal/text/printable"
 	"convoy/kernels"
 )
 
-// predicted is the number of classes shown for a picture.
-const predicted = 5
-
-func modelPredictCommand() *cobra.Command {
+func predictCommand() *cobra.Command {
 	var o cli.Output
-	var d inputs.DataFlags
-	var f pictureFlags
+	var n networkFlags
+	var f imageFlags
 	c := &cobra.Command{
-		Use:   "predict RUN IMAGE...",
-		Short: "Classify pictures with a trained network",
-		Long: `Shows the five most probable classes of each picture. Pictures are PNG, JPEG,
-GIF, BMP, WebP, TIFF or PNM files, or folders of them. RUN is the folder of a
-run, or a checkpoint's .safetensors file. Each picture is converted to grey or
-RGB and resized like the examples that the network was trained on.
+		Use:   "predict RUN|JOB|FILE IMAGE...",
+		Short: "Classify images with a trained network",
+		Long: `Shows the five most probable classes of each image. Images are PNG, JPEG, GIF,
+BMP, WebP, TIFF or PNM files, or folders of them. Each image is converted to
+grey or RGB and resized like the examples that the network was trained on.
 
 If those examples are single figures on black, such as MNIST's digits, the
-command finds the figure in the picture, cuts it out and centres it in the same
-way. The line above the classes says so. --as-is uses the whole picture instead;
+command finds the figure in the image, cuts it out and centres it in the same
+way. The line above the classes says so. --as-is uses the whole image instead;
 --invert then exchanges light and dark.
 
 The names of the classes come from the data set. For a checkpoint outside its
-run's folder, name the set with --data.`,
+run's folder, name the set with --data.` + networkHelp,
 		Example: `  coordinator model predict runs/lenet-relu-1 seven.png
   coordinator model predict runs/lenet-relu-1 scan.tif photo.jpg -o json`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return fmt.Errorf("%d arguments: want a run's folder or a checkpoint, and the pictures", len(args))
+				return fmt.Errorf("%d arguments: want a run's folder, a checkpoint or a cluster's job, and the images", len(args))
 			}
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			t, _, err := openRun(c, args[0], d)
-			if err != nil {
-				return err
-			}
-			pictures, wrong := f.open(c, t, args[1:])
-			if len(pictures) == 0 {
-				return wrong
-			}
-			err = cli.WithPool(0, func(pool *kernels.Pool) error {
-				return printPredictions(c.OutOrStdout(), o, pictures, t.Predict(pool, pictures, predicted))
+			return n.withNetwork(c, args[0], func(t *inspect.Trained, _ *data.Set) error {
+				return cli.WithPool(0, func(pool *kernels.Pool) error {
+					meter := progress.Start(c, "classifying", "images")
+					list, unread := t.Classify(c.Context(), pool, args[1:], f.ImageOptions, meter.Count)
+					meter.Close()
+					if len(list) == 0 {
+						return cmp.Or(c.Context().Err(), failure.Usage(unread))
+					}
+					images := make([]*inspect.Image, len(list))
+					for i := range list {
+						images[i] = list[i].Image
+					}
+					f.warn(c, t, images...)
+					return cmp.Or(printPredictions(c.OutOrStdout(), o, list), failure.Usage(unread))
+				})
 			})
-			if err != nil {
-				return err
-			}
-			return wrong // the readable pictures were classified
 		},
 	}
-	d.Flags(c, "the run's own")
+	n.flags(c)
 	f.flags(c)
 	o.Flag(c)
 	return c
 }
 
-// PredictionJSON is one picture of `model predict -o json`.
+// imageFlags are the flags for reading images.
+type imageFlags struct{ inspect.ImageOptions }
+
+func (f *imageFlags) flags(c *cobra.Command) {
+	c.Flags().BoolVar(&f.Invert, "invert", false, "exchange light and dark")
+	c.Flags().BoolVar(&f.Whole, "as-is", false, "use the whole image: do not look for a figure in it")
+}
+
+// warn says if images may not look like the examples that the network was trained on.
+func (f imageFlags) warn(c *cobra.Command, t *inspect.Trained, images ...*inspect.Image) {
+	say := func(format string, args ...any) { // the answers matter more than a warning that cannot be written
+		_, _ = fmt.Fprintln(c.ErrOrStderr(), "warning:", printable.Text(fmt.Sprintf(format, args...)))
+	}
+	if !f.Whole {
+		if err := t.FigureTrouble(); err != nil {
+			say("%v, so whole images are used: name the set with --data", err)
+		}
+	}
+	remedy := "--invert exchanges light and dark"
+	if f.Invert {
+		remedy = "leave out --invert"
+	}
+	for _, p := range images {
+		if p.Light && t.TrainedOnDark() {
+			say("%s is light at its border, but the network was trained on light figures on a dark background: %s", p.Path, remedy)
+		}
+	}
+}
+
+// PredictionJSON is one image of `model predict -o json`.
 type PredictionJSON struct {
 	Image       string      `json:"image"`
 	Height      int         `json:"height"` // of the file, in pixels
 	Width       int         `json:"width"`
 	Predictions []classJSON `json:"predictions"` // the most probable first
-	// Changes to the picture; empty if there were none.
+	// Changes to the image; empty if there were none.
 	Turned     bool     `json:"turned,omitempty"`     // upright, as the camera recorded
 	Background string   `json:"background,omitempty"` // behind transparent pixels
 	Figure     *boxJSON `json:"figure,omitempty"`     // the part that was cut out and centred
 	Inverted   bool     `json:"inverted,omitempty"`   // the figure was darker than its ground
 }
 
-// boxJSON is a part of a picture, in pixels from its upper left corner.
+// boxJSON is a part of an image, in pixels from its upper left corner.
 type boxJSON struct {
 	X      int `json:"x"`
 	Y      int `json:"y"`
@@ -94,35 +124,27 @@ type classJSON struct {
 	Probability float64 `json:"probability"`
 }
 
-func printPredictions(w io.Writer, o cli.Output, pictures []*inspect.Image, all [][]inspect.Prediction) error {
-	list := make([]PredictionJSON, len(pictures))
-	for i, p := range pictures {
-		list[i] = PredictionJSON{
-			Image: p.Path, Height: p.Height, Width: p.Width,
-			Turned: p.Turned, Background: p.Background, Inverted: p.Inverted,
-		}
-		if at := p.Figure; !at.Empty() {
-			list[i].Figure = &boxJSON{at.Min.X, at.Min.Y, at.Dx(), at.Dy()}
-		}
-		for _, c := range all[i] {
-			list[i].Predictions = append(list[i].Predictions, classJSON{c.Class, c.Name, c.Probability})
-		}
-	}
+func printPredictions(w io.Writer, o cli.Output, list []inspect.Classified) error {
 	if o == cli.JsonOutput {
-		return cli.WriteJSON(w, list)
-	}
-	for i, p := range list {
-		done := pictures[i].String()
-		if done != "" {
-			done = ": " + done
-		}
-		if _, err := fmt.Fprintf(w, "%s, %d×%d%s\n", printable.Text(p.Image), p.Width, p.Height, done); err != nil {
-			return err
-		}
-		for _, c := range p.Predictions {
-			if _, err := fmt.Fprintf(w, "  %6.2f %%  %s\n", 100*c.Probability, printable.Text(c.Name)); err != nil {
-				return err
+		all := make([]PredictionJSON, len(list))
+		for i, p := range list {
+			all[i] = PredictionJSON{Image: p.Path, Height: p.Height, Width: p.Width, Turned: p.Turned, Background: p.Background, Inverted: p.Inverted}
+			for _, c := range p.Predictions {
+				all[i].Predictions = append(all[i].Predictions, classJSON(c))
 			}
+			if at := p.Figure; !at.Empty() {
+				all[i].Figure = &boxJSON{at.Min.X, at.Min.Y, at.Dx(), at.Dy()}
+			}
+		}
+		return cli.WriteJSON(w, all)
+	}
+	for _, p := range list {
+		lines := strings.TrimSuffix(fmt.Sprintf("%s, %d×%d: %s", printable.Text(p.Path), p.Width, p.Height, p.Changes), ": ")
+		for _, c := range p.Predictions {
+			lines += fmt.Sprintf("\n  %6.2f %%  %s", 100*c.Probability, printable.Text(c.Name))
+		}
+		if _, err := fmt.Fprintln(w, lines); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -1,0 +1,85 @@
+package modelcmd
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/data"
+	"convoy/internal/inspect"
+	"convoy/internal/text/layout"
+)
+
+func TestEvaluationsFit(t *testing.T) {
+	for _, classes := range []int{printedClasses, 1000} {
+		r := evaluated{network: &inspect.Trained{}}
+		for i := range classes {
+			r.names = append(r.names, fmt.Sprint(i, strings.Repeat("柴犬 dog", 30)))
+			r.Confusion = append(r.Confusion, maps.Collect(slices.All(slices.Repeat([]int{12345}, classes))))
+		}
+		var out strings.Builder
+		if err := r.print(layout.Screen{Stream: &out, Width: layout.Standard, Notes: &out}); err != nil {
+			t.Fatal(err)
+		}
+		for line := range strings.SplitSeq(out.String(), "\n") {
+			if layout.Width(line) > layout.Standard {
+				t.Errorf("%d classes: a line of %d columns:\n%s", classes, layout.Width(line), line)
+			}
+		}
+	}
+}
+
+// TestPrintedEvaluation pins the tables of few and of many classes.
+func TestPrintedEvaluation(t *testing.T) {
+	e := inspect.Evaluation{Examples: 10, LossSum: 5, Correct: 7, Top5: 10, Confusion: inspect.Confusion{{0: 4, 2: 1}, {0: 1, 1: 3, 2: 1}, nil}}
+	r := evaluated{
+		network: &inspect.Trained{File: "model.safetensors", Step: 12}, data: data.Manifest{Name: "pets"}, split: "test",
+		Evaluation: e, names: []string{"cat", "dog", "2"},
+	}
+	r.network.Recipe.Model = "lenet"
+	var out bytes.Buffer
+	if err := r.print(&out); err != nil {
+		t.Fatal(err)
+	}
+	const want = `model     lenet, state 12 of model.safetensors
+data      pets, 10 test examples
+loss      0.5000
+accuracy  70.00 %
+
+CLASS  EXAMPLES  PRECISION  RECALL
+cat    5         80.00 %    80.00 %
+dog    5         100.00 %   60.00 %
+2      0         0.00 %     -
+
+rows are the classes, columns the predictions
+        0   1   2
+0 cat   4   ·   1
+1 dog   1   3   1
+2       ·   ·   ·
+`
+	if out.String() != want {
+		t.Errorf("printed\n%s\nwant\n%s", out.String(), want)
+	}
+	const n = 21
+	r.Evaluation, r.names = inspect.Evaluation{Examples: n, Confusion: make(inspect.Confusion, n)}, make([]string, n)
+	for i := range n {
+		r.names[i] = string(rune('a' + i))
+		r.Confusion[i] = map[int]int{i: 20 + i}
+	}
+	r.Confusion[3][4], r.Confusion[7][9] = 2, 5
+	out.Reset()
+	if err := r.print(&out); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"the 10 of 21 classes with the lowest recall\n", "\nh      32        100.00 %   84.38 %\nd      25        100.00 %   92.00 %\n",
+		"the most frequent confusions\nCLASS  PREDICTED  EXAMPLES\nh      j          5\nd      e          2\n",
+	} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("printed\n%s\nwant in it\n%s", out.String(), want)
+		}
+	}
+}
