@@ -49,11 +49,11 @@ type Identity struct {
 	Name string
 }
 
-// String returns the role and the name, "" for nobody.
+// String returns the role and the name, "" for the zero value.
 func (id Identity) String() string { return strings.TrimSpace(string(id.Role) + " " + id.Name) }
 
 // Covers reports whether a worker with this key may call itself id: the key's name, or that
-// name with a hyphen and more. So many workers can share one key.
+// name with a hyphen and more. That lets many workers share one key.
 func (id Identity) Covers(worker string) bool {
 	return worker == id.Name || strings.HasPrefix(worker, id.Name+"-")
 }

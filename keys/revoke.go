@@ -13,7 +13,7 @@ import (
 )
 
 // Revoke adds lists of revoked keys, and ends the connections of those keys. A list counts
-// because the authority has signed it, whoever brings it. Lists only add up, so an old one never
+// because the authority has signed it, from any sender. Lists only add up, so an old one never
 // brings a key back.
 func (r *Ring) Revoke(lists ...[]byte) (err error) {
 	var ended []*watch

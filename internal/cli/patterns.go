@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// expanded replaces arguments such as pictures\*.png by the matching files, which Windows'
+// expanded replaces arguments such as images\*.png by the matching files, which Windows'
 // shells do not do. Flags and their values stay.
 func expanded(root *cobra.Command, args []string) []string {
 	c, _, err := root.Find(args)

@@ -69,7 +69,7 @@ func (p Probes) Serve(metrics http.Handler, listening func(url string)) (stop fu
 		mux.Handle("GET "+probe.path, probe.handler)
 		s := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, WriteTimeout: 30 * time.Second, MaxHeaderBytes: 1 << 16}
 		servers = append(servers, s)
-		serving.Go(func() { _ = s.Serve(l) }) // a probe is no reason to stop training
+		serving.Go(func() { _ = s.Serve(l) }) // a failed probe must not stop training
 		listening("http://" + l.Addr().String() + probe.path)
 	}
 	return stop, nil

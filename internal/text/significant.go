@@ -3,7 +3,7 @@ package text
 import "strconv"
 
 // Significant writes a measurement with three significant digits and no exponent. It keeps all
-// digits before the point, and at most two behind it.
+// digits before the point, and at most two after it.
 func Significant(x float64) string {
 	decimals := 2
 	for limit := 10.0; decimals > 0 && x >= limit; limit *= 10 {

@@ -13,6 +13,7 @@ import (
 	"convoy/api"
 )
 
+// Of returns a count with its total: 3/10.
 func Of[N uint32 | uint64](n, total N) string { return fmt.Sprintf("%d/%d", n, total) }
 
 // Loss returns a loss in at most nine characters, also that of a job that diverges.
@@ -70,14 +71,7 @@ func At(digest string, step uint64) string {
 	return fmt.Sprintf("%s (state %d)", digest, step)
 }
 
-// Held returns the step of the state that a process holds, "" if it has no job.
-func Held(job string, step uint64) string {
-	if job == "" {
-		return ""
-	}
-	return fmt.Sprint(step)
-}
-
+// Span returns a half-open range by its first and last number.
 func Span(low, high uint32) string {
 	if low == high {
 		return ""
@@ -93,13 +87,6 @@ func Short(digest string) string {
 	return digest[:12]
 }
 
-func Yes(b bool) string {
-	if b {
-		return "yes"
-	}
-	return "no"
-}
-
 // Local returns a time in this machine's time zone.
 func Local(unixNanos int64) string {
 	if unixNanos == 0 {
@@ -108,9 +95,8 @@ func Local(unixNanos int64) string {
 	return time.Unix(0, unixNanos).Format("2006-01-02 15:04:05")
 }
 
-func Phase(p api.Phase) string {
-	return p.Name()
-}
+// Phase returns the name of a phase.
+func Phase(p api.Phase) string { return p.Name() }
 
 // Instant returns a time in RFC 3339 and UTC.
 func Instant(unixNanos int64) string {
@@ -158,12 +144,12 @@ func Roughly(d time.Duration) string {
 	}
 }
 
-func Millis(ms float64) string { return fmt.Sprintf("%.0f ms", ms) }
-
+// Outcome returns the name of a trial's outcome.
 func Outcome(t *api.Trial) string {
 	return strings.ToLower(strings.TrimPrefix(t.GetOutcome().String(), "OUTCOME_"))
 }
 
+// SweepPhase returns running, cancelled, failed or finished.
 func SweepPhase(r *api.SweepRecord) string {
 	switch {
 	case !r.GetEnded():

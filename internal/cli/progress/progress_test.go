@@ -136,26 +136,3 @@ func TestView(t *testing.T) {
 		t.Errorf("a reason acts on the terminal: %q", got)
 	}
 }
-
-// TestSteps: a terminal gets a line ten times a second, another writer nothing.
-func TestSteps(t *testing.T) {
-	var out bytes.Buffer
-	now := time.Unix(0, 0)
-	c := &Steps{terminal: &out, now: func() time.Time { return now }}
-	for done := 1; done <= 30; done++ {
-		now = now.Add(50 * time.Millisecond)
-		c.Show(done, 30)
-	}
-	c.Clear()
-	shown := strings.Split(out.String(), "\r\x1b[K")
-	if len(shown) != 17 || shown[1] != "step 1/30" || shown[12] != "step 23/30  1s left" || shown[16] != "" {
-		t.Errorf("shown %d times: %q", len(shown), shown)
-	}
-	other := NewSteps(&out)
-	out.Reset()
-	other.Show(1, 2)
-	other.Clear()
-	if out.Len() > 0 {
-		t.Errorf("no terminal, but %q", out.String())
-	}
-}

@@ -53,7 +53,7 @@ func (f Flags) OpenPage(cfg coordinator.Config) (*door.Door, error) {
 		f.page.Address = page.AnyPage
 	}
 	d, err := f.page.Listen(listener)
-	if err != nil && !f.page.Fixed() { // a page that nobody asked for stops nothing
+	if err != nil && !f.page.Fixed() { // the default page must not stop the coordinator
 		listener.Log.Warn("no page", zap.Error(err))
 		return nil, nil
 	}

@@ -27,7 +27,7 @@ func (q *Query) Page(records []*api.JobRecord, statusOf func(*api.JobRecord) *ap
 	var after place
 	b, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil || json.Unmarshal(b, &after) != nil || len(after.Values) != len(q.order) {
-		return Page{}, errors.New("the page token is not of this query: start again without one")
+		return Page{}, errors.New("the page token belongs to another query: start again without one")
 	}
 	return q.pageAfter(q.remaining(records, after), statusOf, &after, size), nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"convoy/api"
+	"convoy/internal/system/host"
 	"convoy/job"
 )
 
@@ -119,8 +120,8 @@ func (s step) thinLink(seconds float64) finding {
 	if w := slices.MaxFunc(s.Workers, func(a, b *api.WorkerTiming) int { return cmp.Compare(a.SendSeconds, b.SendSeconds) }); s.busy > 1 {
 		where = ", longest for " + w.Worker
 	}
-	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The network takes %s%s, and carries %.1f MB at an estimated %.0f Mbit/s: %s or a larger batch saves up to that share.",
-		s.part(seconds), where, float64(s.LinkBytes)/1e6, 8*float64(s.LinkBytes)/seconds/1e6, strings.Join(remedies, ", "))}
+	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The network takes %s%s, and carries %s at an estimated %.0f Mbit/s: %s or a larger batch saves up to that share.",
+		s.part(seconds), where, host.Bytes(int64(s.LinkBytes)), 8*float64(s.LinkBytes)/seconds/1e6, strings.Join(remedies, ", "))}
 }
 
 func (s step) tooMany() finding {

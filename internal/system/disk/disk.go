@@ -39,7 +39,7 @@ func Room(dir string, n int64) error {
 func Measure(dir string) (Space, error) {
 	s, err := measure(dir)
 	if err == nil && s.Total <= 0 {
-		err = errors.New("the file system does not tell its size")
+		err = errors.New("the file system does not report its size")
 	}
 	if err != nil {
 		return Space{}, fmt.Errorf("free space of %s: %w", dir, err)

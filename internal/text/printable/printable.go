@@ -1,7 +1,7 @@
 // Package printable keeps names from acting on whatever shows them. The name of a file, a class or
 // a tensor may have escape sequences, line breaks, direction marks or bytes that are not UTF-8.
 //
-// The functions write such characters as escapes and leave backslashes alone, so applying one
+// The functions write such characters as escapes and keep backslashes, so applying one
 // twice changes nothing. Call them at the boundary: in a stream, a table or a picture.
 package printable
 

@@ -15,7 +15,6 @@ import (
 	"convoy/internal/jobs/source"
 	"convoy/internal/lab/chaos"
 	"convoy/internal/system/failure"
-	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
 
@@ -120,15 +119,18 @@ func prepareChaos(c *cobra.Command, o *chaos.Options, path string, sets []string
 	return nil
 }
 
+func millis(ms float64) string { return fmt.Sprintf("%.0f ms", ms) }
+
+// PrintChaos prints the report of `chaos`.
 func PrintChaos(w io.Writer, r chaos.Report) error {
 	rows := [][]string{{"AT", "STEP", "FAULT", "TARGET", "LONGEST WAIT"}}
 	for _, e := range r.Timeline {
-		rows = append(rows, []string{fmt.Sprintf("%.1f s", e.AtMS/1000), fmt.Sprint(e.Step), string(e.Kind), e.Target, text.Millis(e.RecoveryMS)})
+		rows = append(rows, []string{fmt.Sprintf("%.1f s", e.AtMS/1000), fmt.Sprint(e.Step), string(e.Kind), e.Target, millis(e.RecoveryMS)})
 	}
 	kinds := [][]string{{"FAULT", "TIMES", "P50", "P99", "MAX"}}
 	for _, k := range chaos.All {
 		if q, any := r.Recovery[k]; any {
-			kinds = append(kinds, []string{string(k), fmt.Sprint(r.Faults[k]), text.Millis(q.P50MS), text.Millis(q.P99MS), text.Millis(q.MaxMS)})
+			kinds = append(kinds, []string{string(k), fmt.Sprint(r.Faults[k]), millis(q.P50MS), millis(q.P99MS), millis(q.MaxMS)})
 		}
 	}
 	for _, t := range [][][]string{rows, kinds} {
@@ -148,7 +150,7 @@ func PrintChaos(w io.Writer, r chaos.Report) error {
 		{"reference", r.ReferenceDigest},
 		{"digest", r.Digest},
 		{"steps", fmt.Sprintf("%d, %d lost, %d divided among other workers", r.Steps, r.StepsLost, r.Reassigned)},
-		{"longest wait", fmt.Sprintf("median %s, 99th percentile %s", text.Millis(r.RecoveryP50MS), text.Millis(r.RecoveryP99MS))},
+		{"longest wait", fmt.Sprintf("median %s, 99th percentile %s", millis(r.RecoveryP50MS), millis(r.RecoveryP99MS))},
 		{"undisturbed", fmt.Sprintf("%.1f ms a step, %.1f s in total", r.StepMS, r.ReferenceSeconds)},
 		{"disturbed", fmt.Sprintf("%.1f s in total", r.Seconds)},
 	}

@@ -127,6 +127,7 @@ func (f *scalingOptions) run(c *cobra.Command) error {
 	return err
 }
 
+// PrintScaling prints the tables of `bench scaling`.
 func PrintScaling(w io.Writer, r scaling.Result) error {
 	var head strings.Builder
 	fmt.Fprintf(&head, "%s, %s scaling, %d threads a worker, %d CPUs (%s)", r.Model, r.Mode, r.Threads, r.CPUs, runtime.GOARCH)

@@ -26,7 +26,7 @@ func recoverCommand() *cobra.Command {
 folder. Then start it again and add others. It keeps its jobs, data sets and
 checkpoints; whatever only the other coordinators had is lost.
 
-Use it only if a majority is gone for good. If the coordinators still have their
+Use it only if a majority is permanently lost. If the coordinators still have their
 data folders and only their addresses changed, nothing is lost: start all of
 them with the new addresses in --peers.`,
 		Example: "  coordinator cluster recover --store /var/lib/convoy",

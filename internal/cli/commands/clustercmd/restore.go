@@ -32,8 +32,8 @@ func restoreCommand() *cobra.Command {
 		Short: "Make a new cluster's data folder from a backup",
 		Long: `Unpacks a backup into a new or empty data folder. Do this with the same file for
 each coordinator of the new cluster, then start them as for any new cluster.
-Their number, names and addresses are free. Jobs that were running continue
-from their checkpoints, to the same digests.`,
+Their number, names and addresses can differ. Jobs that were running
+continue from their checkpoints, to the same digests.`,
 		Example: `  coordinator cluster restore convoy.tar --store /var/lib/convoy
   coordinator cluster restore convoy.tar --check`,
 		Args: cli.One(aBackup),

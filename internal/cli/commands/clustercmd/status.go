@@ -41,6 +41,7 @@ still copies data, "ready" just before it gets a vote, and then "voter".`,
 	return c
 }
 
+// PrintCluster prints the tables of `cluster status`.
 func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
 	leader := s.GetLeader()
 	if leader == "" {
@@ -52,8 +53,8 @@ func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
 	rows := [][]string{{"COORDINATOR", "ADDRESS", "RAFT", "STAGE", "REACHABLE", "NATS", "JOB", "STATE", "RELEASE", "PAGE", "PROBLEM"}}
 	for _, r := range s.GetReplicas() {
 		rows = append(rows, []string{
-			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), text.Yes(r.GetReachable()), text.Yes(r.GetNats()),
-			r.GetJob(), text.Held(r.GetJob(), r.GetStep()), r.GetRelease(), r.GetPage().GetUrl(), r.GetProblem(),
+			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), yesNo(r.GetReachable()), yesNo(r.GetNats()),
+			r.GetJob(), heldStep(r.GetJob(), r.GetStep()), r.GetRelease(), r.GetPage().GetUrl(), r.GetProblem(),
 		})
 	}
 	if err := (&layout.Table{Wrapped: []string{"PROBLEM"}, Second: "JOB"}).Print(w, rows); err != nil {
@@ -69,11 +70,26 @@ func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
 	rows = [][]string{{"WORKER", "THREADS", "JOB", "STATE", "MICRO-BATCHES", "PROBLEM"}}
 	for _, k := range s.GetWorkers() {
 		rows = append(rows, []string{
-			k.GetId(), fmt.Sprint(k.GetThreads()), k.GetJob(), text.Held(k.GetJob(), k.GetStep()),
+			k.GetId(), fmt.Sprint(k.GetThreads()), k.GetJob(), heldStep(k.GetJob(), k.GetStep()),
 			text.Span(k.GetLow(), k.GetHigh()), k.GetProblem(),
 		})
 	}
 	return cli.Table(w, rows, "PROBLEM")
+}
+
+// heldStep returns the step of the state that a process holds, "" if it has no job.
+func heldStep(job string, step uint64) string {
+	if job == "" {
+		return ""
+	}
+	return fmt.Sprint(step)
+}
+
+func yesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
 }
 
 // ClusterJSON is what `cluster status` and the commands that change the members print.

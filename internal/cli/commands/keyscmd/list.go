@@ -15,7 +15,7 @@ func listCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "list DIR",
 		Short:   "List the keys of an authority",
-		Long:    "Lists the keys that an authority has made. It does not hear of their renewals.",
+		Long:    "Lists the keys that an authority has made. It does not know about their renewals.",
 		Example: "  coordinator keys list keys",
 		Args:    cli.One("the authority's folder"),
 		RunE: func(c *cobra.Command, args []string) error {

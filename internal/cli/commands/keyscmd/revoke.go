@@ -18,7 +18,7 @@ func revokeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "revoke DIR NAME...",
 		Short: "Revoke keys",
-		Long: `Revokes all keys with the names for good, and tells the cluster, which ends
+		Long: `Revokes all keys with these names permanently, and tells the cluster, which ends
 their connections. Their jobs continue. Remove a coordinator from the cluster
 before you revoke its key.`,
 		Example: "  coordinator keys revoke keys ada --addr 10.0.0.1",
@@ -36,7 +36,7 @@ before you revoke its key.`,
 				return err
 			}
 			if err := r.WithKey(ring, func(cl *client.Client) error { return cl.Revoke(c.Context(), ring.Revocations()) }); err != nil {
-				return fmt.Errorf("the cluster still accepts the keys, until you repeat this command with success: %w", err)
+				return fmt.Errorf("the cluster still accepts the keys, until this command succeeds: %w", err)
 			}
 			return printKeys(c.OutOrStdout(), o, a, func(name string) bool { return slices.Contains(args[1:], name) })
 		},
