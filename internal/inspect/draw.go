@@ -26,7 +26,7 @@ func (t *Trained) FeatureGrid(pool *kernels.Pool, p *Image, layer string) (pictu
 	}
 	c, h, w := shape.C, shape.H, shape.W
 	size := h * w
-	least, greatest := picture.Range(v)
+	least, greatest := slices.Min(v), slices.Max(v)
 	g := picture.Grid{
 		Title: t.title(layer),
 		Lines: []string{
@@ -38,7 +38,7 @@ func (t *Trained) FeatureGrid(pool *kernels.Pool, p *Image, layer string) (pictu
 		values := v[i*size : (i+1)*size]
 		low, high := least, greatest
 		if size > 1 {
-			low, high = picture.Range(values)
+			low, high = slices.Min(values), slices.Max(values)
 		}
 		if least >= 0 {
 			low = 0
@@ -81,34 +81,25 @@ func (t *Trained) Filters() (picture.Grid, error) {
 		return picture.Grid{}, fmt.Errorf("model %s has no convolution: it has no kernels to draw", t.Recipe.Model)
 	}
 	out, c, h, w := shape[0], shape[1], shape[2], shape[3]
-	low, high := picture.Range(v)
 	g := picture.Grid{
 		Title: fmt.Sprintf("kernels of layer %s: %s", layer.Name, layer.Layer),
 		Lines: []string{
-			fmt.Sprintf("%s, %d×%d×%d×%d, weights %.4g to %.4g", t.Recipe.Model, out, c, h, w, low, high),
+			fmt.Sprintf("%s, %d×%d×%d×%d, weights %.4g to %.4g", t.Recipe.Model, out, c, h, w, slices.Min(v), slices.Max(v)),
 			"in each kernel black is its least weight, white its greatest",
 		},
 	}
+	size := h * w // of a tile
 	if c == 3 {
-		for i := range out {
-			kernel := v[i*c*h*w : (i+1)*c*h*w]
-			from, to := picture.Range(kernel)
-			g.Tiles = append(g.Tiles, picture.Tile{Image: picture.ColorMap(kernel, h, w, from, to), Label: strconv.Itoa(i)})
-		}
-		g.Lines[1] = "red, green and blue are the weights of the three channels; dark is the kernel's least weight"
-		return g, nil
-	}
-	if out*c > maxFilterTiles {
+		size, g.Lines[1] = 3*size, "red, green and blue are the weights of the three channels; dark is the kernel's least weight"
+	} else if out*c > maxFilterTiles {
 		return picture.Grid{}, fmt.Errorf("layer %s has %d×%d kernels: at most %d are drawn", layer.Name, out, c, maxFilterTiles)
 	}
-	for i := range out * c {
-		kernel := v[i*h*w : (i+1)*h*w]
-		from, to := picture.Range(kernel)
+	for i, kernel := range slices.Collect(slices.Chunk(v, size)) {
 		label := strconv.Itoa(i)
-		if c > 1 {
+		if c != 1 && c != 3 {
 			label = fmt.Sprintf("%d←%d", i/c, i%c)
 		}
-		g.Tiles = append(g.Tiles, picture.Tile{Image: picture.Map(kernel, h, w, from, to), Label: label})
+		g.Tiles = append(g.Tiles, picture.Tile{Image: picture.Map(kernel, h, w, slices.Min(kernel), slices.Max(kernel)), Label: label})
 	}
 	return g, nil
 }

@@ -39,7 +39,7 @@ func TestFeatureGrid(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkTiles(t, c.layer, maps, c.side*c.side, g.Tiles[0].Image.(*image.Gray), strings.Contains(c.legend, "is 0"))
+		checkTiles(t, c.layer, maps, c.side*c.side, g.Tiles[0].Image.(*image.RGBA), strings.Contains(c.legend, "is 0"))
 	}
 	_, err = tr.FeatureGrid(pool(t, 1), p, "conv1")
 	if err == nil || !strings.Contains(err.Error(), `model lenet-relu: the network has no layer "conv1"`) || !strings.Contains(err.Error(), "11 (Linear 10)") {
@@ -49,7 +49,7 @@ func TestFeatureGrid(t *testing.T) {
 
 // checkTiles: the first tile's black and white are where its least and greatest
 // values are.
-func checkTiles(t *testing.T, layer string, v []float32, size int, tile *image.Gray, positive bool) {
+func checkTiles(t *testing.T, layer string, v []float32, size int, tile *image.RGBA, positive bool) {
 	t.Helper()
 	low, high := slices.Min(v), slices.Max(v) // of a flat vector
 	if size > 1 {
@@ -58,8 +58,8 @@ func checkTiles(t *testing.T, layer string, v []float32, size int, tile *image.G
 	if positive {
 		low = 0
 	}
-	for i, shade := range tile.Pix {
-		want := 0.0
+	for i := range size {
+		shade, want := tile.Pix[4*i], 0.0
 		if high > low {
 			want = 255 * float64((v[i]-low)/(high-low))
 		}
@@ -74,7 +74,7 @@ func TestFilters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, grey := g.Tiles[0].Image.(*image.Gray); !grey || len(g.Tiles) != 6 || g.Title != "kernels of layer 0: Conv 6, kernel 5×5, padding 2" {
+	if c := g.Tiles[0].Image.(*image.RGBA).RGBAAt(2, 2); c.R != c.G || c.R != c.B || len(g.Tiles) != 6 || g.Title != "kernels of layer 0: Conv 6, kernel 5×5, padding 2" {
 		t.Errorf("%q: %d tiles, the first %T", g.Title, len(g.Tiles), g.Tiles[0].Image)
 	}
 	tr := mustOpen(t, write(t, "lenet-relu", colourful(t).Manifest))

@@ -77,17 +77,12 @@ func prepare(pool *kernels.Pool, p *data.Preparation, split data.Split, low int,
 	n, size := len(labels), p.Len()
 	pool.Run((n+perTask-1)/perTask, func(task int) {
 		first, last := task*perTask, min((task+1)*perTask, n)
-		p.Evaluate(split, upTo(low+first, low+last), images[first*size:last*size], labels[first:last])
+		indices := make([]int, last-first)
+		for i := range indices {
+			indices[i] = low + first + i
+		}
+		p.Evaluate(split, indices, images[first*size:last*size], labels[first:last])
 	})
-}
-
-// upTo returns the integers from first to end−1.
-func upTo(first, end int) []int {
-	list := make([]int, end-first)
-	for i := range list {
-		list[i] = first + i
-	}
-	return list
 }
 
 // cuts returns the boundaries of an evaluation's micro-batches (see job.Sequence).
@@ -146,6 +141,7 @@ func (c Confusion) Matrix(group int) [][]int {
 
 // ClassScore has the counts of one class.
 type ClassScore struct {
+	Class     int
 	Examples  int // of the class
 	Predicted int // examples for which the class was predicted
 	Correct   int
@@ -169,7 +165,7 @@ func (e Evaluation) Scores() []ClassScore {
 			scores[i].Examples += n
 			scores[j].Predicted += n
 		}
-		scores[i].Correct = row[i]
+		scores[i].Class, scores[i].Correct = i, row[i]
 	}
 	for i, s := range scores {
 		scores[i].Precision, scores[i].Recall = share(s.Correct, s.Predicted), share(s.Correct, s.Examples)
@@ -177,15 +173,11 @@ func (e Evaluation) Scores() []ClassScore {
 	return scores
 }
 
-// WorstClasses returns the n classes with the lowest recall, the lowest first.
-func (e Evaluation) WorstClasses(n int) []int {
-	misses := make([]float64, len(e.Confusion))
-	for i, s := range e.Scores() {
-		if s.Recall != nil {
-			misses[i] = 1 - *s.Recall
-		}
-	}
-	return greatest(misses, n)
+// Worst returns the scores of the n classes with the lowest recall, the lowest first.
+func (e Evaluation) Worst(n int) []ClassScore {
+	scores, perfect := e.Scores(), new(1.0)
+	slices.SortStableFunc(scores, func(a, b ClassScore) int { return cmp.Compare(*cmp.Or(a.Recall, perfect), *cmp.Or(b.Recall, perfect)) })
+	return scores[:min(n, len(scores))]
 }
 
 // A Mistake counts the examples of a class for which another class was predicted.

@@ -200,6 +200,6 @@ func TestPredict(t *testing.T) {
 		}
 	}
 	if two := tr.Predict(pool(t, 1), []*Image{b}, 2); !slices.Equal(two[0], all[1][:2]) {
-		t.Errorf("alone the image gives %v, with another %v", two[0], all[1])
+		t.Errorf("by itself the image gives %v, with another %v", two[0], all[1])
 	}
 }

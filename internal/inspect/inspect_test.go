@@ -188,7 +188,7 @@ func TestCount(t *testing.T) {
 		t.Errorf("in groups of three classes: %s", got)
 	}
 	scores := e.Scores()
-	if s := scores[1]; !reflect.DeepEqual(s, ClassScore{Examples: 1, Predicted: 2, Correct: 1, Precision: new(0.5), Recall: new(1.0)}) {
+	if s := scores[1]; !reflect.DeepEqual(s, ClassScore{Class: 1, Examples: 1, Predicted: 2, Correct: 1, Precision: new(0.5), Recall: new(1.0)}) {
 		t.Errorf("class 1 has %+v", s)
 	}
 	if scores[6].Recall != nil {
@@ -209,7 +209,7 @@ func TestAccepts(t *testing.T) {
 	}
 }
 
-// TestSetOutsideOfItsRun: a checkpoint alone knows neither data nor names unless
+// TestSetOutsideOfItsRun: a lone checkpoint knows neither data nor names unless
 // the set is built in, or the user names it.
 func TestSetOutsideOfItsRun(t *testing.T) {
 	set := colourful(t)

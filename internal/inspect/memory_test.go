@@ -23,7 +23,7 @@ func TestLittleMemory(t *testing.T) {
 	}
 	tr.footprint.example = host.Memory() / 6
 	if got, err := tr.Evaluate(t.Context(), pool(t, 1), set, set.Test, nil); err != nil || tr.perPass(20) != 1 || got.LossSum != want.LossSum {
-		t.Errorf("%d at once: loss %v, want %v; %v", tr.perPass(20), got.LossSum, want.LossSum, err)
+		t.Errorf("%d in a pass: loss %v, want %v; %v", tr.perPass(20), got.LossSum, want.LossSum, err)
 	}
 	defer func(before func() int64) { host.Memory = before }(host.Memory)
 	host.Memory = func() int64 { return 32<<20 + tr.footprint.fixed/2 }

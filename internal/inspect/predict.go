@@ -32,12 +32,12 @@ func (t *Trained) Predict(pool *kernels.Pool, images []*Image, n int) (all [][]P
 	}
 	t.viewer(pool).Examine(t.Params, inputs, nil, nil, scores)
 	for row := range slices.Chunk(scores, t.Net.Classes()) {
-		probabilities := softmax(row)
-		var best []Prediction
-		for _, c := range greatest(probabilities, n) {
-			best = append(best, Prediction{c, t.names[c], probabilities[c]})
+		list := make([]Prediction, len(row))
+		for c, p := range softmax(row) {
+			list[c] = Prediction{c, t.names[c], p}
 		}
-		all = append(all, best)
+		slices.SortStableFunc(list, func(a, b Prediction) int { return cmp.Compare(b.Probability, a.Probability) })
+		all = append(all, slices.Clone(list[:min(n, len(list))])) // the rest can be freed
 	}
 	return all
 }
@@ -116,11 +116,4 @@ func softmax(scores []float32) []float64 {
 		p[i] /= sum
 	}
 	return p
-}
-
-// greatest returns the indices of the n largest values in descending order.
-func greatest(values []float64, n int) []int {
-	order := upTo(0, len(values))
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(values[b], values[a]) })
-	return order[:min(n, len(order))]
 }

@@ -31,18 +31,13 @@ type Example struct {
 // ChooseExamples returns test examples from all over a set, always the same ones. It calls get for
 // at most four shards, and for none if the set is built in.
 func ChooseExamples(ctx context.Context, m data.Manifest, get func(context.Context, digest.Sum) ([]byte, error)) ([]Example, error) {
-	if m.Builtin() {
-		return chooseExamples(data.Digits())
-	}
 	set, err := lazily(m, 0, func(sha digest.Sum) ([]byte, error) { return get(ctx, sha) }) // one shard at a time
 	if err != nil {
 		return nil, err
 	}
-	return chooseExamples(set)
-}
-
-func chooseExamples(set *data.Set) ([]Example, error) {
-	m := set.Manifest
+	if m.Builtin() {
+		set = data.Digits()
+	}
 	shards := slices.DeleteFunc(slices.Clone(m.Shards), func(s data.Shard) bool { return s.Split != data.Test })
 	var examples []Example
 	used := min(len(shards), sampleShards)
@@ -56,15 +51,6 @@ func chooseExamples(set *data.Set) ([]Example, error) {
 		}
 	}
 	return examples, set.Err()
-}
-
-// Examples is ChooseExamples for the data in the run's folder.
-func (t *Trained) Examples(context.Context) ([]Example, error) {
-	set, err := t.Set()
-	if err != nil {
-		return nil, err
-	}
-	return chooseExamples(set)
 }
 
 // Sample is an example with the network's answer.
@@ -106,9 +92,6 @@ func (t *Trained) imageOf(e Example) image.Image {
 	var values []float32
 	for _, v := range data.Resize(e.pixels, d.Channels, d.Height, d.Width, h, w) {
 		values = append(values, float32(v))
-	}
-	if d.Channels == 3 {
-		return picture.ColorMap(values, h, w, 0, 255)
 	}
 	return picture.Map(values, h, w, 0, 255)
 }

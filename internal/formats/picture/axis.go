@@ -69,11 +69,7 @@ func linearTicks(low, high float64, whole bool) (list []Tick) {
 	if whole {
 		step = max(1, step)
 	}
-	first := int(low / step)
-	if low > 0 && float64(first)*step < low {
-		first++
-	}
-	for k := first; float64(k)*step <= high+step/1000; k++ {
+	for k := int(math.Ceil(low/step - 1e-3)); float64(k)*step <= high+step/1000; k++ {
 		v := float64(k) * step
 		list = append(list, Tick{v, label(v, high)})
 	}
@@ -132,13 +128,7 @@ func roundStep(at float64) float64 {
 	if !(at > 0) {
 		return 1
 	}
-	power := 1.0
-	for power*10 <= at {
-		power *= 10
-	}
-	for power > at {
-		power /= 10
-	}
+	power := math.Pow10(int(math.Floor(math.Log10(at))))
 	for _, m := range []float64{1, 2, 5} {
 		if m*power >= at {
 			return m * power

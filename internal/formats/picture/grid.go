@@ -113,24 +113,16 @@ func chooseScale(n int, tile image.Point) int {
 	return max(1, scale)
 }
 
-// Map draws h×w values, row by row: low and less is black, high and more is white. If low
-// equals high, the tile is black.
-func Map(values []float32, h, w int, low, high float32) *image.Gray {
-	img := image.NewGray(image.Rect(0, 0, w, h))
-	for i, v := range values[:h*w] {
-		img.Pix[i] = shade(v, low, high)
+// Map draws h×w values, row by row: low and less is black, high and more is white. If low equals
+// high, the tile is black. Exactly three such maps become red, green and blue.
+func Map(values []float32, h, w int, low, high float32) image.Image {
+	n, img := h*w, image.NewRGBA(image.Rect(0, 0, w, h))
+	next := 0 // from one colour's value to the next one's
+	if len(values) == 3*n {
+		next = n
 	}
-	return img
-}
-
-// ColorMap draws three maps as red, green and blue, with one range.
-func ColorMap(values []float32, h, w int, low, high float32) *image.RGBA {
-	img := image.NewRGBA(image.Rect(0, 0, w, h))
-	n := h * w
 	for i := range n {
-		img.SetRGBA(i%w, i/w, color.RGBA{
-			shade(values[i], low, high), shade(values[n+i], low, high), shade(values[2*n+i], low, high), 255,
-		})
+		img.SetRGBA(i%w, i/w, color.RGBA{shade(values[i], low, high), shade(values[i+next], low, high), shade(values[i+2*next], low, high), 255})
 	}
 	return img
 }
@@ -140,17 +132,4 @@ func shade(v, low, high float32) uint8 {
 		return 0
 	}
 	return uint8(255*min(max((v-low)/(high-low), 0), 1) + 0.5)
-}
-
-// Range returns the smallest and largest value; 0 and 0 if there are none.
-func Range(values []float32) (low, high float32) {
-	for i, v := range values {
-		if i == 0 || v < low {
-			low = v
-		}
-		if i == 0 || v > high {
-			high = v
-		}
-	}
-	return low, high
 }

@@ -64,7 +64,7 @@ func TestGridLayout(t *testing.T) {
 // TestGridPixels looks at the corners of two enlarged tiles.
 func TestGridPixels(t *testing.T) {
 	a := Map([]float32{-1, 0, 1, 3}, 2, 2, -1, 1)
-	b := ColorMap([]float32{0, 1, 0, 0.5, 1, 0.2}, 1, 2, 0, 1)
+	b := Map([]float32{0, 1, 0, 0.5, 1, 0.2}, 1, 2, 0, 1)
 	g := Grid{Title: "T", Tiles: []Tile{{Image: a}, {Image: b}}, Scale: 3}
 	img, err := g.Draw()
 	if err != nil {
@@ -95,17 +95,6 @@ func TestTooLarge(t *testing.T) {
 	_, err := Grid{Tiles: tiles(2, 1), Scale: 20000}.Draw()
 	if err == nil || !strings.Contains(err.Error(), "is too large: at most") {
 		t.Errorf("%v, want that it is too large", err)
-	}
-}
-
-func TestRange(t *testing.T) {
-	for _, c := range []struct {
-		values    []float32
-		low, high float32
-	}{{nil, 0, 0}, {[]float32{-2}, -2, -2}, {[]float32{3, -1, 7, 2}, -1, 7}} {
-		if low, high := Range(c.values); low != c.low || high != c.high {
-			t.Errorf("Range(%v) = %v, %v", c.values, low, high)
-		}
 	}
 }
 

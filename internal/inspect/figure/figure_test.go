@@ -112,7 +112,7 @@ func centre(pixels []byte, width int) (down, right float64) {
 	return down / mass, right / mass
 }
 
-// TestFindWhole: a thick 0 is no sheet with something on it, whatever the light is.
+// TestFindWhole: a thick 0 is not a sheet with something on it, whatever the light is.
 func TestFindWhole(t *testing.T) {
 	for _, ink := range []byte{20, 250} {
 		p := newPage(300, 300, 140)

@@ -11,6 +11,23 @@ type field struct {
 	height, width int
 }
 
+// at returns 0 outside the field.
+func (f field) at(y, x int) byte {
+	if y < 0 || x < 0 || y >= f.height || x >= f.width {
+		return 0
+	}
+	return f.values[y*f.width+x]
+}
+
+// around calls see with pixel i and its up to eight neighbours.
+func (f field) around(i int, see func(int)) {
+	for y := max(0, i/f.width-1); y <= min(f.height-1, i/f.width+1); y++ {
+		for x := max(0, i%f.width-1); x <= min(f.width-1, i%f.width+1); x++ {
+			see(y*f.width + x)
+		}
+	}
+}
+
 // half divides ink from ground.
 const half = 127
 
@@ -66,17 +83,17 @@ func (f field) figure(in image.Rectangle) (at image.Rectangle, ok bool) {
 		return at, false
 	}
 	best := slices.MaxFunc(parts, func(a, b part) int { return len(a.pixels) - len(b.pixels) })
-	keep := make([]bool, len(f.values))
+	old := slices.Clone(f.values)
+	clear(f.values)
 	for _, p := range parts {
 		if 8*len(p.pixels) < len(best.pixels) {
 			continue
 		}
 		at = at.Union(p.at)
-		for _, i := range p.pixels {
-			keep[i] = true
+		for _, i := range p.pixels { // with its neighbours: the soft edge of ink belongs to it
+			f.around(i, func(k int) { f.values[k] = old[k] })
 		}
 	}
-	f.only(keep)
 	return at, true
 }
 
@@ -112,24 +129,6 @@ func (f field) covers(at image.Rectangle) (ink, outline float64) {
 	return ink / area, outline / area
 }
 
-// only clears the pixels that are neither kept nor beside a kept one: the soft edge
-// of ink belongs to it.
-func (f field) only(keep []bool) {
-	old := append([]byte(nil), f.values...)
-	clear(f.values)
-	for i, k := range keep {
-		if !k {
-			continue
-		}
-		y, x := i/f.width, i%f.width
-		for ny := max(0, y-1); ny <= min(f.height-1, y+1); ny++ {
-			for nx := max(0, x-1); nx <= min(f.width-1, x+1); nx++ {
-				f.values[ny*f.width+nx] = old[ny*f.width+nx]
-			}
-		}
-	}
-}
-
 // part is a connected part of the ink.
 type part struct {
 	pixels []int
@@ -153,14 +152,11 @@ func (f field) parts() []part {
 			if y == 0 || x == 0 || y == f.height-1 || x == f.width-1 {
 				p.edge++
 			}
-			for ny := max(0, y-1); ny <= min(f.height-1, y+1); ny++ {
-				for nx := max(0, x-1); nx <= min(f.width-1, x+1); nx++ {
-					if i := ny*f.width + nx; f.values[i] > half && !seen[i] {
-						seen[i] = true
-						p.pixels = append(p.pixels, i)
-					}
+			f.around(p.pixels[n], func(i int) {
+				if f.values[i] > half && !seen[i] {
+					seen[i], p.pixels = true, append(p.pixels, i)
 				}
-			}
+			})
 		}
 		parts = append(parts, p)
 	}
@@ -170,16 +166,10 @@ func (f field) parts() []part {
 // stroke is the mean width of lines: a line has twice its length in edge pixels.
 func (f field) stroke() float64 {
 	area, edge := 0, 0
-	at := func(y, x int) bool {
-		return y >= 0 && x >= 0 && y < f.height && x < f.width && f.values[y*f.width+x] > half
-	}
-	for y := range f.height {
-		for x := range f.width {
-			if !at(y, x) {
-				continue
-			}
+	for i, v := range f.values {
+		if y, x := i/f.width, i%f.width; v > half {
 			area++
-			if !at(y-1, x) || !at(y+1, x) || !at(y, x-1) || !at(y, x+1) {
+			if min(f.at(y-1, x), f.at(y+1, x), f.at(y, x-1), f.at(y, x+1)) <= half {
 				edge++
 			}
 		}

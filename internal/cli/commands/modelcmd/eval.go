@@ -195,24 +195,16 @@ func (r evaluated) print(w io.Writer) error {
 		return err
 	}
 	if len(r.names) <= printedClasses {
-		return cmp.Or(r.printClasses(w, "", nil), r.printMatrix(w))
+		return cmp.Or(r.printClasses(w, "", r.Scores()), r.printMatrix(w))
 	}
 	heading := fmt.Sprintf("the %d of %d classes with the lowest recall\n", printedWorst, len(r.names))
-	return cmp.Or(r.printClasses(w, heading, r.WorstClasses(printedWorst)), r.printMistakes(w))
+	return cmp.Or(r.printClasses(w, heading, r.Worst(printedWorst)), r.printMistakes(w))
 }
 
-// printClasses prints precision and recall of some classes, or of all if only is nil.
-func (r evaluated) printClasses(w io.Writer, heading string, only []int) error {
-	var all [][]string
-	for i, s := range r.Scores() {
-		all = append(all, []string{r.names[i], strconv.Itoa(s.Examples), percentCell(s.Precision), percentCell(s.Recall)})
-	}
+func (r evaluated) printClasses(w io.Writer, heading string, scores []inspect.ClassScore) error {
 	rows := [][]string{{"CLASS", "EXAMPLES", "PRECISION", "RECALL"}}
-	for _, i := range only {
-		rows = append(rows, all[i])
-	}
-	if only == nil {
-		rows = append(rows, all...)
+	for _, s := range scores {
+		rows = append(rows, []string{r.names[s.Class], strconv.Itoa(s.Examples), percentCell(s.Precision), percentCell(s.Recall)})
 	}
 	if _, err := fmt.Fprint(w, "\n", heading); err != nil {
 		return err
@@ -232,7 +224,10 @@ func (r evaluated) printMatrix(w io.Writer) error {
 	rows := [][]string{{""}}
 	for i, counts := range r.Confusion.Matrix(1) {
 		rows[0] = append(rows[0], fmt.Sprintf("%2d", i))
-		row := []string{r.label(i)}
+		row := []string{strconv.Itoa(i)}
+		if r.names[i] != row[0] {
+			row[0] += " " + r.names[i]
+		}
 		for _, n := range counts {
 			cell := strconv.Itoa(n)
 			if n == 0 {
@@ -246,15 +241,6 @@ func (r evaluated) printMatrix(w io.Writer) error {
 		return err
 	}
 	return (&layout.Table{Right: true}).Print(w, rows)
-}
-
-// label returns a class's number, and its name if it has one.
-func (r evaluated) label(class int) string {
-	number := strconv.Itoa(class)
-	if r.names[class] == number {
-		return number
-	}
-	return number + " " + r.names[class]
 }
 
 func (r evaluated) printMistakes(w io.Writer) error {

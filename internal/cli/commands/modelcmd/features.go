@@ -103,7 +103,7 @@ func (f *featureFlags) grid(c *cobra.Command, t *inspect.Trained, images []strin
 	if err != nil {
 		return g, err
 	}
-	f.image.warn(c, t, p)
+	f.image.warn(c, t, inspect.Classified{Image: p})
 	err = cli.WithPool(0, func(pool *kernels.Pool) (err error) {
 		g, err = t.FeatureGrid(pool, p, f.layer)
 		return err

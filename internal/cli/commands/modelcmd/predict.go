@@ -52,11 +52,7 @@ run's folder, name the set with --data.` + networkHelp,
 					if len(list) == 0 {
 						return cmp.Or(c.Context().Err(), failure.Usage(unread))
 					}
-					images := make([]*inspect.Image, len(list))
-					for i := range list {
-						images[i] = list[i].Image
-					}
-					f.warn(c, t, images...)
+					f.warn(c, t, list...)
 					return cmp.Or(printPredictions(c.OutOrStdout(), o, list), failure.Usage(unread))
 				})
 			})
@@ -77,7 +73,7 @@ func (f *imageFlags) flags(c *cobra.Command) {
 }
 
 // warn says if images may not look like the examples that the network was trained on.
-func (f imageFlags) warn(c *cobra.Command, t *inspect.Trained, images ...*inspect.Image) {
+func (f imageFlags) warn(c *cobra.Command, t *inspect.Trained, images ...inspect.Classified) {
 	say := func(format string, args ...any) { // the answers matter more than a warning that cannot be written
 		_, _ = fmt.Fprintln(c.ErrOrStderr(), "warning:", printable.Text(fmt.Sprintf(format, args...)))
 	}

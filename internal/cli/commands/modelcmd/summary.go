@@ -67,8 +67,11 @@ memory. With --batch the command also shows the memory that training takes.`,
   coordinator model summary alexnet --batch 32 -o json`,
 		Args: cli.One("a model's name (see `coordinator model list`), a job file, a run or a cluster's job"),
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := s.check(c.Flags()); err != nil {
-				return failure.Usage(err)
+			switch {
+			case s.Classes < 2 || s.Classes > maxClasses:
+				return failure.Usagef("--classes %d: want 2 to %d", s.Classes, maxClasses)
+			case c.Flags().Changed("batch") && (s.Batch < 1 || s.Batch > maxBatch):
+				return failure.Usagef("--batch %d: want 1 to %d examples", s.Batch, maxBatch)
 			}
 			m, err := s.model(c, args[0])
 			if err != nil {
@@ -92,16 +95,6 @@ memory. With --batch the command also shows the memory that training takes.`,
 	s.cluster.Flags(c, client.DefaultTimeout)
 	o.Flag(c)
 	return c
-}
-
-func (s *summaryFlags) check(flags *pflag.FlagSet) error {
-	switch {
-	case s.Classes < 2 || s.Classes > maxClasses:
-		return fmt.Errorf("--classes %d: want 2 to %d", s.Classes, maxClasses)
-	case flags.Changed("batch") && (s.Batch < 1 || s.Batch > maxBatch):
-		return fmt.Errorf("--batch %d: want 1 to %d examples", s.Batch, maxBatch)
-	}
-	return nil
 }
 
 // model finds the model that a name means, and fills in the flags that were not given.
@@ -183,26 +176,14 @@ func (s *imageShape) String() string {
 	return strings.ReplaceAll(nn.Shape(*s).String(), "×", "x")
 }
 
-var errShape = errors.New("want channels, height and width, as in 3x32x32")
-
 func (s *imageShape) Set(text string) error {
-	var sizes []int
-	values := 1
-	for word := range strings.SplitSeq(strings.ReplaceAll(text, "×", "x"), "x") {
-		n, err := strconv.Atoi(word)
-		if err != nil || n < 1 {
-			return errShape
-		}
-		if n > maxValues/values {
-			return fmt.Errorf("want at most %d values", maxValues)
-		}
-		values *= n
-		sizes = append(sizes, n)
+	text = strings.ReplaceAll(text, "×", "x")
+	if _, err := fmt.Sscanf(text+"\n", "%dx%dx%d\n", &s.C, &s.H, &s.W); err != nil || min(s.C, s.H, s.W) < 1 {
+		return errors.New("want channels, height and width, as in 3x32x32")
 	}
-	if len(sizes) != 3 {
-		return errShape
+	if s.C > maxValues/s.H/s.W {
+		return fmt.Errorf("want at most %d values", maxValues)
 	}
-	*s = imageShape{C: sizes[0], H: sizes[1], W: sizes[2]}
 	return nil
 }
 
