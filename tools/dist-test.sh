@@ -84,6 +84,7 @@ for m in "${machines[@]}"; do
 	on "$m" "${install[$m]}" >/dev/null
 	private "$m" /etc/convoy "${prefix[$m]}/share/doc/convoy/*.env"
 	on "$m" "cd ${prefix[$m]}/share; test -s man/man1/coordinator-job-submit.1.gz; . bash-completion/completions/coordinator"
+	on "$m" "cd ${prefix[$m]}/share; test -s man/man5/coordinator-job-file.5.gz; grep -q optimizer.lr doc/convoy/job-file.md; test -s doc/convoy/commands.md"
 	alone=$(on "$m" "coordinator train --out run --no-progress --output json" | digest)
 	[ -n "$alone" ] && [ "$alone" = "${want:=$alone}" ] || die "digest '$alone' on $m, want ${want:-one}"
 	say "$m: $(on "$m" "coordinator version") trains"

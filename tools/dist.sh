@@ -15,7 +15,7 @@ trap 'rm -rf "$work"' EXIT
 export TREE=$work/convoy-$VERSION
 share=$TREE/share
 mkdir -p "$work/dist" "$TREE"/lib/{systemd/system,sysusers.d} \
-	"$share"/{doc/convoy,man/man1,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}
+	"$share"/{doc/convoy,man,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}
 cp deploy/systemd/*.service "$TREE/lib/systemd/system"
 cp deploy/systemd/sysusers.conf "$TREE/lib/sysusers.d/convoy.conf"
 cp -R README.md docs examples deploy/systemd/*.env "$share/doc/convoy"
@@ -23,9 +23,10 @@ for program in coordinator worker; do
 	"bin/$program" completion bash >"$share/bash-completion/completions/$program"
 	"bin/$program" completion zsh >"$share/zsh/site-functions/_$program"
 	"bin/$program" completion fish >"$share/fish/vendor_completions.d/$program.fish"
-	go -C tools run ./man "$PWD/bin/$program" "$VERSION" "$share/man/man1"
 done
-gzip -9n "$share"/man/man1/*
+go -C tools run ./man "$VERSION" "$share/man" "$PWD"/bin/{coordinator,worker}
+mv "$share"/man/*.md "$share/doc/convoy"
+gzip -9n "$share"/man/*/*
 chmod -R u=rwX,go=rX "$TREE"
 chmod go= "$share"/doc/convoy/*.env # their copies get tokens, and keep this mode
 

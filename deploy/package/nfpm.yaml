@@ -12,6 +12,7 @@ contents:
   - {src: "${TREE}/bin/*", dst: /usr/bin/, expand: true}
   - {src: "${TREE}/lib/", dst: /usr/lib, expand: true}
   - {src: "${TREE}/share/man/man1/*", dst: /usr/share/man/man1/, expand: true}
+  - {src: "${TREE}/share/man/man5/*", dst: /usr/share/man/man5/, expand: true}
   - {src: "${TREE}/share/doc/convoy", dst: /usr/share/doc/convoy, type: tree, expand: true}
   - {src: "${TREE}/share/bash-completion/completions/*", dst: /usr/share/bash-completion/completions/, expand: true}
   - {src: "${TREE}/share/fish/vendor_completions.d/*", dst: /usr/share/fish/vendor_completions.d/, expand: true}

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// section returns the page's section of the system's manual. Topics describe file formats.
+func (p page) section() string {
+	if p.topic {
+		return "5"
+	}
+	return "1"
+}
+
+// roff returns the man page.
+func (p page) roff(version string) string {
+	var commands, options, above string
+	for _, sub := range p.below {
+		commands += ".TP\n" + sub.roffLink() + escape(sub.summary) + "\n"
+	}
+	for _, f := range p.flags {
+		options += ".TP\n\\fB" + escape(f.name) + "\\fR\n" + escape(f.meaning) + "\n"
+	}
+	if len(p.words) > 1 {
+		above = page{words: p.words[:len(p.words)-1]}.roffLink()
+	}
+	text := fmt.Sprintf(".TH %s %s \"\" \"Convoy %s\"\n.nh\n.ad l\n", strings.ToUpper(p.name()), p.section(), version)
+	for _, s := range [][2]string{
+		{"NAME", prose(p.name() + " - " + p.summary)},
+		{"SYNOPSIS", prose(p.usage)},
+		{"DESCRIPTION", prose(p.description)},
+		{"ALIASES", prose(p.aliases)},
+		{"COMMANDS", commands},
+		{"OPTIONS", options},
+		{"EXAMPLES", prose(p.examples)},
+		{"SEE ALSO", above},
+	} {
+		if strings.TrimSpace(s[1]) != "" {
+			text += ".SH " + s[0] + "\n" + s[1]
+		}
+	}
+	return text
+}
+
+func (p page) roffLink() string { return ".BR " + escape(p.name()) + " (" + p.section() + ")\n" }
+
+// prose lets roff fill paragraphs. Indented lines are tables or commands, and stay as they are.
+func prose(text string) string {
+	text = indented.ReplaceAllString(escape(strings.Trim(text, "\n"))+"\n", ".nf\n${0}.fi\n")
+	return strings.ReplaceAll(text, "\n\n", "\n.PP\n")
+}
+
+var (
+	control = regexp.MustCompile(`(?m)^\.`)
+	special = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "~", `\(ti`, "^", `\(ha`)
+)
+
+func escape(text string) string { return control.ReplaceAllLiteralString(special.Replace(text), `\&.`) }
