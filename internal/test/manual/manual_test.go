@@ -1,26 +1,18 @@
 package manual
 
 import (
-	"bytes"
 	"errors"
-	"flag"
 	"fmt"
-	"image"
-	"image/color"
-	"image/png"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
-	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"convoy/internal/test/binaries"
-	"convoy/internal/test/skip"
 )
 
 func TestMain(m *testing.M) {
@@ -32,155 +24,37 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// documents returns README and the pages of docs, by their path from the top.
-func documents(t *testing.T) map[string]string {
+var top = os.DirFS("../../..")
+
+// files returns the text of the repository's files with an ending, by their path from the top.
+func files(t *testing.T, ending string) map[string]string {
 	t.Helper()
-	top := os.DirFS("../../..")
-	pages, err := fs.Glob(top, "docs/*/*.md")
-	if err != nil || len(pages) < 5 {
-		t.Fatalf("%d pages, %v", len(pages), err)
-	}
 	all := map[string]string{}
-	for _, page := range append(pages, "README.md") {
-		text, err := fs.ReadFile(top, page)
-		if err != nil {
-			t.Fatal(err)
+	err := fs.WalkDir(top, ".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && (path == ".git" || path == "bin" || path == "dist"):
+			return fs.SkipDir
+		case d.IsDir() || !strings.HasSuffix(path, ending):
+			return nil
 		}
-		all[page] = string(text)
+		text, err := fs.ReadFile(top, path)
+		all[path] = strings.ReplaceAll(string(text), "\r\n", "\n")
+		return err
+	})
+	if err != nil || len(all) < 20 {
+		t.Fatalf("%d files end in %s: %v", len(all), ending, err)
 	}
 	return all
 }
 
-var update = flag.Bool("update", false, "write what the commands print into the pages, instead of comparing it")
-
-// edit replaces a page's lines from one up to another, counted from 0.
-type edit struct {
-	from, to int
-	lines    []string
-}
-
-func rewrite(t *testing.T, page, text string, edits []edit) {
+// documents returns README and the pages of docs.
+func documents(t *testing.T) map[string]string {
 	t.Helper()
-	lines := strings.Split(text, "\n")
-	for _, e := range slices.Backward(edits) {
-		lines = slices.Replace(lines, e.from, e.to, e.lines...)
-	}
-	if err := os.WriteFile(filepath.Join("../../..", page), []byte(strings.Join(lines, "\n")), 0o644); err != nil { //nolint:gosec // pages are for everybody
-		t.Fatal(err)
-	}
-}
-
-// TestTranscripts runs each page's console blocks in one folder, one after the other,
-// and wants every line that the page shows.
-func TestTranscripts(t *testing.T) {
-	skip.Long(t) // the commands train for a minute
-	if runtime.GOOS == "windows" {
-		t.Skip("the commands are a shell's")
-	}
-	var commands atomic.Int32
-	t.Run("pages", func(t *testing.T) { // ends when all of them have
-		for page, text := range documents(t) {
-			t.Run(page, func(t *testing.T) {
-				t.Parallel()
-				commands.Add(int32(testPage(t, page, text)))
-			})
-		}
-	})
-	if n := commands.Load(); n < 20 {
-		t.Errorf("only %d commands were found", n)
-	}
-}
-
-// testPage runs the commands of a page and returns their number.
-func testPage(t *testing.T, page, text string) (commands int) {
-	transcripts := slices.DeleteFunc(blocks(text), func(b block) bool { return b.info != "console" })
-	if len(transcripts) == 0 {
-		return 0
-	}
-	home, edits := sandbox(t), []edit(nil)
-	for _, b := range transcripts {
-		for _, s := range b.steps() {
-			commands++
-			out, err := home.run(t, s.command)
-			if *update {
-				from := s.line + strings.Count(s.command, "\n") // the line behind the command
-				edits = append(edits, edit{from, from + len(s.shown), renewed(s.shown, out)})
-				continue
-			}
-			if line, lacks := missing(s.shown, out); lacks {
-				t.Errorf("%s:%d: `%s` does not print\n%s\nbut (%v)\n%s", page, s.line, s.command, line, err, out)
-			}
-		}
-	}
-	if *update {
-		rewrite(t, page, text, edits)
-	}
-	return commands
-}
-
-// place is where a reader types: a folder with the examples, and the programs.
-type place struct{ dir, bin, goRun string }
-
-func sandbox(t *testing.T) place {
-	t.Helper()
-	p := place{dir: t.TempDir(), bin: binaries.Build(t)}
-	examples, err := filepath.Abs("../../../examples")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Symlink(examples, filepath.Join(p.dir, "examples")); err != nil {
-		t.Fatal(err)
-	}
-	for class, shade := range map[string]color.Gray{"cat": {60}, "dog": {190}} {
-		for i := range 30 {
-			draw(t, filepath.Join(p.dir, "pets", class, fmt.Sprintf("%d.png", i)), 40, func(x, y int) bool { return x/20 == i%2 && y/20 == i/15 }, shade)
-		}
-	}
-	draw(t, filepath.Join(p.dir, "seven.png"), 28, func(x, y int) bool {
-		down := x - 20 + (y-5)/2 // from the line's foot
-		return x > 6 && x < 21 && (y == 5 || y == 6) || y > 6 && y < 23 && (down == 0 || down == -1)
-	}, color.Gray{255})
-	// The program knows by its folder that `go run` started it.
-	p.goRun = filepath.Join(t.TempDir(), "go-build1", "coordinator")
-	if err := os.Mkdir(filepath.Dir(p.goRun), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	program, err := os.ReadFile(filepath.Join(p.bin, "coordinator"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(p.goRun, program, 0o700); err != nil { //nolint:gosec // it is run
-		t.Fatal(err)
-	}
-	return p
-}
-
-// draw makes a picture of black and one shade.
-func draw(t *testing.T, path string, side int, lit func(x, y int) bool, shade color.Gray) {
-	t.Helper()
-	img := image.NewGray(image.Rect(0, 0, side, side))
-	for i := range side * side {
-		if lit(i%side, i/side) {
-			img.SetGray(i%side, i/side, shade)
-		}
-	}
-	var text bytes.Buffer
-	if err := errors.Join(png.Encode(&text, img), os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, text.Bytes(), 0o600)); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// run runs a shell's command. One that trains without progress is silent for as long as the
-// machine needs: only the limit of go test bounds it.
-func (p place) run(t *testing.T, command string) (string, error) {
-	t.Helper()
-	command = strings.ReplaceAll(command, "go run ./cmd/coordinator", p.goRun)
-	c := exec.CommandContext(t.Context(), "sh", "-c", command)
-	c.Dir = p.dir
-	c.Env = append(os.Environ(), "PATH="+p.bin+string(filepath.ListSeparator)+os.Getenv("PATH"), "TERM=dumb", "COLUMNS=80",
-		"GOMAXPROCS=1") // the pages run side by side
-	out, err := c.CombinedOutput()
-	return string(out), err
+	all := files(t, ".md")
+	maps.DeleteFunc(all, func(page, _ string) bool { return page != "README.md" && !strings.HasPrefix(page, "docs/") })
+	return all
 }
 
 // typed is a command line of Convoy in a block, up to what the shell takes.
@@ -200,7 +74,7 @@ func TestCommandsExist(t *testing.T) {
 				}
 				seen[program+args] = true
 				c := exec.Command("sh", "-c", filepath.Join(bin, program)+args+" --help")
-				c.Dir, c.Env = t.TempDir(), append(os.Environ(), "P=x", "R=x") // README's variables
+				c.Dir = t.TempDir()
 				if out, err := c.CombinedOutput(); err != nil {
 					var exit *exec.ExitError
 					if !errors.As(err, &exit) {

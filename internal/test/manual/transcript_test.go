@@ -1,5 +1,6 @@
 // Package manual tests that README and docs tell the truth: it runs the commands that
-// they show and compares what comes out.
+// they show and compares what comes out, follows their links, and finds their messages in
+// the source.
 package manual
 
 import (
@@ -11,7 +12,7 @@ import (
 // block is a fenced part of a document.
 type block struct {
 	line int    // of its first text
-	info string // behind the fence: console is a transcript that is run
+	info string // after the fence: console is a transcript that is run
 	text []string
 }
 
@@ -42,7 +43,7 @@ type step struct {
 	shown   []string
 }
 
-// steps splits a transcript at its prompts. A command goes on behind a backslash.
+// steps splits a transcript at its prompts. A command continues after a backslash.
 func (b block) steps() []step {
 	var all []step
 	for i := 0; i < len(b.text); i++ {
@@ -62,6 +63,11 @@ func (b block) steps() []step {
 		all = append(all, s)
 	}
 	return all
+}
+
+// showsError reports whether the page expects the command to fail.
+func (s step) showsError() bool {
+	return slices.ContainsFunc(s.shown, func(line string) bool { return strings.HasPrefix(line, "coordinator: ") })
 }
 
 // varying is what two runs of a command need not share: names of jobs, times, speeds.
@@ -109,11 +115,11 @@ func missing(shown []string, out string) (string, bool) {
 }
 
 // renewed brings the shown lines to what came out: a line that did not gets the next one
-// that begins with the same word, or goes.
+// that begins with the same word, or goes. A single ? asks for the whole output.
 func renewed(shown []string, out string) []string {
 	lines, next := strings.Split(out, "\n"), 0
-	if len(shown) == 0 {
-		return lines
+	if slices.Equal(shown, []string{"?"}) {
+		return strings.Split(strings.TrimRight(out, "\n"), "\n")
 	}
 	first := func(line string) string { return strings.SplitN(strings.TrimSpace(line), " ", 2)[0] }
 	var all []string
