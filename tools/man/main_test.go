@@ -61,9 +61,10 @@ func TestCommandsMarkdown(t *testing.T) {
 		"| `--tls string` | a folder, \\* or a\\|b |¶")
 }
 
-func TestTopicMarkdown(t *testing.T) {
+func TestTopic(t *testing.T) {
 	p := page{words: []string{"p", "file"}, summary: "Its keys", topic: true}
 	p.parse("It is `a*b` YAML.\n\nLayers:\n  conv\n      a <b>\n      out\n          channels\n  gap\n      mean\n")
+	contains(t, p.roff("1.2.3"), ".TH P-FILE 5 ", `.RS 2¶\&conv¶.RE¶.RS 6¶\&a <b>¶.RE¶`)
 	contains(t, topicMarkdown(p, "1.2.3"),
 		"# Its keys¶¶Generated from `p help file` of Convoy 1.2.3.¶",
 		"It is `a*b` YAML.¶¶## Layers¶¶- `conv`  ¶  a \\<b\\>  ¶  - `out`  ¶    channels  ¶- `gap`  ¶  mean  ¶")

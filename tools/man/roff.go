@@ -26,11 +26,15 @@ func (p page) roff(version string) string {
 	if len(p.words) > 1 {
 		above = page{words: p.words[:len(p.words)-1]}.roffLink()
 	}
+	description := prose(p.description)
+	if p.topic {
+		description = outline(p.description)
+	}
 	text := fmt.Sprintf(".TH %s %s \"\" \"Convoy %s\"\n.nh\n.ad l\n", strings.ToUpper(p.name()), p.section(), version)
 	for _, s := range [][2]string{
 		{"NAME", prose(p.name() + " - " + p.summary)},
 		{"SYNOPSIS", prose(p.usage)},
-		{"DESCRIPTION", prose(p.description)},
+		{"DESCRIPTION", description},
 		{"ALIASES", prose(p.aliases)},
 		{"COMMANDS", commands},
 		{"OPTIONS", options},
@@ -50,6 +54,15 @@ func (p page) roffLink() string { return ".BR " + escape(p.name()) + " (" + p.se
 func prose(text string) string {
 	text = indented.ReplaceAllString(escape(strings.Trim(text, "\n"))+"\n", ".nf\n${0}.fi\n")
 	return strings.ReplaceAll(text, "\n\n", "\n.PP\n")
+}
+
+// outline lets roff fill each line of a topic at its own indentation.
+func outline(text string) (out string) {
+	for line := range strings.Lines(escape(text)) {
+		words := strings.TrimLeft(line, " ")
+		out += fmt.Sprintf(".RS %d\n\\&%s.RE\n", len(line)-len(words), words)
+	}
+	return out
 }
 
 var (
