@@ -2,65 +2,92 @@ package kernels
 
 import "math"
 
+// An Activation is a function of each value whose derivative follows from its result. It is an
+// operation of its own, or a part of a stage of Lanes.
+type Activation uint8
+
+// Each activation computes what the operation of the same name does.
+const (
+	Identity Activation = iota
+	ReLU
+	Sigmoid
+	Tanh
+	ScaledTanh
+	activationKinds = iota
+)
+
+// genericActivations are the reference for the generated loops.
+var genericActivations = [activationKinds]struct{ forward, backward func(x, g float32) float32 }{
+	Identity:   {func(x, _ float32) float32 { return x }, func(_, g float32) float32 { return g }},
+	ReLU:       {relu, reluBackward},
+	Sigmoid:    {sigmoid, sigmoidBackward},
+	Tanh:       {tanh, tanhBackward},
+	ScaledTanh: {scaledTanh, scaledTanhBackward},
+}
+
+// forward and backward return the elementwise loops of an activation other than Identity.
+func (a Activation) forward() elementOp  { return 2 * elementOp(a-ReLU) }
+func (a Activation) backward() elementOp { return a.forward() + 1 }
+
 // ReLUForward computes y = max(0, x) for c channels of each pixel: 0 where 0 > x, else x. y
 // may be x.
 func ReLUForward(p *Pool, pixels, c int, x, y Maps) {
-	p.forward("ReLUForward", opReLU, pixels, c, x, y)
+	p.forward("ReLUForward", ReLU, pixels, c, x, y)
 }
 
 // ReLUBackward computes gx = gy where the output y > 0, else 0. gx may be gy.
 func ReLUBackward(p *Pool, pixels, c int, y, gy, gx Maps) {
-	p.backward("ReLUBackward", opReLUBackward, pixels, c, y, gy, gx)
+	p.backward("ReLUBackward", ReLU, pixels, c, y, gy, gx)
 }
 
 // SigmoidForward computes y = 1/(1+exp(−x)), where the sum is one FMA of the results of
 // expParts. The error is at most 2.5 ulp, except that y is 0 below −88.37, where the true
 // value is subnormal. y may be x.
 func SigmoidForward(p *Pool, pixels, c int, x, y Maps) {
-	p.forward("SigmoidForward", opSigmoid, pixels, c, x, y)
+	p.forward("SigmoidForward", Sigmoid, pixels, c, x, y)
 }
 
 // SigmoidBackward computes gx = gy · (y·(1−y)) from the output y. gx may be gy.
 func SigmoidBackward(p *Pool, pixels, c int, y, gy, gx Maps) {
-	p.backward("SigmoidBackward", opSigmoidBackward, pixels, c, y, gy, gx)
+	p.backward("SigmoidBackward", Sigmoid, pixels, c, y, gy, gx)
 }
 
 // TanhForward computes y = tanh(x). With e = exp(−2|x|) − 1, |y| is −e/(2+e), and y has the
 // sign of x. The error is at most 2.5 ulp, also near 0. y may be x.
 func TanhForward(p *Pool, pixels, c int, x, y Maps) {
-	p.forward("TanhForward", opTanh, pixels, c, x, y)
+	p.forward("TanhForward", Tanh, pixels, c, x, y)
 }
 
 // TanhBackward computes gx = gy · ((1−y)·(1+y)) from the output y. This form keeps its
 // precision where y is close to 1. gx may be gy.
 func TanhBackward(p *Pool, pixels, c int, y, gy, gx Maps) {
-	p.backward("TanhBackward", opTanhBackward, pixels, c, y, gy, gx)
+	p.backward("TanhBackward", Tanh, pixels, c, y, gy, gx)
 }
 
 // ScaledTanhForward computes y = 1.7159·tanh(⅔·x), with each product rounded. The function
 // goes through (1, 1) and (−1, −1) (LeCun, Bottou, Bengio and Haffner, "Gradient-based
 // learning applied to document recognition", 1998, appendix A). y may be x.
 func ScaledTanhForward(p *Pool, pixels, c int, x, y Maps) {
-	p.forward("ScaledTanhForward", opScaledTanh, pixels, c, x, y)
+	p.forward("ScaledTanhForward", ScaledTanh, pixels, c, x, y)
 }
 
 // ScaledTanhBackward computes gx = gy · (((A−y)·(A+y))·(2/3A)) from the output y, where A is
 // 1.7159. gx may be gy.
 func ScaledTanhBackward(p *Pool, pixels, c int, y, gy, gx Maps) {
-	p.backward("ScaledTanhBackward", opScaledTanhBackward, pixels, c, y, gy, gx)
+	p.backward("ScaledTanhBackward", ScaledTanh, pixels, c, y, gy, gx)
 }
 
-func (p *Pool) forward(name string, op elementOp, pixels, c int, x, y Maps) {
+func (p *Pool) forward(name string, a Activation, pixels, c int, x, y Maps) {
 	x.check(name, "x", pixels, c)
 	y.check(name, "y", pixels, c)
-	p.elements(op, pixels, c, x, Maps{}, y)
+	p.elements(a.forward(), pixels, c, x, Maps{}, y)
 }
 
-func (p *Pool) backward(name string, op elementOp, pixels, c int, y, gy, gx Maps) {
+func (p *Pool) backward(name string, a Activation, pixels, c int, y, gy, gx Maps) {
 	y.check(name, "y", pixels, c)
 	gy.check(name, "gy", pixels, c)
 	gx.check(name, "gx", pixels, c)
-	p.elements(op, pixels, c, y, gy, gx)
+	p.elements(a.backward(), pixels, c, y, gy, gx)
 }
 
 func relu(x, _ float32) float32 {

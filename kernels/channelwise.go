@@ -2,7 +2,7 @@ package kernels
 
 // Channelwise is the plan of a function of each value with constants for each channel:
 //
-//	y = curve(FMA(x − mean[c], scale[c], shift[c]) + z)
+//	y = activation(FMA(x − mean[c], scale[c], shift[c]) + z)
 //
 // It computes activations, residual sums, and normalisation by known statistics. It serves
 // one caller at a time.
@@ -44,7 +44,7 @@ func (w *Channelwise) Set(mean, scale, shift []float32) {
 }
 
 // Forward computes y. z is empty if there is no sum. All maps may be windows, and y may be x.
-func (w *Channelwise) Forward(p *Pool, pixels int, c Curve, x, z, y Maps) {
+func (w *Channelwise) Forward(p *Pool, pixels int, c FusedActivation, x, z, y Maps) {
 	y.check("Channelwise.Forward", "y", pixels, w.c)
 	w.passes = append(w.passes, w.forward(c, x, z, y))
 	w.run(p, "Channelwise.Forward", pixels)
@@ -52,10 +52,10 @@ func (w *Channelwise) Forward(p *Pool, pixels int, c Curve, x, z, y Maps) {
 
 // Backward replaces gy by the gradient of z, and writes the gradient of x to gx unless gx is
 // empty. With add it adds the latter to gx. gx may be gy.
-func (w *Channelwise) Backward(p *Pool, pixels int, c Curve, x, z, gy, gx Maps, add bool) {
+func (w *Channelwise) Backward(p *Pool, pixels int, c FusedActivation, x, z, gy, gx Maps, add bool) {
 	gy.check("Channelwise.Backward", "gy", pixels, w.c)
 	slope, input := w.backward(c, x, z, gy, gx, add)
-	if c.Kind != CurveIdentity {
+	if c.Kind != FusedIdentity {
 		w.passes = append(w.passes, slope)
 	}
 	if gx.V != nil {

@@ -38,9 +38,9 @@ type columnForm int
 
 const (
 	formMoments    columnForm = iota // sums d and d·d
-	formCurve                        // y = curve(u)
-	formCurveOfSum                   // y = curve(u + z)
-	formSlope                        // y = g·curve'(u), and sums y and y·d; the identity writes no y
+	formValue                        // y = activation(u)
+	formValueOfSum                   // y = activation(u + z)
+	formSlope                        // y = g·activation'(u), and sums y and y·d; the identity writes no y
 	formSlopeOfSum                   // the same with u + z
 	formInput                        // y = FMA(g, scale, FMA(d, tilt, lift))
 	formInputAdded                   // adds that to y
@@ -55,18 +55,18 @@ func (f columnForm) or(variant bool) columnForm {
 	return f
 }
 
-// columnVectors are the loops by form and curve. A form without a curve has only the identity.
+// columnVectors are the loops by form and activation. Some forms have only the identity.
 type columnVectors struct {
-	column [columnForms][curveKinds]func(a *columns)
+	column [columnForms][fusedKinds]func(a *columns)
 }
 
 var genericColumnLoops = func() (v columnVectors) {
 	for f := range columnForm(columnForms) {
-		for kind := range CurveKind(curveKinds) {
+		for kind := range FusedKind(fusedKinds) {
 			v.column[f][kind] = func(a *columns) {
 				for i := range a.rows {
 					for j := range int(a.n) {
-						a.compute(f, Curve{kind, a.slope}, i, j)
+						a.compute(f, FusedActivation{kind, a.slope}, i, j)
 					}
 				}
 			}
@@ -76,7 +76,7 @@ var genericColumnLoops = func() (v columnVectors) {
 }()
 
 // compute computes column j of row i.
-func (a *columns) compute(f columnForm, c Curve, i uintptr, j int) {
+func (a *columns) compute(f columnForm, c FusedActivation, i uintptr, j int) {
 	value := func(m int) *float32 { return element(a.maps[m], i*(4*a.n+a.skips[m]), j) }
 	coefficient := func(plane uintptr) float32 { return *element(a.table, plane*a.plane, j) }
 	d := *value(columnX) - coefficient(planeMean)
@@ -86,17 +86,17 @@ func (a *columns) compute(f columnForm, c Curve, i uintptr, j int) {
 		*products = fma(v, d, *products)
 	}
 	u := fma(d, coefficient(planeScale), coefficient(planeShift))
-	if f == formCurveOfSum || f == formSlopeOfSum {
+	if f == formValueOfSum || f == formSlopeOfSum {
 		u += *value(columnZ)
 	}
 	switch f {
 	case formMoments:
 		sum(d)
-	case formCurve, formCurveOfSum:
+	case formValue, formValueOfSum:
 		*value(columnY) = c.at(u)
 	case formSlope, formSlopeOfSum:
 		g := c.backward(u, *value(columnG))
-		if sum(g); c.Kind != CurveIdentity {
+		if sum(g); c.Kind != FusedIdentity {
 			*value(columnY) = g
 		}
 	default:
@@ -146,10 +146,10 @@ func (f folding) repeat(table []float32, first, last int) {
 // A columnPass is one loop over maps. Operands that its form does not use may be empty.
 type columnPass struct {
 	folding
-	form  columnForm
-	curve Curve
-	maps  [columnMaps]Maps
-	table []float32
+	form       columnForm
+	activation FusedActivation
+	maps       [columnMaps]Maps
+	table      []float32
 }
 
 // run computes pixels [low, high), and overwrites sums, which has two planes or is nil.
@@ -178,7 +178,7 @@ func (p *columnPass) rows(a *columns, pixel, rows, first, n int, sums []float32)
 		if rows*n == 0 {
 			return
 		}
-		*a = columns{table: unsafe.Pointer(&p.table[first+from]), plane: uintptr(4 * p.plane), rows: uintptr(rows), n: uintptr(n), slope: p.curve.Slope}
+		*a = columns{table: unsafe.Pointer(&p.table[first+from]), plane: uintptr(4 * p.plane), rows: uintptr(rows), n: uintptr(n), slope: p.activation.Slope}
 		if sums != nil {
 			a.sums = unsafe.Pointer(&sums[first+from])
 		}
@@ -187,7 +187,7 @@ func (p *columnPass) rows(a *columns, pixel, rows, first, n int, sums []float32)
 				a.maps[i], a.skips[i] = m.at(pixel, from), uintptr(4*(p.pixels*m.Pitch-n))
 			}
 		}
-		with.column[p.form][p.curve.Kind](a)
+		with.column[p.form][p.activation.Kind](a)
 	}
 	whole := n &^ (vectorGroup - 1)
 	part(active, 0, whole)
@@ -204,12 +204,12 @@ func (p *columnPass) check(op string, pixels int) {
 }
 
 // forward is the pass that computes y. z may be empty.
-func (f folding) forward(c Curve, x, z, y Maps) columnPass {
-	return columnPass{folding: f, form: formCurve.or(z.V != nil), curve: c, maps: [columnMaps]Maps{x, z, {}, y}}
+func (f folding) forward(c FusedActivation, x, z, y Maps) columnPass {
+	return columnPass{folding: f, form: formValue.or(z.V != nil), activation: c, maps: [columnMaps]Maps{x, z, {}, y}}
 }
 
-// backward is the pass that multiplies gy by the curve's derivative, and the one that computes gx.
-func (f folding) backward(c Curve, x, z, gy, gx Maps, add bool) (slope, input columnPass) {
-	return columnPass{folding: f, form: formSlope.or(z.V != nil), curve: c, maps: [columnMaps]Maps{x, z, gy, gy}},
+// backward is the pass that multiplies gy by the activation's derivative, and the one that computes gx.
+func (f folding) backward(c FusedActivation, x, z, gy, gx Maps, add bool) (slope, input columnPass) {
+	return columnPass{folding: f, form: formSlope.or(z.V != nil), activation: c, maps: [columnMaps]Maps{x, z, gy, gy}},
 		columnPass{folding: f, form: formInput.or(add), maps: [columnMaps]Maps{x, {}, gy, gx}}
 }

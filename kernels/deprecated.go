@@ -49,3 +49,22 @@ func Update(p *Pool, s SGD, params, velocity, grad []float32) {
 func (f *LinearFactors) Update(s SGD, params, velocity []float32, first int) {
 	f.Apply(s, s.scalars(), params, s.slots("LinearFactors.Update", params, velocity), 0, len(params), first)
 }
+
+// These are the former names of fused activations.
+//
+// Deprecated: use FusedActivation and FusedKind.
+type (
+	Curve     = FusedActivation
+	CurveKind = FusedKind
+)
+
+// Deprecated: use FusedIdentity and the other values of FusedKind.
+const (
+	CurveIdentity = FusedIdentity
+	CurveReLU     = FusedReLU
+	CurveReLU6    = FusedReLU6
+	CurveLeaky    = FusedLeaky
+	CurveSiLU     = FusedSiLU
+	CurveGELU     = FusedGELU
+	CurveGELUTanh = FusedGELUTanh
+)

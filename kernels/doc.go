@@ -18,8 +18,9 @@
 //   - The algorithm of a layer (Convolution.Algorithm) also follows from the geometry of
 //     one example.
 //
-// The inner loops are generated assembly for AVX-512, AVX2 and NEON (internal/gen). A generic
-// version in Go with an exact FMA is the reference for all of them. CONVOY_KERNELS selects an
+// The inner loops are assembly for AVX-512, AVX2 and NEON, which internal/gen writes into
+// internal/simd. loops_*.go, also generated, are their tables. A generic version in Go with an
+// exact FMA is the reference for all of them. CONVOY_KERNELS selects an
 // implementation by name, and the build tag purego leaves the assembly out. Products of
 // matrices are computed in tiles of sums that stay in registers, as in Goto and van de Geijn,
 // "Anatomy of high-performance matrix multiplication", 2008. Convolution needs no im2col
@@ -37,7 +38,7 @@
 //	lanes                       16 images in the lanes of the vectors
 //	linear                      fully connected layers, and updates by factors
 //	normalisation, channelwise  normalisation, residual sum and activation in one pass;
-//	columns, curves             their inner loops and activations
+//	columns, fused_activation   their inner loops and activations
 //	update                      what an optimizer does to each element
 //	tile.go, tree_tile.go       the arguments of the inner loops for products of matrices
 //	prefetch.go                 how these loops fetch the operands of later ones

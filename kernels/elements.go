@@ -19,19 +19,11 @@ type rows struct {
 // it. The generic version computes the rest of a row, with the same bits.
 const vectorGroup = 16
 
-// elementOp names an elementwise inner loop.
+// elementOp names an elementwise inner loop. Those of the activations come first.
 type elementOp int
 
 const (
-	opReLU elementOp = iota
-	opReLUBackward
-	opSigmoid
-	opSigmoidBackward
-	opTanh
-	opTanhBackward
-	opScaledTanh
-	opScaledTanhBackward
-	opAdd
+	opAdd elementOp = 2*(activationKinds-1) + iota
 	opDropout
 	opDivide
 	opUpdate // for Descend; each is followed by its version with a decay
@@ -42,7 +34,7 @@ const (
 	opUpdateNesterovDecay
 	opAdam
 	opApproach
-	elementOps = iota
+	elementOps
 )
 
 // elementVectors are the elementwise inner loops.
@@ -50,16 +42,8 @@ type elementVectors struct {
 	element [elementOps]func(r *rows)
 }
 
-var genericElements = elementVectors{
-	element: [elementOps]func(r *rows){
-		opReLU:                func(r *rows) { r.each(relu) },
-		opReLUBackward:        func(r *rows) { r.each(reluBackward) },
-		opSigmoid:             func(r *rows) { r.each(sigmoid) },
-		opSigmoidBackward:     func(r *rows) { r.each(sigmoidBackward) },
-		opTanh:                func(r *rows) { r.each(tanh) },
-		opTanhBackward:        func(r *rows) { r.each(tanhBackward) },
-		opScaledTanh:          func(r *rows) { r.each(scaledTanh) },
-		opScaledTanhBackward:  func(r *rows) { r.each(scaledTanhBackward) },
+var genericElements = func() (v elementVectors) {
+	v.element = [elementOps]func(r *rows){
 		opAdd:                 func(r *rows) { r.each(plus) },
 		opAdam:                genericAdam,
 		opApproach:            genericApproach,
@@ -71,8 +55,13 @@ var genericElements = elementVectors{
 		opUpdateMomentumDecay: func(r *rows) { genericUpdate(r, true, true, false) },
 		opUpdateNesterov:      func(r *rows) { genericUpdate(r, true, false, true) },
 		opUpdateNesterovDecay: func(r *rows) { genericUpdate(r, true, true, true) },
-	},
-}
+	}
+	for a := ReLU; a < activationKinds; a++ {
+		v.element[a.forward()] = func(r *rows) { r.each(genericActivations[a].forward) }
+		v.element[a.backward()] = func(r *rows) { r.each(genericActivations[a].backward) }
+	}
+	return v
+}()
 
 // each computes y = f(x, g) for each element.
 func (r *rows) each(f func(x, g float32) float32) {

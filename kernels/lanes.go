@@ -2,19 +2,6 @@ package kernels
 
 import "fmt"
 
-// Activation is the function that a stage of Lanes applies to its convolution.
-type Activation uint8
-
-// Each activation computes what the operation of the same name does.
-const (
-	Identity Activation = iota
-	ReLU
-	Sigmoid
-	Tanh
-	ScaledTanh
-	activationKinds = iota
-)
-
 // Pooling is how a stage of Lanes pools its activated convolution.
 type Pooling uint8
 

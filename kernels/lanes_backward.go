@@ -147,21 +147,12 @@ func (b *lanePass) derivative(a Activation, y *laneMaps, gy unsafe.Pointer, gyMa
 		g: gy, gRow: uintptr(gyMaps.rowBytes()), y: gx, yRow: uintptr(gxMaps.rowBytes()),
 		rows: uintptr(n), n: uintptr(y.w * lane),
 	}
-	switch a {
-	case Identity:
-		if gx != gy {
-			for r := range uintptr(n) {
-				copy(unsafe.Slice(element(gx, r*b.rows.yRow, 0), b.rows.n), unsafe.Slice(element(gy, r*b.rows.gRow, 0), b.rows.n))
-			}
+	if a != Identity {
+		active.element[a.backward()](&b.rows)
+	} else if gx != gy {
+		for r := range uintptr(n) {
+			copy(unsafe.Slice(element(gx, r*b.rows.yRow, 0), b.rows.n), unsafe.Slice(element(gy, r*b.rows.gRow, 0), b.rows.n))
 		}
-	case ReLU:
-		active.element[opReLUBackward](&b.rows)
-	case Sigmoid:
-		active.element[opSigmoidBackward](&b.rows)
-	case Tanh:
-		active.element[opTanhBackward](&b.rows)
-	case ScaledTanh:
-		active.element[opScaledTanhBackward](&b.rows)
 	}
 }
 

@@ -194,17 +194,10 @@ func (s *laneStage) behind() Activation {
 
 // activate applies an activation to some rows of a group's maps.
 func (s *laneStage) activate(t *laneThread, a Activation, y *laneMaps, group, from, n int) {
-	op := opReLU
-	switch a {
-	case Identity:
+	if a == Identity {
 		return
-	case Sigmoid:
-		op = opSigmoid
-	case Tanh:
-		op = opTanh
-	case ScaledTanh:
-		op = opScaledTanh
 	}
+	op := a.forward()
 	for c := range y.c {
 		p, row := y.at(group, c, from, 0), uintptr(y.rowBytes())
 		t.rows = rows{x: p, xRow: row, y: p, yRow: row, rows: uintptr(n), n: uintptr(y.w * lane)}

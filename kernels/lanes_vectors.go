@@ -175,13 +175,7 @@ func newGenericLanes() lanesVectors {
 		laneLoad: func(b *laneBlocks) { b.each(func(lanes, example *float32) { *lanes = *example }) },
 		laneSave: func(b *laneBlocks) { b.each(func(lanes, example *float32) { *example = *lanes }) },
 	}
-	for i, f := range [activationKinds]struct{ forward, backward func(x, g float32) float32 }{
-		Identity:   {func(x, _ float32) float32 { return x }, func(_, g float32) float32 { return g }},
-		ReLU:       {relu, reluBackward},
-		Sigmoid:    {sigmoid, sigmoidBackward},
-		Tanh:       {tanh, tanhBackward},
-		ScaledTanh: {scaledTanh, scaledTanhBackward},
-	} {
+	for i, f := range genericActivations {
 		v.laneAverage[i] = func(w *laneWindows) { w.average(f.forward) }
 		v.laneScatter[i] = func(w *laneWindows) { w.scatter(f.backward) }
 	}

@@ -19,7 +19,7 @@ type Norm struct {
 // A Normalisation is the plan of a batch or group normalisation, with the sum and the
 // activation that follow it:
 //
-//	y = curve((x − mean) · scale[c] / √(variance + Epsilon) + shift[c] + z)
+//	y = activation((x − mean) · scale[c] / √(variance + Epsilon) + shift[c] + z)
 //
 // Each direction passes twice over a unit, which is a micro-batch or an example: once for the
 // sums and once for the result. Pieces of at most 256 terms are summed in float32, and added
@@ -59,7 +59,7 @@ func (n *Normalisation) Bytes(cuts []int) int {
 
 // Forward computes y for the micro-batches with the boundaries cuts. scale is [C], or nil for
 // ones. z is empty if there is no sum. All maps may be windows.
-func (n *Normalisation) Forward(p *Pool, cuts []int, scale, shift []float32, c Curve, x, z, y Maps) {
+func (n *Normalisation) Forward(p *Pool, cuts []int, scale, shift []float32, c FusedActivation, x, z, y Maps) {
 	const op = "Normalisation.Forward"
 	y.check(op, "y", lastCut(op, cuts)*n.s.Pixels, n.c)
 	length(op, "shift", len(shift), n.c)
@@ -75,7 +75,7 @@ func (n *Normalisation) Forward(p *Pool, cuts []int, scale, shift []float32, c C
 // Backward follows a Forward with the same c, x and z. It replaces gy by the gradient of
 // z, and writes the gradient of x to gx unless gx is empty. With add it adds the latter to gx.
 // gx may be gy.
-func (n *Normalisation) Backward(p *Pool, c Curve, x, z, gy, gx Maps, add bool) {
+func (n *Normalisation) Backward(p *Pool, c FusedActivation, x, z, gy, gx Maps, add bool) {
 	const op = "Normalisation.Backward"
 	gy.check(op, "gy", lastCut(op, n.cuts)*n.s.Pixels, n.c)
 	n.summing, n.final = n.backward(c, x, z, gy, gx, add)

@@ -7,7 +7,7 @@ import (
 )
 
 // normResults computes everything that a Normalisation gives, in maps with gap unused channels.
-func normResults(p *Pool, s Norm, c Curve, cuts []int, sum bool, gap int) []float32 {
+func normResults(p *Pool, s Norm, c FusedActivation, cuts []int, sum bool, gap int) []float32 {
 	random, pixels := noise(7), cuts[len(cuts)-1]*s.Pixels
 	maps := func() Maps {
 		m := Maps{stale(pixels * (s.C + gap)), s.C + gap}
@@ -36,7 +36,7 @@ func normResults(p *Pool, s Norm, c Curve, cuts []int, sum bool, gap int) []floa
 
 // TestNormalisationHasOneResult for all implementations, numbers of threads and pitches.
 func TestNormalisationHasOneResult(t *testing.T) {
-	check := func(s Norm, c Curve, sum bool) {
+	check := func(s Norm, c FusedActivation, sum bool) {
 		cuts := []int{0, 2, 2, 3, 5}
 		want := normResults(newPool(t, 1), s, c, cuts, sum, 0)
 		eachImpl(t, func(t *testing.T) {
@@ -45,11 +45,11 @@ func TestNormalisationHasOneResult(t *testing.T) {
 			}
 		})
 	}
-	for kind := range CurveKind(curveKinds) {
-		check(Norm{C: 24, Pixels: 7, Epsilon: 1e-5}, Curve{kind, 0.1}, false)
-		check(Norm{C: 33, Pixels: 9, Groups: 3, Epsilon: 1e-5}, Curve{kind, 0.1}, true)
+	for kind := range FusedKind(fusedKinds) {
+		check(Norm{C: 24, Pixels: 7, Epsilon: 1e-5}, FusedActivation{kind, 0.1}, false)
+		check(Norm{C: 33, Pixels: 9, Groups: 3, Epsilon: 1e-5}, FusedActivation{kind, 0.1}, true)
 	}
-	check(Norm{C: 64, Pixels: 170, Epsilon: 1e-5}, Curve{Kind: CurveReLU}, true) // several pieces
+	check(Norm{C: 64, Pixels: 170, Epsilon: 1e-5}, FusedActivation{Kind: FusedReLU}, true) // several pieces
 }
 
 // TestVarianceFarFromZero: plain sums of squares in float32 would lose all its digits.
@@ -60,7 +60,7 @@ func TestVarianceFarFromZero(t *testing.T) {
 		x[i] = 10000 + float32(i%4)
 	}
 	n, mean, variance := NewNormalisation(Norm{C: 1, Pixels: pixels, Epsilon: 1e-5}), stale(1), stale(1)
-	n.Forward(newPool(t, 2), []int{0, 1}, nil, []float32{0}, Curve{}, Maps{x, 1}, Maps{}, Maps{slices.Clone(x), 1})
+	n.Forward(newPool(t, 2), []int{0, 1}, nil, []float32{0}, FusedActivation{}, Maps{x, 1}, Maps{}, Maps{slices.Clone(x), 1})
 	n.Statistics(nil, mean, variance)
 	if mean[0] != 10001.5 || math.Abs(float64(variance[0])-1.25*pixels/(pixels-1)) > 1e-6 {
 		t.Errorf("mean %v and variance %v, want 10001.5 and 1.25003", mean, variance)
@@ -69,7 +69,7 @@ func TestVarianceFarFromZero(t *testing.T) {
 
 func TestOneValueKeepsTheAssumedVariance(t *testing.T) {
 	n, y, got := NewNormalisation(Norm{C: 1, Pixels: 1, Epsilon: 1e-5}), stale(3), stale(2)
-	n.Forward(newPool(t, 1), []int{0, 1, 3}, nil, []float32{0.5}, Curve{}, Maps{[]float32{9, 1, 3}, 1}, Maps{}, Maps{y, 1})
+	n.Forward(newPool(t, 1), []int{0, 1, 3}, nil, []float32{0.5}, FusedActivation{}, Maps{[]float32{9, 1, 3}, 1}, Maps{}, Maps{y, 1})
 	n.Statistics([]float32{7}, got[:1], got[1:])
 	sameBits(t, "sums of means and variances, first output", append(got, y[0]), []float32{9 + 2*2, 7 + 2*2, 0.5})
 }
@@ -84,7 +84,7 @@ func TestNormalDistribution(t *testing.T) {
 
 func BenchmarkNormalisation(b *testing.B) {
 	for _, s := range []Norm{{C: 16, Pixels: 32 * 32}, {C: 96, Pixels: 112 * 112}, {C: 256, Pixels: 14 * 14}, {C: 2048, Pixels: 7 * 7}} {
-		for _, c := range []Curve{{Kind: CurveReLU}, {Kind: CurveGELU}} {
+		for _, c := range []FusedActivation{{Kind: FusedReLU}, {Kind: FusedGELU}} {
 			b.Run(name([]int{s.C, s.Pixels, int(c.Kind)}), func(b *testing.B) {
 				s.Epsilon = 1e-5
 				random, cuts := noise(1), []int{0, 8, 16}

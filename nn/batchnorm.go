@@ -60,7 +60,7 @@ type batchNorm struct {
 	below, apart   bool  // as in binder
 	conv           *conv // that can be folded, or nil
 
-	running, folded *kernels.Channelwise // folded only computes the ending
+	running, folded *kernels.Channelwise // folded only computes the epilogue
 	factors, bias   []float32            // bias is that of the folded convolution
 }
 
@@ -124,19 +124,19 @@ func (n *batchNorm) forward(r *run, x, y kernels.Maps) {
 	case n.measures(r):
 		n.norm.forward(r, x, y)
 	case n.folds(r):
-		relu := n.curve.Kind == kernels.CurveReLU && !n.sums
+		relu := n.activation.Kind == kernels.FusedReLU && !n.sums
 		n.conv.plan.Forward(r.pool, r.n, n.conv.x, n.bias, relu, y)
-		if n.sums || !relu && n.curve.Kind != kernels.CurveIdentity {
-			n.folded.Forward(r.pool, pixels, n.curve, y, n.shortcut, y)
+		if n.sums || !relu && n.activation.Kind != kernels.FusedIdentity {
+			n.folded.Forward(r.pool, pixels, n.activation, y, n.shortcut, y)
 		}
 	default:
-		n.running.Forward(r.pool, pixels, n.curve, x, n.shortcut, y)
+		n.running.Forward(r.pool, pixels, n.activation, x, n.shortcut, y)
 	}
 }
 
 func (n *batchNorm) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {
 	if !n.measures(r) {
-		n.running.Backward(r.pool, r.n*n.s.Pixels, n.curve, x, n.shortcut, gy, gx, add)
+		n.running.Backward(r.pool, r.n*n.s.Pixels, n.activation, x, n.shortcut, gy, gx, add)
 		return
 	}
 	n.norm.backward(r, x, y, gy, gx, add)

@@ -29,7 +29,7 @@ func (l DenseBlock) bind(b *binder, in Shape) (operator, error) {
 		if err != nil {
 			return nil, err
 		}
-		if endingOf(c.links[0].op) == nil { // other operators take no window
+		if epilogueOf(c.links[0].op) == nil { // other operators take no window
 			c.links = slices.Insert(c.links, 0, identity(d.shape))
 		}
 		c.plan(b)

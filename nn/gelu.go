@@ -21,13 +21,13 @@ var geluForm = newForm(GELU{}, Shape{2, 3, 4}, "x·Φ(x), with the normal distri
 	truth("tanh", func(l *GELU) *bool { return &l.Tanh }, "uses the approximation by tanh"),
 )
 
-func (l GELU) curve() kernels.Curve {
+func (l GELU) activation() kernels.FusedActivation {
 	if l.Tanh {
-		return kernels.Curve{Kind: kernels.CurveGELUTanh}
+		return kernels.FusedActivation{Kind: kernels.FusedGELUTanh}
 	}
-	return kernels.Curve{Kind: kernels.CurveGELU}
+	return kernels.FusedActivation{Kind: kernels.FusedGELU}
 }
 
 func (l GELU) bind(_ *binder, in Shape) (operator, error) {
-	return newChannelwise(in, 1, l.curve()), nil
+	return newChannelwise(in, 1, l.activation()), nil
 }

@@ -20,10 +20,10 @@ var leakyReLUForm = newForm(LeakyReLU{Slope: 0.2}, Shape{2, 3, 4}, "x if it is p
 		or(func(l *LeakyReLU) { l.Slope = 0.01 }),
 )
 
-func (l LeakyReLU) curve() kernels.Curve {
-	return kernels.Curve{Kind: kernels.CurveLeaky, Slope: l.Slope}
+func (l LeakyReLU) activation() kernels.FusedActivation {
+	return kernels.FusedActivation{Kind: kernels.FusedLeaky, Slope: l.Slope}
 }
 
 func (l LeakyReLU) bind(_ *binder, in Shape) (operator, error) {
-	return newChannelwise(in, 1, l.curve()), nil
+	return newChannelwise(in, 1, l.activation()), nil
 }

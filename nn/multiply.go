@@ -17,5 +17,5 @@ var multiplyForm = newForm(Multiply{Factor: 0.3}, Shape{2, 3, 4}, "multiplies by
 )
 
 func (l Multiply) bind(_ *binder, in Shape) (operator, error) {
-	return newChannelwise(in, l.Factor, kernels.Curve{}), nil
+	return newChannelwise(in, l.Factor, kernels.FusedActivation{}), nil
 }

@@ -16,9 +16,9 @@ func epsilon[L Layer](field func(*L) *float32) attribute[L] {
 	return number("epsilon", "above 0", func(v float32) bool { return v > 0 }, field, "added to the variance").or(func(l *L) { *field(l) = defaultEpsilon })
 }
 
-// norm normalises by statistics that it measures, with an ending.
+// norm normalises by statistics that it measures, with an epilogue.
 type norm struct {
-	ending
+	epilogue
 	s            kernels.Norm
 	plan         *kernels.Normalisation
 	scale, shift window // scale is empty if there is none
@@ -30,7 +30,7 @@ func bindNorm(b *binder, in Shape, groups int, epsilon float32, scaled bool) (*n
 		return nil, fmt.Errorf("an epsilon of %v: want one above 0", epsilon)
 	}
 	s := kernels.Norm{C: in.C, Pixels: in.pixels(), Groups: groups, Epsilon: cmp.Or(epsilon, defaultEpsilon)}
-	n := &norm{ending: ending{shape: in}, s: s, plan: kernels.NewNormalisation(s)}
+	n := &norm{epilogue: epilogue{shape: in}, s: s, plan: kernels.NewNormalisation(s)}
 	if scaled {
 		n.scale = b.param("weight", gradient.Scale, initializer{scale: 1}, in.C)
 	}
@@ -41,10 +41,10 @@ func bindNorm(b *binder, in Shape, groups int, epsilon float32, scaled bool) (*n
 func (n *norm) memory(cuts []int) (packed, activations int) { return n.plan.Bytes(cuts), 0 }
 
 func (n *norm) forward(r *run, x, y kernels.Maps) {
-	n.plan.Forward(r.pool, r.microBatches(), n.scale.of(r.params), n.shift.of(r.params), n.curve, x, n.shortcut, y)
+	n.plan.Forward(r.pool, r.microBatches(), n.scale.of(r.params), n.shift.of(r.params), n.activation, x, n.shortcut, y)
 }
 
 func (n *norm) backward(r *run, x, _, gy, gx kernels.Maps, add bool) {
-	n.plan.Backward(r.pool, n.curve, x, n.shortcut, gy, gx, add)
+	n.plan.Backward(r.pool, n.activation, x, n.shortcut, gy, gx, add)
 	n.plan.Gradients(r.gradientOf(n.scale), r.gradientOf(n.shift))
 }

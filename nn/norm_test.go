@@ -56,7 +56,7 @@ func TestGoldenBatchNorm(t *testing.T) {
 	})
 }
 
-func TestGoldenCurves(t *testing.T) {
+func TestGoldenFusedActivations(t *testing.T) {
 	for name, l := range map[string]Layer{"gelu": GELU{}, "gelu_tanh": GELU{Tanh: true}, "silu": SiLU{}, "leaky_relu": LeakyReLU{Slope: 0.1}} {
 		golden.Each(t, "act_"+name, func(t *testing.T, c golden.Case) {
 			r, op := bound(t, l, shapeOf(c), true)

@@ -5,9 +5,11 @@ import "convoy/kernels"
 // ReLU is max(x, 0); its gradient at 0 is 0.
 type ReLU struct{}
 
-func (ReLU) String() string       { return "ReLU" }
-func (ReLU) kind() string         { return "relu" }
-func (ReLU) curve() kernels.Curve { return kernels.Curve{Kind: kernels.CurveReLU} }
+func (ReLU) String() string { return "ReLU" }
+func (ReLU) kind() string   { return "relu" }
+func (ReLU) activation() kernels.FusedActivation {
+	return kernels.FusedActivation{Kind: kernels.FusedReLU}
+}
 
 var reluForm = newForm(ReLU{}, Shape{2, 3, 4}, "max(x, 0)")
 

@@ -37,10 +37,10 @@ func (l Residual) bind(b *binder, in Shape) (operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e := endingOf(main.last()); e == nil || e.curve.Kind != kernels.CurveIdentity {
+	if e := epilogueOf(main.last()); e == nil || e.activation.Kind != kernels.FusedIdentity {
 		main.links = append(main.links, identity(main.out()))
 	}
-	res, added := &residual{main: main, sum: endingOf(main.last())}, in
+	res, added := &residual{main: main, sum: epilogueOf(main.last())}, in
 	res.sum.sums = true
 	if len(l.Shortcut) > 0 {
 		learned, widest := b.below, b.field
@@ -73,7 +73,7 @@ func (l Residual) shortcut() Chain {
 // shortcut's gradient in gy. Without a shortcut, main can add its own gradient right there.
 type residual struct {
 	main, shortcut *chain // shortcut may be nil
-	sum            *ending
+	sum            *epilogue
 	buffer         []float32 // the shortcut's output
 }
 

@@ -6,12 +6,14 @@ import "convoy/kernels"
 // linear units", 2017).
 type SiLU struct{}
 
-func (SiLU) String() string       { return "SiLU" }
-func (SiLU) kind() string         { return "silu" }
-func (SiLU) curve() kernels.Curve { return kernels.Curve{Kind: kernels.CurveSiLU} }
+func (SiLU) String() string { return "SiLU" }
+func (SiLU) kind() string   { return "silu" }
+func (SiLU) activation() kernels.FusedActivation {
+	return kernels.FusedActivation{Kind: kernels.FusedSiLU}
+}
 
 var siluForm = newForm(SiLU{}, Shape{2, 3, 4}, "x·sigmoid(x)")
 
 func (l SiLU) bind(_ *binder, in Shape) (operator, error) {
-	return newChannelwise(in, 1, l.curve()), nil
+	return newChannelwise(in, 1, l.activation()), nil
 }

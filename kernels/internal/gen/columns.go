@@ -27,25 +27,25 @@ const columnsAhead = 1024
 // columnLoops emits the loops of Channelwise and Normalisation.
 func columnLoops(w *writer) string {
 	var table strings.Builder
-	constants := expPool(w, curveConstants...)
-	fmt.Fprintf(&table, "\nvar %sColumnLoops = columnVectors{[columnForms][curveKinds]func(a *columns){\n", w.name)
+	constants := expPool(w, fusedConstants...)
+	fmt.Fprintf(&table, "\nvar %sColumnLoops = columnVectors{[columnForms][fusedKinds]func(a *columns){\n", w.name)
 	for _, f := range []struct {
-		name, operands string
-		curves         []curve
-		body           func(k *columnKernel)
+		name, operands   string
+		fusedActivations []fusedActivation
+		body             func(k *columnKernel)
 	}{
-		{"Moments", "x", curves[:1], func(k *columnKernel) { k.sum(k.d) }},
-		{"Curve", "xy", curves, (*columnKernel).value},
-		{"CurveOfSum", "xzy", curves, (*columnKernel).value},
-		{"Slope", "xgy", curves, (*columnKernel).slope},
-		{"SlopeOfSum", "xzgy", curves, (*columnKernel).slope},
-		{"Input", "xgy", curves[:1], func(k *columnKernel) { k.input(false) }},
-		{"InputAdded", "xgy", curves[:1], func(k *columnKernel) { k.input(true) }},
+		{"Moments", "x", fusedActivations[:1], func(k *columnKernel) { k.sum(k.d) }},
+		{"Value", "xy", fusedActivations, (*columnKernel).value},
+		{"ValueOfSum", "xzy", fusedActivations, (*columnKernel).value},
+		{"Slope", "xgy", fusedActivations, (*columnKernel).slope},
+		{"SlopeOfSum", "xzgy", fusedActivations, (*columnKernel).slope},
+		{"Input", "xgy", fusedActivations[:1], func(k *columnKernel) { k.input(false) }},
+		{"InputAdded", "xgy", fusedActivations[:1], func(k *columnKernel) { k.input(true) }},
 	} {
 		fmt.Fprintf(&table, "\tform%s: {", f.name)
-		for _, c := range f.curves {
+		for _, c := range f.fusedActivations {
 			table.WriteString(w.kernel("column"+f.name+c.name, "a *columns", func(a *asm) {
-				k := &columnKernel{curveKernel: newCurveKernel(a, constants, c), maps: map[rune]ptr{}}
+				k := &columnKernel{fusedKernel: newFusedKernel(a, constants, c), maps: map[rune]ptr{}}
 				k.emit(f.operands, f.body)
 			}) + ", ")
 		}
@@ -56,7 +56,7 @@ func columnLoops(w *writer) string {
 
 // A columnKernel is the registers of one loop. An iteration computes 16 columns.
 type columnKernel struct {
-	*curveKernel
+	*fusedKernel
 	maps                         map[rune]ptr
 	coefficients, sums, plane, p ptr
 	offset                       int // bytes of the present vector in the iteration
@@ -132,17 +132,17 @@ func (k *columnKernel) sum(v vec) {
 
 func (k *columnKernel) value() {
 	k.affine(1)
-	if k.curve.at != nil {
-		k.curve.at(k.curveKernel)
+	if k.fusedActivation.at != nil {
+		k.fusedActivation.at(k.fusedKernel)
 	}
 	k.store(k.u, k.operand('y'))
 }
 
 func (k *columnKernel) slope() {
 	k.load(k.g, k.operand('g'))
-	if k.curve.backward != nil {
+	if k.fusedActivation.backward != nil {
 		k.affine(1)
-		k.curve.backward(k.curveKernel)
+		k.fusedActivation.backward(k.fusedKernel)
 		k.store(k.g, k.operand('y'))
 	}
 	k.sum(k.g)

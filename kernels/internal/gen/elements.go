@@ -25,22 +25,22 @@ func elements(w *writer) string {
 	var table strings.Builder
 	exp := expPool(w)
 	fmt.Fprintf(&table, "\nvar %sElements = elementVectors{element: [elementOps]func(r *rows){\n", w.name)
-	emit := func(op, operands string, unroll int, setup func(k *rowsKernel) func(u int)) {
-		name := strings.ToLower(op[:1]) + op[1:]
-		if strings.HasPrefix(op, "ReLU") {
-			name = "relu" + op[4:]
-		}
+	emitAt := func(index, name, operands string, unroll int, setup func(k *rowsKernel) func(u int)) {
 		f := w.kernel(name+"Rows", "r *rows", func(a *asm) {
 			k := &rowsKernel{asm: a, operands: operands, exp: exp}
 			k.emit(unroll, setup)
 		})
-		fmt.Fprintf(&table, "\top%s: %s,\n", op, f)
+		fmt.Fprintf(&table, "\t%s: %s,\n", index, f)
 	}
-	emit("ReLU", "xy", 4, (*rowsKernel).relu)
-	emit("ReLUBackward", "xgy", 4, (*rowsKernel).reluBackward)
+	emit := func(op, operands string, unroll int, setup func(k *rowsKernel) func(u int)) {
+		emitAt("op"+op, op, operands, unroll, setup)
+	}
+	emitAt("0", "ReLU", "xy", 4, (*rowsKernel).relu)
+	emitAt("1", "ReLUBackward", "xgy", 4, (*rowsKernel).reluBackward)
 	for _, f := range activations {
-		emit(f.name, "xy", 4, func(k *rowsKernel) func(u int) { return k.activate(&f, 4) })
-		emit(f.name+"Backward", "xgy", 2, func(k *rowsKernel) func(u int) { return k.activateBackward(&f) })
+		index := "2 * (" + f.name + " - ReLU)" // as in Activation.forward
+		emitAt(index, f.name, "xy", 4, func(k *rowsKernel) func(u int) { return k.activate(&f, 4) })
+		emitAt(index+" + 1", f.name+"Backward", "xgy", 2, func(k *rowsKernel) func(u int) { return k.activateBackward(&f) })
 	}
 	emit("Add", "xgy", 4, (*rowsKernel).plus)
 	emit("Dropout", "xgy", 4, (*rowsKernel).dropout)

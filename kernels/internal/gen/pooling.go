@@ -43,7 +43,7 @@ func poolings(w *writer) string {
 		{op: "AvgPoolBackward", backward: true},
 		{op: "AvgPoolBackwardStream", backward: true, stream: true},
 	} {
-		f := w.kernel(strings.ToLower(k.op[:1])+k.op[1:]+"Windows", "w *windows", func(a *asm) {
+		f := w.kernel(k.op+"Windows", "w *windows", func(a *asm) {
 			k.asm = a
 			k.emit()
 		})
