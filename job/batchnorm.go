@@ -14,7 +14,7 @@ const fewExamples = 8
 // noisyStatistics returns a warning if batch normalisation would measure too few examples.
 func (f File) noisyStatistics() []string {
 	network, _ := networkOf(f.Layers) // Check reports the error
-	normalises := suited[family(f.Model)].MicroBatch > 0 || hasBatchNorm(network)
+	normalises := DefaultsFor(f.Model, Data{}).MicroBatch > 0 || hasBatchNorm(network)
 	if !normalises || f.Batch >= fewExamples*f.MicroBatches || slices.Contains(f.Weights.Freeze, nn.Backbone) {
 		return nil
 	}

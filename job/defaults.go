@@ -4,13 +4,12 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"convoy/models/zoo"
 )
 
 // defaultEpochs is the number of epochs if the file gives none.
 const defaultEpochs = 3
-
-// defaultLR is the learning rate of Default.
-const defaultLR = 0.2
 
 // defaultBatch is the batch size of Default.
 const defaultBatch = 256
@@ -25,7 +24,7 @@ func Default() File {
 	return File{
 		Epochs: defaultEpochs, Batch: defaultBatch, MicroBatches: defaultMicroBatches, Seed: 1, Algorithm: AlgorithmAuto, Loss: LossAuto, Init: InitAuto,
 		Input:      Input{Normalize: NormalizeAuto},
-		Optimizer:  Optimizer{LR: defaultLR, DecayBiases: true},
+		Optimizer:  Optimizer{LR: plain.LR, DecayBiases: true},
 		Schedule:   Schedule{Type: ScheduleConstant, Gamma: defaultGamma},
 		Wire:       Wire{Format: WireFloat32},
 		Workers:    Workers{Min: 1},
@@ -33,92 +32,30 @@ func Default() File {
 	}
 }
 
-// Defaults holds the settings with which a network learns in the default number
-// of epochs.
-type Defaults struct {
-	LR         float32 // for a batch of 256
-	Momentum   float32
-	ClipNorm   float32
-	Schedule   string // a type without further keys
-	Init       string
-	Normalize  string
-	Low, High  float32 // with NormalizeRange
-	MicroBatch int     // the examples that a micro-batch should have at least; 0 if any number will do
-}
+// Defaults holds the settings with which a network learns in the default number of epochs.
+// zoo.Defaults describes the fields.
+type Defaults zoo.Defaults
 
-// released holds the values of Default.
-var released = Defaults{LR: defaultLR, Schedule: ScheduleConstant, Init: InitAuto, Normalize: NormalizeAuto}
+// plain holds the values of Default.
+var plain = Defaults(zoo.Plain)
 
-// balanced returns the settings for a network that starts with InitBalanced.
-func balanced(lr float32) Defaults {
-	return Defaults{LR: lr, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitBalanced, Normalize: NormalizeSet}
-}
-
-// normalised returns the settings for a network with batch normalisation. The
-// deepest ones start with large gradients, and hardly learn if these are clipped much.
-func normalised(lr, clip float32) Defaults {
-	return Defaults{LR: lr, Momentum: 0.9, ClipNorm: clip, Schedule: ScheduleCosine, Init: InitAuto, Normalize: NormalizeSet, MicroBatch: 16}
-}
-
-// penalties holds the settings for a network whose outputs are penalties, not
-// logits.
-var penalties = Defaults{LR: 0.016, Momentum: 0.9, ClipNorm: 30, Schedule: ScheduleCosine, Init: InitAuto, Normalize: NormalizeSet}
-
-// pictures holds the settings for lenet-relu on all data sets except large sets
-// of grey figures. It normalises to a range, which works as well as the data
-// set's mean and deviation and lets the model run without the data set.
-var pictures = Defaults{LR: 0.12, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitAuto, Normalize: NormalizeRange, Low: -2, High: 2}
-
-// suited holds the settings for every named model. A narrower variant uses
-// those of its model.
-var suited = map[string]Defaults{
-	"lenet":        balanced(0.1),
-	"lenet-relu":   released,
-	"lenet5":       penalties,
-	"lenet5-codes": penalties,
-	"alexnet":      balanced(0.02),
-	"alexnet-2012": balanced(0.02),
-	"vgg11":        balanced(0.02),
-	"vgg13":        balanced(0.02),
-	"vgg16":        balanced(0.02),
-	"vgg19":        balanced(0.02),
-	"nin":          balanced(0.01),
-	"googlenet":    balanced(0.02),
-	"lenet-bn":     normalised(0.5, 2),
-	"vgg11-bn":     normalised(0.1, 2),
-	"vgg13-bn":     normalised(0.1, 2),
-	"vgg16-bn":     normalised(0.1, 2),
-	"vgg19-bn":     normalised(0.1, 2),
-	"resnet18":     normalised(0.2, 2),
-	"resnet34":     normalised(0.2, 2),
-	"resnet50":     normalised(0.05, 20),
-	"resnet20":     normalised(0.2, 2),
-	"resnet32":     normalised(0.2, 2),
-	"resnet56":     normalised(0.2, 2),
-	"resnet18-d2l": normalised(0.2, 2),
-	"densenet121":  normalised(0.1, 20),
-	"densenet-d2l": normalised(0.2, 2),
-	"mobilenet-v2": normalised(0.1, 20),
-}
-
-// DefaultsFor returns the settings with which a named model learns a data set. It
-// returns the values of Default for a list of layers, and for lenet-relu on
-// sets like MNIST or on unknown data.
+// DefaultsFor returns the settings with which a named model learns a data set. It returns the
+// values of Default for a list of layers, and for lenet-relu on sets like MNIST or on unknown data.
 func DefaultsFor(model string, d Data) Defaults {
-	s, ok := suited[family(model)]
+	m, ok := family(model)
 	switch {
 	case !ok:
-		return released
-	case s == released && d.Train > 0 && (d.Channels > 1 || batchFor(d) < defaultBatch):
-		return pictures
+		return plain
+	case m.HardData != zoo.Defaults{} && d.Train > 0 && (d.Channels > 1 || batchFor(d) < defaultBatch):
+		return Defaults(m.HardData)
 	}
-	return s
+	return Defaults(m.Defaults)
 }
 
-// family returns a model's name without the divisor of a narrower variant.
-func family(model string) string {
+// family finds a named model. For a narrower variant it finds the full one.
+func family(model string) (zoo.Model, bool) {
 	name, _, _ := strings.Cut(model, "/")
-	return name
+	return zoo.Find(name)
 }
 
 // batchFor returns the default batch size for a data set. Small sets get small
@@ -132,7 +69,7 @@ func batchFor(d Data) int {
 }
 
 // MicroBatchesOf returns the default number of micro-batches, or fewer if that is needed to
-// give each at least so many examples.
+// give each at least that many examples.
 func MicroBatchesOf(batch, examples int) int {
 	m := defaultMicroBatches
 	for m > 1 && batch < m*examples {
@@ -150,7 +87,7 @@ const smallestBatch = 8
 // neural networks", 2014, section 5). The values of Default have the same rate
 // for all batch sizes.
 func (s Defaults) Rate(batch int) float32 {
-	if s == released {
+	if s == plain {
 		return s.LR
 	}
 	text := strconv.FormatFloat(float64(s.LR)*math.Sqrt(float64(batch)/256), 'e', 1, 64)
@@ -161,11 +98,11 @@ func (s Defaults) Rate(batch int) float32 {
 	return float32(rate)
 }
 
-// suitModel gives a file without a learning rate the settings that suit its
+// chooseDefaults gives a file without a learning rate the defaults of its
 // network. The settings belong together, so a file with its own learning rate
 // gets none of them. Values that the file gives stay.
-func (f *File) suitModel(d Data) {
-	f.suited = !f.given("optimizer.lr") && f.Optimizer.LR == defaultLR
+func (f *File) chooseDefaults(d Data) {
+	f.defaultLR = !f.given("optimizer.lr") && f.Optimizer.LR == plain.LR
 	if f.Optimizer.canonical().Type == OptimizerAdamW && !f.given("optimizer.weight_decay") {
 		f.Optimizer.WeightDecay = adamWDecay
 	}
@@ -177,17 +114,17 @@ func (f *File) suitModel(d Data) {
 // batch size with which the network learns this set. Values that the file gives
 // stay. A file written by File.YAML gives all of them.
 func (f *File) ApplyDefaults(d Data) {
-	if !f.suited {
+	if !f.defaultLR {
 		return
 	}
-	s := f.Weights.suit(DefaultsFor(f.Model, d))
-	if _, named := suited[family(f.Model)]; named && d.Train > 0 && !f.given("batch") {
+	s := f.Weights.adapt(DefaultsFor(f.Model, d))
+	if _, named := family(f.Model); named && d.Train > 0 && !f.given("batch") {
 		f.Batch = max(batchFor(d), f.MicroBatches, 2*s.MicroBatch)
 	}
 	if s.MicroBatch > 0 && !f.given("micro_batches") {
 		f.MicroBatches = max(MicroBatchesOf(f.Batch, s.MicroBatch), min(f.Wire.Unit, defaultMicroBatches))
 	}
-	s, f.Optimizer.LR = f.Optimizer.suit(s, max(1, f.Batch))
+	s, f.Optimizer.LR = f.Optimizer.adapt(s, max(1, f.Batch))
 	if !f.given("optimizer.momentum") {
 		f.Optimizer.Momentum = s.Momentum
 	}
@@ -216,13 +153,13 @@ func (f *File) given(key string) bool {
 }
 
 // DefaultOverrides returns the overrides, KEY=VALUE, that would change a recipe's
-// settings to those that suit its network. It returns none if the recipe has
+// settings to the defaults of its network. It returns none if the recipe has
 // them already, or if the job starts from another job or from given weights.
 func (r Recipe) DefaultOverrides() []string {
 	if r.Stored() != (Start{}) {
 		return nil
 	}
-	s, lr := r.Optimizer.suit(DefaultsFor(r.Model, r.Data), r.Batch)
+	s, lr := r.Optimizer.adapt(DefaultsFor(r.Model, r.Data), r.Batch)
 	var sets []string
 	set := func(differs bool, key, value string) {
 		if differs {

@@ -4,12 +4,13 @@
 //
 // The package promises three things. Equal job files give equal recipes. A
 // recipe's hash covers everything that the model depends on, and nothing else.
-// Every epoch uses each example exactly once. The package does no I/O and does
-// not know which models and data sets exist. The packages that know report a
-// wrong name with File.At, which gives the line and column.
+// Every epoch uses each example exactly once. The package does no I/O. It takes
+// the defaults of named models from package zoo, but it builds no network and
+// accepts any name of a model or data set. The packages that check those names
+// report a wrong one with File.At, which gives the line and column.
 //
-// The file is strict YAML. One table (keys.go) holds its keys, defaults and
-// ranges. The idea of separating the arithmetic from the rest of a job comes
+// The file is strict YAML. One table (keys.go) holds its keys with their ranges
+// and meanings. The idea of separating the arithmetic from the rest of a job comes
 // from reproducible builds (reproducible-builds.org): name a result by its
 // inputs.
 package job

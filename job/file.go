@@ -47,8 +47,8 @@ type File struct {
 	Priority int
 	Labels   Labels // default: none
 
-	origin *origin
-	suited bool // the file gives no learning rate: ApplyDefaults chooses it
+	origin    *origin
+	defaultLR bool // the file gives no learning rate: ApplyDefaults chooses it
 }
 
 // Source names the data set, the folder that holds its files (unless it is
@@ -98,7 +98,7 @@ type origin struct {
 }
 
 // Parse reads a job file, applies the overrides ("optimizer.lr=0.05") in order,
-// chooses settings that suit the model for keys that neither gives, and checks
+// takes the model's defaults for keys that neither gives, and checks
 // the result. Errors give the file name, line and column. The file name has no
 // other use.
 func Parse(src []byte, filename string, overrides ...string) (File, error) {
@@ -118,7 +118,7 @@ func Parse(src []byte, filename string, overrides ...string) (File, error) {
 			return File{}, err
 		}
 	}
-	f.suitModel(Data{})
+	f.chooseDefaults(Data{})
 	if err := f.Check(); err != nil {
 		return File{}, err
 	}

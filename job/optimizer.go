@@ -121,9 +121,9 @@ func (f *File) leaveOptimizer(former Optimizer) {
 	}
 }
 
-// suit returns the settings for this type of optimizer, given those for SGD, and the learning
+// adapt returns the settings for this type of optimizer, given those for SGD, and the learning
 // rate for a batch size.
-func (o Optimizer) suit(s Defaults, batch int) (Defaults, float32) {
+func (o Optimizer) adapt(s Defaults, batch int) (Defaults, float32) {
 	if !o.adam() {
 		return s, s.Rate(batch)
 	}

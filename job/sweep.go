@@ -149,7 +149,7 @@ func (s *search) trial(base File, point []ast.Node) (File, error) {
 	}
 	f.origin.filename = base.origin.filename
 	f.leaveOptimizer(base.Optimizer)
-	f.suitModel(Data{})
+	f.chooseDefaults(Data{})
 	return f, cmp.Or(f.CheckTrial(), f.Check())
 }
 

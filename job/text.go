@@ -2,12 +2,12 @@ package job
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
 	"unicode"
-	"unicode/utf16"
+
+	utf "golang.org/x/text/encoding/unicode"
 )
 
 // decode returns the text of a file in UTF-8 or UTF-16, with or without a
@@ -18,28 +18,16 @@ func decode(src []byte) string {
 }
 
 func decodeUnicode(src []byte) string {
-	switch {
-	case bytes.HasPrefix(src, []byte("\xef\xbb\xbf")):
-		return string(src[3:])
-	case bytes.HasPrefix(src, []byte("\xff\xfe")):
-		return fromUTF16(src[2:], binary.LittleEndian)
-	case bytes.HasPrefix(src, []byte("\xfe\xff")):
-		return fromUTF16(src[2:], binary.BigEndian)
-	case len(src) < 2: // too short for a character in UTF-16
-	case src[0] != 0 && src[1] == 0: // a job file starts with an ASCII character
-		return fromUTF16(src, binary.LittleEndian)
-	case src[0] == 0 && src[1] != 0:
-		return fromUTF16(src, binary.BigEndian)
+	order := utf.LittleEndian
+	switch { // without a byte-order mark, the first character is ASCII
+	case bytes.HasPrefix(src, []byte("\xfe\xff")) || len(src) > 1 && src[0] == 0 && src[1] != 0:
+		order = utf.BigEndian
+	case !bytes.HasPrefix(src, []byte("\xff\xfe")) && (len(src) < 2 || src[0] == 0 || src[1] != 0):
+		return strings.TrimPrefix(string(src), "\ufeff")
 	}
-	return string(src)
-}
-
-func fromUTF16(b []byte, order binary.ByteOrder) string {
-	units := make([]uint16, len(b)/2)
-	for i := range units {
-		units[i] = order.Uint16(b[2*i:])
-	}
-	return string(utf16.Decode(units))
+	// The decoder replaces invalid characters and never fails. Half of a last one is dropped.
+	text, _ := utf.UTF16(order, utf.UseBOM).NewDecoder().Bytes(src[:len(src)&^1])
+	return string(text)
 }
 
 // These limits of a job file's form are far above what its keys need. The

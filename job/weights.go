@@ -49,8 +49,8 @@ func (r Recipe) LoadedFor() string {
 // gradients. Those of a new head are large enough to destroy the weights.
 var fineTuning = Defaults{LR: 0.05, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitAuto}
 
-// suit adapts a network's settings to given weights. weights.Load chooses the normalisation.
-func (w Weights) suit(s Defaults) Defaults {
+// adapt adapts a network's settings to given weights. weights.Load chooses the normalisation.
+func (w Weights) adapt(s Defaults) Defaults {
 	if w.From == "" {
 		return s
 	}

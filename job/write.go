@@ -119,14 +119,14 @@ func (f File) writeInput(line func(string, ...any)) {
 func short(v float32) string { return strconv.FormatFloat(float64(v), 'g', -1, 32) }
 
 var (
-	plain    = regexp.MustCompile(`^[a-zA-Z/][a-zA-Z0-9._/-]*$`)
+	unquoted = regexp.MustCompile(`^[a-zA-Z/][a-zA-Z0-9._/-]*$`)
 	reserved = map[string]bool{"true": true, "false": true, "null": true, "yes": true, "no": true, "on": true, "off": true, "y": true, "n": true}
 )
 
 // quoted writes a text as YAML: without quotes if no parser could misread it,
 // otherwise between double quotes, where it has all of Go's escapes for characters.
 func quoted(s string) string {
-	if plain.MatchString(s) && !reserved[strings.ToLower(s)] {
+	if unquoted.MatchString(s) && !reserved[strings.ToLower(s)] {
 		return s
 	}
 	return strconv.QuoteToGraphic(strings.ToValidUTF8(s, "\ufffd"))

@@ -138,7 +138,11 @@ func TestLookup(t *testing.T) {
 // TestAlexNet2012Begins as its paper says: section 5.
 func TestAlexNet2012Begins(t *testing.T) {
 	skip.Under(t, skip.Race|skip.Emulation, "trains for minutes there")
-	net, err := nn.Build(alexNet2012.Layers(10), nn.Shape{C: 3, H: 67, W: 67}, nn.Options{})
+	m, err := Lookup("alexnet-2012")
+	if err != nil {
+		t.Fatal(err)
+	}
+	net, err := nn.Build(m.Layers(10), nn.Shape{C: 3, H: 67, W: 67}, nn.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,40 +169,5 @@ func TestAlexNet2012Begins(t *testing.T) {
 	const want = "0.bias 0, 4.bias 1, 8.bias 0, 10.bias 1, 12.bias 1, 16.bias 1, 19.bias 1, 22.bias 0"
 	if got := strings.Join(biases, ", "); got != want {
 		t.Errorf("biases begin at %s, want %s", got, want)
-	}
-}
-
-// TestLeNet5 pins what the paper says beside the table of layers: 840 fixed
-// numbers, 60 connections of C3, fields of the units, the loss, and classes that
-// there are codes for.
-func TestLeNet5(t *testing.T) {
-	net, err := nn.Build(leNet5.Layers(10), leNet5.Input, nn.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	fixed, fields := 0, []string{}
-	for _, l := range net.Layers() {
-		fixed += l.Fixed
-		fields = append(fields, fmt.Sprintf("%s %d/%d", l.Name, l.ReceptiveField, l.Stride))
-	}
-	if got, want := strings.Join(fields, ", "), "C1 5/1, S2 6/2, C3 14/2, S4 16/4, C5 32/4, F6 32/4, OUTPUT 32/4"; got != want {
-		t.Errorf("fields %s, want %s", got, want)
-	}
-	connections := strings.Count(strings.Join(table1, ""), "X")
-	if fixed != 840 || connections != 60 || net.Loss() != (nn.Discriminative{}) {
-		t.Errorf("%d fixed numbers, %d connections, loss %v; want 840, 60, rbf", fixed, connections, net.Loss())
-	}
-	trained, err := nn.Build(leNet5Trained.Layers(10), leNet5.Input, nn.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	params, codes := make([]float32, trained.NumParams()), digitCodes(10)
-	trained.Init(3, params)
-	if got := params[60000:]; trained.NumParams() != 60840 || !slices.Equal(got, slices.Concat(codes...)) {
-		t.Errorf("%d parameters, the last of them %v, want 60,840 that end in the codes", trained.NumParams(), got)
-	}
-	_, err = nn.Build(leNet5.Layers(11), leNet5.Input, nn.Options{})
-	if want := "layer OUTPUT (RBF 11), input 84×1×1: there are codes for 10 classes, not for 11"; err == nil || err.Error() != want {
-		t.Errorf("11 classes: error %v, want %s", err, want)
 	}
 }

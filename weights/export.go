@@ -82,7 +82,7 @@ func (p predictor) encode(format string, meta map[string]string) ([]byte, error)
 // stateDict returns the tensors that the same network has in PyTorch.
 func (p predictor) stateDict() []checkpoint.Named {
 	spell := strings.Clone
-	if strings.HasPrefix(p.model.Name, "vgg") {
+	if p.model.Names.Sections {
 		spell = sectioned(p.net)
 	}
 	var counters, tensors []checkpoint.Named

@@ -25,7 +25,7 @@ func (p pairs) fitting() (n int) {
 func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how string, err error) {
 	named := map[string]*layer{}
 	for _, l := range file {
-		name := rewrite(l.name, spellings)
+		name := rewrite(l.name, spellings())
 		if other := named[name]; other != nil {
 			return nil, "", fmt.Errorf("%q and %q name the same layer: save one of them", other.name, l.name)
 		}
@@ -56,7 +56,7 @@ func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how strin
 func prefixes(file []*layer) []string {
 	list, count := []string{""}, map[string]int{}
 	for _, l := range file {
-		name := rewrite(l.name, spellings)
+		name := rewrite(l.name, spellings())
 		for i, c := range name {
 			if c != '.' {
 				continue

@@ -5,7 +5,9 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"sync"
 
+	"convoy/models/zoo"
 	"convoy/nn"
 )
 
@@ -22,38 +24,39 @@ func rewrite(name string, rules []rule) string {
 	return name
 }
 
-// spellings turn other names into torchvision's.
-var spellings = []rule{
-	{regexp.MustCompile(`(^|\.)((module|_orig_mod)\.)+`), "$1"},             // DataParallel and torch.compile
-	{regexp.MustCompile(`(denselayer\d+\.(?:norm|conv))\.([12])$`), "$1$2"}, // the published DenseNets
-	{regexp.MustCompile(`^pre_logits\.fc1$`), "classifier.0"},               // timm's VGG
-	{regexp.MustCompile(`^pre_logits\.fc2$`), "classifier.3"},
-	{regexp.MustCompile(`^head\.fc$`), "classifier.6"},
+func compile(renames []zoo.Rename) (rules []rule) {
+	for _, r := range renames {
+		rules = append(rules, rule{regexp.MustCompile(r.Pattern), r.With})
+	}
+	return rules
 }
 
-// timmPlaces replace the words in timm's MobileNetV2, which begins with conv_stem, by numbers
-// that give the order of the layers.
-var timmPlaces = []rule{
-	{regexp.MustCompile(`^(conv_stem|bn1)$`), "0"},
-	{regexp.MustCompile(`^(conv_head|bn2)$`), "2"},
-	{regexp.MustCompile(`^(blocks\.0\.0\.conv)_pw$`), "${1}3"},
-	{regexp.MustCompile(`\.conv_pw$`), ".conv1"},
-	{regexp.MustCompile(`\.conv_dw$`), ".conv2"},
-	{regexp.MustCompile(`\.conv_pwl$`), ".conv3"},
-	{regexp.MustCompile(`^blocks\.`), "1."},
-}
+// spellings turn other names into torchvision's.
+var spellings = sync.OnceValue(func() []rule {
+	all := []zoo.Rename{{Pattern: `(^|\.)((module|_orig_mod)\.)+`, With: "$1"}} // DataParallel and torch.compile
+	for _, m := range zoo.All {
+		for _, r := range m.Names.Renames {
+			if !slices.Contains(all, r) {
+				all = append(all, r)
+			}
+		}
+	}
+	return compile(all)
+})
 
 var token = regexp.MustCompile(`\d+|[^\d.]+`)
 
 // placesOf cuts the names of a file's layers into words and numbers, for comparePlaces.
 func placesOf(file []*layer) map[*layer][]string {
 	var rules []rule
-	if slices.ContainsFunc(file, func(l *layer) bool { return rewrite(l.name, spellings) == "conv_stem" }) {
-		rules = timmPlaces
+	for _, m := range zoo.All {
+		if first := m.Names.First; first != "" && slices.ContainsFunc(file, func(l *layer) bool { return rewrite(l.name, spellings()) == first }) {
+			rules = compile(m.Names.Order)
+		}
 	}
 	all := map[*layer][]string{}
 	for _, l := range file {
-		all[l] = token.FindAllString(rewrite(rewrite(l.name, spellings), rules), -1)
+		all[l] = token.FindAllString(rewrite(rewrite(l.name, spellings()), rules), -1)
 	}
 	return all
 }

@@ -1,9 +1,8 @@
-package models
+package zoo_test
 
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +10,8 @@ import (
 	"convoy/internal/test/golden"
 	"convoy/job"
 	"convoy/kernels"
+	"convoy/models"
+	"convoy/models/zoo"
 	"convoy/nn"
 	"convoy/optim"
 )
@@ -20,10 +21,10 @@ import (
 func listOf(t *testing.T, c golden.Case) nn.Chain {
 	t.Helper()
 	if c.Name == "model_other_layers" {
-		return otherLayers()
+		return zoo.OtherLayers()
 	}
 	if c.Meta["layers"] == nil {
-		return goldenResNet(c)
+		return zoo.GoldenResNet(c)
 	}
 	var list []map[string]any
 	for _, item := range c.Meta["layers"].([]any) {
@@ -67,71 +68,30 @@ func listOf(t *testing.T, c golden.Case) nn.Chain {
 	return network
 }
 
-// goldenResNet is a golden case's network of two blocks.
-func goldenResNet(c golden.Case) nn.Chain {
-	first, _ := basic(16, 1)
-	second, out := basic(32, 2)
-	var shortcut nn.Chain
-	if c.Has("param.layer.0.conv3.weight") {
-		first, _ = bottleneck(16, 1)
-		second, out = bottleneck(16, 2)
-		shortcut = projection(out, 1)
-	}
-	return nn.Chain{
-		normalised(1, conv(16, 3, 1)),
-		nn.ReLU{},
-		named("layer.0", relu(nn.Residual{Layers: first, Shortcut: shortcut})),
-		named("layer.1", relu(nn.Residual{Layers: second, Shortcut: projection(out, 2)})),
-		resNetHead(10),
-	}
-}
-
-// otherLayers has the layers without a golden case of their own. bench/torch/golden_layers.py
-// has the same network.
-func otherLayers() nn.Chain {
-	codes := slices.Repeat([][]float32{make([]float32, 5)}, 4) // the case has their values
-	return nn.Chain{
-		named("whiten", nn.Whiten{Kernel: 2}),
-		named("conv", nn.Conv{Out: 6, Kernel: 3, Pad: 1}),
-		named("norm", nn.GroupNorm{Groups: 3}),
-		nn.Multiply{Factor: 4},
-		nn.ReLU6{},
-		named("sums", nn.Subsample{}),
-		named("layer1", nn.DenseBlock{Layers: nn.Chain{nn.Conv{Out: 2, Kernel: 3, Pad: 1}, nn.Conv{Out: 2, Kernel: 1}}}),
-		named("layer2", nn.Residual{Layers: nn.Chain{nn.Conv{Out: 20, Kernel: 3, Stride: 2, Pad: 1}}, Shortcut: nn.Chain{nn.Widen{Out: 20, Stride: 2}}}),
-		named("maxima", nn.Subsample{Max: true}),
-		nn.Tanh{},
-		named("layer3", nn.Auxiliary{Chain: nn.Chain{nn.Flatten{}, nn.Linear{Out: 4}}, Weight: 0.3}),
-		nn.Flatten{},
-		named("linear", nn.Linear{Out: 5}),
-		named("rbf", nn.RBF{Out: 4, Codes: codes, Trainable: true}),
-	}
-}
-
 // TestEveryLayerHasAGoldenCase in the repository: a new type of layer needs a line here.
 func TestEveryLayerHasAGoldenCase(t *testing.T) {
 	covered := map[string]bool{}
 	for file, types := range map[string]string{
-		"kernels/testdata/conv2d_00":              "conv",
-		"kernels/testdata/linear_0":               "linear",
-		"kernels/testdata/maxpool_08":             "maxpool",
-		"kernels/testdata/avgpool_08_incl":        "avgpool",
-		"kernels/testdata/lrn_2":                  "lrn",
-		"kernels/testdata/dropout_mask":           "dropout",
-		"kernels/testdata/act_relu_1":             "relu",
-		"kernels/testdata/act_sigmoid_1":          "sigmoid",
-		"kernels/testdata/act_tanh_1":             "tanh",
-		"kernels/testdata/act_scaled_tanh_1998_1": "scaled_tanh",
-		"nn/testdata/gap_0":                       "gap",
-		"nn/testdata/batchnorm_01":                "batchnorm",
-		"nn/testdata/act_gelu":                    "gelu",
-		"nn/testdata/act_silu":                    "silu",
-		"nn/testdata/act_leaky_relu":              "leaky_relu",
-		"models/testdata/model_inception_block":   "inception",
-		"models/testdata/model_resnet_bottleneck": "residual block",
-		"models/testdata/model_other_layers":      "whiten groupnorm multiply relu6 subsample dense_block widen flatten",
+		"kernels/testdata/conv2d_00":                  "conv",
+		"kernels/testdata/linear_0":                   "linear",
+		"kernels/testdata/maxpool_08":                 "maxpool",
+		"kernels/testdata/avgpool_08_incl":            "avgpool",
+		"kernels/testdata/lrn_2":                      "lrn",
+		"kernels/testdata/dropout_mask":               "dropout",
+		"kernels/testdata/act_relu_1":                 "relu",
+		"kernels/testdata/act_sigmoid_1":              "sigmoid",
+		"kernels/testdata/act_tanh_1":                 "tanh",
+		"kernels/testdata/act_scaled_tanh_1998_1":     "scaled_tanh",
+		"nn/testdata/gap_0":                           "gap",
+		"nn/testdata/batchnorm_01":                    "batchnorm",
+		"nn/testdata/act_gelu":                        "gelu",
+		"nn/testdata/act_silu":                        "silu",
+		"nn/testdata/act_leaky_relu":                  "leaky_relu",
+		"models/zoo/testdata/model_inception_block":   "inception",
+		"models/zoo/testdata/model_resnet_bottleneck": "residual block",
+		"models/zoo/testdata/model_other_layers":      "whiten groupnorm multiply relu6 subsample dense_block widen flatten",
 	} {
-		golden.Load(t, "../"+file+".safetensors")
+		golden.Load(t, "../../"+file+".safetensors")
 		for _, name := range strings.Fields(types) {
 			covered[name] = true
 		}
@@ -218,7 +178,7 @@ func testGoldenModel(t *testing.T, c golden.Case, o nn.Options) {
 	defer pool.Close()
 	p, logits := net.NewPass(pool), make([]float32, n*net.Classes())
 	sgd, lr := goldenSGD(c)
-	state := Zeros(net, sgd)
+	state := models.Zeros(net, sgd)
 	state.Params = params
 	b := nn.Batch{Images: c.F32("x"), Cuts: []int{0, n / 2, n}}
 	for _, l := range c.I64("labels") {

@@ -1,4 +1,4 @@
-package models
+package zoo
 
 import "convoy/nn"
 
@@ -7,9 +7,10 @@ import "convoy/nn"
 // The two auxiliary classifiers (section 5 of the paper) are optional. Initial weights:
 // Xavier.
 var googLeNet = Model{
-	Name:  "googlenet",
-	Doc:   "GoogLeNet (2014), nine inception blocks; 96×96 images",
-	Input: nn.Shape{C: 1, H: 96, W: 96},
+	Name:     "googlenet",
+	Doc:      "GoogLeNet (2014), nine inception blocks; 96×96 images",
+	Defaults: balanced(0.02),
+	Input:    nn.Shape{C: 1, H: 96, W: 96},
 	Layers: func(classes int) nn.Chain {
 		return googLeNetLayers(classes, nn.Chain{})
 	},

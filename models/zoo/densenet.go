@@ -1,4 +1,4 @@
-package models
+package zoo
 
 import (
 	"fmt"
@@ -12,9 +12,11 @@ const growth = 32
 // DenseNet-121 (Huang, Liu, van der Maaten and Weinberger, "Densely connected convolutional
 // networks", 2017, table 1). Names and initial weights are torchvision's.
 var denseNet121 = Model{
-	Name:  "densenet121",
-	Doc:   "DenseNet (2017) with 121 layers, as in torchvision; 224×224 images",
-	Input: imageNet,
+	Name:     "densenet121",
+	Doc:      "DenseNet (2017) with 121 layers, as in torchvision; 224×224 images",
+	Defaults: batchNormalised(0.1, 20),
+	Input:    imageNet,
+	Names:    Names{Renames: []Rename{{`(denselayer\d+\.(?:norm|conv))\.([12])$`, "$1$2"}}}, // in the published weights
 	Layers: func(classes int) nn.Chain {
 		return nn.Chain{
 			named("features", block(

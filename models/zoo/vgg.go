@@ -1,4 +1,4 @@
-package models
+package zoo
 
 import (
 	"slices"
@@ -24,6 +24,7 @@ func vgg(name, column string, n ...int) (plain, normalised Model) {
 	plain, normalised = vggWith(name, nn.ReLU{}, nn.He, n), vggWith(name+"-bn", relu(nn.BatchNorm{}), nn.Gaussian(0.01, 0), n)
 	plain.Doc = "VGG (2014), column " + column + "; " + name + "/4 has a quarter of the convolutions' channels; 224×224 images"
 	normalised.Doc = name + " with batch normalisation"
+	plain.Defaults, normalised.Defaults = balanced(0.02), batchNormalised(0.1, 2)
 	return plain, normalised
 }
 
@@ -45,6 +46,11 @@ func vggWith(name string, activation nn.Layer, classifier nn.Init, n []int) Mode
 		Layers:   func(classes int) nn.Chain { return divided(1, classes) },
 		Divisors: []int{2, 4, 8, 16, 32, 64},
 		Divided:  divided,
+		Names: Names{Sections: true, Renames: []Rename{ // timm's
+			{`^pre_logits\.fc1$`, "classifier.0"},
+			{`^pre_logits\.fc2$`, "classifier.3"},
+			{`^head\.fc$`, "classifier.6"},
+		}},
 	}
 }
 

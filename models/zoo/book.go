@@ -1,4 +1,4 @@
-package models
+package zoo
 
 import (
 	"slices"
@@ -11,9 +11,10 @@ import (
 // Xavier.
 var (
 	bookResNet18 = Model{
-		Name:  "resnet18-d2l",
-		Doc:   "ResNet-18 as in the book Dive into Deep Learning; 96×96 images",
-		Input: nn.Shape{C: 1, H: 96, W: 96},
+		Name:     "resnet18-d2l",
+		Doc:      "ResNet-18 as in the book Dive into Deep Learning; 96×96 images",
+		Defaults: batchNormalised(0.2, 2),
+		Input:    nn.Shape{C: 1, H: 96, W: 96},
 		Layers: func(classes int) nn.Chain {
 			return nn.Chain{named("net", block(
 				bookStem,
@@ -25,9 +26,10 @@ var (
 	}
 
 	bookDenseNet = Model{
-		Name:  "densenet-d2l",
-		Doc:   "DenseNet as in the book Dive into Deep Learning; 96×96 images",
-		Input: nn.Shape{C: 1, H: 96, W: 96},
+		Name:     "densenet-d2l",
+		Doc:      "DenseNet as in the book Dive into Deep Learning; 96×96 images",
+		Defaults: batchNormalised(0.2, 2),
+		Input:    nn.Shape{C: 1, H: 96, W: 96},
 		Layers: func(classes int) nn.Chain {
 			return nn.Chain{named("net", block(
 				bookStem,

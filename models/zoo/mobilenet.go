@@ -1,4 +1,4 @@
-package models
+package zoo
 
 import (
 	"math"
@@ -9,9 +9,19 @@ import (
 // MobileNetV2 (Sandler, Howard, Zhu, Zhmoginov and Chen, "MobileNetV2: inverted residuals and
 // linear bottlenecks", 2018). Names and initial weights are torchvision's.
 var mobileNetV2 = Model{
-	Name:  "mobilenet-v2",
-	Doc:   "MobileNetV2 (2018) with depthwise convolutions, as in torchvision; 224×224 images",
-	Input: imageNet,
+	Name:     "mobilenet-v2",
+	Doc:      "MobileNetV2 (2018) with depthwise convolutions, as in torchvision; 224×224 images",
+	Defaults: batchNormalised(0.1, 20),
+	Input:    imageNet,
+	Names: Names{First: "conv_stem", Order: []Rename{ // timm's
+		{`^(conv_stem|bn1)$`, "0"},
+		{`^(conv_head|bn2)$`, "2"},
+		{`^(blocks\.0\.0\.conv)_pw$`, "${1}3"},
+		{`\.conv_pw$`, ".conv1"},
+		{`\.conv_dw$`, ".conv2"},
+		{`\.conv_pwl$`, ".conv3"},
+		{`^blocks\.`, "1."},
+	}},
 	Layers: func(classes int) nn.Chain {
 		features, in := nn.Chain{clipped(conv(32, 3, 2))}, 32
 		for _, row := range []struct{ expansion, out, repeats, stride int }{ // table 2

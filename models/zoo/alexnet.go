@@ -1,4 +1,4 @@
-package models
+package zoo
 
 import "convoy/nn"
 
@@ -6,10 +6,11 @@ import "convoy/nn"
 // convolutional neural networks", 2012) in one tower and without normalisation, as in
 // Zhang et al., "Dive into Deep Learning", section 8.1. Initial weights: Xavier.
 var alexNet = Model{
-	Name:   "alexnet",
-	Doc:    "AlexNet (2012) in one tower; 224×224 images",
-	Input:  nn.Shape{C: 1, H: 224, W: 224},
-	Layers: alexNetLayers,
+	Name:     "alexnet",
+	Doc:      "AlexNet (2012) in one tower; 224×224 images",
+	Defaults: balanced(0.02),
+	Input:    nn.Shape{C: 1, H: 224, W: 224},
+	Layers:   alexNetLayers,
 }
 
 func alexNetLayers(classes int) nn.Chain {
@@ -32,10 +33,11 @@ func alexNetLayers(classes int) nn.Chain {
 // deviation of 0.01. Initial biases are 1 in the second, fourth and fifth convolution and
 // in the hidden layers, and 0 in the others (section 5).
 var alexNet2012 = Model{
-	Name:   "alexnet-2012",
-	Doc:    "AlexNet as published (2012): two groups, normalisation; 227×227 colour images",
-	Input:  nn.Shape{C: 3, H: 227, W: 227},
-	Layers: alexNet2012Layers,
+	Name:     "alexnet-2012",
+	Doc:      "AlexNet as published (2012): two groups, normalisation; 227×227 colour images",
+	Defaults: balanced(0.02),
+	Input:    nn.Shape{C: 3, H: 227, W: 227},
+	Layers:   alexNet2012Layers,
 }
 
 func alexNet2012Layers(classes int) nn.Chain {

@@ -1,14 +1,15 @@
-package models
+package zoo
 
 import "convoy/nn"
 
 // nin is the network in network of Lin, Chen and Yan, 2014, with AlexNet's first kernels,
 // as in Zhang et al., "Dive into Deep Learning", section 8.3. Initial weights: Xavier.
 var nin = Model{
-	Name:   "nin",
-	Doc:    "Network in network (2014); 224×224 images",
-	Input:  nn.Shape{C: 1, H: 224, W: 224},
-	Layers: ninLayers,
+	Name:     "nin",
+	Doc:      "Network in network (2014); 224×224 images",
+	Defaults: balanced(0.01),
+	Input:    nn.Shape{C: 1, H: 224, W: 224},
+	Layers:   ninLayers,
 }
 
 func ninLayers(classes int) nn.Chain {

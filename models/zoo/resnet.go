@@ -1,4 +1,4 @@
-package models
+package zoo
 
 import (
 	"fmt"
@@ -11,18 +11,19 @@ import (
 // columns of table 1, each the number of blocks with 64, 128, 256 and 512 channels, and the
 // networks of section 4.2. Names and initial weights are torchvision's.
 var (
-	resNet18 = resNet(18, basic, 2, 2, 2, 2)
-	resNet34 = resNet(34, basic, 3, 4, 6, 3)
-	resNet50 = resNet(50, bottleneck, 3, 4, 6, 3)
+	resNet18 = resNet(18, batchNormalised(0.2, 2), basic, 2, 2, 2, 2)
+	resNet34 = resNet(34, batchNormalised(0.2, 2), basic, 3, 4, 6, 3)
+	resNet50 = resNet(50, batchNormalised(0.05, 20), bottleneck, 3, 4, 6, 3)
 
 	resNet20, resNet32, resNet56 = cifarResNet(3), cifarResNet(5), cifarResNet(9)
 )
 
-func resNet(depth int, unit unit, blocks ...int) Model {
+func resNet(depth int, defaults Defaults, unit unit, blocks ...int) Model {
 	return Model{
-		Name:  fmt.Sprint("resnet", depth),
-		Doc:   fmt.Sprintf("ResNet (2015) with %d layers, as in torchvision; 224×224 images", depth),
-		Input: imageNet,
+		Name:     fmt.Sprint("resnet", depth),
+		Doc:      fmt.Sprintf("ResNet (2015) with %d layers, as in torchvision; 224×224 images", depth),
+		Defaults: defaults,
+		Input:    imageNet,
 		Layers: func(classes int) nn.Chain {
 			return nn.Chain{
 				normalised(1, conv(64, 7, 2)), named("relu", nn.ReLU{}), named("maxpool", stemPool),
@@ -35,9 +36,10 @@ func resNet(depth int, unit unit, blocks ...int) Model {
 
 func cifarResNet(n int) Model {
 	return Model{
-		Name:  fmt.Sprint("resnet", 6*n+2),
-		Doc:   fmt.Sprintf("ResNet (2015) with %d layers for CIFAR-10; 32×32 images", 6*n+2),
-		Input: nn.Shape{C: 3, H: 32, W: 32},
+		Name:     fmt.Sprint("resnet", 6*n+2),
+		Doc:      fmt.Sprintf("ResNet (2015) with %d layers for CIFAR-10; 32×32 images", 6*n+2),
+		Defaults: batchNormalised(0.2, 2),
+		Input:    nn.Shape{C: 3, H: 32, W: 32},
 		Layers: func(classes int) nn.Chain {
 			return nn.Chain{
 				normalised(1, conv(16, 3, 1)), named("relu", nn.ReLU{}),

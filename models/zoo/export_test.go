@@ -1,0 +1,49 @@
+package zoo
+
+import (
+	"slices"
+
+	"convoy/internal/test/golden"
+	"convoy/nn"
+)
+
+// GoldenResNet is a golden case's network of two blocks.
+func GoldenResNet(c golden.Case) nn.Chain {
+	first, _ := basic(16, 1)
+	second, out := basic(32, 2)
+	var shortcut nn.Chain
+	if c.Has("param.layer.0.conv3.weight") {
+		first, _ = bottleneck(16, 1)
+		second, out = bottleneck(16, 2)
+		shortcut = projection(out, 1)
+	}
+	return nn.Chain{
+		normalised(1, conv(16, 3, 1)),
+		nn.ReLU{},
+		named("layer.0", relu(nn.Residual{Layers: first, Shortcut: shortcut})),
+		named("layer.1", relu(nn.Residual{Layers: second, Shortcut: projection(out, 2)})),
+		resNetHead(10),
+	}
+}
+
+// OtherLayers has the layers without a golden case of their own. bench/torch/golden_layers.py
+// has the same network.
+func OtherLayers() nn.Chain {
+	codes := slices.Repeat([][]float32{make([]float32, 5)}, 4) // the case has their values
+	return nn.Chain{
+		named("whiten", nn.Whiten{Kernel: 2}),
+		named("conv", nn.Conv{Out: 6, Kernel: 3, Pad: 1}),
+		named("norm", nn.GroupNorm{Groups: 3}),
+		nn.Multiply{Factor: 4},
+		nn.ReLU6{},
+		named("sums", nn.Subsample{}),
+		named("layer1", nn.DenseBlock{Layers: nn.Chain{nn.Conv{Out: 2, Kernel: 3, Pad: 1}, nn.Conv{Out: 2, Kernel: 1}}}),
+		named("layer2", nn.Residual{Layers: nn.Chain{nn.Conv{Out: 20, Kernel: 3, Stride: 2, Pad: 1}}, Shortcut: nn.Chain{nn.Widen{Out: 20, Stride: 2}}}),
+		named("maxima", nn.Subsample{Max: true}),
+		nn.Tanh{},
+		named("layer3", nn.Auxiliary{Chain: nn.Chain{nn.Flatten{}, nn.Linear{Out: 4}}, Weight: 0.3}),
+		nn.Flatten{},
+		named("linear", nn.Linear{Out: 5}),
+		named("rbf", nn.RBF{Out: 4, Codes: codes, Trainable: true}),
+	}
+}
