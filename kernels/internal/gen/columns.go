@@ -5,18 +5,6 @@ import (
 	"strings"
 )
 
-// Offsets in the struct columns of package kernels.
-const (
-	columnsMaps  = 0
-	columnsSkips = 32
-	columnsTable = 48 + 8*iota
-	columnsSums
-	columnsPlane
-	columnsRows
-	columnsN
-	columnsSlope
-)
-
 // columnOperands names the maps of the struct columns.
 const columnOperands = "xzgy"
 
@@ -65,14 +53,14 @@ type columnKernel struct {
 
 func (k *columnKernel) emit(operands string, body func(k *columnKernel)) {
 	for _, o := range operands {
-		k.maps[o] = k.argument(columnsMaps + 8*strings.IndexRune(columnOperands, o))
+		k.maps[o] = k.argument(offsetOf("columns.maps") + 8*strings.IndexRune(columnOperands, o))
 	}
-	rows, count := k.argument(columnsRows), k.pointer()
-	k.coefficients, k.sums, k.plane, k.p, k.d = k.pointer(), k.pointer(), k.argument(columnsPlane), k.pointer(), k.vector()
+	rows, count := k.argument(offsetOf("columns.rows")), k.pointer()
+	k.coefficients, k.sums, k.plane, k.p, k.d = k.pointer(), k.pointer(), k.argument(offsetOf("columns.plane")), k.pointer(), k.vector()
 	k.loop(rows, func() {
-		k.loadPointer(k.coefficients, k.args, columnsTable)
-		k.loadPointer(k.sums, k.args, columnsSums)
-		k.loadPointer(count, k.args, columnsN)
+		k.loadPointer(k.coefficients, k.args, offsetOf("columns.table"))
+		k.loadPointer(k.sums, k.args, offsetOf("columns.sums"))
+		k.loadPointer(count, k.args, offsetOf("columns.n"))
 		k.shiftRight(count, 4)
 		k.loop(count, func() {
 			for k.offset = 0; k.offset < 64; k.offset += k.bytes() {
@@ -89,7 +77,7 @@ func (k *columnKernel) emit(operands string, body func(k *columnKernel)) {
 			k.addConst(k.sums, 64)
 		})
 		for _, o := range operands {
-			k.addArgument(k.maps[o], columnsSkips+8*strings.IndexRune(columnOperands, o))
+			k.addArgument(k.maps[o], offsetOf("columns.skips")+8*strings.IndexRune(columnOperands, o))
 		}
 	})
 }

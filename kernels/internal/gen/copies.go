@@ -2,16 +2,6 @@ package main
 
 import "fmt"
 
-// Offsets in the struct transposed of package kernels.
-const (
-	transposedPlanes = 8 * iota
-	transposedPlaneStep
-	transposedMaps
-	transposedPixelStep
-	transposedChannels
-	transposedPixels
-)
-
 // copies emits the loops between planes and maps. They copy squares of 4×4,
 // which every target transposes in registers of four floats.
 func copies(w *writer) string {
@@ -21,8 +11,8 @@ func copies(w *writer) string {
 }
 
 func transposeMaps(a *asm, toMaps bool) {
-	planes, maps := a.argument(transposedPlanes), a.argument(transposedMaps)
-	planeStep, pixelStep := a.argument(transposedPlaneStep), a.argument(transposedPixelStep)
+	planes, maps := a.argument(offsetOf("transposed.planes")), a.argument(offsetOf("transposed.maps"))
+	planeStep, pixelStep := a.argument(offsetOf("transposed.planeStep")), a.argument(offsetOf("transposed.pixelStep"))
 	plane, pixel, p, count := a.pointer(), a.pointer(), a.pointer(), a.pointer()
 	square := a.take(4)
 	// side moves the square's rows between registers and memory: f at m, m+step …
@@ -35,10 +25,10 @@ func transposeMaps(a *asm, toMaps bool) {
 			}
 		}
 	}
-	a.loop(a.argument(transposedChannels), func() {
+	a.loop(a.argument(offsetOf("transposed.channels")), func() {
 		a.move(plane, planes)
 		a.move(pixel, maps)
-		a.loadPointer(count, a.args, transposedPixels)
+		a.loadPointer(count, a.args, offsetOf("transposed.pixels"))
 		a.loop(count, func() {
 			if toMaps {
 				side(plane, planeStep, a.load4)

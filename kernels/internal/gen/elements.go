@@ -6,20 +6,6 @@ import (
 	"strings"
 )
 
-// Offsets in the struct rows of package kernels.
-const (
-	rowsX = 8 * iota
-	rowsG
-	rowsY
-	rowsXRow
-	rowsGRow
-	rowsYRow
-	rowsRows
-	rowsN
-	rowsS
-	rowsZ = rowsS + 4*10
-)
-
 // elements emits the elementwise loops.
 func elements(w *writer) string {
 	var table strings.Builder
@@ -73,7 +59,7 @@ type rowsKernel struct {
 
 func (k *rowsKernel) emit(unroll int, setup func(k *rowsKernel) func(u int)) {
 	body := setup(k)
-	groups, rows, count := k.argument(rowsN), k.argument(rowsRows), k.pointer()
+	groups, rows, count := k.argument(offsetOf("rows.n")), k.argument(offsetOf("rows.rows")), k.pointer()
 	k.shiftRight(groups, bits.TrailingZeros(uint(k.lanes)))
 	type operand struct {
 		first   ptr
@@ -87,19 +73,19 @@ func (k *rowsKernel) emit(unroll int, setup func(k *rowsKernel) func(u int)) {
 		switch o {
 		case 'x':
 			k.x = k.pointer()
-			list = append(list, operand{k.argument(rowsX), &k.x, rowsXRow, size})
+			list = append(list, operand{k.argument(offsetOf("rows.x")), &k.x, offsetOf("rows.xRow"), size})
 		case 'g':
 			k.g = k.pointer()
 			if k.oneByte {
 				size = k.lanes
 			}
-			list = append(list, operand{k.argument(rowsG), &k.g, rowsGRow, size})
+			list = append(list, operand{k.argument(offsetOf("rows.g")), &k.g, offsetOf("rows.gRow"), size})
 		case 'y':
 			k.y = k.pointer()
-			list = append(list, operand{k.argument(rowsY), &k.y, rowsYRow, size})
+			list = append(list, operand{k.argument(offsetOf("rows.y")), &k.y, offsetOf("rows.yRow"), size})
 		case 'z':
 			k.z = k.pointer()
-			list = append(list, operand{k.argument(rowsZ), &k.z, rowsXRow, size})
+			list = append(list, operand{k.argument(offsetOf("rows.z")), &k.z, offsetOf("rows.xRow"), size})
 		}
 	}
 	k.loop(rows, func() {
@@ -188,7 +174,7 @@ func (k *rowsKernel) dropout() func(u int) {
 	k.oneByte = true
 	zero, scale, v, b, dropped := k.vector(), k.vector(), k.vector(), k.vector(), k.mask()
 	k.zero(zero)
-	k.broadcast(scale, at(k.args, rowsS))
+	k.broadcast(scale, at(k.args, offsetOf("rows.s")))
 	return func(u int) {
 		k.loadBytes(b, at(k.g, u*k.lanes))
 		k.load(v, k.vectorOf(k.x, u))
@@ -201,7 +187,7 @@ func (k *rowsKernel) dropout() func(u int) {
 
 func (k *rowsKernel) divide() func(u int) {
 	n, v := k.vector(), k.vector()
-	k.broadcast(n, at(k.args, rowsS))
+	k.broadcast(n, at(k.args, offsetOf("rows.s")))
 	return func(u int) {
 		k.load(v, k.vectorOf(k.x, u))
 		k.divv(v, v, n)

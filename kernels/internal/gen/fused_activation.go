@@ -74,7 +74,7 @@ func (k *fusedKernel) passIf(x, y vec) {
 
 // leak multiplies v by the slope unless u > 0.
 func (k *fusedKernel) leak(v vec) {
-	k.broadcast(k.t[0], at(k.args, columnsSlope))
+	k.broadcast(k.t[0], at(k.args, offsetOf("columns.slope")))
 	k.mulv(k.t[0], k.t[0], v)
 	k.compare(k.holds, "gt", k.u, k.nought)
 	k.choose(v, k.holds, v, k.t[0])

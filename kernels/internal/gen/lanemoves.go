@@ -1,24 +1,5 @@
 package main
 
-// Offsets in the structs laneBlocks and laneFold of package kernels.
-const (
-	laneBlocksExamples = 8 * iota
-	_
-	_
-	_
-	laneBlocksExampleSkip
-	laneBlocksLanes
-	laneBlocksLanesSkip
-	laneBlocksRows
-	laneBlocksCols
-)
-
-const (
-	laneFoldX = 8 * iota
-	laneFoldY
-	laneFoldN
-)
-
 // pairs4 sets d to the sums of neighbouring pairs: the two of x, then the two
 // of y.
 func (a *asm) pairs4(d, x, y vec) {
@@ -33,10 +14,10 @@ func (a *asm) pairs4(d, x, y vec) {
 func laneBlocks(a *asm, load bool) {
 	var examples []ptr
 	for i := range 4 {
-		examples = append(examples, a.argument(laneBlocksExamples+8*i))
+		examples = append(examples, a.argument(offsetOf("laneBlocks.examples")+8*i))
 	}
-	lanes, rows := a.argument(laneBlocksLanes), a.argument(laneBlocksRows)
-	exampleSkip, lanesSkip := a.argument(laneBlocksExampleSkip), a.argument(laneBlocksLanesSkip)
+	lanes, rows := a.argument(offsetOf("laneBlocks.lanes")), a.argument(offsetOf("laneBlocks.rows"))
+	exampleSkip, lanesSkip := a.argument(offsetOf("laneBlocks.exampleSkip")), a.argument(offsetOf("laneBlocks.lanesSkip"))
 	cols, v := a.pointer(), a.take(4)
 	block := func() {
 		for i, p := range examples {
@@ -60,7 +41,7 @@ func laneBlocks(a *asm, load bool) {
 		a.addConst(lanes, 4*laneBytes)
 	}
 	a.loop(rows, func() {
-		a.loadPointer(cols, a.args, laneBlocksCols)
+		a.loadPointer(cols, a.args, offsetOf("laneBlocks.cols"))
 		a.loop(cols, block)
 		for _, p := range examples {
 			a.add(p, exampleSkip)
@@ -71,7 +52,7 @@ func laneBlocks(a *asm, load bool) {
 
 // laneFold emits a loop that sums some lanes of four vectors as binary trees.
 func laneFold(a *asm, lanes int) {
-	x, y, n := a.argument(laneFoldX), a.argument(laneFoldY), a.argument(laneFoldN)
+	x, y, n := a.argument(offsetOf("laneFold.x")), a.argument(offsetOf("laneFold.y")), a.argument(offsetOf("laneFold.n"))
 	rows := make([][]vec, 4)
 	for i := range rows {
 		rows[i] = a.take(lanes / 4)

@@ -5,21 +5,6 @@ import (
 	"strings"
 )
 
-// Offsets in the struct lanePoints of package kernels.
-const (
-	lanePointsX = 8 * iota
-	lanePointsXStep
-	lanePointsXNext
-	lanePointsY
-	lanePointsYStep
-	lanePointsYNext
-	lanePointsN
-	lanePointsTable
-	lanePointsBias
-)
-
-const lanePointsLow = lanePointsBias + 4
-
 // pointPairs is the number of pairs of points, without 0. pointPowers is the number of
 // coefficients in a row of the table.
 const (
@@ -61,16 +46,16 @@ type lanePoints struct {
 func newLanePoints(a *asm, n int) *lanePoints {
 	return &lanePoints{
 		asm: a, n: n, v: a.take(pointPowers), even: a.vector(), odd: a.vector(), t: a.vector(), bias: a.vector(), low: a.vector(),
-		table: a.argument(lanePointsTable), from: a.pointer(), to: a.pointer(),
-		xStep: a.argument(lanePointsXStep), yStep: a.argument(lanePointsYStep),
+		table: a.argument(offsetOf("lanePoints.table")), from: a.pointer(), to: a.pointer(),
+		xStep: a.argument(offsetOf("lanePoints.xStep")), yStep: a.argument(offsetOf("lanePoints.yStep")),
 	}
 }
 
 func (k *lanePoints) emit(transform func(k *lanePoints)) {
-	x, y, n := k.argument(lanePointsX), k.argument(lanePointsY), k.argument(lanePointsN)
-	xNext, yNext := k.argument(lanePointsXNext), k.argument(lanePointsYNext)
-	k.broadcast(k.bias, at(k.args, lanePointsBias))
-	k.broadcast(k.low, at(k.args, lanePointsLow))
+	x, y, n := k.argument(offsetOf("lanePoints.x")), k.argument(offsetOf("lanePoints.y")), k.argument(offsetOf("lanePoints.n"))
+	xNext, yNext := k.argument(offsetOf("lanePoints.xNext")), k.argument(offsetOf("lanePoints.yNext"))
+	k.broadcast(k.bias, at(k.args, offsetOf("lanePoints.bias")))
+	k.broadcast(k.low, at(k.args, offsetOf("lanePoints.low")))
 	k.loop(n, func() {
 		k.move(k.from, x)
 		k.move(k.to, y)

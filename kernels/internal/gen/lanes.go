@@ -5,68 +5,6 @@ import (
 	"strings"
 )
 
-// Offsets in the structs laneTile, laneSum and laneWindows of package kernels.
-const (
-	laneTileX = 8 * iota
-	laneTileXCol
-	laneTileXRow
-	laneTileXNext
-	laneTileXRowSkip
-	laneTileXPlaneSkip
-	laneTileW
-	laneTileWRowSkip
-	laneTileWPlaneSkip
-	laneTileTaps
-	laneTileRows
-	laneTilePlanes
-	laneTileTiles
-	laneTileY
-	laneTileYCol
-	laneTileYRow
-	laneTileYNext
-	laneTileYO
-	laneTileArg
-	laneTileArgO
-	laneTileBias
-	laneTileAdd
-	laneTileLow
-)
-
-const laneTileOne = laneTileLow + 4
-
-const (
-	laneSumX = 8 * iota
-	laneSumXStep
-	laneSumXRowSkip
-	laneSumG
-	laneSumGO
-	laneSumGRowSkip
-	laneSumRows
-	laneSumCols
-	laneSumOut
-	laneSumOutO
-	laneSumAdd
-)
-
-const (
-	laneWindowsSmall = 8 * iota
-	laneWindowsSmallRow
-	laneWindowsArg
-	laneWindowsBig
-	laneWindowsBigRow
-	laneWindowsRows
-	laneWindowsCols
-	laneWindowsY
-	laneWindowsYRow
-	laneWindowsQuarter
-)
-
-const (
-	laneWindowsBias = laneWindowsQuarter + 4
-	laneWindowsLow  = laneWindowsQuarter + 8
-	laneWindowsOne  = laneWindowsQuarter + 12
-)
-
 // laneBytes is the size of one value of all 16 examples.
 const laneBytes = 64
 
@@ -183,10 +121,10 @@ func newLaneTile(a *asm, outputs int) *laneTile {
 }
 
 func (k *laneTile) emit(pooled bool) {
-	start, y, tiles := k.argument(laneTileX), k.argument(laneTileY), k.argument(laneTileTiles)
+	start, y, tiles := k.argument(offsetOf("laneTile.x")), k.argument(offsetOf("laneTile.y")), k.argument(offsetOf("laneTile.tiles"))
 	var arg ptr
 	if pooled {
-		arg = k.argument(laneTileArg)
+		arg = k.argument(offsetOf("laneTile.arg"))
 	}
 	k.x, k.wPtr, k.tmp = k.pixels(), k.pointer(), k.pointer()
 	planes, rows, taps := k.pointer(), k.pointer(), k.tmp
@@ -194,26 +132,26 @@ func (k *laneTile) emit(pooled bool) {
 		for _, v := range k.sums {
 			k.zero(v)
 		}
-		k.x.start(start, laneTileXCol, laneTileXRow)
-		k.loadPointer(k.wPtr, k.args, laneTileW)
-		k.loadPointer(planes, k.args, laneTilePlanes)
+		k.x.start(start, offsetOf("laneTile.xCol"), offsetOf("laneTile.xRow"))
+		k.loadPointer(k.wPtr, k.args, offsetOf("laneTile.w"))
+		k.loadPointer(planes, k.args, offsetOf("laneTile.planes"))
 		k.loop(planes, func() {
-			k.loadPointer(rows, k.args, laneTileRows)
+			k.loadPointer(rows, k.args, offsetOf("laneTile.rows"))
 			k.loop(rows, func() {
-				k.loadPointer(taps, k.args, laneTileTaps)
+				k.loadPointer(taps, k.args, offsetOf("laneTile.taps"))
 				k.loop(taps, k.step)
-				k.skip(laneTileXRowSkip, laneTileWRowSkip)
+				k.skip(offsetOf("laneTile.xRowSkip"), offsetOf("laneTile.wRowSkip"))
 			})
-			k.skip(laneTileXPlaneSkip, laneTileWPlaneSkip)
+			k.skip(offsetOf("laneTile.xPlaneSkip"), offsetOf("laneTile.wPlaneSkip"))
 		})
-		k.addArgument(start, laneTileXNext)
+		k.addArgument(start, offsetOf("laneTile.xNext"))
 		if pooled {
 			k.finishMax(y, arg, planes, rows)
 			k.addConst(arg, laneBytes)
 		} else {
 			k.finish(y, planes)
 		}
-		k.addArgument(y, laneTileYNext)
+		k.addArgument(y, offsetOf("laneTile.yNext"))
 	})
 }
 
@@ -247,13 +185,13 @@ func (k *laneTile) step() {
 
 // eachPixel emits f for the place of each output and pixel in y.
 func (k *laneTile) eachPixel(y ptr, f func(o, q int, m mem)) {
-	k.x.start(y, laneTileYCol, laneTileYRow)
+	k.x.start(y, offsetOf("laneTile.yCol"), offsetOf("laneTile.yRow"))
 	for o := range k.outputs {
 		for q := range 4 {
 			f(o, q, k.x.at(q))
 		}
 		if o < k.outputs-1 {
-			k.loadPointer(k.tmp, k.args, laneTileYO)
+			k.loadPointer(k.tmp, k.args, offsetOf("laneTile.yO"))
 			k.x.moveOn(k.tmp)
 		}
 	}
@@ -261,11 +199,11 @@ func (k *laneTile) eachPixel(y ptr, f func(o, q int, m mem)) {
 
 func (k *laneTile) finish(y, p ptr) {
 	whole := k.label()
-	k.loadPointer(p, k.args, laneTileAdd)
+	k.loadPointer(p, k.args, offsetOf("laneTile.add"))
 	k.jumpIfZero(p, whole)
 	k.eachPixel(y, func(o, q int, m mem) { k.addMem(k.sums[4*o+q], k.sums[4*o+q], m, k.t[0]) })
 	k.place(whole)
-	k.loadPointer(p, k.args, laneTileBias)
+	k.loadPointer(p, k.args, offsetOf("laneTile.bias"))
 	for o := range k.outputs {
 		k.broadcast(k.t[0], at(p, 4*o))
 		for _, v := range k.sums[4*o : 4*o+4] {
@@ -273,7 +211,7 @@ func (k *laneTile) finish(y, p ptr) {
 		}
 	}
 	low := k.w[0]
-	k.broadcast(low, at(k.args, laneTileLow))
+	k.broadcast(low, at(k.args, offsetOf("laneTile.low")))
 	k.eachPixel(y, func(o, q int, m mem) {
 		k.atLeast(k.sums[4*o+q], low, k.t[0])
 		k.store(k.sums[4*o+q], m)
@@ -284,22 +222,22 @@ func (k *laneTile) finishMax(y, arg, yo, argo ptr) {
 	k.release(k.w...)
 	k.release(k.t...)
 	bias := k.wPtr
-	k.loadPointer(bias, k.args, laneTileBias)
+	k.loadPointer(bias, k.args, offsetOf("laneTile.bias"))
 	k.move(yo, y)
 	k.move(argo, arg)
 	constant, t, won := k.vector(), k.vector(), k.mask()
 	for o := range k.outputs {
 		v := k.sums[4*o : 4*o+4]
-		k.largest(v, constant, won, t, laneTileOne)
+		k.largest(v, constant, won, t, offsetOf("laneTile.one"))
 		k.broadcast(constant, at(bias, 4*o))
 		k.addv(v[0], v[0], constant)
-		k.broadcast(constant, at(k.args, laneTileLow))
+		k.broadcast(constant, at(k.args, offsetOf("laneTile.low")))
 		k.atLeast(v[0], constant, t)
 		k.store(v[0], at(yo, 0))
 		k.store(v[1], at(argo, 0))
 		if o < k.outputs-1 {
-			k.addArgument(yo, laneTileYO)
-			k.addArgument(argo, laneTileArgO)
+			k.addArgument(yo, offsetOf("laneTile.yO"))
+			k.addArgument(argo, offsetOf("laneTile.argO"))
 		}
 	}
 	k.unmask(won)

@@ -47,14 +47,14 @@ func (k *laneSum) emit() {
 	for _, v := range k.sums {
 		k.zero(v)
 	}
-	out, outO := k.argument(laneSumOut), k.argument(laneSumOutO)
+	out, outO := k.argument(offsetOf("laneSum.out")), k.argument(offsetOf("laneSum.outO"))
 	k.eachSum(out, outO, func(_ vec, m mem) { k.prefetch(m) })
 	k.free(out, outO)
-	x, step := k.argument(laneSumX), k.argument(laneSumXStep)
+	x, step := k.argument(offsetOf("laneSum.x")), k.argument(offsetOf("laneSum.xStep"))
 	k.spread()
-	rows, cols, tmp := k.argument(laneSumRows), k.pointer(), k.pointer()
+	rows, cols, tmp := k.argument(offsetOf("laneSum.rows")), k.pointer(), k.pointer()
 	k.loop(rows, func() {
-		k.loadPointer(cols, k.args, laneSumCols)
+		k.loadPointer(cols, k.args, offsetOf("laneSum.cols"))
 		k.loop(cols, func() {
 			for i, v := range k.x {
 				k.load(v, at(x, laneBytes*i))
@@ -71,9 +71,9 @@ func (k *laneSum) emit() {
 				k.addConst(p, laneBytes)
 			}
 		})
-		k.loadPointer(tmp, k.args, laneSumXRowSkip)
+		k.loadPointer(tmp, k.args, offsetOf("laneSum.xRowSkip"))
 		k.add(x, tmp)
-		k.loadPointer(tmp, k.args, laneSumGRowSkip)
+		k.loadPointer(tmp, k.args, offsetOf("laneSum.gRowSkip"))
 		for _, p := range k.g {
 			k.add(p, tmp)
 		}
@@ -83,7 +83,7 @@ func (k *laneSum) emit() {
 
 // spread loads the pointers to the outputs' gradients.
 func (k *laneSum) spread() {
-	k.g, k.gO = []ptr{k.argument(laneSumG)}, k.argument(laneSumGO)
+	k.g, k.gO = []ptr{k.argument(offsetOf("laneSum.g"))}, k.argument(offsetOf("laneSum.gO"))
 	next := func(from ptr) ptr {
 		p := k.pointer()
 		k.move(p, from)
@@ -119,8 +119,8 @@ func (k *laneSum) gAt(o int) mem {
 
 func (k *laneSum) finish(out, outO, add ptr) {
 	whole := k.label()
-	k.loadPointer(outO, k.args, laneSumOutO)
-	k.loadPointer(add, k.args, laneSumAdd)
+	k.loadPointer(outO, k.args, offsetOf("laneSum.outO"))
+	k.loadPointer(add, k.args, offsetOf("laneSum.add"))
 	k.jumpIfZero(add, whole)
 	k.eachSum(out, outO, func(v vec, m mem) { k.addMem(v, v, m, k.t[0]) })
 	k.place(whole)
@@ -128,7 +128,7 @@ func (k *laneSum) finish(out, outO, add ptr) {
 }
 
 func (k *laneSum) eachSum(out, outO ptr, f func(v vec, m mem)) {
-	k.loadPointer(out, k.args, laneSumOut)
+	k.loadPointer(out, k.args, offsetOf("laneSum.out"))
 	for o := range k.outputs {
 		for i := range k.taps {
 			f(k.sums[o*k.taps+i], at(out, laneBytes*i))

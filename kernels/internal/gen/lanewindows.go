@@ -52,7 +52,7 @@ func (w *writer) laneWindows() string {
 func newLaneWindows(a *asm) *laneWindows {
 	return &laneWindows{
 		asm: a, v: a.take(4), constant: a.vector(), t: a.vector(), won: a.mask(),
-		small: a.pointer(), arg: a.argument(laneWindowsArg),
+		small: a.pointer(), arg: a.argument(offsetOf("laneWindows.arg")),
 		big: [2]ptr{a.pointer(), a.pointer()},
 	}
 }
@@ -60,20 +60,20 @@ func newLaneWindows(a *asm) *laneWindows {
 // emit emits a loop over windows. op computes one vector of a window's lanes, which begins
 // part bytes after the first lane.
 func (k *laneWindows) emit(op func(part int)) {
-	small, big := k.argument(laneWindowsSmall), k.argument(laneWindowsBig)
+	small, big := k.argument(offsetOf("laneWindows.small")), k.argument(offsetOf("laneWindows.big"))
 	var y ptr
 	if k.y != nil {
-		y = k.argument(laneWindowsY)
+		y = k.argument(offsetOf("laneWindows.y"))
 	}
-	rows, cols := k.argument(laneWindowsRows), k.pointer()
+	rows, cols := k.argument(offsetOf("laneWindows.rows")), k.pointer()
 	tmp := cols
 	k.loop(rows, func() {
 		k.move(k.small, small)
-		k.loadPointer(tmp, k.args, laneWindowsSmallRow)
+		k.loadPointer(tmp, k.args, offsetOf("laneWindows.smallRow"))
 		k.add(small, tmp)
-		k.twoRows(k.big[:], big, tmp, laneWindowsBigRow)
-		k.twoRows(k.y, y, tmp, laneWindowsYRow)
-		k.loadPointer(cols, k.args, laneWindowsCols)
+		k.twoRows(k.big[:], big, tmp, offsetOf("laneWindows.bigRow"))
+		k.twoRows(k.y, y, tmp, offsetOf("laneWindows.yRow"))
+		k.loadPointer(cols, k.args, offsetOf("laneWindows.cols"))
 		k.loop(cols, func() {
 			for part := 0; part < laneBytes; part += k.bytes() {
 				op(part)
@@ -118,9 +118,9 @@ func (k *laneWindows) argumentOf(offset int) vec {
 func (k *laneWindows) pool(part int) {
 	v := k.v[0]
 	k.loadPixels(part)
-	k.largest(k.v, k.constant, k.won, k.t, laneWindowsOne)
-	k.addv(v, v, k.argumentOf(laneWindowsBias))
-	k.atLeast(v, k.argumentOf(laneWindowsLow), k.t)
+	k.largest(k.v, k.constant, k.won, k.t, offsetOf("laneWindows.one"))
+	k.addv(v, v, k.argumentOf(offsetOf("laneWindows.bias")))
+	k.atLeast(v, k.argumentOf(offsetOf("laneWindows.low")), k.t)
 	k.store(v, at(k.small, part))
 	k.store(k.v[1], at(k.arg, part))
 }
@@ -149,7 +149,7 @@ func (k *laneWindows) mean(part int) {
 	k.addv(v, v, k.v[1])
 	k.addv(k.v[2], k.v[2], k.v[3])
 	k.addv(v, v, k.v[2])
-	k.mulv(v, v, k.argumentOf(laneWindowsQuarter))
+	k.mulv(v, v, k.argumentOf(offsetOf("laneWindows.quarter")))
 	k.store(v, at(k.small, part))
 }
 
@@ -161,7 +161,7 @@ func (k *laneWindows) route(part int) {
 	for q := range 4 {
 		place := k.constant
 		if q > 0 {
-			place = k.argumentOf(laneWindowsOne + 4*(q-1))
+			place = k.argumentOf(offsetOf("laneWindows.one") + 4*(q-1))
 		}
 		k.compare(k.won, "eq", arg, place)
 		k.keep(v, k.won, small)
@@ -172,7 +172,7 @@ func (k *laneWindows) route(part int) {
 func (k *laneWindows) scatter(part int) {
 	v := k.v[0]
 	k.load(v, at(k.small, part))
-	k.mulv(v, v, k.argumentOf(laneWindowsQuarter))
+	k.mulv(v, v, k.argumentOf(offsetOf("laneWindows.quarter")))
 	for q := range 4 {
 		k.store(v, k.pixel(q, part))
 	}
@@ -188,7 +188,7 @@ func (k *laneWindows) scatterReLU() func(part int) {
 	return func(part int) {
 		g, y := k.v[0], k.v[1]
 		k.load(g, at(k.small, part))
-		k.mulv(g, g, k.argumentOf(laneWindowsQuarter))
+		k.mulv(g, g, k.argumentOf(offsetOf("laneWindows.quarter")))
 		for q := range 4 {
 			k.load(y, pixelOf(k.y, q, part))
 			k.compare(k.won, "gt", y, zero)
@@ -205,7 +205,7 @@ func (k *laneWindows) scatterTo(f *activation, exp *pool) func(part int) {
 	return func(part int) {
 		g := k.t
 		k.load(g, at(k.small, part))
-		k.mulv(g, g, k.argumentOf(laneWindowsQuarter))
+		k.mulv(g, g, k.argumentOf(offsetOf("laneWindows.quarter")))
 		for q, y := range k.v {
 			k.load(y, pixelOf(k.y, q, part))
 			f.slope(e, y, k.constant)

@@ -26,21 +26,11 @@ func linear(w *writer) string {
 	return tables.String()
 }
 
-// Offsets in the struct matrices of package kernels.
-const (
-	matricesSrc = 8 * iota
-	matricesDst
-	matricesSrcRow
-	matricesDstRow
-	matricesRows
-	matricesColumns
-)
-
 // transpose emits the transposition of a matrix, a square of vectors at a time.
 func transpose(a *asm) {
-	src, dst := a.argument(matricesSrc), a.argument(matricesDst)
-	srcRow, dstRow := a.argument(matricesSrcRow), a.argument(matricesDstRow)
-	columns := a.argument(matricesColumns)
+	src, dst := a.argument(offsetOf("matrices.src")), a.argument(offsetOf("matrices.dst"))
+	srcRow, dstRow := a.argument(offsetOf("matrices.srcRow")), a.argument(offsetOf("matrices.dstRow"))
+	columns := a.argument(offsetOf("matrices.columns"))
 	squares := bits.Len(uint(16/a.lanes)) - 1 // log2 of vectors in 16 floats
 	if squares > 0 {
 		a.shiftLeft(columns, squares)
@@ -50,7 +40,7 @@ func transpose(a *asm) {
 	a.loop(columns, func() {
 		a.move(s, src)
 		a.move(d, dst)
-		a.loadPointer(rows, a.args, matricesRows)
+		a.loadPointer(rows, a.args, offsetOf("matrices.rows"))
 		if squares > 0 {
 			a.shiftLeft(rows, squares)
 		}
@@ -135,23 +125,12 @@ func (a *asm) interleave(size string, upper bool, d, x, y vec) {
 	a.line("VUNPCK%s%s %s, %s, %s", half, size, a.reg(y), a.reg(x), a.reg(d))
 }
 
-// Offsets in the struct panelGather of package kernels.
-const (
-	panelGatherSrc = 8 * iota
-	panelGatherSrcRow
-	panelGatherDst
-	panelGatherDstPanel
-	panelGatherRows
-	panelGatherPanels
-	panelGatherWidth
-)
-
 // gatherPanels emits the copy of a matrix to panels, row by row. Rows are too far apart for
 // the processor to predict the next one, so the loop prefetches the eighth from here.
 func gatherPanels(a *asm) {
-	src, srcRow := a.argument(panelGatherSrc), a.argument(panelGatherSrcRow)
-	dst, dstPanel := a.argument(panelGatherDst), a.argument(panelGatherDstPanel)
-	rows, panels, width := a.argument(panelGatherRows), a.pointer(), a.pointer()
+	src, srcRow := a.argument(offsetOf("panelGather.src")), a.argument(offsetOf("panelGather.srcRow"))
+	dst, dstPanel := a.argument(offsetOf("panelGather.dst")), a.argument(offsetOf("panelGather.dstPanel"))
+	rows, panels, width := a.argument(offsetOf("panelGather.rows")), a.pointer(), a.pointer()
 	from, to, p, ahead := a.pointer(), a.pointer(), a.pointer(), a.pointer()
 	v := a.take(16 / a.lanes)
 	a.loop(rows, func() {
@@ -160,10 +139,10 @@ func gatherPanels(a *asm) {
 		a.shiftLeft(ahead, 3)
 		a.add(ahead, src)
 		a.move(to, dst)
-		a.loadPointer(panels, a.args, panelGatherPanels)
+		a.loadPointer(panels, a.args, offsetOf("panelGather.panels"))
 		a.loop(panels, func() {
 			a.move(p, to)
-			a.loadPointer(width, a.args, panelGatherWidth)
+			a.loadPointer(width, a.args, offsetOf("panelGather.width"))
 			a.loop(width, func() {
 				a.prefetchSecond(at(ahead, 0))
 				a.addConst(ahead, 64)
@@ -179,58 +158,31 @@ func gatherPanels(a *asm) {
 			a.add(to, dstPanel)
 		})
 		a.add(src, srcRow)
-		a.loadPointer(width, a.args, panelGatherWidth)
+		a.loadPointer(width, a.args, offsetOf("panelGather.width"))
 		a.shiftLeft(width, 6)
 		a.add(dst, width)
 	})
 }
 
-// Offsets in the struct treeTile of package kernels.
-const (
-	treeA = 8 * iota
-	treeAStep
-	treeB
-	treeBStep
-	treeC
-	treeCRow
-	treeGroups
-	treeStream
-	treeLeaves
-	treeCount
-	treeStack
-	treeAhead // of two
-	_
-	treeAheadRow
-	treeNext
-	treeNextStep
-)
-
-// Offsets in the struct treeLeaf, and its size.
-const (
-	leafK         = 0
-	leafAdditions = 8
-	leafSize      = 16
-)
-
 // treeKernel emits the sums of a tile over the leaves of a tree. The sums of a leaf are in
 // registers. The sums that wait for their sibling are on a stack.
 func treeKernel(a *asm, rows, columns16 int) {
 	k := newTileKernel(a, rows, columns16, ofColumns)
-	ap, b := k.rowPtrs[0], a.argument(treeB)
-	k.bPtr, k.bStep, k.aStep = a.pointer(), a.argument(treeBStep), a.argument(treeAStep)
-	c, groups := a.argument(treeC), a.argument(treeGroups)
+	ap, b := k.rowPtrs[0], a.argument(offsetOf("treeTile.b"))
+	k.bPtr, k.bStep, k.aStep = a.pointer(), a.argument(offsetOf("treeTile.bStep")), a.argument(offsetOf("treeTile.aStep"))
+	c, groups := a.argument(offsetOf("treeTile.c")), a.argument(offsetOf("treeTile.groups"))
 	t := treeRegisters{leaf: a.pointer(), left: a.pointer(), stack: a.pointer(), count: a.pointer()}
 	if t.prefetches = rows > 8 && columns16 == 2; t.prefetches {
-		t.next = a.argument(treeNext)
+		t.next = a.argument(offsetOf("treeTile.next"))
 		a.add(t.next, b)
 	}
 	a.loop(groups, func() {
 		k.prefetchAhead(c, t)
 		a.move(k.bPtr, b)
-		a.loadPointer(ap, a.args, treeA)
-		a.loadPointer(t.leaf, a.args, treeLeaves)
-		a.loadPointer(t.left, a.args, treeCount)
-		a.loadPointer(t.stack, a.args, treeStack)
+		a.loadPointer(ap, a.args, offsetOf("treeTile.a"))
+		a.loadPointer(t.leaf, a.args, offsetOf("treeTile.leaves"))
+		a.loadPointer(t.left, a.args, offsetOf("treeTile.count"))
+		a.loadPointer(t.stack, a.args, offsetOf("treeTile.stack"))
 		if n := len(k.sums); n <= len(a.freeVectors) {
 			second := a.take(n)
 			k.pairedLeaves(t, second)
@@ -243,7 +195,7 @@ func treeKernel(a *asm, rows, columns16 int) {
 		a.addConst(c, k.width*a.bytes())
 	})
 	cached := a.label()
-	a.loadPointer(t.count, a.args, treeStream)
+	a.loadPointer(t.count, a.args, offsetOf("treeTile.stream"))
 	a.jumpIfZero(t.count, cached)
 	a.fence()
 	a.place(cached)
@@ -263,13 +215,13 @@ func (k *tileKernel) prefetchAhead(c ptr, t treeRegisters) {
 	const line = 64
 	none := k.label()
 	p, row := t.leaf, t.left
-	for _, matrix := range []int{treeAhead, treeAhead + 8} {
+	for _, matrix := range []int{offsetOf("treeTile.ahead"), offsetOf("treeTile.ahead") + 8} {
 		k.loadPointer(p, k.args, matrix)
 		k.jumpIfZero(p, none)
-		k.loadPointer(row, k.args, treeC)
+		k.loadPointer(row, k.args, offsetOf("treeTile.c"))
 		k.add(p, c)
 		k.sub(p, row)
-		k.loadPointer(row, k.args, treeAheadRow)
+		k.loadPointer(row, k.args, offsetOf("treeTile.aheadRow"))
 		for i := range k.rows {
 			for j := 0; j < k.width*k.bytes(); j += line {
 				k.prefetchSecond(at(p, j))
@@ -290,11 +242,11 @@ func (k *tileKernel) leaves(t treeRegisters) {
 	k.push(t)
 	k.place(first)
 	k.leafSums(t)
-	k.loadPointer(t.count, t.leaf, leafAdditions)
+	k.loadPointer(t.count, t.leaf, offsetOf("treeLeaf.additions"))
 	k.jumpIfZero(t.count, whole)
 	k.loop(t.count, func() { k.addTop(t) })
 	k.place(whole)
-	k.addConst(t.leaf, leafSize)
+	k.addConst(t.leaf, sizeOf("treeLeaf"))
 	k.countDown(t.left, 1, next, true)
 }
 
@@ -308,11 +260,11 @@ func (k *tileKernel) pairedLeaves(t treeRegisters, second []vec) {
 	k.place(first)
 	k.leafSums(t)
 	k.place(next)
-	k.addConst(t.leaf, leafSize)
+	k.addConst(t.leaf, sizeOf("treeLeaf"))
 	k.countDown(t.left, 1, more, true)
 	k.jump(done)
 	k.place(more)
-	k.loadPointer(t.count, t.leaf, leafAdditions)
+	k.loadPointer(t.count, t.leaf, offsetOf("treeLeaf.additions"))
 	k.jumpIfZero(t.count, apart)
 	k.sums, second = second, k.sums
 	k.leafSums(t)
@@ -320,7 +272,7 @@ func (k *tileKernel) pairedLeaves(t treeRegisters, second []vec) {
 	for i, v := range k.sums {
 		k.addv(v, v, second[i])
 	}
-	k.loadPointer(t.count, t.leaf, leafAdditions)
+	k.loadPointer(t.count, t.leaf, offsetOf("treeLeaf.additions"))
 	k.addConst(t.count, -1)
 	k.jumpIfZero(t.count, next)
 	k.loop(t.count, func() { k.addTop(t) })
@@ -334,7 +286,7 @@ func (k *tileKernel) leafSums(t treeRegisters) {
 		k.zero(v)
 	}
 	sum := func(step func(u int)) {
-		k.loadPointer(t.count, t.leaf, leafK)
+		k.loadPointer(t.count, t.leaf, offsetOf("treeLeaf.k"))
 		k.unrolled(t.count, 4, step, k.advance)
 	}
 	if !t.prefetches {
@@ -342,11 +294,11 @@ func (k *tileKernel) leafSums(t treeRegisters) {
 		return
 	}
 	plain, done := k.label(), k.label()
-	k.loadPointer(t.count, k.args, treeNextStep)
+	k.loadPointer(t.count, k.args, offsetOf("treeTile.nextStep"))
 	k.jumpIfZero(t.count, plain)
 	sum(func(u int) {
 		k.prefetchSecond(at(t.next, 0))
-		k.line("ADDQ %d(%s), %s", treeNextStep, k.args, t.next) // no register is left
+		k.line("ADDQ %d(%s), %s", offsetOf("treeTile.nextStep"), k.args, t.next) // no register is left
 		k.step(u)
 	})
 	k.jump(done)
@@ -375,13 +327,13 @@ func (k *tileKernel) addTop(t treeRegisters) {
 func (k *tileKernel) storeTree(c, p, t ptr) {
 	stored, plain := k.label(), k.label()
 	k.move(p, c)
-	k.loadPointer(t, k.args, treeStream)
+	k.loadPointer(t, k.args, offsetOf("treeTile.stream"))
 	k.jumpIfZero(t, plain)
-	k.loadPointer(t, k.args, treeCRow)
+	k.loadPointer(t, k.args, offsetOf("treeTile.cRow"))
 	k.eachRow(p, t, k.storeStream)
 	k.jump(stored)
 	k.place(plain)
-	k.loadPointer(t, k.args, treeCRow)
+	k.loadPointer(t, k.args, offsetOf("treeTile.cRow"))
 	k.eachRow(p, t, k.store)
 	k.place(stored)
 }

@@ -6,22 +6,6 @@ import (
 	"strings"
 )
 
-// Offsets in the struct channels of package kernels.
-const (
-	channelsX = 8 * iota
-	channelsXTaps
-	channelsGY
-	channelsY
-	channelsR
-	channelsRTaps
-	channelsQ
-	channelsN
-	channelsTaps
-	channelsShare
-	channelsFactor
-	channelsK = channelsShare + 4
-)
-
 // normalisations emits the loops of local response normalisation.
 func normalisations(w *writer) string {
 	var table strings.Builder
@@ -47,12 +31,12 @@ type lrnKernel struct {
 
 func (k *lrnKernel) emit() {
 	k.share, k.factor, k.k = k.vector(), k.vector(), k.vector()
-	k.broadcast(k.share, at(k.args, channelsShare))
-	k.broadcast(k.factor, at(k.args, channelsFactor))
-	k.broadcast(k.k, at(k.args, channelsK))
+	k.broadcast(k.share, at(k.args, offsetOf("channels.share")))
+	k.broadcast(k.factor, at(k.args, offsetOf("channels.factor")))
+	k.broadcast(k.k, at(k.args, offsetOf("channels.k")))
 	k.sum, k.t, k.root, k.x, k.g = k.vector(), k.vector(), k.vector(), k.vector(), k.vector()
-	k.taps = k.argument(channelsXTaps)
-	moving := []ptr{k.taps, k.argument(channelsX)}
+	k.taps = k.argument(offsetOf("channels.xTaps"))
+	moving := []ptr{k.taps, k.argument(offsetOf("channels.x"))}
 	operand := func(offset int) ptr {
 		p := k.argument(offset)
 		moving = append(moving, p)
@@ -61,14 +45,14 @@ func (k *lrnKernel) emit() {
 	var body func()
 	switch k.form {
 	case "lrnForward":
-		y := operand(channelsY)
+		y := operand(offsetOf("channels.y"))
 		body = func() {
 			k.denominator(moving[1])
 			k.divv(k.x, k.x, k.t)
 			k.store(k.x, at(y, 0))
 		}
 	case "lrnGradients":
-		gy, r, q := operand(channelsGY), operand(channelsR), operand(channelsQ)
+		gy, r, q := operand(offsetOf("channels.gy")), operand(offsetOf("channels.r")), operand(offsetOf("channels.q"))
 		body = func() {
 			k.denominator(moving[1])
 			k.load(k.g, at(gy, 0))
@@ -80,8 +64,8 @@ func (k *lrnKernel) emit() {
 			k.store(k.g, at(q, 0))
 		}
 	case "lrnBackward":
-		k.loadPointer(k.taps, k.args, channelsRTaps)
-		y, q := operand(channelsY), operand(channelsQ)
+		k.loadPointer(k.taps, k.args, offsetOf("channels.rTaps"))
+		y, q := operand(offsetOf("channels.y")), operand(offsetOf("channels.q"))
 		body = func() {
 			k.zero(k.sum)
 			k.eachTap(func() { k.addMem(k.sum, k.sum, at(k.tap, 0), k.t) })
@@ -92,7 +76,7 @@ func (k *lrnKernel) emit() {
 			k.store(k.t, at(y, 0))
 		}
 	}
-	groups := k.argument(channelsN)
+	groups := k.argument(offsetOf("channels.n"))
 	k.count, k.tap = k.pointer(), k.pointer()
 	k.shiftRight(groups, bits.TrailingZeros(uint(k.lanes)))
 	k.loop(groups, func() {
@@ -106,7 +90,7 @@ func (k *lrnKernel) emit() {
 // eachTap emits body for each float of a sum, at tap.
 func (k *lrnKernel) eachTap(body func()) {
 	k.move(k.tap, k.taps)
-	k.loadPointer(k.count, k.args, channelsTaps)
+	k.loadPointer(k.count, k.args, offsetOf("channels.taps"))
 	k.loop(k.count, func() {
 		body()
 		k.addConst(k.tap, 4)

@@ -6,30 +6,6 @@ import (
 	"strings"
 )
 
-// Offsets in the struct windows of package kernels.
-const (
-	windowsX = 8 * iota
-	windowsXCol
-	windowsXSeg
-	windowsXStep
-	windowsY
-	windowsYStep
-	windowsArg
-	windowsArgCol
-	windowsArgSeg
-	windowsArgStep
-	windowsRows
-	windowsCols
-	windowsPixels
-	windowsN
-	windowsK
-	windowsKSeg
-	windowsAdd
-	windowsCount
-	windowsKCol = windowsK + 4
-	windowsNone = windowsKSeg + 4
-)
-
 // poolings emits the loops of pooling.
 func poolings(w *writer) string {
 	var table strings.Builder
@@ -85,23 +61,23 @@ func (k *windowsKernel) emit() {
 	}
 	if k.positions {
 		k.position, k.kCol, k.kSeg = k.vector(), k.vector(), k.vector()
-		k.broadcast(k.kCol, at(k.args, windowsKCol))
-		k.broadcast(k.kSeg, at(k.args, windowsKSeg))
+		k.broadcast(k.kCol, at(k.args, offsetOf("windows.kCol")))
+		k.broadcast(k.kSeg, at(k.args, offsetOf("windows.kSeg")))
 	}
-	k.x, k.y = k.argument(windowsX), k.argument(windowsY)
+	k.x, k.y = k.argument(offsetOf("windows.x")), k.argument(offsetOf("windows.y"))
 	if k.arg {
-		k.a, k.argOffset, k.pa = k.argument(windowsArg), k.pointer(), k.pointer()
+		k.a, k.argOffset, k.pa = k.argument(offsetOf("windows.arg")), k.pointer(), k.pointer()
 	}
 	k.offset, k.px, k.rows, k.cols = k.pointer(), k.pointer(), k.pointer(), k.pointer()
-	pixels, groups := k.argument(windowsPixels), k.pointer()
+	pixels, groups := k.argument(offsetOf("windows.pixels")), k.pointer()
 	k.loop(pixels, func() {
-		k.loadPointer(groups, k.args, windowsN)
+		k.loadPointer(groups, k.args, offsetOf("windows.n"))
 		k.shiftRight(groups, bits.TrailingZeros(uint(k.lanes)))
 		k.blocks(groups)
-		k.addArgument(k.x, windowsXStep)
-		k.addArgument(k.y, windowsYStep)
+		k.addArgument(k.x, offsetOf("windows.xStep"))
+		k.addArgument(k.y, offsetOf("windows.yStep"))
 		if k.arg {
-			k.addArgument(k.a, windowsArgStep)
+			k.addArgument(k.a, offsetOf("windows.argStep"))
 		}
 	})
 	if k.stream {
@@ -144,17 +120,17 @@ func (k *windowsKernel) blocks(groups ptr) {
 func (k *windowsKernel) windows(n int) {
 	k.begin(n)
 	none := k.label()
-	k.loadPointer(k.rows, k.args, windowsRows)
+	k.loadPointer(k.rows, k.args, offsetOf("windows.rows"))
 	k.jumpIfZero(k.rows, none)
 	k.loop(k.rows, func() {
-		k.loadPointer(k.cols, k.args, windowsCols)
+		k.loadPointer(k.cols, k.args, offsetOf("windows.cols"))
 		k.loop(k.cols, func() {
 			for u := range n {
 				k.visit(u)
 			}
-			k.step(windowsXCol, windowsArgCol, k.kCol)
+			k.step(offsetOf("windows.xCol"), offsetOf("windows.argCol"), k.kCol)
 		})
-		k.step(windowsXSeg, windowsArgSeg, k.kSeg)
+		k.step(offsetOf("windows.xSeg"), offsetOf("windows.argSeg"), k.kSeg)
 	})
 	k.place(none)
 	k.finish(n)
@@ -168,7 +144,7 @@ func (k *windowsKernel) begin(n int) {
 		k.add(k.pa, k.argOffset)
 	}
 	if k.positions {
-		k.broadcast(k.position, at(k.args, windowsK))
+		k.broadcast(k.position, at(k.args, offsetOf("windows.k")))
 	}
 	for u := range n {
 		if !k.max {
@@ -181,7 +157,7 @@ func (k *windowsKernel) begin(n int) {
 		}
 	}
 	if !k.max && !k.positions {
-		k.broadcast(k.t, at(k.args, windowsCount))
+		k.broadcast(k.t, at(k.args, offsetOf("windows.count")))
 	}
 }
 
@@ -224,7 +200,7 @@ func (k *windowsKernel) finish(n int) {
 	for u := range n {
 		switch {
 		case k.max && k.arg:
-			k.broadcast(k.t, at(k.args, windowsNone))
+			k.broadcast(k.t, at(k.args, offsetOf("windows.none")))
 			k.or(k.t, k.t, k.where[u])
 			k.zero(k.value)
 			k.compare(k.m, "gt", k.sums[u], k.value)
@@ -236,7 +212,7 @@ func (k *windowsKernel) finish(n int) {
 	}
 	if k.backward && !k.stream {
 		set := k.label()
-		k.loadPointer(k.rows, k.args, windowsAdd)
+		k.loadPointer(k.rows, k.args, offsetOf("windows.add"))
 		k.jumpIfZero(k.rows, set)
 		for u := range n {
 			k.addMem(k.sums[u], k.sums[u], at(k.px, u*k.bytes()), k.t)

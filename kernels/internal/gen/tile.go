@@ -5,36 +5,6 @@ import (
 	"strings"
 )
 
-// Offsets in the struct tile of package kernels.
-const (
-	tileA = 8 * iota
-	tileARow
-	tileAStep
-	tileASeg
-	tileB
-	tileBStep
-	tileBSeg
-	tileC
-	tileCRow
-	tileInit
-	tileInitRow
-	tileK
-	tileSegs
-	tileLow
-	tileCEnd
-	tileFetch
-)
-
-// Offsets in the struct prefetch.
-const (
-	prefetchAt = 8 * iota
-	prefetchStep
-	prefetchEnd
-	_
-	_
-	prefetchSize
-)
-
 const cacheLine = 64
 
 // A tileForm says how a micro-kernel reads A.
@@ -115,24 +85,24 @@ func (k *tileKernel) emit() {
 	for _, v := range k.sums {
 		k.zero(v)
 	}
-	k.loadPointer(k.rowPtrs[0], k.args, tileA)
-	k.bPtr, k.bStep = k.argument(tileB), k.argument(tileBStep)
+	k.loadPointer(k.rowPtrs[0], k.args, offsetOf("tile.a"))
+	k.bPtr, k.bStep = k.argument(offsetOf("tile.b")), k.argument(offsetOf("tile.bStep"))
 	if k.form == ofColumns {
-		k.aStep = k.argument(tileAStep)
+		k.aStep = k.argument(offsetOf("tile.aStep"))
 	} else {
-		k.aStep = k.argument(tileARow)
+		k.aStep = k.argument(offsetOf("tile.aRow"))
 	}
 	k.beginPrefetches()
-	segs, count := k.argument(tileSegs), k.pointer()
+	segs, count := k.argument(offsetOf("tile.segs")), k.pointer()
 	k.loop(segs, func() {
 		k.spreadRows(count)
-		k.loadPointer(count, k.args, tileK)
+		k.loadPointer(count, k.args, offsetOf("tile.k"))
 		k.segment(count)
-		k.addArgument(k.rowPtrs[0], tileASeg)
-		k.addArgument(k.bPtr, tileBSeg)
+		k.addArgument(k.rowPtrs[0], offsetOf("tile.aSeg"))
+		k.addArgument(k.bPtr, offsetOf("tile.bSeg"))
 	})
 	for i, p := range k.fetch {
-		k.setArgument(tileFetch+i*prefetchSize+prefetchAt, p)
+		k.setArgument(offsetOf("tile.fetch")+i*sizeOf("prefetch")+offsetOf("prefetch.at"), p)
 	}
 	k.free(segs, count)
 	k.finish()
@@ -146,7 +116,7 @@ func (k *tileKernel) segment(count ptr) {
 			k.prefetches()
 			k.step(0)
 			for _, p := range k.rowPtrs {
-				k.addArgument(p, tileAStep)
+				k.addArgument(p, offsetOf("tile.aStep"))
 			}
 		})
 		return
@@ -237,10 +207,10 @@ func (k *tileKernel) advance(n int) {
 
 func (k *tileKernel) beginPrefetches() {
 	for i := range k.fetch {
-		k.fetch[i] = k.argument(tileFetch + i*prefetchSize + prefetchAt)
+		k.fetch[i] = k.argument(offsetOf("tile.fetch") + i*sizeOf("prefetch") + offsetOf("prefetch.at"))
 	}
-	k.cFetch = k.argument(tileC)
-	end := k.argument(tileCRow)
+	k.cFetch = k.argument(offsetOf("tile.c"))
+	end := k.argument(offsetOf("tile.cRow"))
 	if k.arm() {
 		rows := k.pointer()
 		k.line("MOVD $%d, %s", k.rows, rows)
@@ -250,18 +220,18 @@ func (k *tileKernel) beginPrefetches() {
 		k.line("IMUL3Q $%d, %s, %s", k.rows, end, end)
 	}
 	k.add(end, k.cFetch)
-	k.setArgument(tileCEnd, end)
+	k.setArgument(offsetOf("tile.cEnd"), end)
 	k.free(end)
 }
 
 // prefetches emits those of a round. They include a row of C, which often is not in the cache.
 // Otherwise its stores would fill their queue and hold up the next tile.
 func (k *tileKernel) prefetches() {
-	k.ifBelow(k.cFetch, tileCEnd, func() {
+	k.ifBelow(k.cFetch, offsetOf("tile.cEnd"), func() {
 		for j := 0; j < k.width*k.bytes(); j += cacheLine {
 			k.prefetch(at(k.cFetch, j))
 		}
-		k.addArgument(k.cFetch, tileCRow)
+		k.addArgument(k.cFetch, offsetOf("tile.cRow"))
 	})
 	if k.form == ofLongRows {
 		const piece = 256
@@ -269,11 +239,11 @@ func (k *tileKernel) prefetches() {
 		return
 	}
 	for i, p := range k.fetch {
-		f := tileFetch + i*prefetchSize
-		k.ifBelow(p, f+prefetchEnd, func() {
+		f := offsetOf("tile.fetch") + i*sizeOf("prefetch")
+		k.ifBelow(p, f+offsetOf("prefetch.end"), func() {
 			k.prefetchSecond(at(p, 0))
 			k.prefetchSecond(at(p, cacheLine))
-			k.addArgument(p, f+prefetchStep)
+			k.addArgument(p, f+offsetOf("prefetch.step"))
 		})
 	}
 }
@@ -281,13 +251,13 @@ func (k *tileKernel) prefetches() {
 // finish adds init, applies low and stores the sums.
 func (k *tileKernel) finish() {
 	store := k.label()
-	p, row := k.argument(tileInit), k.argument(tileInitRow)
+	p, row := k.argument(offsetOf("tile.init")), k.argument(offsetOf("tile.initRow"))
 	k.jumpIfZero(p, store)
 	k.eachRow(p, row, func(v vec, m mem) { k.addMem(v, v, m, k.b[0]) })
 	k.place(store)
 	k.applyLow(p)
-	k.loadPointer(p, k.args, tileC)
-	k.loadPointer(row, k.args, tileCRow)
+	k.loadPointer(p, k.args, offsetOf("tile.c"))
+	k.loadPointer(row, k.args, offsetOf("tile.cRow"))
 	k.eachRow(p, row, k.store)
 }
 
@@ -297,13 +267,13 @@ func (k *tileKernel) applyLow(t ptr) {
 	const noLow = -1 << 23 // the bits of −∞
 	low, skip := k.b[0], k.label()
 	if k.arm() {
-		k.line("MOVW %v, %s", at(k.args, tileLow), t)
+		k.line("MOVW %v, %s", at(k.args, offsetOf("tile.low")), t)
 	} else {
-		k.line("MOVLQSX %v, %s", at(k.args, tileLow), t)
+		k.line("MOVLQSX %v, %s", at(k.args, offsetOf("tile.low")), t)
 	}
 	k.addConst(t, -noLow)
 	k.jumpIfZero(t, skip)
-	k.broadcast(low, at(k.args, tileLow))
+	k.broadcast(low, at(k.args, offsetOf("tile.low")))
 	for _, v := range k.sums {
 		k.atLeast(v, low, k.t[0])
 	}

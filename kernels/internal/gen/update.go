@@ -23,7 +23,7 @@ func (o update) setup(k *rowsKernel) func(u int) {
 	}
 	lr, decay, momentum, scale := k.vector(), k.vector(), k.vector(), k.vector()
 	for i, v := range []vec{lr, decay, momentum, scale} {
-		k.broadcast(v, at(k.args, rowsS+4*i))
+		k.broadcast(v, at(k.args, offsetOf("rows.s")+4*i))
 	}
 	p, g, v := k.vector(), k.vector(), k.vector()
 	return func(u int) {
@@ -57,7 +57,7 @@ func (o update) setup(k *rowsKernel) func(u int) {
 func (k *rowsKernel) adam() func(u int) {
 	s := k.take(9)
 	for i, v := range s {
-		k.broadcast(v, at(k.args, rowsS+4*i))
+		k.broadcast(v, at(k.args, offsetOf("rows.s")+4*i))
 	}
 	rate, decay, keep, scale, new1, old2, new2, unbias, epsilon := s[0], s[1], s[2], s[3], s[4], s[5], s[6], s[7], s[8]
 	p, g, m, v, t := k.vector(), k.vector(), k.vector(), k.vector(), k.vector()
@@ -94,7 +94,7 @@ func (k *rowsKernel) adam() func(u int) {
 
 func (k *rowsKernel) approach() func(u int) {
 	share, x, y := k.vector(), k.vector(), k.vector()
-	k.broadcast(share, at(k.args, rowsS))
+	k.broadcast(share, at(k.args, offsetOf("rows.s")))
 	return func(u int) {
 		k.load(x, k.vectorOf(k.x, u))
 		k.load(y, k.vectorOf(k.y, u))

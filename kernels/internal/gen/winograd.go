@@ -7,25 +7,6 @@ import (
 	"strings"
 )
 
-// Offsets in the struct transform of package kernels.
-const (
-	transformSrc = 8 * iota
-	transformSrcRow
-	transformSrcColumn
-	transformDst
-	transformDstRow
-	transformDstColumn
-	transformInit
-	transformInitRow
-	transformInitColumn
-	transformTemp
-	transformConstants
-	transformGroups
-	transformOutside
-	transformOrigin
-	transformLow
-)
-
 // Offsets in the struct winogradConstants.
 const (
 	winogradAB2 = 4 * iota
@@ -64,7 +45,7 @@ func transforms(w *writer) string {
 				a.freePointers, a.freeVectors = pointers, vectors
 			}
 			if in%2 == 0 && out%2 == 0 { // the forms that read or write maps
-				outside, inside := a.argument(transformOutside), a.label()
+				outside, inside := a.argument(offsetOf("transform.outside")), a.label()
 				a.jumpIfZero(outside, inside)
 				variant(outside)
 				a.end()
@@ -106,8 +87,8 @@ type transformKernel struct {
 func (k *transformKernel) emit(output bool) {
 	k.v, k.t = k.take(k.in), k.take(6)
 	k.u = make([]vec, 6)
-	k.table = k.argument(transformConstants)
-	temp, groups, offset := k.argument(transformTemp), k.argument(transformGroups), k.pointer()
+	k.table = k.argument(offsetOf("transform.constants"))
+	temp, groups, offset := k.argument(offsetOf("transform.temp")), k.argument(offsetOf("transform.groups")), k.pointer()
 	k.shiftLeft(groups, bits.TrailingZeros(uint(16/k.lanes)))
 	k.move(offset, groups)
 	k.sub(offset, groups)
@@ -120,7 +101,7 @@ func (k *transformKernel) emit(output bool) {
 	}
 	if output && k.vectors == 32 {
 		low = k.vector()
-		k.broadcast(low, at(k.args, transformLow))
+		k.broadcast(low, at(k.args, offsetOf("transform.low")))
 	}
 	k.resident = k.vectors == 32 && k.in*k.out <= 18
 	k.loop(groups, func() {
@@ -166,10 +147,10 @@ func (k *transformKernel) ifInside(outside ptr, i, j int, body func()) {
 
 // columns is the first pass.
 func (k *transformKernel) columns(temp, offset ptr) {
-	src, row, column, p := k.argument(transformSrc), k.argument(transformSrcRow), k.argument(transformSrcColumn), k.pointer()
+	src, row, column, p := k.argument(offsetOf("transform.src")), k.argument(offsetOf("transform.srcRow")), k.argument(offsetOf("transform.srcColumn")), k.pointer()
 	k.add(src, offset)
 	if k.srcOutside != "" {
-		k.addArgument(src, transformOrigin)
+		k.addArgument(src, offsetOf("transform.origin"))
 	}
 	for j := range k.in {
 		k.move(p, src)
@@ -229,7 +210,7 @@ const ahead = 128
 
 // rows is the second pass.
 func (k *transformKernel) rows(temp, offset ptr, output bool, low vec) {
-	dst, row, column, p := k.argument(transformDst), k.argument(transformDstRow), k.argument(transformDstColumn), k.pointer()
+	dst, row, column, p := k.argument(offsetOf("transform.dst")), k.argument(offsetOf("transform.dstRow")), k.argument(offsetOf("transform.dstColumn")), k.pointer()
 	k.add(dst, offset)
 	for i := range k.out {
 		for j := range k.in {
@@ -243,7 +224,7 @@ func (k *transformKernel) rows(temp, offset ptr, output bool, low vec) {
 		if output {
 			k.init(i, offset, p)
 			if k.vectors < 32 {
-				k.broadcast(low, at(k.args, transformLow))
+				k.broadcast(low, at(k.args, offsetOf("transform.low")))
 			}
 		}
 		k.move(p, dst)
@@ -269,14 +250,14 @@ func (k *transformKernel) rows(temp, offset ptr, output bool, low vec) {
 // init adds row i of the initial values, if there are any.
 func (k *transformKernel) init(i int, offset, p ptr) {
 	none := k.label()
-	k.loadPointer(p, k.args, transformInit)
+	k.loadPointer(p, k.args, offsetOf("transform.init"))
 	k.jumpIfZero(p, none)
 	k.add(p, offset)
-	step := k.argument(transformInitRow)
+	step := k.argument(offsetOf("transform.initRow"))
 	for range i {
 		k.add(p, step)
 	}
-	k.loadPointer(step, k.args, transformInitColumn)
+	k.loadPointer(step, k.args, offsetOf("transform.initColumn"))
 	for j := range k.out {
 		k.ifInside(k.dstOutside, i, j, func() { k.addMem(k.u[j], k.u[j], at(p, 0), k.t[5]) })
 		if j < k.out-1 {
