@@ -118,7 +118,7 @@ func checkModel(f *File) error {
 func checkNetwork(model string, layers []Layer) error {
 	switch {
 	case model == "" || len(model) > 63 || !printable(model):
-		return fmt.Errorf("model %q is no model's name: write one such as lenet-relu", clip(model))
+		return fmt.Errorf("model %q is not a model's name: write one such as lenet-relu", clip(model))
 	case model == Listed && len(layers) == 0:
 		return fmt.Errorf("model %s stands for a network that the job file lists: list its layers in model.layers", model)
 	case model != Listed && len(layers) > 0:
@@ -132,7 +132,7 @@ func checkDataName(f *File) error {
 	case f.Data.Name == "" && f.Data.Dir == "":
 		return errors.New("no data set is named: add a line such as data: digits, or data: {dir: PATH}")
 	case len(f.Data.Name) > maxPath || !printable(f.Data.Name) && !f.Overridden("data.name"): // a flag may name any folder
-		return fmt.Errorf("data.name %q is no data set's name: write one such as digits", clip(f.Data.Name))
+		return fmt.Errorf("data.name %q is not a data set's name: write one such as digits", clip(f.Data.Name))
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func checkWire(format string, unit, m int) error {
 	}
 	switch {
 	case format == WireFloat32 && unit != 0:
-		return fmt.Errorf("wire.unit %d goes with wire format %s alone: leave it out", unit, WireBFloat16)
+		return fmt.Errorf("wire.unit %d is only for wire format %s: leave it out", unit, WireBFloat16)
 	case format == WireBFloat16 && (unit < 1 || unit > m || unit&(unit-1) != 0):
 		return fmt.Errorf("wire.unit %d: want a power of two up to the %d micro-batches of a step", unit, m)
 	}

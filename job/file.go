@@ -263,7 +263,7 @@ func (f File) Warnings(workers int) []string {
 	switch {
 	case workers != 1 || f.Audit == 0:
 	case f.Audit < 1:
-		all = append(all, "a worker alone audits nothing: start another one, or leave out audit")
+		all = append(all, "a single worker audits nothing: start another one, or leave out audit")
 	default:
 		all = append(all, "audit: 1 has every block computed by two workers: the job waits until a second one is there")
 	}

@@ -149,7 +149,7 @@ func TestSet(t *testing.T) {
 		"model.begin=he":             `model.begin=he: unknown key "model.begin": the keys here are name, auxiliary, init, layers, weights, freeze, loaded`,
 		"lr=1":                       `lr=1: unknown key "lr", did you mean "optimizer.lr"?`,
 		"epochs=many":                `epochs=many: epochs is "many": want a whole number`,
-		"epochs=":                    `epochs=: "" is no value`,
+		"epochs=":                    `epochs=: "" is not a value`,
 		"epochs":                     `"epochs" sets nothing: write KEY=VALUE, for example optimizer.lr=0.05`,
 		"workers=4":                  "workers=4: workers is 4: want key: value lines (min, max)",
 		"workers={min: 0}":           "workers={min: 0}: workers.min 0: want 1 to 65536",
@@ -300,7 +300,7 @@ func TestAuditWarnings(t *testing.T) {
 		{0, 1, "[]"},
 		{0.01, 2, "[]"},
 		{1, 0, "[]"},
-		{0.01, 1, "[a worker alone audits nothing: start another one, or leave out audit]"},
+		{0.01, 1, "[a single worker audits nothing: start another one, or leave out audit]"},
 		{1, 1, "[audit: 1 has every block computed by two workers: the job waits until a second one is there]"},
 	} {
 		f := Default()

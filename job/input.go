@@ -167,9 +167,9 @@ func checkInput(i Input, a Augment) (key string, err error) {
 	case ranged && i.Low == i.High:
 		return "input.normalize", errors.New("input.normalize range needs input.low and input.high, what the pixel values 0 and 255 become: two different numbers")
 	case !ranged && i.Low != 0:
-		return "input.low", fmt.Errorf("input.low %v is for input.normalize range alone, not %s", i.Low, i.Normalize)
+		return "input.low", fmt.Errorf("input.low %v is only for input.normalize range, not %s", i.Low, i.Normalize)
 	case !ranged && i.High != 0:
-		return "input.high", fmt.Errorf("input.high %v is for input.normalize range alone, not %s", i.High, i.Normalize)
+		return "input.high", fmt.Errorf("input.high %v is only for input.normalize range, not %s", i.High, i.Normalize)
 	case a.Crop > 0 && a.Shift > 0:
 		return "augment.shift", errors.New("augment.crop and augment.shift both move the image: give one of them")
 	}

@@ -142,7 +142,7 @@ func attributesOf(n ast.Node) ([]*ast.MappingValueNode, error) {
 	for _, e := range entries {
 		name, ok := e.Key.(*ast.StringNode)
 		if !ok {
-			return nil, within{e.Key, fmt.Errorf("%s is no attribute of a layer", clip(strings.TrimSpace(e.Key.String())))}
+			return nil, within{e.Key, fmt.Errorf("%s is not an attribute of a layer", clip(strings.TrimSpace(e.Key.String())))}
 		}
 		if e.Value == nil || e.Value.Type() == ast.NullType {
 			return nil, within{name, fmt.Errorf("%s has no value: give one", clip(name.Value))}

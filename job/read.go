@@ -27,7 +27,7 @@ func (f *File) read(prefix string, body, key ast.Node) error {
 	for _, e := range entries {
 		name, ok := e.Key.(*ast.StringNode)
 		if !ok {
-			return f.wrong(e.Key, "%s is no key of a job file", strings.TrimSpace(e.Key.String()))
+			return f.wrong(e.Key, "%s is not a key of a job file", strings.TrimSpace(e.Key.String()))
 		}
 		if first := seen[name.Value]; first != nil {
 			return f.wrong(name, "key %q is given twice, first in line %d: remove one", prefix+name.Value, first.GetToken().Position.Line)

@@ -228,7 +228,7 @@ func (r Recipe) Check() error {
 
 func (d Data) check() error {
 	if d.Name == "" || len(d.Name) > 63 || !printable(d.Name) {
-		return fmt.Errorf("data set %q is no data set's name", clip(d.Name))
+		return fmt.Errorf("data set %q is not a data set's name", clip(d.Name))
 	}
 	if sum, err := digest.Parse(d.Manifest); err != nil || sum.String() != d.Manifest {
 		return fmt.Errorf("manifest %q of data set %s: want 64 hex digits, lower case", clip(d.Manifest), d.Name)

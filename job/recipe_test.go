@@ -163,7 +163,7 @@ func TestRecipeCheck(t *testing.T) {
 		"input's values": {func(r *Recipe) { r.Input.Height, r.Input.Width, r.Data.Channels = 4096, 4096, 5 }, "at most"},
 		"pad":            {func(r *Recipe) { r.Input.Pad = -1 }, "input.pad"},
 		"normalize":      {func(r *Recipe) { r.Input.Normalize = "" }, "input.normalize"},
-		"low":            {func(r *Recipe) { r.Input.Low = 1 }, "range alone"},
+		"low":            {func(r *Recipe) { r.Input.Low = 1 }, "only for input.normalize range"},
 		"range":          {func(r *Recipe) { r.Input = Input{Normalize: NormalizeRange, High: inf} }, "input.high"},
 		"crop":           {func(r *Recipe) { r.Augment.Crop = 28 }, "out of sight"},
 		"shift":          {func(r *Recipe) { r.Augment.Shift = 28 }, "out of sight"},

@@ -60,7 +60,7 @@ func parseValue(value string) (ast.Node, error) {
 	}
 	tree, err := parser.ParseBytes([]byte(tidy(value)), 0, parser.AllowDuplicateMapKey())
 	if err != nil || len(tree.Docs) != 1 || tree.Docs[0].Body == nil {
-		return nil, fmt.Errorf("%q is no value", clip(value))
+		return nil, fmt.Errorf("%q is not a value", clip(value))
 	}
 	return tree.Docs[0].Body, nil
 }

@@ -51,7 +51,7 @@ func TestStartInAJobFile(t *testing.T) {
 		"schedule.start.state=1c":                          "needs the digests",
 		"schedule.start.manifest=":                         "needs the digests",
 		"schedule.start.epochs=-1":                         "want 0 to",
-		"schedule.start.run=a\x00":                         "no path",
+		"schedule.start.run=a\x00":                         "not a path",
 		"schedule.start={epochs: 1, at: x}":                `unknown key`,
 		"schedule.start.state=" + "1C" + started.State[2:]: "needs the digests",
 	} {

@@ -24,7 +24,7 @@ type Sweep struct {
 	Trials []Trial
 }
 
-// Rung says that after so many epochs only the best Keep trials continue.
+// Rung says that after Epochs epochs only the best Keep trials continue.
 type Rung struct{ Epochs, Keep int }
 
 // Trial is one job of a sweep.

@@ -72,7 +72,7 @@ func checkWeightsFrom(f *File) error {
 }
 
 // namesOf reads a list of names, or one text with commas. A name may look like a number.
-// wrong is the first node that is no name.
+// wrong is the first node that is not a name.
 func namesOf(n ast.Node) (names []string, wrong ast.Node) {
 	nodes := []ast.Node{n}
 	if list, ok := n.(*ast.SequenceNode); ok {
@@ -108,7 +108,7 @@ func (w Weights) none() bool { return w.From == "" && w.Loaded == Loaded{} && le
 func (w Weights) check() error {
 	for _, name := range w.Freeze {
 		if name == "" || !printable(name) {
-			return fmt.Errorf("model.freeze %q is no layer's name: `coordinator model summary` lists them", clip(name))
+			return fmt.Errorf("model.freeze %q is not a layer's name: `coordinator model summary` lists them", clip(name))
 		}
 	}
 	if l := w.Loaded; l != (Loaded{}) && (!isDigest(l.Digest) || !isDigest(l.Manifest)) {

@@ -23,8 +23,8 @@ func TestWeightsInAJobFile(t *testing.T) {
 	}
 	for override, want := range map[string]string{
 		"model.freeze=true":       "want backbone",
-		"model.freeze=a,,b":       "no layer's name",
-		"model.weights=\x00":      "no path",
+		"model.freeze=a,,b":       "not a layer's name",
+		"model.weights=\x00":      "not a path",
 		"model.weights=s3://a/b":  "download the file",
 		"schedule.start.epochs=1": "leave out model.weights",
 	} {

@@ -120,7 +120,7 @@ func (c *Convolution) BackwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []
 func (c *Convolution) checkInput(op string, n int, x Maps) {
 	x.check(op, "x", n*c.s.H*c.s.W, c.s.C)
 	if c.s.KH*c.s.KW > 1 && x.Pitch != c.s.C {
-		panic(fmt.Sprintf("kernels: %s: x has a pitch of %d, want its %d channels alone under a kernel of %d×%d",
+		panic(fmt.Sprintf("kernels: %s: x has a pitch of %d, want only its %d channels under a kernel of %d×%d",
 			op, x.Pitch, c.s.C, c.s.KH, c.s.KW))
 	}
 }

@@ -3,7 +3,7 @@ package kernels
 import "unsafe"
 
 // cacheFloats is a third of a second-level cache. So many weights stay there from block to
-// block. If there are more, a block has up to so many inputs, because it reads all weights.
+// block. If there are more, a block has up to this many inputs, because it reads all weights.
 const cacheFloats = 96 << 10
 
 // mapFloats is about how many inputs and outputs a block has if the weights stay in the cache.
@@ -36,7 +36,7 @@ func (c *correlation) cached() bool { return len(c.panels) <= cacheFloats }
 func (c *correlation) dense() bool { return c.out == lattice{c.rows, c.width, 0, 0, 1, 1} }
 
 // divide cuts a call with n examples into blocks and tasks. A block leaves room in the cache
-// for the outputs of so many phases.
+// for the outputs of this many phases.
 func (c *correlation) divide(p *Pool, n, phases int) {
 	call := &c.call
 	inside := c.top >= 0 && c.left >= 0 && c.top+c.inRows(c.rows) <= c.inH && c.left+c.inWidth() <= c.inW

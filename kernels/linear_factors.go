@@ -62,7 +62,7 @@ func (f *LinearFactors) Set(rows []float32, pitch int, cuts []int) {
 
 const (
 	panelFloats = 4 << 10 // half of a first-level cache
-	// With so many examples the arithmetic takes longer than the memory of the parameters, and
+	// With this many examples the arithmetic takes longer than the memory of the parameters, and
 	// the largest tiles are the fastest. Panels have 32 columns then.
 	manyExamples = panelFloats / 32
 	// A block of sums, and what it updates, stay in a second-level cache.
@@ -136,7 +136,7 @@ func (w *factorsWindow) compute(low, high int) {
 }
 
 // weights handles the weights [low, high). It sums the first and the last row whole, with the
-// others: alone, each would read all of x for one row of sums.
+// others: separately, each would read all of x for one row of sums.
 func (w *factorsWindow) weights(low, high int) {
 	in := w.s.I
 	blocks := newPartition((high-1)/in+1-low/in, blockTiles*w.isa.treeRows())

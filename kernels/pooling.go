@@ -17,7 +17,7 @@ import (
 // more than 255 elements (Pool2D.ArgBytes). arg may be nil if no backward pass follows.
 //
 // With s.ReLU, x is the output of a ReLU, and MaxPoolBackward includes the gradient of that
-// ReLU. To this end arg has all bits set, which is no position, unless y > 0.
+// ReLU. To this end arg has all bits set, which is not a position, unless y > 0.
 func MaxPoolForward(p *Pool, s Pool2D, n int, x, y Maps, arg []uint8) {
 	const op = "MaxPoolForward"
 	must(s.Check())

@@ -94,7 +94,7 @@ func (g *winogradGradient) bytes(cuts []int) int {
 // blocks use the same memory.
 const plannedTiles = 1 << 18
 
-// shortened returns the cuts of micro-batches that have at most so many of their examples.
+// shortened returns the cuts of micro-batches that have at most the given number of their examples.
 func shortened(cuts []int, examples int) []int {
 	short := make([]int, len(cuts))
 	for m := range len(cuts) - 1 {

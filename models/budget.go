@@ -8,8 +8,8 @@ import (
 // Budget says how a worker uses its memory for a job. Nothing in it changes the model's bits.
 type Budget struct {
 	Threads   int   // that compute
-	Widest    int   // micro-batches that it computes at once
-	Evaluated int   // examples that an evaluation holds at once; 0 means no limit
+	Widest    int   // micro-batches that it computes at a time
+	Evaluated int   // examples that an evaluation holds at a time; 0 means no limit
 	Ahead     int   // gradients beyond the next one that it has room for
 	Early     int   // likewise while it fetches the first state, and computes nothing yet
 	Copy      bool  // whether it has room for a second state
@@ -20,7 +20,7 @@ type Budget struct {
 // leastAhead is the smallest Budget.Ahead, and mostAhead the largest.
 const leastAhead, mostAhead = 1, 8
 
-// BudgetOf divides the memory of a worker with so many threads. What is left beyond Need.Worker
+// BudgetOf divides the memory of a worker with the given threads. What is left beyond Need.Worker
 // goes to the fields of Budget, in their order. With less, the result is that of Need.Worker.
 func BudgetOf(net *nn.Net, r job.Recipe, threads int, memory int64) Budget {
 	s := sizesOf(net, r)
@@ -59,11 +59,11 @@ func held(least, whole, spare int64) int64 {
 	return least - min(least/2, 2*shardBytes) + spare/2
 }
 
-// Widest returns how many micro-batches a worker with so much memory computes at once. It
+// Widest returns how many micro-batches a worker with the given memory computes at a time. It
 // is never less than the recipe's unit.
 func Widest(net *nn.Net, r job.Recipe, memory int64) int { return BudgetOf(net, r, 1, memory).Widest }
 
-// FitsCopy reports whether a worker that computes a number of micro-batches at once has memory
+// FitsCopy reports whether a worker that computes a number of micro-batches at a time has memory
 // left for a copy of the state.
 func FitsCopy(net *nn.Net, r job.Recipe, microBatches int, memory int64) bool {
 	s := sizesOf(net, r)

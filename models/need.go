@@ -29,7 +29,7 @@ const ProcessBytes = 48 << 20
 // short.
 func NeedOf(r job.Recipe) (Need, error) { return NeedWithCheckpoints(r, 0) }
 
-// NeedWithCheckpoints is NeedOf for a job with a checkpoint every so many steps, where 0 means
+// NeedWithCheckpoints is NeedOf for a job with a checkpoint every N steps, where 0 means
 // after each epoch.
 func NeedWithCheckpoints(r job.Recipe, every int) (Need, error) {
 	net, err := ForRecipe(r)

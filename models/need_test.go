@@ -24,7 +24,7 @@ func recipeOf(t *testing.T, file string) job.Recipe {
 
 // TestNeed compares what is reckoned with the largest size of the processes as Linux
 // tells it (VmHWM): a coordinator, and a worker of two threads that computes all
-// micro-batches at once, or with little memory one after the other.
+// micro-batches at a time, or with little memory one after the other.
 func TestNeed(t *testing.T) {
 	for _, c := range []struct {
 		file                   string

@@ -11,24 +11,24 @@ import (
 )
 
 // Of finds the model that a recipe names or lists, with its auxiliary classifiers
-// and the beginning of its weights where the recipe asks for them.
+// and its initial weights where the recipe asks for them.
 func Of(r job.Recipe) (Model, error) {
 	m, err := withAuxiliary(r)
 	if err != nil || r.Init == "" || r.Init == job.InitBalanced {
 		return m, err
 	}
-	return m.begun(r.Init)
+	return m.withInit(r.Init)
 }
 
 // inits are those that a recipe can name, beside job.InitBalanced.
 var inits = map[string]nn.Init{job.InitHe: nn.He, job.InitLeCun: nn.LeCun, job.InitIdentity: nn.Identity}
 
-// begun is the model with weights that begin in a way other than by Xavier. One
-// whose layers say how they begin keeps to that.
-func (m Model) begun(init string) (Model, error) {
+// withInit returns the model with other initial weights than Xavier's. It rejects a model
+// whose layers prescribe their own.
+func (m Model) withInit(init string) (Model, error) {
 	layers := m.Layers
 	if own := layers(2); m.Name != job.Listed && reflect.DeepEqual(own, own.Initialised(inits[init])) {
-		return Model{}, fmt.Errorf("model %s begins as its authors have it: leave out model.init", m.Name)
+		return Model{}, fmt.Errorf("model %s has the initial weights of its authors: leave out model.init", m.Name)
 	}
 	m.Layers = func(classes int) nn.Chain { return layers(classes).Initialised(inits[init]) }
 	return m, nil

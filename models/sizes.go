@@ -23,7 +23,7 @@ type sizes struct {
 	blocks   int   // the most nodes of a step
 	levels   int   // of the tree above them
 
-	thrifty int   // the micro-batches at once with which a worker needs least
+	thrifty int   // the micro-batches at a time with which a worker needs least
 	least   int64 // computing(thrifty)
 }
 
@@ -80,8 +80,8 @@ func (s sizes) backlog(every int) int64 {
 	return min(2, max(0, later)) * s.state
 }
 
-// computing is what a worker needs to compute a whole batch alone, a number of micro-batches at
-// once.
+// computing is what a worker needs to compute a whole batch by itself, some micro-batches at a
+// time.
 func (s sizes) computing(width int) int64 {
 	results := s.gradient + int64(s.recipe.MicroBatches/width-1)*s.partial
 	if s.recipe.Simulated() > 0 {
@@ -103,7 +103,7 @@ func (s sizes) company() int64 {
 	return int64(uneven+addends)*s.partial + leastAhead*s.gradient
 }
 
-// examples is the number of examples in so many micro-batches.
+// examples is the number of examples in some micro-batches.
 func (s sizes) examples(width int) int {
 	return max(1, (s.recipe.Batch*width+s.recipe.MicroBatches-1)/s.recipe.MicroBatches)
 }

@@ -202,11 +202,3 @@ func without(lacks bool, part string) string {
 	}
 	return ""
 }
-
-// or returns v, or the default if v is unset.
-func or(v, unset int) int {
-	if v == 0 {
-		return unset
-	}
-	return v
-}

@@ -1,6 +1,7 @@
 package nn
 
 import (
+	"cmp"
 	"fmt"
 
 	"convoy/gradient"
@@ -56,7 +57,7 @@ var convForm = newForm(Conv{Out: 3, Kernel: 3}, Shape{2, 5, 4}, "convolution (cr
 
 // geometry describes the convolution to the kernels.
 func (l Conv) geometry(in Shape) kernels.Conv {
-	stride := or(l.Stride, 1)
+	stride := cmp.Or(l.Stride, 1)
 	return kernels.Conv{
 		C: in.C, H: in.H, W: in.W, O: l.Out, KH: l.Kernel, KW: l.Kernel,
 		StrideH: stride, StrideW: stride, PadH: l.Pad, PadW: l.Pad,
@@ -69,7 +70,7 @@ func (l Conv) check(in Shape) error {
 	if err := l.geometry(in).Check(); err != nil || l.Table == nil {
 		return err
 	}
-	if or(l.Groups, 1) != 1 {
+	if cmp.Or(l.Groups, 1) != 1 {
 		return fmt.Errorf("it has %d groups and a table: give one of them", l.Groups)
 	}
 	return l.Table.check(in.C, l.Out)
@@ -83,7 +84,7 @@ type convParams struct {
 }
 
 func (l Conv) params(b *binder, in Shape) (p convParams) {
-	k, groups := l.Kernel*l.Kernel, or(l.Groups, 1)
+	k, groups := l.Kernel*l.Kernel, cmp.Or(l.Groups, 1)
 	c, out := in.C/groups, l.Out/groups
 	w, z := l.Init.of(c*k, out*k)
 	if l.Table != nil {

@@ -1,12 +1,16 @@
 package nn
 
-import "convoy/kernels"
+import (
+	"cmp"
+
+	"convoy/kernels"
+)
 
 // covers reports whether the kernel of a convolution s is as large as its input, as in
 // LeNet-5's C5. Such a convolution is a fully connected layer, whose kernels are many
 // times faster than those of a convolution with one output pixel.
 func (l Conv) covers(s kernels.Conv) bool {
-	return l.Table == nil && or(l.Groups, 1) == 1 && l.Pad == 0 && l.Kernel > 1 && s.H == l.Kernel && s.W == l.Kernel
+	return l.Table == nil && cmp.Or(l.Groups, 1) == 1 && l.Pad == 0 && l.Kernel > 1 && s.H == l.Kernel && s.W == l.Kernel
 }
 
 // bindWhole binds a convolution whose kernel covers its input.

@@ -20,8 +20,8 @@ type Custom struct {
 
 // A Function computes one example at a time. Its values are [C][H][W].
 //
-// Several goroutines call Forward and Backward at a time. If both depend on their
-// arguments alone, the network has the same bits for any number of goroutines and
+// Several goroutines call Forward and Backward at a time. If both depend only on
+// their arguments, the network has the same bits for any number of goroutines and
 // workers. For the same bits on all machines, write float32(a*b) + c for sums of
 // products: Go otherwise rounds them once on some machines and twice on others.
 type Function struct {

@@ -8,17 +8,17 @@ import (
 	"convoy/kernels"
 )
 
-// Limits of how many examples an evaluation computes at once. They change no bits,
+// Limits of how many examples an evaluation computes at a time. They change no bits,
 // because an example's loss depends only on that example.
 const (
 	evaluationPiece = 128
 	evaluationBytes = 256 << 20
 )
 
-// Piece returns how many examples an evaluation computes at once.
+// Piece returns how many examples an evaluation computes at a time.
 func (p *Pass) Piece() int { return p.piece }
 
-// EvaluatedAtOnce returns how many examples an evaluation with so many threads holds at once,
+// EvaluatedAtOnce returns how many examples an evaluation with the given threads holds at a time,
 // unless it is limited.
 func (n *Net) EvaluatedAtOnce(threads int) int {
 	p := n.NewPass(nil)
@@ -28,10 +28,10 @@ func (n *Net) EvaluatedAtOnce(threads int) int {
 	return p.piece
 }
 
-// LimitEvaluation makes evaluations hold at most so many examples at once, at least one. That
+// LimitEvaluation makes evaluations hold at most that many examples at a time, at least one. That
 // saves memory and changes no bits.
 func (p *Pass) LimitEvaluation(examples int) {
-	p.piece, p.alone = max(1, min(p.piece, examples)), true
+	p.piece, p.undivided = max(1, min(p.piece, examples)), true
 }
 
 // Evaluate computes the sums that Gradient returns, without dropout.
@@ -77,7 +77,7 @@ func (v *Viewer) EvaluateBlocks(params []float32, cuts []int, blocks iter.Seq[Ba
 // evaluate computes the losses of some examples, Piece of them at a time.
 func (v *Viewer) evaluate(b Batch, losses []float64) (hits kernels.Hits) {
 	p := v.pass
-	if v.views == (Views{}) && p.small() && !p.alone && p.run.pool.Threads() > 1 {
+	if v.views == (Views{}) && p.small() && !p.undivided && p.run.pool.Threads() > 1 {
 		return p.parts().evaluate(p.run.pool, p.run.params, b, losses)
 	}
 	b.share(p.run.pool)

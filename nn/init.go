@@ -196,7 +196,7 @@ func (n initializer) draw(v []float32, first int, s *rng.Stream) {
 }
 
 const (
-	blockWords = 4       // numbers that the generator makes at once
+	blockWords = 4       // numbers that the generator makes at a time
 	fillAtOnce = 1 << 16 // elements of a task, a multiple of blockWords
 )
 

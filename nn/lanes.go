@@ -1,6 +1,10 @@
 package nn
 
-import "convoy/kernels"
+import (
+	"cmp"
+
+	"convoy/kernels"
+)
 
 // bindLanes binds the first layers of a network to one operator that computes 16 images
 // at a time, one in each lane of the vectors. It returns how many layers it took. These
@@ -89,7 +93,7 @@ func stagePooling(s *kernels.LaneStage, p kernels.Pooling) bool {
 }
 
 // halves reports whether a pooling is by squares of 2×2 side by side.
-func halves(kernel, stride, pad int) bool { return kernel == 2 && or(stride, 2) == 2 && pad == 0 }
+func halves(kernel, stride, pad int) bool { return kernel == 2 && cmp.Or(stride, 2) == 2 && pad == 0 }
 
 // lanes is the operator for the layers that bindLanes takes.
 type lanes struct {

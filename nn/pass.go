@@ -140,16 +140,16 @@ func same(x, y kernels.Maps) bool { return &x.V[0] == &y.V[0] }
 // Pass computes with a network. Its buffers grow to the largest batch and are used again.
 // It serves one caller at a time.
 type Pass struct {
-	net    *Net
-	op     *chain
-	run    run
-	piece  int  // see Piece
-	alone  bool // threads do not evaluate pieces of their own, see LimitEvaluation
-	losses []float64
-	images []float32 // as maps, if that is another order
-	logits []float32
-	gy     []float32
-	split  *split // for small networks
+	net       *Net
+	op        *chain
+	run       run
+	piece     int  // see Piece
+	undivided bool // threads do not evaluate pieces of their own, see LimitEvaluation
+	losses    []float64
+	images    []float32 // as maps, if that is another order
+	logits    []float32
+	gy        []float32
+	split     *split // for small networks
 }
 
 // NewPass returns a Pass that computes on pool. Several can share one pool if only one

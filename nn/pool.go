@@ -1,6 +1,8 @@
 package nn
 
 import (
+	"cmp"
+
 	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
@@ -48,7 +50,7 @@ func (l MaxPool) bind(_ *binder, in Shape) (operator, error) {
 
 // pooling describes square windows to the kernels.
 func pooling(in Shape, kernel, stride, pad int) kernels.Pool2D {
-	stride = or(stride, kernel)
+	stride = cmp.Or(stride, kernel)
 	return kernels.Pool2D{
 		C: in.C, H: in.H, W: in.W, KH: kernel, KW: kernel,
 		StrideH: stride, StrideW: stride, PadH: pad, PadW: pad, CountPad: true,

@@ -14,7 +14,7 @@ type Table []string
 // MarshalText writes the rows with slashes between them, as a job file does.
 func (t Table) MarshalText() ([]byte, error) { return []byte(strings.Join(t, "/")), nil }
 
-// UnmarshalText reads what MarshalText writes. An empty text is no table.
+// UnmarshalText reads what MarshalText writes. An empty text means no table.
 func (t *Table) UnmarshalText(text []byte) error {
 	*t = nil
 	if len(text) > 0 {

@@ -15,7 +15,7 @@ type predictor struct {
 	params []float32
 }
 
-// predictorOf returns an error if so many copies of the weights do not fit into memory.
+// predictorOf returns an error if that many copies of the weights do not fit into memory.
 func predictorOf(t *inspect.Trained, copies int) (p predictor, err error) {
 	if err := t.Afford("converting the weights", int64(4*copies*len(t.Params)), ""); err != nil {
 		return p, err

@@ -9,7 +9,7 @@ import (
 	"convoy/nn"
 )
 
-// TestDigitCodes prints the pictures, and holds their size and how far apart they
+// TestDigitCodes prints the glyphs, and holds their size and how far apart they
 // are.
 func TestDigitCodes(t *testing.T) {
 	codes := digitCodes(10)
@@ -20,27 +20,27 @@ func TestDigitCodes(t *testing.T) {
 		if len(code) != 7*12 {
 			t.Fatalf("code %d has %d values, want 84", digit, len(code))
 		}
-		var picture strings.Builder
+		var glyph strings.Builder
 		for i, v := range code {
 			switch v {
 			case 1:
-				picture.WriteByte('#')
+				glyph.WriteByte('#')
 			case -1:
-				picture.WriteByte('.')
+				glyph.WriteByte('.')
 			default:
 				t.Fatalf("code %d has a %v", digit, v)
 			}
 			if i%7 == 6 {
-				picture.WriteByte('\n')
+				glyph.WriteByte('\n')
 			}
 		}
-		t.Logf("%d\n%s", digit, picture.String())
+		t.Logf("%d\n%s", digit, glyph.String())
 		want := ""
 		for row := range strings.Lines(digitGlyphs[1:]) {
 			want += row[8*digit:][:7] + "\n"
 		}
-		if picture.String() != want {
-			t.Errorf("code %d shows\n%s\nwant\n%s", digit, picture.String(), want)
+		if glyph.String() != want {
+			t.Errorf("code %d shows\n%s\nwant\n%s", digit, glyph.String(), want)
 		}
 	}
 	least, most := float32(1e9), float32(0)

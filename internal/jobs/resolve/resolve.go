@@ -36,7 +36,7 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 		return f, r, f.Errorf(f.ModelKey(), "%w", err)
 	}
 	if most := largestBatch(net); r.Batch > most {
-		return f, r, f.Errorf("batch", "batch %d: no machine has the memory for so many examples of this network: take a far smaller batch, the limit is %d", r.Batch, most)
+		return f, r, f.Errorf("batch", "batch %d: no machine has the memory for that many examples of this network: take a far smaller batch, the limit is %d", r.Batch, most)
 	}
 	input, err := models.InputOf(r)
 	if err == nil {

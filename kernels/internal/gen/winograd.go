@@ -205,7 +205,7 @@ func (k *transformKernel) releaseOthers(registers []vec) {
 }
 
 // ahead is how many bytes ahead the memory of outputs is prefetched. The
-// processor does not recognize so many streams by itself.
+// processor does not recognize that many streams by itself.
 const ahead = 128
 
 // rows is the second pass.
