@@ -25,8 +25,9 @@ type clusterJob struct {
 func (j *clusterJob) ID() string                                     { return j.status.Job }
 func (j *clusterJob) Source() Source                                 { return j.finder.client }
 func (j *clusterJob) Status(context.Context) (*api.JobStatus, error) { return j.status, nil }
-func (j *clusterJob) Began() int64                                   { return j.status.StartedUnixNanos }
-func (j *clusterJob) Recipe() ([]byte, error)                        { return []byte(j.status.Recipe), nil }
+func (j *clusterJob) Began() int64 { return j.status.StartedUnixNanos }
+
+func (j *clusterJob) Recipe() ([]byte, error) { return []byte(j.status.Recipe), nil }
 
 func (j *clusterJob) Rows(ctx context.Context, from uint64) iter.Seq2[*api.LedgerRow, error] {
 	return j.Source().Rows(ctx, j.ID(), from)

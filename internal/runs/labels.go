@@ -24,7 +24,7 @@ func (r *folder) jobFile() (job.File, job.Labels, error) {
 		path, source = rundir.Plan, []byte(r.plan.Trials[r.number-1].JobFile)
 	} else if err != nil {
 		if !IsFolder(r.dir) {
-			err = fmt.Errorf("the run of %s: %w: name the folder of a run", platform.Quote(r.dir), fs.ErrNotExist)
+			err = fmt.Errorf("%s is not in the folder of a run (%s: %w): name that folder", platform.Quote(r.dir), rundir.JobFile, fs.ErrNotExist)
 		}
 		return job.File{}, job.Labels{}, err
 	}

@@ -56,7 +56,7 @@ func (r run) BestEpoch() *epoch {
 	}
 }
 
-// bar is a worker's mean step. Its parts end at so many percent of the longest bar.
+// bar is a worker's mean step. The ends of its parts are in percent of the longest bar.
 type bar struct {
 	*api.WorkerTiming
 	ComputeEnd, SendEnd, WaitEnd int

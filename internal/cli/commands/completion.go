@@ -144,7 +144,7 @@ func (t tab) complete(word string) (names []string, then cobra.ShellCompDirectiv
 		}
 		names = append(names, before+name)
 		if strings.TrimRight(name, `=/\`) != name || word == "CONDITION" && !strings.Contains(name, "=") {
-			then |= cobra.ShellCompDirectiveNoSpace // the word goes on
+			then |= cobra.ShellCompDirectiveNoSpace // the word continues
 		}
 	}
 	return names, then

@@ -71,7 +71,7 @@ func (t tab) conditions() []string {
 	case "sweep":
 		values = t.sweeps()
 	case "phase":
-		for _, p := range slices.Sorted(maps.Keys(api.Phase_name))[1:] { // 0 is no phase
+		for _, p := range slices.Sorted(maps.Keys(api.Phase_name))[1:] { // 0 is not a phase
 			values = append(values, text.Phase(api.Phase(p)))
 		}
 	}

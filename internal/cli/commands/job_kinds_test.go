@@ -109,7 +109,7 @@ func TestEveryKindOfNameGivesTheSameAnswer(t *testing.T) {
 		{"model eval NAME --threads 1", "test_loss classes", all},
 		{"model eval NAME --best --threads 1", "test_loss classes", all},
 		{"model predict NAME a.pgm", "probability", all},
-		{"model features NAME a.pgm --layer 1 -o out.png", "layer", all},
+		{"model features NAME a.pgm --layer 1 -o out.png", "file", all},
 		{"model export NAME -o out.onnx", "bytes", all},
 		{"model summary NAME", "parameters", all},
 	} {

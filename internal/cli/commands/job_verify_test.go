@@ -125,12 +125,12 @@ func TestRecordsOfFolders(t *testing.T) {
 	}
 	if code, out, errs := ran(t, "job", "diff", a, b, "-o", "json"); code != 0 || errs != "" {
 		t.Errorf("exit code %d, %q", code, errs)
-	} else if p := decode[jobcmd.PartingJSON](t, out); !p.Equal || p.StepsA != 12 || p.StepsB != 12 || p.First != nil || !p.RecipesKnown {
+	} else if p := decode[jobcmd.DiffJSON](t, out); !p.Equal || p.StepsA != 12 || p.StepsB != 12 || p.First != nil || !p.RecipesKnown {
 		t.Errorf("one recipe, one worker and three: %+v", p)
 	}
 	if code, out, _ := ran(t, "job", "diff", a, c, "-o", "json"); code != 1 {
 		t.Errorf("exit code %d", code)
-	} else if p := decode[jobcmd.PartingJSON](t, out); p.Equal || p.First.Step != 0 || p.First.Field != "state_digest" || !slices.Equal(p.Recipe, []jobcmd.PairJSON{{Field: "seed", A: "1", B: "2"}}) {
+	} else if p := decode[jobcmd.DiffJSON](t, out); p.Equal || p.First.Step != 0 || p.First.Field != "state_digest" || !slices.Equal(p.Recipe, []jobcmd.PairJSON{{Field: "seed", A: "1", B: "2"}}) {
 		t.Errorf("another seed: %+v", p)
 	}
 
@@ -146,7 +146,7 @@ func TestRecordsOfFolders(t *testing.T) {
 	}
 	if code, out, _ := ran(t, "job", "diff", one, b, "-o", "json"); code != 1 {
 		t.Errorf("exit code %d", code)
-	} else if p := decode[jobcmd.PartingJSON](t, out); p.First == nil || p.First.Step != 7 || p.First.Field != "gradient_digest" || len(p.Recipe) != 0 {
+	} else if p := decode[jobcmd.DiffJSON](t, out); p.First == nil || p.First.Step != 7 || p.First.Field != "gradient_digest" || len(p.Recipe) != 0 {
 		t.Errorf("a forged step: %+v", p)
 	}
 }
@@ -171,7 +171,7 @@ func TestRecordsOfClusters(t *testing.T) {
 	}
 	if code, out, errs = ran(t, append([]string{"job", "diff", id, id, "-o", "json"}, at...)...); code != 0 {
 		t.Errorf("exit code %d, %q", code, errs)
-	} else if p := decode[jobcmd.PartingJSON](t, out); !p.Equal || p.StepsA != steps || !p.RecipesKnown {
+	} else if p := decode[jobcmd.DiffJSON](t, out); !p.Equal || p.StepsA != steps || !p.RecipesKnown {
 		t.Errorf("a job and itself: %+v", p)
 	}
 	code, out, errs = ran(t, append([]string{"job", "ledger", id, "--steps", "1:3", "-o", "json"}, at...)...)
@@ -196,13 +196,13 @@ func TestPrintedVerdicts(t *testing.T) {
 			"FIELD            LEDGER  RECOMPUTED\ngradient_digest  1       2\nloss_sum         1       2\n": verdict{verify.Report{
 			From: 10, To: 20, Verified: 7, First: &verify.Difference{Step: 17, Field: field("gradient_digest"), Others: []verify.Field{field("loss_sum")}},
 		}},
-		"the same result for all 12 steps\n":                                parting{verify.Comparison{StepsA: 12, StepsB: 12}},
-		"the same result for all 10 steps that both have: a has 12, b 10\n": parting{verify.Comparison{StepsA: 12, StepsB: 10}},
-		"the recipes differ\n\nKEY     a    b\nepochs  \"1\"  -\n\nnone of the 10 steps that both have differs\n": parting{verify.Comparison{
+		"the same result for all 12 steps\n":                                diffed{verify.Comparison{StepsA: 12, StepsB: 12}},
+		"the same result for all 10 steps that both have: a has 12, b 10\n": diffed{verify.Comparison{StepsA: 12, StepsB: 10}},
+		"the recipes differ\n\nKEY     a    b\nepochs  \"1\"  -\n\nnone of the 10 steps that both have differs\n": diffed{verify.Comparison{
 			StepsA: 12, StepsB: 10, RecipesKnown: true, Recipe: []job.KeyDifference{{Key: "epochs", A: `"1"`}},
 		}},
-		"the runs part at step 3\n\nFIELD     a  b\nloss_sum  1  2\n\none recipe gives one result: a machine computed wrongly, or a record was altered\n" +
-			"`coordinator job verify a` and `coordinator job verify b` tell which\n": parting{verify.Comparison{
+		"the runs diverge at step 3\n\nFIELD     a  b\nloss_sum  1  2\n\none recipe gives one result: a machine computed wrongly, or a record was altered\n" +
+			"`coordinator job verify a` and `coordinator job verify b` tell which\n": diffed{verify.Comparison{
 			StepsA: 12, StepsB: 10, RecipesKnown: true, First: &verify.Difference{Step: 3, Field: field("loss_sum")},
 		}},
 	} {
@@ -215,10 +215,10 @@ func TestPrintedVerdicts(t *testing.T) {
 
 type (
 	verdict struct{ verify.Report }
-	parting struct{ verify.Comparison }
+	diffed struct{ verify.Comparison }
 )
 
 func (v verdict) print(w *bytes.Buffer) error { return jobcmd.VerdictOf("run", v.Report).Print(w) }
-func (p parting) print(w *bytes.Buffer) error {
-	return jobcmd.PartingOf([]string{"a", "b"}, p.Comparison).Print(w)
+func (p diffed) print(w *bytes.Buffer) error {
+	return jobcmd.DiffOf([]string{"a", "b"}, p.Comparison).Print(w)
 }

@@ -46,7 +46,7 @@ var outputs = map[string]any{
 	"data-fetch": datacmd.FetchJSON{}, "data-import data-verify": datacmd.ImportedJSON{}, "data-sample": datacmd.SampleJSON{},
 	"doctor": doctorcmd.DoctorJSON{}, "error": cli.Failure{}, "healthcheck": servecmd.HealthJSON{}, "version": cli.Build{},
 	"job-cancel job-pause job-resume job-status job-submit job-watch": follow.StatusJSON{}, "job-submit-dry-run": jobcmd.DryRunJSON{},
-	"job-compare": []jobcmd.ComparedJSON{}, "job-diff": jobcmd.PartingJSON{}, "job-history": []runs.EpochJSON{}, "job-ledger": jobcmd.RowJSON{},
+	"job-compare": []jobcmd.ComparedJSON{}, "job-diff": jobcmd.DiffJSON{}, "job-history": []runs.EpochJSON{}, "job-ledger": jobcmd.RowJSON{},
 	"job-list": []follow.StatusJSON{}, "job-logs": jobcmd.LogLineJSON{}, "job-model": jobcmd.DownloadJSON{}, "job-note job-tag": jobcmd.LabelledJSON{},
 	"job-plot job-report model-features": cli.FileJSON{}, "job-verify": jobcmd.VerdictJSON{}, "job-web": page.LinksJSON{}, "job-web-link": jobcmd.LinksJSON{},
 	"job-sweep job-sweep-cancel job-sweep-status job-sweep-watch train-sweep": runs.SweepJSON{},

@@ -105,7 +105,7 @@ func TestContinueInterrupted(t *testing.T) {
 		t.Errorf("digest %s, want %s; epochs %+v", got.Digest, whole.Digest, got.History)
 	}
 	code, stdout, stderr := ran(t, "job", "diff", rest, filepath.Join(dir, "whole"), "-o", "json")
-	if p := decode[jobcmd.PartingJSON](t, stdout); code != 0 || !p.Equal || p.Common != 58*6 {
+	if p := decode[jobcmd.DiffJSON](t, stdout); code != 0 || !p.Equal || p.Common != 58*6 {
 		t.Errorf("diff: exit code %d, %+v, %s", code, p, stderr)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"convoy/keys"
 )
 
-// Personal acts as the person who started it. Its secret paths keep out everybody else,
+// Personal acts as the person who started it. Its secret paths keep out everyone else,
 // including the machine's other users.
 type Personal struct {
 	*door.Door

@@ -97,7 +97,7 @@ func RunWithPage(ctx context.Context, server *coordinator.Server, cfg coordinato
 	if cfg.Keys != nil {
 		page = door.ForPasses(cfg.Keys, page)
 	} else {
-		page = door.ForEverybody(page)
+		page = door.ForEveryone(page)
 	}
 	log.Info("serving the page", zap.String("url", d.Page().GetUrl()))
 	return errors.Join(d.Beside(ctx, page, server.Run, nil), cl.Close())

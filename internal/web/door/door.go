@@ -43,7 +43,7 @@ type Config struct {
 	Host string   // "" means the listener's address, or one of this machine if it listens on all
 
 	Site     *keys.Site // for HTTPS; may be nil
-	SelfSign bool       // without Site, use HTTPS all the same, except on loopback
+	SelfSign bool       // without Site, still use HTTPS, except on loopback
 	Dir      string     // may have the self-signed certificate of an earlier start
 
 	Log *zap.Logger // nil means no log

@@ -20,7 +20,7 @@ const (
 )
 
 // WithFailover tells the visitors of coordinator id where else the page is, and answers the probes
-// of pages that have lost their coordinator. It belongs behind ForEverybody or ForPasses.
+// of pages that have lost their coordinator. It belongs behind ForEveryone or ForPasses.
 func WithFailover(id string, status func(context.Context) (*api.ClusterStatus, error), page http.Handler) http.Handler {
 	n := &neighbours{id: id, status: status}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -11,8 +11,8 @@ import (
 	"convoy/keys"
 )
 
-// ForEverybody lets all visitors do everything, like the API of a cluster without keys.
-func ForEverybody(page http.Handler) http.Handler {
+// ForEveryone lets all visitors do everything, like the API of a cluster without keys.
+func ForEveryone(page http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		page.ServeHTTP(w, r.WithContext(web.WithVisitor(r.Context(), web.Visitor{})))
 	})
@@ -60,7 +60,7 @@ func ForPasses(ring *keys.Ring, page http.Handler) http.Handler {
 	})
 }
 
-// Person is client.Options.OnBehalf for a page behind ForPasses. Outside of a request it is nobody.
+// Person is client.Options.OnBehalf for a page behind ForPasses. Outside of a request it is empty.
 func Person(ctx context.Context) keys.Identity {
 	v, _ := web.VisitorOf(ctx)
 	return keys.Identity{Role: v.Role, Name: v.Name}

@@ -12,7 +12,7 @@ import (
 	"convoy/internal/system/failure"
 )
 
-func jobCancelCommand(r *remote.Flags) *cobra.Command {
+func cancelCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "cancel JOB",
@@ -25,7 +25,7 @@ func jobCancelCommand(r *remote.Flags) *cobra.Command {
 			return changeCluster(r, args, func(cl *client.Client) error {
 				s, err := cl.Cancel(c.Context(), args[0])
 				if errors.Is(err, context.Canceled) {
-					return failure.Interruptedf("interrupted: the job may end all the same; see `coordinator job status %s`", args[0])
+					return failure.Interruptedf("interrupted: the job may still end; see `coordinator job status %s`", args[0])
 				}
 				return showPhase(c.OutOrStdout(), o, s, err)
 			})

@@ -25,7 +25,7 @@ import (
 // drawnWidth is the number of characters of a name or a setting in the picture.
 const drawnWidth = 32
 
-func jobCompareCommand(r *remote.Flags) *cobra.Command {
+func compareCommand(r *remote.Flags) *cobra.Command {
 	var out cli.Destination
 	c := &cobra.Command{
 		Use:   "compare JOB|SWEEP|RUN...",

@@ -13,7 +13,7 @@ import (
 	"convoy/internal/system/failure"
 )
 
-func jobDeleteCommand(r *remote.Flags) *cobra.Command {
+func deleteCommand(r *remote.Flags) *cobra.Command {
 	var d storage.Deleting
 	var where, tags []string
 	c := &cobra.Command{

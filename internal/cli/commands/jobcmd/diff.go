@@ -15,7 +15,7 @@ import (
 	"convoy/internal/text/printable"
 )
 
-func jobDiffCommand(r *remote.Flags) *cobra.Command {
+func diffCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "diff A B",
@@ -68,7 +68,7 @@ func diff(c *cobra.Command, o cli.Output, names []string, a, b verify.Side) erro
 	if err != nil {
 		return err
 	}
-	p := PartingOf(names, found)
+	p := DiffOf(names, found)
 	if o == cli.JsonOutput {
 		err = cli.WriteJSON(c.OutOrStdout(), p)
 	} else {
@@ -80,8 +80,8 @@ func diff(c *cobra.Command, o cli.Output, names []string, a, b verify.Side) erro
 	return err
 }
 
-// PartingJSON is what -o json prints.
-type PartingJSON struct {
+// DiffJSON is what -o json prints.
+type DiffJSON struct {
 	A            string     `json:"a"`
 	B            string     `json:"b"`
 	Equal        bool       `json:"equal"` // as far as both go
@@ -107,8 +107,8 @@ type PairJSON struct {
 	B     string `json:"b"`
 }
 
-func PartingOf(names []string, c verify.Comparison) PartingJSON {
-	p := PartingJSON{
+func DiffOf(names []string, c verify.Comparison) DiffJSON {
+	p := DiffJSON{
 		A: names[0], B: names[1], Equal: c.Equal(), StepsA: c.StepsA, StepsB: c.StepsB, Common: c.Common(),
 		RecipesKnown: c.RecipesKnown,
 	}
@@ -124,7 +124,7 @@ func PartingOf(names []string, c verify.Comparison) PartingJSON {
 	return p
 }
 
-func (p PartingJSON) Print(w io.Writer) error {
+func (p DiffJSON) Print(w io.Writer) error {
 	if p.Equal {
 		text := fmt.Sprintf("the same result for all %d steps", p.Common)
 		if p.StepsA != p.StepsB {
@@ -155,9 +155,9 @@ func (p PartingJSON) Print(w io.Writer) error {
 		return err
 	}
 	if p.First.Step == p.First.StepB {
-		say(fmt.Sprintf("the runs part at step %d\n", p.First.Step))
+		say(fmt.Sprintf("the runs diverge at step %d\n", p.First.Step))
 	} else {
-		say(printable.Sprintf("the runs part at step %d of %s, which is step %d of %s\n", p.First.Step, p.A, p.First.StepB, p.B))
+		say(printable.Sprintf("the runs diverge at step %d of %s, which is step %d of %s\n", p.First.Step, p.A, p.First.StepB, p.B))
 	}
 	show("FIELD", append([]PairJSON{p.First.PairJSON}, p.First.Others...))
 	if p.RecipesKnown && len(p.Recipe) == 0 {

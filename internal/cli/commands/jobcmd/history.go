@@ -9,7 +9,7 @@ import (
 	"convoy/internal/runs"
 )
 
-func jobHistoryCommand(r *remote.Flags) *cobra.Command {
+func historyCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "history JOB|SWEEP|RUN",

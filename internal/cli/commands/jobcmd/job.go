@@ -29,11 +29,11 @@ Name any of them: the others forward calls to the leader.
 The commands that only read also take the folder of a run (RUN), without a
 cluster. A JOB is given by its ID, the beginning of it, or its name. A SWEEP, by
 its ID or its folder, stands for its winner; in lists it stands for its trials.`,
-		jobSubmitCommand(&r), jobListCommand(&r), jobStatusCommand(&r), jobWatchCommand(&r), jobLogsCommand(&r),
-		jobCompareCommand(&r), jobTagCommand(&r), jobNoteCommand(&r),
-		storage.JobUsageCommand(&r), jobDeleteCommand(&r),
-		jobPauseCommand(&r), jobResumeCommand(&r), jobCancelCommand(&r), jobModelCommand(&r), jobHistoryCommand(&r), jobLedgerCommand(&r), jobVerifyCommand(&r), jobDiffCommand(&r), jobPlotCommand(&r))
-	c.AddCommand(jobSweepCommand(&r), jobWebCommand(&r), jobReportCommand(&r))
+		jobSubmitCommand(&r), listCommand(&r), statusCommand(&r), watchCommand(&r), logsCommand(&r),
+		compareCommand(&r), tagCommand(&r), noteCommand(&r),
+		storage.JobUsageCommand(&r), deleteCommand(&r),
+		pauseCommand(&r), resumeCommand(&r), cancelCommand(&r), modelCommand(&r), historyCommand(&r), ledgerCommand(&r), verifyCommand(&r), diffCommand(&r), plotCommand(&r))
+	c.AddCommand(jobSweepCommand(&r), webCommand(&r), reportCommand(&r))
 	r.Flags(c, client.DefaultTimeout)
 	return c
 }

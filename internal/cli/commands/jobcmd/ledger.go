@@ -65,7 +65,7 @@ func bound(text string, unset int) (int, error) {
 	return int(n), err
 }
 
-func jobLedgerCommand(r *remote.Flags) *cobra.Command {
+func ledgerCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	var wanted Steps
 	var from uint64
@@ -148,6 +148,7 @@ func Timed(rows iter.Seq2[*api.LedgerRow, error], start int64, wanted Steps) ite
 // seconds rounds to milliseconds.
 func seconds(nanos int64) float64 { return time.Duration(nanos).Round(time.Millisecond).Seconds() }
 
+// RowJSON is what -o json prints.
 type RowJSON struct {
 	Step           uint64      `json:"step"`
 	Evaluation     bool        `json:"evaluation"`

@@ -33,7 +33,7 @@ type listFlags struct {
 	output        cli.Output
 }
 
-func jobListCommand(r *remote.Flags) *cobra.Command {
+func listCommand(r *remote.Flags) *cobra.Command {
 	var f listFlags
 	c := &cobra.Command{
 		Use:   "list [SWEEP|RUN...]",

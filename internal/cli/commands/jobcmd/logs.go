@@ -15,7 +15,7 @@ import (
 	"convoy/internal/text/layout"
 )
 
-func jobLogsCommand(r *remote.Flags) *cobra.Command {
+func logsCommand(r *remote.Flags) *cobra.Command {
 	var following bool
 	var o cli.Output
 	c := &cobra.Command{
@@ -39,6 +39,7 @@ lines. If one is unreachable, a line says what is missing.`,
 	return c
 }
 
+// LogLineJSON is what -o json prints.
 type LogLineJSON struct {
 	Time    string `json:"time,omitempty"`
 	Replica string `json:"replica"`

@@ -7,12 +7,13 @@ import (
 
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
+	"convoy/internal/cli/progress"
 	"convoy/internal/cli/remote"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 )
 
-func jobModelCommand(r *remote.Flags) *cobra.Command {
+func modelCommand(r *remote.Flags) *cobra.Command {
 	var out cli.Destination
 	var best bool
 	c := &cobra.Command{
@@ -31,6 +32,7 @@ replaces only an earlier checkpoint of the same job.`,
 	out.Flag(c, "file to write (default "+rundir.Model+")")
 	c.Flags().BoolVar(&best, "best", false, "the best epoch's checkpoint, by default to "+rundir.Best)
 	outfile.Flag(c)
+	progress.Flag(c)
 	return c
 }
 

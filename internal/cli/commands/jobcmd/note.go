@@ -12,7 +12,7 @@ import (
 	"convoy/internal/text/printable"
 )
 
-func jobNoteCommand(r *remote.Flags) *cobra.Command {
+func noteCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "note JOB|SWEEP|RUN [TEXT]",

@@ -14,7 +14,7 @@ import (
 	"convoy/internal/system/failure"
 )
 
-func jobPauseCommand(r *remote.Flags) *cobra.Command {
+func pauseCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "pause JOB",
@@ -32,7 +32,7 @@ paused.`,
 					s, err = runs.AwaitPause(c.Context(), cl, args[0])
 				}
 				if errors.Is(err, context.Canceled) {
-					return failure.Interruptedf("interrupted: the job may be pausing all the same; see `coordinator job status %s`", args[0])
+					return failure.Interruptedf("interrupted: the job may still pause; see `coordinator job status %s`", args[0])
 				}
 				return showPhase(c.OutOrStdout(), o, s, err)
 			})

@@ -18,7 +18,7 @@ import (
 	"convoy/internal/text"
 )
 
-func jobPlotCommand(r *remote.Flags) *cobra.Command {
+func plotCommand(r *remote.Flags) *cobra.Command {
 	var out cli.Destination
 	c := &cobra.Command{
 		Use:   "plot JOB|SWEEP|RUN...",

@@ -11,7 +11,7 @@ import (
 	"convoy/internal/web"
 )
 
-func jobReportCommand(r *remote.Flags) *cobra.Command {
+func reportCommand(r *remote.Flags) *cobra.Command {
 	var out cli.Destination
 	var best bool
 	c := &cobra.Command{

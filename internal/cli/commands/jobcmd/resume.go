@@ -8,7 +8,7 @@ import (
 	"convoy/internal/cli/remote"
 )
 
-func jobResumeCommand(r *remote.Flags) *cobra.Command {
+func resumeCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "resume JOB",

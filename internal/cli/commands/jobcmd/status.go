@@ -19,7 +19,7 @@ import (
 	"convoy/internal/text/printable"
 )
 
-func jobStatusCommand(r *remote.Flags) *cobra.Command {
+func statusCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	var why bool
 	c := &cobra.Command{

@@ -18,7 +18,7 @@ import (
 	"convoy/job"
 )
 
-func jobTagCommand(r *remote.Flags) *cobra.Command {
+func tagCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	var remove []string
 	c := &cobra.Command{
@@ -44,6 +44,7 @@ tags and notes. ` + "`coordinator job list --tag TAG`" + ` finds it again.`,
 	return c
 }
 
+// LabelledJSON is what -o json prints.
 type LabelledJSON struct {
 	Job string `json:"job"`
 	job.Labels

@@ -29,7 +29,7 @@ type verifyFlags struct {
 	output  cli.Output
 }
 
-func jobVerifyCommand(r *remote.Flags) *cobra.Command {
+func verifyCommand(r *remote.Flags) *cobra.Command {
 	var f verifyFlags
 	c := &cobra.Command{
 		Use:   "verify JOB|SWEEP|RUN",
@@ -60,6 +60,7 @@ first one.`,
 	f.steps.flag(c, "steps to verify, from A to B−1 (default all)")
 	f.data.Flags(c, "the job's own")
 	c.Flags().IntVar(&f.threads, "threads", 0, "threads (default: one for each core)")
+	progress.Flag(c)
 	f.output.Flag(c)
 	return c
 }

@@ -15,7 +15,7 @@ import (
 	"convoy/internal/system/platform"
 )
 
-func jobWatchCommand(r *remote.Flags) *cobra.Command {
+func watchCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	var x follow.Reporters
 	c := &cobra.Command{

@@ -26,7 +26,7 @@ type webFlags struct {
 	output          cli.Output
 }
 
-func jobWebCommand(r *remote.Flags) *cobra.Command {
+func webCommand(r *remote.Flags) *cobra.Command {
 	f := webFlags{valid: 12 * 3600}
 	c := &cobra.Command{
 		Use:   "web [RUN...]",

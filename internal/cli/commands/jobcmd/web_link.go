@@ -15,6 +15,7 @@ import (
 	"convoy/keys"
 )
 
+// LinksJSON is what -o json prints.
 type LinksJSON struct {
 	WatchOnly bool       `json:"watch_only"`
 	Expires   time.Time  `json:"expires,omitzero"` // only with keys
