@@ -111,7 +111,7 @@ func TestEveryKindOfNameGivesTheSameAnswer(t *testing.T) {
 		{"model predict NAME a.pgm", "probability", all},
 		{"model features NAME a.pgm --layer 1 -o out.png", "file", all},
 		{"model export NAME -o out.onnx", "bytes", all},
-		{"model summary NAME", "parameters", all},
+		{"model summary NAME", "params macs layers", all},
 	} {
 		var first map[string][]any
 		for i, name := range c.names {
