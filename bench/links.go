@@ -15,7 +15,7 @@ type series struct {
 }
 
 const (
-	computing = "--link 1gbit --workers 1,2 --micro-batches 2 "
+	computing = "--link-rate 1gbit --workers 1,2 --micro-batches 2 "
 	// The sleep outlasts the delay of a job's status, so counters are read between two steps' traffic.
 	sleeping  = "--batch 32 --simulate-compute 250ms "
 	byLeader  = sleeping + "--model lenet-relu --workers 4 "
@@ -40,19 +40,19 @@ func computingPart() part {
 
 func sleepingPart() part {
 	return linksPart("sleeping", "Links of 1 Gbit/s, workers that sleep 250 ms instead of computing", []column{speedUp, overhead, coreLoad, busiest},
-		series{"lenet-relu", []string{sleeping + "--link 1gbit --model lenet-relu --workers 1,2,4,8,16,32"}},
-		series{"nin", []string{sleeping + "--link 1gbit --model nin --workers 1,2,4,8,16,32"}},
-		series{"alexnet", []string{sleeping + "--link 1gbit --model alexnet --workers 1,2,4,8"}},
-		series{"vgg11", []string{sleeping + "--link 1gbit --model vgg11 --workers 1,2,4"}})
+		series{"lenet-relu", []string{sleeping + "--link-rate 1gbit --model lenet-relu --workers 1,2,4,8,16,32"}},
+		series{"nin", []string{sleeping + "--link-rate 1gbit --model nin --workers 1,2,4,8,16,32"}},
+		series{"alexnet", []string{sleeping + "--link-rate 1gbit --model alexnet --workers 1,2,4,8"}},
+		series{"vgg11", []string{sleeping + "--link-rate 1gbit --model vgg11 --workers 1,2,4"}})
 }
 
 func bytesPart() part {
 	link := column{"link", func(r row) string { return r.Labels[3] }}
 	return linksPart("bytes", "Other links, workers that sleep", []column{link, overhead, carried},
-		series{"10mbit", []string{sleeping + "--link 10mbit --model lenet-relu --workers 4,8"}},
-		series{"100mbit", []string{byLeader + "--link 100mbit", byWorkers + "--link 100mbit"}},
-		series{"10gbit", []string{byLeader + "--link 10gbit", byWorkers + "--link 10gbit"}},
-		series{"loss", []string{byLeader + "--link 1gbit --loss 1", byWorkers + "--link 1gbit --loss 1"}})
+		series{"10mbit", []string{sleeping + "--link-rate 10mbit --model lenet-relu --workers 4,8"}},
+		series{"100mbit", []string{byLeader + "--link-rate 100mbit", byWorkers + "--link-rate 100mbit"}},
+		series{"10gbit", []string{byLeader + "--link-rate 10gbit", byWorkers + "--link-rate 10gbit"}},
+		series{"loss", []string{byLeader + "--link-rate 1gbit --packet-loss 1", byWorkers + "--link-rate 1gbit --packet-loss 1"}})
 }
 
 func linksPart(name, heading string, columns []column, all ...series) part {

@@ -12,7 +12,7 @@ import (
 // its cluster. It locks the folder for that time.
 func Remains(dir string, do func(*ps.Remains) error) (err error) {
 	if _, err := os.Stat(dir); err != nil {
-		return fmt.Errorf("data folder: %w: name the folder that `coordinator serve` had as --data", err)
+		return fmt.Errorf("data folder: %w: name the folder that `coordinator serve` had as --store", err)
 	}
 	unlock, err := lockFolder(dir)
 	if err != nil {

@@ -79,7 +79,7 @@ func makeEmpty(dir string) error {
 	}
 	for _, e := range entries {
 		if name := e.Name(); name != rundir.Lock && name != "lost+found" && !slices.Contains(left, name) {
-			return fmt.Errorf("folder %s is not empty, it has %q: give --data a new or empty folder", dir, name)
+			return fmt.Errorf("folder %s is not empty, it has %q: give --store a new or empty folder", dir, name)
 		}
 	}
 	for _, name := range left {

@@ -73,17 +73,17 @@ services:
 
   c1:
     <<: *coordinator
-    command: [serve, --id, c1, --data, /data, --advertise, "c1:7070", --raft-advertise, "c1:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_1:-7076}"]
+    command: [serve, --id, c1, --store, /data, --advertise, "c1:7070", --raft-advertise, "c1:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_1:-7076}"]
     ports: ["127.0.0.1:${CONVOY_PORT_1:-7070}:7070", "127.0.0.1:${CONVOY_PAGE_1:-7076}:7075"]
     volumes: ["c1:/data", "key-c1:/key"]
   c2:
     <<: *coordinator
-    command: [serve, --id, c2, --data, /data, --advertise, "c2:7070", --raft-advertise, "c2:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_2:-7077}"]
+    command: [serve, --id, c2, --store, /data, --advertise, "c2:7070", --raft-advertise, "c2:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_2:-7077}"]
     ports: ["127.0.0.1:${CONVOY_PORT_2:-7080}:7070", "127.0.0.1:${CONVOY_PAGE_2:-7077}:7075"]
     volumes: ["c2:/data", "key-c2:/key"]
   c3:
     <<: *coordinator
-    command: [serve, --id, c3, --data, /data, --advertise, "c3:7070", --raft-advertise, "c3:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_3:-7078}"]
+    command: [serve, --id, c3, --store, /data, --advertise, "c3:7070", --raft-advertise, "c3:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_3:-7078}"]
     ports: ["127.0.0.1:${CONVOY_PORT_3:-7090}:7070", "127.0.0.1:${CONVOY_PAGE_3:-7078}:7075"]
     volumes: ["c3:/data", "key-c3:/key"]
 

@@ -8,4 +8,4 @@ USER 65532:65532
 EXPOSE 7070 7071 7075
 VOLUME /data
 ENTRYPOINT ["/coordinator"]
-CMD ["serve", "--data", "/data", "--listen", "0.0.0.0:7070"]
+CMD ["serve", "--store", "/data", "--listen", "0.0.0.0:7070"]

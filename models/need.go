@@ -107,6 +107,7 @@ func Fits(who string, need, memory int64) error {
 	if memory == 0 || need <= memory {
 		return nil
 	}
+	needs, has := host.BytesApart(need, memory)
 	return fmt.Errorf("the job needs about %s of memory on %s, which has %s: take a smaller model, batch or input.resize, or give the process more (its container's limit, GOMEMLIMIT, or a larger machine)",
-		host.Bytes(need), who, host.Bytes(memory))
+		needs, who, has)
 }

@@ -24,7 +24,7 @@ func OpenRemains(dir string) (*Remains, error) {
 		return nil, err
 	}
 	if id.Replica == "" || !raftnode.HasLog(dir) {
-		return nil, fmt.Errorf("%s is not the data folder of a coordinator that others could join: name the folder that `coordinator serve` had as --data", dir)
+		return nil, fmt.Errorf("%s is not the data folder of a coordinator that others could join: name the folder that `coordinator serve` had as --store", dir)
 	}
 	node, err := raftnode.OpenStopped(dir)
 	if err != nil {

@@ -153,7 +153,7 @@ replicated() {
 
 	inside nats "$BIN/coordinator" nats --insecure --listen "$net.10:4222"
 	for i in 1 2 3; do
-		inside "r$i" "$BIN/coordinator" serve --insecure --id "r$i" --data "$work/r$i" --peers "$peers" --nats "nats://$net.10:4222" \
+		inside "r$i" "$BIN/coordinator" serve --insecure --id "r$i" --store "$work/r$i" --peers "$peers" --nats "nats://$net.10:4222" \
 			--listen "$net.1$i:7070" --raft-listen "$net.1$i:7071"
 	done
 	workers "$net.10"

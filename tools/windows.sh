@@ -113,11 +113,11 @@ heard() {
 
 # cluster starts a coordinator and two workers, and sets address to the coordinator's.
 cluster() {
-	background coordinator coordinator.exe serve --data cluster --listen 127.0.0.1:0 --nats-listen 127.0.0.1:0
+	background coordinator coordinator.exe serve --store cluster --listen 127.0.0.1:0 --nats-listen 127.0.0.1:0
 	local nats name
 	nats=nats://$(heard coordinator "connected to NATS")
 	address=$(heard coordinator '"msg":"serving"')
-	if wine "$there/coordinator.exe" serve --data cluster --listen 127.0.0.1:0 2>"$work/second.log"; then
+	if wine "$there/coordinator.exe" serve --store cluster --listen 127.0.0.1:0 2>"$work/second.log"; then
 		die "two coordinators run in one folder"
 	fi
 	grep -q "belongs to a running process" "$work/second.log" || die "a second coordinator in the folder says something else"

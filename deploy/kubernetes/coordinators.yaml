@@ -62,7 +62,7 @@ spec:
           args:
             - serve
             - --id=$(POD_NAME)
-            - --data=/data/convoy
+            - --store=/data/convoy
             - --peers=coordinator-0=coordinator-0.coordinators,coordinator-1=coordinator-1.coordinators,coordinator-2=coordinator-2.coordinators
             - --listen=0.0.0.0:7070
             - --raft-listen=0.0.0.0:7071

@@ -122,16 +122,6 @@ func Grouped(n int) string {
 	return b.String()
 }
 
-func Mebibytes(n int) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
-
-// Megabytes returns the size of a download.
-func Megabytes(n int64) string {
-	if n < 1e6 {
-		return fmt.Sprintf("%.0f kB", float64(n)/1e3)
-	}
-	return fmt.Sprintf("%.0f MB", float64(n)/1e6)
-}
-
 // Roughly returns a time in its two largest units.
 func Roughly(d time.Duration) string {
 	switch {

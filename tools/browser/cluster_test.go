@@ -125,7 +125,7 @@ func startCluster(t *testing.T, ids []string, flags ...string) *cluster {
 		peers, routes = append(peers, id+"="+grpc+"/"+raft), append(routes, "nats://"+route)
 		c.pages[id] = reserve(t)
 		own[id] = []string{
-			"serve", "--id", id, "--data", t.TempDir(), "--listen", grpc, "--raft-listen", raft,
+			"serve", "--id", id, "--store", t.TempDir(), "--listen", grpc, "--raft-listen", raft,
 			"--nats-listen", nats, "--nats-cluster-listen", route, "--http", c.pages[id],
 		}
 	}

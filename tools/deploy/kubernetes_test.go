@@ -146,7 +146,7 @@ func TestCommands(t *testing.T) {
 func TestVolumes(t *testing.T) {
 	coordinators, worker := load(t).pods()
 	for _, p := range coordinators {
-		check(t, p.volume(p.flags["--data"]).PersistentVolumeClaim != nil, "--data does not outlive the pod")
+		check(t, p.volume(p.flags["--store"]).PersistentVolumeClaim != nil, "--store does not outlive the pod")
 		check(t, path.Base(p.env["CONVOY_TLS"]) == p.flags["--id"], "the key is not named like --id")
 	}
 	check(t, worker.volume(worker.flags["--cache"]).EmptyDir != nil, "--cache cannot be written")

@@ -44,18 +44,15 @@ var flagKinds = map[string]string{
 	"set":        "SETTING",
 	"sort":       "ORDER,",
 	"split":      anyOf(data.Train, data.Test),
+	"store":      "DIR",
 	"test-split": "test|val",
 	"tls":        "DIR",
 	"where":      "CONDITION",
 	"wire":       anyOf(job.WireFloat32, job.WireBFloat16),
 
-	"cluster recover data": "DIR",
-	"cluster restore data": "DIR",
-	"data import format":   anyOf(data.Formats()...),
-	"doctor data":          "DIR",
-	"model export format":  anyOf(weights.ONNX, weights.Safetensors),
-	"serve data":           "DIR",
-	"train loss":           anyOf(job.LossAuto, job.LossCrossEntropy, job.LossSquaredDistance, job.LossRBF),
+	"data import format":  anyOf(data.Formats()...),
+	"model export format": anyOf(weights.ONNX, weights.Safetensors),
+	"train loss":          anyOf(job.LossAuto, job.LossCrossEntropy, job.LossSquaredDistance, job.LossRBF),
 }
 
 // argumentKinds has the words of usage lines that do not tell their kind.
@@ -92,7 +89,7 @@ func addCompletion(c *cobra.Command) {
 	}
 	c.ValidArgsFunction = completeArgument
 	register := func(f *pflag.Flag) {
-		if kind := cmp.Or(flagKinds[commandName(c)+" "+f.Name], flagKinds[f.Name]); kind != "" {
+		if kind := cmp.Or(flagKinds[commandName(c)+" "+f.Name], flagKinds[f.Name]); kind != "" && !f.Hidden {
 			// The only error here is that an inherited flag has its function already.
 			_ = c.RegisterFlagCompletionFunc(f.Name, func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 				return tab{c, args, typed}.complete(kind)

@@ -52,7 +52,7 @@ func TestDataFetch(t *testing.T) {
 	if err := run(t.Context(), []string{"data", "fetch", "FashionMNIST"}, &out, &errs); err != nil {
 		t.Fatal(err)
 	}
-	if want := "coordinator train --data fashion-mnist\n"; !strings.HasSuffix(out.String(), want) || !strings.Contains(errs.String(), "f  0 kB of 0 kB\n") {
+	if want := "coordinator train --data fashion-mnist\n"; !strings.HasSuffix(out.String(), want) || errs.Len() > 0 {
 		t.Errorf("stdout %q, stderr %q", out.String(), errs.String())
 	}
 	if dir, found := source.Fetched("fashion-mnist"); !found || dir != filepath.Join(home, "fashion-mnist") {
@@ -124,7 +124,7 @@ func TestOfferFetch(t *testing.T) {
 	}
 	for answer, want := range map[string]bool{"\n": true, "y\n": true, "YES\r\n": true, "n\n": false, "what?\n": false, "": false} {
 		var out bytes.Buffer
-		if got := inputs.Agreed(t.Context(), strings.NewReader(answer), &out, source.Fetchable()[0]); got != want || !strings.Contains(out.String(), "download 7 MB from 127.0.0.1") {
+		if got := inputs.Agreed(t.Context(), strings.NewReader(answer), &out, source.Fetchable()[0]); got != want || !strings.Contains(out.String(), "download 6.68 MiB from 127.0.0.1") {
 			t.Errorf("answer %q agrees: %v; asked %q", answer, got, out.String())
 		}
 	}

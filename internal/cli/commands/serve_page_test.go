@@ -218,14 +218,14 @@ func TestPageFlagsAreCheckedBeforeAnythingIsWritten(t *testing.T) {
 	authority.Key(keys.Coordinator, "r1")
 	values := strings.NewReplacer("DIR", dir, "TAKEN", taken.Addr().String(), "KEY", filepath.Join(authority.Dir, "r1"))
 	for line, want := range map[string]string{
-		"serve --data DIR --http TAKEN":                          "name a free host:port",
-		"serve --data DIR --http 7075":                           "want host:port",
-		"serve --data DIR --http 0.0.0.0:0":                      "--insecure",
-		"serve --data DIR --http-url https://192.0.2.1":          "--insecure",
-		"serve --data DIR --http-url http://127.0.0.1/;x":        "want a URL",
-		"serve --data DIR --tls KEY --http-url http://192.0.2.1": "--http-plain",
-		"serve --data DIR --http-cert DIR":                       "give both",
-		"serve --data DIR --http-cert KEY --http-key KEY":        "name the PEM files",
+		"serve --store DIR --http TAKEN":                          "name a free host:port",
+		"serve --store DIR --http 7075":                           "want host:port",
+		"serve --store DIR --http 0.0.0.0:0":                      "--insecure",
+		"serve --store DIR --http-url https://192.0.2.1":          "--insecure",
+		"serve --store DIR --http-url http://127.0.0.1/;x":        "want a URL",
+		"serve --store DIR --tls KEY --http-url http://192.0.2.1": "--http-plain",
+		"serve --store DIR --http-cert DIR":                       "give both",
+		"serve --store DIR --http-cert KEY --http-key KEY":        "name the PEM files",
 		"train --out DIR --http TAKEN":                           "name a free host:port",
 		"train --out DIR --web --http :0":                        "--insecure",
 		"job web --addr TAKEN --link --watch-only":               "needs --link and a key",

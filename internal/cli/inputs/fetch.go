@@ -15,8 +15,8 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/progress"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
-	"convoy/internal/text"
 )
 
 // FetchFlags are the flags of `data fetch`.
@@ -27,9 +27,16 @@ type FetchFlags struct {
 
 // FetchInto fetches set into dir and shows the progress.
 func FetchInto(c *cobra.Command, set fetch.Set, dir string, f FetchFlags) (fetch.Got, error) {
-	p := progress.NewDownload(c.ErrOrStderr())
-	got, err := set.Fetch(c.Context(), dir, fetch.Options{Mirror: f.Mirror, Progress: p.Show, Trouble: p.Trouble})
-	p.Close()
+	meter := progress.Start(c, "downloading "+set.Name, progress.Bytes)
+	got, err := set.Fetch(c.Context(), dir, fetch.Options{
+		Mirror: f.Mirror,
+		Progress: func(file string, done, total int64) {
+			meter.Stage("downloading "+file, progress.Bytes)
+			meter.Set(done, total)
+		},
+		Trouble: func(why error) { meter.Above(func() { cli.Note(c, why.Error()+": trying again") }) },
+	})
+	meter.Close()
 	again := "coordinator data fetch " + set.Name
 	if f.Out.Path != "" {
 		again += " -o " + platform.Quote(f.Out.Path)
@@ -52,12 +59,12 @@ func FetchInto(c *cobra.Command, set fetch.Set, dir string, f FetchFlags) (fetch
 
 // Agreed asks whether to download set. It returns false if ctx ends.
 func Agreed(ctx context.Context, in io.Reader, out io.Writer, set fetch.Set) bool {
-	host := set.Hosts[0]
-	if u, err := url.Parse(host); err == nil {
-		host = u.Host
+	from := set.Hosts[0]
+	if u, err := url.Parse(from); err == nil {
+		from = u.Host
 	}
 	// If the question cannot be shown, nobody answers it.
-	_, _ = fmt.Fprintf(out, "data set %q is not here: download %s from %s? [Y/n] ", set.Name, text.Megabytes(set.Bytes()), host)
+	_, _ = fmt.Fprintf(out, "data set %q is not here: download %s from %s? [Y/n] ", set.Name, host.Bytes(set.Bytes()), from)
 	answer := make(chan string, 1)
 	go func() { // ends with the process if nobody answers
 		line, err := bufio.NewReader(in).ReadString('\n')

@@ -40,7 +40,8 @@ func (r *Flags) Flags(c *cobra.Command, timeout time.Duration) {
 func (r *Flags) AddressFlags(c *cobra.Command, timeout time.Duration) {
 	c.PersistentFlags().StringVar(&r.Address, "addr", Default().Address,
 		"addresses of coordinators, host:port,…; one is enough; "+client.AddressVariable+" sets the default")
-	c.PersistentFlags().DurationVar(&r.Timeout, "timeout", timeout, "how long to wait for an answer; if given, also wait for a coordinator to start instead of failing immediately")
+	r.Timeout = timeout
+	c.PersistentFlags().Var(cli.DurationFlag(&r.Timeout), "timeout", "how long to wait for an answer; if given, also wait for a coordinator to start instead of failing immediately")
 	r.waits = c.PersistentFlags().Lookup("timeout")
 }
 

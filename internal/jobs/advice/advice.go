@@ -33,7 +33,7 @@ func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 	case guesses(last, r.Data):
 		return fmt.Sprintf("The network has learned next to nothing: %s. %s", by, remedy(r, again))
 	case stuck(history, r.Data):
-		return fmt.Sprintf("The loss stays at %.3g, and the network seems to give every picture the same answer. %s", last.TrainLoss, remedy(r, again))
+		return fmt.Sprintf("The loss stays at %.3g, and the network seems to give every image the same answer. %s", last.TrainLoss, remedy(r, again))
 	case memorised(last, r.Data):
 		return fmt.Sprintf("The network knows its training examples (%s are right) but not the test examples (%s). %s",
 			text.Percent(last.TrainAccuracy), text.Percent(last.TestAccuracy), variety(r, again))
@@ -42,7 +42,7 @@ func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 }
 
 // deviations is how many standard deviations two shares must differ by to count as
-// different. Chance alone does that in one run of a thousand.
+// different. Chance does that in one run of a thousand.
 const deviations = 3.1
 
 func guess(d job.Data) float64 { return 1 / float64(d.Classes) }

@@ -84,7 +84,7 @@ func (c Cluster) reach(ctx context.Context, what, address string) (*api.HeldResp
 	}
 	held, err := c.ask(ctx, address)
 	if err != nil {
-		return nil, found("port", "%s at %s takes connections, but no calls: %s", what, address, status.Convert(err).Message()).
+		return nil, found("port", "%s at %s accepts connections, but not calls: %s", what, address, status.Convert(err).Message()).
 			is(Problem, "check that this is its gRPC port; give --tls a valid key of this cluster if it has keys, and none otherwise")
 	}
 	return held, f
@@ -165,9 +165,9 @@ func (c Cluster) clock(ctx context.Context, who, address string) (machine *api.M
 	f := found("clock", "%s differs from this machine by %+.3f s (±%.3f)", who, offset.Seconds(), margin.Seconds())
 	switch least := offset.Abs() - margin; {
 	case status.Code(err) == codes.Unimplemented:
-		f = found("clock", "%s has an earlier release, which does not tell its time", who).is(Warning, "upgrade it")
+		f = found("clock", "%s has an earlier release, which does not report its time", who).is(Warning, "upgrade it")
 	case err != nil:
-		f = found("clock", "%s does not tell its time: %s", who, status.Convert(err).Message()).is(Warning, "check its load and its log")
+		f = found("clock", "%s does not report its time: %s", who, status.Convert(err).Message()).is(Warning, "check its load and its log")
 	case least > offsetHarms:
 		f = f.is(Problem, "keys and retention end at the wrong time: "+remedy)
 	case least > offsetWarns:

@@ -48,19 +48,20 @@ func diskWith(dir string, minFree int64, sync func(*os.File) error) (all []Findi
 		return nil
 	})
 	if err != nil {
-		return append(all, found("disk", "%s cannot be written: %v", dir, cause(err)).is(Problem, "run doctor as the coordinator's user, or give --data a folder that this user may write"))
+		return append(all, found("disk", "%s cannot be written: %v", dir, cause(err)).is(Problem, "run doctor as the coordinator's user, or give --store a folder that this user may write"))
 	}
 	slices.Sort(took)
 	median := took[len(took)/2]
-	f := found("fsync", "%.1f ms, the median of %d writes of 4 kB", median.Seconds()*1000, len(took))
+	f := found("fsync", "%.1f ms, the median of %d writes of 4 KiB", median.Seconds()*1000, len(took))
 	if median > slowSync {
-		f = f.is(Warning, "commands and elections wait for this disk: put --data on a local SSD")
+		f = f.is(Warning, "commands and elections wait for this disk: put --store on a local SSD")
 	}
 	return append(all, f)
 }
 
 func space(what string, free, minFree int64) Finding {
-	f := found("disk", "%s has %s free; new jobs are refused below %s", what, host.Bytes(free), host.Bytes(minFree))
+	has, least := host.BytesApart(free, minFree)
+	f := found("disk", "%s has %s free; new jobs are refused below %s", what, has, least)
 	switch {
 	case free < minFree:
 		return f.is(Problem, disk.Advice)

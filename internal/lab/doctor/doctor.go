@@ -50,12 +50,13 @@ func CPU(implementation string, forced bool, cores int) Finding {
 
 // Memory compares the bytes that a process has with those that a job needs. 0 means unknown.
 func Memory(who string, has, need int64) Finding {
-	f := found("memory", "%s has %s", who, host.Bytes(has))
+	size, needed := host.BytesApart(has, need)
+	f := found("memory", "%s has %s", who, size)
 	if has == 0 {
 		f = found("memory", "the memory of %s is unknown", who).is(Warning, "set GOMEMLIMIT, so that jobs that do not fit are refused")
 	}
 	if need > 0 {
-		f.Text += "; the job needs about " + host.Bytes(need)
+		f.Text += "; the job needs about " + needed
 	}
 	if has > 0 && need > has {
 		return f.is(Problem, "take a smaller model, batch or input.resize, or raise the container's limit or GOMEMLIMIT, or use a larger machine")

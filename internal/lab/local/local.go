@@ -231,7 +231,7 @@ func (c *Cluster) serveFlags(id string) []string {
 	}
 	a := c.addresses[id]
 	flags := []string{
-		"serve", "--id", id, "--http=", "--data", filepath.Join(c.o.Dir, id), "--listen", a.own,
+		"serve", "--id", id, "--http=", "--store", filepath.Join(c.o.Dir, id), "--listen", a.own,
 		"--nats", "nats://" + a.nats,
 	}
 	if len(c.replicas) > 1 {

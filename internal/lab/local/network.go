@@ -37,7 +37,7 @@ func (c *Cluster) hostFlags(id string) []string {
 	for _, r := range c.replicas {
 		peers = append(peers, r+"="+c.addresses[r].host)
 	}
-	return []string{"serve", "--id", id, "--http=", "--data", filepath.Join(c.o.Dir, id), "--peers", strings.Join(peers, ",")}
+	return []string{"serve", "--id", id, "--http=", "--store", filepath.Join(c.o.Dir, id), "--peers", strings.Join(peers, ",")}
 }
 
 // onHost calls start, which starts the named process, so that it runs on its host.

@@ -78,7 +78,7 @@ func (o Options) Check() error {
 	case o.Loss != 0 && !(o.Loss >= 0.001 && o.Loss <= 20): // NaN is neither
 		return fmt.Errorf("a loss of %g %%: want 0.001 to 20, or 0 for none", o.Loss)
 	case o.Loss > 0 && o.Link == 0:
-		return errors.New("only limited links lose packets: add --link, such as --link 1gbit")
+		return errors.New("only limited links lose packets: add --link-rate, such as --link-rate 1gbit")
 	case o.Time < time.Second || o.Time > time.Hour:
 		return fmt.Errorf("a measurement of %v: want 1 s to 1 h", o.Time)
 	case o.Simulate != 0 && (o.Simulate < time.Millisecond || o.Simulate > job.MaxSimulate || o.Simulate%time.Millisecond != 0):

@@ -32,7 +32,7 @@ func TestCheck(t *testing.T) {
 		"computation of 1.5ms": func(o *Options) { o.Simulate = 1500 * time.Microsecond },
 		"a loss of NaN":        func(o *Options) { o.Link, o.Loss = 1e9, math.NaN() },
 		"a loss of 21":         func(o *Options) { o.Link, o.Loss = 1e9, 21 },
-		"add --link":           func(o *Options) { o.Loss = 1 },
+		"add --link-rate":      func(o *Options) { o.Loss = 1 },
 		`wire "fp8"`:           func(o *Options) { o.Wire = "fp8" },
 	} {
 		o := sound()

@@ -70,7 +70,7 @@ interfaces are not used.`,
 	flags.Float64Var(&f.seconds, "seconds", 10, "time of each measurement, after the warm-up")
 	flags.StringVar(&f.o.Wire, "wire", "", "gradients on the wire: fp32, the default, or bf16")
 	flags.IntVar(&f.o.WireUnit, "wire-unit", 0, "with bf16, micro-batches of the smallest sum on the wire")
-	flags.DurationVar(&f.o.Simulate, "simulate-compute", 0, "let each worker sleep this long in each step instead of computing")
+	flags.Var(cli.DurationFlag(&f.o.Simulate), "simulate-compute", "let each worker sleep this long in each step instead of computing")
 	flags.Var(&f.o.Link, "link-rate", "give each process a network link of its own with this rate, such as 100mbit or 1gbit (Linux, root)")
 	flags.Float64Var(&f.o.Loss, "packet-loss", 0, "with --link-rate, the `percent` of packets that are lost (needs nftables)")
 	cli.Alias(flags, "link", "link-rate")
