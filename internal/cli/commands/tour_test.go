@@ -281,6 +281,7 @@ func (t tour) unreachable() {
 	special := map[string]string{
 		"cluster add": "d=" + testports.Address(t) + "/" + testports.Address(t), "job diff": "a b", "job list": " ", "job web": "--link", "job plot": "a -o a.svg",
 		"job report": "a -o a.html", "job submit": "job.yaml", "job sweep": "sweep.yaml", "keys revoke": "first ada", "model export": "a -o a.onnx",
+		"model predict": "a one.png", "model features": "a --filters -o a.png",
 	}
 	eachCommand(root(), func(c *cobra.Command) {
 		name, argument := commandName(c), ""
@@ -289,8 +290,16 @@ func (t tour) unreachable() {
 		}
 		if c.Flag("addr") != nil && c.Flag("output") != nil && name != "cluster recover" && name != "cluster restore" {
 			line := name + " " + cmp.Or(special[name], argument)
-			t.text(1, line)
-			t.fails(3, "unreachable", line+" --detailed-exit-codes")
+			code := 1
+			if strings.HasPrefix(name, "model ") && name != "model export" { // a mistyped folder is more likely
+				code = 2
+			}
+			t.text(code, line)
+			if name == "model summary" { // its error is that no model has the name
+				t.fails(2, "bad_input", line+" --detailed-exit-codes")
+			} else {
+				t.fails(3, "unreachable", line+" --detailed-exit-codes")
+			}
 		}
 	})
 }
