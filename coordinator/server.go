@@ -335,13 +335,5 @@ func (s *Server) Dial(ctx context.Context, address string) (net.Conn, error) {
 // Carrier carries the replica's messages. Workers in the same process use it too.
 func (s *Server) Carrier() bus.Carrier { return s.carrier }
 
-// NATSURL is the address of the embedded NATS server, "" without one.
-func (s *Server) NATSURL() string {
-	if s.nats == nil {
-		return ""
-	}
-	return s.nats.ClientURL()
-}
-
 // builtin reports whether every process generates the data of a manifest.
 func (s *Server) builtin(sum digest.Sum) bool { return sum == s.digits }

@@ -54,7 +54,7 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	if was := p.about.Recipe.Data; j.Recipe.Data.Manifest != was.Manifest && !names(overrides, "data") {
 		return nil, failure.Usagef("the data set %s in %s is not the one that %s was trained on: restore its files, or name the new data with --data-dir", was.Name, platform.Quote(j.File.Data.Dir), platform.Quote(name))
 	}
-	if j.File.Schedule.Start, j.Start, err = p.start(j.Recipe); err != nil {
+	if j.File.Schedule.Start, j.Initial, err = p.start(j.Recipe); err != nil {
 		return nil, failure.Usage(err)
 	}
 	return s.trainContinued(ctx, j)
@@ -68,7 +68,7 @@ func (s *session) repeatContinued(ctx context.Context, file job.File) (*Result, 
 		return nil, err
 	}
 	j.Close()
-	if j.Start, err = inspect.Start(filepath.Dir(file.At("")), file.Schedule.Start); err != nil {
+	if j.Initial, err = inspect.Start(filepath.Dir(file.At("")), file.Schedule.Start); err != nil {
 		return nil, failure.Usage(err)
 	}
 	return s.trainContinued(ctx, j)
@@ -81,7 +81,7 @@ func (s *session) trainContinued(ctx context.Context, j source.Job) (*Result, er
 	if err := s.makeFolder(j.File.Name); err != nil {
 		return nil, err
 	}
-	if err := prepare(s.Dir, j.File, j.Start); err != nil {
+	if err := prepare(s.Dir, j.File, j.Initial); err != nil {
 		if !named {
 			err = errors.Join(err, os.Remove(s.Dir))
 		}
@@ -187,10 +187,10 @@ func (p *previousRun) readJobFile() error {
 	return nil
 }
 
-// start cuts the state into the pieces that a job starts from. The state must fit the job's
+// start returns the state that a job starts from, as a blob. The state must fit the job's
 // network. If the optimizer needs a velocity that the run did not have, it starts with
 // zeros; if it needs none, the run's is dropped.
-func (p *previousRun) start(r job.Recipe) (job.Start, *data.Set, error) {
+func (p *previousRun) start(r job.Recipe) (job.Start, *data.Blob, error) {
 	s, err := models.ZerosFor(r)
 	if err != nil {
 		return job.Start{}, nil, err
@@ -200,16 +200,16 @@ func (p *previousRun) start(r job.Recipe) (job.Start, *data.Set, error) {
 		return job.Start{}, nil, fmt.Errorf("the state of %s is of model %s and does not fit %s with these settings and data: leave out what changes the network, or take the layers that fit with --weights instead of --resume", platform.Quote(p.run), p.about.Recipe.Model, r.Model)
 	}
 	s.Inherit(p.state)
-	pieces, err := state.Pieces(s)
+	blob, err := state.ToBlob(s)
 	if err != nil {
 		return job.Start{}, nil, err
 	}
-	return job.Start{Epochs: p.epochs, Missed: r.Missed(p.about.Recipe, p.epochs), State: s.Digest().String(), Manifest: pieces.Manifest.Digest().String(), Run: p.run}, pieces, nil
+	return job.Start{Epochs: p.epochs, Missed: r.Missed(p.about.Recipe, p.epochs), State: s.Digest().String(), Manifest: blob.Manifest().Digest().String(), Run: p.run}, blob, nil
 }
 
 // prepare fills the folder of a new run. It writes the state that the run starts from, and
 // the job file last, because that makes the folder a run.
-func prepare(dir string, file job.File, pieces *data.Set) (err error) {
+func prepare(dir string, file job.File, blob *data.Blob) (err error) {
 	content := filepath.Join(dir, rundir.Data)
 	defer func() {
 		if err != nil {
@@ -220,16 +220,7 @@ func prepare(dir string, file job.File, pieces *data.Set) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, shard := range pieces.Manifest.Shards {
-		b, err := pieces.Shard(shard)
-		if err == nil {
-			err = store.Put(shard.Digest(), b)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if err := store.PutManifest(pieces.Manifest); err != nil {
+	if err := store.PutBlob(blob); err != nil {
 		return err
 	}
 	return runs.WriteFile(filepath.Join(dir, rundir.JobFile), file.YAML())

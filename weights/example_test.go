@@ -27,7 +27,7 @@ func ExampleLoad() {
 
 	c, err := client.Dial(client.DefaultAddress, client.Options{})
 	must(err)
-	status, err := c.Submit(context.Background(), client.Submission{RequestID: "fine-tune-pets-0001", File: j.File.YAML(), Data: set, Start: j.Start})
+	status, err := c.Submit(context.Background(), client.Submission{RequestID: "fine-tune-pets-0001", File: j.File.YAML(), Data: set, Initial: j.Initial})
 	must(err)
 	fmt.Println(status.GetJob(), j.Notes)
 	must(c.Close())

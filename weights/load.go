@@ -19,10 +19,12 @@ import (
 
 // Job is a job with its weights, ready for a client.Submission.
 type Job struct {
-	File   job.File // complete, with the digest of the weights
-	Recipe job.Recipe
-	Start  *data.Set // the weights as they travel; nil if the job has none
-	Notes  []string  // for the user: what was taken and what was not
+	File    job.File // complete, with the digest of the weights
+	Recipe  job.Recipe
+	Initial *data.Blob // the weights; nil if the job has none
+	// Deprecated: use Initial.
+	Start *data.Set
+	Notes []string // for the user: what was taken and what was not
 }
 
 // Load completes a job file for its data set, and fits a source to its network. If s is nil,
@@ -64,10 +66,11 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	if err := j.fill(net, given.Params, set, s); err != nil {
 		return j, err
 	}
-	if j.Start, err = state.Pieces(given); err != nil {
+	if j.Initial, err = state.ToBlob(given); err != nil {
 		return j, err
 	}
-	loaded := job.Loaded{Digest: given.Digest().String(), Manifest: j.Start.Manifest.Digest().String(), For: j.Recipe.LoadedFor()}
+	j.Start = j.Initial.AsSet()
+	loaded := job.Loaded{Digest: given.Digest().String(), Manifest: j.Initial.Manifest().Digest().String(), For: j.Recipe.LoadedFor()}
 	if before.For == loaded.For && before.Digest != loaded.Digest {
 		j.Notes = append(j.Notes, "the weights have changed since the job file was written: this job starts from the new ones")
 	}

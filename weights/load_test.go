@@ -41,7 +41,7 @@ func loaded(t *testing.T, file string, s *Source) (Job, []float32) {
 	must(err)
 	first, err := models.Initial(j.Recipe)
 	must(err)
-	must(state.Start(j.Recipe, j.Start, first))
+	must(state.Load(j.Recipe, j.Initial, first))
 	return j, first.Params
 }
 
@@ -83,6 +83,9 @@ func TestLoad(t *testing.T) {
 		t.Errorf("first weight %v in %s", params[0], j.Recipe.Canonical())
 	}
 	other, seeded := loaded(t, whitened+"seed: 2\ninput: {normalize: unit}\n", s)
+	if j.Start.Manifest.Digest().String() != j.Recipe.Stored().Manifest {
+		t.Error("the deprecated Start does not have the weights")
+	}
 	if other.Recipe.Stored() != j.Recipe.Stored() || slices.Equal(seeded, params) || other.Recipe.Input.Normalize != job.NormalizeUnit {
 		t.Errorf("another seed must change only the head: %s", other.Recipe.Canonical())
 	}

@@ -31,7 +31,7 @@ func ManifestNamed(run, name string) (data.Manifest, error) {
 		if err != nil {
 			continue // a file that is being written
 		}
-		if m, err := store.Manifest(sum); err != nil || m.Name == name {
+		if m, err := store.Manifest(sum); err != nil || m.Name == name && !m.IsBlob() {
 			return m, err
 		}
 	}

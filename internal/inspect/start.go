@@ -5,12 +5,13 @@ import (
 
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/cluster/state"
 	"convoy/job"
 )
 
-// Start returns the pieces of the state that a run started from (see state.Pieces). dir is
-// the run's folder or a folder in it.
-func Start(dir string, from job.Start) (*data.Set, error) {
+// Start returns the weights or the state that a run started from. dir is the
+// run's folder or a folder in it.
+func Start(dir string, from job.Start) (*data.Blob, error) {
 	sum, err := digest.Parse(from.Manifest)
 	if err != nil {
 		return nil, err
@@ -22,5 +23,5 @@ func Start(dir string, from job.Start) (*data.Set, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state %s to start from: %w", from.State, err)
 	}
-	return data.FromShards(*m, store.Get)
+	return state.StoredBlob(store, from)
 }

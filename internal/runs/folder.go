@@ -259,7 +259,7 @@ func (r *folder) Record(ctx context.Context) (verify.Run, error) {
 	}
 	run := verify.Run{
 		Recipe: recipe, Rows: r.Rows(ctx, 0), Digests: map[int]digest.Sum{}, Data: r.Data,
-		Start: func(context.Context) (*data.Set, error) { return inspect.Start(r.home, recipe.Stored()) },
+		Start: func(context.Context) (*data.Blob, error) { return inspect.Start(r.home, recipe.Stored()) },
 	}
 	for _, path := range r.checkpoints() {
 		about, err := checkpoint.About(path)

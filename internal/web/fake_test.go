@@ -127,7 +127,7 @@ func (*fake) Logs(_ context.Context, _ string, _ bool, see func(*api.LogLine) er
 }
 
 func (*fake) Usage(context.Context, *api.UsageRequest) (*api.UsageResponse, error) {
-	return &api.UsageResponse{Sets: []*api.SetUsage{{Name: markup, Manifest: markup}}}, nil
+	return &api.UsageResponse{Sets: []*api.SetUsage{{Name: markup, Manifest: markup, Kind: api.SetKind_SET_KIND_DATA}}}, nil
 }
 
 func (*fake) WriteModel(context.Context, string, bool, *os.File) (*api.JobStatus, error) {

@@ -18,7 +18,6 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/cluster/state"
 	"convoy/internal/jobs/resolve"
 	"convoy/job"
 )
@@ -61,9 +60,7 @@ func (d draft) view() view { return view{"New job", d, []string{"submit"}} }
 func (v *visit) heldSets() []*api.SetUsage {
 	return ask(v, &v.page.sets, "", nil, func(ctx context.Context) ([]*api.SetUsage, time.Duration, error) {
 		usage, err := v.page.cluster.Usage(ctx, &api.UsageRequest{Sets: true})
-		return slices.DeleteFunc(usage.GetSets(), func(s *api.SetUsage) bool {
-			return s.Name == "" || s.Name == state.PiecesName || data.Builtin(s.Name)
-		}), 0, err
+		return slices.DeleteFunc(usage.GetSets(), func(s *api.SetUsage) bool { return s.Kind != api.SetKind_SET_KIND_DATA }), 0, err
 	})
 }
 

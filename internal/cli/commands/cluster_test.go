@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"regexp"
 	"strings"
@@ -51,7 +52,8 @@ func listeners(t *testing.T) [2]net.Listener {
 // leadership over, and shrinks it again, as an operator does.
 func TestMembersOnTheCommandLine(t *testing.T) {
 	t.Parallel()
-	one := begin(t, coordinator.Config{ID: "a", Dir: t.TempDir(), Embedded: &embedded.Options{}}, listeners(t))
+	nats := testports.Number(t)
+	one := begin(t, coordinator.Config{ID: "a", Dir: t.TempDir(), Embedded: &embedded.Options{Port: nats}}, listeners(t))
 	defer func() {
 		one.stop()
 		if err := <-one.err; err != nil {
@@ -82,7 +84,7 @@ func TestMembersOnTheCommandLine(t *testing.T) {
 	say(a, `"b": want id=host, or id=grpc-host:port/raft-host:port`, "cluster add b")
 	say(a, `other computers cannot reach "0.0.0.0:7070"`, "cluster add c=0.0.0.0:7070/h:1")
 	say(a, "^coordinator b does not vote yet", "cluster transfer-leader b")
-	b := coordinator.Config{ID: "b", Dir: t.TempDir(), Join: []string{a}, NATS: []string{one.NATSURL()}}
+	b := coordinator.Config{ID: "b", Dir: t.TempDir(), Join: []string{a}, NATS: []string{fmt.Sprint("nats://127.0.0.1:", nats)}}
 	two := begin(t, b, later)
 	say(a, "^coordinator b votes in cluster convoy: two coordinators vote, so the loss of either", add+" --wait")
 	say(two.Addr(), "(?s)leader a.*\na .* voter .*\nb .* voter ", "cluster status")

@@ -71,6 +71,10 @@ func (t tab) storedSets() (names []string) {
 	t.ask(func(ctx context.Context, cl *client.Client) error {
 		u, err := cl.Usage(ctx, &api.UsageRequest{Sets: true, Limit: 1000})
 		for _, s := range u.GetSets() {
+			if s.IsBlob() {
+				names = append(names, cobra.CompletionWithDesc(text.Short(s.GetManifest()), "weights"))
+				continue
+			}
 			if t.typed != "" {
 				names = append(names, text.Short(s.GetManifest()))
 			}

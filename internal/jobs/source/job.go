@@ -18,10 +18,10 @@ import (
 
 // Job is a job that can be trained: its complete file, its data set and its recipe.
 type Job struct {
-	File   job.File
-	Set    *data.Set
-	Recipe job.Recipe
-	Start  *data.Set // the weights to upload, nil if there are none
+	File    job.File
+	Set     *data.Set
+	Recipe  job.Recipe
+	Initial *data.Blob // the weights to upload, nil if there are none
 }
 
 // Upload returns the data set to send to a cluster, nil if it is built in.
@@ -34,7 +34,7 @@ func (j Job) Upload() *data.Set {
 
 // Submission returns the job as a client submits it.
 func (j Job) Submission(requestID, owner string) client.Submission {
-	return client.Submission{RequestID: requestID, Owner: owner, File: j.File.YAML(), Data: j.Upload(), Start: j.Start}
+	return client.Submission{RequestID: requestID, Owner: owner, File: j.File.YAML(), Data: j.Upload(), Initial: j.Initial}
 }
 
 // Close releases the files of the data set. It does nothing for the zero Job, or a second time.
@@ -54,7 +54,7 @@ type Sweep struct {
 func (s Sweep) Submission(requestID, owner string) client.SweepSubmission {
 	all := client.SweepSubmission{RequestID: requestID, Owner: owner, Sweep: s.Sweep}
 	for _, j := range s.Jobs {
-		all.Data, all.Start = append(all.Data, j.Upload()), append(all.Start, j.Start)
+		all.Data, all.Initial = append(all.Data, j.Upload()), append(all.Initial, j.Initial)
 	}
 	return all
 }
@@ -127,12 +127,13 @@ type cache struct {
 	Opener
 	data    map[DataKey]Job            // the first job with these settings
 	weights map[string]*weights.Source // by model.weights
-	sets    map[string]*data.Set       // data and loaded weights, by the digest of their manifest
+	sets    map[string]*data.Set       // by the digest of their manifest
+	blobs   map[string]*data.Blob      // loaded weights, likewise
 	noted   map[string]bool
 }
 
 func newCache(o Opener) *cache {
-	return &cache{o, map[DataKey]Job{}, map[string]*weights.Source{}, map[string]*data.Set{}, map[string]bool{}}
+	return &cache{o, map[DataKey]Job{}, map[string]*weights.Source{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[string]bool{}}
 }
 
 // abandon closes what was opened before err.
@@ -185,7 +186,7 @@ func (c *cache) job(ctx context.Context, f job.File) (Job, error) {
 		return Job{}, failure.Usage(err)
 	}
 	c.notes(slices.Concat(j.Notes, set.Notes)...)
-	return Job{j.File, set, j.Recipe, c.shared(j.Recipe.Stored().Manifest, j.Start)}, nil
+	return Job{j.File, set, j.Recipe, shared(c.blobs, j.Recipe.Stored().Manifest, j.Initial)}, nil
 }
 
 // dataOf is Opener.Data, but opens each set only once.
@@ -197,16 +198,17 @@ func (c *cache) dataOf(ctx context.Context, f *job.File) (*data.Set, error) {
 		if err != nil {
 			return nil, err
 		}
-		first = Job{File: *f, Set: c.shared(set.Manifest.Digest().String(), set)}
+		first = Job{File: *f, Set: shared(c.sets, set.Manifest.Digest().String(), set)}
 		c.data[key] = first
 	}
 	f.Data.Name, f.Data.Dir = first.File.Data.Name, first.File.Data.Dir
 	return first.Set, nil
 }
 
-func (c *cache) shared(manifest string, set *data.Set) *data.Set {
-	c.sets[manifest] = cmp.Or(c.sets[manifest], set)
-	return c.sets[manifest]
+// shared returns the first set or blob that was given for a manifest.
+func shared[T any](known map[string]*T, manifest string, given *T) *T {
+	known[manifest] = cmp.Or(known[manifest], given)
+	return known[manifest]
 }
 
 func (c *cache) notes(texts ...string) {

@@ -20,12 +20,12 @@ import (
 // withStoredWeights opens the job file of a run with the weights in the run's folder. It fails if a
 // setting has changed that they depend on.
 func (o Opener) withStoredWeights(ctx context.Context, f job.File) (j Job, ok bool) {
-	pieces, err := inspect.Start(filepath.Dir(f.At("")), f.Recipe(job.Data{}).Stored())
+	blob, err := inspect.Start(filepath.Dir(f.At("")), f.Recipe(job.Data{}).Stored())
 	if err != nil {
 		return j, false
 	}
 	j, err = o.Resolve(ctx, f)
-	j.Start = pieces
+	j.Initial = blob
 	return j, err == nil && j.Recipe.LoadedFor() == f.Weights.Loaded.For
 }
 

@@ -58,11 +58,11 @@ type Options struct {
 	// runs. The default is a new folder, which is kept if something went wrong. Run
 	// sets the rest.
 	Cluster local.Options
-	File    []byte    // the job file, YAML
-	Data    *data.Set // to upload; nil for a built-in data set
-	Start   *data.Set // the weights to upload; nil for none
-	Kinds   []Kind    // default: all of the package's Kinds that the cluster can have
-	Times   int       // how often each kind is injected, default 3
+	File    []byte     // the job file, YAML
+	Data    *data.Set  // to upload; nil for a built-in data set
+	Initial *data.Blob // the weights to upload; nil for none
+	Kinds   []Kind     // default: all of the package's Kinds that the cluster can have
+	Times   int        // how often each kind is injected, default 3
 	Seed    uint64
 	// Notify, if not nil, is called with one line for each event.
 	Notify func(string)
@@ -195,7 +195,7 @@ func (o Options) run(ctx context.Context, m *messageFaults, disturb func(context
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 	m.progress.begin()
-	s, err := c.Client().Submit(ctx, client.Submission{RequestID: requestID(), File: o.File, Data: o.Data, Start: o.Start})
+	s, err := c.Client().Submit(ctx, client.Submission{RequestID: requestID(), File: o.File, Data: o.Data, Initial: o.Initial})
 	if err != nil {
 		return got, err
 	}

@@ -18,17 +18,17 @@ import (
 )
 
 // continued is a recipe that goes on from a state of r after some epochs.
-func continued(t testing.TB, r job.Recipe, epochs int, s *optim.State) (job.Recipe, *data.Set) {
+func continued(t testing.TB, r job.Recipe, epochs int, s *optim.State) (job.Recipe, *data.Blob) {
 	t.Helper()
-	pieces, err := state.Pieces(s)
+	blob, err := state.ToBlob(s)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Schedule.Start = job.Start{Epochs: epochs, State: s.Digest().String(), Manifest: pieces.Manifest.Digest().String()}
+	r.Schedule.Start = job.Start{Epochs: epochs, State: s.Digest().String(), Manifest: blob.Manifest().Digest().String()}
 	if err := r.Check(); err != nil {
 		t.Fatal(err)
 	}
-	return r, pieces
+	return r, blob
 }
 
 // through trains all of a job from a state on and returns the last state and rows.
@@ -83,9 +83,9 @@ func TestContinuedIsTheSame(t *testing.T) {
 			short := whole
 			short.Epochs = 2
 			middle, _ := through(t, short, s, initial(t, short))
-			rest, pieces := continued(t, whole, 2, middle)
+			rest, blob := continued(t, whole, 2, middle)
 			from := initial(t, rest)
-			if err := state.Start(rest, pieces, from); err != nil {
+			if err := state.Load(rest, blob, from); err != nil {
 				t.Fatal(err)
 			}
 			got, later := through(t, rest, s, from)
@@ -109,7 +109,7 @@ func TestVerifyContinued(t *testing.T) {
 	last, _ := through(t, first, s, initial(t, first))
 	longer := first
 	longer.Epochs = 6
-	r, pieces := continued(t, longer, 3, last)
+	r, blob := continued(t, longer, 3, last)
 	run := trainedFrom(t, s, r, last.Snapshot().State(), asIs)
 	if e := run.rows[0].Epoch; e != 4 {
 		t.Errorf("the first epoch is %d, want 4", e)
@@ -117,11 +117,11 @@ func TestVerifyContinued(t *testing.T) {
 	pool := kernels.NewPool(2)
 	defer pool.Close()
 	again := run.run()
-	again.Start = func(context.Context) (*data.Set, error) { return nil, errors.New("gone") }
+	again.Start = func(context.Context) (*data.Blob, error) { return nil, errors.New("gone") }
 	if _, err := again.Verify(t.Context(), Options{To: -1, Pool: pool}); err == nil || !strings.Contains(err.Error(), "gone") {
 		t.Errorf("without the state that it started from: %v", err)
 	}
-	again.Start = func(context.Context) (*data.Set, error) { return pieces, nil }
+	again.Start = func(context.Context) (*data.Blob, error) { return blob, nil }
 	report, err := again.Verify(t.Context(), Options{To: -1, Pool: pool})
 	if err != nil || report.First != nil || report.Verified != len(run.rows) {
 		t.Errorf("%+v, %v", report, err)

@@ -31,9 +31,9 @@ import (
 type Run struct {
 	Recipe job.Recipe
 	Rows   iter.Seq2[*api.LedgerRow, error] // of the ledger, from step 0 on
-	// Start opens the pieces of the state that the run started from (see state.Pieces). It
-	// may be nil if the recipe names no such state.
-	Start func(ctx context.Context) (*data.Set, error)
+	// Start opens the weights or the state that the run started from. It may be nil if the
+	// recipe names none.
+	Start func(ctx context.Context) (*data.Blob, error)
 	// States has the available checkpoints in any order.
 	States []State
 	// Digests has digests of states by step, from other sources than the ledger.
@@ -126,11 +126,11 @@ func (r Run) initial(ctx context.Context) (*optim.State, error) {
 	if err != nil || r.Recipe.Stored() == (job.Start{}) {
 		return s, err
 	}
-	pieces, err := r.Start(ctx)
+	blob, err := r.Start(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return s, state.Start(r.Recipe, pieces, s)
+	return s, state.Load(r.Recipe, blob, s)
 }
 
 // record is the part of the ledger whose chains link.

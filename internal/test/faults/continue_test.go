@@ -19,7 +19,7 @@ import (
 )
 
 // startOf is the state that a job ended with, for a job that goes on from there.
-func startOf(c *clustertest.Cluster, id string, epochs int) (jobs.Start, *data.Set) {
+func startOf(c *clustertest.Cluster, id string, epochs int) (jobs.Start, *data.Blob) {
 	c.T.Helper()
 	path := filepath.Join(c.T.TempDir(), "model.safetensors")
 	c.Must(os.WriteFile(path, c.Model(id), 0o600), "write the model")
@@ -29,9 +29,9 @@ func startOf(c *clustertest.Cluster, id string, epochs int) (jobs.Start, *data.S
 	c.Must(err, "build the network")
 	_, err = checkpoint.Load(path, s)
 	c.Must(err, "read the model")
-	pieces, err := state.Pieces(s)
+	blob, err := state.ToBlob(s)
 	c.Must(err, "cut the state")
-	return jobs.Start{Epochs: epochs, State: about.Digest.String(), Manifest: pieces.Manifest.Digest().String()}, pieces
+	return jobs.Start{Epochs: epochs, State: about.Digest.String(), Manifest: blob.Manifest().Digest().String()}, blob
 }
 
 // TestAJobGoesOnFromAnothersState continues a job of 2 epochs up to the 9th on a
@@ -48,11 +48,11 @@ augment: {shift: 1}
 `
 	want := clustertest.Alone(t, settings+"epochs: 9\n")
 	short := clustertest.Start(t, clustertest.Config{Workers: 1})
-	start, pieces := startOf(short, short.WaitDone(short.Submit(settings+"epochs: 2\n", clustertest.Small())).Job, 2)
+	start, blob := startOf(short, short.WaitDone(short.Submit(settings+"epochs: 2\n", clustertest.Small())).Job, 2)
 
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})
 	ctx, _ := patience.Context(t)
-	c.Must(c.Client.PutStart(ctx, pieces), "upload the state")
+	c.Must(c.Client.PutBlob(ctx, blob), "upload the state")
 	file := settings + fmt.Sprintf("epochs: 9\nschedule: {start: {epochs: 2, state: %q, manifest: %q}}\n", start.State, start.Manifest)
 	id := c.Submit(file+"checkpoint: {every: 1000}\n", clustertest.Small())
 	c.WaitStep(id, 3)
@@ -84,12 +84,12 @@ augment: {shift: 1}
 func TestAStartThatIsNoStart(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Workers: 1})
-	start, pieces := startOf(c, c.WaitDone(c.Submit("model: lenet-relu\ndata: {name: small, dir: .}\nepochs: 1\n", clustertest.Small())).Job, 1)
+	start, blob := startOf(c, c.WaitDone(c.Submit("model: lenet-relu\ndata: {name: small, dir: .}\nepochs: 1\n", clustertest.Small())).Job, 1)
 	file := func(model string, s jobs.Start) string {
 		return fmt.Sprintf("model: %s\ndata: {name: small, dir: .}\nschedule: {start: {epochs: 1, state: %q, manifest: %q}}\n", model, s.State, s.Manifest)
 	}
 	refused(c, file("lenet-relu", start), "is not in the cluster")
-	c.Must(c.Client.PutStart(t.Context(), pieces), "upload the state")
+	c.Must(c.Client.PutBlob(t.Context(), blob), "upload the state")
 	refused(c, file("{layers: [{type: flatten}, {type: linear, out: 10}]}", start), "name a run of the same network")
 	other := start
 	other.State = start.Manifest

@@ -31,13 +31,13 @@ func TestAJobStartsFromWeights(t *testing.T) {
 	one.Must(err, "load the weights")
 	file = string(loaded.File.YAML())
 	refused(one, file, "is not in the cluster")
-	one.Must(one.Client.PutStart(t.Context(), loaded.Start), "upload the weights")
+	one.Must(one.Client.PutBlob(t.Context(), loaded.Initial), "upload the weights")
 	loaded.File.Weights.From = "other.pt"
 	refused(one, string(loaded.File.YAML()), "belongs to other weights")
 	want := one.WaitDone(one.Submit(file, set)).Digest
 
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
-	c.Must(c.Client.PutStart(t.Context(), loaded.Start), "upload the weights")
+	c.Must(c.Client.PutBlob(t.Context(), loaded.Initial), "upload the weights")
 	id := c.Submit(file, set)
 	c.WaitStep(id, 3)
 	c.Kill(c.Leader())

@@ -30,8 +30,8 @@ func (s *sample) run(net *nn.Net, dir string) error {
 	}
 	r := loaded.Recipe
 	initial, err := models.Initial(r)
-	if err == nil && loaded.Start != nil {
-		err = state.Start(r, loaded.Start, initial)
+	if err == nil && loaded.Initial != nil {
+		err = state.Load(r, loaded.Initial, initial)
 	}
 	if err != nil {
 		return err

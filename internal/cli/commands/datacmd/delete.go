@@ -18,8 +18,9 @@ func deleteCommand() *cobra.Command {
 		Use:   "delete SET...",
 		Short: "Delete data sets from a cluster",
 		Long: `Deletes data sets from all coordinators, unless an unfinished job or sweep needs
-them. Give a set's name, or at least 8 digits of its manifest. The command shows
-the sets and asks. Your own files stay, and the next job uploads them again.`,
+them. Give a set's name, or at least 8 digits of its manifest; stored weights have
+only a manifest. The command shows the sets and asks. Your own files stay, and the
+next job uploads them again.`,
 		Example: "  coordinator data delete cifar10",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -30,8 +31,8 @@ the sets and asks. Your own files stay, and the next job uploads them again.`,
 				}
 				for _, set := range plan.Sets {
 					if set.Jobs > 0 {
-						cli.Note(c, fmt.Sprintf("%s used %s: models and ledgers stay, but the cluster can no longer supply the set to verify, evaluate or continue them",
-							cli.NumberOf(int(set.Jobs), "ended job"), set.Name))
+						cli.Note(c, fmt.Sprintf("%s used %s: models and ledgers stay, but the cluster can no longer supply the files to verify, evaluate or continue them",
+							cli.NumberOf(int(set.Jobs), "ended job"), set.Title()))
 					}
 				}
 				return d.CarryOut(c, cl, plan, true)
