@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"os"
 
 	"google.golang.org/grpc/codes"
@@ -16,8 +15,8 @@ func (c *Client) Backup(ctx context.Context, f *os.File) error {
 	err := c.download(ctx, "downloading the backup", f, patience{first: c.timeout}, func(ctx context.Context, r replica) (pieceStream, error) {
 		return r.Backup(ctx, &api.BackupRequest{})
 	})
-	if e := (*Error)(nil); errors.As(err, &e) && e.Code == codes.Unimplemented {
-		return &Error{e.Code, "the cluster has an earlier release, which writes no backups: stop a coordinator and copy its data folder"}
+	if hasCode(err, codes.Unimplemented) {
+		return &Error{codes.Unimplemented, "the cluster has an earlier release, which writes no backups: stop a coordinator and copy its data folder"}
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,9 +26,12 @@ func (e *Error) Error() string { return e.Text }
 // BadInput reports whether err is the caller's mistake, such as an invalid job file or
 // address. Trying again is pointless then.
 func BadInput(err error) bool {
-	var e *Error
-	var a *AddressError
-	return errors.As(err, &e) && e.Code == codes.InvalidArgument || errors.As(err, &a)
+	return hasCode(err, codes.InvalidArgument) || errors.As(err, new(*AddressError))
+}
+
+func hasCode(err error, code codes.Code) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Code == code
 }
 
 // AddressError reports an invalid address.
@@ -52,28 +56,22 @@ func (e *UnreachableError) Error() string {
 	if e.unready != "" {
 		return e.unready
 	}
-	var b strings.Builder
 	if e.remedy != "" {
 		return fmt.Sprintf("connect to %s: %s", strings.Join(e.Addresses, ", "), e.remedy)
 	}
-	b.WriteString("no coordinator answered")
-	if e.Limit > 0 {
-		fmt.Fprintf(&b, " within %v", e.Limit)
-	}
-	b.WriteString(": ")
-	for i, address := range e.Addresses {
-		if i > 0 {
-			b.WriteString("; ")
-		}
-		b.WriteString(address)
+	tried, within, advice := slices.Clone(e.Addresses), "", ""
+	for i := range tried {
 		if e.Reasons[i] != "" {
-			b.WriteString(" (" + e.Reasons[i] + ")")
+			tried[i] += " (" + e.Reasons[i] + ")"
 		}
+	}
+	if e.Limit > 0 {
+		within = fmt.Sprintf(" within %v", e.Limit)
 	}
 	if !e.allRun {
-		fmt.Fprintf(&b, "; start one with `coordinator serve`, or name another with --addr or %s", AddressVariable)
+		advice = "; start one with `coordinator serve`, or name another with --addr or " + AddressVariable
 	}
-	return b.String()
+	return fmt.Sprintf("no coordinator answered%s: %s%s", within, strings.Join(tried, "; "), advice)
 }
 
 // repeatable reports whether another replica, or the same one later, may succeed.

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -76,20 +75,15 @@ func newest(jobs []*api.JobStatus, total int) string {
 // one meaning whatever other jobs there are.
 func (c *Client) ofJob(ctx context.Context, name string, do func(id string) error) error {
 	err := do(name)
-	if !missing(err) {
+	if !hasCode(err, codes.NotFound) {
 		return err
 	}
 	id, unknown := c.Find(ctx, name)
 	switch {
-	case missing(unknown):
+	case hasCode(unknown, codes.NotFound):
 		return unknown
 	case unknown != nil || id == name: // in the second case it is something else that is not there
 		return err
 	}
 	return do(id)
-}
-
-func missing(err error) bool {
-	var e *Error
-	return errors.As(err, &e) && e.Code == codes.NotFound
 }

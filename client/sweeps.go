@@ -51,11 +51,8 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 		blobs = append(blobs, set.AsBlob())
 	}
 	for _, blob := range blobs {
-		if blob == nil || err != nil {
-			continue
-		}
-		if sum := blob.Manifest().Digest(); !uploaded[sum] {
-			uploaded[sum], err = true, c.PutBlob(ctx, blob)
+		if blob != nil && err == nil && !uploaded[blob.Manifest().Digest()] {
+			uploaded[blob.Manifest().Digest()], err = true, c.PutBlob(ctx, blob)
 		}
 	}
 	if err != nil {

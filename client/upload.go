@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -71,7 +70,7 @@ func (c *Client) putShard(ctx context.Context, sum digest.Sum, content []byte) e
 // may have removed shards that the cluster still had when the upload began.
 func reuploading[T any](submit func() (T, error)) (T, error) {
 	result, err := submit()
-	if e, ok := errors.AsType[*Error](err); ok && e.Code == codes.FailedPrecondition {
+	if hasCode(err, codes.FailedPrecondition) {
 		return submit()
 	}
 	return result, err

@@ -17,13 +17,8 @@ var callFields = map[string]string{"grpc.method": "call", "grpc.code": "result",
 // logCall writes a line of the logging interceptor to the log.
 func (s *Server) logCall(_ context.Context, level logging.Level, msg string, fields ...any) {
 	at := zap.DebugLevel
-	switch {
-	case level >= logging.LevelError:
+	if level >= logging.LevelError { // callLevel has no others
 		at = zap.ErrorLevel
-	case level >= logging.LevelWarn:
-		at = zap.WarnLevel
-	case level >= logging.LevelInfo:
-		at = zap.InfoLevel
 	}
 	if line := s.log.Check(at, msg); line != nil {
 		line.Write(logs.Foreign(fields, func(key string, value any) (zap.Field, bool) {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-	"google.golang.org/grpc"
 
 	"convoy/api"
 	"convoy/data"
@@ -60,10 +59,6 @@ func (s *shardService) Collect(_ context.Context, req *api.CollectRequest) (*api
 		return nil, s.missing(err)
 	}
 	return &api.CollectResponse{}, nil
-}
-
-func (l localShards) Collect(ctx context.Context, in *api.CollectRequest, _ ...grpc.CallOption) (*api.CollectResponse, error) {
-	return l.s.Collect(ctx, in)
 }
 
 // committedSets lists the sets that this coordinator must store, as far as it knows.

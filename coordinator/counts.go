@@ -29,32 +29,22 @@ func (r refusals) TagRPC(ctx context.Context, info *stats.RPCTagInfo) context.Co
 	return context.WithValue(ctx, methodKey{}, method)
 }
 
-// HandleRPC counts a call that ends with one of the codes below.
+var refusalReasons = map[codes.Code]string{
+	codes.InvalidArgument: "malformed", codes.OutOfRange: "malformed", codes.ResourceExhausted: "too_long", codes.Unimplemented: "unexpected",
+	codes.PermissionDenied: "forbidden", codes.NotFound: "unknown", codes.AlreadyExists: "duplicate",
+}
+
+// HandleRPC counts a call that ends with one of these codes.
 func (r refusals) HandleRPC(ctx context.Context, s stats.RPCStats) {
 	end, ok := s.(*stats.End)
 	if !ok {
 		return
 	}
-	reason := ""
-	switch status.Code(end.Error) {
-	case codes.InvalidArgument, codes.OutOfRange:
-		reason = "malformed"
-	case codes.ResourceExhausted:
-		reason = "too_long"
-	case codes.Unimplemented:
-		reason = "unexpected"
-	case codes.PermissionDenied:
-		reason = "forbidden"
-	case codes.NotFound:
-		reason = "unknown"
-	case codes.AlreadyExists:
-		reason = "duplicate"
-	case codes.Internal:
-		if strings.Contains(status.Convert(end.Error).Message(), "unmarshal") {
-			reason = "malformed"
-		}
+	code := status.Code(end.Error)
+	if code == codes.Internal && strings.Contains(status.Convert(end.Error).Message(), "unmarshal") {
+		code = codes.InvalidArgument
 	}
-	if reason != "" {
+	if reason := refusalReasons[code]; reason != "" {
 		method, _ := ctx.Value(methodKey{}).(string)
 		r.metrics.Refused(method, reason)
 	}

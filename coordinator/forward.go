@@ -261,12 +261,9 @@ func messages(fullMethod string) (req, reply proto.Message, err error) {
 	if !ok {
 		return nil, nil, fmt.Errorf("unknown method %s", fullMethod)
 	}
-	in, err := protoregistry.GlobalTypes.FindMessageByName(m.Input().FullName())
-	if err != nil {
-		return nil, nil, fmt.Errorf("method %s: %w", fullMethod, err)
-	}
-	out, err := protoregistry.GlobalTypes.FindMessageByName(m.Output().FullName())
-	if err != nil {
+	in, errIn := protoregistry.GlobalTypes.FindMessageByName(m.Input().FullName())
+	out, errOut := protoregistry.GlobalTypes.FindMessageByName(m.Output().FullName())
+	if err := errors.Join(errIn, errOut); err != nil {
 		return nil, nil, fmt.Errorf("method %s: %w", fullMethod, err)
 	}
 	return in.New().Interface(), out.New().Interface(), nil

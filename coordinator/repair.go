@@ -48,17 +48,10 @@ func (s *Server) recheckShards() {
 // data set once, to find damaged shards before a worker needs them. Later damage is found
 // when a shard is read. And it removes the files of deleted sets.
 func (s *Server) completeShards(ctx context.Context) error {
-	pause := time.NewTimer(0)
-	defer pause.Stop()
 	told := "" // the problem that was logged last
 	read := map[digest.Sum]bool{}
 	var tidied map[digest.Sum]control.Set // the sets when files were last removed
-	for {
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			return nil
-		}
+	for pause := time.Duration(0); s.pause(ctx, pause) == nil; pause = fetchPause {
 		changed := s.replica.Changed()
 		complete, lacks := true, ""
 		sets := s.replica.FSM().Sets()
@@ -94,11 +87,10 @@ func (s *Server) completeShards(ctx context.Context) error {
 			case <-changed:
 			case <-s.recheck:
 			case <-ctx.Done():
-				return nil
 			}
 		}
-		pause.Reset(fetchPause)
 	}
+	return nil
 }
 
 // readThrough compares the shards of a data set with their digests. The store then drops
@@ -159,10 +151,9 @@ func (s *Server) sendShard(ctx context.Context, to storeClient, sum []byte) erro
 		return err
 	}
 	b, err := s.store.Get(sha)
-	if err != nil {
-		return err
+	if err == nil {
+		_, err = to.StoreShard(ctx, &api.PutShardRequest{Sha256: sum, Data: b})
 	}
-	_, err = to.StoreShard(ctx, &api.PutShardRequest{Sha256: sum, Data: b})
 	return err
 }
 

@@ -3,11 +3,14 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"path"
+	"slices"
 	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
 	"convoy/data"
@@ -159,48 +162,38 @@ func parseManifest(b []byte) (data.Manifest, error) {
 	return m, nil
 }
 
-// localShards makes this coordinator's shardService a client.
-type localShards struct{ s *shardService }
-
-func (l localShards) FetchManifest(ctx context.Context, in *api.FetchManifestRequest, _ ...grpc.CallOption) (*api.FetchManifestResponse, error) {
-	return l.s.FetchManifest(ctx, in)
+// localConn is a connection to this coordinator's shardService, whose calls are all unary.
+type localConn struct {
+	grpc.ClientConnInterface
+	service *shardService
 }
 
-func (l localShards) FetchShard(ctx context.Context, in *api.FetchShardRequest, _ ...grpc.CallOption) (*api.FetchShardResponse, error) {
-	return l.s.FetchShard(ctx, in)
-}
-
-func (l localShards) StoreManifest(ctx context.Context, in *api.StoreManifestRequest, _ ...grpc.CallOption) (*api.PutShardResponse, error) {
-	return l.s.StoreManifest(ctx, in)
-}
-
-func (l localShards) StoreShard(ctx context.Context, in *api.PutShardRequest, _ ...grpc.CallOption) (*api.PutShardResponse, error) {
-	return l.s.StoreShard(ctx, in)
-}
-
-func (l localShards) Lacking(ctx context.Context, in *api.MissingShardsRequest, _ ...grpc.CallOption) (*api.MissingShardsResponse, error) {
-	return l.s.Lacking(ctx, in)
-}
-
-// shardsAt returns the Shards service of a coordinator, which may be this one.
-func (s *Server) shardsAt(m raftnode.Member) (storeClient, error) {
-	if m.ID == s.cfg.ID {
-		return localShards{s.shards}, nil
+func (l localConn) Invoke(ctx context.Context, method string, req, reply any, _ ...grpc.CallOption) error {
+	methods := slices.Concat(api.Shards_ServiceDesc.Methods, api.Disks_ServiceDesc.Methods)
+	i := slices.IndexFunc(methods, func(m grpc.MethodDesc) bool { return m.MethodName == path.Base(method) })
+	out, err := methods[i].Handler(l.service, ctx, func(in any) error {
+		proto.Merge(in.(proto.Message), req.(proto.Message))
+		return nil
+	}, nil)
+	if err == nil {
+		proto.Merge(reply.(proto.Message), out.(proto.Message))
 	}
-	conn, err := s.conns.to(m.Address)
-	if err != nil {
-		return nil, err
-	}
-	return struct {
-		api.ShardsClient
-		api.DisksClient
-	}{api.NewShardsClient(conn), api.NewDisksClient(conn)}, nil
+	return err
 }
 
 // storeClient reaches a coordinator's shards and its disk.
-type storeClient interface {
+type storeClient struct {
 	api.ShardsClient
 	api.DisksClient
+}
+
+// shardsAt returns the store of a coordinator, which may be this one.
+func (s *Server) shardsAt(m raftnode.Member) (_ storeClient, err error) {
+	var conn grpc.ClientConnInterface = localConn{service: s.shards}
+	if m.ID != s.cfg.ID {
+		conn, err = s.conns.to(m.Address)
+	}
+	return storeClient{api.NewShardsClient(conn), api.NewDisksClient(conn)}, err
 }
 
 // invalid is the answer to a request that can never succeed.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -58,10 +57,6 @@ func shortage(d *api.DiskSpace) string {
 
 func (s *shardService) Space(context.Context, *api.SpaceRequest) (*api.DiskSpace, error) {
 	return s.space(), nil
-}
-
-func (l localShards) Space(ctx context.Context, in *api.SpaceRequest, _ ...grpc.CallOption) (*api.DiskSpace, error) {
-	return l.s.Space(ctx, in)
 }
 
 func askSpace(ctx context.Context, c storeClient) (*api.DiskSpace, error) {

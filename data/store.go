@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -201,20 +202,15 @@ func (s *Store) put(kind string, sum digest.Sum, b []byte) error {
 // others have at most limit bytes. Shards that are needed later must be fetched
 // again.
 func (s *Store) Trim(limit int64) error {
-	entries, err := os.ReadDir(filepath.Join(s.dir, shardFiles))
+	shards, err := s.list(shardFiles)
 	if err != nil {
 		return fmt.Errorf("trim data store: %w", err)
 	}
-	var files []fs.FileInfo
+	files := slices.SortedFunc(maps.Values(shards), func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
 	total := int64(0)
-	for _, e := range entries {
-		// Ignore errors: another process may be trimming too.
-		if info, err := e.Info(); err == nil && !strings.HasPrefix(e.Name(), platform.TempPrefix) {
-			files = append(files, info)
-			total += info.Size()
-		}
+	for _, f := range files {
+		total += f.Size()
 	}
-	slices.SortFunc(files, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
 	for _, f := range files {
 		if total <= limit {
 			return nil

@@ -108,8 +108,8 @@ func (s *Store) RemoveAbandoned(committed []digest.Sum, now time.Time) error {
 		return err
 	}
 	var recent []digest.Sum // they may be about to be committed
-	for sum, written := range manifests {
-		if now.Sub(written) < uploadSilence {
+	for sum, file := range manifests {
+		if now.Sub(file.ModTime()) < uploadSilence {
 			recent = append(recent, sum)
 		}
 	}
@@ -119,14 +119,14 @@ func (s *Store) RemoveAbandoned(committed []digest.Sum, now time.Time) error {
 	}
 	shards, err := s.list(shardFiles)
 	age := uploadSilence
-	for sum, written := range shards {
-		if !needed[sum] && now.Sub(written) < uploadSilence {
+	for sum, file := range shards {
+		if !needed[sum] && now.Sub(file.ModTime()) < uploadSilence {
 			age = uploadLimit
 		}
 	}
-	for kind, files := range map[string]map[digest.Sum]time.Time{manifestFiles: manifests, shardFiles: shards} {
-		for sum, written := range files {
-			if err == nil && !needed[sum] && now.Sub(written) >= age {
+	for kind, files := range map[string]map[digest.Sum]fs.FileInfo{manifestFiles: manifests, shardFiles: shards} {
+		for sum, file := range files {
+			if err == nil && !needed[sum] && now.Sub(file.ModTime()) >= age {
 				err = os.RemoveAll(s.path(kind, sum))
 			}
 		}
@@ -151,17 +151,17 @@ func (s *Store) content(manifests []digest.Sum) (map[digest.Sum]bool, error) {
 	return all, nil
 }
 
-// list returns when each file of a kind was written.
-func (s *Store) list(kind string) (map[digest.Sum]time.Time, error) {
+// list returns the files of a kind. Another process may be removing some.
+func (s *Store) list(kind string) (map[digest.Sum]fs.FileInfo, error) {
 	entries, err := os.ReadDir(filepath.Join(s.dir, kind))
-	files := map[digest.Sum]time.Time{}
+	files := map[digest.Sum]fs.FileInfo{}
 	for _, e := range entries {
 		sum, foreign := digest.Parse(e.Name())
 		if foreign != nil {
 			continue
 		}
 		if info, failed := e.Info(); failed == nil {
-			files[sum] = info.ModTime()
+			files[sum] = info
 		} else if !errors.Is(failed, fs.ErrNotExist) {
 			return nil, failed
 		}

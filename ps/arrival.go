@@ -93,10 +93,7 @@ func (a *arrival) run(ctx context.Context) error {
 func pause(ctx context.Context, d time.Duration) {
 	var share [1]byte
 	_, _ = rand.Read(share[:]) // it never fails
-	select {
-	case <-ctx.Done():
-	case <-time.After(d + arrivalPause + arrivalPause*time.Duration(share[0])/256):
-	}
+	sleep(ctx, d+arrivalPause+arrivalPause*time.Duration(share[0])/256)
 }
 
 func (a *arrival) tell(why string, cause error, running time.Duration) {

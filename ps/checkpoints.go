@@ -95,10 +95,8 @@ func (c *checkpoints) write(ctx context.Context, job string, s *optim.State, met
 			c.journal.write(job, logs.Event("checkpoint waits", zap.Int("step", meta.Step), zap.Error(full)),
 				fmt.Sprintf("the checkpoint at step %d waits: %v", meta.Step, full))
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, completeEvery) {
 			return sha, ctx.Err()
-		case <-time.After(completeEvery):
 		}
 	}
 	defer c.writing.Add(-size)

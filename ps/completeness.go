@@ -71,11 +71,8 @@ func (c *completeness) lacks() string {
 // run looks at the jobs that have changed, and keeps trying while something is missing. It
 // returns when ctx ends.
 func (c *completeness) run(ctx context.Context) {
-	ticker := time.NewTicker(completeEvery)
-	defer ticker.Stop()
 	c.found, c.lacking = map[string]*completed{}, map[string]string{}
-	logged := ""
-	for {
+	for logged, ticks := "", time.Tick(completeEvery); ; {
 		missing := c.complete(ctx)
 		if c.missing.Store(&missing); missing != "" && missing != logged {
 			c.log.Info("this replica is not complete yet", zap.String("text", missing))
@@ -84,7 +81,7 @@ func (c *completeness) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-ticks:
 		}
 	}
 }

@@ -63,19 +63,14 @@ func (f *folders) write(job string, do func() error) error {
 
 // run returns when ctx ends.
 func (f *folders) run(ctx context.Context) {
-	for {
-		pause := completeEvery
+	for pause := time.Duration(0); sleep(ctx, pause); {
+		pause = completeEvery
 		if !f.clean.Swap(true) {
 			if err := f.removeDeleted(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, errStopping) {
 				f.log.Warn("files of a deleted job not removed, trying again", zap.Error(err))
 				f.clean.Store(false)
 				pause = 5 * time.Second
 			}
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
 		}
 	}
 }

@@ -82,3 +82,13 @@ func (l *loop) call(ctx context.Context, f func()) error {
 
 // task runs f beside the loop. ctx ends when the replica stops.
 func (l *loop) task(f func(ctx context.Context)) { l.tasks.Go(func() { f(l.ctx) }) }
+
+// sleep waits for d, and returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

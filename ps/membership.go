@@ -101,8 +101,6 @@ func (c *membership) checkMajority(ctx context.Context, id string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, knowLimit)
 	defer cancel()
-	pause := time.NewTicker(100 * time.Millisecond)
-	defer pause.Stop()
 	for need := len(left)/2 + 1; ; {
 		var silent, behind []string
 		for i, answer := range c.members.askAll(ctx, left, &api.HeldRequest{}) {
@@ -120,9 +118,7 @@ func (c *membership) checkMajority(ctx context.Context, id string) error {
 		if running-len(behind) >= need {
 			return nil
 		}
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
+		if !sleep(ctx, 100*time.Millisecond) {
 			return status.Errorf(codes.FailedPrecondition, "without coordinator %s no leader could be elected: the log of %s does not have the last change of members yet; see that Raft's addresses reach each other, and ask again", id, strings.Join(behind, ", "))
 		}
 	}

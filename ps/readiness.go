@@ -86,10 +86,7 @@ func (r *readiness) catchUp(ctx context.Context) {
 		} else if r.loop.call(ctx, func() { r.compare(want) }) == nil && r.Unready() == "" {
 			return
 		}
-		select {
-		case <-time.After(catchUpEvery):
-		case <-ctx.Done():
-		}
+		sleep(ctx, catchUpEvery)
 	}
 }
 

@@ -35,14 +35,7 @@ func (w *removalWatch) run(ctx context.Context) {
 	first := w.members.Members()
 	was := !w.joins && len(first) > 0 // whether it has been a member
 	var lonely time.Time
-	ticker := time.NewTicker(removalEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for sleep(ctx, removalEvery) {
 		for _, m := range w.members.others() {
 			known[m.ID] = m
 		}

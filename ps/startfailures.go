@@ -61,10 +61,8 @@ const samePanicWithin = 500 * time.Millisecond
 
 // panicsElsewhere reports whether a job has panicked on another voter too.
 func (j *jobs) panicsElsewhere(ctx context.Context, id string) bool {
-	select {
-	case <-ctx.Done():
+	if !sleep(ctx, samePanicWithin) {
 		return false
-	case <-time.After(samePanicWithin):
 	}
 	return slices.ContainsFunc(j.members.askAll(ctx, j.members.otherVoters(), &api.HeldRequest{Job: id}), (*api.HeldResponse).GetPanicked)
 }
