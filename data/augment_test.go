@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"convoy/internal/test/datafiles"
-
 	"convoy/job"
 )
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"convoy/data/internal/parallel"
-
 	"convoy/digest"
 	"convoy/internal/system/host"
 )

@@ -20,7 +20,6 @@ import (
 	"fmt"
 
 	"convoy/data/internal/formats"
-
 	"convoy/internal/system/host"
 	"convoy/internal/text/suggest"
 )

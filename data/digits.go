@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"convoy/data/internal/digits"
-
 	"convoy/internal/numeric/floats"
 )
 

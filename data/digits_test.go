@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"convoy/data/internal/digits"
-
 	"convoy/internal/numeric/fmath"
 	"convoy/internal/numeric/rng"
 	"convoy/internal/test/skip"

@@ -12,9 +12,8 @@ import (
 	"testing"
 
 	"convoy/data/internal/formats"
-	"convoy/internal/test/datafiles"
-
 	"convoy/digest"
+	"convoy/internal/test/datafiles"
 )
 
 func TestDecodeImage(t *testing.T) {

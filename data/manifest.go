@@ -8,7 +8,6 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/formats"
-
 	"convoy/digest"
 	"convoy/job"
 )

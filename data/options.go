@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/data/internal/formats"
-
 	"convoy/data/imagefile"
+	"convoy/data/internal/formats"
 )
 
 // Options say how to read a set from files. The zero value is the default for

@@ -6,12 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/datafiles"
-
 	"convoy/digest"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/rng"
 	"convoy/internal/test/allocs"
+	"convoy/internal/test/datafiles"
 	"convoy/internal/test/skip"
 	"convoy/job"
 )

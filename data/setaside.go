@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"convoy/data/internal/formats"
-
 	"convoy/internal/numeric/rng"
 	"convoy/internal/text/printable"
 )

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"convoy/data/internal/digits"
-
 	"convoy/digest"
 	"convoy/internal/system/panics"
 )

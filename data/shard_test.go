@@ -11,10 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"convoy/internal/test/datafiles"
-
 	"convoy/digest"
 	"convoy/internal/system/platform"
+	"convoy/internal/test/datafiles"
 )
 
 // counted is a split whose example i is all bytes i, of label i modulo 7.

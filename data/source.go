@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"convoy/data/internal/formats"
-
 	"convoy/digest"
 )
 

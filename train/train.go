@@ -89,7 +89,7 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 		Note: func(text string) { s.emit(Note(text)) },
 		Progress: func(stage data.Stage, done, total int64) {
 			if stage != "" {
-				s.emit(Progress{string(stage), source.Unit(stage), done, total})
+				s.emit(Progress{string(stage), stage.Unit(), done, total})
 			}
 		},
 	}

@@ -12,9 +12,8 @@ import (
 
 	"convoy/data"
 	"convoy/data/internal/formats"
-	"convoy/internal/test/datafiles"
-
 	"convoy/internal/system/host"
+	"convoy/internal/test/datafiles"
 )
 
 // replace gives a function that returns bytes another result until the test ends.

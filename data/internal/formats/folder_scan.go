@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"convoy/data/internal/parallel"
-
 	"convoy/internal/system/disk"
 	"convoy/internal/system/host"
 )

@@ -252,3 +252,10 @@ func TestFashionMNIST(t *testing.T) {
 		t.Errorf("%v, classes %v", err, set.Manifest.ClassNames)
 	}
 }
+
+// TestNotIDX: --format idx with a file of another kind says which file is missing.
+func TestNotIDX(t *testing.T) {
+	dir := datafiles.Write(t, map[string][]byte{"train.csv": []byte("1,2")})
+	_, err := data.OpenWith(t.Context(), "mine", filepath.Join(dir, "train.csv"), data.Options{Format: data.FormatIDX})
+	datafiles.CheckError(t, err, []string{"has no train-images-idx3-ubyte"})
+}

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"convoy/data/imagefile"
-
 	"convoy/internal/test/datafiles"
 
 	"pgregory.net/rapid"

@@ -20,13 +20,10 @@ import (
 // Opener returns the opener of a command. It prints on stderr, and on a terminal it offers to
 // fetch a published set. r is nil if the command has no flags for a cluster.
 func Opener(c *cobra.Command, r *remote.Flags) source.Opener {
-	meter := progress.NewStages(c)
 	o := source.Opener{
-		Note: func(text string) { cli.Note(c, text) },
-		Progress: func(stage data.Stage, done, total int64) {
-			meter.Show(string(stage), progress.Unit(source.Unit(stage)), done, total)
-		},
-		Cluster: func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
+		Note:     func(text string) { cli.Note(c, text) },
+		Progress: OnMeter(progress.NewStages(c)),
+		Cluster:  func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
 		Fetch: func(ctx context.Context, name, dir string) (bool, error) {
 			in, out := c.InOrStdin(), c.ErrOrStderr()
 			set, _ := fetch.Find(source.Fetchable(), name)
@@ -41,6 +38,13 @@ func Opener(c *cobra.Command, r *remote.Flags) source.Opener {
 		o.DirSetting = "--data-dir"
 	}
 	return o
+}
+
+// OnMeter shows the stages of reading a data set.
+func OnMeter(meter *progress.Stages) data.ProgressFunc {
+	return func(stage data.Stage, done, total int64) {
+		meter.Show(string(stage), progress.Unit(stage.Unit()), done, total)
+	}
 }
 
 // DataFlags name a data set for a trained network.

@@ -38,19 +38,6 @@ func (o Opener) note(text string) {
 	}
 }
 
-// Unit returns what Progress counts in a stage.
-func Unit(stage data.Stage) string {
-	switch stage {
-	case data.StageUnpack:
-		return "bytes"
-	case data.StageShard:
-		return "examples"
-	case data.StageCheck:
-		return "shards"
-	}
-	return "files"
-}
-
 // ReadJobFile reads a job file from disk and applies overrides.
 func ReadJobFile(path string, overrides []string) (job.File, error) {
 	source, err := os.ReadFile(path)

@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"convoy/internal/cli/progress"
-
 	"convoy/internal/system/host"
 
 	"github.com/spf13/cobra"
@@ -29,14 +27,6 @@ func Command() *cobra.Command {
 checks all images once, and writes shards that are named by their SHA-256. The
 digest of the set's manifest is part of a job's recipe.`,
 		importCommand(), fetchCommand(), verifyCommand(), sampleCommand(), storage.DataListCommand(), deleteCommand())
-}
-
-// onMeter shows the stages of reading a set on m.
-func onMeter(m *progress.Meter) data.ProgressFunc {
-	return func(stage data.Stage, done, total int64) {
-		m.Stage(string(stage), progress.Unit(stage.Unit()))
-		m.Set(done, total)
-	}
 }
 
 // ImportedJSON describes an imported set.

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"convoy/internal/cli/progress"
-
 	"convoy/internal/system/host"
 
 	"github.com/spf13/cobra"

@@ -14,6 +14,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/cli"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/runs/owned"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -73,8 +74,9 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	if err := cmp.Or(f.parse(), owned.CheckFolder(f.out.Path)); err != nil {
 		return failure.Usage(err)
 	}
-	meter := progress.Start(c, string(data.StageList), "")
-	f.o.Progress = onMeter(meter)
+	meter := progress.NewStages(c)
+	f.o.Progress = inputs.OnMeter(meter)
+	f.o.Progress.Report(data.StageList, 0, 0) // finding the name lists folders too
 	if f.name == "" {
 		f.name = data.DefaultName(from, f.o.Format)
 	}

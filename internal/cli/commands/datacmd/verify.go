@@ -9,6 +9,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/cli"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/text/layout"
 )
 
@@ -24,11 +25,12 @@ and exits with 1 if it found any.`,
 		Args:    cli.One("the folder of an imported set"),
 		RunE: func(c *cobra.Command, args []string) error {
 			var bad []string
-			meter := progress.Start(c, string(data.StageCheck), "")
-			m, err := data.VerifyWith(c.Context(), args[0], onMeter(meter), func(at int, s data.Shard, err error) {
+			meter := progress.NewStages(c)
+			m, err := data.VerifyWith(c.Context(), args[0], inputs.OnMeter(meter), func(at int, s data.Shard, err error) {
 				bad = append(bad, fmt.Sprintf("shard %d, %s examples %d to %d: %v", at, s.Split, s.First, s.First+s.Count-1, err))
+				meter.Close() // the next count starts it again
 				// If stderr is gone, the exit code still reports the damage.
-				meter.Above(func() { _ = layout.Printf(c.ErrOrStderr(), "%s\n", bad[len(bad)-1]) })
+				_ = layout.Printf(c.ErrOrStderr(), "%s\n", bad[len(bad)-1])
 			})
 			meter.Close()
 			if err != nil {
