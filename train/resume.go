@@ -71,7 +71,7 @@ func resumable(dir string, overrides []string) (job.File, error) {
 
 // adviceForJob says what to do if name can be that of a cluster's job.
 func adviceForJob(name string) string {
-	if _, err := os.Lstat(name); err == nil || name == "" || source.FileName.MatchString(name) {
+	if _, err := os.Lstat(name); err == nil || !source.MayBeJob(name) {
 		return ""
 	}
 	return fmt.Sprintf(". If it is a cluster's job, resume it there with `%s`; to train a finished one further here, download it with `%s`, and give that file to --resume with --epochs",
@@ -132,7 +132,7 @@ func (r *run) unedited(recipe json.RawMessage) error {
 // changesSince compares a job file with the recipe that was trained from it.
 func changesSince(trained job.Recipe, file job.File) ([]job.KeyDifference, error) {
 	now := file.Recipe(trained.Data)
-	now.Factors = trained.Factors // no key of a job file
+	now.Factors = trained.Factors // not a key of a job file
 	return job.Differences(trained.Canonical(), now.Canonical())
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/cli/follow"
+	"convoy/internal/runs"
 )
 
 // TestAdviceOnClusters: a cluster's job that learned nothing is shown with advice, and
@@ -25,7 +25,7 @@ func TestAdviceOnClusters(t *testing.T) {
 		t.Fatal(err)
 	}
 	submit := []string{"job", "submit", file, "--addr", address, "--watch", "-o", "json"}
-	first := decode[follow.StatusJSON](t, command(t, submit...))
+	first := decode[runs.StatusJSON](t, command(t, submit...))
 	_, sets, found := strings.Cut(strings.TrimSuffix(first.Advice, "`"), "job submit JOB.yaml ")
 	if !found {
 		t.Fatalf("accuracy %v, advice %q", *first.TestAccuracy, first.Advice)
@@ -33,7 +33,7 @@ func TestAdviceOnClusters(t *testing.T) {
 	if status := command(t, "job", "status", first.Job, "--addr", address); !strings.Contains(status, first.Advice) {
 		t.Errorf("job status prints\n%s", status)
 	}
-	better := decode[follow.StatusJSON](t, command(t, append(submit, strings.Fields(sets)...)...))
+	better := decode[runs.StatusJSON](t, command(t, append(submit, strings.Fields(sets)...)...))
 	if *better.TestAccuracy < 0.5 || better.Advice != "" {
 		t.Errorf("after %s: accuracy %v, advice %q", sets, *better.TestAccuracy, better.Advice)
 	}

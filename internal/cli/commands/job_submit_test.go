@@ -8,7 +8,6 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cli/commands/jobcmd"
-	"convoy/internal/cli/follow"
 	"convoy/internal/runs"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/text"
@@ -64,13 +63,13 @@ func TestSubmitTellsItsData(t *testing.T) {
 	if code != 0 {
 		t.Fatalf("submit --watch: exit code %d, %s", code, errs)
 	}
-	watched := decode[follow.StatusJSON](t, out)
+	watched := decode[runs.StatusJSON](t, out)
 	if watched.DataJSON != want || !strings.Contains(errs, "data "+want.String()) {
 		t.Errorf("submit --watch: %+v, %q, want %+v", watched.DataJSON, errs, want)
 	}
 	want.TestSource = "" // which the cluster does not know
 	code, out, _ = ran(t, "job", "status", watched.Job, "-o", "json", "--addr", c.Addresses())
-	if status := decode[follow.StatusJSON](t, out); code != 0 || status.DataJSON != want {
+	if status := decode[runs.StatusJSON](t, out); code != 0 || status.DataJSON != want {
 		t.Errorf("status: exit code %d, %+v, want %+v", code, status.DataJSON, want)
 	}
 	code, out, _ = ran(t, "job", "status", watched.Job, "--addr", c.Addresses())

@@ -25,7 +25,7 @@ func TestStatusJSON(t *testing.T) {
 		Recipe: `{"model":"lenet"}`, StartedUnixNanos: 1_500_000_000,
 	}
 	s.Committed = 1<<53 + 1 // a plain number, whatever its size
-	if err := cli.WriteJSON(&out, follow.StatusOf(s)); err != nil {
+	if err := cli.WriteJSON(&out, runs.StatusOf(s)); err != nil {
 		t.Fatal(err)
 	}
 	var fields map[string]json.RawMessage
@@ -44,7 +44,7 @@ func TestStatusJSON(t *testing.T) {
 		t.Errorf("recipe is %s, want an object", got)
 	}
 	out.Reset()
-	if err := cli.WriteJSON(&out, follow.StatusOf(&api.JobStatus{})); err != nil {
+	if err := cli.WriteJSON(&out, runs.StatusOf(&api.JobStatus{})); err != nil {
 		t.Fatal(err)
 	}
 	if err := json.Unmarshal(out.Bytes(), &fields); err != nil || string(fields["train_loss"]) != "null" || string(fields["test_accuracy"]) != "null" || string(fields["test_top5"]) != "null" {
@@ -109,7 +109,7 @@ func TestWhyFits(t *testing.T) {
 	}}
 	var words, object bytes.Buffer
 	tour := newTour(t)
-	must(t, errors.Join(jobcmd.PrintWhy(layout.Fitted(&words), s), cli.WriteJSON(&object, follow.StatusOf(s))))
+	must(t, errors.Join(jobcmd.PrintWhy(layout.Fitted(&words), s), cli.WriteJSON(&object, runs.StatusOf(s))))
 	tour.fits("job status --why", words.String())
 	tour.valid("job-status", object.String())
 }

@@ -36,7 +36,7 @@ func TestDataThatIsNamed(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct{ file, set, data string }{
-		"folder alone":             {"data: {dir: Pets 2}", "", "pets-2"},
+		"only a folder":            {"data: {dir: Pets 2}", "", "pets-2"},
 		"flag in place of digits":  {"data: digits", "data.dir=Pets 2", "pets-2"},
 		"name that is a folder":    {"data: Pets 2", "", "pets-2"},
 		"own name":                 {"data: {name: mine, dir: Pets 2}", "", "mine"},

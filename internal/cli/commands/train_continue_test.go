@@ -46,7 +46,7 @@ func continuedRecipe(t *testing.T, r runs.Result) job.Start {
 }
 
 // TestContinue trains 2 epochs, goes on up to 4 from the run and up to 5 from that
-// run's checkpoint, and gets the state of 5 epochs at once. What a run needs is in its
+// run's checkpoint, and gets the state of 5 epochs in one run. What a run needs is in its
 // own folder.
 func TestContinue(t *testing.T) {
 	flags := append(small(t), "--momentum", "0.5", "--lr", "0.05", "--set", "augment.shift=1")

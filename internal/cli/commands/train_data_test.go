@@ -14,7 +14,7 @@ import (
 	"convoy/internal/system/disk"
 )
 
-// noiseJob writes six of CIFAR's files with so many records each, and a job with a tiny network.
+// noiseJob writes six of CIFAR's files with this many records each, and a job with a tiny network.
 // It returns the flags that train it, and the set's folder.
 func noiseJob(t *testing.T, records int) (args []string, set string) {
 	t.Helper()

@@ -34,7 +34,7 @@ func broken(t *testing.T, sign string, args ...string) error {
 }
 
 // An interrupted run has a checkpoint of the step that its message names, and ends
-// like one that nobody interrupted.
+// like one that was not interrupted.
 func TestInterruptSavesTheStep(t *testing.T) {
 	flags := append(small(t), "--epochs", "30")
 	whole, _ := trained(t, append(flags, "--out", filepath.Join(t.TempDir(), "whole"))...)
@@ -56,7 +56,7 @@ func TestInterruptSavesTheStep(t *testing.T) {
 	if _, err := inspect.Open(dir); err != nil {
 		t.Error(err)
 	}
-	for _, sign := range []string{"job ", "  loss"} { // at once, and a little later
+	for _, sign := range []string{"job ", "  loss"} { // immediately, and a little later
 		if err := broken(t, sign, "train", "--resume", dir); strings.Contains(err.Error(), "step 0") {
 			t.Error(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"convoy/internal/text"
 )
 
+// PrintHistory prints a table of epochs.
 func PrintHistory(w io.Writer, history []runs.EpochJSON) error {
 	heading := []string{"EPOCH", "LR", "TRAIN LOSS", "TRAIN ACCURACY", "TEST LOSS", "TOP-1", "TOP-5", "SECONDS"}
 	rows := [][]string{heading}

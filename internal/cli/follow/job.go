@@ -1,5 +1,5 @@
-// Package follow follows jobs and sweeps until they end, prints them, and reports them to
-// TensorBoard and webhooks.
+// Package follow shows the course of jobs and sweeps: as lines and tables on the terminal, as
+// TensorBoard's event files, and to webhooks.
 package follow
 
 import (

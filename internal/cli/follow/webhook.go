@@ -27,8 +27,10 @@ import (
 // secretVariable has no flag, because other users can read a command line.
 const secretVariable = "CONVOY_WEBHOOK_SECRET"
 
+// WebhookFlags are --webhook and its secret.
 type WebhookFlags struct{ URL, secretFile string }
 
+// Add adds the flags.
 func (f *WebhookFlags) Add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.URL, "webhook", "", "URL to POST to when a job ends, such as a webhook of Slack or Mattermost")
 	flags.StringVar(&f.secretFile, "webhook-secret-file", "", "file with the secret that signs --webhook (default: the secret in "+secretVariable+", or none)")
@@ -94,16 +96,16 @@ func (f WebhookFlags) ForCluster(log *zap.Logger) (coordinator.Webhook, error) {
 
 // EndJSON is the body of a call. It has no field "type", which Mattermost would interpret.
 type EndJSON struct {
-	ID    string     `json:"event_id"`
-	Event string     `json:"event"`
-	Text  string     `json:"text"`
-	Job   StatusJSON `json:"job_status"`
+	ID    string          `json:"event_id"`
+	Event string          `json:"event"`
+	Text  string          `json:"text"`
+	Job   runs.StatusJSON `json:"job_status"`
 }
 
 func postEnd(ctx context.Context, to *webhook.Sender, s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error], retries webhook.Retries) error {
 	// Two runs of `train` with one recipe have the same job ID, so the time counts too.
 	id := fmt.Sprintf("evt_%.32s", digest.Of(fmt.Appendln(nil, s.GetJob(), s.GetEndedUnixNanos())))
-	end := EndJSON{ID: id, Event: "job." + s.GetPhase().Name(), Text: endText(s), Job: StatusOf(s)}
+	end := EndJSON{ID: id, Event: "job." + s.GetPhase().Name(), Text: endText(s), Job: runs.StatusOf(s)}
 	end.Job.Advice = runs.Advice(s, rows)
 	var body bytes.Buffer
 	if err := cli.WriteJSON(&body, end); err != nil {

@@ -66,7 +66,7 @@ func Agreed(ctx context.Context, in io.Reader, out io.Writer, set fetch.Set) boo
 	// If the question cannot be shown, nobody answers it.
 	_, _ = fmt.Fprintf(out, "data set %q is not here: download %s from %s? [Y/n] ", set.Name, host.Bytes(set.Bytes()), from)
 	answer := make(chan string, 1)
-	go func() { // ends with the process if nobody answers
+	go func() { // ends with the process if there is no answer
 		line, err := bufio.NewReader(in).ReadString('\n')
 		if err != nil {
 			line = "no"

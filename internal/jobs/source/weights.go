@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 
-	"convoy/checkpoint"
 	"convoy/client"
-	"convoy/data"
 	"convoy/internal/inspect"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/runs"
 	"convoy/job"
 	"convoy/weights"
 )
@@ -29,20 +26,21 @@ func (o Opener) withStoredWeights(ctx context.Context, f job.File) (j Job, ok bo
 	return j, err == nil && j.Recipe.LoadedFor() == f.Weights.Loaded.For
 }
 
-// FileName matches names that mean a file or a folder, not a job.
-var FileName = regexp.MustCompile(`[^a-z0-9._-]|\.(safetensors|pt|pth|th|bin|ckpt|tar|params|onnx)$`)
+var jobName = regexp.MustCompile(`^[a-z0-9._-]+$`)
 
-// weightsOfJob downloads the weights of a cluster's job. missing says where no file of that
-// name is.
+// MayBeJob reports whether a name can be that of a cluster's job.
+func MayBeJob(name string) bool { return jobName.MatchString(name) && !runs.IsPath(name) }
+
+// weightsOfJob downloads the weights of a cluster's job, or of a sweep's winner. missing says
+// where no file of that name is.
 func (o Opener) weightsOfJob(ctx context.Context, name string, missing error) (s *weights.Source, err error) {
-	if o.Cluster == nil || FileName.MatchString(name) {
+	if o.Cluster == nil || !MayBeJob(name) {
 		return nil, fmt.Errorf("%w: name a .safetensors or .pt file, the folder of a run, or a cluster's job", missing)
 	}
-	err = o.WithModel(ctx, name, func(path string, m data.Manifest) (err error) {
-		if s, err = weights.Open(path); err == nil {
-			s.SetManifest(m)
-		}
-		return err
+	err = o.Cluster(func(cl *client.Client) (err error) {
+		finder := runs.Finder{Note: o.note, Dial: func() (*client.Client, error) { return cl, nil }}
+		s, err = weightsOf(ctx, &finder, name)
+		return errors.Join(err, finder.Close())
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w, and no weights of such a job in the cluster (%s names it): %w", missing, client.AddressVariable, err)
@@ -50,29 +48,22 @@ func (o Opener) weightsOfJob(ctx context.Context, name string, missing error) (s
 	return s, nil
 }
 
-// WithModel calls do with a temporary copy of a job's newest checkpoint, and with the manifest
-// of its data.
-func (o Opener) WithModel(ctx context.Context, name string, do func(path string, m data.Manifest) error) error {
-	dir, err := os.MkdirTemp("", "convoy-model-")
+func weightsOf(ctx context.Context, finder *runs.Finder, name string) (*weights.Source, error) {
+	run, err := finder.Run(ctx, name)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	err = o.Cluster(func(cl *client.Client) error {
-		path := filepath.Join(dir, rundir.Model)
-		s, err := cl.Model(ctx, name, path)
-		if err != nil {
-			return err
-		}
-		o.note(fmt.Sprintf("the weights are those of job %s at step %d of %d", s.GetJob(), s.GetCheckpointStep(), s.GetSteps()))
-		about, err := checkpoint.About(path)
-		if err != nil {
-			return err
-		}
-		m, err := cl.Manifest(ctx, about.Recipe.Data)
-		if err != nil {
-			return err
-		}
-		return do(path, m)
-	})
-	return errors.Join(err, os.RemoveAll(dir))
+	path, err := run.Model(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	m, err := run.Manifest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s, err := weights.Open(path)
+	if err == nil && m != nil {
+		s.SetManifest(*m)
+	}
+	return s, err
 }

@@ -10,7 +10,6 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cli"
-	"convoy/internal/cli/follow"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cli/remote"
 	"convoy/internal/formats/picture"
@@ -190,7 +189,7 @@ func (jobs comparison) draw(c *cobra.Command, file *outfile.PictureFile) error {
 
 // ComparedJSON is one job as `job compare -o json` prints it.
 type ComparedJSON struct {
-	follow.StatusJSON
+	runs.StatusJSON
 	Settings map[string]any   `json:"settings"` // those that differ; nil if the job has none
 	History  []runs.EpochJSON `json:"history"`
 }
@@ -198,7 +197,7 @@ type ComparedJSON struct {
 func (jobs comparison) json() (list []ComparedJSON) {
 	keys := query.Differing(jobs.statuses())
 	for _, o := range jobs {
-		j := ComparedJSON{follow.StatusOf(o.Status), map[string]any{}, o.Epochs}
+		j := ComparedJSON{runs.StatusOf(o.Status), map[string]any{}, o.Epochs}
 		for _, k := range keys {
 			j.Settings[k.Name] = runs.SettingJSON(k.Show(o.Status))
 		}

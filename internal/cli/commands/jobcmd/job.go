@@ -12,7 +12,6 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/cli"
-	"convoy/internal/cli/follow"
 	"convoy/internal/cli/remote"
 	"convoy/internal/cli/storage"
 	"convoy/internal/runs"
@@ -55,7 +54,7 @@ func showPhase(w io.Writer, o cli.Output, s *api.JobStatus, err error) error {
 	case err != nil:
 		return err
 	case o == cli.JsonOutput:
-		return cli.WriteJSON(w, follow.StatusOf(s))
+		return cli.WriteJSON(w, runs.StatusOf(s))
 	}
 	return printPhase(w, s)
 }

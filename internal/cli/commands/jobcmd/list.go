@@ -14,7 +14,6 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/cli"
-	"convoy/internal/cli/follow"
 	"convoy/internal/cli/progress"
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/query"
@@ -148,13 +147,13 @@ func orRunsHere(err error, command ...string) error {
 // writeStatuses prints what writeJSON would for a list, but encodes one job at a time.
 func writeStatuses(w io.Writer, jobs []*api.JobStatus) error {
 	if len(jobs) == 0 {
-		return cli.WriteJSON(w, []follow.StatusJSON{})
+		return cli.WriteJSON(w, []runs.StatusJSON{})
 	}
 	out, before := bufio.NewWriter(layout.Raw(w)), "["
 	var one bytes.Buffer
 	for _, s := range jobs {
 		one.Reset()
-		if err := cli.WriteJSON(&one, follow.StatusOf(s)); err != nil {
+		if err := cli.WriteJSON(&one, runs.StatusOf(s)); err != nil {
 			return err
 		}
 		indented := bytes.ReplaceAll(bytes.TrimSpace(one.Bytes()), []byte("\n"), []byte("\n  "))

@@ -11,7 +11,6 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cli"
-	"convoy/internal/cli/follow"
 	"convoy/internal/cli/remote"
 	"convoy/internal/runs"
 	"convoy/internal/text"
@@ -52,7 +51,7 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 func showStatus(c *cobra.Command, from runs.Source, o cli.Output, s *api.JobStatus, about runs.DataJSON) error {
 	w, advice := c.OutOrStdout(), runs.Advice(s, from.Rows(c.Context(), s.GetJob(), 0))
 	if o == cli.JsonOutput {
-		j := follow.StatusOf(s)
+		j := runs.StatusOf(s)
 		j.DataJSON, j.Advice = about, advice
 		return cli.WriteJSON(w, j)
 	}

@@ -45,7 +45,7 @@ func (m *monitoring) attach(c *cobra.Command) {
 	m.reporters.Attach(c)
 }
 
-// start sets the hooks of o. It opens the ports now, so that one that is taken leaves no run's
+// start sets the hooks of o. It opens the ports first, so that one that is taken leaves no run's
 // folder behind.
 func (m *monitoring) start(c *cobra.Command, o *train.Options) (stop func(), err error) {
 	if err := cmp.Or(m.probes.Check(m.security), m.security.CheckLocal("--metrics-listen", m.probes.Metrics)); err != nil {

@@ -117,7 +117,7 @@ func TestWebhookOutlivesTheLeader(t *testing.T) {
 	if restartAll(); len(h.events(t)) != len(got) {
 		t.Error("a restart repeats delivered events")
 	}
-	status := decode[follow.StatusJSON](t, command(t, "job", "status", first, "-o", "json", "--addr", c.Addresses()))
+	status := decode[runs.StatusJSON](t, command(t, "job", "status", first, "-o", "json", "--addr", c.Addresses()))
 	if status.Recipe = got[0].Job.Recipe; !reflect.DeepEqual(status, got[0].Job) { // the recipe is indented further
 		t.Errorf("posted %+v, status %+v", got[0].Job, status)
 	}
@@ -149,7 +149,7 @@ func TestTensorBoardOutlivesTheLeader(t *testing.T) {
 	}
 }
 
-func TestOutletsOfTrain(t *testing.T) {
+func TestReportersOfTrain(t *testing.T) {
 	t.Parallel()
 	out, later, h := filepath.Join(t.TempDir(), "run"), t.TempDir(), receiveHooks(t, http.StatusNotFound)
 	inside := filepath.Join(out, "tb")
@@ -171,7 +171,7 @@ func TestOutletsOfTrain(t *testing.T) {
 	}
 }
 
-func TestOutletsOfASweep(t *testing.T) {
+func TestReportersOfASweep(t *testing.T) {
 	t.Parallel()
 	dir, h := t.TempDir(), receiveHooks(t, http.StatusOK)
 	file, out := filepath.Join(dir, "s.yaml"), filepath.Join(dir, "run")

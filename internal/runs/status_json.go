@@ -1,10 +1,9 @@
-package follow
+package runs
 
 import (
 	"encoding/json"
 
 	"convoy/api"
-	"convoy/internal/runs"
 	"convoy/internal/text"
 )
 
@@ -14,7 +13,7 @@ type StatusJSON struct {
 	Job   string `json:"job"`
 	Name  string `json:"name"`
 	Model string `json:"model,omitempty"`
-	runs.DataJSON
+	DataJSON
 	Phase              string            `json:"phase"` // queued, running, pausing, paused, finished, failed, cancelled, suspect
 	Reason             string            `json:"reason,omitempty"`
 	Recipe             json.RawMessage   `json:"recipe,omitempty"`
@@ -43,7 +42,7 @@ type StatusJSON struct {
 	Ended              string            `json:"ended,omitempty"`
 	CheckpointSHA256   string            `json:"checkpoint_sha256,omitempty"`
 	CheckpointStep     uint64            `json:"checkpoint_step"`
-	Best               *runs.BestJSON    `json:"best,omitempty"`
+	Best               *BestJSON         `json:"best,omitempty"`
 	StoppedEarly       bool              `json:"stopped_early,omitempty"`
 	Owner              string            `json:"owner,omitempty"`
 	Priority           int32             `json:"priority"`
@@ -54,9 +53,10 @@ type StatusJSON struct {
 	Advice             string            `json:"advice,omitempty"` // if the network did not learn
 }
 
+// StatusOf converts a job's status.
 func StatusOf(s *api.JobStatus) StatusJSON {
 	j := StatusJSON{
-		Job: s.GetJob(), Name: s.GetName(), DataJSON: runs.DataOf([]byte(s.GetRecipe())), Phase: text.Phase(s.GetPhase()), Reason: s.GetReason(),
+		Job: s.GetJob(), Name: s.GetName(), DataJSON: DataOf([]byte(s.GetRecipe())), Phase: text.Phase(s.GetPhase()), Reason: s.GetReason(),
 		RecipeHash: s.GetRecipeHash(),
 		Step:       s.GetStep(), Steps: s.GetSteps(), Committed: s.GetCommitted(),
 		TrainingSteps: s.GetTrainingSteps(), TrainingStepsTotal: s.GetTrainingStepsTotal(),
@@ -66,7 +66,7 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		Workers: s.GetWorkers(), WorkersUsed: s.GetWorkersUsed(), Sums: s.GetSums(), Scaling: s.GetScaling(), Timing: timingOf(s.GetTiming()),
 		Submitted: text.Instant(s.GetSubmittedUnixNanos()), Started: text.Instant(s.GetStartedUnixNanos()), Ended: text.Instant(s.GetEndedUnixNanos()),
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
-		Best: runs.BestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
+		Best: BestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
 		Owner: s.GetOwner(), Priority: s.GetPriority(), Sweep: s.GetSweep(), Tags: s.GetTags(), Notes: s.GetNotes(),
 	}
 	var recipe struct{ Model string }
