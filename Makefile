@@ -22,11 +22,11 @@ export CGO_ENABLED := 0
 # Packages whose bits have to be those of amd64 on arm64 too. Their tests pin digests.
 # Those that are left out under emulation or the race detector say so themselves:
 # internal/test/skip.
-ARM64 := ./data ./digest ./job ./kernels ./models ./nn ./optim ./internal/numeric/floats ./internal/numeric/fmath ./internal/numeric/rng ./internal/numeric/tree
+ARM64 := ./data ./data/internal/digits ./data/internal/formats ./data/internal/resize ./digest ./job ./kernels ./models ./models/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric/fmath ./internal/numeric/rng ./internal/numeric/tree
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
-RACE := ./client ./internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./worker ./internal/cluster/bus/... ./internal/cluster/compute ./internal/lab/local ./internal/cluster/state ./internal/test/faults ./internal/test/members ./internal/test/onehash
+RACE := ./client ./internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./train ./worker ./internal/cluster/bus/... ./internal/cluster/compute ./internal/lab/local ./internal/cluster/state ./internal/test/faults ./internal/test/members ./internal/test/onehash
 
 # Packages with files of their own for macOS or Windows.
 NATIVE := ./ps ./internal/system/host ./internal/lab/local ./internal/system/platform
@@ -51,6 +51,11 @@ platforms: ## both programs for Linux, macOS and Windows, amd64 and arm64, each 
 .PHONY: dist
 dist: build ## dist: archives, .deb and .rpm for Linux on ARCHES, and their checksums
 	tools/dist.sh $(ARCHES)
+
+.PHONY: reference
+reference: build ## bin/reference: all commands and job keys, as Markdown and man pages
+	rm -rf bin/reference
+	go -C tools run ./man "$$(tools/version.sh)" "$(CURDIR)/bin/reference" "$(CURDIR)/bin/coordinator" "$(CURDIR)/bin/worker"
 
 bin/debian.tar:
 	tools/need.sh mmdebstrap
@@ -131,7 +136,7 @@ released: ## what the released commits offered keeps working, and what they stor
 
 .PHONY: purego
 purego: ## the kernels without assembly
-	go vet -tags purego ./kernels
+	go vet -tags purego ./kernels/...
 	go test -vet=off -tags purego -short ./kernels
 
 .PHONY: arm64

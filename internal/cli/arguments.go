@@ -2,9 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -20,10 +17,4 @@ func One(what string) cobra.PositionalArgs {
 		}
 		return nil
 	}
-}
-
-// OnDisk reports whether name is a folder or a file. Otherwise it names a cluster's job.
-func OnDisk(name string) bool {
-	_, err := os.Stat(name)
-	return err == nil || strings.ContainsRune(name, filepath.Separator)
 }

@@ -14,8 +14,6 @@ import (
 	"convoy/internal/text/layout"
 )
 
-const JsonOutput Output = JSON
-
 // Print prints a result as JSON, or else a line of text about it.
 func (o Output) Print(c *cobra.Command, result any, format string, args ...any) error {
 	if o == JSON {

@@ -25,7 +25,7 @@ type clusterJob struct {
 func (j *clusterJob) ID() string                                     { return j.status.Job }
 func (j *clusterJob) Source() Source                                 { return j.finder.client }
 func (j *clusterJob) Status(context.Context) (*api.JobStatus, error) { return j.status, nil }
-func (j *clusterJob) Began() int64 { return j.status.StartedUnixNanos }
+func (j *clusterJob) Began() int64                                   { return j.status.StartedUnixNanos }
 
 func (j *clusterJob) Recipe() ([]byte, error) { return []byte(j.status.Recipe), nil }
 

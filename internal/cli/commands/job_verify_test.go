@@ -215,7 +215,7 @@ func TestPrintedVerdicts(t *testing.T) {
 
 type (
 	verdict struct{ verify.Report }
-	diffed struct{ verify.Comparison }
+	diffed  struct{ verify.Comparison }
 )
 
 func (v verdict) print(w *bytes.Buffer) error { return jobcmd.VerdictOf("run", v.Report).Print(w) }

@@ -48,7 +48,7 @@ var outputs = map[string]any{
 	"job-cancel job-pause job-resume job-status job-submit job-watch": runs.StatusJSON{}, "job-submit-dry-run": jobcmd.DryRunJSON{},
 	"job-compare": []jobcmd.ComparedJSON{}, "job-diff": jobcmd.DiffJSON{}, "job-history": []runs.EpochJSON{}, "job-ledger": jobcmd.RowJSON{},
 	"job-list": []runs.StatusJSON{}, "job-logs": jobcmd.LogLineJSON{}, "job-model": jobcmd.DownloadJSON{}, "job-note job-tag": jobcmd.LabelledJSON{},
-	"job-plot job-report model-features": cli.FileJSON{}, "job-verify": jobcmd.VerdictJSON{}, "job-web": page.LinksJSON{}, "job-web-link": jobcmd.LinksJSON{},
+	"job-plot job-report model-features": cli.FileJSON{}, "job-verify": jobcmd.VerdictJSON{}, "job-web": page.PersonalPageJSON{}, "job-web-link": jobcmd.LinksJSON{},
 	"job-sweep job-sweep-cancel job-sweep-status job-sweep-watch train-sweep": runs.SweepJSON{},
 	"job-sweep-dry-run": jobcmd.PlannedSweepJSON{}, "job-sweep-list": []jobcmd.SweepSummaryJSON{},
 	"keys-add": []keyscmd.AddedKeyJSON{}, "keys-init": keyscmd.AuthorityJSON{}, "keys-list keys-revoke": []keyscmd.KeyJSON{},
@@ -116,7 +116,12 @@ func (w *schemaWriter) of(t reflect.Type) schema {
 
 // object defines a struct, with a line for each field, and returns its name.
 func (w *schemaWriter) object(t reflect.Type) (name string) {
-	for part := range strings.SplitSeq(strings.TrimPrefix(strings.TrimSuffix(t.String(), "JSON"), "main."), ".") {
+	// The names of definitions stay when a type moves or is renamed.
+	qualified := strings.NewReplacer("speed.", "bench.", "cli.File", "File", "jobcmd.Diff", "jobcmd.Parting").Replace(strings.TrimSuffix(t.String(), "JSON"))
+	if pkg := t.PkgPath(); strings.HasPrefix(pkg, "convoy/internal/cli/") || pkg == "convoy/internal/runs" || pkg == "convoy/internal/inspect" {
+		_, qualified, _ = strings.Cut(qualified, ".")
+	}
+	for part := range strings.SplitSeq(qualified, ".") {
 		name += strings.ToUpper(part[:1]) + part[1:]
 	}
 	if w.objects[name] != "" {

@@ -226,11 +226,11 @@ func TestPageFlagsAreCheckedBeforeAnythingIsWritten(t *testing.T) {
 		"serve --store DIR --tls KEY --http-url http://192.0.2.1": "--http-plain",
 		"serve --store DIR --http-cert DIR":                       "give both",
 		"serve --store DIR --http-cert KEY --http-key KEY":        "name the PEM files",
-		"train --out DIR --http TAKEN":                           "name a free host:port",
-		"train --out DIR --web --http :0":                        "--insecure",
-		"job web --addr TAKEN --link --watch-only":               "needs --link and a key",
-		"job web --addr TAKEN --link --http :0":                  "leave out --http",
-		"job web --addr TAKEN --link --tls KEY":                  "coordinator r1",
+		"train --out DIR --http TAKEN":                            "name a free host:port",
+		"train --out DIR --web --http :0":                         "--insecure",
+		"job web --addr TAKEN --link --watch-only":                "needs --link and a key",
+		"job web --addr TAKEN --link --http :0":                   "leave out --http",
+		"job web --addr TAKEN --link --tls KEY":                   "coordinator r1",
 	} {
 		args := strings.Fields(line)
 		for i := range args {

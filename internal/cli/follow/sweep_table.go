@@ -77,7 +77,7 @@ func TrialFigures(t *api.Trial) (accuracy, loss string) {
 
 // PrintSweep prints a sweep's table and winner. The text ends with more.
 func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, more ...[]string) error {
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		return cli.WriteJSON(w, runs.SweepOf(r))
 	}
 	all := NewTrialTable(r.GetPlan().GetKeys(), "EPOCHS", "ACCURACY", "LOSS", "DIGEST", "OUTCOME")

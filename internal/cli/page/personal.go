@@ -41,15 +41,15 @@ func (f *Flags) OpenPersonal(ring *keys.Ring) (*Personal, error) {
 	return p, err
 }
 
-type LinksJSON struct {
+type PersonalPageJSON struct {
 	Link          string `json:"url"`
 	WatchOnlyLink string `json:"watch_only_url"`
 	Fingerprint   string `json:"fingerprint,omitempty"`
 }
 
-func (p *Personal) Links() LinksJSON {
+func (p *Personal) Links() PersonalPageJSON {
 	at := p.Page()
-	return LinksJSON{at.Url + p.Secrets.Full + "/", at.Url + p.Secrets.WatchOnly + "/", at.Fingerprint}
+	return PersonalPageJSON{at.Url + p.Secrets.Full + "/", at.Url + p.Secrets.WatchOnly + "/", at.Fingerprint}
 }
 
 func (p *Personal) Announce(c *cobra.Command) {

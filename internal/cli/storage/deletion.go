@@ -45,7 +45,7 @@ func (d *Deleting) CarryOut(c *cobra.Command, cl *client.Client, plan *api.Delet
 		}
 		verb = "deleted"
 	}
-	if d.Output == cli.JsonOutput {
+	if d.Output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), d.DeletionOf(plan))
 	}
 	return d.PrintDeletion(c.OutOrStdout(), verb, plan)

@@ -59,7 +59,7 @@ func listingStorage(r *remote.Flags, request *api.UsageRequest, c *cobra.Command
 			if err != nil {
 				return err
 			}
-			if o == cli.JsonOutput {
+			if o == cli.JSON {
 				return cli.WriteJSON(c.OutOrStdout(), usageOf(u))
 			}
 			return printUsage(c.OutOrStdout(), request, u)

@@ -20,6 +20,7 @@ var cosmetic = map[string]bool{
 	"bench": true, "internal/lab/speed": true, "internal/lab/scaling": true, "client": true, "coordinator": true, "internal/lab/local": true, "internal/system/ports": true, "internal/lab/chaos": true, "api": true, "tools": true, ".git": true,
 	"data/internal/glyphgen":   true, // draws the glyphs that are committed
 	"internal/formats/picture": true, // logarithmic axes
+	"internal/system/host":     true, // sizes for people
 	"internal/test":            true,
 }
 
@@ -118,7 +119,8 @@ func TestInexactMathIsSeen(t *testing.T) {
 
 // arithmetic are the packages that compute what enters a model.
 var arithmetic = []string{
-	"convoy/data", "convoy/gradient", "convoy/job", "convoy/kernels", "convoy/nn", "convoy/optim", "convoy/weights",
+	"convoy/data", "convoy/data/internal/digits", "convoy/data/internal/formats", "convoy/data/internal/resize",
+	"convoy/gradient", "convoy/job", "convoy/kernels", "convoy/nn", "convoy/optim", "convoy/weights",
 	"convoy/internal/cluster/compute", "convoy/internal/numeric/fmath", "convoy/internal/numeric/rng", "convoy/internal/cluster/state", "convoy/internal/numeric/tree",
 }
 

@@ -75,7 +75,7 @@ func fetchSet(c *cobra.Command, f inputs.FetchFlags, name string) error {
 	if err != nil {
 		return err
 	}
-	if f.Out.Output == cli.JsonOutput {
+	if f.Out.Output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), FetchJSON{set.Name, dir, got.Files, got.Downloaded, got.Bytes})
 	}
 	what := host.Bytes(got.Bytes) + ": " + strings.Join(got.Downloaded, ", ")

@@ -96,7 +96,7 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 			return err
 		}
 	}
-	if f.out.Output == cli.JsonOutput {
+	if f.out.Output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), importedOf(done.Manifest, done.TestFrom, f.out.Path, done.Skipped))
 	}
 	more := [][]string{{"folder", cli.PathCell(f.out.Path)}}

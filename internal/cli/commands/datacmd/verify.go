@@ -36,7 +36,7 @@ and exits with 1 if it found any.`,
 			if err != nil {
 				return err
 			}
-			if o == cli.JsonOutput {
+			if o == cli.JSON {
 				err = cli.WriteJSON(c.OutOrStdout(), importedOf(m, m.TestFrom(), args[0], bad))
 			} else if len(bad) == 0 {
 				err = printManifest(c.OutOrStdout(), m, m.TestFrom(), [][]string{{"folder", cli.PathCell(args[0] + ", whole")}})

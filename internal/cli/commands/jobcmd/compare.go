@@ -48,7 +48,7 @@ may still be training.`,
 			switch {
 			case err != nil:
 				return err
-			case out.Output == cli.JsonOutput:
+			case out.Output == cli.JSON:
 				return cli.WriteJSON(c.OutOrStdout(), jobs.json())
 			}
 			return jobs.print(c.OutOrStdout())

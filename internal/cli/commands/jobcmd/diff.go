@@ -69,7 +69,7 @@ func diff(c *cobra.Command, o cli.Output, names []string, a, b verify.Side) erro
 		return err
 	}
 	p := DiffOf(names, found)
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		err = cli.WriteJSON(c.OutOrStdout(), p)
 	} else {
 		err = p.Print(c.OutOrStdout())

@@ -27,7 +27,7 @@ interruptions. RUN is the folder of a run, which may still be training.`,
 				if err != nil {
 					return err
 				}
-				if o == cli.JsonOutput {
+				if o == cli.JSON {
 					return cli.WriteJSON(c.OutOrStdout(), epochs)
 				}
 				return follow.PrintHistory(c.OutOrStdout(), epochs)

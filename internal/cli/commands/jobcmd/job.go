@@ -53,7 +53,7 @@ func showPhase(w io.Writer, o cli.Output, s *api.JobStatus, err error) error {
 	switch {
 	case err != nil:
 		return err
-	case o == cli.JsonOutput:
+	case o == cli.JSON:
 		return cli.WriteJSON(w, runs.StatusOf(s))
 	}
 	return printPhase(w, s)

@@ -93,7 +93,7 @@ object on each line.`,
 			return r.WithRun(c, args[0], func(run runs.Run) error {
 				before := uint64(max(0, wanted.from-1)) // needed for the time that the first step took
 				rows := Timed(run.Rows(c.Context(), before), run.Began(), wanted)
-				if o == cli.JsonOutput {
+				if o == cli.JSON {
 					return ledgerJSON(c.OutOrStdout(), rows)
 				}
 				return PrintLedger(c.OutOrStdout(), rows)

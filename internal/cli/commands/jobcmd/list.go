@@ -71,7 +71,7 @@ func (f listFlags) list(c *cobra.Command, r *remote.Flags, names []string) error
 	if err != nil {
 		return failure.Usage(err)
 	}
-	if f.output != cli.JsonOutput && !c.Flags().Changed("limit") && progress.IsTerminal(w) {
+	if f.output != cli.JSON && !c.Flags().Changed("limit") && progress.IsTerminal(w) {
 		q.Limit = terminalJobs
 	}
 	newest := q.Limit > 0 && len(q.Sort) == 0
@@ -84,7 +84,7 @@ func (f listFlags) list(c *cobra.Command, r *remote.Flags, names []string) error
 	}
 	switch {
 	case err != nil:
-	case f.output == cli.JsonOutput:
+	case f.output == cli.JSON:
 		err = writeStatuses(w, jobs)
 	case len(jobs) > 0:
 		err = printJobs(c, jobs, named, len(f.columns) == 0)

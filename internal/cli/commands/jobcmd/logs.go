@@ -48,7 +48,7 @@ type LogLineJSON struct {
 
 func printLogLine(w io.Writer, o cli.Output, l *api.LogLine) error {
 	message := strings.TrimRight(l.GetText(), "\n")
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		return jsonout.Line(w, LogLineJSON{text.Instant(l.GetUnixNanos()), l.GetReplica(), message})
 	}
 	return layout.Printf(w, "%s  %s  %s\n", text.Local(l.GetUnixNanos()), l.GetReplica(), message)

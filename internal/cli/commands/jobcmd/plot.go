@@ -96,7 +96,7 @@ func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.
 
 // printCurves prints what was drawn.
 func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run) error {
-	if out.Output == cli.JsonOutput {
+	if out.Output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), cli.FileJSON{File: out.Path})
 	}
 	rows := [][]string{{"RUN", "STEPS", "LOSS", "EPOCHS", "ACCURACY"}}

@@ -36,7 +36,7 @@ func reportCommand(r *remote.Flags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := file.Write(content); err != nil || out.Output != cli.JsonOutput {
+			if err := file.Write(content); err != nil || out.Output != cli.JSON {
 				return err
 			}
 			return cli.WriteJSON(c.OutOrStdout(), cli.FileJSON{File: out.Path})

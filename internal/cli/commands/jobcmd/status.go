@@ -33,7 +33,7 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if why && o != cli.JsonOutput {
+				if why && o != cli.JSON {
 					if _, local := run.Source().(*runs.Folders); local && (s.Reason == "" || s.Phase.Ended()) {
 						return layout.Printf(c.OutOrStdout(), "run %s is %s: its folder does not record where the time of a step goes, but the page of `coordinator train --web` shows it\n", s.Job, text.Phase(s.Phase))
 					}
@@ -50,7 +50,7 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 
 func showStatus(c *cobra.Command, from runs.Source, o cli.Output, s *api.JobStatus, about runs.DataJSON) error {
 	w, advice := c.OutOrStdout(), runs.Advice(s, from.Rows(c.Context(), s.GetJob(), 0))
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		j := runs.StatusOf(s)
 		j.DataJSON, j.Advice = about, advice
 		return cli.WriteJSON(w, j)

@@ -92,7 +92,7 @@ func submit(c *cobra.Command, cl *client.Client, in source.Job, o cli.Output, x 
 		}
 		return watch(c, cl, s.GetJob(), o, x, about.TestSource)
 	}
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		return showStatus(c, cl, o, s, about)
 	}
 	if _, err := fmt.Fprintln(c.OutOrStdout(), s.GetJob()); err != nil {
@@ -122,7 +122,7 @@ type DryRunJSON struct {
 // recipe are comments.
 func printDryRun(w io.Writer, o cli.Output, job source.Job) error {
 	recipe := job.Recipe.Canonical()
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		return cli.WriteJSON(w, DryRunJSON{string(job.File.YAML()), recipe, job.Recipe.Hash().String(), runs.AboutSet(job.Set)})
 	}
 	pretty, err := json.MarshalIndent(json.RawMessage(recipe), "# ", "  ")

@@ -74,7 +74,7 @@ func submitSweep(c *cobra.Command, cl *client.Client, sweep source.Sweep, o cli.
 		return err
 	case watching:
 		return watchSweep(c, cl, s, o, x)
-	case o == cli.JsonOutput:
+	case o == cli.JSON:
 		return follow.PrintSweep(c.OutOrStdout(), o, s)
 	}
 	if _, err := fmt.Fprintln(c.OutOrStdout(), s.GetSweep()); err != nil {
@@ -108,7 +108,7 @@ func printTrials(w io.Writer, o cli.Output, s source.Sweep) error {
 		trials = append(trials, plannedTrialJSON{i + 1, runs.SettingsJSON(s.Keys, values), DryRunJSON{string(j.File.YAML()), j.Recipe.Canonical(), hash, runs.AboutSet(j.Set)}})
 		rows.Add(i+1, values, text.Short(hash))
 	}
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		return cli.WriteJSON(w, PlannedSweepJSON{plan.Name, plan.Metric, plan.Keys, plan.Rungs, trials})
 	}
 	if err := rows.Print(w); err != nil {

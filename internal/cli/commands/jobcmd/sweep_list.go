@@ -34,7 +34,7 @@ func jobSweepListCommand(r *remote.Flags) *cobra.Command {
 			sweeps, err := findSweeps(c, r, names, limit)
 			switch {
 			case err != nil:
-			case o == cli.JsonOutput:
+			case o == cli.JSON:
 				err = cli.WriteJSON(c.OutOrStdout(), sweepSummaries(sweeps))
 			case len(sweeps) > 0:
 				err = printSweeps(c.OutOrStdout(), sweeps)

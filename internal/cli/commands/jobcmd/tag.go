@@ -64,7 +64,7 @@ func changeLabels(c *cobra.Command, r *remote.Flags, o cli.Output, change *api.J
 	if err != nil {
 		return fmt.Errorf("tags and notes of %s: %w", platform.Quote(change.Job), err)
 	}
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), now)
 	}
 	rows := [][]string{{"job", printable.Text(now.Job)}, {"tags", printable.Text(strings.Join(now.Tags, ","))}}

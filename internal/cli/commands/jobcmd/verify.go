@@ -89,7 +89,7 @@ func (f verifyFlags) verify(c *cobra.Command, name string, run verify.Run, pool 
 		return fmt.Errorf("verify %s: %w", name, err)
 	}
 	v := VerdictOf(name, report)
-	if f.output == cli.JsonOutput {
+	if f.output == cli.JSON {
 		err = cli.WriteJSON(c.OutOrStdout(), v)
 	} else {
 		err = v.Print(c.OutOrStdout())

@@ -115,7 +115,7 @@ func (f *webFlags) serve(c *cobra.Command, ring *keys.Ring, shown *web.Page, cl 
 			return orRunsHere(err, "job", "web", "runs")
 		}
 	}
-	if f.output != cli.JsonOutput {
+	if f.output != cli.JSON {
 		p.Announce(c)
 	} else if err := cli.WriteJSON(c.OutOrStdout(), p.Links()); err != nil {
 		return err

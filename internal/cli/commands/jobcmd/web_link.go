@@ -50,7 +50,7 @@ func (f *webFlags) printLinks(c *cobra.Command, cl *client.Client, ring *keys.Ri
 	if len(links.Pages) == 0 {
 		return errors.New("no coordinator serves a page that this machine can reach: leave out --link to serve one here, or start the coordinators with --http :" + page.Port)
 	}
-	if f.output == cli.JsonOutput {
+	if f.output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), links)
 	}
 	for _, p := range links.Pages {

@@ -59,7 +59,7 @@ cluster's job the command downloads the examples that it evaluates.` + networkHe
 				switch {
 				case err != nil:
 					return err
-				case f.output == cli.JsonOutput:
+				case f.output == cli.JSON:
 					return cli.WriteJSON(c.OutOrStdout(), r.json())
 				}
 				return r.print(c.OutOrStdout())
@@ -82,7 +82,7 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, set *data.Set
 			return r, failure.Usage(err)
 		}
 	}
-	if n := int64(t.Net.Classes()); f.output == cli.JsonOutput {
+	if n := int64(t.Net.Classes()); f.output == cli.JSON {
 		const perCell = 40 // bytes: the number, and its text with and without indentation
 		if err := t.Afford(fmt.Sprintf("the confusion matrix of %d classes in JSON", n), perCell*n*n, "leave out -o json"); err != nil {
 			return r, err

@@ -34,7 +34,7 @@ ten classes, and the default learning rate.`,
 				list = append(list, s)
 				rows = append(rows, []string{m.Name, m.Input.String(), text.Grouped(s.Params), text.Grouped(s.MACs), fmt.Sprint(s.Defaults.LR), m.Doc})
 			}
-			if o == cli.JsonOutput {
+			if o == cli.JSON {
 				return cli.WriteJSON(c.OutOrStdout(), list)
 			}
 			return (&layout.Table{Wrapped: []string{"ABOUT"}, Second: "ABOUT"}).Print(c.OutOrStdout(), rows)

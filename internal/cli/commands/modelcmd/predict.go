@@ -121,7 +121,7 @@ type classJSON struct {
 }
 
 func printPredictions(w io.Writer, o cli.Output, list []inspect.Classified) error {
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		all := make([]PredictionJSON, len(list))
 		for i, p := range list {
 			all[i] = PredictionJSON{Image: p.Path, Height: p.Height, Width: p.Width, Turned: p.Turned, Background: p.Background, Inverted: p.Inverted}

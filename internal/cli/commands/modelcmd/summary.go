@@ -81,7 +81,7 @@ memory. With --batch the command also shows the memory that training takes.`,
 			if err != nil {
 				return failure.Usage(err)
 			}
-			if o == cli.JsonOutput {
+			if o == cli.JSON {
 				return cli.WriteJSON(c.OutOrStdout(), sum)
 			}
 			return printSummary(c.OutOrStdout(), sum)

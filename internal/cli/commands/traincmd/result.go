@@ -16,7 +16,7 @@ import (
 )
 
 func printResult(w io.Writer, o cli.Output, res *train.Result) error {
-	if o == cli.JsonOutput {
+	if o == cli.JSON {
 		return cli.WriteJSON(w, res.Summary)
 	}
 	if err := follow.PrintHistory(w, res.History); err != nil {
