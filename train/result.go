@@ -40,7 +40,7 @@ type (
 // result returns the result of a finished job whose files go to dir. speed is in images a
 // second, 0 if it was not measured.
 func (r *run) result(c localCluster, dir string, s *api.JobStatus, speed float64) (*Result, error) {
-	h, err := runs.HistoryOf(c.life, c.Client, s)
+	h, err := runs.HistoryFrom(s, c.Rows(c.life, s.GetJob(), 0))
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ type endedTrial struct {
 
 // results returns the trials of a sweep that has ended, or none if their folders are written.
 func (s *sweepRun) results(c localCluster, r *api.SweepRecord) (all []endedTrial, err error) {
-	if _, err := os.Stat(filepath.Join(s.Dir, rundir.Table)); err == nil {
+	if rundir.Exists(filepath.Join(s.Dir, rundir.Table)) {
 		return nil, nil
 	}
 	for i, trial := range r.GetTrials() {

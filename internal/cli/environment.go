@@ -2,6 +2,7 @@ package cli
 
 import (
 	"os"
+	"os/user"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -48,4 +49,15 @@ func FromEnvironment(flags *pflag.FlagSet) (err error) {
 		})
 	}
 	return err
+}
+
+// UserName is the owner of the jobs that this process submits.
+func UserName() string {
+	if name := os.Getenv("CONVOY_USER"); name != "" {
+		return name
+	}
+	if u, err := user.Current(); err == nil {
+		return u.Username
+	}
+	return ""
 }

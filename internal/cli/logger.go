@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 
@@ -28,17 +29,11 @@ func (l Logging) Open() (*zap.Logger, error) {
 	return log, failure.Usage(err)
 }
 
+var levels = map[string]zapcore.Level{"debug": zapcore.DebugLevel, "info": zapcore.InfoLevel, "warn": zapcore.WarnLevel, "error": zapcore.ErrorLevel}
+
 func newLogger(to zapcore.WriteSyncer, terminal bool, format, level string) (*zap.Logger, error) {
-	at := zapcore.InfoLevel
-	switch level {
-	case "", "info":
-	case "debug":
-		at = zapcore.DebugLevel
-	case "warn":
-		at = zapcore.WarnLevel
-	case "error":
-		at = zapcore.ErrorLevel
-	default:
+	at, known := levels[cmp.Or(level, "info")]
+	if !known {
 		return nil, fmt.Errorf("log level %q is unknown: use debug, info, warn or error", level)
 	}
 	var encoder zapcore.Encoder

@@ -12,7 +12,89 @@ import (
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 )
+
+// The formats of a command's result.
+const (
+	Text = "text"
+	Wide = "wide" // text without a limit to its width
+	JSON = "json"
+)
+
+// Formats lists the values of --output.
+func Formats() []string { return []string{Text, Wide, JSON} }
+
+// Output is the -o flag of commands whose output programs can read.
+type Output string
+
+// Flag gives c the flag --output. Its letter is -o, unless another flag has that.
+func (o *Output) Flag(c *cobra.Command) {
+	letter := "o"
+	if c.Flags().ShorthandLookup(letter) != nil {
+		letter = ""
+	}
+	*o = Text
+	c.Flags().VarP(value{"format", func() string { return string(*o) }, func(s string) error {
+		if !slices.Contains(Formats(), s) {
+			return errors.New("want text, wide or json")
+		}
+		*o = Output(s)
+		return nil
+	}}, "output", letter, "text, wide or json")
+}
+
+// With returns c with the flag --output.
+func (o *Output) With(c *cobra.Command) *cobra.Command {
+	o.Flag(c)
+	return c
+}
+
+// fit makes the streams of a command with --output wrap long lines. Servers and the scripts for
+// completion have no such flag: only their stderr becomes a Screen.
+func fit(c *cobra.Command) {
+	f := c.Flags().Lookup("output")
+	if f == nil {
+		c.SetErr(layout.Screen{Stream: c.ErrOrStderr(), Width: layout.Unlimited})
+		return
+	}
+	width, notes := layout.Room(c.OutOrStdout()), layout.Fitted(c.ErrOrStderr())
+	if f.Value.String() == Wide {
+		width, notes.Width = layout.Unlimited, layout.Unlimited
+	}
+	c.SetOut(layout.Screen{Stream: c.OutOrStdout(), Width: width, Notes: notes})
+	c.SetErr(notes)
+}
+
+// asksForJSON reports whether a command line has -o json, even if its other flags are wrong.
+func asksForJSON(args []string) bool {
+	for i, arg := range args {
+		if arg == JSON && i > 0 {
+			arg = args[i-1] + "=" + arg
+		}
+		if slices.Contains([]string{"-ojson", "-o=json", "--output=json"}, arg) {
+			return true
+		}
+	}
+	return false
+}
+
+// jsonError is the error of a command line with -o json.
+type jsonError struct{ error }
+
+func (e jsonError) Unwrap() error { return e.error }
+
+// Failure is the last line on stderr of a command with -o json that fails. It is not on stdout,
+// where scripts would take it for a result.
+type Failure struct {
+	Error    string `json:"error"`
+	Message  string `json:"message"`
+	ExitCode int    `json:"exit_code"`
+}
+
+var errorNames = map[int]string{
+	failed: "failed", badInput: "bad_input", unreachable: "unreachable", cancelled: "cancelled", interrupted: "interrupted",
+}
 
 // Print prints a result as JSON, or else a line of text about it.
 func (o Output) Print(c *cobra.Command, result any, format string, args ...any) error {
@@ -20,6 +102,14 @@ func (o Output) Print(c *cobra.Command, result any, format string, args ...any) 
 		return WriteJSON(c.OutOrStdout(), result)
 	}
 	return layout.Printf(c.OutOrStdout(), format+"\n", args...)
+}
+
+// Show prints a result as JSON, or else calls asText.
+func (o Output) Show(c *cobra.Command, result any, asText func(io.Writer) error) error {
+	if o == JSON {
+		return WriteJSON(c.OutOrStdout(), result)
+	}
+	return asText(c.OutOrStdout())
 }
 
 // Destination is the -o flag of commands that write a file or a folder. It takes a path, a
@@ -62,6 +152,33 @@ func Table(w io.Writer, rows [][]string, wrapped ...string) error {
 	return (&layout.Table{Wrapped: wrapped}).Print(w, rows)
 }
 
+// A Printer prints the parts of a text until one fails.
+type Printer struct {
+	To  io.Writer
+	Err error // of that part
+}
+
+// Printf prints as fmt.Fprintf does.
+func (p *Printer) Printf(format string, args ...any) {
+	if p.Err == nil {
+		_, p.Err = fmt.Fprintf(p.To, format, args...)
+	}
+}
+
+// Table prints rows below the first one, which has the headings.
+func (p *Printer) Table(t layout.Table, rows [][]string) {
+	if p.Err == nil {
+		p.Err = t.Print(p.To, rows)
+	}
+}
+
+// Pairs prints rows of a label and a value.
+func (p *Printer) Pairs(rows [][]string) {
+	if p.Err == nil {
+		p.Err = layout.Pairs(p.To, rows)
+	}
+}
+
 // SideBySide prints a table with a column for each run. If their names do not fit one line, the
 // columns get numbers, and a list above has the names.
 func SideBySide(w io.Writer, rows [][]string) error {
@@ -79,9 +196,6 @@ func SideBySide(w io.Writer, rows [][]string) error {
 	}
 	return Table(w, rows, names...)
 }
-
-// PathCell returns a path as a value for layout.Pairs.
-func PathCell(path string) string { return layout.Whole(path) }
 
 // TimeCell returns a time for a table. It has seconds only with -o wide.
 func TimeCell(w io.Writer, unixNanos int64) string {
@@ -102,12 +216,11 @@ func Note(c *cobra.Command, text string) {
 
 // PrintNotes prints the decisions that were made while the set's files were read.
 func PrintNotes(w io.Writer, notes []string) error {
+	out := Printer{To: w}
 	for _, note := range notes {
-		if err := layout.Printf(w, "note: %s\n", note); err != nil {
-			return err
-		}
+		out.Printf("note: %s\n", printable.Text(note))
 	}
-	return nil
+	return out.Err
 }
 
 // NumberOf returns n with a noun in the singular or the plural.

@@ -22,7 +22,7 @@ type Build struct {
 // Version returns the command that prints the release.
 func Version(program string) *cobra.Command {
 	var output Output
-	c := &cobra.Command{
+	return output.With(&cobra.Command{
 		Use:     "version",
 		Short:   "Print the release and its arithmetic version",
 		Long:    "Prints the release, the Go release that built it, and the arithmetic version. All\nprocesses of a cluster must have the same one, because the model's bits depend on it.",
@@ -32,9 +32,7 @@ func Version(program string) *cobra.Command {
 			b := Build{program, Release(), job.ArithmeticVersion, runtime.Version(), runtime.GOOS, runtime.GOARCH}
 			return output.Print(c, b, "%s %s, arithmetic version %d, %s %s/%s", b.Program, b.Release, b.ArithmeticVersion, b.Go, b.OS, b.Arch)
 		},
-	}
-	output.Flag(c)
-	return c
+	})
 }
 
 // version is that of tools/version.sh. The linker sets it for packages and images.

@@ -100,7 +100,7 @@ func (f *Finder) Runs(ctx context.Context, names ...string) (list []Listed, err 
 func (f *Finder) Sweep(ctx context.Context, name string) (from Source, r *api.SweepRecord, err error) {
 	r, err = find(f, name, func() (*api.SweepRecord, error) {
 		dir := filepath.Clean(name)
-		if !rundir.IsSweep(dir) && (trialAt(dir) != nil || exists(dir) && !IsFolder(dir)) {
+		if !rundir.IsSweep(dir) && (trialAt(dir) != nil || rundir.Exists(dir) && !IsFolder(dir)) {
 			dir = filepath.Dir(dir)
 		}
 		if !rundir.IsSweep(dir) {
@@ -174,7 +174,7 @@ func IsPath(name string) bool {
 // find decides between the disk and the cluster. A folder or file without runs, such as a data
 // set, does not hide a job of the same name.
 func find[T any](f *Finder, name string, onDisk func() (T, error), inCluster func(*client.Client) (T, error)) (found T, err error) {
-	if IsPath(name) || exists(name) && hasRuns(name) {
+	if IsPath(name) || rundir.Exists(name) && hasRuns(name) {
 		return onDisk()
 	}
 	if f.client == nil {
@@ -183,7 +183,7 @@ func find[T any](f *Finder, name string, onDisk func() (T, error), inCluster fun
 	if err == nil {
 		found, err = inCluster(f.client)
 	}
-	if exists(name) && NotInCluster(err) {
+	if rundir.Exists(name) && NotInCluster(err) {
 		return onDisk()
 	}
 	return found, err

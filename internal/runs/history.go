@@ -1,7 +1,6 @@
 package runs
 
 import (
-	"context"
 	"fmt"
 	"iter"
 	"path/filepath"
@@ -33,11 +32,7 @@ type History struct {
 	epochs []ledger.Epoch
 }
 
-// HistoryOf reads the ledger of a job.
-func HistoryOf(ctx context.Context, cl Source, s *api.JobStatus) (History, error) {
-	return HistoryFrom(s, cl.Rows(ctx, s.GetJob(), 0))
-}
-
+// HistoryFrom reads the rows of a job's ledger.
 func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h History, err error) {
 	if h.recipe, err = job.ParseRecipe([]byte(s.GetRecipe())); err != nil {
 		return h, fmt.Errorf("job %s: %w", s.GetJob(), err)

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/internal/cluster/ledger"
+	"convoy/internal/formats/jsonout"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -76,9 +78,9 @@ func folderAt(path string) (*folder, error) {
 		return nil, nil
 	case MadeByTrain(path):
 		return runAt(path), nil
-	case exists(rundir.Ledger(path)):
+	case rundir.Exists(rundir.Ledger(path)):
 		return jobAt(path), nil
-	case exists(filepath.Join(path, rundir.Model)) && len(scan(context.Background(), path).runs) == 0: // a partial copy of a run
+	case rundir.Exists(filepath.Join(path, rundir.Model)) && len(scan(context.Background(), path).runs) == 0: // a partial copy of a run
 		return runAt(path), nil
 	}
 	return nil, nil
@@ -93,13 +95,13 @@ func fileAt(path string) (*folder, error) {
 		return nil, nil
 	case keeper == "run":
 		return folderAt(dir)
-	case exists(rundir.Ledger(dir)) && (path == rundir.Ledger(dir) || path == rundir.Events(dir)):
+	case rundir.Exists(rundir.Ledger(dir)) && (path == rundir.Ledger(dir) || path == rundir.Events(dir)):
 		return jobAt(dir), nil
 	case ledger.Is(path):
 		return &folder{dir: path, home: dir, file: path}, nil
 	}
 	run := &folder{dir: path, home: dir}
-	if job := filepath.Dir(dir); dir == rundir.Checkpoints(job) && exists(rundir.Ledger(job)) {
+	if job := filepath.Dir(dir); dir == rundir.Checkpoints(job) && rundir.Exists(rundir.Ledger(job)) {
 		run = jobAt(job)
 	} else if rundir.Keeper(dir, name) == "run" {
 		run = cmp.Or(trialAt(dir), runAt(dir))
@@ -137,7 +139,7 @@ func trialsIn(dir string) (trials []*folder, err error) {
 			dir: TrialFolder(dir, i+1, len(plan.Trials)), home: dir, plan: &plan, number: i + 1,
 			job: rundir.Job(dir, job.TrialID(plan.ID(), i+1, len(plan.Trials))),
 		}
-		if own := rundir.Job(t.dir, filepath.Base(t.job)); !exists(t.job) && exists(own) {
+		if own := rundir.Job(t.dir, filepath.Base(t.job)); !rundir.Exists(t.job) && rundir.Exists(own) {
 			t.job = own
 		}
 		trials = append(trials, t)
@@ -161,7 +163,7 @@ func hasRuns(path string) bool {
 		return err == nil || ledger.Is(path) || rundir.Keeper(filepath.Dir(path), filepath.Base(path)) != ""
 	}
 	found := scan(context.Background(), path)
-	return len(found.runs)+len(found.damaged) > 0 || exists(filepath.Join(path, rundir.Jobs)) || exists(rundir.Ledger(path)) || exists(filepath.Join(path, rundir.Model))
+	return len(found.runs)+len(found.damaged) > 0 || rundir.Exists(filepath.Join(path, rundir.Jobs)) || rundir.Exists(rundir.Ledger(path)) || rundir.Exists(filepath.Join(path, rundir.Model))
 }
 
 // A scanner collects the runs in and below folders.
@@ -260,13 +262,8 @@ func IsFolder(path string) bool {
 // MadeByTrain reports whether dir is a run, even a damaged one. A job.yaml is not enough,
 // because users keep their own beside their runs.
 func MadeByTrain(dir string) bool {
-	has := func(name string) bool { return exists(filepath.Join(dir, name)) }
+	has := func(name string) bool { return rundir.Exists(filepath.Join(dir, name)) }
 	return has(rundir.JobFile) && (has(rundir.Result) || has(rundir.Raft) || has(rundir.About)) || has(rundir.About) && has(rundir.Raft)
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
 
 // modified returns when a file was written, in Unix nanoseconds; 0 if there is none.
@@ -276,4 +273,19 @@ func modified(path string) int64 {
 		return 0
 	}
 	return info.ModTime().UnixNano()
+}
+
+func Resumable(dir string) bool { return rundir.IsRun(dir) || rundir.IsSweep(dir) }
+
+func WriteJSONFile(path string, v any) error {
+	var b bytes.Buffer
+	if err := jsonout.Write(&b, v); err != nil {
+		return err
+	}
+	return WriteFile(path, b.Bytes())
+}
+
+// WriteFile replaces a small file. After a crash the file is old or new, never partial.
+func WriteFile(path string, content []byte) error {
+	return platform.WriteFile(path, content, 0o644)
 }

@@ -13,6 +13,14 @@ import (
 	"convoy/api"
 )
 
+// If returns value if it exists, and otherwise "".
+func If(exists bool, value string) string {
+	if !exists {
+		return ""
+	}
+	return value
+}
+
 // Of returns a count with its total: 3/10.
 func Of[N uint32 | uint64](n, total N) string { return fmt.Sprintf("%d/%d", n, total) }
 
@@ -24,35 +32,15 @@ func Loss(loss float64) string {
 	return fmt.Sprintf("%.4f", loss)
 }
 
-func TrainLoss(s *api.JobStatus) string {
-	if !s.GetHasTrainLoss() {
-		return ""
-	}
-	return Loss(s.GetTrainLoss())
-}
+func TrainLoss(s *api.JobStatus) string { return If(s.GetHasTrainLoss(), Loss(s.GetTrainLoss())) }
 
-func Accuracy(s *api.JobStatus) string {
-	if !s.GetHasTest() {
-		return ""
-	}
-	return Percent(s.GetTestAccuracy())
-}
+func Accuracy(s *api.JobStatus) string { return If(s.GetHasTest(), Percent(s.GetTestAccuracy())) }
 
 // Top5 returns the share of test examples whose label is among the five most likely, "" if
 // there are only five classes or fewer.
-func Top5(s *api.JobStatus) string {
-	if !s.GetHasTestTop5() {
-		return ""
-	}
-	return Percent(s.GetTestTop5())
-}
+func Top5(s *api.JobStatus) string { return If(s.GetHasTestTop5(), Percent(s.GetTestTop5())) }
 
-func TestLoss(s *api.JobStatus) string {
-	if !s.GetHasTest() {
-		return ""
-	}
-	return Loss(s.GetTestLoss())
-}
+func TestLoss(s *api.JobStatus) string { return If(s.GetHasTest(), Loss(s.GetTestLoss())) }
 
 func Percent(share float64) string { return fmt.Sprintf("%.2f %%", 100*share) }
 
@@ -65,18 +53,12 @@ func Rate(perSecond float64) string {
 
 // At returns a digest with the step of its state.
 func At(digest string, step uint64) string {
-	if digest == "" {
-		return ""
-	}
-	return fmt.Sprintf("%s (state %d)", digest, step)
+	return If(digest != "", fmt.Sprintf("%s (state %d)", digest, step))
 }
 
 // Span returns a half-open range by its first and last number.
 func Span(low, high uint32) string {
-	if low == high {
-		return ""
-	}
-	return fmt.Sprintf("%d-%d", low, high-1)
+	return If(low != high, fmt.Sprintf("%d-%d", low, high-1))
 }
 
 // Short shortens a digest for a table.
@@ -89,10 +71,7 @@ func Short(digest string) string {
 
 // Local returns a time in this machine's time zone.
 func Local(unixNanos int64) string {
-	if unixNanos == 0 {
-		return ""
-	}
-	return time.Unix(0, unixNanos).Format("2006-01-02 15:04:05")
+	return If(unixNanos != 0, time.Unix(0, unixNanos).Format("2006-01-02 15:04:05"))
 }
 
 // Phase returns the name of a phase.
@@ -100,10 +79,7 @@ func Phase(p api.Phase) string { return p.Name() }
 
 // Instant returns a time in RFC 3339 and UTC.
 func Instant(unixNanos int64) string {
-	if unixNanos == 0 {
-		return ""
-	}
-	return time.Unix(0, unixNanos).UTC().Format(time.RFC3339Nano)
+	return If(unixNanos != 0, time.Unix(0, unixNanos).UTC().Format(time.RFC3339Nano))
 }
 
 // Grouped writes n with commas between groups of three digits, and 0 as "".
@@ -150,4 +126,14 @@ func SweepPhase(r *api.SweepRecord) string {
 		return "failed"
 	}
 	return "finished"
+}
+
+// Significant writes a measurement with three significant digits and no exponent. It keeps all
+// digits before the point, and at most two after it.
+func Significant(x float64) string {
+	decimals := 2
+	for limit := 10.0; decimals > 0 && x >= limit; limit *= 10 {
+		decimals--
+	}
+	return strconv.FormatFloat(x, 'f', decimals, 64)
 }

@@ -1,10 +1,19 @@
 package web
 
 import (
+	"context"
+	"errors"
+	"time"
+
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
 	"convoy/internal/jobs/query"
+	"convoy/internal/runs"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
 // jobView has the data of a job's views. Each fills in its own fields, and a report all.
@@ -56,4 +65,107 @@ func (v *visit) compare(ids []string) view {
 	}
 	c := comparison{v, v.curves("Curves", runsOf(jobs...)), query.Differing(jobs)}
 	return view{"Comparison", c, []string{"compare", "curves", "differences"}}
+}
+
+// Report returns all views of a job as one file. It draws the newest checkpoint or the best one.
+// If that fails, the file says why.
+func Report(ctx context.Context, source runs.Source, job string, best bool) ([]byte, error) {
+	j, err := source.Status(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	shown := proto.CloneOf(j)
+	shown.Job = printable.Text(j.Job) // that of a run is its folder
+	v := &visit{Static: true}
+	d := &jobView{visit: v, Run: run{JobStatus: shown, History: new(history)}}
+	if err := source.Logs(ctx, j.Job, false, d.Log.add); err != nil && !errors.Is(err, runs.ErrNoLog) {
+		return nil, err
+	}
+	for row, err := range source.Rows(ctx, j.Job, 0) {
+		if err != nil {
+			return nil, err
+		}
+		d.Run.History.add(row)
+		d.Ledger.Rows = keepLast(d.Ledger.Rows, row, pageRows)
+		d.Ledger.Pager.Total++
+	}
+	d.Curves = v.curves("Curves", []run{d.Run})
+	var loaded download
+	if err = loaded.renew(ctx, source, j, best); err == nil {
+		d.Network.Drawing, err = loaded.model.draw("", 0)
+	}
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	if err != nil {
+		d.Network.Note = "The network is not drawn: " + err.Error()
+	}
+	return v.document(view{shown.Job, d, []string{"job", "curves", "timing", "network", "results", "log", "ledger"}})
+}
+
+// run is a job as templates see it.
+type run struct {
+	*api.JobStatus
+	Index   int      // chooses its colour and dashes
+	History *history // nil unless its curves are shown
+}
+
+func runsOf(jobs ...*api.JobStatus) (runs []run) {
+	for i, j := range jobs {
+		runs = append(runs, run{JobStatus: j, Index: i})
+	}
+	return runs
+}
+
+func (r run) Paused() bool { return r.Phase == api.Phase_PHASE_PAUSED }
+
+// Left estimates the time to the end, "" if the job takes no steps.
+func (r run) Left() string {
+	recipe, err := job.ParseRecipe([]byte(r.Recipe))
+	if err != nil || r.Phase != api.Phase_PHASE_RUNNING || r.Workers == 0 || r.ImagesPerSecond <= 0 {
+		return ""
+	}
+	epochs := (float64(r.TrainingStepsTotal) - float64(r.TrainingSteps)) / float64(recipe.Sequence().TrainingPerEpoch())
+	seconds := min(epochs*float64(recipe.Data.Train)/r.ImagesPerSecond, 1e9)
+	return text.Roughly(time.Duration(seconds * float64(time.Second)))
+}
+
+// Took returns the time from start to end, "" if there is none.
+func (r run) Took() string {
+	if r.StartedUnixNanos == 0 || r.EndedUnixNanos == 0 {
+		return ""
+	}
+	return text.Roughly(time.Duration(r.EndedUnixNanos - r.StartedUnixNanos))
+}
+
+// BestEpoch returns the epoch by which the job chooses its best checkpoint, or else the most
+// accurate one. It is nil before the first evaluation.
+func (r run) BestEpoch() *epoch {
+	switch h := r.History; {
+	case len(h.Epochs) == 0:
+		return nil
+	case h.leastLoss.Epoch == r.Best.GetEpoch():
+		return &h.leastLoss
+	default:
+		return &h.mostAccurate
+	}
+}
+
+// bar is a worker's mean step. The ends of its parts are in percent of the longest bar.
+type bar struct {
+	*api.WorkerTiming
+	ComputeEnd, SendEnd, WaitEnd int
+}
+
+func (r run) Bars() (bars []bar) {
+	longest := 1e-9
+	for _, w := range r.Timing.GetWorkers() {
+		longest = max(longest, w.ComputeSeconds+w.SendSeconds+w.WaitSeconds)
+	}
+	at := func(seconds float64) int { return int(100*seconds/longest + 0.5) }
+	for _, w := range r.Timing.GetWorkers() {
+		sent := w.ComputeSeconds + w.SendSeconds
+		bars = append(bars, bar{w, at(w.ComputeSeconds), at(sent), at(sent + w.WaitSeconds)})
+	}
+	return bars
 }

@@ -54,17 +54,15 @@ func (t *TrialTable) Add(trial any, values []string, cells ...string) {
 
 // Print prints the table, and below it pairs of a label and a text.
 func (t *TrialTable) Print(w io.Writer, below ...[]string) error {
-	if err := (&layout.Table{Optional: []string{"DIGEST"}, Second: "EPOCHS"}).Print(w, t.rows); err != nil {
-		return err
-	}
-	if _, err := fmt.Fprintln(w); err != nil {
-		return err
-	}
+	out := cli.Printer{To: w}
+	out.Table(layout.Table{Optional: []string{"DIGEST"}, Second: "EPOCHS"}, t.rows)
+	out.Printf("\n")
 	var rows [][]string
 	for i, v := range t.long {
 		rows = append(rows, []string{fmt.Sprintf("(%d)", i+1), v})
 	}
-	return layout.Pairs(w, append(rows, below...))
+	out.Pairs(append(rows, below...))
+	return out.Err
 }
 
 // TrialFigures returns a trial's test accuracy and loss, or empty texts.

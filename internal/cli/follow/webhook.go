@@ -118,15 +118,9 @@ func postEnd(ctx context.Context, to *webhook.Sender, s *api.JobStatus, rows ite
 func endText(s *api.JobStatus) string {
 	literal := func(words string) string { return webhook.Literal(fmt.Sprintf("%.500s", printable.Text(words))) }
 	line := "Job " + literal(s.GetJob())
-	if s.GetOwner() != "" {
-		line += " of " + literal(s.GetOwner())
-	}
+	line += text.If(s.GetOwner() != "", " of "+literal(s.GetOwner()))
 	line += fmt.Sprintf(": %s at step %d of %d", s.GetPhase().Name(), s.GetStep(), s.GetSteps())
-	if s.GetHasTest() {
-		line += ", test accuracy " + text.Percent(s.GetTestAccuracy())
-	}
-	if s.GetReason() != "" {
-		line += ": " + literal(s.GetReason())
-	}
+	line += text.If(s.GetHasTest(), ", test accuracy "+text.Percent(s.GetTestAccuracy()))
+	line += text.If(s.GetReason() != "", ": "+literal(s.GetReason()))
 	return line
 }

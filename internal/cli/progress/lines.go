@@ -59,34 +59,18 @@ func (l *lines) Close() error { return nil }
 // line writes how far the training is.
 func line(s *api.JobStatus, left time.Duration) string {
 	out := fmt.Sprintf("epoch %s  step %s", text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()))
-	if t := text.TrainLoss(s); t != "" {
-		out += "  loss " + t
-	}
+	out += text.If(s.GetHasTrainLoss(), "  loss "+text.TrainLoss(s))
 	if t := text.Rate(s.GetImagesPerSecond()); t != "" {
 		out += "  " + t + " images/s"
 	}
-	if left > 0 {
-		out += "  " + text.Roughly(left) + " left"
-	}
-	switch s.GetPhase() {
-	case api.Phase_PHASE_RUNNING:
-	default:
-		out += "  " + text.Phase(s.GetPhase())
-	}
-	if s.GetReason() != "" {
-		out += "  (" + printable.Text(s.GetReason()) + ")"
-	}
+	out += text.If(left > 0, "  "+text.Roughly(left)+" left")
+	out += text.If(s.GetPhase() != api.Phase_PHASE_RUNNING, "  "+text.Phase(s.GetPhase()))
+	out += text.If(s.GetReason() != "", "  ("+printable.Text(s.GetReason())+")")
 	return out
 }
 
 // testLine writes the results of the last evaluation, "" if there is none.
 func testLine(s *api.JobStatus) string {
-	if !s.GetHasTest() {
-		return ""
-	}
-	out := "  test loss " + text.TestLoss(s) + "  accuracy " + text.Accuracy(s)
-	if t := text.Top5(s); t != "" {
-		out += "  top-5 " + t
-	}
-	return out
+	top5 := text.If(s.GetHasTestTop5(), "  top-5 "+text.Top5(s))
+	return text.If(s.GetHasTest(), "  test loss "+text.TestLoss(s)+"  accuracy "+text.Accuracy(s)+top5)
 }

@@ -163,9 +163,4 @@ func (v *view) bar(width int) (bar []span) {
 	return append(bar, span{faint, strings.Repeat("░", cells-len(bar))}, span{plain, percent})
 }
 
-func leftText(d time.Duration) string {
-	if d <= 0 {
-		return ""
-	}
-	return text.Roughly(d)
-}
+func leftText(d time.Duration) string { return text.If(d > 0, text.Roughly(d)) }

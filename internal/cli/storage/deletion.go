@@ -45,10 +45,7 @@ func (d *Deleting) CarryOut(c *cobra.Command, cl *client.Client, plan *api.Delet
 		}
 		verb = "deleted"
 	}
-	if d.Output == cli.JSON {
-		return cli.WriteJSON(c.OutOrStdout(), d.DeletionOf(plan))
-	}
-	return d.PrintDeletion(c.OutOrStdout(), verb, plan)
+	return d.Show(c, d.DeletionOf(plan), func(w io.Writer) error { return d.PrintDeletion(w, verb, plan) })
 }
 
 // Confirm shows a plan on stderr, and returns nil if the user agrees.

@@ -59,19 +59,14 @@ func listingStorage(r *remote.Flags, request *api.UsageRequest, c *cobra.Command
 			if err != nil {
 				return err
 			}
-			if o == cli.JSON {
-				return cli.WriteJSON(c.OutOrStdout(), usageOf(u))
-			}
-			return printUsage(c.OutOrStdout(), request, u)
+			return o.Show(c, usageOf(u), func(w io.Writer) error { return printUsage(w, request, u) })
 		})
 	}
 	return c
 }
 
 func printUsage(w io.Writer, request *api.UsageRequest, u *api.UsageResponse) error {
-	if err := printStored(w, u.Jobs, u.Sets); err != nil {
-		return err
-	}
+	out := cli.Printer{To: w, Err: printStored(w, u.Jobs, u.Sets)}
 	count, more := cli.NumberOf(int(u.Count), "job"), ""
 	if request.Sets {
 		count = countSets(int(u.Count), int(u.Blobs))
@@ -79,9 +74,7 @@ func printUsage(w io.Writer, request *api.UsageRequest, u *api.UsageResponse) er
 	if next := request.Offset + uint32(len(u.Jobs)+len(u.Sets)); next < u.Count {
 		more = fmt.Sprintf("; --offset %d shows the next ones", next)
 	}
-	if _, err := fmt.Fprintf(w, "%s, %s on each coordinator%s\n\n", count, host.Bytes(u.Bytes), more); err != nil {
-		return err
-	}
+	out.Printf("%s, %s on each coordinator%s\n\n", count, host.Bytes(u.Bytes), more)
 	rows := [][]string{{"COORDINATOR", "FREE", "DISK", "PROBLEM"}}
 	for _, d := range u.Disks {
 		row := []string{d.Replica, "", "", printable.Text(d.Problem)}
@@ -93,7 +86,8 @@ func printUsage(w io.Writer, request *api.UsageRequest, u *api.UsageResponse) er
 		}
 		rows = append(rows, row)
 	}
-	return cli.Table(w, rows, "PROBLEM")
+	out.Table(layout.Table{Wrapped: []string{"PROBLEM"}}, rows)
+	return out.Err
 }
 
 // kinds has the names of the kinds in tables and in JSON.
@@ -119,10 +113,7 @@ func printStored(w io.Writer, jobs []*api.JobUsage, sets []*api.SetUsage) error 
 	}
 	setRows := [][]string{{"DATA", "MANIFEST", "KIND", "SIZE", "OWN", "JOBS", "USED", "NEEDED BY"}}
 	for _, s := range sets {
-		name := s.Name
-		if s.IsBlob() {
-			name = ""
-		}
+		name := text.If(!s.IsBlob(), s.Name)
 		setRows = append(setRows, []string{
 			name, text.Short(s.Manifest), kinds[s.Kind], host.Bytes(s.Bytes), host.Bytes(s.OwnBytes), fmt.Sprint(s.Jobs), cli.TimeCell(w, s.UsedUnixNanos), s.NeededBy,
 		})

@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"convoy/data"
 	"convoy/data/fetch"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/internal/text/suggest"
 	"convoy/job"
 )
@@ -76,7 +79,7 @@ func normalName(name string) string {
 func (o Opener) withoutFolder(ctx context.Context, f *job.File) (*data.Set, error) {
 	name, cluster := f.Data.Name, ""
 	if data.Builtin(name) {
-		if isDir(name) {
+		if runs.IsFolder(name) {
 			o.note(fmt.Sprintf("%s is the built-in data set; the folder of that name here is ./%[1]s", name))
 		}
 		return data.Digits(), nil
@@ -97,10 +100,7 @@ func (o Opener) withoutFolder(ctx context.Context, f *job.File) (*data.Set, erro
 	if set, published := fetch.Find(Fetchable(), name); published {
 		return nil, o.fetch(ctx, set, &f.Data)
 	}
-	hint := ""
-	if suggest.Closest(name, []string{"digits"}) != "" {
-		hint = ` (did you mean "digits", which is built in?)`
-	}
+	hint := text.If(suggest.Closest(name, []string{"digits"}) != "", ` (did you mean "digits", which is built in?)`)
 	return nil, failure.Usage(f.Errorf("data.name", "data set %q needs the folder of its files%s: name it with %s; sets without a folder are digits, %s%s",
 		name, hint, o.dirSetting(), strings.Join(FetchNames(), ", "), cluster))
 }
@@ -111,15 +111,10 @@ func (o Opener) scratch() string {
 		return ""
 	}
 	dir := filepath.Clean(o.Scratch)
-	for dir != filepath.Dir(dir) && !isDir(dir) {
+	for dir != filepath.Dir(dir) && !runs.IsFolder(dir) {
 		dir = filepath.Dir(dir)
 	}
 	return dir
-}
-
-func isDir(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.IsDir()
 }
 
 // Named opens a data set by its name, its folder or both, without a job file.
@@ -165,4 +160,46 @@ func locate(f *job.File) (string, error) {
 		return "", fmt.Errorf("%w: name the folder that holds the data set's files", err)
 	}
 	return dir, nil
+}
+
+// findPath finds the path that one of keys gives: relative to the working directory or, if a
+// job file names it, to that file. It expands ~ and variables such as $HOME only if nothing
+// has that literal name.
+func findPath(f *job.File, path string, keys ...string) (string, error) {
+	places := []string{path}
+	if !slices.ContainsFunc(keys, f.Overridden) && !filepath.IsAbs(path) {
+		places = append(places, filepath.Join(filepath.Dir(f.At("")), path))
+	}
+	if dir := Expanded(path); dir != path {
+		places = append(places, dir)
+	}
+	var tried []string
+	for _, p := range places {
+		full, err := filepath.Abs(p)
+		if err != nil {
+			return "", err
+		}
+		if _, err := os.Stat(full); err == nil {
+			return full, nil
+		}
+		if len(tried) == 0 || tried[len(tried)-1] != platform.Quote(full) {
+			tried = append(tried, platform.Quote(full))
+		}
+	}
+	return "", fmt.Errorf("there is no %s", strings.Join(tried, " and no "))
+}
+
+// Expanded expands a path as a shell does.
+func Expanded(path string) string {
+	if rest, ok := strings.CutPrefix(path, "~"); ok && (rest == "" || os.IsPathSeparator(rest[0])) {
+		if home, err := os.UserHomeDir(); err == nil {
+			path = home + rest
+		}
+	}
+	return os.Expand(path, func(name string) string {
+		if value, found := os.LookupEnv(name); found {
+			return value
+		}
+		return "$" + name
+	})
 }

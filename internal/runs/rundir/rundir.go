@@ -65,27 +65,25 @@ const (
 	checkpoints = "checkpoints"
 )
 
-// IsRun reports whether dir is the folder of a run that `coordinator train` made.
-func IsRun(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, JobFile))
+// Exists reports whether a path leads to a file or a folder.
+func Exists(path string) bool {
+	_, err := os.Stat(path)
 	return err == nil
 }
 
+// IsRun reports whether dir is the folder of a run that `coordinator train` made.
+func IsRun(dir string) bool { return Exists(filepath.Join(dir, JobFile)) }
+
 // IsSweep reports whether dir is a folder that `coordinator train --sweep` made.
-func IsSweep(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, Plan))
-	return err == nil
-}
+func IsSweep(dir string) bool { return Exists(filepath.Join(dir, Plan)) }
 
 // LastState returns the file with the last state of a finished run, or run itself if it is a
 // file; "" if there is none.
 func LastState(run string) string {
-	info, err := os.Stat(run)
-	if err == nil && info.IsDir() {
+	if info, err := os.Stat(run); err == nil && info.IsDir() {
 		run = filepath.Join(run, Model)
-		_, err = os.Stat(run)
 	}
-	if err != nil {
+	if !Exists(run) {
 		return ""
 	}
 	return run
@@ -139,7 +137,7 @@ func ListCheckpoints(job string) []Checkpoint {
 // OnlyJob returns the folder of the one job in a run's folder. run may also be the job's
 // own folder.
 func OnlyJob(run string) (string, error) {
-	if _, err := os.Stat(Ledger(run)); err == nil {
+	if Exists(Ledger(run)) {
 		return run, nil
 	}
 	entries, err := os.ReadDir(filepath.Join(run, Jobs))
@@ -159,4 +157,37 @@ func OnlyJob(run string) (string, error) {
 		return jobs[0], nil
 	}
 	return "", fmt.Errorf("folder %s holds %d jobs: name one of their folders, for example %s", run, len(jobs), jobs[0])
+}
+
+var (
+	// served are the entries of every folder, trained those that only runs and sweeps have.
+	served  = []string{Lock, Identity, Raft, RaftSeal, Snapshots, Reserve, Restoring, Restored, Data, Jobs}
+	trained = []string{JobFile, About, Labels, Result, Model, Best, Log, Cache, Plan, Table}
+)
+
+// Keeper returns "run", "sweep" or "coordinator's data" if dir is such a folder and has, or will
+// have, an entry of this name. Otherwise it returns "". Unlike IsRun it wants more than job.yaml,
+// which users' own folders have too.
+func Keeper(dir, entry string) string {
+	if !slices.Contains(served, entry) && !slices.Contains(trained, entry) {
+		return ""
+	}
+	has := func(names ...string) bool {
+		return !slices.ContainsFunc(names, func(name string) bool { return !Exists(filepath.Join(dir, name)) })
+	}
+	cluster := has(Identity, Raft) || has(Identity, Lock) || has(Restoring, Lock) || has(Restored, Lock)
+	switch {
+	case IsSweep(dir):
+		return "sweep"
+	case IsRun(dir) && (cluster || has(About, Result) || hasLedger(dir)):
+		return "run"
+	case cluster && slices.Contains(served, entry):
+		return "coordinator's data"
+	}
+	return ""
+}
+
+func hasLedger(dir string) bool {
+	jobs, _ := os.ReadDir(filepath.Join(dir, Jobs)) // none if it cannot be read
+	return slices.ContainsFunc(jobs, func(e os.DirEntry) bool { return Exists(Ledger(Job(dir, e.Name()))) })
 }

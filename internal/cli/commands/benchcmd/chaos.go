@@ -68,11 +68,7 @@ follow from --seed.`,
 			if err != nil {
 				return err
 			}
-			if format == cli.JSON {
-				err = cli.WriteJSON(c.OutOrStdout(), r)
-			} else {
-				err = PrintChaos(c.OutOrStdout(), r)
-			}
+			err = format.Show(c, r, func(w io.Writer) error { return PrintChaos(w, r) })
 			if err == nil && !r.Passed {
 				err = errors.New(strings.Join(r.Problems, "; "))
 			}
@@ -133,13 +129,10 @@ func PrintChaos(w io.Writer, r chaos.Report) error {
 			kinds = append(kinds, []string{string(k), fmt.Sprint(r.Faults[k]), millis(q.P50MS), millis(q.P99MS), millis(q.MaxMS)})
 		}
 	}
+	out := cli.Printer{To: w}
 	for _, t := range [][][]string{rows, kinds} {
-		if err := cli.Table(w, t, "TARGET"); err != nil {
-			return err
-		}
-		if _, err := fmt.Fprintln(w); err != nil {
-			return err
-		}
+		out.Table(layout.Table{Wrapped: []string{"TARGET"}}, t)
+		out.Printf("\n")
 	}
 	verdict := "passed: equal digests, no step lost"
 	if !r.Passed {
@@ -155,7 +148,8 @@ func PrintChaos(w io.Writer, r chaos.Report) error {
 		{"disturbed", fmt.Sprintf("%.1f s in total", r.Seconds)},
 	}
 	if r.Logs != "" {
-		last = append(last, []string{"logs", cli.PathCell(r.Logs)})
+		last = append(last, []string{"logs", layout.Whole(r.Logs)})
 	}
-	return layout.Pairs(w, last)
+	out.Pairs(last)
+	return out.Err
 }

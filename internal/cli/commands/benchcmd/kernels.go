@@ -11,6 +11,7 @@ import (
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/lab/speed"
 	"convoy/internal/system/failure"
+	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
 
@@ -90,10 +91,7 @@ func (k kernelsTable) row(name string, batch any, shape, algorithm, pack string,
 }
 
 func (k kernelsTable) Peak(p speed.Peak) error {
-	clock := ""
-	if p.GHz > 0 {
-		clock = fmt.Sprintf(" at %.2f GHz", p.GHz)
-	}
+	clock := text.If(p.GHz > 0, fmt.Sprintf(" at %.2f GHz", p.GHz))
 	_, err := fmt.Fprintf(k.w, "peak of %s, %d threads: %.1f GFLOP/s%s\n\n", p.Implementation, p.Threads, p.GFLOPS, clock)
 	return errors.Join(err, k.row("LAYER", "BATCH", "SHAPE", "ALGORITHM", "PACK ms",
 		[3]string{"FORWARD", "GFLOP/s", "%"}, [3]string{"DATA", "GFLOP/s", "%"}, [3]string{"WEIGHTS", "GFLOP/s", "%"}))

@@ -129,20 +129,12 @@ func (f *scalingOptions) run(c *cobra.Command) error {
 
 // PrintScaling prints the tables of `bench scaling`.
 func PrintScaling(w io.Writer, r scaling.Result) error {
-	var head strings.Builder
-	fmt.Fprintf(&head, "%s, %s scaling, %d threads a worker, %d CPUs (%s)", r.Model, r.Mode, r.Threads, r.CPUs, runtime.GOARCH)
-	if r.SimulateMS > 0 {
-		fmt.Fprintf(&head, "; computing is simulated by sleeping %d ms", r.SimulateMS)
-	}
-	if r.Link != "" {
-		fmt.Fprintf(&head, "; each process has a link of %s", r.Link)
-	}
-	if r.Loss > 0 {
-		fmt.Fprintf(&head, " that loses %g %% of the packets", r.Loss)
-	}
-	if _, err := fmt.Fprintf(w, "%s\n\n", &head); err != nil {
-		return err
-	}
+	head := fmt.Sprintf("%s, %s scaling, %d threads a worker, %d CPUs (%s)", r.Model, r.Mode, r.Threads, r.CPUs, runtime.GOARCH)
+	head += text.If(r.SimulateMS > 0, fmt.Sprintf("; computing is simulated by sleeping %d ms", r.SimulateMS))
+	head += text.If(r.Link != "", fmt.Sprintf("; each process has a link of %s", r.Link))
+	head += text.If(r.Loss > 0, fmt.Sprintf(" that loses %g %% of the packets", r.Loss))
+	out := cli.Printer{To: w}
+	out.Printf("%s\n\n", head)
 	rows := [][]string{{"REPLICAS", "WORKERS", "BATCH", "IMAGES/S", "MIN", "MAX", "MS/STEP", "SPEED-UP", "EFFICIENCY", "COMPUTE", "WAIT", "COMMUNICATION", "DIGEST"}}
 	for _, p := range r.Points {
 		rows = append(rows, []string{
@@ -152,21 +144,17 @@ func PrintScaling(w io.Writer, r scaling.Result) error {
 			text.Short(p.Digest),
 		})
 	}
-	if err := (&layout.Table{Keys: 2, Second: "COMPUTE"}).Print(w, rows); err != nil {
-		return err
-	}
-	if err := printStepCosts(w, r); err != nil {
-		return err
-	}
+	out.Table(layout.Table{Keys: 2, Second: "COMPUTE"}, rows)
+	out.Printf("\n")
+	out.Table(layout.Table{Keys: 2, Second: "BUSIEST LINK"}, stepCosts(r))
 	if r.Mode == scaling.Strong && r.OneHash {
-		_, err := fmt.Fprintf(w, "\none digest for all of them after %d steps\n", r.Points[0].DigestStep)
-		return err
+		out.Printf("\none digest for all of them after %d steps\n", r.Points[0].DigestStep)
 	}
-	return nil
+	return out.Err
 }
 
-// printStepCosts prints what a step costs in time, on the cores and on the links.
-func printStepCosts(w io.Writer, r scaling.Result) error {
+// stepCosts returns a table of what a step costs in time, on the cores and on the links.
+func stepCosts(r scaling.Result) [][]string {
 	rows := [][]string{{"REPLICAS", "WORKERS", "ADDED BY", "OVERHEAD MS", "CPU MS", "CORE LOAD"}}
 	if r.Link != "" {
 		rows[0] = append(rows[0], "BUSIEST LINK", "GRADIENTS", "CARRIED/NEEDED", "WITHOUT HEADERS")
@@ -186,10 +174,7 @@ func printStepCosts(w io.Writer, r scaling.Result) error {
 		}
 		rows = append(rows, row)
 	}
-	if _, err := fmt.Fprintln(w); err != nil {
-		return err
-	}
-	return (&layout.Table{Keys: 2, Second: "BUSIEST LINK"}).Print(w, rows)
+	return rows
 }
 
 // scalingPanels returns the charts of a result, with a curve for each number of replicas.

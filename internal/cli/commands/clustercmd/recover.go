@@ -83,14 +83,14 @@ func recoverCluster(c *cobra.Command, o cli.Output, r *ps.Remains, dir string, y
 
 // warnOfRecovery prints what a data folder has, and what happens to the other members.
 func warnOfRecovery(w io.Writer, r *ps.Remains, others []string) error {
-	_, err := fmt.Fprintf(w, "coordinator %s of cluster %s: its log ends with entry %d of term %d\n", r.Replica, r.Cluster, r.Index, r.Term)
-	if err != nil || len(others) == 0 {
-		return err
-	}
-	_, err = fmt.Fprintf(w, `WARNING: the cluster will continue without %s.
+	out := cli.Printer{To: w}
+	out.Printf("coordinator %s of cluster %s: its log ends with entry %d of term %d\n", r.Replica, r.Cluster, r.Index, r.Term)
+	if len(others) > 0 {
+		out.Printf(`WARNING: the cluster will continue without %s.
   - Decisions that this coordinator has not received are lost. Recover from the folder whose log ends with the highest term, and then with the highest entry.
   - Delete the other folders. If you start coordinators with them again, they form a second cluster with the same jobs.
   - If only the addresses changed, start all coordinators with the new addresses in --peers instead. Then nothing is lost.
 `, strings.Join(others, " and "))
-	return err
+	}
+	return out.Err
 }

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -16,7 +17,7 @@ import (
 
 func statusCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
-	c := &cobra.Command{
+	return o.With(&cobra.Command{
 		Use:   "status",
 		Short: "Show coordinators and workers",
 		Long: `Shows which coordinator leads, which ones are reachable and connected to NATS,
@@ -30,26 +31,17 @@ still copies data, "ready" just before it gets a vote, and then "voter".`,
 				if err != nil {
 					return err
 				}
-				if o == cli.JSON {
-					return cli.WriteJSON(c.OutOrStdout(), clusterOf(s))
-				}
-				return PrintCluster(c.OutOrStdout(), s)
+				return o.Show(c, clusterOf(s), func(w io.Writer) error { return PrintCluster(w, s) })
 			})
 		},
-	}
-	o.Flag(c)
-	return c
+	})
 }
 
 // PrintCluster prints the tables of `cluster status`.
 func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
-	leader := s.GetLeader()
-	if leader == "" {
-		leader = "none: a majority of the coordinators must run and reach each other"
-	}
-	if _, err := fmt.Fprintf(w, "cluster %s, leader %s, term %d\n\n", s.GetCluster(), leader, s.GetTerm()); err != nil {
-		return err
-	}
+	leader := cmp.Or(s.GetLeader(), "none: a majority of the coordinators must run and reach each other")
+	out := cli.Printer{To: w}
+	out.Printf("cluster %s, leader %s, term %d\n\n", s.GetCluster(), leader, s.GetTerm())
 	rows := [][]string{{"COORDINATOR", "ADDRESS", "RAFT", "STAGE", "REACHABLE", "NATS", "JOB", "STATE", "RELEASE", "PAGE", "PROBLEM"}}
 	for _, r := range s.GetReplicas() {
 		rows = append(rows, []string{
@@ -57,16 +49,12 @@ func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
 			r.GetJob(), heldStep(r.GetJob(), r.GetStep()), r.GetRelease(), r.GetPage().GetUrl(), r.GetProblem(),
 		})
 	}
-	if err := (&layout.Table{Wrapped: []string{"PROBLEM"}, Second: "JOB"}).Print(w, rows); err != nil {
-		return err
-	}
+	out.Table(layout.Table{Wrapped: []string{"PROBLEM"}, Second: "JOB"}, rows)
 	if len(s.GetWorkers()) == 0 {
-		_, err := fmt.Fprintln(w, "\nno workers: start some with `worker`")
-		return err
+		out.Printf("\nno workers: start some with `worker`\n")
+		return out.Err
 	}
-	if _, err := fmt.Fprintln(w); err != nil {
-		return err
-	}
+	out.Printf("\n")
 	rows = [][]string{{"WORKER", "THREADS", "JOB", "STATE", "MICRO-BATCHES", "PROBLEM"}}
 	for _, k := range s.GetWorkers() {
 		rows = append(rows, []string{
@@ -74,16 +62,12 @@ func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
 			text.Span(k.GetLow(), k.GetHigh()), k.GetProblem(),
 		})
 	}
-	return cli.Table(w, rows, "PROBLEM")
+	out.Table(layout.Table{Wrapped: []string{"PROBLEM"}}, rows)
+	return out.Err
 }
 
 // heldStep returns the step of the state that a process holds, "" if it has no job.
-func heldStep(job string, step uint64) string {
-	if job == "" {
-		return ""
-	}
-	return fmt.Sprint(step)
-}
+func heldStep(job string, step uint64) string { return text.If(job != "", fmt.Sprint(step)) }
 
 func yesNo(b bool) string {
 	if b {

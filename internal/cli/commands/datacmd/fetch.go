@@ -4,18 +4,18 @@ import (
 	"fmt"
 	"strings"
 
-	"convoy/internal/cli/progress"
-	"convoy/internal/system/host"
-
 	"github.com/spf13/cobra"
 
 	"convoy/data/fetch"
 	"convoy/internal/cli"
 	"convoy/internal/cli/inputs"
+	"convoy/internal/cli/progress"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs/owned"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/suggest"
 )
@@ -54,10 +54,8 @@ type FetchJSON struct {
 func fetchSet(c *cobra.Command, f inputs.FetchFlags, name string) error {
 	set, found := fetch.Find(source.Fetchable(), name)
 	if !found {
-		did := ""
-		if near := suggest.Closest(name, source.FetchNames()); near != "" {
-			did = fmt.Sprintf(" (did you mean %s?)", near)
-		}
+		near := suggest.Closest(name, source.FetchNames())
+		did := text.If(near != "", fmt.Sprintf(" (did you mean %s?)", near))
 		return failure.Usagef("data set %q cannot be fetched%s: choose one of %s, or download it yourself and name its folder with --data-dir",
 			name, did, strings.Join(source.FetchNames(), ", "))
 	}
@@ -83,8 +81,6 @@ func fetchSet(c *cobra.Command, f inputs.FetchFlags, name string) error {
 		what = "was there already"
 	}
 	train := "coordinator train --data " + set.Name
-	if f.Out.Path != "" {
-		train += " --data-dir " + platform.Quote(dir)
-	}
-	return layout.Pairs(c.OutOrStdout(), [][]string{{"data set", set.Name}, {"fetched", what}, {"folder", cli.PathCell(dir)}, {"train on it", layout.Whole(train)}})
+	train += text.If(f.Out.Path != "", " --data-dir "+platform.Quote(dir))
+	return layout.Pairs(c.OutOrStdout(), [][]string{{"data set", set.Name}, {"fetched", what}, {"folder", layout.Whole(dir)}, {"train on it", layout.Whole(train)}})
 }

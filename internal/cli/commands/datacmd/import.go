@@ -8,16 +8,16 @@ import (
 	"strconv"
 	"strings"
 
-	"convoy/internal/cli/progress"
-
 	"github.com/spf13/cobra"
 
 	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/inputs"
+	"convoy/internal/cli/progress"
 	"convoy/internal/runs/owned"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/layout"
 )
 
 // importFlags are the flags of `data import`.
@@ -88,18 +88,17 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 		}
 		return failure.Usage(err)
 	}
-	if err := cli.PrintNotes(c.ErrOrStderr(), done.Notes); err != nil {
-		return err
-	}
+	notes := cli.Printer{To: c.ErrOrStderr(), Err: cli.PrintNotes(c.ErrOrStderr(), done.Notes)}
 	for _, skipped := range done.Skipped {
-		if _, err := fmt.Fprintf(c.ErrOrStderr(), "left out %s\n", skipped); err != nil {
-			return err
-		}
+		notes.Printf("left out %s\n", skipped)
+	}
+	if notes.Err != nil {
+		return notes.Err
 	}
 	if f.out.Output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), importedOf(done.Manifest, done.TestFrom, f.out.Path, done.Skipped))
 	}
-	more := [][]string{{"folder", cli.PathCell(f.out.Path)}}
+	more := [][]string{{"folder", layout.Whole(f.out.Path)}}
 	if n := len(done.Skipped); n > 0 {
 		more = append([][]string{{"left out", strconv.Itoa(n) + " files"}}, more...)
 	}

@@ -39,7 +39,7 @@ and exits with 1 if it found any.`,
 			if o == cli.JSON {
 				err = cli.WriteJSON(c.OutOrStdout(), importedOf(m, m.TestFrom(), args[0], bad))
 			} else if len(bad) == 0 {
-				err = printManifest(c.OutOrStdout(), m, m.TestFrom(), [][]string{{"folder", cli.PathCell(args[0] + ", whole")}})
+				err = printManifest(c.OutOrStdout(), m, m.TestFrom(), [][]string{{"folder", layout.Whole(args[0] + ", whole")}})
 			}
 			if len(bad) > 0 {
 				return fmt.Errorf("%d of %d shards of %q are damaged or missing: import the set again", len(bad), len(m.Shards), m.Name)

@@ -54,7 +54,7 @@ is 1 if it finds a problem, and 0 if it finds only warnings.`,
 			if err := cmp.Or(err, c.Context().Err()); err != nil {
 				return err
 			}
-			if err = showFindings(c.OutOrStdout(), o, findings); err != nil && f.silent {
+			if err = showFindings(c, o, findings); err != nil && f.silent {
 				return failure.Unreachablef("%w", err)
 			}
 			return err
@@ -183,7 +183,7 @@ type DoctorJSON struct {
 }
 
 // showFindings returns an error if one is a problem.
-func showFindings(w io.Writer, o cli.Output, all []doctor.Finding) (err error) {
+func showFindings(c *cobra.Command, o cli.Output, all []doctor.Finding) error {
 	var rows [][]string
 	count := map[doctor.Level]int{}
 	for _, f := range all {
@@ -193,11 +193,8 @@ func showFindings(w io.Writer, o cli.Output, all []doctor.Finding) (err error) {
 			rows = append(rows, []string{fmt.Sprintf("%15s", "to do:"), printable.Text(f.Remedy)})
 		}
 	}
-	if o == cli.JSON {
-		err = cli.WriteJSON(w, DoctorJSON{count[doctor.Problem], count[doctor.Warning], all})
-	} else {
-		err = layout.Pairs(w, rows)
-	}
+	result := DoctorJSON{count[doctor.Problem], count[doctor.Warning], all}
+	err := o.Show(c, result, func(w io.Writer) error { return layout.Pairs(w, rows) })
 	if err == nil && count[doctor.Problem] > 0 {
 		err = fmt.Errorf("%d of %d checks found a problem: each finding says what to do", count[doctor.Problem], len(all))
 	}

@@ -12,12 +12,13 @@ import (
 	"convoy/internal/runs"
 	"convoy/internal/runs/verify"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )
 
 func diffCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
-	c := &cobra.Command{
+	return o.With(&cobra.Command{
 		Use:   "diff A B",
 		Short: "Find the first difference between two runs",
 		Long: `Compares two runs. Each is a cluster's job, a run's folder, a sweep (its winner)
@@ -29,12 +30,7 @@ steps are compared by their place in the training. Exit code 0 means that there
 is no difference, 1 that there is one.`,
 		Example: `  coordinator job diff runs/lenet-relu-1 runs/lenet-relu-2
   coordinator job diff runs/lenet-relu-1 lenet-relu-k3v9qa --addr 10.0.0.5:7070 -o json`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 {
-				return fmt.Errorf("%d arguments: want two, ids of jobs (see `coordinator job list`) or folders of runs", len(args))
-			}
-			return nil
-		},
+		Args: cli.Arguments(2, 2, "two, ids of jobs (see `coordinator job list`) or folders of runs"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return r.WithFinder(c, func(f *runs.Finder) (err error) {
 				var sides [2]verify.Side
@@ -46,9 +42,7 @@ is no difference, 1 that there is one.`,
 				return diff(c, o, args, sides[0], sides[1])
 			})
 		},
-	}
-	o.Flag(c)
-	return c
+	})
 }
 
 func sideOf(c *cobra.Command, f *runs.Finder, name string) (verify.Side, error) {
@@ -69,11 +63,7 @@ func diff(c *cobra.Command, o cli.Output, names []string, a, b verify.Side) erro
 		return err
 	}
 	p := DiffOf(names, found)
-	if o == cli.JSON {
-		err = cli.WriteJSON(c.OutOrStdout(), p)
-	} else {
-		err = p.Print(c.OutOrStdout())
-	}
+	err = o.Show(c, p, p.Print)
 	if err == nil && !p.Equal {
 		err = fmt.Errorf("%s and %s differ", p.A, p.B)
 	}
@@ -125,43 +115,36 @@ func DiffOf(names []string, c verify.Comparison) DiffJSON {
 }
 
 func (p DiffJSON) Print(w io.Writer) error {
+	out := cli.Printer{To: w}
 	if p.Equal {
-		text := fmt.Sprintf("the same result for all %d steps", p.Common)
-		if p.StepsA != p.StepsB {
-			text += fmt.Sprintf(" that both have: %s has %d, %s %d", p.A, p.StepsA, p.B, p.StepsB)
-		}
-		_, err := fmt.Fprintln(w, text)
-		return err
-	}
-	var err error
-	say := func(text string) {
-		_, failed := fmt.Fprintln(w, text)
-		err = errors.Join(err, failed)
+		unequal := text.If(p.StepsA != p.StepsB, fmt.Sprintf(" that both have: %s has %d, %s %d", p.A, p.StepsA, p.B, p.StepsB))
+		out.Printf("the same result for all %d steps%s\n", p.Common, unequal)
+		return out.Err
 	}
 	show := func(what string, pairs []PairJSON) {
 		rows := [][]string{{what, p.A, p.B}}
 		for _, f := range pairs {
 			rows = append(rows, []string{f.Field, f.A, f.B})
 		}
-		err = errors.Join(err, cli.SideBySide(w, rows))
+		out.Err = errors.Join(out.Err, cli.SideBySide(w, rows))
 	}
 	if len(p.Recipe) > 0 {
-		say("the recipes differ\n")
+		out.Printf("the recipes differ\n\n")
 		show("KEY", p.Recipe)
-		say("")
+		out.Printf("\n")
 	}
 	if p.First == nil {
-		say(fmt.Sprintf("none of the %d steps that both have differs", p.Common))
-		return err
+		out.Printf("none of the %d steps that both have differs\n", p.Common)
+		return out.Err
 	}
 	if p.First.Step == p.First.StepB {
-		say(fmt.Sprintf("the runs diverge at step %d\n", p.First.Step))
+		out.Printf("the runs diverge at step %d\n\n", p.First.Step)
 	} else {
-		say(printable.Sprintf("the runs diverge at step %d of %s, which is step %d of %s\n", p.First.Step, p.A, p.First.StepB, p.B))
+		out.Printf("the runs diverge at step %d of %s, which is step %d of %s\n\n", p.First.Step, printable.Text(p.A), p.First.StepB, printable.Text(p.B))
 	}
 	show("FIELD", append([]PairJSON{p.First.PairJSON}, p.First.Others...))
 	if p.RecipesKnown && len(p.Recipe) == 0 {
-		say(fmt.Sprintf("\none recipe gives one result: a machine computed wrongly, or a record was altered\n`coordinator job verify %s` and `coordinator job verify %s` tell which", platform.Quote(platform.Operand(p.A)), platform.Quote(platform.Operand(p.B))))
+		out.Printf("\none recipe gives one result: a machine computed wrongly, or a record was altered\n`coordinator job verify %s` and `coordinator job verify %s` tell which\n", platform.Quote(platform.Operand(p.A)), platform.Quote(platform.Operand(p.B)))
 	}
-	return err
+	return out.Err
 }

@@ -1,6 +1,8 @@
 package jobcmd
 
 import (
+	"io"
+
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
@@ -11,7 +13,7 @@ import (
 
 func historyCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
-	c := &cobra.Command{
+	return o.With(&cobra.Command{
 		Use:   "history JOB|SWEEP|RUN",
 		Short: "Print loss and accuracy of each epoch",
 		Long: `Prints a line for each finished epoch: its learning rate, its mean loss and
@@ -27,13 +29,8 @@ interruptions. RUN is the folder of a run, which may still be training.`,
 				if err != nil {
 					return err
 				}
-				if o == cli.JSON {
-					return cli.WriteJSON(c.OutOrStdout(), epochs)
-				}
-				return follow.PrintHistory(c.OutOrStdout(), epochs)
+				return o.Show(c, epochs, func(w io.Writer) error { return follow.PrintHistory(w, epochs) })
 			})
 		},
-	}
-	o.Flag(c)
-	return c
+	})
 }

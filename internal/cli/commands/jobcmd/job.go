@@ -4,19 +4,16 @@ package jobcmd
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
 
-	"convoy/api"
 	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
 	"convoy/internal/cli/storage"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
-	"convoy/internal/text"
 )
 
 func Command() *cobra.Command {
@@ -45,25 +42,5 @@ func changeCluster(r *remote.Flags, names []string, do func(*client.Client) erro
 		return errors.Join(fmt.Errorf("%s is a folder, but this command is for a cluster: `%s` shows the runs in it",
 			platform.Quote(names[i]), platform.Coordinator("job", "list", platform.Operand(names[i]))), err)
 	}
-	return err
-}
-
-// showPhase prints the result of a command that changes a job's phase.
-func showPhase(w io.Writer, o cli.Output, s *api.JobStatus, err error) error {
-	switch {
-	case err != nil:
-		return err
-	case o == cli.JSON:
-		return cli.WriteJSON(w, runs.StatusOf(s))
-	}
-	return printPhase(w, s)
-}
-
-func printPhase(w io.Writer, s *api.JobStatus) error {
-	why := ""
-	if s.GetPhase() == api.Phase_PHASE_QUEUED && s.GetReason() != "" {
-		why = ", " + s.GetReason()
-	}
-	_, err := fmt.Fprintf(w, "job %s is %s at step %d of %d%s\n", s.GetJob(), text.Phase(s.GetPhase()), s.GetStep(), s.GetSteps(), why)
 	return err
 }

@@ -233,14 +233,8 @@ func PrintLedger(w io.Writer, rows iter.Seq2[timedRow, error]) error {
 }
 
 func ledgerCells(r RowJSON) []string {
-	step := fmt.Sprint(r.Step)
-	if r.Evaluation {
-		step += " test"
-	}
-	mean, took := "", ""
-	if r.Examples > 0 {
-		mean = text.Loss(r.LossSum / float64(r.Examples))
-	}
+	step := fmt.Sprint(r.Step) + text.If(r.Evaluation, " test")
+	mean, took := text.If(r.Examples > 0, text.Loss(r.LossSum/float64(r.Examples))), ""
 	if r.Took != nil {
 		took = fmt.Sprintf("%.3f", *r.Took)
 	}

@@ -22,11 +22,26 @@ import (
 	"convoy/job"
 )
 
+// submitFlags are the flags of `job submit` and `job sweep`.
+type submitFlags struct {
+	output           cli.Output
+	reporters        follow.Reporters
+	settings         inputs.Settings
+	dryRun, watching bool
+}
+
+// attach adds the flags to a command that has its RunE.
+func (f *submitFlags) attach(c *cobra.Command, dryRunUsage, watchUsage string) {
+	f.settings.Flags(c.Flags(), inputs.DataSettings...)
+	progress.Flag(c)
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, dryRunUsage)
+	c.Flags().BoolVar(&f.watching, "watch", false, watchUsage)
+	f.output.Flag(c)
+	f.reporters.Attach(c)
+}
+
 func jobSubmitCommand(r *remote.Flags) *cobra.Command {
-	var o cli.Output
-	var x follow.Reporters
-	var settings inputs.Settings
-	var dryRun, watching bool
+	var f submitFlags
 	c := &cobra.Command{
 		Use:   "submit FILE",
 		Short: "Submit a job",
@@ -40,7 +55,7 @@ the cluster's jobs.`,
   coordinator job submit examples/lenet.yaml --dry-run`,
 		Args: cli.One("a job file such as examples/lenet.yaml"),
 		RunE: func(c *cobra.Command, args []string) error {
-			file, err := source.ReadJobFile(args[0], settings.Overrides())
+			file, err := source.ReadJobFile(args[0], f.settings.Overrides())
 			if err != nil {
 				return err
 			}
@@ -48,18 +63,13 @@ the cluster's jobs.`,
 			if err != nil {
 				return err
 			}
-			if dryRun {
-				return printDryRun(c.OutOrStdout(), o, job)
+			if f.dryRun {
+				return printDryRun(c.OutOrStdout(), f.output, job)
 			}
-			return r.WithProgress(c, func(cl *client.Client) error { return submit(c, cl, job, o, &x, watching) })
+			return r.WithProgress(c, func(cl *client.Client) error { return f.submit(c, cl, job) })
 		},
 	}
-	settings.Flags(c.Flags(), inputs.DataSettings...)
-	progress.Flag(c)
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "print the resolved job file and its recipe, and submit nothing")
-	c.Flags().BoolVar(&watching, "watch", false, "follow the job until it ends")
-	o.Flag(c)
-	x.Attach(c)
+	f.attach(c, "print the resolved job file and its recipe, and submit nothing", "follow the job until it ends")
 	return c
 }
 
@@ -70,30 +80,29 @@ func jobOpener(c *cobra.Command, r *remote.Flags) source.Opener {
 	return o
 }
 
-func submit(c *cobra.Command, cl *client.Client, in source.Job, o cli.Output, x *follow.Reporters, watching bool) error {
+func (f *submitFlags) submit(c *cobra.Command, cl *client.Client, in source.Job) error {
 	s, err := cl.Submit(c.Context(), in.Submission(strings.ToLower(rand.Text()), cli.UserName()))
 	if err != nil {
 		return err
 	}
+	notes := cli.Printer{To: c.ErrOrStderr()}
 	if fleet, err := cl.Cluster(c.Context()); err == nil { // the job is submitted in any case
 		for _, warning := range WorkerWarnings(in.File, fleet) {
-			if _, err := fmt.Fprintln(c.ErrOrStderr(), "warning:", warning); err != nil {
-				return err
-			}
+			notes.Printf("warning: %s\n", warning)
 		}
 	}
 	about := runs.AboutSet(in.Set)
-	if _, err := fmt.Fprintf(c.ErrOrStderr(), "data %s\n", about); err != nil {
-		return err
+	notes.Printf("data %s\n", about)
+	if f.watching {
+		notes.Printf("job %s\n", s.GetJob())
 	}
-	if watching {
-		if _, err := fmt.Fprintf(c.ErrOrStderr(), "job %s\n", s.GetJob()); err != nil {
-			return err
-		}
-		return watch(c, cl, s.GetJob(), o, x, about.TestSource)
-	}
-	if o == cli.JSON {
-		return showStatus(c, cl, o, s, about)
+	switch {
+	case notes.Err != nil:
+		return notes.Err
+	case f.watching:
+		return watch(c, cl, s.GetJob(), f.output, &f.reporters, about.TestSource)
+	case f.output == cli.JSON:
+		return showStatus(c, cl, f.output, s, about)
 	}
 	if _, err := fmt.Fprintln(c.OutOrStdout(), s.GetJob()); err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"convoy/internal/runs/verify"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/layout"
 	"convoy/kernels"
 )
 
@@ -89,11 +90,7 @@ func (f verifyFlags) verify(c *cobra.Command, name string, run verify.Run, pool 
 		return fmt.Errorf("verify %s: %w", name, err)
 	}
 	v := VerdictOf(name, report)
-	if f.output == cli.JSON {
-		err = cli.WriteJSON(c.OutOrStdout(), v)
-	} else {
-		err = v.Print(c.OutOrStdout())
-	}
+	err = f.output.Show(c, v, v.Print)
 	if d := report.First; d != nil {
 		return errors.Join(err, fmt.Errorf("step %d of %s differs from its recipe: a machine computed wrongly, or the record was altered; verify it on another machine too", d.Step, name))
 	}
@@ -139,20 +136,20 @@ func VerdictOf(name string, r verify.Report) VerdictJSON {
 }
 
 func (v VerdictJSON) Print(w io.Writer) error {
+	out := cli.Printer{To: w}
 	if v.First == nil {
-		_, err := fmt.Fprintf(w, "steps %d to %d verified: %d steps, %.1f s\n", v.From, v.To-1, v.VerifiedSteps, v.Seconds)
-		return err
+		out.Printf("steps %d to %d verified: %d steps, %.1f s\n", v.From, v.To-1, v.VerifiedSteps, v.Seconds)
+		return out.Err
 	}
 	what := "step"
 	if v.First.Step == v.To {
 		what = "state" // after the last step
 	}
-	if _, err := fmt.Fprintf(w, "%s %d differs; of steps %d to %d, %d are verified\n\n", what, v.First.Step, v.From, v.To-1, v.VerifiedSteps); err != nil {
-		return err
-	}
+	out.Printf("%s %d differs; of steps %d to %d, %d are verified\n\n", what, v.First.Step, v.From, v.To-1, v.VerifiedSteps)
 	rows := [][]string{{"FIELD", "LEDGER", "RECOMPUTED"}}
 	for _, f := range append([]fieldJSON{v.First.fieldJSON}, v.First.Others...) {
 		rows = append(rows, []string{f.Field, f.Ledger, f.Recomputed})
 	}
-	return cli.Table(w, rows)
+	out.Table(layout.Table{}, rows)
+	return out.Err
 }

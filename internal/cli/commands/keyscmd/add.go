@@ -25,7 +25,7 @@ func addCommand() *cobra.Command {
   user         submits jobs, sees all of them, and manages its own
   admin        manages all jobs, and the cluster`,
 		Example: "  coordinator keys add keys coordinator a b c\n  coordinator keys add keys user ada",
-		Args:    atLeast(3, "the authority's folder, a role, and one or more names"),
+		Args:    cli.AtLeast(3, "the authority's folder, a role, and one or more names"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if seconds < 10 || seconds > int64(keys.AuthorityLifetime/time.Second) {
 				return failure.Usagef("--valid: want 10s to %.0fd", keys.AuthorityLifetime.Hours()/24)
@@ -36,7 +36,7 @@ func addCommand() *cobra.Command {
 			}
 			var rows [][]string
 			for _, k := range made {
-				rows = append(rows, []string{string(k.Role) + "  " + k.Name, cli.PathCell(k.Folder)})
+				rows = append(rows, []string{string(k.Role) + "  " + k.Name, layout.Whole(k.Folder)})
 			}
 			return errors.Join(err, layout.Pairs(c.OutOrStdout(), rows))
 		},

@@ -2,8 +2,6 @@
 package keyscmd
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"convoy/internal/cli"
@@ -23,14 +21,4 @@ it to its holder, who names it with --tls. Keys in use renew themselves.`,
 func openAuthority(dir string) (*keys.Authority, error) {
 	a, err := keys.OpenAuthority(dir)
 	return a, failure.Usage(err)
-}
-
-// atLeast accepts n or more arguments. what describes them.
-func atLeast(n int, what string) cobra.PositionalArgs {
-	return func(_ *cobra.Command, args []string) error {
-		if len(args) < n {
-			return fmt.Errorf("%d arguments: want %s", len(args), what)
-		}
-		return nil
-	}
 }

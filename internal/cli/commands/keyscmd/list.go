@@ -1,18 +1,23 @@
 package keyscmd
 
 import (
+	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"convoy/client"
 	"convoy/internal/cli"
+	"convoy/internal/cli/remote"
+	"convoy/internal/system/failure"
 	"convoy/keys"
 )
 
 func listCommand() *cobra.Command {
 	var o cli.Output
-	c := &cobra.Command{
+	return o.With(&cobra.Command{
 		Use:     "list DIR",
 		Short:   "List the keys of an authority",
 		Long:    "Lists the keys that an authority has made. It does not know about their renewals.",
@@ -25,9 +30,7 @@ func listCommand() *cobra.Command {
 			}
 			return printKeys(c.OutOrStdout(), o, a, func(string) bool { return true })
 		},
-	}
-	o.Flag(c)
-	return c
+	})
 }
 
 // KeyJSON is what `keys list` and `keys revoke` print for a key.
@@ -60,4 +63,38 @@ func printKeys(w io.Writer, o cli.Output, a *keys.Authority, wanted func(name st
 		return cli.WriteJSON(w, list)
 	}
 	return cli.Table(w, rows)
+}
+
+func revokeCommand() *cobra.Command {
+	var o cli.Output
+	var r remote.Flags
+	c := &cobra.Command{
+		Use:   "revoke DIR NAME...",
+		Short: "Revoke keys",
+		Long: `Revokes all keys with these names permanently, and tells the cluster, which ends
+their connections. Their jobs continue. Remove a coordinator from the cluster
+before you revoke its key.`,
+		Example: "  coordinator keys revoke keys ada --addr 10.0.0.1",
+		Args:    cli.AtLeast(2, "the authority's folder, and one or more names"),
+		RunE: func(c *cobra.Command, args []string) error {
+			a, err := openAuthority(args[0])
+			if err != nil {
+				return err
+			}
+			if err := a.Revoke(args[1:]...); err != nil {
+				return failure.Usage(err)
+			}
+			ring, err := a.Ring()
+			if err != nil {
+				return err
+			}
+			if err := r.WithKey(ring, func(cl *client.Client) error { return cl.Revoke(c.Context(), ring.Revocations()) }); err != nil {
+				return fmt.Errorf("the cluster still accepts the keys, until this command succeeds: %w", err)
+			}
+			return printKeys(c.OutOrStdout(), o, a, func(name string) bool { return slices.Contains(args[1:], name) })
+		},
+	}
+	r.AddressFlags(c, client.DefaultTimeout)
+	o.Flag(c)
+	return c
 }

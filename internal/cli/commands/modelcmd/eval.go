@@ -1,7 +1,6 @@
 package modelcmd
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -191,25 +190,28 @@ func (r evaluated) print(w io.Writer) error {
 	if len(r.names) > inspect.TopN {
 		rows = append(rows, []string{"top-5", text.Percent(r.top5())})
 	}
-	if err := layout.Pairs(w, rows); err != nil {
-		return err
-	}
+	out := cli.Printer{To: w}
+	out.Pairs(rows)
 	if len(r.names) <= printedClasses {
-		return cmp.Or(r.printClasses(w, "", r.Scores()), r.printMatrix(w))
+		out.Printf("\n")
+		out.Table(layout.Table{}, r.classRows(r.Scores()))
+		out.Printf("\nrows are the classes, columns the predictions\n")
+		out.Table(layout.Table{Right: true}, r.matrixRows())
+		return out.Err
 	}
-	heading := fmt.Sprintf("the %d of %d classes with the lowest recall\n", printedWorst, len(r.names))
-	return cmp.Or(r.printClasses(w, heading, r.Worst(printedWorst)), r.printMistakes(w))
+	out.Printf("\nthe %d of %d classes with the lowest recall\n", printedWorst, len(r.names))
+	out.Table(layout.Table{}, r.classRows(r.Worst(printedWorst)))
+	out.Printf("\nthe most frequent confusions\n")
+	out.Table(layout.Table{}, r.mistakeRows())
+	return out.Err
 }
 
-func (r evaluated) printClasses(w io.Writer, heading string, scores []inspect.ClassScore) error {
+func (r evaluated) classRows(scores []inspect.ClassScore) [][]string {
 	rows := [][]string{{"CLASS", "EXAMPLES", "PRECISION", "RECALL"}}
 	for _, s := range scores {
 		rows = append(rows, []string{r.names[s.Class], strconv.Itoa(s.Examples), percentCell(s.Precision), percentCell(s.Recall)})
 	}
-	if _, err := fmt.Fprint(w, "\n", heading); err != nil {
-		return err
-	}
-	return cli.Table(w, rows)
+	return rows
 }
 
 func percentCell(share *float64) string {
@@ -219,8 +221,8 @@ func percentCell(share *float64) string {
 	return text.Percent(*share)
 }
 
-// printMatrix prints the confusion matrix.
-func (r evaluated) printMatrix(w io.Writer) error {
+// matrixRows returns the confusion matrix.
+func (r evaluated) matrixRows() [][]string {
 	rows := [][]string{{""}}
 	for i, counts := range r.Confusion.Matrix(1) {
 		rows[0] = append(rows[0], fmt.Sprintf("%2d", i))
@@ -237,19 +239,13 @@ func (r evaluated) printMatrix(w io.Writer) error {
 		}
 		rows = append(rows, row)
 	}
-	if _, err := fmt.Fprintln(w, "\nrows are the classes, columns the predictions"); err != nil {
-		return err
-	}
-	return (&layout.Table{Right: true}).Print(w, rows)
+	return rows
 }
 
-func (r evaluated) printMistakes(w io.Writer) error {
-	if _, err := fmt.Fprintln(w, "\nthe most frequent confusions"); err != nil {
-		return err
-	}
+func (r evaluated) mistakeRows() [][]string {
 	rows := [][]string{{"CLASS", "PREDICTED", "EXAMPLES"}}
 	for _, m := range r.Confusion.Mistakes(printedWorst) {
 		rows = append(rows, []string{r.names[m.Class], r.names[m.Predicted], strconv.Itoa(m.Examples)})
 	}
-	return cli.Table(w, rows)
+	return rows
 }

@@ -37,12 +37,7 @@ The names of the classes come from the data set. For a checkpoint outside its
 run's folder, name the set with --data.` + networkHelp,
 		Example: `  coordinator model predict runs/lenet-relu-1 seven.png
   coordinator model predict runs/lenet-relu-1 scan.tif photo.jpg -o json`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) < 2 {
-				return fmt.Errorf("%d arguments: want a run's folder, a checkpoint or a cluster's job, and the images", len(args))
-			}
-			return nil
-		},
+		Args: cli.AtLeast(2, "a run's folder, a checkpoint or a cluster's job, and the images"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return n.withNetwork(c, args[0], func(t *inspect.Trained, _ *data.Set) error {
 				return cli.WithPool(0, func(pool *kernels.Pool) error {
@@ -134,14 +129,13 @@ func printPredictions(w io.Writer, o cli.Output, list []inspect.Classified) erro
 		}
 		return cli.WriteJSON(w, all)
 	}
+	out := cli.Printer{To: w}
 	for _, p := range list {
 		lines := strings.TrimSuffix(fmt.Sprintf("%s, %d×%d: %s", printable.Text(p.Path), p.Width, p.Height, p.Changes), ": ")
 		for _, c := range p.Predictions {
 			lines += fmt.Sprintf("\n  %6.2f %%  %s", 100*c.Probability, printable.Text(c.Name))
 		}
-		if _, err := fmt.Fprintln(w, lines); err != nil {
-			return err
-		}
+		out.Printf("%s\n", lines)
 	}
-	return nil
+	return out.Err
 }

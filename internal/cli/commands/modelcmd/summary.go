@@ -29,6 +29,35 @@ import (
 	"convoy/nn"
 )
 
+func listCommand() *cobra.Command {
+	var o cli.Output
+	return o.With(&cobra.Command{
+		Use:   "list",
+		Short: "List the models",
+		Long: `Lists the models with the images that they were made for, their parameters for
+ten classes, and the default learning rate.`,
+		Example: "  coordinator model list",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			list := []inspect.Summary{}
+			rows := [][]string{{"MODEL", "INPUT", "PARAMETERS", "MACS", "LR", "ABOUT"}}
+			for _, m := range models.All() {
+				s, err := inspect.Summarize(m, inspect.SummaryOptions{Input: m.Input, Classes: DefaultClasses, Algorithm: job.AlgorithmAuto})
+				if err != nil {
+					return err
+				}
+				s.Layers = nil
+				list = append(list, s)
+				rows = append(rows, []string{m.Name, m.Input.String(), text.Grouped(s.Params), text.Grouped(s.MACs), fmt.Sprint(s.Defaults.LR), m.Doc})
+			}
+			if o == cli.JSON {
+				return cli.WriteJSON(c.OutOrStdout(), list)
+			}
+			return (&layout.Table{Wrapped: []string{"ABOUT"}, Second: "ABOUT"}).Print(c.OutOrStdout(), rows)
+		},
+	})
+}
+
 // summaryFlags are the flags of `model summary`.
 type summaryFlags struct {
 	inspect.SummaryOptions
@@ -81,10 +110,7 @@ memory. With --batch the command also shows the memory that training takes.`,
 			if err != nil {
 				return failure.Usage(err)
 			}
-			if o == cli.JSON {
-				return cli.WriteJSON(c.OutOrStdout(), sum)
-			}
-			return printSummary(c.OutOrStdout(), sum)
+			return o.Show(c, sum, func(w io.Writer) error { return printSummary(w, sum) })
 		},
 	}
 	c.Flags().Var((*imageShape)(&s.Input), "input", "channels, height and width of an image, as in 3x32x32 (default: that of the model, or of the job's data)")
@@ -190,9 +216,8 @@ func (s *imageShape) Set(text string) error {
 func shapeOf(d [3]int) string { return nn.Shape{C: d[0], H: d[1], W: d[2]}.String() }
 
 func printSummary(w io.Writer, s inspect.Summary) error {
-	if _, err := fmt.Fprintf(w, "%s for images of %s and %d classes\n\n", s.Model, shapeOf(s.Input), s.Classes); err != nil {
-		return err
-	}
+	out := cli.Printer{To: w}
+	out.Printf("%s for images of %s and %d classes\n\n", s.Model, shapeOf(s.Input), s.Classes)
 	rows := [][]string{{"LAYER", "TYPE", "OUTPUT", "PARAMETERS", "MACS", "FIELD", "STRIDE", "ALGORITHM", "ACTIVATIONS"}}
 	examples, total := max(1, s.Batch), 0
 	for _, l := range s.Layers {
@@ -203,22 +228,16 @@ func printSummary(w io.Writer, s inspect.Summary) error {
 		})
 	}
 	rows = append(rows, []string{"total", "", "", parameters(s.Params, s.FixedParams), text.Grouped(s.MACs), "", "", "", sizeCell(examples * total)})
-	if err := (&layout.Table{Wrapped: []string{"TYPE"}, Second: "FIELD"}).Print(w, rows); err != nil {
-		return err
-	}
+	out.Table(layout.Table{Wrapped: []string{"TYPE"}, Second: "FIELD"}, rows)
 	if s.Defaults != nil {
-		if _, err := fmt.Fprintf(w, "\ndefaults for batches of 256: %s\n", s.Defaults); err != nil {
-			return err
-		}
+		out.Printf("\ndefaults for batches of 256: %s\n", s.Defaults)
 	}
 	if s.Memory == nil {
-		return nil
+		return out.Err
 	}
-	if _, err := fmt.Fprintf(w, "\nmemory to train on %d examples in %d micro-batches, without the optimizer's and up to 50 MiB for each thread\n\n", s.Batch, job.Default().MicroBatches); err != nil {
-		return err
-	}
+	out.Printf("\nmemory to train on %d examples in %d micro-batches, without the optimizer's and up to 50 MiB for each thread\n\n", s.Batch, job.Default().MicroBatches)
 	m := s.Memory
-	return layout.Pairs(w, [][]string{
+	out.Pairs([][]string{
 		{"parameters", sizeCell(m.Parameters)},
 		{"gradient", sizeCell(m.Gradient)},
 		{"packed weights and scratch", sizeCell(m.Packed)},
@@ -226,6 +245,7 @@ func printSummary(w io.Writer, s inspect.Summary) error {
 		{"gradients of activations", sizeCell(m.ActivationGradients)},
 		{"total", sizeCell(m.Total)},
 	})
+	return out.Err
 }
 
 // parameters writes the number of trained parameters, and of fixed ones if there are any.
@@ -240,9 +260,4 @@ func parameters(trained, fixed int) string {
 }
 
 // sizeCell is empty for 0 bytes.
-func sizeCell(n int) string {
-	if n == 0 {
-		return ""
-	}
-	return host.Bytes(int64(n))
-}
+func sizeCell(n int) string { return text.If(n != 0, host.Bytes(int64(n))) }

@@ -19,12 +19,8 @@ func printResult(w io.Writer, o cli.Output, res *train.Result) error {
 	if o == cli.JSON {
 		return cli.WriteJSON(w, res.Summary)
 	}
-	if err := follow.PrintHistory(w, res.History); err != nil {
-		return err
-	}
-	if _, err := fmt.Fprintln(w); err != nil {
-		return err
-	}
+	out := cli.Printer{To: w, Err: follow.PrintHistory(w, res.History)}
+	out.Printf("\n")
 	trainLoss := res.TrainLoss
 	if n := len(res.History); n > 0 {
 		trainLoss = res.History[n-1].TrainLoss // as in the table above
@@ -35,7 +31,7 @@ func printResult(w io.Writer, o cli.Output, res *train.Result) error {
 		{"train loss", text.Loss(trainLoss)},
 		{"images/s", text.Rate(res.ImagesPerSecond)},
 		{"digest", res.Digest},
-		{"model", cli.PathCell(res.ModelFile)},
+		{"model", layout.Whole(res.ModelFile)},
 	}
 	if b := res.Best; b != nil && b.Epoch != res.Epochs {
 		rows = append(rows, []string{"best", printable.Text(b.File) + ": " + b.String()})
@@ -43,19 +39,15 @@ func printResult(w io.Writer, o cli.Output, res *train.Result) error {
 	if res.Reason != "" {
 		rows = append(rows, []string{"finished", res.Reason})
 	}
-	err := layout.Pairs(w, rows)
-	if err != nil {
-		return err
-	}
+	out.Pairs(rows)
 	if res.Advice != "" {
-		if _, err := fmt.Fprintln(w, "\n"+res.Advice); err != nil {
-			return err
-		}
+		out.Printf("\n%s\n", res.Advice)
 	}
 	job := filepath.Join(res.Dir, rundir.JobFile)
 	// Each command has its own line, so that users can copy it. zsh and cmd would read a
 	// comment after it as arguments.
-	_, err = fmt.Fprintf(layout.Raw(w), `
+	out.To = layout.Raw(w)
+	out.Printf(`
 What next?
   two workers, the same digest:
     %s
@@ -64,12 +56,12 @@ What next?
   other models, your own data:
     %s
 `, platform.Coordinator("train", "--job", job, "--workers", "2"), platform.Coordinator("train", "--job", job, "--seed", "2"), platform.Coordinator("train", "--help"))
-	return err
+	return out.Err
 }
 
 func printSweep(w io.Writer, o cli.Output, res *train.SweepResult) error {
 	if res.ModelFile == "" {
 		return follow.PrintSweep(w, o, res.Record)
 	}
-	return follow.PrintSweep(w, o, res.Record, []string{"model", cli.PathCell(res.ModelFile)}, []string{"job file", cli.PathCell(res.JobFile)})
+	return follow.PrintSweep(w, o, res.Record, []string{"model", layout.Whole(res.ModelFile)}, []string{"job file", layout.Whole(res.JobFile)})
 }

@@ -1,6 +1,9 @@
 package clustercmd
 
 import (
+	"cmp"
+	"fmt"
+
 	"github.com/spf13/cobra"
 
 	"convoy/api"
@@ -48,4 +51,56 @@ meanwhile. A member that has lost its folder needs only a start.`,
 	c.Flags().BoolVar(&wait, "wait", false, "wait until it votes")
 	o.Flag(c)
 	return c
+}
+
+func removeCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	return o.With(&cobra.Command{
+		Use:   "remove ID",
+		Short: "Remove a coordinator",
+		Long: `Removes a coordinator, which then stops. A leader hands over its leadership
+first. The command fails if no majority would be left running.`,
+		Example: "  coordinator cluster remove c",
+		Args:    cli.One("the coordinator's name (see `coordinator cluster status`)"),
+		RunE: func(c *cobra.Command, args []string) error {
+			id := args[0]
+			return r.With(func(cl *client.Client) error {
+				s, err := cl.Cluster(c.Context())
+				if err != nil {
+					return err
+				}
+				if stage(s, id) == "" {
+					return fmt.Errorf("there is no coordinator %q in cluster %s: `coordinator cluster status` lists them", id, s.GetCluster())
+				}
+				if s, err = cl.RemoveReplica(c.Context(), id); err != nil {
+					return err
+				}
+				return o.Print(c, clusterOf(s), "coordinator %s is removed from cluster %s%s", id, s.GetCluster(), voting(s))
+			})
+		},
+	})
+}
+
+func transferCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	return o.With(&cobra.Command{
+		Use:   "transfer-leader [ID]",
+		Short: "Transfer leadership to another coordinator",
+		Long: `Transfers leadership to the named coordinator. Without a name it goes to the one
+that is connected to NATS and furthest with the running job. Jobs continue.`,
+		Example: "  coordinator cluster transfer-leader b",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			return r.With(func(cl *client.Client) error {
+				if _, err := cl.TransferLeader(c.Context(), cmp.Or(args...)); err != nil {
+					return err
+				}
+				s, err := until(c.Context(), cl, func(s *api.ClusterStatus) bool { return s.GetLeader() != "" })
+				if err != nil {
+					return err
+				}
+				return o.Print(c, clusterOf(s), "coordinator %s leads cluster %s in term %d", s.GetLeader(), s.GetCluster(), s.GetTerm())
+			})
+		},
+	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"convoy/internal/cluster/bus"
 	"convoy/internal/text/duration"
 )
 
@@ -94,3 +95,43 @@ func AgeFlag(seconds *int64) pflag.Value {
 		return nil
 	}}
 }
+
+// Algorithm is the --algorithm flag.
+type Algorithm string
+
+func (a *Algorithm) String() string { return string(*a) }
+func (a *Algorithm) Type() string   { return "name" }
+func (a *Algorithm) Set(s string) error {
+	if s != "auto" && s != "direct" {
+		return errors.New("want auto or direct")
+	}
+	*a = Algorithm(s)
+	return nil
+}
+func (a *Algorithm) Direct() bool { return *a == "direct" }
+
+// URLs is the value of a flag that lists NATS servers. It accepts any text, because pflag's
+// error would repeat the value with its password. bus.Dial reports errors without it.
+type URLs struct {
+	List  []string
+	given bool // List is not the default any more
+}
+
+// Set adds servers. The first call replaces the default.
+func (u *URLs) Set(text string) error {
+	if !u.given {
+		u.List, u.given = nil, true
+	}
+	for address := range strings.SplitSeq(text, ",") {
+		if address = strings.TrimSpace(address); address != "" {
+			u.List = append(u.List, address)
+		}
+	}
+	return nil
+}
+
+// String lists the servers without users and passwords.
+func (u *URLs) String() string { return bus.RedactList(u.List) }
+
+// Type returns the name of the value in the help text.
+func (u *URLs) Type() string { return "URLs" }
