@@ -3,18 +3,14 @@ package checkpoint
 import (
 	"errors"
 	"fmt"
+	"io"
 )
 
 // About reads which state of which run a checkpoint has. It does not read the tensors.
 func About(path string) (m Meta, err error) {
-	f, size, err := open(path)
+	h, err := withCheckpoint(path, checkpointHeader)
 	if err != nil {
-		return m, fmt.Errorf("checkpoint %s: %w", path, err)
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	h, err := readHeader(f, size)
-	if err != nil {
-		return m, fmt.Errorf("checkpoint %s: %w", path, unreadable(f, err))
+		return m, err
 	}
 	if m, err = sealedMeta(h); err != nil {
 		return m, fmt.Errorf("checkpoint %s: %w", path, err)
@@ -22,11 +18,33 @@ func About(path string) (m Meta, err error) {
 	return m, nil
 }
 
+// Recipe reads the canonical recipe of a checkpoint's run, even if another release wrote the
+// file and this one could not train by it. It checks the header's seal, and does not read
+// the tensors.
+func Recipe(path string) (canonical []byte, err error) {
+	return withCheckpoint(path, func(f io.ReaderAt, size int64) ([]byte, error) {
+		h, err := checkpointHeader(f, size)
+		if err != nil {
+			return nil, err
+		}
+		return []byte(h.Meta["recipe"]), checkSeal(h)
+	})
+}
+
+// checkpointHeader is readHeader, but explains what a file is if it is not a checkpoint.
+func checkpointHeader(f io.ReaderAt, size int64) (*header, error) {
+	h, err := readHeader(f, size)
+	if err != nil {
+		return nil, unreadable(f, err)
+	}
+	if h.Meta["format"] != "convoy" {
+		return nil, errForeign(h)
+	}
+	return h, nil
+}
+
 // sealedMeta decodes a header's metadata and checks its seal.
 func sealedMeta(h *header) (Meta, error) {
-	if h.Meta["format"] != "convoy" {
-		return Meta{}, errForeign(h)
-	}
 	m, err := decodeMeta(h.Meta)
 	if err != nil {
 		return m, err

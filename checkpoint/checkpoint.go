@@ -252,12 +252,10 @@ func stream(f io.Writer, sha hash.Hash, head []byte, s *optim.State) error {
 	}
 	for _, v := range append([][]float32{s.Params}, s.Slots...) {
 		failpoint.Pass(failpoint.DuringWrite)
-		for b := floats.Bytes(v); len(b) > 0; {
-			n := min(len(b), piece)
-			if _, err := out.Write(b[:n]); err != nil {
+		for b := range slices.Chunk(floats.Bytes(v), piece) {
+			if _, err := out.Write(b); err != nil {
 				return err
 			}
-			b = b[n:]
 		}
 	}
 	return out.Flush()
@@ -266,22 +264,14 @@ func stream(f io.Writer, sha hash.Hash, head []byte, s *optim.State) error {
 // Load reads a checkpoint into a state of the same network and optimizer, and checks all
 // of it: tensors, recipe, and the state's digest. After an error, into may have any values.
 func Load(path string, into *optim.State) (m Meta, err error) {
-	f, size, err := open(path)
-	if err != nil {
-		return Meta{}, fmt.Errorf("checkpoint %s: %w", path, err)
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if m, err = load(f, size, into); err != nil {
-		return Meta{}, fmt.Errorf("checkpoint %s: %w", path, err)
-	}
-	return m, nil
+	return withCheckpoint(path, func(f io.ReaderAt, size int64) (Meta, error) { return load(f, size, into) })
 }
 
 // load does Load's work on a file of size bytes.
 func load(f io.ReaderAt, size int64, into *optim.State) (m Meta, err error) {
-	h, err := readHeader(f, size)
+	h, err := checkpointHeader(f, size)
 	if err != nil {
-		return m, unreadable(f, err)
+		return m, err
 	}
 	if m, err = sealedMeta(h); err != nil {
 		return m, err
@@ -326,33 +316,39 @@ func (h *header) fits(s *optim.State, r job.Recipe) error {
 
 // Verify checks that the file at path has the SHA-256 sum.
 func Verify(path string, sum digest.Sum) (err error) {
-	f, _, err := open(path)
-	if err != nil {
-		return fmt.Errorf("checkpoint %s: %w", path, err)
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	sha := sha256.New()
-	if _, err := io.Copy(sha, f); err != nil {
-		return fmt.Errorf("checkpoint %s: %w", path, err)
-	}
-	if got := digest.Sum(sha.Sum(nil)); got != sum {
-		return fmt.Errorf("checkpoint %s: %w", path, damaged(fmt.Errorf("SHA-256 %s, want %s", got, sum)))
-	}
-	return nil
+	_, err = withCheckpoint(path, func(f io.ReaderAt, size int64) (int64, error) {
+		sha := sha256.New()
+		n, err := io.Copy(sha, io.NewSectionReader(f, 0, size))
+		if got := digest.Sum(sha.Sum(nil)); err == nil && got != sum {
+			err = damaged(fmt.Errorf("SHA-256 %s, want %s", got, sum))
+		}
+		return n, err
+	})
+	return err
 }
 
-// open opens a regular file and tells its size.
-func open(path string) (*os.File, int64, error) {
+// withFile calls read with a regular file and its size.
+func withFile[T any](path string, read func(f io.ReaderAt, size int64) (T, error)) (v T, err error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, 0, err
+		return v, err
 	}
+	defer func() { err = errors.Join(err, f.Close()) }()
 	info, err := f.Stat()
-	if err == nil && !info.Mode().IsRegular() {
-		err = errors.New("not a file: name a .safetensors file")
-	}
 	if err != nil {
-		return nil, 0, errors.Join(err, f.Close())
+		return v, err
 	}
-	return f, info.Size(), nil
+	if !info.Mode().IsRegular() {
+		return v, errors.New("not a file: name a .safetensors file")
+	}
+	return read(f, info.Size())
+}
+
+// withCheckpoint is withFile with the checkpoint's name in errors.
+func withCheckpoint[T any](path string, read func(f io.ReaderAt, size int64) (T, error)) (T, error) {
+	v, err := withFile(path, read)
+	if err != nil {
+		return *new(T), fmt.Errorf("checkpoint %s: %w", path, err)
+	}
+	return v, nil
 }

@@ -1,8 +1,6 @@
 package checkpoint
 
 import (
-	"errors"
-
 	"convoy/optim"
 )
 
@@ -21,12 +19,8 @@ func Read(path string, o optim.SGD) (*optim.State, Meta, error) {
 
 // tensorsOf lists the parameters in a file, none where Load refuses it too.
 func tensorsOf(path string) (layout []optim.Tensor, elements int) {
-	f, size, err := open(path)
+	h, err := withFile(path, readHeader)
 	if err != nil {
-		return nil, 0
-	}
-	h, err := readHeader(f, size)
-	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, 0
 	}
 	for _, t := range h.Tensors {

@@ -85,12 +85,7 @@ func (e changedError) Error() string {
 
 // IsExport reports whether path is a safetensors file that `coordinator model export` wrote.
 func IsExport(path string) bool {
-	f, size, err := open(path)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }() // only read
-	h, err := readHeader(f, size)
+	h, err := withFile(path, readHeader)
 	return err == nil && h.exported()
 }
 

@@ -2,7 +2,6 @@ package checkpoint
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 
@@ -15,31 +14,24 @@ import (
 // backings are []float32 and []int64, row by row. Unlike Load, it does not check a
 // checkpoint's digest.
 func Tensors(path string) (map[string]*tensor.Dense, map[string]string, error) {
-	tensors, meta, err := readTensors(path)
+	tensors := map[string]*tensor.Dense{}
+	meta, err := withFile(path, func(f io.ReaderAt, size int64) (map[string]string, error) {
+		h, err := readHeader(f, size)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range h.Tensors {
+			in := io.NewSectionReader(f, h.Start+t.Low, t.High-t.Low)
+			if tensors[t.Name], err = dense(in, t); err != nil {
+				return nil, fmt.Errorf("%s: %w", t.Name, err)
+			}
+		}
+		return h.Meta, nil
+	})
 	if err != nil {
 		return nil, nil, fmt.Errorf("tensors of %s: %w", path, err)
 	}
 	return tensors, meta, nil
-}
-
-func readTensors(path string) (_ map[string]*tensor.Dense, _ map[string]string, err error) {
-	f, size, err := open(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	h, err := readHeader(f, size)
-	if err != nil {
-		return nil, nil, err
-	}
-	tensors := make(map[string]*tensor.Dense, len(h.Tensors))
-	for _, t := range h.Tensors {
-		in := io.NewSectionReader(f, h.Start+t.Low, t.High-t.Low)
-		if tensors[t.Name], err = dense(in, t); err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", t.Name, err)
-		}
-	}
-	return tensors, h.Meta, nil
 }
 
 // dense reads one tensor's elements.

@@ -58,12 +58,7 @@ const wantWeights = "name a .safetensors file, or one that torch.save(model.stat
 // all values to float32, leaves out empty tensors and the optimizer's state, and lists those that it
 // cannot convert.
 func ReadWeights(path string) (w Weights, err error) {
-	f, size, err := open(path)
-	if err == nil {
-		w, err = readWeights(f, size)
-		err = errors.Join(err, f.Close())
-	}
-	if err != nil {
+	if w, err = withFile(path, readWeights); err != nil {
 		return Weights{}, fmt.Errorf("weights %q: %w", path, err)
 	}
 	return w, nil

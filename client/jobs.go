@@ -114,17 +114,15 @@ func (c *Client) turn(ctx context.Context, job string, do method[*api.TurnReques
 // ended, see returns an error, or ctx ends. If the connection breaks, it continues with
 // another coordinator. It may then repeat a status, or pass one that is a few steps older.
 func (c *Client) Watch(ctx context.Context, job string, see func(*api.JobStatus) error) error {
-	id := job
-	open := func(ctx context.Context, r replica) (grpc.ServerStreamingClient[api.JobStatus], error) {
-		return r.Watch(ctx, &api.JobRequest{Job: id})
-	}
 	ended := false
 	take := func(s *api.JobStatus) error {
 		ended = s.GetPhase().Ended()
 		return see(s)
 	}
-	return c.ofJob(ctx, job, func(found string) error {
-		id = found
+	return c.ofJob(ctx, job, func(id string) error {
+		open := func(ctx context.Context, r replica) (grpc.ServerStreamingClient[api.JobStatus], error) {
+			return r.Watch(ctx, &api.JobRequest{Job: id})
+		}
 		return follow(ctx, c, stream[api.JobStatus]{open, take, func() bool { return ended }, patience{first: c.timeout}})
 	})
 }

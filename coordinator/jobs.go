@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/digest"
+	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/ps/raftnode"
 )
@@ -117,7 +119,10 @@ func (s *jobService) MissingShards(ctx context.Context, req *api.MissingShardsRe
 			reply.Sha256 = append(reply.Sha256, sum[:])
 		}
 	}
-	return reply, s.hasSpaceFor(ctx, m, missing)
+	if missing > 0 { // refuse an upload before its first shard
+		err = s.hasSpace(ctx, fmt.Sprintf("%s of %s", host.Bytes(missing), m.Title()), missing)
+	}
+	return reply, err
 }
 
 func (s *jobService) PutShard(ctx context.Context, req *api.PutShardRequest) (*api.PutShardResponse, error) {

@@ -83,8 +83,7 @@ func (s *Server) refreshKey() {
 
 // tendKeys applies the log's revocations and renews the key, until ctx ends or the key is revoked.
 func (s *Server) tendKeys(ctx context.Context) error {
-	ticker := time.NewTicker(keysEvery)
-	defer ticker.Stop()
+	ticks := time.Tick(keysEvery)
 	for applied := 0; ; {
 		changed := s.replica.Changed()
 		if lists := s.replica.FSM().Revocations(); len(lists) > applied {
@@ -101,7 +100,7 @@ func (s *Server) tendKeys(ctx context.Context) error {
 		}
 		select {
 		case <-changed:
-		case <-ticker.C:
+		case <-ticks:
 			s.refreshKey()
 		case <-ctx.Done():
 			return nil

@@ -136,14 +136,6 @@ func (s *Server) completeSet(ctx context.Context, sum digest.Sum) error {
 	return nil
 }
 
-// gather stores a manifest and fetches its missing shards.
-func (s *Server) gather(ctx context.Context, m data.Manifest, deletions uint64) error {
-	if err := s.shards.keepManifest(m, deletions); err != nil {
-		return err
-	}
-	return s.completeSet(ctx, m.Digest())
-}
-
 // sendShard copies a shard to another coordinator.
 func (s *Server) sendShard(ctx context.Context, to storeClient, sum []byte) error {
 	sha, err := sumOf(sum)

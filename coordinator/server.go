@@ -47,7 +47,6 @@ type Server struct {
 	log      *zap.Logger
 	seldom   *zap.Logger // writes each message once in ten seconds, for what strangers can cause
 	listener net.Listener
-	carrier  bus.Carrier
 	nats     *embedded.Server // nil unless embedded
 	store    *data.Store
 	shards   *shardService
@@ -111,7 +110,6 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err := s.openCarrier(); err != nil {
 		return nil, err
 	}
-	s.cfg.carrier = s.carrier
 	pool := kernels.NewPool(runtime.GOMAXPROCS(0))
 	s.release = append(s.release, func() error { pool.Close(); return nil })
 	s.cfg.pool = pool
@@ -162,10 +160,9 @@ func closeListener(l net.Listener) error {
 func (s *Server) openCarrier() error {
 	switch {
 	case s.cfg.carrier != nil:
-		s.carrier = s.cfg.carrier
 		return nil
 	case s.cfg.InProcess:
-		s.carrier = bus.NewLocal()
+		s.cfg.carrier = bus.NewLocal()
 	default:
 		dial := bus.Options{URLs: s.cfg.NATS, Name: s.cfg.Cluster + " replica " + s.cfg.ID, Keys: s.cfg.Keys, Log: s.log}
 		if s.cfg.Embedded != nil {
@@ -188,9 +185,9 @@ func (s *Server) openCarrier() error {
 		if err != nil {
 			return err
 		}
-		s.carrier = carrier
+		s.cfg.carrier = carrier
 	}
-	s.release = append(s.release, s.carrier.Close)
+	s.release = append(s.release, s.cfg.carrier.Close)
 	return nil
 }
 
@@ -333,7 +330,7 @@ func (s *Server) Dial(ctx context.Context, address string) (net.Conn, error) {
 }
 
 // Carrier carries the replica's messages. Workers in the same process use it too.
-func (s *Server) Carrier() bus.Carrier { return s.carrier }
+func (s *Server) Carrier() bus.Carrier { return s.cfg.carrier }
 
 // builtin reports whether every process generates the data of a manifest.
 func (s *Server) builtin(sum digest.Sum) bool { return sum == s.digits }

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/data"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/host"
@@ -93,14 +92,6 @@ func (s *Server) hasSpace(ctx context.Context, what string, more int64) error {
 		return nil
 	}
 	return status.Errorf(codes.ResourceExhausted, "no disk space for %s: %s; %s", what, slices.Min(full), s.whatCanGo(ctx))
-}
-
-// hasSpaceFor refuses an upload before its first shard.
-func (s *Server) hasSpaceFor(ctx context.Context, m data.Manifest, missing int64) error {
-	if missing == 0 {
-		return nil
-	}
-	return s.hasSpace(ctx, fmt.Sprintf("%s of %s", host.Bytes(missing), m.Title()), missing)
 }
 
 // whatCanGo gives commands that delete the largest ended jobs and unused sets.

@@ -107,7 +107,11 @@ func resolveJob(file job.File, m data.Manifest) (job.File, job.Recipe, error) {
 // with the job. It may be empty if the data set is built in.
 func manifestOf(file job.File, given []byte) (data.Manifest, error) {
 	if data.Builtin(file.Data.Name) {
-		return builtinManifest(file, given)
+		m := data.Digits().Manifest
+		if len(given) > 0 && digest.Of(given) != m.Digest() {
+			return m, file.Errorf("data.name", "the manifest is not that of the built-in data set %q: run the same release everywhere", file.Data.Name)
+		}
+		return m, nil
 	}
 	if len(given) == 0 {
 		return data.Manifest{}, file.Errorf("data.name", "%w; the job came without a manifest: `coordinator job submit` reads the folder and sends it", data.NeedsFolder(file.Data.Name))
@@ -117,16 +121,6 @@ func manifestOf(file job.File, given []byte) (data.Manifest, error) {
 		err = file.Errorf("data.name", "the manifest is of data set %q, the job's is %q: submit the job again with its own data", m.Name, file.Data.Name)
 	}
 	return m, err
-}
-
-// builtinManifest returns the manifest of the built-in data set. If the client sent a different
-// one, it returns an error.
-func builtinManifest(file job.File, given []byte) (data.Manifest, error) {
-	m := data.Digits().Manifest
-	if len(given) > 0 && digest.Of(given) != m.Digest() {
-		return m, file.Errorf("data.name", "the manifest is not that of the built-in data set %q: run the same release everywhere", file.Data.Name)
-	}
-	return m, nil
 }
 
 // submitEntry returns the log entry that submits a job, without its needs: see room.admit.
@@ -169,7 +163,10 @@ func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 		// Each shard is on a majority of the replicas, but not always on the same
 		// majority. So this replica gathers all shards and sends the others those that
 		// they lack. The error below reports shards that this replica could not get.
-		gathered := s.gather(ctx, m, set.Deletions)
+		gathered := s.shards.keepManifest(m, set.Deletions)
+		if gathered == nil {
+			gathered = s.completeSet(ctx, sum)
+		}
 		err := s.onMajority(ctx, client.ManifestLimit(askLimit, manifest), "the upload of "+m.Title()+" is complete", "send the shards that MissingShards lists, and submit again",
 			func(ctx context.Context, c storeClient) error {
 				if _, err := c.StoreManifest(ctx, &api.StoreManifestRequest{Manifest: manifest, Deletions: set.Deletions}); err != nil {

@@ -15,6 +15,7 @@ package backup
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -103,11 +104,7 @@ func NewWriter(to io.Writer, head Head) *Writer {
 // Err returns the first error.
 func (w *Writer) Err() error { return w.err }
 
-func (w *Writer) fail(err error) {
-	if w.err == nil {
-		w.err = err
-	}
-}
+func (w *Writer) fail(err error) { w.err = cmp.Or(w.err, err) }
 
 func (w *Writer) add(name string, size int64, from io.Reader) {
 	if w.err != nil || w.has[name] {

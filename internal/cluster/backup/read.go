@@ -68,10 +68,8 @@ func Read(ctx context.Context, from io.Reader, dir string) (Contents, error) {
 	if err == nil {
 		err = r.complete()
 	}
-	var unusable Unusable
-	var system *fs.PathError
 	switch {
-	case err == nil, ctx.Err() != nil, errors.As(err, &unusable), errors.As(err, &system), errors.Is(err, ledger.ErrDisk):
+	case err == nil, ctx.Err() != nil, errors.As(err, new(Unusable)), errors.As(err, new(*fs.PathError)), errors.Is(err, ledger.ErrDisk):
 	case r.Format == 0:
 		err = errForeign
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):

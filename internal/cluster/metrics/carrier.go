@@ -11,36 +11,23 @@ type Carried struct {
 
 // Carrier registers the counters of a carrier. now returns their current values.
 func (p *Process) Carrier(now func() Carried) {
-	p.registry.MustRegister(&carrier{now: now})
+	p.registry.MustRegister(atScrape(func(out gauges) {
+		n := now()
+		count := func(d *prometheus.Desc, v uint64, labels ...string) {
+			out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
+		}
+		count(busMessages, n.SentMessages, "sent")
+		count(busMessages, n.ReceivedMessages, "received")
+		count(busMessages, n.Lost, "lost")
+		count(busMessages, n.Dropped, "dropped")
+		count(busBytes, n.SentBytes, "sent")
+		count(busBytes, n.ReceivedBytes, "received")
+		count(busMalformed, n.Malformed)
+	}))
 }
-
-// carrier reads a carrier's counters at each request.
-type carrier struct{ now func() Carried }
 
 var (
 	busMessages  = prometheus.NewDesc("convoy_bus_messages_total", "Messages on the bus.", []string{"what"}, nil)
 	busBytes     = prometheus.NewDesc("convoy_bus_bytes_total", "Bytes of messages on the bus.", []string{"direction"}, nil)
 	busMalformed = prometheus.NewDesc("convoy_bus_malformed_total", "Frames off the bus that were no message.", nil, nil)
 )
-
-// Describe lists the metrics.
-func (c *carrier) Describe(out chan<- *prometheus.Desc) {
-	out <- busMessages
-	out <- busBytes
-	out <- busMalformed
-}
-
-// Collect reads them.
-func (c *carrier) Collect(out chan<- prometheus.Metric) {
-	n := c.now()
-	count := func(d *prometheus.Desc, v uint64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
-	}
-	count(busMessages, n.SentMessages, "sent")
-	count(busMessages, n.ReceivedMessages, "received")
-	count(busMessages, n.Lost, "lost")
-	count(busMessages, n.Dropped, "dropped")
-	count(busBytes, n.SentBytes, "sent")
-	count(busBytes, n.ReceivedBytes, "received")
-	count(busMalformed, n.Malformed)
-}

@@ -3,6 +3,8 @@ package metrics
 import (
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"convoy/api"
 )
 
@@ -27,4 +29,11 @@ func (r *Replica) Disk(measure func() *api.DiskSpace) {
 // Key shows when the process's saved key expires. Call it once.
 func (p *Process) Key(expires func() time.Time) {
 	p.registry.MustRegister(atScrape(func(out gauges) { out.set(keyExpiry, float64(expires().Unix())) }))
+}
+
+// Release shows the program's release. Call it once.
+func (p *Process) Release(release string) {
+	p.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "convoy_build_info", Help: "Always 1.", ConstLabels: prometheus.Labels{"version": release},
+	}, func() float64 { return 1 }))
 }

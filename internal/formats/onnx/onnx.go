@@ -7,9 +7,11 @@
 package onnx
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math"
 	"slices"
@@ -138,4 +140,14 @@ func (g *graph) vector(x value) value {
 	}
 	x.Shape, x.flat = nn.Shape{C: x.Len(), H: 1, W: 1}, true
 	return g.apply("Flatten", x)
+}
+
+// Begins reports whether a file begins as those of Encode do: with any version of the format, and
+// the producer's name.
+func Begins(file io.Reader) bool {
+	const versionBytes, producerField = 2, 2
+	want := message{}.text(producerField, "convoy")
+	head := make([]byte, versionBytes+len(want))
+	_, err := io.ReadFull(file, head)
+	return err == nil && bytes.Equal(head[versionBytes:], want)
 }

@@ -31,8 +31,7 @@ type Curve struct {
 	Band Path   // the outline of all values: along the highest, and back along the lowest
 	Best *Point // gets a ring
 
-	predicted Path // is dashed
-	bars      Path // the lower and the upper end of each error bar
+	bars Path // the lower and the upper end of each error bar
 }
 
 // A Chart is the layout of some curves at any size: the page stretches it and sets the text
@@ -106,7 +105,7 @@ func (p plane) chart(curves []Curve) Chart {
 		if len(s.Values) == 0 {
 			continue
 		}
-		s.Curve = Curve{Line: p.places(c.Line), Band: p.places(c.Band), predicted: p.places(c.predicted), bars: p.places(c.bars)}
+		s.Curve = Curve{Line: p.places(c.Line), Band: p.places(c.Band), bars: p.places(c.bars)}
 		if len(s.Line) <= dotted {
 			s.Dots = s.Line
 		}

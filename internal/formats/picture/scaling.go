@@ -8,7 +8,6 @@ type Series struct {
 	Name      string
 	Points    []Point
 	Low, High []float64
-	Predicted []Point // drawn dashed
 }
 
 // Panel is a chart of series by number of workers.
@@ -31,13 +30,13 @@ func Scaling(panels []Panel, format string) ([]byte, error) {
 			if i == 0 {
 				names = append(names, s.Name)
 			}
-			c := Curve{Line: s.Points, predicted: s.Predicted}
+			c := Curve{Line: s.Points}
 			for k := range min(len(s.Points), len(s.Low), len(s.High)) {
 				if bar := finitePoints(Path{{s.Points[k].X, s.Low[k]}, {s.Points[k].X, s.High[k]}}); len(bar) == 2 {
 					c.bars = append(c.bars, bar...)
 				}
 			}
-			curves, all = append(curves, c), finitePoints(all, c.Line, c.predicted, c.bars)
+			curves, all = append(curves, c), finitePoints(all, c.Line, c.bars)
 		}
 		plane, perfect := scalingPlane(all, p.SpeedUp)
 		drawn = append(drawn, panel{plane.chart(curves), p.Title, "workers", plane.places(perfect)})

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"convoy/api"
 	"convoy/internal/lab/local"
 	"convoy/internal/lab/local/link"
 )
@@ -166,7 +165,7 @@ func (in *injector) busy(ctx context.Context) ([]string, error) {
 	}
 	var list []string
 	for _, w := range s.GetWorkers() {
-		if hasShare(w) && in.cluster.Running(w.GetId()) {
+		if w.GetHigh() > w.GetLow() && in.cluster.Running(w.GetId()) {
 			list = append(list, w.GetId())
 		}
 	}
@@ -175,5 +174,3 @@ func (in *injector) busy(ctx context.Context) ([]string, error) {
 	}
 	return list, nil
 }
-
-func hasShare(w *api.WorkerStatus) bool { return w.GetHigh() > w.GetLow() }

@@ -195,7 +195,7 @@ func (o Options) run(ctx context.Context, m *messageFaults, disturb func(context
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 	m.progress.begin()
-	s, err := c.Client().Submit(ctx, client.Submission{RequestID: requestID(), File: o.File, Data: o.Data, Initial: o.Initial})
+	s, err := c.Client().Submit(ctx, client.Submission{RequestID: fmt.Sprintf("chaos-%016d", time.Now().UnixNano()), File: o.File, Data: o.Data, Initial: o.Initial})
 	if err != nil {
 		return got, err
 	}
@@ -233,8 +233,6 @@ func ignore(err, cause error) error {
 	}
 	return err
 }
-
-func requestID() string { return fmt.Sprintf("chaos-%016d", time.Now().UnixNano()) }
 
 // watch waits until the job has finished. Any other end is an error.
 func (o *outcome) watch(ctx context.Context, c *client.Client, job string) error {

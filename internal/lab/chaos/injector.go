@@ -59,9 +59,7 @@ func (in *injector) awaitHealthy() error {
 	defer in.messages.slow.Store(false)
 	ctx, cancel := context.WithTimeout(in.ctx, patience)
 	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	for ticks := time.Tick(20 * time.Millisecond); ; {
 		if in.progress.ended() {
 			return errOver
 		}
@@ -75,7 +73,7 @@ func (in *injector) awaitHealthy() error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("the cluster did not recover: %s: %w", why, ctx.Err())
-		case <-tick.C:
+		case <-ticks:
 		}
 	}
 }
@@ -144,8 +142,7 @@ func (in *injector) hold(a action, step int) error {
 	}
 	ctx, cancel := context.WithTimeout(in.ctx, holdMost)
 	defer cancel()
-	over := time.NewTimer(a.atLeast)
-	defer over.Stop()
+	over := time.After(a.atLeast)
 	err := a.lasts(ctx, step)
 	if ctx.Err() != nil {
 		return context.Cause(in.ctx) // holdMost has passed
@@ -156,7 +153,7 @@ func (in *injector) hold(a action, step int) error {
 	in.messages.slow.Store(true) // the recovery is measured; the job must not end yet
 	defer in.messages.slow.Store(false)
 	select {
-	case <-over.C:
+	case <-over:
 	case <-in.ctx.Done():
 	}
 	return context.Cause(in.ctx)

@@ -68,16 +68,14 @@ func (in *injector) dieAt(name string, p failpoint.Point, pass int) error {
 func (in *injector) awaitEnd(name string) error {
 	ctx, cancel := context.WithTimeout(in.ctx, patience)
 	defer cancel()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for in.cluster.Running(name) {
+	for ticks := time.Tick(5 * time.Millisecond); in.cluster.Running(name); {
 		if in.progress.ended() {
 			return errOver
 		}
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%s did not reach its failpoint: %w", name, context.Cause(ctx))
-		case <-tick.C:
+		case <-ticks:
 		}
 	}
 	return nil

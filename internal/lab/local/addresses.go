@@ -2,7 +2,9 @@ package local
 
 import (
 	"errors"
+	"net"
 
+	"convoy/internal/lab/local/link"
 	"convoy/internal/system/ports"
 )
 
@@ -15,40 +17,40 @@ type addresses struct {
 	nats            string // where this process finds NATS
 }
 
-// assign chooses the addresses of the processes and opens the proxies to them.
-func (c *Cluster) assign(names []string) error {
+// assign chooses the addresses of NATS and the coordinators, and opens the proxies to them.
+func (c *Cluster) assign() error {
 	if c.o.Links {
-		c.links = newLinks(c.owner, c.o.Messages)
+		c.links = &links{}
 	}
-	for _, name := range names {
+	nats, err := ports.Reserve()
+	if err != nil {
+		return err
+	}
+	c.addresses[natsName] = addresses{own: nats, known: nats}
+	for _, name := range c.replicas {
 		var a addresses
-		var err error
-		if a.own, err = ports.Reserve(); err != nil {
+		if a.own, a.known, err = c.reserve(name); err != nil {
 			return err
 		}
-		if name != natsName {
-			if a.raft, err = ports.Reserve(); err != nil {
-				return err
-			}
+		if a.raft, a.raftKnown, err = c.reserve(name); err != nil {
+			return err
 		}
-		a.known, a.raftKnown = a.own, a.raft
-		if c.links != nil && name != natsName {
-			if a.known, err = c.links.peer(name, a.own); err != nil {
-				return err
-			}
-			if a.raftKnown, err = c.links.peer(name, a.raft); err != nil {
-				return err
-			}
+		c.addresses[name] = a // its key's role depends on this entry
+		if a.nats, err = c.natsAddress(name); err != nil {
+			return err
 		}
 		c.addresses[name] = a
-		if name != natsName {
-			if a.nats, err = c.natsAddress(name); err != nil {
-				return err
-			}
-			c.addresses[name] = a
-		}
 	}
 	return nil
+}
+
+// reserve returns a new address of a coordinator, and the one at which others reach it.
+func (c *Cluster) reserve(name string) (own, known string, err error) {
+	if own, err = ports.Reserve(); err != nil || c.links == nil {
+		return own, own, err
+	}
+	known, err = c.links.add(&c.links.peers, name, own, link.Options{Who: c.owner})
+	return own, known, err
 }
 
 // natsAddress returns the address at which a process reaches NATS.
@@ -64,12 +66,11 @@ func (c *Cluster) natsAddress(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return c.links.nats(name, own, decrypt)
-}
-
-func (c *Cluster) natsURL(name string) (string, error) {
-	address, err := c.natsAddress(name)
-	return "nats://" + address, err
+	o := link.Options{Who: func(net.Addr) string { return name }}
+	if c.o.Messages != nil {
+		o.Wrap, o.NATS = decrypt, c.o.Messages
+	}
+	return c.links.add(&c.links.nats, name, own, o)
 }
 
 // errNoLinks is the error of methods that need links.

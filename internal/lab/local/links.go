@@ -10,7 +10,7 @@ import (
 )
 
 // Messages returns the filter of one direction of a connection between the
-// process with that name and NATS; up is towards the server. nil changes nothing.
+// process with that name and NATS; up is towards the server.
 type Messages func(name string, up bool) link.Filter
 
 // Cut says what a process is separated from.
@@ -25,12 +25,9 @@ type Cut struct {
 // all who dial it, and who dials is found by the socket's owner, so that all have
 // the same list of coordinators.
 type links struct {
-	who      func(net.Addr) string
-	messages Messages
-
 	mu    sync.Mutex
 	peers []namedProxy // to a coordinator's gRPC or Raft
-	natsP []namedProxy // to NATS, one for each client
+	nats  []namedProxy // to NATS, one for each client
 }
 
 type namedProxy struct {
@@ -38,30 +35,7 @@ type namedProxy struct {
 	*link.Proxy
 }
 
-func newLinks(who func(net.Addr) string, m Messages) *links {
-	return &links{who: who, messages: m}
-}
-
-// peer opens a proxy to a coordinator and returns its address.
-func (l *links) peer(name, target string) (string, error) {
-	return l.add(&l.peers, name, target, link.Options{Who: l.who})
-}
-
-// nats opens a proxy to NATS for one client.
-func (l *links) nats(name, target string, decrypt link.Wrap) (string, error) {
-	o := link.Options{Who: func(net.Addr) string { return name }}
-	if l.messages != nil {
-		o.Wrap = decrypt
-		o.NATS = func(from string, up bool) link.Filter {
-			if f := l.messages(from, up); f != nil {
-				return f
-			}
-			return func(m link.Message) []link.Message { return []link.Message{m} }
-		}
-	}
-	return l.add(&l.natsP, name, target, o)
-}
-
+// add opens a proxy to target and returns its address.
 func (l *links) add(list *[]namedProxy, name, target string, o link.Options) (string, error) {
 	address, err := ports.Reserve()
 	if err != nil {
@@ -80,7 +54,7 @@ func (l *links) add(list *[]namedProxy, name, target string, o link.Options) (st
 func (l *links) cut(cut Cut) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, p := range l.natsP {
+	for _, p := range l.nats {
 		fate := link.Pass
 		if cut.NATS && p.name == cut.Name {
 			fate = cut.Fate
@@ -101,7 +75,7 @@ func (l *links) close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var errs []error
-	for _, p := range append(l.peers, l.natsP...) {
+	for _, p := range append(l.peers, l.nats...) {
 		errs = append(errs, p.Close())
 	}
 	return errors.Join(errs...)

@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -54,7 +55,7 @@ type Options struct {
 	Worker      string // path of the binary, default FindWorker's
 
 	// Dir has a folder and a log for each process. The default is a new folder, which Close
-	// removes unless a process failed or Keep was called.
+	// removes unless a process failed.
 	Dir string
 
 	// Environment, if not nil, returns additional variables for the named process, as
@@ -82,7 +83,6 @@ type Cluster struct {
 	network   *hosts.Network  // nil without Options.Hosts
 
 	mu        sync.Mutex
-	keep      bool
 	processes map[string]*process
 	replicas  []string
 	workers   []string
@@ -108,7 +108,7 @@ func Start(ctx context.Context, o Options) (_ *Cluster, err error) {
 		if errors.Is(err, context.Canceled) || len(c.processes) == 0 { // the user interrupted it, or there are no logs
 			return nil, errors.Join(err, c.Close())
 		}
-		c.Keep()
+		c.temporary = false
 		return nil, errors.Join(fmt.Errorf("local cluster: %w; the logs are in %s", err, c.o.Dir), c.Close())
 	}
 	return c, nil
@@ -129,11 +129,9 @@ func (o *Options) check() (err error) {
 		}
 	}
 	if o.Worker == "" && o.Workers > 0 {
-		if o.Worker, err = FindWorker(); err != nil {
-			return err
-		}
+		o.Worker, err = FindWorker()
 	}
-	return nil
+	return err
 }
 
 func (c *Cluster) start(ctx context.Context) error {
@@ -153,14 +151,12 @@ func (c *Cluster) start(ctx context.Context) error {
 	} else if err := c.startNATS(ctx); err != nil {
 		return err
 	}
-	var own []string
 	for _, id := range c.replicas {
-		if err := c.run(id, c.o.Coordinator, c.serveFlags(id)...); err != nil {
+		if err := c.run(id, c.o.Coordinator, c.serveFlags(id)); err != nil {
 			return err
 		}
-		own = append(own, c.addresses[id].own)
 	}
-	if c.client, err = client.Dial(strings.Join(own, ","), reach); err != nil {
+	if c.client, err = client.Dial(c.Addresses(), reach); err != nil {
 		return err
 	}
 	for range c.o.Workers {
@@ -173,7 +169,7 @@ func (c *Cluster) start(ctx context.Context) error {
 
 // startNATS assigns addresses of this machine and starts the NATS server.
 func (c *Cluster) startNATS(ctx context.Context) error {
-	if err := c.assign(append([]string{natsName}, c.replicas...)); err != nil {
+	if err := c.assign(); err != nil {
 		return err
 	}
 	address := c.addresses[natsName].own
@@ -181,7 +177,7 @@ func (c *Cluster) startNATS(ctx context.Context) error {
 	if c.o.Keys {
 		flags = append(flags, "--addr", c.Addresses())
 	}
-	if err := c.run(natsName, c.o.Coordinator, flags...); err != nil {
+	if err := c.run(natsName, c.o.Coordinator, flags); err != nil {
 		return err
 	}
 	return c.waitListening(ctx, natsName, address)
@@ -205,7 +201,7 @@ func (c *Cluster) AddWorker() (string, error) {
 			return "", err
 		}
 	}
-	nats, err := c.natsURL(id)
+	nats, err := c.natsAddress(id)
 	if err != nil {
 		return "", err
 	}
@@ -214,10 +210,10 @@ func (c *Cluster) AddWorker() (string, error) {
 		replicas = append(replicas, c.addresses[r].known)
 	}
 	flags := []string{
-		"--id", id, "--addr", strings.Join(replicas, ","), "--nats", nats,
+		"--id", id, "--addr", strings.Join(replicas, ","), "--nats", "nats://" + nats,
 		"--threads", fmt.Sprint(c.o.Threads), "--cache", filepath.Join(c.o.Dir, id),
 	}
-	return id, c.run(id, c.o.Worker, append(flags, c.o.WorkerFlags...)...)
+	return id, c.run(id, c.o.Worker, append(flags, c.o.WorkerFlags...))
 }
 
 func (c *Cluster) serveFlags(id string) []string {
@@ -253,9 +249,6 @@ func (c *Cluster) LoseDisk(name string) error {
 // Client returns a client that reaches the coordinators without proxies. Close closes it.
 func (c *Cluster) Client() *client.Client { return c.client }
 
-// Dir returns the folder with everything that the processes wrote.
-func (c *Cluster) Dir() string { return c.o.Dir }
-
 // Replicas returns the names of the coordinators, running or not.
 func (c *Cluster) Replicas() []string { return slices.Clone(c.replicas) }
 
@@ -275,25 +268,15 @@ func (c *Cluster) Addresses() string {
 	return strings.Join(own, ",")
 }
 
-// Keep makes Close keep a temporary folder.
-func (c *Cluster) Keep() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.keep = true
-}
-
-// Close kills all processes and waits for them. It removes a temporary folder, unless Keep was
-// called or a process had ended by itself.
+// Close kills all processes and waits for them. It removes a temporary folder, unless a
+// process had ended by itself.
 func (c *Cluster) Close() error {
 	var errs []error
 	if c.client != nil {
 		errs = append(errs, c.client.Close())
 	}
 	c.mu.Lock()
-	all, keep := make([]*process, 0, len(c.processes)), c.keep
-	for _, p := range c.processes {
-		all = append(all, p)
-	}
+	all, keep := slices.Collect(maps.Values(c.processes)), false
 	c.mu.Unlock()
 	for _, p := range all {
 		keep = keep || p.fell()
@@ -364,9 +347,7 @@ const lookEvery = 20 * time.Millisecond
 // await calls look until it succeeds, a process ends by itself, or ctx ends. look returns the
 // reason why it has to wait.
 func (c *Cluster) await(ctx context.Context, what string, look func(context.Context) (bool, string)) error {
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
-	for {
+	for ticks := time.Tick(lookEvery); ; {
 		there, why := look(ctx)
 		if err := c.Fallen(); err != nil {
 			return err
@@ -377,7 +358,7 @@ func (c *Cluster) await(ctx context.Context, what string, look func(context.Cont
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("no %s (%s): %w", what, why, context.Cause(ctx))
-		case <-tick.C:
+		case <-ticks:
 		}
 	}
 }

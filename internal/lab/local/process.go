@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -17,7 +16,6 @@ import (
 
 // process is a running or ended program.
 type process struct {
-	name  string
 	path  string
 	args  []string
 	log   string // path of the file
@@ -60,18 +58,14 @@ func FindWorker() (string, error) {
 	return "", fmt.Errorf("no program %q beside %s nor on PATH: build both with `make build`, or name it with --worker-bin", name, own)
 }
 
-// run starts a program. No other process with that name may run.
-func (c *Cluster) run(name, path string, args ...string) error {
-	return c.runWith(nil, name, path, args)
-}
-
-// runWith is run with more environment variables.
-func (c *Cluster) runWith(env []string, name, path string, args []string) error {
+// run starts a program, with more environment variables if any. No other process with that name
+// may run.
+func (c *Cluster) run(name, path string, args []string, env ...string) error {
 	security, err := c.securityFlags(name)
 	if err != nil {
 		return fmt.Errorf("key of %s: %w", name, err)
 	}
-	p := &process{name: name, path: path, args: args, log: c.Log(name), ended: make(chan struct{})}
+	p := &process{path: path, args: args, log: c.Log(name), ended: make(chan struct{})}
 	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
 		return fmt.Errorf("log of %s: %w", name, err)
@@ -125,15 +119,6 @@ func (c *Cluster) process(name string) (*process, error) {
 func (c *Cluster) Running(name string) bool {
 	p, err := c.process(name)
 	return err == nil && p.running()
-}
-
-// Pid returns the process ID of a running or ended process.
-func (c *Cluster) Pid(name string) (int, error) {
-	p, err := c.process(name)
-	if err != nil {
-		return 0, err
-	}
-	return p.cmd.Process.Pid, nil
 }
 
 // Kill kills a process (SIGKILL on Unix) and waits for its end.
@@ -192,20 +177,6 @@ func (c *Cluster) Expect(name string) error {
 	return err
 }
 
-// WaitEnd waits until the process has ended.
-func (c *Cluster) WaitEnd(ctx context.Context, name string) error {
-	p, err := c.process(name)
-	if err != nil {
-		return err
-	}
-	select {
-	case <-p.ended:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("%s has not ended: %w", name, context.Cause(ctx))
-	}
-}
-
 // Restart starts an ended process again with the same command line, addresses and folder. Its
 // log continues in the same file.
 func (c *Cluster) Restart(name string) error { return c.RestartWith(name) }
@@ -216,7 +187,7 @@ func (c *Cluster) RestartWith(name string, env ...string) error {
 	if err != nil {
 		return err
 	}
-	return c.runWith(env, name, p.path, p.args)
+	return c.run(name, p.path, p.args, env...)
 }
 
 // Fallen returns an error if a process has ended by itself.
@@ -235,21 +206,11 @@ func (c *Cluster) Fallen() error {
 // lastLines returns the end of a log.
 func lastLines(path string) string {
 	const most = 600 // bytes
-	f, err := os.Open(path)
+	text, err := os.ReadFile(path)
 	if err != nil {
 		return err.Error()
 	}
-	defer func() { _ = f.Close() }() // nothing was written
-	if info, err := f.Stat(); err == nil && info.Size() > most {
-		if _, err := f.Seek(-most, io.SeekEnd); err != nil {
-			return err.Error()
-		}
-	}
-	text, err := io.ReadAll(f)
-	if err != nil {
-		return err.Error()
-	}
-	return strings.TrimSpace(string(text))
+	return strings.TrimSpace(string(text[max(0, len(text)-most):]))
 }
 
 // waitListening waits until a process accepts connections.

@@ -6,7 +6,7 @@
 // run, with the lowest and the highest one. Speed-up and efficiency follow Amdahl's law with
 // one batch for all workers (strong), and Gustafson's law with a batch for each (weak).
 //
-// step.go has the bytes that a step needs, and model.go predicts its time from them.
+// step.go has the bytes that a step needs.
 package scaling
 
 import (

@@ -36,15 +36,6 @@ type Link struct {
 func (s Step) traffic(before, after map[string]hosts.Traffic, steps int) *Traffic {
 	t := &Traffic{Leader: fmt.Sprintf("r%d", s.leader+1), GradientBytes: s.bytes(s.batch)}
 	t.NeededBytes, _ = s.needed()
-	t.count(before, after, steps)
-	t.CarriedNeeded = t.CarriedBytes / t.NeededBytes
-	t.PayloadNeeded = (t.CarriedBytes - t.HeaderBytes) / t.NeededBytes
-	return t
-}
-
-// count computes what each link carried in each of some steps, from the counters before and
-// after them.
-func (t *Traffic) count(before, after map[string]hosts.Traffic, steps int) {
 	busiest := 0.0
 	for _, name := range slices.SortedFunc(maps.Keys(after), byNumber) {
 		a, b := before[name], after[name]
@@ -64,6 +55,9 @@ func (t *Traffic) count(before, after map[string]hosts.Traffic, steps int) {
 		}
 	}
 	t.BusiestGradients = busiest / t.GradientBytes
+	t.CarriedNeeded = t.CarriedBytes / t.NeededBytes
+	t.PayloadNeeded = (t.CarriedBytes - t.HeaderBytes) / t.NeededBytes
+	return t
 }
 
 // byNumber orders names as r1, r2, w1, w2 … w10.

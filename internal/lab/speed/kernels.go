@@ -126,10 +126,7 @@ func Kernels(ctx context.Context, o KernelOptions, report Report) error {
 
 // measureNetwork measures the forward pass of a whole network.
 func measureNetwork(ctx context.Context, pool *kernels.Pool, name string, o KernelOptions, p Peak) (NetworkResult, error) {
-	r := NetworkResult{Model: name, Batch: o.Batch}
-	if r.Batch == 0 {
-		r.Batch = DefaultBatch(name)
-	}
+	r := NetworkResult{Model: name, Batch: cmp.Or(o.Batch, DefaultBatch(name))}
 	net, err := build(name, o.Direct)
 	if err != nil {
 		return r, err

@@ -1,6 +1,7 @@
 package speed
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -77,10 +78,7 @@ func Layers(model string, batch int) ([]Layer, error) {
 			return nil, err
 		}
 		for _, info := range net.Layers() {
-			l := Layer{Model: name, Name: info.Name, Batch: batch, Conv: info.Conv, Linear: info.Linear, Stages: info.Stages}
-			if batch == 0 {
-				l.Batch = DefaultBatch(name)
-			}
+			l := Layer{Model: name, Name: info.Name, Batch: cmp.Or(batch, DefaultBatch(name)), Conv: info.Conv, Linear: info.Linear, Stages: info.Stages}
 			var geometry any
 			switch {
 			case l.Conv != nil:

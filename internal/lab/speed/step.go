@@ -1,6 +1,7 @@
 package speed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -148,9 +149,7 @@ func algorithm(direct bool) string {
 func stepFLOPs(net *nn.Net) int {
 	first := 0
 	for _, l := range net.Layers() {
-		if first == 0 {
-			first = l.MACs
-		}
+		first = cmp.Or(first, l.MACs)
 	}
 	return 2 * (3*net.MACs() - first)
 }

@@ -11,6 +11,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -305,8 +307,7 @@ func (c *Cluster) Eventually(what string, f func(context.Context) bool) {
 	c.T.Helper()
 	ctx, moved := patience.Context(c.T)
 	position := ""
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
+	ticks := time.Tick(20 * time.Millisecond)
 	for n := 1; !f(ctx); n++ {
 		if n%50 == 0 {
 			if now := c.position(ctx); now != position {
@@ -317,7 +318,7 @@ func (c *Cluster) Eventually(what string, f func(context.Context) bool) {
 		if ctx.Err() != nil {
 			c.T.Fatalf("no %s: %v", what, context.Cause(ctx))
 		}
-		<-tick.C
+		<-ticks
 	}
 }
 
@@ -394,4 +395,9 @@ func (p *Process) stop(cause error) {
 	}
 }
 
-func trimScheme(url string) string { return strings.TrimPrefix(url, "nats://") }
+// Scrape returns the process's page of metrics.
+func (p *Process) Scrape() string {
+	page := httptest.NewRecorder()
+	p.Metrics.Page().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	return page.Body.String()
+}

@@ -188,7 +188,7 @@ func (c *Cluster) natsFor(id string) string {
 	l := c.links[id]
 	if l == nil {
 		var err error
-		l, err = link.Listen("127.0.0.1:0", trimScheme(c.NATS.ClientURL()), link.Options{})
+		l, err = link.Listen("127.0.0.1:0", strings.TrimPrefix(c.NATS.ClientURL(), "nats://"), link.Options{})
 		c.Must(err, "link of %s to NATS", id)
 		c.links[id] = l
 	}

@@ -6,13 +6,16 @@ import (
 	"runtime"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 
-	"convoy/internal/test/skip"
-
 	"convoy/api"
+	"convoy/data"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/test/skip"
 )
 
 // Main runs a package's tests. Clusters wait more than they compute, so eight tests run
@@ -81,10 +84,10 @@ func HashOf(t testing.TB, cfg Config, file string) string {
 }
 
 // alone has the digests that Alone knows, by job file.
-var alone struct {
+var alone = struct {
 	sync.Mutex
 	digests map[string]string
-}
+}{digests: map[string]string{}}
 
 // Alone is the digest that a job on Small ends with on one worker in one process. Each job
 // is computed once, for all tests of a package.
@@ -93,9 +96,6 @@ func Alone(t testing.TB, file string) string {
 	alone.Lock()
 	defer alone.Unlock()
 	if alone.digests[file] == "" {
-		if alone.digests == nil {
-			alone.digests = map[string]string{}
-		}
 		alone.digests[file] = HashOf(t, Config{Workers: 1}, file)
 	}
 	return alone.digests[file]
@@ -123,4 +123,58 @@ func CheckLedger(t testing.TB, rows []*api.LedgerRow, done *api.JobStatus) {
 			}
 		}
 	}
+}
+
+// Small is a data set of a hundred examples of the built-in digits, in sizes that
+// no batch and no number of micro-batches divides; with -short, as under the race
+// detector, which makes computing twenty times slower, it is half of that.
+var Small = sync.OnceValue(func() *data.Set { return small(4 << 20) })
+
+// Sharded is Small in shards of 5 examples.
+var Sharded = sync.OnceValue(func() *data.Set { return small(4 << 10) })
+
+func small(shard int) *data.Set {
+	if testing.Short() {
+		return Digits(43, 5, shard)
+	}
+	return Digits(99, 31, shard)
+}
+
+// Digits is a data set called small with the first examples of the built-in digits,
+// in shards of the given size in bytes.
+func Digits(train, test, shard int) *data.Set {
+	all := data.Digits()
+	about := all.Manifest
+	about.Name, about.Generator = "small", 0
+	set, err := data.ImportInShards(about, first{all.Train, train}, first{all.Test, test}, shard)
+	if err != nil {
+		panic(err)
+	}
+	return set
+}
+
+// first is the first n examples of a split.
+type first struct {
+	data.Split
+	n int
+}
+
+func (f first) Len() int { return f.n }
+
+// stepTime is the least time that a worker on NATS takes for a step.
+const stepTime = 4 * time.Millisecond
+
+// paced is the carrier of a worker that is slow without using a core. Most stories wait for an
+// election or a timeout while their job runs. A job at full speed would fill the cores
+// meanwhile, or end before its fault strikes.
+type paced struct {
+	*bus.NATS
+	step atomic.Uint64 // the last one that it has waited in
+}
+
+func (p *paced) Publish(subject string, m bus.Message) error {
+	if partial := m.GetPartial(); partial != nil && p.step.Swap(partial.Step) != partial.Step {
+		time.Sleep(stepTime)
+	}
+	return p.NATS.Publish(subject, m)
 }

@@ -191,22 +191,19 @@ func (s scene) onFrame(x, y int) bool {
 // held returns a picture as a camera stores it that is held so.
 func held(m *image.NRGBA, orientation int) image.Image {
 	w, h := m.Rect.Dx(), m.Rect.Dy()
-	if orientation == 3 {
-		t := image.NewNRGBA(m.Rect)
-		for y := range h {
-			for x := range w {
-				t.SetNRGBA(w-1-x, h-1-y, m.NRGBAAt(x, y))
-			}
-		}
-		return t
-	}
 	t := image.NewNRGBA(image.Rect(0, 0, h, w))
+	if orientation == 3 {
+		t = image.NewNRGBA(m.Rect)
+	}
 	for y := range h {
 		for x := range w {
-			if orientation == 6 { // shown after a quarter turn to the right
-				t.SetNRGBA(y, w-1-x, m.NRGBAAt(x, y))
-			} else {
-				t.SetNRGBA(h-1-y, x, m.NRGBAAt(x, y))
+			switch c := m.NRGBAAt(x, y); orientation {
+			case 3:
+				t.SetNRGBA(w-1-x, h-1-y, c)
+			case 6: // shown after a quarter turn to the right
+				t.SetNRGBA(y, w-1-x, c)
+			default:
+				t.SetNRGBA(h-1-y, x, c)
 			}
 		}
 	}

@@ -58,9 +58,7 @@ func find(t *testing.T, pattern string) []string {
 	var paths []string
 	for _, folder := range []string{"", "modern"} {
 		found, err := filepath.Glob(filepath.Join(Dir(t), folder, pattern+".safetensors"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		paths = append(paths, found...)
 	}
 	if len(paths) == 0 {
@@ -73,9 +71,7 @@ func find(t *testing.T, pattern string) []string {
 func Load(t testing.TB, path string) Case {
 	t.Helper()
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	c := Case{Name: strings.TrimSuffix(filepath.Base(path), ".safetensors"), t: t}
 	if c.Meta, c.tensors, err = parse(b); err != nil {
 		t.Fatalf("%s: %v", path, err)
@@ -140,36 +136,37 @@ func (c Case) Dims(name string) []int {
 	return x.dims
 }
 
-func (c Case) bytes(name, kind string) []byte {
+// elements decodes a tensor, which must be of the kind that the file has for T.
+func elements[T float32 | int64](c Case, name, kind string) []T {
 	c.t.Helper()
 	c.Dims(name)
 	x := c.tensors[name]
 	if x.kind != kind {
 		c.t.Fatalf("%s: tensor %s holds %s, not %s", c.Name, name, x.kind, kind)
 	}
-	return x.data
+	v := make([]T, len(x.data)/binary.Size(T(0)))
+	_, err := binary.Decode(x.data, binary.LittleEndian, v)
+	must(c.t, err)
+	return v
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // F32 returns a tensor of float32.
 func (c Case) F32(name string) []float32 {
 	c.t.Helper()
-	b := c.bytes(name, "F32")
-	v := make([]float32, len(b)/4)
-	for i := range v {
-		v[i] = math.Float32frombits(binary.LittleEndian.Uint32(b[4*i:]))
-	}
-	return v
+	return elements[float32](c, name, "F32")
 }
 
 // I64 returns a tensor of int64.
 func (c Case) I64(name string) []int64 {
 	c.t.Helper()
-	b := c.bytes(name, "I64")
-	v := make([]int64, len(b)/8)
-	for i := range v {
-		v[i] = int64(binary.LittleEndian.Uint64(b[8*i:]))
-	}
-	return v
+	return elements[int64](c, name, "I64")
 }
 
 // Float returns a number of the metadata, 0 where it is null.

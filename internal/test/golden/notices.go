@@ -22,31 +22,27 @@ import (
 func Notices(t *testing.T, test string, patterns ...string) {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "testdata"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Mkdir(filepath.Join(dir, "testdata"), 0o755))
 	copies := map[string][]byte{} // by the copy's path
 	for _, pattern := range patterns {
 		paths := find(t, pattern)
 		b, err := os.ReadFile(paths[0])
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		to := filepath.Join(dir, "testdata", filepath.Base(paths[0]))
 		copies[to] = b
-		write(t, to, b)
+		must(t, os.WriteFile(to, b, 0o600))
 	}
 	if out, passes := run(t, dir, test); !passes {
 		t.Fatalf("%s fails on a copy of its cases:\n%s", test, out)
 	}
 	for path, b := range copies {
 		for _, name := range expectedIn(t, b) {
-			write(t, path, altered(t, b, name))
+			must(t, os.WriteFile(path, altered(t, b, name), 0o600))
 			if out, passes := run(t, dir, test); passes || !strings.Contains(out, "--- FAIL: "+test) {
 				t.Errorf("%s does not notice that %s of %s is another:\n%s", test, name, filepath.Base(path), out)
 			}
 		}
-		write(t, path, b)
+		must(t, os.WriteFile(path, b, 0o600))
 	}
 }
 
@@ -55,9 +51,7 @@ func Notices(t *testing.T, test string, patterns ...string) {
 func expectedIn(t *testing.T, b []byte) []string {
 	t.Helper()
 	meta, tensors, err := parse(b)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if list, ok := meta["expected"].([]any); ok {
 		names := make([]string, len(list))
 		for i, name := range list {
@@ -75,9 +69,7 @@ func altered(t *testing.T, b []byte, name string) []byte {
 	t.Helper()
 	b = slices.Clone(b)
 	_, tensors, err := parse(b)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	data := tensors[name].data // a part of b
 	if len(data) == 0 || tensors[name].kind != "F32" {
 		t.Fatalf("tensor %s is no expected one", name)
@@ -95,20 +87,11 @@ func altered(t *testing.T, b []byte, name string) []byte {
 	return b
 }
 
-func write(t *testing.T, path string, b []byte) {
-	t.Helper()
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // run runs one test of this binary in a folder, whose testdata are its cases.
 func run(t *testing.T, dir, test string) (output string, passes bool) {
 	t.Helper()
 	binary, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	c := exec.Command(binary, "-test.run=^"+test+"$")
 	c.Dir = dir
 	c.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, Env+"=") })

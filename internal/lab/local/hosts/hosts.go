@@ -8,8 +8,64 @@
 // that uses it, even if that is killed.
 package hosts
 
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+)
+
 // Traffic is what a host has sent and received over its link, in bytes.
 type Traffic struct {
 	Sent, Received uint64
 	Headers        uint64 // of Ethernet, IP and TCP, within Sent
 }
+
+// Rate is what a link carries in each direction, in bits per second. 0 means no limited link.
+type Rate uint64
+
+const (
+	mbit Rate = 1e6
+	gbit Rate = 1e9
+
+	least, most = mbit, 100 * gbit
+)
+
+// errRate is the error of texts that are not a rate.
+var errRate = errors.New("want 1mbit to 100gbit, such as 100mbit or 2.5gbit")
+
+// Set reads a rate as tc writes it, such as 10mbit or 1gbit. With String and Type it makes
+// Rate a flag.
+func (r *Rate) Set(text string) error {
+	lower := strings.ToLower(text)
+	unit := mbit
+	number, found := strings.CutSuffix(lower, "mbit")
+	if !found {
+		unit = gbit
+		if number, found = strings.CutSuffix(lower, "gbit"); !found {
+			return errRate
+		}
+	}
+	n, err := strconv.ParseFloat(number, 64)
+	bits := math.Round(n * float64(unit))
+	if err != nil || !(bits >= float64(least) && bits <= float64(most)) { // NaN is neither
+		return errRate
+	}
+	*r = Rate(bits)
+	return nil
+}
+
+// String writes the rate as Set reads it.
+func (r Rate) String() string {
+	switch {
+	case r == 0:
+		return ""
+	case r < gbit:
+		return fmt.Sprintf("%gmbit", float64(r)/float64(mbit))
+	}
+	return fmt.Sprintf("%ggbit", float64(r)/float64(gbit))
+}
+
+// Type names the flag's value in the help.
+func (*Rate) Type() string { return "rate" }

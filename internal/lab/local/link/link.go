@@ -91,11 +91,7 @@ func (p *Proxy) Set(rule func(from string) Fate) {
 func (p *Proxy) Close() error {
 	p.stop()
 	err := p.listener.Close()
-	p.mu.Lock()
-	for c := range p.conns {
-		c.meet(Cut)
-	}
-	p.mu.Unlock()
+	p.Set(func(string) Fate { return Cut })
 	p.running.Wait()
 	return err
 }
@@ -138,7 +134,7 @@ func (p *Proxy) serve(near net.Conn) {
 
 // forward copies bytes in both directions until one side ends.
 func (p *Proxy) forward(c *conn) {
-	defer c.end()
+	defer c.meet(Cut)
 	if !c.pass() {
 		return
 	}
@@ -154,20 +150,13 @@ func (p *Proxy) forward(c *conn) {
 		}
 	}
 	var both sync.WaitGroup
-	for _, up := range []bool{true, false} {
-		both.Go(func() {
-			defer c.end() // if one direction ends, end both, as when a process dies
-			from, to := near, far
-			if !up {
-				from, to = far, near
-			}
-			p.carry(c, to, from, up)
-		})
-	}
+	both.Go(func() { p.carry(c, far, near, true) })
+	both.Go(func() { p.carry(c, near, far, false) })
 	both.Wait()
 }
 
 func (p *Proxy) carry(c *conn, to io.Writer, from io.Reader, up bool) {
+	defer c.meet(Cut) // if one direction ends, end both, as when a process dies
 	// Either copy ends with the connection, whatever the error is.
 	out := gated{c, to}
 	if p.o.NATS != nil {
@@ -196,7 +185,7 @@ func (c *conn) meet(f Fate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case f == Cut:
+	case f == Cut && !c.over:
 		c.close()
 	case f == Hold && c.open == nil:
 		c.open = make(chan struct{})
@@ -234,27 +223,17 @@ func (c *conn) reach(far net.Conn) bool {
 	return true
 }
 
-func (c *conn) end() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.close()
-}
-
 // close resets both sides, so that readers return immediately. c.mu is held.
 func (c *conn) close() {
-	if c.over {
-		return
-	}
 	c.over = true
 	close(c.ended)
 	for _, side := range []net.Conn{c.near, c.far} {
-		if side == nil {
-			continue
-		}
 		if tcp, ok := side.(*net.TCPConn); ok {
 			_ = tcp.SetLinger(0) // if it is gone already, so much the better
 		}
-		_ = side.Close() // likewise
+		if side != nil {
+			_ = side.Close() // likewise
+		}
 	}
 }
 

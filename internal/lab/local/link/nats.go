@@ -33,11 +33,11 @@ func copyMessages(to io.Writer, from io.Reader, filter Filter) error {
 	out := bufio.NewWriterSize(to, buffer)
 	in := bufio.NewReaderSize(flushing{from, out}, buffer)
 	for {
-		line, err := readLine(in)
+		line, err := in.ReadSlice('\n')
 		if err != nil {
-			return err
+			return err // bufio.ErrBufferFull for a line beyond all limits
 		}
-		m, announced, err := parseLine(line)
+		m, announced, err := parseLine(bytes.Clone(line))
 		if err != nil {
 			return err
 		}
@@ -69,15 +69,6 @@ func (f flushing) Read(b []byte) (int, error) {
 		return 0, err
 	}
 	return f.Reader.Read(b)
-}
-
-// readLine reads a line with its end. It is a copy.
-func readLine(from *bufio.Reader) ([]byte, error) {
-	line, err := from.ReadSlice('\n')
-	if err != nil {
-		return nil, err // bufio.ErrBufferFull for one beyond all limits
-	}
-	return bytes.Clone(line), nil
 }
 
 // parseLine parses a control line. For lines that announce no message it returns a length of
