@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"convoy/internal/system/platform"
@@ -159,3 +160,14 @@ func template(id Identity, valid time.Duration) *x509.Certificate {
 
 // lifetime is the valid of template.
 func lifetime(c *x509.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBefore) - backdate }
+
+// Keeps reports whether dir is the folder of a key or an authority, and has or may get an entry of
+// this name.
+func Keeps(dir, entry string) bool {
+	has := func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name))
+		return err == nil
+	}
+	return slices.Contains([]string{authorityFile, issuedFolder, rootFile, keyFile, renewerFile, RevokedFile}, entry) &&
+		(has(authorityFile) || has(rootFile))
+}

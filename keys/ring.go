@@ -1,7 +1,6 @@
 package keys
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -129,5 +128,5 @@ func (r *Ring) genuine(chain []*x509.Certificate) bool {
 	}
 	return len(chain) == 1 || len(chain) == 3 &&
 		chain[1].CheckSignatureFrom(r.root) == nil && leaf.CheckSignatureFrom(chain[1]) == nil &&
-		identityOf(leaf) == identityOf(first) && bytes.Equal(leaf.RawSubjectPublicKeyInfo, first.RawSubjectPublicKeyInfo)
+		identityOf(leaf) == identityOf(first) && sameKey(leaf, first)
 }

@@ -10,11 +10,10 @@ import (
 // SavedExpires is when the key in the folder ends, which the next start depends on. It is before
 // Expires if renewals cannot be saved.
 func (r *Ring) SavedExpires() time.Time {
-	if r.dir == "" {
-		return r.Expires()
-	}
-	if saved, err := readKey(r.dir); err == nil {
-		return saved.Leaf.NotAfter
+	if r.dir != "" {
+		if saved, err := readKey(r.dir); err == nil {
+			return saved.Leaf.NotAfter
+		}
 	}
 	return r.Expires()
 }

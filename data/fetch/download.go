@@ -120,10 +120,8 @@ func (d *download) attempt(ctx context.Context) (size int64, err error) {
 		}
 	case http.StatusRequestedRangeNotSatisfiable: // the part has all bytes of the file, or too many
 		return have, nil
-	case http.StatusRequestTimeout, http.StatusTooManyRequests:
-		return 0, errors.New(response.Status)
 	default:
-		if response.StatusCode >= 500 {
+		if code := response.StatusCode; code >= 500 || code == http.StatusRequestTimeout || code == http.StatusTooManyRequests {
 			return 0, errors.New(response.Status)
 		}
 		return 0, refused{errors.New(response.Status)}

@@ -150,8 +150,7 @@ func (u unsupported) Error() string { return u.message }
 
 // wrong explains why a file in a known format cannot be read.
 func wrong(format string, err error) error {
-	var u unsupported
-	if errors.As(err, &u) {
+	if u, is := errors.AsType[unsupported](err); is {
 		return u
 	}
 	// image/png returns an early end of the file only as text.

@@ -2,6 +2,7 @@ package imagefile
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -32,11 +33,8 @@ func readFrame(f file) (frame jpegFrame, err error) {
 		}
 		marker, length := b[1], int(binary.BigEndian.Uint16(b[2:]))
 		switch {
-		case b[0] != 0xff:
+		case b[0] != 0xff, marker == 0xff, marker == 0:
 			at++ // ignore bytes between segments, like libjpeg
-			continue
-		case marker == 0xff, marker == 0:
-			at++
 			continue
 		case marker == 0x01, marker >= 0xd0 && marker <= 0xd8: // without a length
 			at += 2
@@ -47,9 +45,7 @@ func readFrame(f file) (frame jpegFrame, err error) {
 			if frame.components == 0 {
 				return frame, errors.New("it does not say how large the image is")
 			}
-			if frame.Orientation == 0 {
-				frame.Orientation = xmp
-			}
+			frame.Orientation = cmp.Or(frame.Orientation, xmp)
 			return frame, nil
 		case isFrame(marker):
 			if err := frame.start(f, at+4, marker); err != nil {
@@ -115,8 +111,7 @@ func decodeJPEG(content []byte) (image.Image, error) {
 // readJPEG decodes with image/jpeg.
 func readJPEG(content []byte) (image.Image, error) {
 	m, err := jpeg.Decode(bytes.NewReader(content))
-	var rare jpeg.UnsupportedError
-	if errors.As(err, &rare) {
+	if rare, is := errors.AsType[jpeg.UnsupportedError](err); is {
 		return nil, convert(fmt.Sprintf("JPEG of a rare kind (%s)", string(rare)))
 	}
 	return m, err

@@ -29,10 +29,8 @@ func exifOrientation(exif []byte) Orientation {
 
 // orientation returns the orientation in a TIFF file's first directory.
 func (d directory) orientation() Orientation {
-	if v, err := d.values(orientationTag); err == nil && len(v) > 0 {
-		return checkedOrientation(int(v[0]))
-	}
-	return 0
+	v, _ := d.value(orientationTag, 0) // a damaged tag counts as missing
+	return checkedOrientation(v)
 }
 
 func checkedOrientation(v int) Orientation {
@@ -60,9 +58,8 @@ func profileOrientation(text []byte) Orientation {
 	if len(fields) < 3 {
 		return 0
 	}
-	digits := bytes.Join(fields[2:], nil)
-	exif := make([]byte, hex.DecodedLen(len(digits)))
-	if _, err := hex.Decode(exif, digits); err != nil {
+	exif, err := hex.AppendDecode(nil, bytes.Join(fields[2:], nil))
+	if err != nil {
 		return 0
 	}
 	return exifOrientation(exif)

@@ -2,6 +2,7 @@ package imagefile
 
 import (
 	"bytes"
+	"cmp"
 	"compress/zlib"
 	"encoding/binary"
 	"errors"
@@ -52,9 +53,7 @@ func pngHeader(f file) (h Header, err error) {
 		}
 		at += 12 + n
 	}
-	if h.Orientation == 0 {
-		h.Orientation = text
-	}
+	h.Orientation = cmp.Or(h.Orientation, text)
 	return h, nil
 }
 

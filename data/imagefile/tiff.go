@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"image"
 	"image/color"
-	"math/bits"
+	"slices"
 )
 
 // TIFF is defined by TIFF 6.0 (Adobe, 1992) and its technical notes 1 and 2.
@@ -200,10 +200,8 @@ func (t *tiffFile) paletted(m *image.NRGBA) (image.Image, error) {
 		return nil, errors.Join(err, errors.New("it has no palette"))
 	}
 	shift := 8
-	for _, v := range table {
-		if v > 255 {
-			shift = 0
-		}
+	if slices.Max(table) > 255 {
+		shift = 0
 	}
 	p := image.NewPaletted(m.Rect, nil)
 	for i := range min(n, 256) {
@@ -241,11 +239,4 @@ func (t *tiffFile) place(pix, block []byte, at image.Rectangle, stride, first, n
 		}
 	}
 	return nil
-}
-
-// reversed reverses the order of the bits in each byte.
-func reversed(b []byte) {
-	for i, v := range b {
-		b[i] = bits.Reverse8(v)
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"image"
 	"image/color"
 	"io"
+	"math/bits"
 	"slices"
 
 	"golang.org/x/image/ccitt"
@@ -86,7 +87,9 @@ func (t *tiffFile) blocks(pix []byte) error {
 // unpack decompresses a block and returns its samples, row by row.
 func (t *tiffFile) unpack(stored []byte, at image.Rectangle, samples int) ([]byte, error) {
 	if order, err := t.value(tagFillOrder, 1); err == nil && order == 2 && t.compression != packedJPEG {
-		reversed(stored)
+		for i, v := range stored {
+			stored[i] = bits.Reverse8(v)
+		}
 	}
 	row := (at.Dx()*samples*t.bits + 7) / 8
 	size := int64(row * at.Dy())

@@ -2,6 +2,7 @@ package imagefile
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"image"
@@ -101,9 +102,7 @@ func readWebP(f file, pixels bool) (w webpFile, err error) {
 		return true, err
 	}
 	err = chunks(f, 12, f.size, visit)
-	if w.Orientation == 0 {
-		w.Orientation = xmp
-	}
+	w.Orientation = cmp.Or(w.Orientation, xmp)
 	return w, err
 }
 
@@ -166,14 +165,10 @@ func (w *webpFile) single(width, height int) []byte {
 			b.Write([]byte{byte(side), byte(side >> 8), byte(side >> 16)})
 		}
 		b.Write(w.alpha)
-		if len(w.alpha)%2 == 1 {
-			b.WriteByte(0)
-		}
+		b.Write(make([]byte, len(w.alpha)%2)) // chunks are padded to even lengths
 	}
 	b.Write(w.pixels)
-	if len(w.pixels)%2 == 1 {
-		b.WriteByte(0)
-	}
+	b.Write(make([]byte, len(w.pixels)%2))
 	binary.LittleEndian.PutUint32(b.Bytes()[4:], uint32(b.Len()-chunkHead))
 	return b.Bytes()
 }

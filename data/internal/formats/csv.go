@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -69,9 +70,7 @@ func readCSV(ctx context.Context, at place, o request) (Set, error) {
 	}
 	for _, name := range names {
 		split, _ := splitOf(strings.TrimSuffix(name, filepath.Ext(name)))
-		if split == "" {
-			split = Train
-		}
+		split = cmp.Or(split, Train)
 		if other := from[split]; other != "" {
 			return Set{}, fmt.Errorf("%s and %s in %s may both be meant: name the one, or move the other away", other, name, at.path)
 		}

@@ -259,12 +259,10 @@ func readIDXSet(_ context.Context, at place, o request) (s Set, err error) {
 func chooseIDX(name, dir string, files []idxFile) (string, error) {
 	var sets []string
 	for _, f := range files {
-		if !slices.Contains(sets, f.set) {
-			sets = append(sets, f.set)
-		}
+		sets = append(sets, f.set)
 	}
 	slices.Sort(sets)
-	switch {
+	switch sets = slices.Compact(sets); {
 	case slices.Contains(sets, name):
 		return name, nil
 	case len(sets) == 0 || sets[0] == "":

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"sync"
 
@@ -32,16 +31,13 @@ var decoding = sync.OnceValues(func() (*semaphore.Weighted, int64) {
 
 // withFile calls use with the content of the file at path.
 func withFile(path string, use func(file *io.SectionReader) error) error {
-	f, err := os.Open(path)
+	var b bulk
+	defer func() { _ = b.close() }() // nothing was written
+	file, err := b.open(path)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // nothing was written
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	return use(io.NewSectionReader(f, 0, info.Size()))
+	return use(file)
 }
 
 // ImageHeader reads the header of the image file at path.

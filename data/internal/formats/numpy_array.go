@@ -22,21 +22,14 @@ type array struct {
 
 // width returns the size of an element in bytes, or 0 for an unsupported type.
 func (a array) width() int {
-	if len(a.kind) != 3 {
+	if len(a.kind) != 3 || !slices.Contains(numberTypes, a.kind[1:]) {
 		return 0
 	}
-	switch a.kind[1:] {
-	case "u1", "i1", "b1":
-		return 1
-	case "u2", "i2":
-		return 2
-	case "u4", "i4", "f4":
-		return 4
-	case "u8", "i8", "f8":
-		return 8
-	}
-	return 0
+	return int(a.kind[2] - '0')
 }
+
+// numberTypes are those that element reads.
+var numberTypes = []string{"u1", "i1", "b1", "u2", "i2", "u4", "i4", "f4", "u8", "i8", "f8"}
 
 // count returns the number of elements. It returns an error if the array is
 // larger than the largest file that is read.

@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"unicode"
@@ -28,10 +29,8 @@ var besideSplitWords = []string{"set", "sets", "data", "dataset", "images", "ima
 // the split's own name, 1 for another word for it or other case, and 2 for a
 // word inside a longer name, such as seg_train or TestSet.
 func splitOf(name string) (split string, rank int) {
-	for split := range splitWords {
-		if name == split {
-			return split, 0
-		}
+	if splitWords[name] != nil {
+		return name, 0
 	}
 	words := wordsOf(name)
 	for split, list := range splitWords {
@@ -45,9 +44,7 @@ func splitOf(name string) (split string, rank int) {
 		if s != "" && found != "" && s != found {
 			return "", 0 // such as train_test
 		}
-		if s != "" {
-			found = s
-		}
+		found = cmp.Or(found, s)
 	}
 	return found, 2
 }

@@ -17,23 +17,13 @@ import (
 func ownerOf(address netip.AddrPort, pids map[int]string) string {
 	const looks = 5
 	for i := range looks {
-		if name := lookForOwner(address, pids); name != "" {
-			return name
+		inode := inodeOf(address)
+		for pid, name := range pids {
+			if inode != "" && hasSocket(pid, "socket:["+inode+"]") {
+				return name
+			}
 		}
 		time.Sleep(time.Duration(i) * time.Millisecond)
-	}
-	return ""
-}
-
-func lookForOwner(address netip.AddrPort, pids map[int]string) string {
-	inode := inodeOf(address)
-	if inode == "" {
-		return ""
-	}
-	for pid, name := range pids {
-		if hasSocket(pid, "socket:["+inode+"]") {
-			return name
-		}
 	}
 	return ""
 }

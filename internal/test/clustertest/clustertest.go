@@ -266,11 +266,11 @@ func (c *Cluster) Restart(id string) {
 	}
 }
 
-// KillNATS ends the NATS server.
-func (c *Cluster) KillNATS() { c.NATS.Shutdown() }
-
-// RestartNATS starts it again on its old port.
-func (c *Cluster) RestartNATS() { c.startNATS() }
+// RestartNATS ends the NATS server and starts it again on its old port.
+func (c *Cluster) RestartNATS() {
+	c.NATS.Shutdown()
+	c.startNATS()
+}
 
 // Leader waits for a leader and returns its id.
 func (c *Cluster) Leader() string {

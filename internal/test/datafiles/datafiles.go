@@ -30,12 +30,8 @@ func Write(t testing.TB, files map[string][]byte) (dir string) {
 	dir = t.TempDir()
 	for name, b := range files {
 		path := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, b, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		must(t, os.WriteFile(path, b, 0o644))
 	}
 	return dir
 }
@@ -44,12 +40,9 @@ func Gzip(t testing.TB, b []byte) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
-	if _, err := w.Write(b); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	_, err := w.Write(b)
+	must(t, err)
+	must(t, w.Close())
 	return out.Bytes()
 }
 
@@ -57,9 +50,7 @@ func Gzip(t testing.TB, b []byte) []byte {
 func PNG(t testing.TB, m image.Image) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	if err := png.Encode(&b, m); err != nil {
-		t.Fatal(err)
-	}
+	must(t, png.Encode(&b, m))
 	return b.Bytes()
 }
 
@@ -136,5 +127,12 @@ func SameExamples(t *testing.T, a, b split, size int) {
 		if la, lb := a.Example(i, pa), b.Example(i, pb); la != lb || !bytes.Equal(pa, pb) {
 			t.Errorf("example %d differs: labels %d and %d", i, la, lb)
 		}
+	}
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

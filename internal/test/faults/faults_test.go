@@ -44,7 +44,6 @@ func TestFaultsChangeNothing(t *testing.T) {
 			c.Restart(id)
 		}},
 		{"NATS restarts", func(c *clustertest.Cluster) {
-			c.KillNATS()
 			c.RestartNATS()
 		}},
 		{"all replicas are killed and come back", func(c *clustertest.Cluster) {
