@@ -89,7 +89,7 @@ func wordsOf(name string) []string {
 // Folders with these names are not classes. They hold the images of all
 // classes, or markings that were drawn on images.
 var (
-	imageWords   = []string{"image", "images", "img", "imgs", "image", "images", "photo", "photos", "jpegimages", "data", "original", "originals", "raw"}
+	imageWords   = []string{"image", "images", "img", "imgs", "picture", "pictures", "photo", "photos", "jpegimages", "data", "original", "originals", "raw"}
 	markingWords = []string{"mask", "masks", "label", "labels", "annotation", "annotations", "segmentation", "segmentations", "trimap", "trimaps", "groundtruth", "gt", "bbox", "boxes"}
 )
 

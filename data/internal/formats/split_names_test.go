@@ -19,3 +19,11 @@ func TestSplitOf(t *testing.T) {
 		}
 	}
 }
+
+func TestFoldersOfAllImages(t *testing.T) {
+	for name, want := range map[string]bool{"Images": true, "picture": true, "Raw_Pictures": true, "photos": true, "cat": false} {
+		if got := isCalled(name, imageWords); got != want {
+			t.Errorf("%s holds the images of all classes: %v, want %v", name, got, want)
+		}
+	}
+}
