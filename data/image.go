@@ -49,9 +49,9 @@ func Resize(pixels []byte, channels, height, width, toHeight, toWidth int) []byt
 // A Resizer is Resize for many images of one size, without allocations: call
 // r.Resize(dst, src, work) with r.Work() words of work space. It is safe for
 // concurrent use.
-type Resizer = resize.Resizer
+type Resizer struct{ resize.Resizer }
 
 // NewResizer returns a Resizer between two sizes. Sides are 1 to 16384 pixels.
 func NewResizer(height, width, toHeight, toWidth int) *Resizer {
-	return resize.New(height, width, toHeight, toWidth)
+	return &Resizer{*resize.New(height, width, toHeight, toWidth)}
 }

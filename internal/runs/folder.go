@@ -131,8 +131,10 @@ func (r *folder) Rows(_ context.Context, from uint64) iter.Seq2[*api.LedgerRow, 
 }
 
 func (r *folder) Began() int64 {
-	for row := range ledger.Read(r.ledger()) {
-		return row.DoneUnixNanos()
+	for row, err := range ledger.Read(r.ledger()) {
+		if err == nil {
+			return row.DoneUnixNanos()
+		}
 	}
 	return 0
 }
@@ -244,7 +246,10 @@ func (r *folder) Recipe() ([]byte, error) {
 func (r *folder) beginsWith(recipe job.Recipe) bool {
 	var initial digest.Sum
 	rows := ledger.Read(r.ledger())
-	for row := range rows {
+	for row, err := range rows {
+		if err != nil {
+			return false
+		}
 		copy(initial[:], row.GetStateDigest())
 		break
 	}

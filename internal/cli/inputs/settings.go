@@ -38,7 +38,7 @@ func settings() []*setting {
 		{flag: "auxiliary", key: "model.auxiliary", kind: "bool", usage: "train the model's auxiliary classifiers too"},
 		{flag: "weights", key: "model.weights", kind: "source", usage: "start from the weights in a .safetensors or .pt file, a run's folder or a cluster's job"},
 		{flag: "freeze", key: "model.freeze", kind: "layers", usage: "layers that are not trained, with commas between them; backbone means all but the last"},
-		{flag: "data", key: "data", kind: "name", usage: "data set by name, or its folder (default the job file's, or digits, which is built in)"},
+		{flag: "data", key: "data", kind: "name", usage: "data set by name, or its folder (default digits, which is built in, unless the job file has one)"},
 		{flag: "data-dir", key: "data.dir", kind: "folder", usage: "folder of the data set's files; --data gives the set another name than the folder's"},
 		{flag: "test-split", key: "data.test_split", kind: "name", usage: "test examples if a folder has several parts for them: test, val or a folder's name (default test)"},
 		{flag: "resize", key: "input.resize", kind: "size", usage: "resize images to this side in pixels, or to HEIGHTxWIDTH (default: no change)"},

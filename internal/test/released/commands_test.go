@@ -31,12 +31,13 @@ var reworded = map[string]string{
 	"nowhere":                                 "none",
 	"this one alone":                          "only this one",
 	"what the model was made for":             "that of the model",
-	"of a job file: its data's":               "for a job file: that of its data",
+	"of a job file: its data's":               "for a job: that of its data",
 	"that of docs/benchmarks.md":              "256",
 	"that of docs/benchmarks.md: 256":         "256",
 	"each model's of docs/benchmarks.md: 256": "256",
-	"32768": "32GiB",
-	"8192":  "8GiB",
+	"for a job file: that of its data":        "for a job: that of its data",
+	"32768":                                   "32GiB",
+	"8192":                                    "8GiB",
 }
 
 // renamed has the flags whose released spelling works, but is not in the help.
@@ -113,6 +114,9 @@ func testCommandsAndFlags(t *testing.T, old *release) {
 				words := strings.Fields(key)
 				is, ok = now[strings.Join(words[:len(words)-1], " ")+" "+name]
 				ok = ok && !strings.Contains(ask(t, binaries.Build(t), program, t.TempDir(), append(words[1:], "1", "--help")...).stderr, "unknown flag")
+			}
+			if command, found := strings.CutSuffix(key, "--output"); found && now[command+"--out"].letter == "o" {
+				is.letter = "o" // it takes a format too, as TestEveryCommand shows
 			}
 			switch {
 			case !ok:

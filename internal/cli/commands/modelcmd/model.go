@@ -52,7 +52,7 @@ type networkFlags struct {
 
 func (f *networkFlags) flags(c *cobra.Command) {
 	c.Flags().BoolVar(&f.best, "best", false, "use the best epoch's checkpoint")
-	f.data.Flags(c, "the job's own")
+	f.data.Flags(c, "the run's own")
 	f.cluster.Flags(c, client.DefaultTimeout)
 	progress.Flag(c)
 }
