@@ -37,7 +37,7 @@ func TestUnits(t *testing.T) {
 		flag           pflag.Value
 		typed, refused string // typed has pairs of a text and its value
 	}{
-		{DurationFlag(new(time.Duration)), "5min 5m0s 5m 5m0s 1h30min 1h30m0s 1.5d 36h0m0s 250ms 250ms 0 0s", "30 -1s 1e9d min NaNd 1w"},
+		{DurationFlag(new(time.Duration)), "5min 5m0s 5m 5m0s 1h30min 1h30m0s 1.5d 36h0m0s 250ms 250ms 0 0", "30 -1s 1e9d min NaNd 1w"},
 		{AgeFlag(new(int64)), "30D 30d 90min 90min 0.5h 30min 0 0", "30 6m 6M 1ms -1d"},
 		{SizeFlag(new(int64)), "20GB 20GB 1.5gib 1536MiB 0 0", "200 -1GB 1e30GB"},
 		{MebibytesFlag(new(int64)), "512 512MiB 2GiB 2GiB 0 0", "-1 2G"},

@@ -74,7 +74,7 @@ func sizeFlag(bytes *int64, implied string) pflag.Value {
 
 // DurationFlag is a time in the units of package duration.
 func DurationFlag(d *time.Duration) pflag.Value {
-	return value{"duration", func() string { return text.If(*d != 0, d.String()) }, func(s string) (err error) {
+	return value{"duration", func() string { return cmp.Or(text.If(*d != 0, d.String()), "0") }, func(s string) (err error) {
 		*d, err = duration.Parse(s)
 		return err
 	}}

@@ -60,20 +60,20 @@ func (m *monitoring) start(c *cobra.Command, o *train.Options) (stop func(), err
 	m.c, m.meter = c, progress.NewStages(c)
 	o.Events, o.Around = m.show, m.around
 	o.Configure = func(cfg *coordinator.Config) { cfg.Metrics = replica }
-	stop = func() { m.meter.Close(); stopProbes() }
+	withoutPage := func() { m.meter.Close(); stopProbes() }
 	if !m.web && !m.http.Fixed() {
-		return stop, nil
+		return withoutPage, nil
 	}
 	web, err := m.http.OpenPersonal(nil)
 	if err != nil {
-		stop()
+		withoutPage()
 		return nil, err
 	}
 	o.Around = func(ctx context.Context, cl *client.Client, train func(context.Context) error) error {
 		m.meter.Close()
 		return web.During(c, func(ctx context.Context, cl *client.Client) error { return m.around(ctx, cl, train) })(ctx, cl)
 	}
-	return func() { web.Close(); stop() }, nil
+	return func() { web.Close(); withoutPage() }, nil
 }
 
 // around ends the reporters after train, so a webhook's receiver finds the model written.
