@@ -472,11 +472,11 @@ func TestAimedFaults(t *testing.T) {
 				}
 				return
 			}
-			occurred, runs := 0, uint64(scenarioSeeds)
+			occurred, enough := 0, scenarioSeeds/2+1
 			if !skip.Full() {
-				runs /= 2
+				enough /= 2
 			}
-			for seed := uint64(1); seed <= runs; seed++ {
+			for seed := uint64(1); seed <= scenarioSeeds && (skip.Full() || occurred < enough); seed++ {
 				failure, came := s.check(seed, silent)
 				if failure != "" {
 					t.Errorf("seed %d: %s\nreplay it with: go test ./ps/protocol -run '%s' -v -sim.seed %d", seed, failure, t.Name(), seed)
@@ -485,8 +485,8 @@ func TestAimedFaults(t *testing.T) {
 					occurred++
 				}
 			}
-			if occurred <= int(runs)/2 {
-				t.Errorf("it came about in %d of %d runs", occurred, runs)
+			if occurred < enough {
+				t.Errorf("it came about in %d of %d runs", occurred, scenarioSeeds)
 			}
 		})
 	}

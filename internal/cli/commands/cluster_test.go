@@ -16,6 +16,7 @@ import (
 	"convoy/coordinator"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/embedded"
+	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"
 	"convoy/ps"
 	"convoy/worker"
@@ -51,6 +52,7 @@ func listeners(t *testing.T) [2]net.Listener {
 // TestMembersOnTheCommandLine grows a cluster from one coordinator to two, hands
 // leadership over, and shrinks it again, as an operator does.
 func TestMembersOnTheCommandLine(t *testing.T) {
+	skip.Long(t)
 	t.Parallel()
 	nats := testports.Number(t)
 	one := begin(t, coordinator.Config{ID: "a", Dir: t.TempDir(), Embedded: &embedded.Options{Port: nats}}, listeners(t))

@@ -8,6 +8,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/test/patience"
+	"convoy/internal/test/skip"
 )
 
 // TestStoppedLeaderShowsNothingOld stops the leader, has another one cancel a
@@ -15,6 +16,7 @@ import (
 // does not know yet that it was deposed, and still must not answer that the job
 // goes on.
 func TestStoppedLeaderShowsNothingOld(t *testing.T) {
+	skip.LongStory(t)
 	s := start(t, Options{Replicas: 3})
 	for range 3 {
 		id := s.submit()

@@ -20,6 +20,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
 )
 
 // rogue is a client of NATS that is no part of the cluster. It hears whatever is
@@ -167,6 +168,7 @@ func (r *rogue) forged(frame []byte, value float32) [][]byte {
 // job ends with the digest of the run without it, and the metrics have counted what
 // was refused.
 func TestGarbageChangesNothing(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.FaultJob())
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})

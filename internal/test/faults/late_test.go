@@ -13,6 +13,7 @@ import (
 	"convoy/api"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
 )
 
 // stopped is a carrier that a worker hangs on while it is stopped, as the whole
@@ -77,6 +78,7 @@ func TestAStoppedWorkerIsPassedOver(t *testing.T) {
 // TestAWorkerThatComputesWrongly has every block audited: the worker whose results
 // differ from two others' is quarantined, and the model is the true one.
 func TestAWorkerThatComputesWrongly(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.FaultJob())
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 4, Wrap: func(id string, c bus.Carrier) bus.Carrier {

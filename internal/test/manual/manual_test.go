@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"convoy/internal/test/binaries"
+	"convoy/internal/test/skip"
 )
 
 func TestMain(m *testing.M) {
@@ -63,6 +64,7 @@ var typed = regexp.MustCompile(`(?m)^(?:\$ )?(?:time )?(go run \./cmd/coordinato
 // TestCommandsExist asks for the help of every other command that is shown, with its
 // flags: a flag that is gone or misspelt is an error before that.
 func TestCommandsExist(t *testing.T) {
+	skip.Long(t)
 	bin, seen := binaries.Build(t), map[string]bool{}
 	for page, text := range documents(t) {
 		for _, b := range blocks(text) {

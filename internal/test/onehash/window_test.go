@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
 )
 
 // TestWindow mixes examples among two shards at a time. The model is the same
 // whether workers hold the set, or load shards as they need them and drop them
 // again, and another than where all examples are mixed.
 func TestWindow(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	set := clustertest.Sharded()
 	file := strings.Replace(clustertest.Job(2, 1), "dir: .", "dir: ., window: 2", 1)

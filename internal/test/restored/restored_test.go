@@ -22,6 +22,7 @@ import (
 	"convoy/internal/runs/rundir"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/patience"
+	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"
 	"convoy/ps/raftnode"
 )
@@ -84,6 +85,7 @@ func logOf(c *clustertest.Cluster, job string) (texts []string) {
 }
 
 func TestRestoreElsewhere(t *testing.T) {
+	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
 	finished := c.WaitDone(c.Submit(clustertest.Job(1, 1), clustertest.Small()))

@@ -52,3 +52,11 @@ func Long(t testing.TB) {
 		t.Skip("`make test-long` runs this test")
 	}
 }
+
+// LongStory is Long for a test of whole clusters, which `make race` runs too.
+func LongStory(t testing.TB) {
+	t.Helper()
+	if !Race.On() {
+		Long(t)
+	}
+}
