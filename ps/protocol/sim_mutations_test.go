@@ -9,6 +9,7 @@ import (
 	"convoy/digest"
 	"convoy/gradient"
 	"convoy/internal/cluster/state"
+	"convoy/internal/test/skip"
 	"convoy/optim"
 	"convoy/worker"
 )
@@ -158,6 +159,7 @@ func believe(m *Machine, g *state.Gradient) *state.Gradient {
 // TestMutations: without any one of the rules, the simulation finds the damage. So each
 // rule is needed, and the simulation is strong enough to tell.
 func TestMutations(t *testing.T) {
+	skip.Long(t)
 	if *simSeed != 0 {
 		t.Skip("a seed is replayed")
 	}

@@ -424,6 +424,7 @@ var deadly = map[string]func(sim *simulation, p *process) bool{
 // actions in turn, from the job's first step to its first evaluation: between the chunks
 // of a gradient, before its row, a receipt, a proposal, a checkpoint.
 func TestDeathAtEveryAction(t *testing.T) {
+	skip.Long(t)
 	const seed, last = 3, 6
 	for who, is := range deadly {
 		t.Run(who, func(t *testing.T) {

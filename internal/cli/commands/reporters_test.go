@@ -21,6 +21,7 @@ import (
 	"convoy/internal/cli/follow"
 	"convoy/internal/runs"
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
 )
 
 // hookReceiver records calls. While it hangs, it answers none.
@@ -78,6 +79,7 @@ func exportedSteps(t *testing.T, folders ...string) (steps []int) {
 }
 
 func TestWebhookOutlivesTheLeader(t *testing.T) {
+	skip.Long(t)
 	t.Parallel()
 	h := receiveHooks(t, http.StatusOK)
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
@@ -124,6 +126,7 @@ func TestWebhookOutlivesTheLeader(t *testing.T) {
 }
 
 func TestTensorBoardOutlivesTheLeader(t *testing.T) {
+	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
 	job, dir, h := c.Submit(clustertest.Job(10_000, 1), clustertest.Small()), t.TempDir(), receiveHooks(t, http.StatusOK)

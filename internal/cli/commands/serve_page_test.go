@@ -24,6 +24,7 @@ import (
 	"convoy/internal/cli/page"
 	"convoy/internal/cli/serving"
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
 	"convoy/internal/test/testkeys"
 	"convoy/internal/test/testports"
 	"convoy/internal/web/door"
@@ -154,6 +155,7 @@ func (c pageCluster) try(link, trained, waiting string) string {
 }
 
 func TestPassesHaveTheRolesOfTheirKeys(t *testing.T) {
+	skip.Long(t)
 	t.Parallel()
 	c := startPageCluster(t)
 	adasKey := c.Authority.Key(keys.User, "ada")

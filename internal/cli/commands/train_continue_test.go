@@ -14,6 +14,7 @@ import (
 	"convoy/internal/cli/commands/jobcmd"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/test/skip"
 	"convoy/job"
 )
 
@@ -86,6 +87,7 @@ func TestContinue(t *testing.T) {
 // TestContinueInterrupted interrupts a run that continues another one, resumes it, and
 // gets the state of a run that nothing happened to.
 func TestContinueInterrupted(t *testing.T) {
+	skip.Long(t)
 	flags, dir := small(t), t.TempDir()
 	first, rest := filepath.Join(dir, "first"), filepath.Join(dir, "rest")
 	trained(t, append(flags, "--out", first)...)

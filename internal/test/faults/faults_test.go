@@ -6,6 +6,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
 )
 
 // TestFaultsChangeNothing tells one story for each kind of fault: it strikes in
@@ -74,6 +75,7 @@ func TestFaultsChangeNothing(t *testing.T) {
 // TestLedgerShowsWhoTookOver kills a worker: the ledger has it in steps before,
 // and the other one alone in the steps after.
 func TestLedgerShowsWhoTookOver(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
 	job := c.Submit(clustertest.OnWorkers(2, clustertest.FaultJob()), clustertest.Small())

@@ -49,6 +49,7 @@ func (s spoils) Publish(subject string, m bus.Message) error {
 // TestAStoppedWorkerIsPassedOver stops a worker: the job goes on without it, takes
 // it back when it wakes, and what the worker sends then changes nothing.
 func TestAStoppedWorkerIsPassedOver(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.FaultJob())
 	var w1 *stopped

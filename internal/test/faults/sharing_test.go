@@ -6,11 +6,13 @@ import (
 
 	"convoy/api"
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
 )
 
 // Jobs run side by side, pass one that cannot run, make room for an urgent one, and lose a worker
 // and the leader. Each ends with the digest that it has alone.
 func TestJobsSideBySide(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
 	submit := func(file string) string { return c.Submit(file, clustertest.Small()) }

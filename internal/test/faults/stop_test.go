@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
 )
 
 // TestAWorkerStopsWithinAStep: a worker that is told to stop, as by SIGTERM, does not wait
 // for the end of its arithmetic, which takes minutes for a large network.
 func TestAWorkerStopsWithinAStep(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1})
 	computing := func(context.Context) bool { // no other test of this package simulates

@@ -16,6 +16,7 @@ import (
 	"convoy/client"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/patience"
+	"convoy/internal/test/skip"
 	jobfile "convoy/job"
 )
 
@@ -25,6 +26,7 @@ import (
 // order of all decisions and looks, in which each stands between its call and
 // its answer.
 func TestDecisionsAreLinearizable(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	const people, each = 4, 40
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1, ChunkFloats: 4096})

@@ -121,6 +121,7 @@ func TestDisksAreLostInTurn(t *testing.T) {
 // TestEmptyFoldersWait: while the only replica with an accepted job is away, the others elect
 // nobody, whether one of them has an old log or none.
 func TestEmptyFoldersWait(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3})
 	for _, m := range c.Members {

@@ -11,6 +11,7 @@ import (
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
 	"convoy/worker"
 )
 
@@ -41,6 +42,7 @@ func waitSign(c *clustertest.Cluster, worker, text string) {
 // same names. Their jobs end with the digest of a cluster that is by itself, and both say
 // that there is another one.
 func TestTwoClustersOfOneName(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.Job(1, 1))
 	a := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
@@ -61,6 +63,7 @@ func TestTwoClustersOfOneName(t *testing.T) {
 // TestWorkersThatCannotTakePart: the cluster says why, and so does a job that waits for
 // one of them.
 func TestWorkersThatCannotTakePart(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3})
 	c.AddWorkerWith(func(cfg *worker.Config) { cfg.Cluster = "other" })
@@ -90,6 +93,7 @@ func TestWorkersThatCannotTakePart(t *testing.T) {
 // TestOneNameOneWorker: of two workers with one name the first works, and the other one is
 // told and takes over when the first has gone.
 func TestOneNameOneWorker(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
 	id := c.Submit(clustertest.Job(2000, 1), clustertest.Small())
@@ -106,6 +110,7 @@ func TestOneNameOneWorker(t *testing.T) {
 
 // TestALostWorkerIsTold: its name, and who has its share.
 func TestALostWorkerIsTold(t *testing.T) {
+	skip.LongStory(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
 	id := c.Submit(clustertest.Job(2000, 1), clustertest.Small())

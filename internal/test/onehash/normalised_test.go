@@ -25,7 +25,7 @@ func TestNormalisedNetworksHaveOneHash(t *testing.T) {
 				skip.Large(t)
 				steps = 8
 			}
-			if m.Name != "lenet-bn" {
+			if m.Name == "resnet20" {
 				skip.Long(t)
 			}
 			if m.Divided != nil {
