@@ -56,8 +56,12 @@ func askAll[T any](ctx context.Context, s *Server, limit time.Duration, question
 }
 
 // onMajority calls do for all coordinators, and returns nil once it has succeeded for a
-// majority of the voters. Otherwise the error names those where it failed, and why.
+// majority of the voters. Otherwise the error names those where it failed, and why. A
+// coordinator that is starting knows no voters, and makes the client ask again.
 func (s *Server) onMajority(ctx context.Context, limit time.Duration, what, advice string, do func(context.Context, storeClient) error) error {
+	if s.voters() == 0 {
+		return status.Errorf(codes.Unavailable, "coordinator %s has not joined a cluster yet: start the other coordinators and ask again", s.cfg.ID)
+	}
 	need := s.majority()
 	done := func(answers []answer[struct{}]) (n int) {
 		for _, a := range answers {

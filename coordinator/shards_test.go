@@ -81,6 +81,19 @@ func TestDataGoesToAMajorityThenToAll(t *testing.T) {
 	}
 }
 
+// A client asks again if the code is Unavailable.
+func TestShardsWaitForAClusterThatIsStarting(t *testing.T) {
+	c := startCluster(t, 1)
+	set := tinySet(t, "mnist", 28)
+	members := c.fakes["r1"].Members()
+	c.group.update(func() { c.group.members = nil })
+	wantCode(t, c.put("r1", set), codes.Unavailable)
+	c.group.update(func() { c.group.members = members })
+	if err := c.put("r1", set); err != nil {
+		t.Errorf("once the cluster exists: %v", err)
+	}
+}
+
 func TestShardsNeedAMajority(t *testing.T) {
 	c := startCluster(t, 3)
 	set := tinySet(t, "mnist", 28)
