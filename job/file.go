@@ -23,6 +23,7 @@ type File struct {
 	Epochs       int       // default 3
 	Batch        int       // examples in a training step, default 256
 	MicroBatches int       // M, a power of two, default 8
+	LastBatch    LastBatch // default: kept, or shared if that protects batch normalisation
 	Seed         uint64    // default 1
 	Algorithm    string    // for convolutions: AlgorithmAuto (default) or AlgorithmDirect
 	Loss         string    // loss function; default LossAuto, the model's own
@@ -240,6 +241,7 @@ func (f File) Recipe(d Data) Recipe {
 	return Recipe{
 		Model: f.Model, Auxiliary: f.Auxiliary, Layers: f.Layers, Init: f.init(), Weights: f.Weights, Data: d, Window: f.Data.Window, Input: f.Input, Augment: f.Augment,
 		Epochs: f.Epochs, Batch: f.Batch, MicroBatches: f.MicroBatches, Seed: f.Seed, Algorithm: f.Algorithm, Loss: f.Loss,
+		LastBatch:      f.LastBatch,
 		LabelSmoothing: f.LabelSmoothing, Evaluation: f.Evaluation.canonical(), EarlyStop: f.EarlyStop.canonical(),
 		Optimizer: f.Optimizer.canonical(), Schedule: f.Schedule, Wire: f.Wire.Format, WireUnit: f.Wire.unit(), SimulateComputeMS: f.SimulateComputeMS, ArithmeticVersion: ArithmeticVersion,
 	}

@@ -39,63 +39,10 @@ const (
 	NormalizeImageNet = "imagenet" // like NormalizeSet, with ImageNet's mean and deviation
 )
 
-// Augment says how training examples are changed at random, differently in each
-// epoch. Evaluations use the unchanged examples. Pixels are those of the
-// original images, before resizing.
-type Augment struct {
-	Flip bool `json:"flip"` // mirror half of the examples left to right
-	// Crop moves the image by up to this many pixels in each direction and
-	// fills the gap with 0, like torchvision's RandomCrop(size, padding=Crop).
-	Crop int `json:"crop"`
-	// Shift moves the image in the same way, but repeats its edges in the gap.
-	Shift int `json:"shift"`
-	// Each of these numbers b gives a random factor from max(0, 1−b) to 1+b, as
-	// in torchvision's ColorJitter.
-	Brightness float32 `json:"brightness"`
-	Contrast   float32 `json:"contrast"`
-	Saturation float32 `json:"saturation"`
-	// Alternate makes Flip random only in the first epoch. After that, an example is mirrored
-	// if it was not in the epoch before, as in airbench.
-	Alternate bool `json:"alternate,omitempty"`
-	// Cutout is the side of a square around a random pixel that gets the mean colour of the
-	// training examples (DeVries and Taylor, "Improved regularization of convolutional neural
-	// networks with cutout", 2017).
-	Cutout int `json:"cutout,omitempty"`
-}
-
-// flipAlternate is the value of augment.flip that sets Flip and Alternate.
-const flipAlternate = "alternate"
-
-func setFlip(f *File, n ast.Node) error {
-	alternate := scalar(n) == flipAlternate
-	flip, err := truth("augment.flip", n)
-	if err != nil && !alternate {
-		return fmt.Errorf("%w, or %s", err, flipAlternate)
-	}
-	f.Augment.Flip, f.Augment.Alternate = flip || alternate, alternate
-	return nil
-}
-
-func checkFlip(f *File) error {
-	if f.Augment.Alternate && !f.Augment.Flip {
-		return errors.New("augment alternates flips, but does not flip: set Flip too")
-	}
-	return nil
-}
-
-// flip returns the value of augment.flip as a job file writes it.
-func (a Augment) flip() string {
-	if a.Alternate {
-		return flipAlternate
-	}
-	return strconv.FormatBool(a.Flip)
-}
-
-// These are the limits of Input and Augment.
+// These are the limits of Input.
 const (
 	maxInputSide = 1 << 12 // pixels
 	maxPad       = 1 << 10 // pixels
-	maxJitter    = 4
 )
 
 // Resized returns the size of an image after resizing, without the border.
@@ -118,28 +65,6 @@ func (i Input) Size(d Data) (height, width int) {
 func (i Input) fits(d Data) (key string, err error) {
 	if h, w := i.Size(d); d.Channels > 0 && w > maxPixels/d.Channels/h {
 		return "input.resize", fmt.Errorf("the network's input would be %d×%d×%d: at most %d values", d.Channels, h, w, maxPixels)
-	}
-	return "", nil
-}
-
-// hidden is the error for a key that moves images too far.
-const hidden = "%s %d would move images of %d×%d out of sight: give less than %d"
-
-// fits returns an error, and the key that causes it, if a does not suit the
-// images of d.
-func (a Augment) fits(d Data) (key string, err error) {
-	side := min(d.Height, d.Width)
-	switch {
-	case a.Crop >= side:
-		return "augment.crop", fmt.Errorf(hidden, "augment.crop", a.Crop, d.Height, d.Width, side)
-	case a.Shift >= side:
-		return "augment.shift", fmt.Errorf(hidden, "augment.shift", a.Shift, d.Height, d.Width, side)
-	case a.Cutout >= max(d.Height, d.Width):
-		return "augment.cutout", fmt.Errorf("augment.cutout %d could cover whole images of %d×%d: give less than %d", a.Cutout, d.Height, d.Width, max(d.Height, d.Width))
-	case a.Saturation > 0 && d.Channels != 3:
-		return "augment.saturation", fmt.Errorf("augment.saturation %v needs the 3 channels of colour images, those of %s have %d: leave it out", a.Saturation, d.Name, d.Channels)
-	case a.Contrast > 0 && d.Channels != 1 && d.Channels != 3:
-		return "augment.contrast", fmt.Errorf("augment.contrast %v needs images of 1 or 3 channels, those of %s have %d: leave it out", a.Contrast, d.Name, d.Channels)
 	}
 	return "", nil
 }

@@ -32,6 +32,7 @@ type Recipe struct {
 	Epochs            int        `json:"epochs"`
 	Batch             int        `json:"batch"`
 	MicroBatches      int        `json:"micro_batches"`
+	LastBatch                    // drop_last and share_last
 	Seed              uint64     `json:"seed"`
 	Algorithm         string     `json:"algorithm"` // for convolutions: "auto" or "direct"
 	Loss              string     `json:"loss"`      // "auto" means the model's own
@@ -94,7 +95,7 @@ func ParseRecipe(canonical []byte) (Recipe, error) {
 func (r Recipe) Sequence() Sequence {
 	return Sequence{
 		Train: r.Data.Train, Test: r.Data.Test,
-		Epochs: r.Epochs, Before: r.Schedule.Start.Epochs, Batch: r.Batch, MicroBatches: r.MicroBatches,
+		Epochs: r.Epochs, Before: r.Schedule.Start.Epochs, Batch: r.Batch, MicroBatches: r.MicroBatches, Last: r.LastBatch,
 	}
 }
 

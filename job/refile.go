@@ -15,5 +15,6 @@ func FileOf(r Recipe) File {
 	f.Algorithm, f.Loss, f.Optimizer, f.Schedule = r.Algorithm, r.Loss, r.Optimizer, r.Schedule
 	f.Wire, f.SimulateComputeMS = Wire{Format: r.Wire, Unit: r.WireUnit}, r.SimulateComputeMS
 	f.LabelSmoothing, f.Evaluation, f.EarlyStop = r.LabelSmoothing, r.Evaluation, r.EarlyStop
+	f.LastBatch = r.LastBatch
 	return f
 }

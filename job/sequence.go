@@ -14,6 +14,7 @@ type Sequence struct {
 	Before       int // epochs that ran before this job
 	Batch        int // examples in a training step
 	MicroBatches int // M
+	Last         LastBatch
 }
 
 // Step is one element of a Sequence.
@@ -28,7 +29,7 @@ type Step struct {
 func (s Sequence) PerEpoch() int { return s.TrainingPerEpoch() + 1 }
 
 // TrainingPerEpoch returns the number of training steps in an epoch.
-func (s Sequence) TrainingPerEpoch() int { return (s.Train + s.Batch - 1) / s.Batch }
+func (s Sequence) TrainingPerEpoch() int { return (s.Trained() + s.Batch - 1) / s.Batch }
 
 // Len returns the number of steps in the job.
 func (s Sequence) Len() int { return (s.Epochs - s.Before) * s.PerEpoch() }
@@ -50,7 +51,7 @@ func (s Sequence) At(t int) Step {
 		step.Evaluation = true
 		step.Examples = s.Test
 	} else {
-		step.Examples = min(s.Batch, s.Train-step.Index*s.Batch)
+		step.Examples = s.First(step.Index+1) - s.First(step.Index)
 	}
 	return step
 }
@@ -61,11 +62,10 @@ func (s Sequence) At(t int) Step {
 // micro-batch is empty.
 func (s Sequence) Positions(t, m int) (low, high int) {
 	step := s.At(t)
-	base := 0
 	if !step.Evaluation {
-		base = step.Index * s.Batch
+		return s.cut(step, m), s.cut(step, m+1)
 	}
-	return base + m*step.Examples/s.MicroBatches, base + (m+1)*step.Examples/s.MicroBatches
+	return m * step.Examples / s.MicroBatches, (m + 1) * step.Examples / s.MicroBatches
 }
 
 // Cuts appends to cuts the boundaries of micro-batches [low, high) of step t,

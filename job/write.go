@@ -22,6 +22,7 @@ func (f File) YAML() []byte {
 	line("epochs: %d", f.Epochs)
 	line("batch: %d", f.Batch)
 	line("micro_batches: %d", f.MicroBatches)
+	f.LastBatch.write(line)
 	line("seed: %d", f.Seed)
 	line("algorithm: %s", quoted(f.Algorithm))
 	line("loss: %s", quoted(f.Loss))
@@ -105,13 +106,7 @@ func (f File) writeInput(line func(string, ...any)) {
 			line("  low: %s\n  high: %s", short(i.Low), short(i.High))
 		}
 	}
-	if a := f.Augment; a != (Augment{}) {
-		line("augment:\n  flip: %s\n  crop: %d\n  shift: %d\n  brightness: %s\n  contrast: %s\n  saturation: %s",
-			a.flip(), a.Crop, a.Shift, short(a.Brightness), short(a.Contrast), short(a.Saturation))
-		if a.Cutout != 0 {
-			line("  cutout: %d", a.Cutout)
-		}
-	}
+	f.Augment.write(line)
 }
 
 // short returns the shortest decimal number that reads back as the same

@@ -1,0 +1,52 @@
+package job
+
+// LastBatch says what happens if an epoch's examples do not fill its last batch. With the zero
+// value, the last training step is smaller than the others.
+type LastBatch struct {
+	// Drop leaves the last batch out, as PyTorch's DataLoader does with drop_last. Each epoch's
+	// order decides which examples those are. An epoch's only batch is kept.
+	Drop bool `json:"drop_last,omitempty"`
+	// Share divides the examples of the epoch's last sharingSteps steps evenly among them. These
+	// steps leave micro-batches empty, so that the others have about their usual size.
+	Share bool `json:"share_last,omitempty"`
+}
+
+// sharingSteps is the number of steps that share a last batch. Each keeps 7/8 of a batch or more.
+const sharingSteps = 8
+
+func (l LastBatch) write(line func(string, ...any)) {
+	if l.Drop {
+		line("drop_last: true")
+	}
+	if l.Share {
+		line("share_last: true")
+	}
+}
+
+// Trained returns the number of examples that an epoch trains on.
+func (s Sequence) Trained() int {
+	if s.Last.Drop && s.Train > s.Batch {
+		return s.Train - s.Train%s.Batch
+	}
+	return s.Train
+}
+
+// First returns the number of examples that an epoch trains on before its training step index,
+// for 0 ≤ index ≤ TrainingPerEpoch. It is also the position of that step's first example.
+func (s Sequence) First(index int) int {
+	steps := s.TrainingPerEpoch()
+	full := max(0, steps-sharingSteps)
+	if !s.Last.Share || index <= full {
+		return min(index*s.Batch, s.Trained())
+	}
+	return full*s.Batch + (index-full)*(s.Trained()-full*s.Batch)/(steps-full)
+}
+
+// cut returns the position at which micro-batch m of a training step begins.
+func (s Sequence) cut(step Step, m int) int {
+	used := s.MicroBatches
+	if s.Last.Share {
+		used = max(1, (step.Examples*s.MicroBatches+s.Batch/2)/s.Batch)
+	}
+	return s.First(step.Index) + m*used/s.MicroBatches*step.Examples/used
+}
