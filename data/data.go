@@ -33,10 +33,28 @@ type Split interface {
 	Example(i int, pixels []byte) (label int)
 }
 
+// Photos is a split whose images have their own sizes. Its Example gives the
+// centre of a photo at the manifest's size.
+type Photos interface {
+	Split
+	// Photo decodes example i at its own size into p and returns its label. It
+	// reuses the memory of p.
+	Photo(i int, p *Photo) (label int)
+}
+
+// Photo is a decoded photo with the manifest's channels. The zero value is ready
+// for use.
+type Photo struct {
+	Pixels        []byte // channels × Height × Width, channel by channel, row by row
+	Height, Width int
+}
+
 // Set is a data set: its manifest and its examples.
 type Set struct {
 	Manifest    Manifest
 	Train, Test Split
+	// Val is the validation split, or nil if Manifest.Val is 0.
+	Val Split
 	// Notes tells the user what was decided while reading the files, such as
 	// which files were left out. File names in it are quoted for a terminal.
 	Notes []string

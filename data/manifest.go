@@ -41,8 +41,9 @@ type Manifest struct {
 	// for a set read from files. Every process can make a built-in set itself,
 	// so its shards need not be stored or sent.
 	Generator  int      `json:"generator"`
-	Train      int      `json:"train"` // examples
-	Test       int      `json:"test"`  // examples
+	Train      int      `json:"train"`         // examples
+	Val        int      `json:"val,omitempty"` // examples of the validation split; 0 if there is none
+	Test       int      `json:"test"`          // examples
 	Classes    int      `json:"classes"`
 	ClassNames []string `json:"class_names,omitempty"` // one for each class, or none
 	Channels   int      `json:"channels"`
@@ -225,7 +226,7 @@ func validName(name string) bool {
 // ForRecipe returns the set's description in a recipe.
 func (m Manifest) ForRecipe() job.Data {
 	return job.Data{
-		Name: m.Name, Manifest: m.Digest().String(), Train: m.Train, Test: m.Test,
+		Name: m.Name, Manifest: m.Digest().String(), Train: m.Train, Val: m.Val, Test: m.Test,
 		Classes: m.Classes, Channels: m.Channels, Height: m.Height, Width: m.Width,
 	}
 }

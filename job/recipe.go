@@ -51,9 +51,10 @@ type Recipe struct {
 // Data identifies a data set by its content.
 type Data struct {
 	Name     string `json:"name"`
-	Manifest string `json:"manifest"` // digest of the manifest, 64 hex digits
-	Train    int    `json:"train"`    // examples
-	Test     int    `json:"test"`     // examples
+	Manifest string `json:"manifest"`      // digest of the manifest, 64 hex digits
+	Train    int    `json:"train"`         // examples
+	Val      int    `json:"val,omitempty"` // examples of the validation split; 0 if there is none
+	Test     int    `json:"test"`          // examples
 	Classes  int    `json:"classes"`
 	Channels int    `json:"channels"`
 	Height   int    `json:"height"` // pixels
@@ -236,6 +237,9 @@ func (d Data) check() error {
 	}
 	if d.Train < 1 || d.Train > maxCount || d.Test < 1 || d.Test > maxCount {
 		return fmt.Errorf("data set %s has %d training and %d test examples: want 1 to %d of each", d.Name, d.Train, d.Test, maxCount)
+	}
+	if d.Val < 0 || d.Val > maxCount {
+		return fmt.Errorf("data set %s has %d validation examples: want 0 to %d", d.Name, d.Val, maxCount)
 	}
 	if d.Classes < 2 || d.Classes > maxClasses {
 		return fmt.Errorf("data set %s has %d classes: want 2 to %d", d.Name, d.Classes, maxClasses)
