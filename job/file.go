@@ -239,7 +239,7 @@ func (o *origin) override(path, text string) *origin {
 // Factors depend on the network: see Recipe.WithFactors.
 func (f File) Recipe(d Data) Recipe {
 	return Recipe{
-		Model: f.Model, Auxiliary: f.Auxiliary, Layers: f.Layers, Init: f.init(), Weights: f.Weights, Data: d, Window: f.Data.Window, Input: f.Input, Augment: f.Augment,
+		Model: f.Model, Auxiliary: f.Auxiliary, Layers: f.Layers, Init: f.init(), Weights: f.Weights, Data: d, Window: f.Data.Window, Input: f.Input.canonical(), Augment: f.Augment,
 		Epochs: f.Epochs, Batch: f.Batch, MicroBatches: f.MicroBatches, Seed: f.Seed, Algorithm: f.Algorithm, Loss: f.Loss,
 		LastBatch:      f.LastBatch,
 		LabelSmoothing: f.LabelSmoothing, Evaluation: f.Evaluation.canonical(), EarlyStop: f.EarlyStop.canonical(),

@@ -26,6 +26,18 @@ type Input struct {
 	// NormalizeRange. Otherwise both are 0.
 	Low  float32 `json:"low"`
 	High float32 `json:"high"`
+	// Mean and Std belong to NormalizeCustom. They are on the scale 0 to 1, in the order of the
+	// network's channels. Grey images get the means over the three.
+	Mean  [3]float32 `json:"mean,omitzero"`
+	Std   [3]float32 `json:"std,omitzero"`
+	Order string     `json:"order,omitempty"` // of the colours; "" is OrderRGB
+	// Fit says how a photo of other proportions gets the size. With a Fit, a folder's photos are
+	// stored in their own proportions, and Augment changes the fitted image. Without one, they are
+	// squashed when they are read.
+	Fit    string `json:"fit,omitempty"`
+	Filter string `json:"filter,omitempty"` // with which Fit resizes; "" is FilterBilinear
+	// CropPct is the share of each side that the network sees of the photo: see Scaled. 0 is 1.
+	CropPct float32 `json:"crop_pct,omitempty"`
 }
 
 // These are the ways to convert a pixel value, 0 to 255, to the network's
@@ -37,6 +49,7 @@ const (
 	NormalizeRange = "range"   // linear, from Low for v = 0 to High for v = 255
 
 	NormalizeImageNet = "imagenet" // like NormalizeSet, with ImageNet's mean and deviation
+	NormalizeCustom   = "custom"   // like NormalizeSet, with Mean and Std
 )
 
 // These are the limits of Input.
@@ -65,6 +78,15 @@ func (i Input) Size(d Data) (height, width int) {
 func (i Input) fits(d Data) (key string, err error) {
 	if h, w := i.Size(d); d.Channels > 0 && w > maxPixels/d.Channels/h {
 		return "input.resize", fmt.Errorf("the network's input would be %d×%d×%d: at most %d values", d.Channels, h, w, maxPixels)
+	}
+	if d.Channels > 1 && d.Channels != 3 {
+		const needs = "%s needs images of 1 or 3 channels, those of %s have %d: leave it out"
+		if i.Order == OrderBGR {
+			return "input.order", fmt.Errorf(needs, "input.order bgr", d.Name, d.Channels)
+		}
+		if i.Normalize == NormalizeCustom {
+			return "input.normalize", fmt.Errorf(needs, "input.normalize custom", d.Name, d.Channels)
+		}
 	}
 	return "", nil
 }
@@ -98,17 +120,17 @@ func checkInput(i Input, a Augment) (key string, err error) {
 	case a.Crop > 0 && a.Shift > 0:
 		return "augment.shift", errors.New("augment.crop and augment.shift both move the image: give one of them")
 	}
-	return "", nil
+	return i.checkFit()
 }
 
-var normalizations = []string{NormalizeAuto, NormalizeUnit, NormalizeSet, NormalizeImageNet, NormalizeRange}
+var normalizations = []string{NormalizeAuto, NormalizeUnit, NormalizeSet, NormalizeImageNet, NormalizeCustom, NormalizeRange}
 
 func checkNormalize(n string) error {
 	if slices.Contains(normalizations, n) {
 		return nil
 	}
-	return fmt.Errorf("input.normalize %q: want %s (the model's own), %s (÷ 255), %s (by its mean and deviation), %s (by ImageNet's) or %s (input.low to input.high)",
-		clip(n), NormalizeAuto, NormalizeUnit, NormalizeSet, NormalizeImageNet, NormalizeRange)
+	return fmt.Errorf("input.normalize %q: want %s (the model's own), %s (÷ 255), %s (by its mean and deviation), %s (by ImageNet's), %s (by input.mean and input.std) or %s (input.low to input.high)",
+		clip(n), NormalizeAuto, NormalizeUnit, NormalizeSet, NormalizeImageNet, NormalizeCustom, NormalizeRange)
 }
 
 // sides matches a height and a width, such as 96x128.

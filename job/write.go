@@ -105,6 +105,7 @@ func (f File) writeInput(line func(string, ...any)) {
 		if i.Normalize == NormalizeRange {
 			line("  low: %s\n  high: %s", short(i.Low), short(i.High))
 		}
+		i.writeFit(line)
 	}
 	f.Augment.write(line)
 }
