@@ -49,6 +49,9 @@ type Manifest struct {
 	Channels   int      `json:"channels"`
 	Height     int      `json:"height"` // pixels
 	Width      int      `json:"width"`  // pixels
+	// Photos is not zero if the images have their own sizes and are compressed. Height and
+	// Width are then the input's size that they were reduced for, and the splits are Photos.
+	Photos job.Reduction `json:"photos,omitzero"`
 	// Validation says how test examples were set aside. It is nil if the set
 	// came with test examples.
 	Validation *Aside `json:"validation,omitempty"`
@@ -227,6 +230,6 @@ func validName(name string) bool {
 func (m Manifest) ForRecipe() job.Data {
 	return job.Data{
 		Name: m.Name, Manifest: m.Digest().String(), Train: m.Train, Val: m.Val, Test: m.Test,
-		Classes: m.Classes, Channels: m.Channels, Height: m.Height, Width: m.Width,
+		Classes: m.Classes, Channels: m.Channels, Height: m.Height, Width: m.Width, Photos: m.Photos,
 	}
 }

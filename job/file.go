@@ -65,6 +65,10 @@ type Source struct {
 	// candidates: "test", "val" or the name of a subfolder. It is not part of
 	// the recipe, which identifies the examples themselves.
 	TestSplit string
+	// Validation chooses the validation split. Background is the colour behind transparent
+	// pixels; "" is white. Like TestSplit, they are not part of the recipe.
+	Validation Validation
+	Background string
 }
 
 // Wire is the format in which gradients travel. It is part of the recipe, since

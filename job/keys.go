@@ -18,6 +18,8 @@ var keys = []key{
 	pathKey("data.dir", func(f *File) *string { return &f.Data.Dir }, noCheck, "the folder of the data set's files; searched in the current folder, then beside the job file"),
 	wholeKey("data.window", func(f *File) *int { return &f.Data.Window }, 0, maxDataWindow, "shuffles examples within this many shards; 0 shuffles all"),
 	textKey("data.test_split", func(f *File) *string { return &f.Data.TestSplit }, checkTestSplit, "which part of a folder has the test examples: test, val or a subfolder's name").or("test"),
+	customKey("data.validation", "a share, auto or none", func(f *File) any { return f.Data.Validation.String() }, setValidation, checkValidation, "sets this share of each class aside as the validation split; auto takes the set's own, if it has one"),
+	textKey("data.background", func(f *File) *string { return &f.Data.Background }, checkBackground, "the colour behind transparent pixels of a folder's images").of(backgrounds[1:]...).or("white"),
 	customKey("input.resize", "a side, or HEIGHTxWIDTH", func(f *File) any { return f.Input.resize() }, setResize, checkResize, "resizes images to this many pixels; 0 keeps their size"),
 	wholeKey("input.pad", func(f *File) *int { return &f.Input.Pad }, 0, maxPad, "black pixels on every side of the resized image"),
 	textKey("input.normalize", func(f *File) *string { return &f.Input.Normalize }, func(f *File) error { return checkNormalize(f.Input.Normalize) }, "how pixels become floats: the model's own way, ÷ 255, by the mean and deviation of the data set or of ImageNet, by input.mean and input.std, or from input.low to input.high").of(normalizations...).or(byModel(NormalizeAuto)),

@@ -59,6 +59,9 @@ type Data struct {
 	Channels int    `json:"channels"`
 	Height   int    `json:"height"` // pixels
 	Width    int    `json:"width"`  // pixels
+	// Photos is not zero if the images have their own sizes. Height and Width are then the
+	// input's size that they were reduced for.
+	Photos Reduction `json:"photos,omitzero"`
 }
 
 // Canonical returns the JSON that Hash hashes.
@@ -248,5 +251,5 @@ func (d Data) check() error {
 		d.Channels > maxPixels || d.Height > maxPixels/d.Channels || d.Width > maxPixels/d.Channels/d.Height {
 		return fmt.Errorf("data set %s has examples of %d×%d×%d: want 1 to %d values", d.Name, d.Channels, d.Height, d.Width, maxPixels)
 	}
-	return nil
+	return d.Photos.Check()
 }

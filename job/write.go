@@ -72,6 +72,7 @@ func (f File) writeData(line func(format string, args ...any)) {
 	if d.TestSplit != "" {
 		line("  test_split: %s", uncounted(quoted(d.TestSplit), maxItems/8))
 	}
+	d.writeChoices(line)
 }
 
 // writeModel writes only the model's name if all else has its default.

@@ -30,7 +30,7 @@ type Settings struct {
 }
 
 // DataSettings are the flags that errors about a data set advise.
-var DataSettings = []string{"data", "data-dir", "test-split", "resize"}
+var DataSettings = []string{"data", "data-dir", "test-split", "validation", "background", "resize"}
 
 func settings() []*setting {
 	return []*setting{
@@ -41,6 +41,8 @@ func settings() []*setting {
 		{flag: "data", key: "data", kind: "name", usage: "data set by name, or its folder (default digits, which is built in, unless the job file has one)"},
 		{flag: "data-dir", key: "data.dir", kind: "folder", usage: "folder of the data set's files; --data gives the set another name than the folder's"},
 		{flag: "test-split", key: "data.test_split", kind: "name", usage: "test examples if a folder has several parts for them: test, val or a folder's name (default test)"},
+		{flag: "validation", key: "data.validation", kind: "share", usage: "share of the training examples to set aside for validation, or none (default: the set's own, if any)"},
+		{flag: "background", key: "data.background", kind: "colour", usage: "white or black, behind transparent pixels (default white)"},
 		{flag: "resize", key: "input.resize", kind: "size", usage: "resize images to this side in pixels, or to HEIGHTxWIDTH (default: no change)"},
 		{flag: "normalize", key: "input.normalize", kind: "name", usage: "auto, unit, dataset or imagenet (default the model's own, auto with --lr)"},
 		{flag: "epochs", key: "epochs", kind: "n", usage: "passes over the training examples (default 3)"},

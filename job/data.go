@@ -1,0 +1,115 @@
+package job
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/goccy/go-yaml/ast"
+)
+
+// Reduction says how a set's photos were reduced when they were read. It is the zero value for
+// a set whose images have one size and are stored unchanged.
+type Reduction struct {
+	// A larger photo became the smallest one of its proportions that covers Height × Width
+	// pixels. Very long ones became smaller.
+	Height int `json:"height"`
+	Width  int `json:"width"`
+	// Background is the colour behind transparent pixels, "" if there were none.
+	Background string `json:"background,omitempty"`
+}
+
+// maxReducedSide is the longest side of an image file.
+const maxReducedSide = 1 << 14
+
+// Check returns an error if no import gives r.
+func (r Reduction) Check() error {
+	if r != (Reduction{}) && (min(r.Height, r.Width) < 1 || max(r.Height, r.Width) > maxReducedSide || !slices.Contains(backgrounds, r.Background)) {
+		return fmt.Errorf("photos reduced to %d×%d on the background %q: want sides of 1 to %d, and white or black", r.Height, r.Width, clip(r.Background), maxReducedSide)
+	}
+	return nil
+}
+
+var backgrounds = []string{"", "white", "black"}
+
+func checkBackground(f *File) error {
+	if !slices.Contains(backgrounds, f.Data.Background) {
+		return fmt.Errorf("data.background %q: want white or black", clip(f.Data.Background))
+	}
+	return nil
+}
+
+// Validation is the value of data.validation. Above 0, it is the number of training examples
+// out of ValidationUnit that are set aside. 0 means that the key is not given.
+type Validation int
+
+// These are the other values of Validation.
+const (
+	ValidationAuto Validation = -1 // the set's own validation split, if it has one
+	ValidationNone Validation = -2 // no validation split
+	// ValidationUnit is the total that a share refers to.
+	ValidationUnit = 10_000
+)
+
+// ParseValidation reads auto, none, or a share with at most four decimals.
+func ParseValidation(text string) (v Validation, ok bool) {
+	share, err := strconv.ParseFloat(text, 64)
+	units := math.Round(share * ValidationUnit)
+	switch {
+	case text == "auto":
+		return ValidationAuto, true
+	case text == "none" || err == nil && share == 0:
+		return ValidationNone, true
+	case err != nil || !(units >= 1 && units < ValidationUnit) || math.Abs(float64(share*ValidationUnit)-units) > 1e-6:
+		return 0, false
+	}
+	return Validation(units), true
+}
+
+// String returns the value as a job file writes it.
+func (v Validation) String() string {
+	switch v {
+	case 0, ValidationAuto:
+		return "auto"
+	case ValidationNone:
+		return "none"
+	}
+	return strconv.FormatFloat(float64(v)/ValidationUnit, 'f', -1, 64)
+}
+
+const wantValidation = "want a share below 1 with at most four decimals, such as 0.1, or auto or none"
+
+func setValidation(f *File, n ast.Node) error {
+	v, ok := ParseValidation(scalar(n))
+	if !ok {
+		return fmt.Errorf("%s: %s", describe("data.validation", n), wantValidation)
+	}
+	f.Data.Validation = v
+	return nil
+}
+
+func checkValidation(f *File) error {
+	if v := f.Data.Validation; v < ValidationNone || v >= ValidationUnit {
+		return fmt.Errorf("data.validation %v: %s", v, wantValidation)
+	}
+	return nil
+}
+
+// Recorded reports whether f is the record of a job on a folder, such as a run's job.yaml: it
+// gives the keys that only File.YAML always writes. Such a file names every choice that its
+// job made, so a default that it does not name must not change which examples are read.
+func (f File) Recorded() bool {
+	always := []string{"data.window", "algorithm", "loss", "workers.min", "workers.max", "checkpoint.every", "checkpoint.keep"}
+	return f.origin != nil && !slices.ContainsFunc(always, func(key string) bool { return !f.given(key) })
+}
+
+// writeChoices writes the keys that choose and convert the examples.
+func (d Source) writeChoices(line func(string, ...any)) {
+	if d.Validation != 0 {
+		line("  validation: %v", d.Validation)
+	}
+	if d.Background != "" {
+		line("  background: %s", d.Background)
+	}
+}
