@@ -12,10 +12,8 @@ import (
 // Reduction says how a set's photos were reduced when they were read. It is the zero value for
 // a set whose images have one size and are stored unchanged.
 type Reduction struct {
-	// A larger photo became the smallest one of its proportions that covers Height × Width
-	// pixels. Very long ones became smaller.
-	Height int `json:"height"`
-	Width  int `json:"width"`
+	// Side is the largest length of a photo's shorter side in pixels. No photo was enlarged.
+	Side int `json:"side"`
 	// Background is the colour behind transparent pixels, "" if there were none.
 	Background string `json:"background,omitempty"`
 }
@@ -25,8 +23,8 @@ const maxReducedSide = 1 << 14
 
 // Check returns an error if no import gives r.
 func (r Reduction) Check() error {
-	if r != (Reduction{}) && (min(r.Height, r.Width) < 1 || max(r.Height, r.Width) > maxReducedSide || !slices.Contains(backgrounds, r.Background)) {
-		return fmt.Errorf("photos reduced to %d×%d on the background %q: want sides of 1 to %d, and white or black", r.Height, r.Width, clip(r.Background), maxReducedSide)
+	if r != (Reduction{}) && (r.Side < 1 || r.Side > maxReducedSide || !slices.Contains(backgrounds, r.Background)) {
+		return fmt.Errorf("photos reduced to %d pixels on the background %q: want 1 to %d, and white or black", r.Side, clip(r.Background), maxReducedSide)
 	}
 	return nil
 }
