@@ -13,6 +13,7 @@ import (
 type layer struct {
 	name    string
 	tensors []array
+	spelled string // the name of a file's layer as torchvision has it
 
 	// These describe the layers of a network.
 	first     bool // a convolution that sees all channels of the image

@@ -23,17 +23,18 @@ func (p pairs) fitting() (n int) {
 // match pairs layers by name. It pairs them by order instead if more layers fit that way and
 // no name contradicts it.
 func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how string, err error) {
+	spell(file)
 	named := map[string]*layer{}
 	for _, l := range file {
-		name := rewrite(l.name, spellings())
+		name := l.spelled
 		if other := named[name]; other != nil {
 			return nil, "", fmt.Errorf("%q and %q name the same layer: save one of them", other.name, l.name)
 		}
 		named[name] = l
 	}
 	for _, prefix := range prefixes(file) {
-		for _, spell := range []func(string) string{strings.Clone, sectioned(net)} {
-			next := byName(layers, func(name string) *layer { return named[prefix+spell(name)] })
+		for _, form := range []func(string) string{strings.Clone, sectioned(net)} {
+			next := byName(layers, func(name string) *layer { return named[prefix+form(name)] })
 			if len(p) == 0 || next.fitting() > p.fitting() {
 				p = next
 			}
@@ -56,7 +57,7 @@ func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how strin
 func prefixes(file []*layer) []string {
 	list, count := []string{""}, map[string]int{}
 	for _, l := range file {
-		name := rewrite(l.name, spellings())
+		name := l.spelled
 		for i, c := range name {
 			if c != '.' {
 				continue

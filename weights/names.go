@@ -31,18 +31,39 @@ func compile(renames []zoo.Rename) (rules []rule) {
 	return rules
 }
 
-// spellings turn other names into torchvision's.
-var spellings = sync.OnceValue(func() []rule {
-	all := []zoo.Rename{{Pattern: `(^|\.)((module|_orig_mod)\.)+`, With: "$1"}} // DataParallel and torch.compile
+// wrappers are the parts that DataParallel, AveragedModel and torch.compile add to names.
+var wrappers = regexp.MustCompile(`(^|\.)((module|_orig_mod)\.)+`)
+
+func unwrapped(name string) string { return wrappers.ReplaceAllString(name, "$1") }
+
+// A dialect is how another program names the layers of a model.
+type dialect struct {
+	marker *regexp.Regexp
+	rules  []rule
+}
+
+var dialects = sync.OnceValue(func() (all []dialect) {
+	var seen [][]zoo.Rename
 	for _, m := range zoo.All {
-		for _, r := range m.Names.Renames {
-			if !slices.Contains(all, r) {
-				all = append(all, r)
-			}
+		if r := m.Names.Renames; !slices.ContainsFunc(seen, func(s []zoo.Rename) bool { return slices.Equal(s, r) }) {
+			seen, all = append(seen, r), append(all, dialect{regexp.MustCompile(m.Names.Marker), compile(r)})
 		}
 	}
-	return compile(all)
+	return all
 })
+
+// spell gives the layers of a file the names that torchvision has for them.
+func spell(file []*layer) {
+	var rules []rule
+	for _, d := range dialects() {
+		if slices.ContainsFunc(file, func(l *layer) bool { return d.marker.MatchString(l.name) }) {
+			rules = append(rules, d.rules...)
+		}
+	}
+	for _, l := range file {
+		l.spelled = rewrite(unwrapped(l.name), rules)
+	}
+}
 
 var token = regexp.MustCompile(`\d+|[^\d.]+`)
 
@@ -50,13 +71,13 @@ var token = regexp.MustCompile(`\d+|[^\d.]+`)
 func placesOf(file []*layer) map[*layer][]string {
 	var rules []rule
 	for _, m := range zoo.All {
-		if first := m.Names.First; first != "" && slices.ContainsFunc(file, func(l *layer) bool { return rewrite(l.name, spellings()) == first }) {
+		if first := m.Names.First; first != "" && slices.ContainsFunc(file, func(l *layer) bool { return l.spelled == first }) {
 			rules = compile(m.Names.Order)
 		}
 	}
 	all := map[*layer][]string{}
 	for _, l := range file {
-		all[l] = token.FindAllString(rewrite(rewrite(l.name, spellings()), rules), -1)
+		all[l] = token.FindAllString(rewrite(l.spelled, rules), -1)
 	}
 	return all
 }

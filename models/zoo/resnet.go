@@ -24,6 +24,7 @@ func resNet(depth int, defaults Defaults, unit unit, blocks ...int) Model {
 		Doc:      fmt.Sprintf("ResNet (2015) with %d layers, as in torchvision; 224×224 images", depth),
 		Defaults: defaults,
 		Input:    imageNet,
+		Names:    transformersResNet,
 		Layers: func(classes int) nn.Chain {
 			return nn.Chain{
 				normalised(1, conv(64, 7, 2)), named("relu", nn.ReLU{}), named("maxpool", stemPool),
@@ -33,6 +34,24 @@ func resNet(depth int, defaults Defaults, unit unit, blocks ...int) Model {
 		},
 	}
 }
+
+// transformersResNet has the names of Hugging Face Transformers, which count from 0.
+var transformersResNet = Names{Marker: `embedder\.embedder\.convolution$`, Renames: []Rename{
+	{`(^|\.)resnet\.`, "$1"},
+	{`embedder\.embedder\.`, "layer.0."},
+	{`encoder\.stages\.0\.layers\.`, "layer1."},
+	{`encoder\.stages\.1\.layers\.`, "layer2."},
+	{`encoder\.stages\.2\.layers\.`, "layer3."},
+	{`encoder\.stages\.3\.layers\.`, "layer4."},
+	{`layer\.0\.(\w+)$`, "${1}1"},
+	{`layer\.1\.(\w+)$`, "${1}2"},
+	{`layer\.2\.(\w+)$`, "${1}3"},
+	{`convolution(\d)$`, "conv$1"},
+	{`normalization(\d)$`, "bn$1"},
+	{`shortcut\.convolution$`, "downsample.0"},
+	{`shortcut\.normalization$`, "downsample.1"},
+	{`classifier\.1$`, "fc"},
+}}
 
 func cifarResNet(n int) Model {
 	return Model{

@@ -89,6 +89,9 @@ type Names struct {
 	Sections bool
 	// Renames turn other names into torchvision's.
 	Renames []Rename
+	// Marker is a regular expression. If it is set, Renames apply only to files in which the
+	// name of a layer matches it.
+	Marker string
 	// Order replaces words by numbers that sort the layers, in files that have a layer First.
 	First string
 	Order []Rename
