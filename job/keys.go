@@ -103,6 +103,8 @@ var keys = []key{
 	wholeKey("schedule.start.missed", func(f *File) *int { return &f.Schedule.Start.Missed }, -maxCount, maxCount, "written by train --resume: earlier training steps that Adam's moments have not seen"),
 	pathKey("schedule.start.run", func(f *File) *string { return &f.Schedule.Start.Run }, noCheck, "written by train --resume: the run that the job continues"),
 	pathKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom, "weights to start from: a file, a run's folder or a cluster's job"),
+	textKey("model.weights_key", func(f *File) *string { return &f.Weights.Key }, checkWeightsKey, "chooses a network in a file of weights that has several, by its key or its prefix").or("the average, else the only one that fits"),
+	boolKey("model.weights_partial", func(f *File) *bool { return &f.Weights.Partial }, "accepts weights that leave main layers random"),
 	customKey("model.freeze", "list of names", nil, setFreeze, func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }, "layers or blocks that are not trained; backbone is all but the last layer with weights"),
 	textKey("model.loaded.digest", func(f *File) *string { return &f.Weights.Loaded.Digest }, noCheck, "written on submission: the digest of the weights that fit the network"),
 	textKey("model.loaded.manifest", func(f *File) *string { return &f.Weights.Loaded.Manifest }, noCheck, "written on submission: the digest of their manifest"),

@@ -14,9 +14,13 @@ import (
 type Weights struct {
 	// From names a file, the folder of a run or a cluster's job. It is not part of the
 	// recipe, which identifies the values themselves.
-	From   string   `json:"-"`
-	Loaded Loaded   `json:"loaded,omitzero"`
-	Freeze []string `json:"freeze,omitempty"` // names of layers that keep their weights
+	From string `json:"-"`
+	// Key chooses a network in a file that has several. Partial accepts weights that leave
+	// main layers random. Like From, they are not part of the recipe.
+	Key     string   `json:"-"`
+	Partial bool     `json:"-"`
+	Loaded  Loaded   `json:"loaded,omitzero"`
+	Freeze  []string `json:"freeze,omitempty"` // names of layers that keep their weights
 }
 
 // Loaded identifies the values that replace initial weights: those of Weights.From that fit
@@ -42,7 +46,11 @@ func (r Recipe) Stored() Start {
 // from File.Recipe.
 func (r Recipe) LoadedFor() string {
 	part := Recipe{Model: r.Model, Auxiliary: r.Auxiliary, Layers: r.Layers, Data: r.Data, Input: r.Input}
-	return digest.Of(append(part.Canonical(), r.Weights.From...)).String()[:16]
+	from := r.Weights.From
+	if r.Weights.Key != "" {
+		from += "\x00" + r.Weights.Key
+	}
+	return digest.Of(append(part.Canonical(), from...)).String()[:16]
 }
 
 // fineTuning holds the settings for given weights in a network whose own settings do not clip
@@ -67,6 +75,13 @@ func checkWeightsFrom(f *File) error {
 		return fmt.Errorf("model.weights %q is an address: download the file, and name it", clip(from))
 	case from != "" && f.Schedule.Start != Start{}:
 		return errors.New("the job continues another one, whose state has the weights: leave out model.weights or schedule.start")
+	}
+	return nil
+}
+
+func checkWeightsKey(f *File) error {
+	if key := f.Weights.Key; !printable(key) {
+		return fmt.Errorf("model.weights_key %q: want a key of the file of weights, such as teacher or state_dict.encoder_q", clip(key))
 	}
 	return nil
 }
@@ -126,6 +141,12 @@ func isDigest(text string) bool {
 func (w Weights) write(line func(format string, args ...any)) {
 	if w.From != "" {
 		line("  weights: %s", quotedPath(w.From))
+		if w.Key != "" {
+			line("  weights_key: %s", quoted(w.Key))
+		}
+		if w.Partial {
+			line("  weights_partial: true")
+		}
 	}
 	if len(w.Freeze) > 0 {
 		line("  freeze: %s", quotedList(w.Freeze))

@@ -37,6 +37,7 @@ func settings() []*setting {
 		{flag: "model", key: "model", kind: "name", usage: "network to train (default lenet-relu)"},
 		{flag: "auxiliary", key: "model.auxiliary", kind: "bool", usage: "train the model's auxiliary classifiers too"},
 		{flag: "weights", key: "model.weights", kind: "source", usage: "start from the weights in a .safetensors or .pt file, a run's folder or a cluster's job"},
+		{flag: "weights-key", key: "model.weights_key", kind: "key", usage: "network to take from a file of weights that has several, such as teacher"},
 		{flag: "freeze", key: "model.freeze", kind: "layers", usage: "layers that are not trained, with commas between them; backbone means all but the last"},
 		{flag: "data", key: "data", kind: "name", usage: "data set by name, or its folder (default digits, which is built in, unless the job file has one)"},
 		{flag: "data-dir", key: "data.dir", kind: "folder", usage: "folder of the data set's files; --data gives the set another name than the folder's"},
