@@ -9,9 +9,9 @@ import (
 )
 
 // augmenter changes training examples at random: first it moves them (crop or
-// shift), then it flips them, changes their colours and cuts a square out. It
-// follows torchvision's RandomCrop, RandomHorizontalFlip and ColorJitter, but works on
-// bytes and uses only integers.
+// shift), then it flips and rotates them, applies TrivialAugment, changes their colours and cuts
+// a square out. It follows torchvision's transforms, but works on bytes and computes pixels only
+// with integers.
 type augmenter struct {
 	job.Augment
 	channels, height, width int
@@ -43,6 +43,8 @@ type changes struct {
 	order      [3]int    // order of the colour changes
 	factor     [3]uint32 // of brightness, contrast, saturation
 	cutY, cutX int       // centre of the square that is cut out
+	turn       float64   // −1 to 1, times Rotate
+	trivial    trivialChange
 }
 
 // draw returns the changes of an example in an epoch. It always draws the
@@ -57,6 +59,8 @@ func (g *augmenter) draw(epoch, example int) changes {
 		c.factor[k] = f.low + uint32(below(&s, int(f.count)))
 	}
 	c.cutY, c.cutX = below(&s, g.height), below(&s, g.width)
+	c.turn = float64(int32(s.Uint32())) / (1 << 31)
+	c.trivial = trivialChangeAt(below(&s, trivialChanges))
 	if g.Alternate && epoch > 0 {
 		c.flip = g.draw(0, example).flip != (epoch%2 == 1)
 	}
@@ -80,6 +84,12 @@ func (g *augmenter) apply(w *workspace, epoch, i int) {
 	if c.flip || c.dy != 0 || c.dx != 0 {
 		g.move(w.other, w.image, c)
 		w.image, w.other = w.other, w.image
+	}
+	if g.Rotate > 0 {
+		g.warp(w, g.rotation(c.turn*float64(g.Rotate)))
+	}
+	if g.Trivial {
+		g.trivial(w, c.trivial)
 	}
 	for _, k := range c.order {
 		if c.factor[k] == one {
@@ -172,9 +182,14 @@ func blend(factor uint32, v, w int32) byte {
 // scale blends every pixel with the value w. w is black for brightness and the
 // mean for contrast.
 func scale(pixels []byte, factor uint32, w int32) {
+	mapValues(pixels, func(v int) int { return int(blend(factor, int32(v), w)) })
+}
+
+// mapValues replaces every pixel v by f(v).
+func mapValues(pixels []byte, f func(v int) int) {
 	var table [256]byte
 	for v := range table {
-		table[v] = blend(factor, int32(v), w)
+		table[v] = byte(f(v))
 	}
 	for i, v := range pixels {
 		pixels[i] = table[v]

@@ -18,8 +18,11 @@ func (p *Preparation) Epoch(s *Set, epoch, size int) iter.Seq[nn.Batch] {
 	order := NewOrder(s.Manifest, 0, p.seed, epoch)
 	return func(yield func(nn.Batch) bool) {
 		steps := (s.Train.Len() + size - 1) / size
-		p.batches(s.Train.Len(), size, epoch*steps, order.At, yield, func(indices []int, images []float32, labels []int32) {
-			p.Train(s.Train, epoch, indices, images, labels)
+		p.batches(s.Train.Len(), size, epoch*steps, p.Mixes(), order.At, yield, func(position int, indices []int, b nn.Batch) {
+			p.Train(s.Train, epoch, indices, b.Images, b.Labels)
+			if p.Mixes() {
+				p.Mix(s.Train, &order, epoch, position, b.Images, b.Labels, b.Second)
+			}
 		})
 	}
 }
@@ -28,17 +31,20 @@ func (p *Preparation) Epoch(s *Set, epoch, size int) iter.Seq[nn.Batch] {
 // preparation are as in Epoch.
 func (p *Preparation) Tests(s *Set, size int) iter.Seq[nn.Batch] {
 	return func(yield func(nn.Batch) bool) {
-		p.batches(s.Test.Len(), size, 0, func(i int) int { return i }, yield, func(indices []int, images []float32, labels []int32) {
-			p.Evaluate(s.Test, indices, images, labels)
+		p.batches(s.Test.Len(), size, 0, false, func(i int) int { return i }, yield, func(_ int, indices []int, b nn.Batch) {
+			p.Evaluate(s.Test, indices, b.Images, b.Labels)
 		})
 	}
 }
 
 // batches yields n examples in batches of size. step is the number of the first
-// batch.
-func (p *Preparation) batches(n, size, step int, at func(i int) int, yield func(nn.Batch) bool, prepare func(indices []int, images []float32, labels []int32)) {
+// batch. prepare fills some examples of a batch, the first of which is at position among the n.
+func (p *Preparation) batches(n, size, step int, mixed bool, at func(i int) int, yield func(nn.Batch) bool, prepare func(position int, indices []int, b nn.Batch)) {
 	indices, cuts := make([]int, size), make([]int, microBatches+1)
-	images, labels := make([]float32, size*p.Len()), make([]int32, size)
+	whole := nn.Batch{Images: make([]float32, size*p.Len()), Labels: make([]int32, size), Cuts: cuts, Seed: p.seed}
+	if mixed {
+		whole.Second = make([]nn.SecondLabel, size)
+	}
 	for first := 0; first < n; first, step = first+size, step+1 {
 		count := min(size, n-first)
 		for i := range count {
@@ -47,10 +53,8 @@ func (p *Preparation) batches(n, size, step int, at func(i int) int, yield func(
 		for m := range cuts {
 			cuts[m] = m * count / microBatches
 		}
-		b := nn.Batch{Images: images[:count*p.Len()], Labels: labels[:count], Cuts: cuts, Seed: p.seed, Step: step}
-		b.Ready = func(low, high int) {
-			prepare(indices[low:high], images[low*p.Len():high*p.Len()], labels[low:high])
-		}
+		b := whole.Slice(0, count)
+		b.Step, b.Ready = step, func(low, high int) { prepare(first+low, indices[low:high], whole.Slice(low, high)) }
 		if !yield(b) {
 			return
 		}

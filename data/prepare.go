@@ -41,6 +41,7 @@ const prefetchedBytes = 4 << 10
 
 // workspace is the memory for preparing one example.
 type workspace struct {
+	partner      partner
 	image, other []byte // the image, and a buffer for its next version
 	resized      []byte
 	words        []uint64

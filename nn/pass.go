@@ -13,6 +13,8 @@ import (
 type Batch struct {
 	Images []float32 // [N][C][H][W]
 	Labels []int32   // [N], from 0 to Classes−1
+	// Second is nil, or has the second label of each mixed example. Evaluations ignore it.
+	Second []SecondLabel
 	// Cuts divides the examples into the node's micro-batches: micro-batch m has examples
 	// Cuts[m] up to Cuts[m+1], and is absent if the two are equal. The first cut is 0, the
 	// last is N. The number of micro-batches is a power of two.
@@ -33,6 +35,16 @@ type Batch struct {
 
 // AtOnce is how many examples one call of Ready asks for.
 const AtOnce = 16
+
+// Slice returns the batch of examples [low, high) of b, which has some. The caller sets its Cuts.
+func (b Batch) Slice(low, high int) Batch {
+	size := len(b.Images) / len(b.Labels)
+	b.Images, b.Labels, b.First = b.Images[low*size:high*size], b.Labels[low:high], b.First+low
+	if b.Second != nil {
+		b.Second = b.Second[low:high]
+	}
+	return b
+}
 
 // ready waits for all examples.
 func (b *Batch) ready() {
@@ -82,6 +94,7 @@ type run struct {
 	observe     func(layer string, s Shape, y kernels.Maps) // sees every output, or nil
 	done        <-chan struct{}                             // see AbandonWhen
 
+	mixing    mixing
 	packers   []packer
 	gradients [][2][]float32 // by depth of the chain and side
 	scratch   []float32      // for one operator at a time
@@ -198,10 +211,10 @@ func (p *Pass) gradient(b Batch, grad []float32) Sums {
 	r.seed, r.step, r.first = b.Seed, b.Step, b.First
 	p.gy = floats.Grown(p.gy, n*p.net.Classes())
 	p.losses = floats.Grown(p.losses, n)
-	r.labels, r.losses = b.Labels, p.losses
+	r.labels, r.losses, r.mixing.second = b.Labels, p.losses, b.Second
 	hits := p.forward(b.Images, b.Labels, p.losses, p.gy)
 	p.op.backward(r, kernels.Maps{}, kernels.Maps{}, kernels.Maps{V: p.gy, Pitch: p.net.Classes()}, kernels.Maps{}, false)
-	r.grad, r.cuts, r.labels, r.losses = target{}, nil, nil, nil
+	r.grad, r.cuts, r.labels, r.losses, r.mixing.second = target{}, nil, nil, nil, nil
 	return p.sums(hits, b.Cuts)
 }
 
@@ -226,7 +239,7 @@ func (p *Pass) forward(images []float32, labels []int32, losses []float64, gy []
 	r.n = len(labels)
 	y := r.maps(&p.logits, p.net.out)
 	p.op.forward(r, p.input(images), y)
-	return p.net.lossOf(r.pool, p.net.Classes(), y.V, labels, losses, gy)
+	return r.mixing.loss(p.net.lossOf, r.pool, p.net.Classes(), y.V, labels, losses, gy)
 }
 
 // input turns images into maps.
@@ -245,6 +258,9 @@ func (p *Pass) check(params []float32, b Batch) int {
 	n := len(b.Labels)
 	if len(b.Images) != n*p.net.in.Len() {
 		panic(fmt.Sprintf("nn: images of %d values for %d labels, want %v each", len(b.Images), n, p.net.in))
+	}
+	if b.Second != nil && len(b.Second) != n {
+		panic(fmt.Sprintf("nn: %d second labels for %d labels", len(b.Second), n))
 	}
 	p.checkCuts(params, b.Cuts, n)
 	return n

@@ -142,8 +142,8 @@ func (s *split) leaf(n *splitNode, i, leaves int) Batch {
 	for _, c := range cuts {
 		n.cuts = append(n.cuts, c-low)
 	}
-	size := len(b.Images) / len(b.Labels)
-	b.Images, b.Labels, b.Cuts, b.First = b.Images[low*size:high*size], b.Labels[low:high], n.cuts, b.First+low
+	b = b.Slice(low, high)
+	b.Cuts = n.cuts
 	return b
 }
 

@@ -135,5 +135,5 @@ func (s *speed) add(now time.Time, images int) float64 {
 // imagesBefore is the number of training examples in the steps before t.
 func imagesBefore(s job.Sequence, t int) int {
 	epoch := t / s.PerEpoch()
-	return epoch*s.Train + min(t%s.PerEpoch()*s.Batch, s.Train)
+	return epoch*s.Trained() + s.First(t%s.PerEpoch())
 }

@@ -149,6 +149,9 @@ func (c *Computer) batch(t int, n tree.Node) nn.Batch {
 func (c *Computer) next(b *nn.Batch) {
 	p, begin := c.feed.take(), b.First
 	b.Images, b.Labels = p.images, p.labels
+	if len(p.second) > 0 {
+		b.Second = p.second
+	}
 	b.Ready = func(low, high int) { c.feed.ready(p, low-begin, high-begin) }
 }
 

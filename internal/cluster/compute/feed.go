@@ -59,6 +59,7 @@ type prepared struct {
 	indices []int
 	images  []float32
 	labels  []int32
+	second  []nn.SecondLabel // empty unless the examples are mixed
 
 	// A task is a few examples. The pool's threads take tasks and prepare them,
 	// and so does the goroutine that runs in parallel, if there is one.
@@ -164,6 +165,9 @@ func (f *feed) begin() bool {
 	}
 	n := b.high - b.low
 	p.indices, p.images, p.labels = floats.Grown(p.indices, n), floats.Grown(p.images, n*f.inputs.Len()), floats.Grown(p.labels, n)
+	if p.second = p.second[:0]; !p.step.Evaluation && f.inputs.Mixes() {
+		p.second = floats.Grown(p.second, n)
+	}
 	p.tasks = floats.Grown(p.tasks, (n+nn.AtOnce-1)/nn.AtOnce)
 	for i := range p.tasks {
 		p.tasks[i].Store(open)
@@ -231,6 +235,9 @@ func (f *feed) fill(p *prepared, low, high int) {
 		f.inputs.Evaluate(f.set.Test, indices, images, labels)
 	} else {
 		f.inputs.Train(f.set.Train, p.step.Epoch, indices, images, labels)
+	}
+	if len(p.second) > 0 {
+		f.inputs.Mix(f.set.Train, &p.order, p.step.Epoch, p.first+low, images, labels, p.second[low:high])
 	}
 }
 

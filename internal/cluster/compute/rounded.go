@@ -72,8 +72,7 @@ func (r *rounding) sum(n tree.Node, dst []float32, lefts [][]float32, depth int)
 // during its backward pass, and reports what is final.
 func (r *rounding) unit(n tree.Node, dst []float32, lefts [][]float32) digest.Sums {
 	low, high := r.examples(n)
-	b, size := r.batch, r.c.feed.inputs.Len()
-	b.Images, b.Labels, b.First = b.Images[low*size:high*size], b.Labels[low:high], b.First+low
+	b := r.batch.Slice(low, high)
 	b.Cuts = r.c.unitCuts[:0]
 	for _, cut := range r.cuts[n.Low-r.low : n.High-r.low+1] {
 		b.Cuts = append(b.Cuts, cut-low)

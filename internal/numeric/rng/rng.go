@@ -35,6 +35,9 @@ const (
 
 	Audit Purpose = 10 // i: step, j: node; what it chooses is not part of the arithmetic
 	Sweep Purpose = 11 // i: draw, j: parameter
+
+	Box  Purpose = 12 // of a resized crop; i: epoch, j: example
+	Pair Purpose = 13 // of mixed examples; i: epoch, j: pair
 )
 
 // MaxWords is how many words a Stream has.
