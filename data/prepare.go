@@ -1,30 +1,32 @@
 package data
 
 import (
-	"encoding/binary"
 	"fmt"
-	"math"
 	"sync"
 
+	"convoy/data/internal/resize"
 	"convoy/job"
 )
 
 // A Preparation converts a set's examples to a network's inputs, as a recipe
 // requires. In training it first changes an example at random (job.Augment).
 // Then it resizes the image, adds the border and converts the bytes to floats
-// (job.Input). The random numbers depend only on the seed, the epoch and the
+// (job.Input). With job.Input.Fit it resizes first, and changes the fitted
+// image. The random numbers depend only on the seed, the epoch and the
 // example's index, so every worker gets the same bits.
 //
 // It is safe for concurrent use. It allocates memory only when more goroutines
-// use it at the same time than before.
+// use it at the same time than before, or for a larger photo.
 type Preparation struct {
-	channels, height, width int // size of the set's images
+	channels, height, width int     // size of the set's images
+	fitter                  *fitter // nil without job.Input.Fit
 	augment                 augmenter
 	seed                    uint64
 	resizer                 *Resizer // nil if the size stays the same
 	pad                     int
 	toHeight, toWidth       int           // size including the border
-	values                  []pixelValues // by channel
+	values                  []pixelValues // by channel of the input
+	reversed                bool          // the input has the channels in reverse order
 
 	lock sync.Mutex
 	free []*workspace
@@ -42,6 +44,8 @@ const prefetchedBytes = 4 << 10
 // workspace is the memory for preparing one example.
 type workspace struct {
 	partner      partner
+	photo        Photo // the example before it is fitted
+	scaler       resize.Scaler
 	image, other []byte // the image, and a buffer for its next version
 	resized      []byte
 	words        []uint64
@@ -51,13 +55,16 @@ type workspace struct {
 // in.Normalize must not be job.NormalizeAuto.
 func NewPreparation(m Manifest, in job.Input, a job.Augment, seed uint64) (*Preparation, error) {
 	d := m.ForRecipe()
-	p := &Preparation{channels: m.Channels, height: m.Height, width: m.Width, pad: in.Pad, seed: seed}
-	p.augment = newAugmenter(a, p.channels, p.height, p.width, seed)
-	p.augment.mean = meanColour(m)
+	p := &Preparation{channels: m.Channels, height: m.Height, width: m.Width, pad: in.Pad, seed: seed, reversed: in.Order == job.OrderBGR}
 	p.toHeight, p.toWidth = in.Size(d)
-	if h, w := in.Resized(d); h != m.Height || w != m.Width {
+	if in.Fit != "" {
+		p.fitter = newFitter(in, d)
+	} else if h, w := in.Resized(d); h != m.Height || w != m.Width {
 		p.resizer = NewResizer(m.Height, m.Width, h, w)
 	}
+	height, width := p.ChangedSize()
+	p.augment = newAugmenter(a, p.channels, height, width, seed)
+	p.augment.mean = meanColour(m)
 	var err error
 	p.values, err = valuesOf(m, in)
 	return p, err
@@ -66,16 +73,25 @@ func NewPreparation(m Manifest, in job.Input, a job.Augment, seed uint64) (*Prep
 // Len returns the number of floats in one input: channels × height × width.
 func (p *Preparation) Len() int { return p.channels * p.toHeight * p.toWidth }
 
+// ChangedSize returns the size of the image that augmentation changes: the fitted one with
+// job.Input.Fit, otherwise the set's.
+func (p *Preparation) ChangedSize() (height, width int) {
+	if p.fitter != nil {
+		return p.fitter.height, p.fitter.width
+	}
+	return p.height, p.width
+}
+
 // Train prepares the training examples in indices as they are in epoch. It
 // writes Len floats for each into images, channel by channel and row by row,
 // and the labels into labels.
 func (p *Preparation) Train(s Split, epoch int, indices []int, images []float32, labels []int32) {
-	p.fill(s, indices, images, labels, func(w *workspace, i int) { p.augment.apply(w, epoch, i) })
+	p.fill(s, indices, images, labels, func(w *workspace, i int) { p.change(w, epoch, i) })
 }
 
 // Evaluate is like Train, but for an evaluation: it changes nothing at random.
 func (p *Preparation) Evaluate(s Split, indices []int, images []float32, labels []int32) {
-	p.fill(s, indices, images, labels, func(*workspace, int) {})
+	p.fill(s, indices, images, labels, func(w *workspace, _ int) { p.fit(w) })
 }
 
 func (p *Preparation) fill(s Split, indices []int, images []float32, labels []int32, change func(w *workspace, i int)) {
@@ -91,33 +107,78 @@ func (p *Preparation) fill(s Split, indices []int, images []float32, labels []in
 		}
 	}
 	for k, i := range indices {
-		labels[k] = int32(s.Example(i, w.image))
+		labels[k] = int32(p.read(w, s, i))
 		change(w, i)
 		p.floats(w, images[k*size:(k+1)*size])
 	}
 }
 
+// read reads example i and returns its label. It goes to w.photo if it will be fitted, otherwise
+// to w.image.
+func (p *Preparation) read(w *workspace, s Split, i int) (label int) {
+	if p.fitter == nil {
+		return s.Example(i, w.image)
+	}
+	if photos, ok := s.(Photos); ok {
+		return photos.Photo(i, &w.photo)
+	}
+	w.photo = Photo{Pixels: resize.Sized(w.photo.Pixels, p.channels*p.height*p.width), Height: p.height, Width: p.width}
+	return s.Example(i, w.photo.Pixels)
+}
+
+// fit leaves the example that was read in w.image, as an evaluation sees it.
+func (p *Preparation) fit(w *workspace) {
+	if p.fitter != nil {
+		p.fitter.whole(w)
+	}
+}
+
+// change leaves the example that was read in w.image, as training example i is in epoch.
+func (p *Preparation) change(w *workspace, epoch, i int) {
+	p.fit(w)
+	p.augment.apply(w, epoch, i)
+}
+
 // Image prepares one image of the set's size as for an evaluation and writes
 // Len floats into dst.
 func (p *Preparation) Image(pixels []byte, dst []float32) {
+	p.Photo(Photo{Pixels: pixels, Height: p.height, Width: p.width}, dst)
+}
+
+// Photo is Image for a photo. With job.Input.Fit it may have any size.
+func (p *Preparation) Photo(photo Photo, dst []float32) {
+	if len(dst) != p.Len() {
+		panic(fmt.Sprintf("data: prepare an image in %d floats: want %d", len(dst), p.Len()))
+	}
 	w := p.take()
 	defer p.give(w)
-	if len(pixels) != len(w.image) || len(dst) != p.Len() {
-		panic(fmt.Sprintf("data: prepare %d bytes in %d floats: want %d and %d", len(pixels), len(dst), len(w.image), p.Len()))
-	}
-	copy(w.image, pixels)
+	p.put(w, photo)
+	p.fit(w)
 	p.floats(w, dst)
 }
 
+// put copies a photo to where read would leave it.
+func (p *Preparation) put(w *workspace, photo Photo) {
+	if len(photo.Pixels) != p.channels*photo.Height*photo.Width || p.fitter == nil && (photo.Height != p.height || photo.Width != p.width) {
+		panic(fmt.Sprintf("data: prepare %d bytes of %d×%d for a set of %d×%d×%d", len(photo.Pixels), photo.Height, photo.Width, p.channels, p.height, p.width))
+	}
+	if p.fitter == nil {
+		copy(w.image, photo.Pixels)
+		return
+	}
+	w.photo = Photo{Pixels: append(w.photo.Pixels[:0], photo.Pixels...), Height: photo.Height, Width: photo.Width}
+}
+
 // Change applies the random changes of epoch to the pixels of training example
-// i, in place. It does not resize them.
+// i, in place. It does not resize them, so ChangedSize must be the set's size.
 func (p *Preparation) Change(epoch, i int, pixels []byte) {
 	w := p.take()
 	defer p.give(w)
-	if copy(w.image, pixels) != len(w.image) || len(pixels) != len(w.image) {
+	if len(pixels) != len(w.image) {
 		panic(fmt.Sprintf("data: change %d bytes, want %d", len(pixels), len(w.image)))
 	}
-	p.augment.apply(w, epoch, i)
+	p.put(w, Photo{Pixels: pixels, Height: p.height, Width: p.width})
+	p.change(w, epoch, i)
 	copy(pixels, w.image)
 }
 
@@ -131,7 +192,11 @@ func (p *Preparation) floats(w *workspace, dst []float32) {
 	area := p.toHeight * p.toWidth
 	from := len(pixels) / p.channels
 	for c := range p.channels {
-		values, src, out := &p.values[c], pixels[c*from:(c+1)*from], dst[c*area:(c+1)*area]
+		plane := c
+		if p.reversed {
+			plane = p.channels - 1 - c
+		}
+		values, src, out := &p.values[c], pixels[plane*from:][:from], dst[c*area:(c+1)*area]
 		if p.pad == 0 {
 			lookUp(out, src, values)
 			continue
@@ -151,40 +216,6 @@ func (p *Preparation) bordered(out []float32, src []byte, values *pixelValues) {
 	}
 }
 
-// pixelValues maps the 256 values of a pixel to floats. planes holds the
-// floats' bytes separately, in little-endian order.
-type pixelValues struct {
-	of     [256]float32
-	planes [4][256]byte
-}
-
-func newPixelValues(of [256]float32) pixelValues {
-	v := pixelValues{of: of}
-	for i, f := range of {
-		for k := range v.planes {
-			v.planes[k][i] = byte(math.Float32bits(f) >> (8 * k))
-		}
-	}
-	return v
-}
-
-// lookUp sets out[i] = v.of[src[i]].
-func lookUp(out []float32, src []byte, v *pixelValues) {
-	out = out[:len(src)]
-	done := lookUpBlocks(out, src, v)
-	src, out = src[done:], out[done:]
-	for ; len(src) >= 8; src, out = src[8:], out[8:] {
-		b, eight := binary.LittleEndian.Uint64(src), (*[8]float32)(out)
-		eight[0], eight[1] = v.of[byte(b)], v.of[byte(b>>8)]
-		eight[2], eight[3] = v.of[byte(b>>16)], v.of[byte(b>>24)]
-		eight[4], eight[5] = v.of[byte(b>>32)], v.of[byte(b>>40)]
-		eight[6], eight[7] = v.of[byte(b>>48)], v.of[byte(b>>56)]
-	}
-	for i, b := range src {
-		out[i] = v.of[b]
-	}
-}
-
 // take returns an unused workspace.
 func (p *Preparation) take() *workspace {
 	p.lock.Lock()
@@ -194,7 +225,8 @@ func (p *Preparation) take() *workspace {
 		p.free = p.free[:n-1]
 		return w
 	}
-	size := p.channels * p.height * p.width
+	height, width := p.ChangedSize()
+	size := p.channels * height * width
 	w := &workspace{image: make([]byte, size), other: make([]byte, size)}
 	if p.resizer != nil {
 		w.resized = make([]byte, p.channels*(p.toHeight-2*p.pad)*(p.toWidth-2*p.pad))
@@ -207,52 +239,4 @@ func (p *Preparation) give(w *workspace) {
 	p.lock.Lock()
 	defer p.lock.Unlock()
 	p.free = append(p.free, w)
-}
-
-// valuesOf returns the floats for each channel's pixel values.
-func valuesOf(m Manifest, in job.Input) ([]pixelValues, error) {
-	values := make([]pixelValues, m.Channels)
-	mean, deviation := m.Moments()
-	if in.Normalize == job.NormalizeImageNet {
-		var err error
-		if mean, deviation, err = ImageNetMoments(m.Channels); err != nil {
-			return nil, err
-		}
-	}
-	for c := range values {
-		if in.Normalize == job.NormalizeSet && deviation[c] == 0 {
-			return nil, fmt.Errorf("data set %s: channel %d has one value in all training examples and cannot be normalised by its deviation: set input.normalize to %s", m.Name, c, job.NormalizeUnit)
-		}
-		var of [256]float32
-		for v := range of {
-			x := float64(v) / 255
-			switch in.Normalize {
-			case job.NormalizeUnit:
-				// Divide as ToTensor does. Multiplying by 1/255 would change
-				// the last bit.
-				of[v] = float32(v) / 255
-			case job.NormalizeSet, job.NormalizeImageNet:
-				of[v] = float32((x - mean[c]) / deviation[c])
-			case job.NormalizeRange:
-				low, high := float64(in.Low), float64(in.High)
-				of[v] = float32(low + float64(x*(high-low)))
-			default:
-				panic(fmt.Sprintf("data: normalise by %q", in.Normalize))
-			}
-		}
-		values[c] = newPixelValues(of)
-	}
-	return values, nil
-}
-
-// ImageNetMoments returns the mean and the deviation of each channel that torchvision's
-// pretrained networks expect. Grey images get the means over the colours.
-func ImageNetMoments(channels int) (mean, deviation []float64, err error) {
-	switch channels {
-	case 1:
-		return []float64{0.449}, []float64{0.226}, nil
-	case 3:
-		return []float64{0.485, 0.456, 0.406}, []float64{0.229, 0.224, 0.225}, nil
-	}
-	return nil, nil, fmt.Errorf("input.normalize %s needs images of 1 or 3 channels, not %d: set it to %s", job.NormalizeImageNet, channels, job.NormalizeSet)
 }

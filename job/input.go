@@ -96,7 +96,11 @@ func (i Input) fits(d Data) (key string, err error) {
 func (f File) Fits(d Data) error {
 	key, err := f.Input.fits(d)
 	if err == nil {
-		key, err = f.Augment.fits(d)
+		changed := d
+		if f.Input.Fit != "" { // augmentation changes the fitted image
+			changed.Height, changed.Width = f.Input.Resized(d)
+		}
+		key, err = f.Augment.fits(changed)
 	}
 	if err == nil {
 		key, err = f.Evaluation.fits(f.Input.Size(d))

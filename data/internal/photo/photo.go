@@ -69,3 +69,12 @@ func Decode(dst *resize.Planes, stored []byte, channels int) error {
 	}
 	return nil
 }
+
+// Read is Decode for an image file, at its full size.
+func Read(dst *resize.Planes, file []byte, channels int, on imagefile.Background) error {
+	stored, err := Encode(file, imagefile.MaxSide, on)
+	if err != nil {
+		return err
+	}
+	return Decode(dst, stored, channels)
+}

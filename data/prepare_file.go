@@ -1,0 +1,26 @@
+package data
+
+import (
+	"convoy/data/imagefile"
+	"convoy/data/internal/photo"
+	"convoy/data/internal/resize"
+	"convoy/job"
+)
+
+// PrepareFile converts an image file to the input of a network for colour images, without a data
+// set: 3 × height × width floats. in needs a size, a Fit, and a normalisation other than
+// job.NormalizeAuto and job.NormalizeSet. Transparent pixels are put on white.
+func PrepareFile(file []byte, in job.Input) ([]float32, error) {
+	const channels = 3
+	p, err := NewPreparation(Manifest{Train: 1, Channels: channels, Height: in.Height, Width: in.Width, PixelSums: make([]PixelSums, channels)}, in, job.Augment{}, 0)
+	if err != nil {
+		return nil, err
+	}
+	var read resize.Planes
+	if err := photo.Read(&read, file, channels, imagefile.White); err != nil {
+		return nil, err
+	}
+	input := make([]float32, p.Len())
+	p.Photo(Photo{Pixels: read.Pixels, Height: read.Height, Width: read.Width}, input)
+	return input, nil
+}
