@@ -25,6 +25,8 @@ type Tensor struct {
 	Frozen bool
 	// Momentum is the weight of a step's measurement in a Statistic.
 	Momentum float32
+	// LRFactor multiplies the learning rate; 0 means 1.
+	LRFactor float32
 }
 
 // Len is the number of elements.

@@ -31,6 +31,9 @@ func (f File) Check() error {
 	if key, err := checkSchedule(f.Schedule, f.Optimizer, f.Batch, f.Epochs); err != nil {
 		return f.Errorf(key, "%w", err)
 	}
+	if key, err := f.fitStages(); err != nil {
+		return f.Errorf(key, "%w", err)
+	}
 	if key, err := checkInput(f.Input, f.Augment); err != nil {
 		return f.Errorf(key, "%w", err)
 	}

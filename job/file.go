@@ -29,6 +29,7 @@ type File struct {
 	Loss         string    // loss function; default LossAuto, the model's own
 	Optimizer    Optimizer // default: lr 0.2, biases decay too, all else 0
 	Schedule     Schedule  // default constant
+	Stages       []Stage   // default: none
 	Wire         Wire      // default fp32
 	// LabelSmoothing is the share of the target that cross-entropy spreads over all classes.
 	LabelSmoothing float32
@@ -247,7 +248,7 @@ func (f File) Recipe(d Data) Recipe {
 		Epochs: f.Epochs, Batch: f.Batch, MicroBatches: f.MicroBatches, Seed: f.Seed, Algorithm: f.Algorithm, Loss: f.Loss,
 		LastBatch:      f.LastBatch,
 		LabelSmoothing: f.LabelSmoothing, Evaluation: f.Evaluation.canonical(), EarlyStop: f.EarlyStop.canonical(),
-		Optimizer: f.Optimizer.canonical(), Schedule: f.Schedule, Wire: f.Wire.Format, WireUnit: f.Wire.unit(), SimulateComputeMS: f.SimulateComputeMS, ArithmeticVersion: ArithmeticVersion,
+		Optimizer: f.Optimizer.canonical(), Schedule: f.Schedule, Stages: f.Stages, Wire: f.Wire.Format, WireUnit: f.Wire.unit(), SimulateComputeMS: f.SimulateComputeMS, ArithmeticVersion: ArithmeticVersion,
 	}
 }
 

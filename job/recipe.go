@@ -41,6 +41,7 @@ type Recipe struct {
 	EarlyStop         EarlyStop  `json:"early_stop,omitzero"`
 	Optimizer         Optimizer  `json:"optimizer"`
 	Schedule          Schedule   `json:"schedule"`
+	Stages            []Stage    `json:"stages,omitempty"`
 	Wire              string     `json:"wire"`                          // format of the gradients on the wire: "fp32" or "bf16"
 	WireUnit          int        `json:"wire_unit,omitempty"`           // micro-batches in the smallest sum that travels as bf16
 	Factors           string     `json:"factors,omitempty"`             // which layers send factors: "" or FactorsByLink

@@ -9,7 +9,7 @@ func FileOf(r Recipe) File {
 	if r.Init != "" {
 		f.Init = r.Init
 	}
-	f.Weights = r.Weights
+	f.Weights, f.Stages = r.Weights, r.Stages
 	f.Data.Name, f.Data.Window, f.Input, f.Augment = r.Data.Name, r.Window, r.Input, r.Augment
 	f.Epochs, f.Batch, f.MicroBatches, f.Seed = r.Epochs, r.Batch, r.MicroBatches, r.Seed
 	f.Algorithm, f.Loss, f.Optimizer, f.Schedule = r.Algorithm, r.Loss, r.Optimizer, r.Schedule

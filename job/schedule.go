@@ -63,23 +63,23 @@ type Schedule struct {
 // eta_min = final_lr, stepped once a training step (Loshchilov and Hutter,
 // "SGDR", 2017, equation 5). The warm-up is LinearLR with start_factor =
 // 1/(W+1) or f, and total_iters = W.
+//
+// With stages, e, n, N and W are counted within the stage, and the rate is
+// multiplied by its lr_factor.
 func (r Recipe) LearningRate(t int) float32 {
-	s, seq := r.Schedule, r.Sequence()
-	n, warm := seq.TrainingBefore(t), r.warmup()
-	if seq.At(t).Evaluation {
-		n--
-	}
+	s, stage := r.Schedule, r.StageAt(t)
+	n, steps, warm := r.trainingStep(t)-stage.First, stage.End-stage.First, r.warmup(stage)
 	lr := s.peak(r.Optimizer.LR, r.Batch)
 	switch {
 	case s.Type == ScheduleStep:
-		lr *= fmath.Power(float64(s.Gamma), s.drops(seq.At(t).Epoch))
+		lr *= fmath.Power(float64(s.Gamma), s.drops(n/r.Sequence().TrainingPerEpoch()))
 	case s.Type == ScheduleCosine && n >= warm:
 		final := float64(s.FinalLR)
-		angle := math.Pi * float64(n-warm) / float64(r.trainingSteps()-warm)
+		angle := math.Pi * float64(n-warm) / float64(steps-warm)
 		lr = final + float64((lr-final)*float64((1+fmath.Cos(angle))/2))
 	case s.Type == ScheduleLinear && n >= warm:
 		final := float64(s.FinalLR)
-		lr = final + float64((lr-final)*float64(r.trainingSteps()-n))/float64(r.trainingSteps()-warm)
+		lr = final + float64((lr-final)*float64(steps-n))/float64(steps-warm)
 	}
 	switch from := float64(s.WarmupFrom.value); {
 	case n < warm && s.WarmupFrom.given:
@@ -87,14 +87,18 @@ func (r Recipe) LearningRate(t int) float32 {
 	case n < warm:
 		lr = float64(lr*float64(n+1)) / float64(warm+1)
 	}
-	return float32(lr)
+	return float32(lr * stage.lrFactor())
 }
 
 func (r Recipe) trainingSteps() int { return r.Epochs * r.Sequence().TrainingPerEpoch() }
 
-// warmup returns the number of training steps in the warm-up.
-func (r Recipe) warmup() int {
-	return r.Schedule.WarmupSteps + r.Schedule.WarmupEpochs*r.Sequence().TrainingPerEpoch()
+// warmup returns the number of training steps in a stage's warm-up. At least one follows it.
+func (r Recipe) warmup(s StageSpan) int {
+	steps := r.Schedule.WarmupSteps + r.Schedule.WarmupEpochs*r.Sequence().TrainingPerEpoch()
+	if s.Warmup > 0 {
+		steps = int(math.Round(float64(s.Warmup) * float64(s.End-s.First)))
+	}
+	return min(steps, s.End-s.First-1)
 }
 
 func (s Schedule) peak(lr float32, batch int) float64 {
@@ -154,8 +158,6 @@ func checkSchedule(s Schedule, o Optimizer, batch, epochs int) (key string, err 
 		return "schedule.final_lr", fmt.Errorf("schedule.final_lr is for type cosine or linear, not %s: change the type or leave it out", s.Type)
 	case s.WarmupEpochs > 0 && s.WarmupSteps > 0:
 		return "schedule.warmup_steps", fmt.Errorf("schedule has warmup_epochs and warmup_steps: leave one of them out")
-	case s.WarmupFrom.given && s.WarmupEpochs == 0 && s.WarmupSteps == 0:
-		return "schedule.warmup_from", fmt.Errorf("schedule.warmup_from needs a warm-up: give schedule.warmup_steps or warmup_epochs, or leave it out")
 	case s.WarmupEpochs >= epochs:
 		return "schedule.warmup_epochs", fmt.Errorf("schedule.warmup_epochs %d of %d epochs: leave at least one epoch after the warm-up", s.WarmupEpochs, epochs)
 	}
@@ -183,7 +185,7 @@ func (r Recipe) checkSchedule() error {
 	if r.Schedule.WarmupSteps >= r.trainingSteps() {
 		return fmt.Errorf("schedule.warmup_steps %d of %d training steps: leave at least one after the warm-up", r.Schedule.WarmupSteps, r.trainingSteps())
 	}
-	return nil
+	return r.checkStages()
 }
 
 var schedules = []string{ScheduleConstant, ScheduleStep, ScheduleCosine, ScheduleLinear}

@@ -106,16 +106,9 @@ func namesOf(n ast.Node) (names []string, wrong ast.Node) {
 	return names, nil
 }
 
-func setFreeze(f *File, n ast.Node) error {
-	names, wrong := namesOf(n)
-	if wrong != nil {
-		return fmt.Errorf("%s: want backbone, names of layers such as [conv1, layer1], or none", describe("model.freeze", wrong))
-	}
-	if len(names) == 1 && names[0] == "none" {
-		names = nil
-	}
-	f.Weights.Freeze = names
-	return nil
+func setFreeze(f *File, n ast.Node) (err error) {
+	f.Weights.Freeze, err = frozenOf("model.freeze", n)
+	return err
 }
 
 func (w Weights) none() bool { return w.From == "" && w.Loaded == Loaded{} && len(w.Freeze) == 0 }

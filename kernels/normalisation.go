@@ -2,6 +2,7 @@ package kernels
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"convoy/internal/numeric/floats"
@@ -35,6 +36,7 @@ type Normalisation struct {
 	scale, shift   []float32
 	summing, final columnPass
 	shared         *normUnit // the unit that all threads work on
+	given          []float32 // the coefficients of given statistics, or nil
 
 	total []float64
 	stack []float32
@@ -82,7 +84,27 @@ func (n *Normalisation) Backward(p *Pool, c FusedActivation, x, z, gy, gx Maps, 
 	n.run(p, op)
 }
 
-// Gradients follows Backward. It writes the gradients of scale and shift, with the micro-batches
+// BackwardGiven is Backward for a batch normalisation by given statistics, which forward has
+// applied. The gradient of x then depends on no sum, so it passes only once over the maps.
+func (n *Normalisation) BackwardGiven(p *Pool, cuts []int, forward *Channelwise, variance []float32, c FusedActivation, x, z, gy, gx Maps, add bool) {
+	const op = "Normalisation.BackwardGiven"
+	gy.check(op, "gy", lastCut(op, cuts)*n.s.Pixels, n.c)
+	length(op, "variance", len(variance), n.c)
+	n.divide(cuts)
+	inverse := n.units[0].inverse
+	for c, v := range variance {
+		inverse[c] = 1 / math.Sqrt(float64(v)+float64(n.s.Epsilon))
+	}
+	for i := range n.units {
+		copy(n.units[i].inverse, inverse)
+	}
+	n.summing, n.final = n.backward(c, x, z, gy, gx, add)
+	n.given = forward.table
+	n.run(p, op)
+	n.given = nil
+}
+
+// Gradients follows Backward or BackwardGiven. It writes the gradients of scale and shift, with the micro-batches
 // added as tree.Sum does. gscale may be nil.
 func (n *Normalisation) Gradients(gscale, gshift []float32) {
 	n.sum(gscale, gshift, func(u *normUnit, gscale, gshift []float64) {

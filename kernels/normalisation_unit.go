@@ -32,6 +32,11 @@ func (u *normUnit) place(n *Normalisation, low, high int) {
 // compute runs both passes of the plan's call. each calls computePiece for all pieces.
 func (u *normUnit) compute(each func(pieces int)) {
 	n := u.n
+	if n.given != nil {
+		each(n.pieces(u.high - u.low))
+		u.addPieces()
+		return
+	}
 	run := func(pass columnPass) {
 		u.pass, u.pass.table = pass, u.table
 		each(n.pieces(u.high - u.low))
@@ -61,6 +66,10 @@ func (u *normUnit) compute(each func(pieces int)) {
 // the first, so that each pass begins with the pixels that are still in the cache.
 func (u *normUnit) computePiece(thread, i int) {
 	n := u.n
+	if n.given != nil {
+		u.computeGiven(thread, i)
+		return
+	}
 	var sums []float32
 	if u.pass.form == n.summing.form {
 		i = n.pieces(u.high-u.low) - 1 - i
@@ -68,6 +77,18 @@ func (u *normUnit) computePiece(thread, i int) {
 	}
 	low := u.low + i*n.piece
 	u.pass.run(&n.pool.locals[thread].columns, low, min(low+n.piece, u.high), sums)
+}
+
+// computeGiven runs both passes over a piece, while it is in the cache.
+func (u *normUnit) computeGiven(thread, i int) {
+	n := u.n
+	low, loop := u.low+i*n.piece, &n.pool.locals[thread].columns
+	high, summing, final := min(low+n.piece, u.high), n.summing, n.final
+	summing.table, final.table = n.given, n.given
+	summing.run(loop, low, high, plane(u.pieces, i, 2*n.plane))
+	if final.maps[columnY].V != nil {
+		final.run(loop, low, high, nil)
+	}
 }
 
 // guessMeans takes the mean of four pixels. Sums of the differences to it give the variance

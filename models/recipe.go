@@ -3,6 +3,7 @@ package models
 import (
 	"fmt"
 	"reflect"
+	"slices"
 
 	"convoy/internal/numeric/floats"
 	"convoy/job"
@@ -67,6 +68,9 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 	if err == nil && len(r.Weights.Freeze) > 0 {
 		net, err = net.Freeze(r.Weights.Freeze...)
 	}
+	if err == nil {
+		err = checkStages(net, r.Stages)
+	}
 	if err == nil && r.Init == job.InitBalanced {
 		err = canBalance(net)
 	}
@@ -82,7 +86,7 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 
 // OptionsOf says how a network is computed under a recipe.
 func OptionsOf(r job.Recipe) nn.Options {
-	return nn.Options{Direct: r.Algorithm == job.AlgorithmDirect, Loss: lossOf(r)}
+	return nn.Options{Direct: r.Algorithm == job.AlgorithmDirect, Loss: lossOf(r), Freezable: slices.ContainsFunc(r.Stages, freezes)}
 }
 
 func lossOf(r job.Recipe) nn.Loss {

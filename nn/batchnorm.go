@@ -13,8 +13,8 @@ import (
 // and Szegedy, "Batch normalization", 2015). An activation that follows is computed with it.
 //
 // Training normalises each micro-batch by itself, so the result does not depend on who computes
-// which. With one micro-batch this is PyTorch's BatchNorm2d. Evaluations and frozen layers use
-// running averages of mean and variance. These are tensors with the role gradient.Statistic:
+// which. With one micro-batch this is PyTorch's BatchNorm2d. Evaluations, and layers whose
+// statistics are frozen, use running averages of mean and variance. These are tensors with the role gradient.Statistic:
 // their "gradient" is what the micro-batches measured, times their examples.
 type BatchNorm struct {
 	Epsilon  float32 // added to the variance; unset: 1e-5
@@ -70,7 +70,7 @@ func (n *batchNorm) follow(previous operator) {
 	}
 }
 
-func (n *batchNorm) measures(r *run) bool { return r.training && !n.shift.frozen }
+func (n *batchNorm) measures(r *run) bool { return r.training && !n.mean.frozen }
 
 // folds reports whether n computes the convolution in this pass. It does if no backward
 // pass needs the convolution's output. n may be nil.
@@ -135,10 +135,14 @@ func (n *batchNorm) forward(r *run, x, y kernels.Maps) {
 }
 
 func (n *batchNorm) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {
-	if !n.measures(r) {
+	switch {
+	case n.measures(r):
+		n.norm.backward(r, x, y, gy, gx, add)
+		n.plan.Statistics(n.variance.of(r.params), r.gradientOf(n.mean), r.gradientOf(n.variance))
+	case n.shift.frozen:
 		n.running.Backward(r.pool, r.n*n.s.Pixels, n.activation, x, n.shortcut, gy, gx, add)
-		return
+	default:
+		n.plan.BackwardGiven(r.pool, r.cuts, n.running, n.variance.of(r.params), n.activation, x, n.shortcut, gy, gx, add)
+		n.plan.Gradients(r.gradientOf(n.scale), r.gradientOf(n.shift))
 	}
-	n.norm.backward(r, x, y, gy, gx, add)
-	n.plan.Statistics(n.variance.of(r.params), r.gradientOf(n.mean), r.gradientOf(n.variance))
 }

@@ -17,7 +17,7 @@ type binder struct {
 	below   bool            // the gradient of its input is needed
 	apart   bool            // fuse nothing: every layer's output is observed
 	field   field           // of its input
-	frozen  map[string]bool // by the names of layers
+	frozen  map[string]bool // by the names of layers, or of statistics
 
 	tensors     []parameter
 	infos       []Info
@@ -80,7 +80,7 @@ func (b *binder) param(name string, role gradient.Role, init initializer, dims .
 	for _, d := range dims {
 		n *= d
 	}
-	w := window{b.params, b.params + n, b.frozen[b.name()]}
+	w := window{b.params, b.params + n, b.frozen[b.name()] || b.frozen[b.name()+"."+name]}
 	if !w.frozen {
 		b.trained += n
 	}

@@ -1,45 +1,38 @@
 package nn
 
 import (
-	"errors"
-	"fmt"
-	"maps"
-	"slices"
 	"strings"
+
+	"convoy/gradient"
 )
 
 // Backbone is the name for all layers before the last one with weights.
-const Backbone = "backbone"
+const Backbone = gradient.Backbone
 
-// Freeze returns the network with some layers kept as they are. A name is that of a layer, of a
-// block that contains layers, or Backbone. The gradient of a frozen tensor is 0, and a Form
-// leaves it out. A frozen BatchNorm normalises by its running averages. The backward pass ends at
-// the first layer that is trained.
+// Freeze returns the network with some layers kept as they are. gradient.Freeze describes the
+// names. The gradient of a frozen tensor is 0, and a Form leaves it out. A frozen BatchNorm
+// normalises by its running averages. The backward pass ends at the first layer that is trained.
 func (n *Net) Freeze(names ...string) (*Net, error) {
-	frozen := maps.Clone(n.frozen)
-	var all, outer []string // layers with parameters, and the first parts of their names
-	head := 0
-	for _, t := range n.tensors {
-		if len(t.Dims) > 1 {
-			head = len(all)
-		}
-		first, _, _ := strings.Cut(t.Name, ".")
-		all, outer = append(all, t.Name[:strings.LastIndexByte(t.Name, '.')]), append(outer, first)
+	layout, err := gradient.Freeze(n.Layout(), names...)
+	if err != nil {
+		return nil, err
 	}
-	for _, name := range names {
-		found := false
-		for i, layer := range all {
-			if contains(name, layer) || name == Backbone && i < head {
-				frozen[layer], found = true, true
-			}
+	return n.WithLayout(layout)
+}
+
+// WithLayout returns the network in which the frozen tensors of a changed Layout are frozen. They
+// must be whole layers, or the statistics of a BatchNorm. Such a layer normalises by its running
+// averages, as in PyTorch's eval mode, and trains its scale and shift.
+func (n *Net) WithLayout(layout []gradient.Tensor) (*Net, error) {
+	frozen := map[string]bool{}
+	for _, t := range layout {
+		switch {
+		case !t.Frozen:
+		case t.Role == gradient.Statistic:
+			frozen[t.Name] = true
+		default:
+			frozen[t.Layer()] = true
 		}
-		if !found {
-			return nil, fmt.Errorf("cannot freeze %q: no layer with parameters has this name; name one of %s, or %s for all before the last",
-				name, strings.Join(slices.Compact(outer), ", "), Backbone)
-		}
-	}
-	if !slices.ContainsFunc(all, func(layer string) bool { return !frozen[layer] }) {
-		return nil, errors.New("all layers are frozen: leave at least one to train")
 	}
 	return bindNet(n.model, n.in, n.options, frozen)
 }

@@ -13,7 +13,7 @@ import (
 // The operator takes images as they come, [C][H][W]. It computes no gradient of its
 // input, so only a whole network can begin with it.
 func (c *chain) bindLanes(b *binder, layers []Layer, names []string, in Shape) (taken int, err error) {
-	if b.options.Direct || b.apart || c.depth > 0 || c.wantsInput || len(b.frozen) > 0 {
+	if b.options.Direct || b.options.Freezable || b.apart || c.depth > 0 || c.wantsInput || len(b.frozen) > 0 {
 		return 0, nil
 	}
 	op, first := &lanes{shape: in}, len(b.infos)

@@ -129,6 +129,9 @@ type Info struct {
 type Options struct {
 	Direct bool // compute convolutions by their definition, with no other algorithm
 	Loss   Loss // nil: the default for the network's last layer
+	// Freezable computes the first layers as in a network with frozen layers, so that it
+	// evaluates to the same bits before and after Freeze.
+	Freezable bool
 }
 
 // Net is a network bound to the shape of its input. It has no parameters and no buffers,

@@ -20,6 +20,7 @@ type Tensor struct {
 	Factors  bool    // the gradient can travel as factors
 	Frozen   bool    // training does not change it
 	Momentum float32 // of a statistic
+	LRFactor float32 // multiplies the learning rate; 0 means 1
 }
 
 // Len is the number of elements.

@@ -35,6 +35,8 @@ func jobFileTopic() *cobra.Command {
 		}
 		lines = append(lines, "", "Keys of a job:")
 		list(2, job.Keys())
+		lines = append(lines, "", "Keys of a stage:")
+		list(2, job.StageKeys())
 		lines = append(lines, "", "Keys of a sweep:")
 		list(2, job.SweepKeys())
 		lines = append(lines, "", "Types of layers:")

@@ -31,6 +31,12 @@ type Computer struct {
 	feed *feed
 	cuts []int
 
+	// With stages, form and pass are those of the stage of the plan's step.
+	stages []stage
+	stage  int
+	done   <-chan struct{} // see AbandonWhen
+	limit  int             // see LimitEvaluation; 0: none
+
 	planned  int         // micro-batches in the plan
 	halves   [][]float32 // right halves of sums that are rounded
 	unitCuts []int
@@ -52,7 +58,7 @@ func New(j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernel
 	}
 	c := assemble(j, net, set, inputs, pool)
 	c.feed.job, c.feed.lazy = j.ID, lazy
-	return c, nil
+	return c, c.prepareStages(net, in)
 }
 
 func assemble(j *state.Job, net *nn.Net, set *data.Set, inputs *data.Preparation, pool *kernels.Pool) *Computer {
@@ -61,16 +67,23 @@ func assemble(j *state.Job, net *nn.Net, set *data.Set, inputs *data.Preparation
 
 // AbandonWhen makes Node return after the current layer once done is closed, with an invalid
 // result. Call it before the first Node.
-func (c *Computer) AbandonWhen(done <-chan struct{}) { c.pass.AbandonWhen(done) }
+func (c *Computer) AbandonWhen(done <-chan struct{}) {
+	c.done = done
+	c.pass.AbandonWhen(done)
+}
 
 // LimitEvaluation makes evaluations hold at most the given number of examples at a time. Call it before the
 // first Plan.
-func (c *Computer) LimitEvaluation(examples int) { c.pass.LimitEvaluation(examples) }
+func (c *Computer) LimitEvaluation(examples int) {
+	c.limit = examples
+	c.pass.LimitEvaluation(examples)
+}
 
 // Plan sets the nodes of step t that come next. All of them must have examples.
 // The caller then calls Node for each, in this order. Examples prepared for an
 // earlier plan are discarded unless this plan starts with them.
 func (c *Computer) Plan(t int, nodes []tree.Node) {
+	c.enter(t)
 	if c.job.Recipe.Simulated() > 0 {
 		c.planned = 0
 		for _, n := range nodes {
@@ -87,7 +100,7 @@ func (c *Computer) GradientLen(t int, n tree.Node) int {
 	if c.job.Sequence.At(t).Evaluation {
 		return 0
 	}
-	return c.form.Len(state.Examples(c.job.Sequence, t, n.Low, n.High))
+	return c.formAt(t).Len(state.Examples(c.job.Sequence, t, n.Low, n.High))
 }
 
 // Params returns the parameters of s with which step t computes.

@@ -23,13 +23,15 @@ import (
 // in time, the thread that needs them prepares them, which also puts them in
 // that core's cache.
 type feed struct {
-	job      string // its ID
-	sequence job.Sequence
-	set      *data.Set
-	inputs   *data.Preparation
-	pool     *kernels.Pool
-	order    order
-	idle     bool // the machine has cores that the pool does not use
+	job       string // its ID
+	sequence  job.Sequence
+	set       *data.Set
+	inputs    *data.Preparation
+	recipe    job.Recipe
+	augmented map[job.Augment]*data.Preparation // inputs for each augmentation of the recipe
+	pool      *kernels.Pool
+	order     order
+	idle      bool // the machine has cores that the pool does not use
 
 	lazy   *data.Lazy // nil if the whole set is in memory
 	looked [2]int     // epoch and window of the last prefetch; starts with epoch −1
@@ -70,7 +72,7 @@ type prepared struct {
 
 func newFeed(r job.Recipe, set *data.Set, inputs *data.Preparation, pool *kernels.Pool) *feed {
 	f := &feed{
-		looked:   [2]int{-1, 0},
+		looked: [2]int{-1, 0}, recipe: r, augmented: map[job.Augment]*data.Preparation{r.Augment: inputs},
 		sequence: r.Sequence(), set: set, inputs: inputs, pool: pool, order: newOrder(r, &set.Manifest),
 		idle: runtime.GOMAXPROCS(0) > pool.Threads(), now: &prepared{},
 	}
@@ -234,7 +236,7 @@ func (f *feed) fill(p *prepared, low, high int) {
 	if p.step.Evaluation {
 		f.inputs.Evaluate(f.set.Test, indices, images, labels)
 	} else {
-		f.inputs.Train(f.set.Train, p.step.Epoch, indices, images, labels)
+		f.augmented[f.recipe.AugmentAt(p.block.step)].Train(f.set.Train, p.step.Epoch, indices, images, labels)
 	}
 	if len(p.second) > 0 {
 		f.inputs.Mix(f.set.Train, &p.order, p.step.Epoch, p.first+low, images, labels, p.second[low:high])
