@@ -106,6 +106,7 @@ type chain struct {
 	links      []link
 	depth      int
 	wantsInput bool // the gradient of the chain's input is needed
+	start      int  // forward begins here, with x as this operator's input
 	first      int  // backward ends here: no operator before it is trained
 }
 
@@ -120,13 +121,17 @@ type link struct {
 	over    bool // its output overwrites its input
 	side    int  // the buffer for its input's gradient, or inPlace
 
+	packer int  // its first one among the network's
+	macs   int  // of one example
+	random bool // in training
+
 	x, y   kernels.Maps // of this pass
 	buffer []float32
 }
 
 // append binds a layer to the end of the chain.
 func (c *chain) append(b *binder, l Layer, in Shape) error {
-	before, trained := b.params, b.trained
+	before, trained, packers, drops, infos := b.params, b.trained, len(b.packers), b.drops, len(b.infos)
 	var previous operator
 	if n := len(c.links); n > 0 {
 		previous, in = c.links[n-1].op, c.links[n-1].out
@@ -142,7 +147,10 @@ func (c *chain) append(b *binder, l Layer, in Shape) error {
 	if f, ok := op.(follower); ok {
 		f.follow(previous)
 	}
-	c.links = append(c.links, link{op: op, name: b.name(), in: in, out: op.out(), learns: b.trained > trained, first: before})
+	c.links = append(c.links, link{
+		op: op, name: b.name(), in: in, out: op.out(), learns: b.trained > trained, first: before,
+		packer: packers, macs: macsOf(b.infos[infos:]), random: b.drops > drops,
+	})
 	c.poolFirst(b)
 	return nil
 }
@@ -248,10 +256,18 @@ func (c *chain) traits() traits {
 }
 
 func (c *chain) forward(r *run, x, y kernels.Maps) {
+	if x, ok := c.forwardPart(c.start, len(c.links), r, x, y); ok && !same(x, y) {
+		kernels.CopyMaps(r.pool, r.n*c.out().pixels(), c.out().C, x, y)
+	}
+}
+
+// forwardPart runs operators [first, end) and returns their output, unless the pass is abandoned.
+// Only the chain's last operator uses y.
+func (c *chain) forwardPart(first, end int, r *run, x, y kernels.Maps) (_ kernels.Maps, ok bool) {
 	last := len(c.links) - 1
-	for i := range c.links {
+	for i := first; i < end; i++ {
 		if c.depth == 0 && r.abandoned() {
-			return
+			return x, false
 		}
 		l := &c.links[i]
 		l.x = x
@@ -269,9 +285,7 @@ func (c *chain) forward(r *run, x, y kernels.Maps) {
 		}
 		x = l.y
 	}
-	if !same(x, y) {
-		kernels.CopyMaps(r.pool, r.n*c.out().pixels(), c.out().C, x, y)
-	}
+	return x, true
 }
 
 func (c *chain) backward(r *run, _, _, gy, gx kernels.Maps, add bool) {

@@ -58,11 +58,11 @@ func (v *Viewer) EvaluateBlocks(params []float32, cuts []int, blocks iter.Seq[Ba
 	p.begin(params, false)
 	p.losses = floats.Grown(p.losses, n)
 	var hits kernels.Hits
-	at, size := 0, p.net.in.Len()
+	at, size := 0, v.size()
 	for b := range blocks {
 		end := at + len(b.Labels)
 		if end > n || len(b.Images) != len(b.Labels)*size {
-			panic(fmt.Sprintf("nn: a block of %d labels and %d values after %d of %d examples, want %v each", len(b.Labels), len(b.Images), at, n, p.net.in))
+			panic(fmt.Sprintf("nn: a block of %d labels and %d values after %d of %d examples, want %v each", len(b.Labels), len(b.Images), at, n, p.in()))
 		}
 		hits.Add(v.evaluate(b, p.losses[at:end]))
 		at = end
@@ -81,7 +81,7 @@ func (v *Viewer) evaluate(b Batch, losses []float64) (hits kernels.Hits) {
 		return p.parts().evaluate(p.run.pool, p.run.params, b, losses)
 	}
 	b.share(p.run.pool)
-	size := p.net.in.Len()
+	size := v.size()
 	for low := 0; low < len(b.Labels); low += p.piece {
 		high := min(low+p.piece, len(b.Labels))
 		_, h := v.forward(b.Images[low*size:high*size], b.Labels[low:high], losses[low:high])

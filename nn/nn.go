@@ -243,9 +243,10 @@ func (n *Net) Layers() []Info { return append([]Info(nil), n.infos...) }
 
 // MACs returns the multiply-adds of one example's forward pass during training, in
 // convolutions and fully connected layers.
-func (n *Net) MACs() int {
-	total := 0
-	for _, i := range n.infos {
+func (n *Net) MACs() int { return macsOf(n.infos) }
+
+func macsOf(infos []Info) (total int) {
+	for _, i := range infos {
 		total += i.MACs
 	}
 	return total

@@ -20,7 +20,7 @@ func (n *Net) Observe(pool *kernels.Pool, params, image []float32, name string) 
 	b := newBinder(n.options, false)
 	b.apart = true
 	op := n.mustBind(b)
-	p := &Pass{net: n, op: op, run: run{pool: pool, packers: b.packers, n: 1}}
+	p := &Pass{net: n, op: op, front: &front{}, run: run{pool: pool, packers: b.packers, n: 1}}
 	var shape Shape
 	var values []float32
 	p.run.observe = func(layer string, s Shape, y kernels.Maps) {

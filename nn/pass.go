@@ -119,13 +119,6 @@ func (r *run) abandoned() bool {
 	}
 }
 
-// pack packs the weights of all operators.
-func (r *run) pack() {
-	for _, op := range r.packers {
-		op.pack(r)
-	}
-}
-
 // computed calls Batch.Final: the gradients of all parameters from first on are final.
 func (r *run) computed(first int) {
 	if r.final != nil && first > 0 {
@@ -162,7 +155,9 @@ type Pass struct {
 	images    []float32 // as maps, if that is another order
 	logits    []float32
 	gy        []float32
-	split     *split // for small networks
+	split     *split    // for small networks
+	front     *front    // shared with the split's passes
+	packed    []packing // of the frozen first layers, by packer
 }
 
 // NewPass returns a Pass that computes on pool. Several can share one pool if only one
@@ -172,7 +167,10 @@ func (n *Net) NewPass(pool *kernels.Pool) *Pass {
 	op := n.mustBind(b)
 	_, activations := op.memory([]int{0, 1})
 	piece := max(1, min(evaluationPiece, evaluationBytes/max(1, activations)))
-	return &Pass{net: n, op: op, piece: piece, run: run{pool: pool, packers: b.packers, gradients: make([][2][]float32, len(b.sides))}}
+	return &Pass{
+		net: n, op: op, piece: piece, front: &front{}, packed: make([]packing, op.packersBefore(op.cut(false))),
+		run: run{pool: pool, packers: b.packers, gradients: make([][2][]float32, len(b.sides))},
+	}
 }
 
 // AbandonWhen makes p skip all further layers once done is closed. From then on its results
@@ -221,7 +219,8 @@ func (p *Pass) gradient(b Batch, grad []float32) Sums {
 // begin sets the parameters of a pass and packs the weights.
 func (p *Pass) begin(params []float32, training bool) {
 	p.run.params, p.run.training = params, training
-	p.run.pack()
+	p.op.start = p.front.start.Operators
+	p.pack(p.op.packersBefore(p.front.start), len(p.run.packers))
 }
 
 // end releases the parameters.
@@ -242,8 +241,16 @@ func (p *Pass) forward(images []float32, labels []int32, losses []float64, gy []
 	return r.mixing.loss(p.net.lossOf, r.pool, p.net.Classes(), y.V, labels, losses, gy)
 }
 
-// input turns images into maps.
-func (p *Pass) input(images []float32) kernels.Maps {
+// input turns what p takes into maps.
+func (p *Pass) input(values []float32) kernels.Maps {
+	if start := p.front.start; start.Operators > 0 {
+		return kernels.Maps{V: values, Pitch: start.Shape.C}
+	}
+	return p.reorder(values)
+}
+
+// reorder turns images into maps.
+func (p *Pass) reorder(images []float32) kernels.Maps {
 	in := p.net.in
 	if !p.op.reorders(in) {
 		return kernels.Maps{V: images, Pitch: in.C}
@@ -256,8 +263,8 @@ func (p *Pass) input(images []float32) kernels.Maps {
 // check panics unless the lengths fit, and returns the number of examples.
 func (p *Pass) check(params []float32, b Batch) int {
 	n := len(b.Labels)
-	if len(b.Images) != n*p.net.in.Len() {
-		panic(fmt.Sprintf("nn: images of %d values for %d labels, want %v each", len(b.Images), n, p.net.in))
+	if len(b.Images) != n*p.in().Len() {
+		panic(fmt.Sprintf("nn: images of %d values for %d labels, want %v each", len(b.Images), n, p.in()))
 	}
 	if b.Second != nil && len(b.Second) != n {
 		panic(fmt.Sprintf("nn: %d second labels for %d labels", len(b.Second), n))

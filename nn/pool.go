@@ -40,12 +40,12 @@ func (l MaxPool) stage(s *kernels.LaneStage) bool {
 	return halves(l.Kernel, l.Stride, l.Pad) && stagePooling(s, kernels.MaxPooled)
 }
 
-func (l MaxPool) bind(_ *binder, in Shape) (operator, error) {
+func (l MaxPool) bind(b *binder, in Shape) (operator, error) {
 	s := pooling(in, l.Kernel, l.Stride, l.Pad)
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
-	return &maxPool{s: s}, nil
+	return &maxPool{s: s, below: b.below}, nil
 }
 
 // pooling describes square windows to the kernels.
@@ -58,8 +58,9 @@ func pooling(in Shape, kernel, stride, pad int) kernels.Pool2D {
 }
 
 type maxPool struct {
-	s   kernels.Pool2D
-	arg []uint8
+	s     kernels.Pool2D
+	arg   []uint8
+	below bool // the gradient of the input is needed
 }
 
 func (m *maxPool) out() Shape         { return Shape{m.s.C, m.s.OutH(), m.s.OutW()} }
@@ -81,7 +82,7 @@ func (m *maxPool) follow(previous operator) {
 
 func (m *maxPool) forward(r *run, x, y kernels.Maps) {
 	var arg []uint8
-	if r.training {
+	if r.training && m.below {
 		m.arg = floats.Grown(m.arg, r.n*m.s.ArgBytes())
 		arg = m.arg
 	}
@@ -89,7 +90,7 @@ func (m *maxPool) forward(r *run, x, y kernels.Maps) {
 }
 
 func (m *maxPool) backward(r *run, _, _, gy, gx kernels.Maps, add bool) {
-	if gx.V != nil {
+	if gx.V != nil && m.below {
 		kernels.MaxPoolBackward(r.pool, m.s, r.n, gy, m.arg, gx, add)
 	}
 }

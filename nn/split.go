@@ -50,6 +50,7 @@ func (p *Pass) parts() *split {
 		p.split = newSplit(p.net, p.run.pool.Threads())
 		for _, part := range p.split.passes {
 			part.AbandonWhen(p.run.done)
+			part.front = p.front
 		}
 	}
 	return p.split
@@ -178,7 +179,7 @@ func (s *split) evaluate(pool *kernels.Pool, params []float32, b Batch, losses [
 func (s *split) evaluatePieces(thread int) {
 	p, b := s.passes[thread], s.batch
 	s.hits[thread] = kernels.Hits{}
-	size := p.net.in.Len()
+	size := p.in().Len()
 	for {
 		high := int(s.next.Add(splitExamples))
 		low := high - splitExamples

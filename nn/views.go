@@ -23,6 +23,9 @@ type view struct {
 	weight float32
 }
 
+// Len returns the number of views. The first is the input itself.
+func (v Views) Len() int { return len(v.list()) }
+
 func (v Views) list() []view {
 	list := []view{{weight: 1}}
 	if v.Shift != 0 {
@@ -63,20 +66,53 @@ type Viewer struct {
 // Viewer returns a Viewer that computes with p.
 func (p *Pass) Viewer(v Views) *Viewer { return &Viewer{pass: p, views: v} }
 
+// size is the number of values that the Viewer takes for an example.
+func (v *Viewer) size() int {
+	size := v.pass.in().Len()
+	if v.pass.front.start.Operators > 0 && v.views != (Views{}) {
+		size *= v.views.Len()
+	}
+	return size
+}
+
+// draw returns a view of n images.
+func (v *Viewer) draw(w view, images []float32, n int) []float32 {
+	if w.shift == 0 && !w.flip {
+		return images
+	}
+	in := v.pass.net.in
+	v.images = floats.Grown(v.images, n*in.Len())
+	drawn := v.images
+	v.pass.run.pool.Run(n, func(i int) { w.write(drawn[i*in.Len():], images[i*in.Len():], in) })
+	return drawn
+}
+
+// gather returns the features of view k from those of all views of n examples.
+func (v *Viewer) gather(k int, features []float32, n int) []float32 {
+	size, all := v.pass.in().Len(), v.size()
+	v.images = floats.Grown(v.images, n*size)
+	for i := range n {
+		copy(v.images[i*size:][:size], features[i*all+k*size:])
+	}
+	return v.images
+}
+
 // forward computes the mean outputs [N][Classes] of at most Piece examples, and their losses.
 func (v *Viewer) forward(images []float32, labels []int32, losses []float64) ([]float32, kernels.Hits) {
 	p, n := v.pass, len(labels)
-	size, classes := p.net.in.Len(), p.net.Classes()
+	classes := p.net.Classes()
 	if v.views == (Views{}) {
 		hits := p.forward(images, labels, losses, nil)
 		return p.logits[:n*classes], hits
 	}
-	v.images, v.mean = floats.Grown(v.images, n*size), floats.Grown(v.mean, n*classes)
+	v.mean = floats.Grown(v.mean, n*classes)
 	clear(v.mean)
-	seen := v.images
-	for _, w := range v.views.list() {
-		p.run.pool.Run(n, func(i int) { w.write(seen[i*size:], images[i*size:], p.net.in) })
-		p.forward(seen, labels, losses, nil)
+	for k, w := range v.views.list() {
+		if p.front.start.Operators > 0 {
+			p.forward(v.gather(k, images, n), labels, losses, nil)
+		} else {
+			p.forward(v.draw(w, images, n), labels, losses, nil)
+		}
 		for i := range v.mean {
 			v.mean[i] += float32(w.weight * p.logits[i])
 		}
