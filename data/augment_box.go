@@ -1,12 +1,24 @@
 package data
 
 import (
-	"image"
 	"math"
 
+	"convoy/data/internal/resize"
 	"convoy/internal/numeric/fmath"
 	"convoy/internal/numeric/rng"
 )
+
+// resizedCrop leaves a random box of the example that was read in w.image, in place of fit. Without
+// job.Input.Fit the box gets the set's size, at which all changes are made.
+func (p *Preparation) resizedCrop(w *workspace, epoch, i int) {
+	if p.fitter != nil {
+		p.fitter.box(w, p.augment.box(epoch, i, w.photo.Height, w.photo.Width))
+		return
+	}
+	w.image, w.other = w.other, w.image
+	dst, src := Photo{w.image, p.height, p.width}, Photo{w.other, p.height, p.width}
+	w.scaler.Box(dst.planes(p.channels), src.planes(p.channels), p.augment.box(epoch, i, p.height, p.width), resize.Bilinear)
+}
 
 // boxAttempts is how often box draws before it gives up.
 const boxAttempts = 10
@@ -15,7 +27,7 @@ const boxAttempts = 10
 // height × width pixels. It follows torchvision's RandomResizedCrop: the share of the area is
 // uniform, and so is the logarithm of the ratio of the sides, from 3/4 to 4/3. If no such box fits,
 // it is the largest one in the centre.
-func (g *augmenter) box(epoch, example, height, width int) image.Rectangle {
+func (g *augmenter) box(epoch, example, height, width int) resize.Box {
 	s := rng.At(g.seed, rng.Box, uint64(epoch), uint64(example))
 	least, reach := float64(g.ResizedCrop), fmath.Log(4.0/3)
 	for range boxAttempts {
@@ -23,11 +35,9 @@ func (g *augmenter) box(epoch, example, height, width int) image.Rectangle {
 		ratio := fmath.Exp(float64(reach * (float64(2*s.Float64()) - 1)))
 		w, h := int(math.Round(math.Sqrt(area*ratio))), int(math.Round(math.Sqrt(area/ratio)))
 		if w > 0 && w <= width && h > 0 && h <= height {
-			top, left := below(&s, height-h+1), below(&s, width-w+1)
-			return image.Rect(left, top, left+w, top+h)
+			return resize.Box{Top: below(&s, height-h+1), Left: below(&s, width-w+1), Height: h, Width: w}
 		}
 	}
 	h, w := min(height, (4*width+1)/3), min(width, (4*height+1)/3)
-	top, left := (height-h)/2, (width-w)/2
-	return image.Rect(left, top, left+w, top+h)
+	return resize.Box{Top: (height - h) / 2, Left: (width - w) / 2, Height: h, Width: w}
 }

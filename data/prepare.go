@@ -135,7 +135,11 @@ func (p *Preparation) fit(w *workspace) {
 
 // change leaves the example that was read in w.image, as training example i is in epoch.
 func (p *Preparation) change(w *workspace, epoch, i int) {
-	p.fit(w)
+	if p.augment.ResizedCrop > 0 {
+		p.resizedCrop(w, epoch, i)
+	} else {
+		p.fit(w)
+	}
 	p.augment.apply(w, epoch, i)
 }
 

@@ -10,7 +10,7 @@ import (
 
 // Augment says how training examples are changed at random, differently in each
 // epoch. Evaluations use the unchanged examples. Pixels are those of the
-// original images, before resizing.
+// original images, before resizing, or with Input.Fit those of the fitted image.
 type Augment struct {
 	Flip bool `json:"flip"` // mirror half of the examples left to right
 	// Crop moves the image by up to this many pixels in each direction and

@@ -7,7 +7,7 @@ type LastBatch struct {
 	// order decides which examples those are. An epoch's only batch is kept.
 	Drop bool `json:"drop_last,omitempty"`
 	// Share divides the examples of the epoch's last sharingSteps steps evenly among them. These
-	// steps leave micro-batches empty, so that the others have about their usual size.
+	// steps leave micro-batches empty, so that the others keep about their usual size, and never exceed it.
 	Share bool `json:"share_last,omitempty"`
 }
 
@@ -46,7 +46,7 @@ func (s Sequence) First(index int) int {
 func (s Sequence) cut(step Step, m int) int {
 	used := s.MicroBatches
 	if s.Last.Share {
-		used = max(1, (step.Examples*s.MicroBatches+s.Batch/2)/s.Batch)
+		used = (step.Examples*s.MicroBatches + s.Batch - 1) / s.Batch
 	}
 	return s.First(step.Index) + m*used/s.MicroBatches*step.Examples/used
 }
