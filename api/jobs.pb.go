@@ -1340,7 +1340,7 @@ type JobStatus struct {
 	Epochs             uint32                 `protobuf:"varint,11,opt,name=epochs,proto3" json:"epochs,omitempty"`
 	TrainLoss          float64                `protobuf:"fixed64,12,opt,name=train_loss,json=trainLoss,proto3" json:"train_loss,omitempty"` // mean over the examples of the last training step
 	HasTrainLoss       bool                   `protobuf:"varint,13,opt,name=has_train_loss,json=hasTrainLoss,proto3" json:"has_train_loss,omitempty"`
-	TestAccuracy       float64                `protobuf:"fixed64,14,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"` // in the last evaluation, 0 to 1
+	TestAccuracy       float64                `protobuf:"fixed64,14,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"` // in the last evaluation of the test examples, 0 to 1
 	TestLoss           float64                `protobuf:"fixed64,15,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"`
 	HasTest            bool                   `protobuf:"varint,16,opt,name=has_test,json=hasTest,proto3" json:"has_test,omitempty"`
 	ImagesPerSecond    float64                `protobuf:"fixed64,17,opt,name=images_per_second,json=imagesPerSecond,proto3" json:"images_per_second,omitempty"` // training examples, average over the last seconds
@@ -1356,7 +1356,7 @@ type JobStatus struct {
 	JobFile            string                 `protobuf:"bytes,27,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`                            // the resolved job file
 	CheckpointSha256   string                 `protobuf:"bytes,28,opt,name=checkpoint_sha256,json=checkpointSha256,proto3" json:"checkpoint_sha256,omitempty"` // digest of the newest recorded checkpoint
 	CheckpointStep     uint64                 `protobuf:"varint,29,opt,name=checkpoint_step,json=checkpointStep,proto3" json:"checkpoint_step,omitempty"`
-	TestTop5           float64                `protobuf:"fixed64,30,opt,name=test_top5,json=testTop5,proto3" json:"test_top5,omitempty"`            // in the last evaluation, 0 to 1
+	TestTop5           float64                `protobuf:"fixed64,30,opt,name=test_top5,json=testTop5,proto3" json:"test_top5,omitempty"`            // 0 to 1
 	HasTestTop5        bool                   `protobuf:"varint,31,opt,name=has_test_top5,json=hasTestTop5,proto3" json:"has_test_top5,omitempty"`  // false if there are at most 5 classes
 	Turn               uint64                 `protobuf:"varint,32,opt,name=turn,proto3" json:"turn,omitempty"`                                     // how often the job was paused or resumed
 	Scaling            string                 `protobuf:"bytes,33,opt,name=scaling,proto3" json:"scaling,omitempty"`                                // for people: what a step costs and what more workers gain; empty until it is measured
@@ -1372,8 +1372,12 @@ type JobStatus struct {
 	Notes              string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
 	Place              uint32                 `protobuf:"varint,100,opt,name=place,proto3" json:"place,omitempty"`                      // among the jobs that wait for workers, from 1; 0 if it does not wait, or is far back
 	Cause              Cause                  `protobuf:"varint,101,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"` // of a job that failed
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// validation has the last evaluation of validation examples. A job that has them gets its test
+	// figures in its last step, for the state after its last epoch.
+	Validation        *Scores `protobuf:"bytes,130,opt,name=validation,proto3" json:"validation,omitempty"`
+	HasValidationTop5 bool    `protobuf:"varint,131,opt,name=has_validation_top5,json=hasValidationTop5,proto3" json:"has_validation_top5,omitempty"` // false if there are at most 5 classes
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *JobStatus) Reset() {
@@ -1719,6 +1723,20 @@ func (x *JobStatus) GetCause() Cause {
 		return x.Cause
 	}
 	return Cause_CAUSE_UNSPECIFIED
+}
+
+func (x *JobStatus) GetValidation() *Scores {
+	if x != nil {
+		return x.Validation
+	}
+	return nil
+}
+
+func (x *JobStatus) GetHasValidationTop5() bool {
+	if x != nil {
+		return x.HasValidationTop5
+	}
+	return false
 }
 
 type MissingShardsRequest struct {
@@ -2865,7 +2883,7 @@ var File_jobs_proto protoreflect.FileDescriptor
 const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\vsweep.proto\"{\n" +
+	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\fscores.proto\x1a\vsweep.proto\"{\n" +
 	"\rSubmitRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x19\n" +
@@ -2961,7 +2979,7 @@ const file_jobs_proto_rawDesc = "" +
 	"up_seconds\x18\b \x01(\x01R\tupSeconds\x12'\n" +
 	"\x0fcompute_seconds\x18\t \x01(\x01R\x0ecomputeSeconds\x12!\n" +
 	"\fwait_seconds\x18\n" +
-	" \x01(\x01R\vwaitSeconds\"\xed\v\n" +
+	" \x01(\x01R\vwaitSeconds\"\xd2\f\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -3012,7 +3030,11 @@ const file_jobs_proto_rawDesc = "" +
 	"\x04tags\x18< \x03(\tR\x04tags\x12\x14\n" +
 	"\x05notes\x18= \x01(\tR\x05notes\x12\x14\n" +
 	"\x05place\x18d \x01(\rR\x05place\x12&\n" +
-	"\x05cause\x18e \x01(\x0e2\x10.convoy.v1.CauseR\x05cause\x1a>\n" +
+	"\x05cause\x18e \x01(\x0e2\x10.convoy.v1.CauseR\x05cause\x122\n" +
+	"\n" +
+	"validation\x18\x82\x01 \x01(\v2\x11.convoy.v1.ScoresR\n" +
+	"validation\x12/\n" +
+	"\x13has_validation_top5\x18\x83\x01 \x01(\bR\x11hasValidationTop5\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"2\n" +
@@ -3214,15 +3236,16 @@ var file_jobs_proto_goTypes = []any{
 	(*Evaluated)(nil),              // 43: convoy.v1.Evaluated
 	(*Timing)(nil),                 // 44: convoy.v1.Timing
 	(Cause)(0),                     // 45: convoy.v1.Cause
-	(*StepRow)(nil),                // 46: convoy.v1.StepRow
-	(*JobLabel)(nil),               // 47: convoy.v1.JobLabel
-	(*SubmitSweepRequest)(nil),     // 48: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 49: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 50: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 51: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 52: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 53: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 54: convoy.v1.ListSweepsResponse
+	(*Scores)(nil),                 // 46: convoy.v1.Scores
+	(*StepRow)(nil),                // 47: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 48: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 49: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 50: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 51: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 52: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 53: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 54: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 55: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
 	20, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
@@ -3237,85 +3260,86 @@ var file_jobs_proto_depIdxs = []int32{
 	43, // 9: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
 	44, // 10: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
 	45, // 11: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
-	26, // 12: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	40, // 13: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	0,  // 14: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
-	18, // 15: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
-	46, // 16: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	46, // 17: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	1,  // 18: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	3,  // 19: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	6,  // 20: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	6,  // 21: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	8,  // 22: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	6,  // 23: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	7,  // 24: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	7,  // 25: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	6,  // 26: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	11, // 27: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	12, // 28: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	14, // 29: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	15, // 30: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	16, // 31: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	21, // 32: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	23, // 33: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	47, // 34: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
-	48, // 35: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	49, // 36: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
-	49, // 37: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
-	50, // 38: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	49, // 39: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
-	25, // 40: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	29, // 41: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	31, // 42: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	51, // 43: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	11, // 44: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	6,  // 45: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	28, // 46: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	34, // 47: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	36, // 48: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	38, // 49: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	23, // 50: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	21, // 51: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	2,  // 52: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	5,  // 53: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	20, // 54: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	20, // 55: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	9,  // 56: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	20, // 57: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	20, // 58: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	20, // 59: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	10, // 60: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	52, // 61: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	13, // 62: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	13, // 63: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 64: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 65: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	22, // 66: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	24, // 67: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	20, // 68: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
-	53, // 69: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	53, // 70: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
-	53, // 71: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
-	54, // 72: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	53, // 73: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
-	27, // 74: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	30, // 75: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	32, // 76: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	33, // 77: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	52, // 78: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	9,  // 79: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	10, // 80: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	35, // 81: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	37, // 82: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	24, // 83: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	24, // 84: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	22, // 85: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	52, // [52:86] is the sub-list for method output_type
-	18, // [18:52] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	46, // 12: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
+	26, // 13: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	40, // 14: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	0,  // 15: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
+	18, // 16: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
+	47, // 17: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	47, // 18: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	1,  // 19: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	3,  // 20: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	6,  // 21: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	6,  // 22: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	8,  // 23: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	6,  // 24: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	7,  // 25: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	7,  // 26: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	6,  // 27: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	11, // 28: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	12, // 29: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	14, // 30: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	15, // 31: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	16, // 32: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	21, // 33: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	23, // 34: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	48, // 35: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	49, // 36: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	50, // 37: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	50, // 38: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	51, // 39: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	50, // 40: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	25, // 41: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	29, // 42: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	31, // 43: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	52, // 44: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	11, // 45: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	6,  // 46: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	28, // 47: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	34, // 48: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	36, // 49: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	38, // 50: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	23, // 51: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	21, // 52: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	2,  // 53: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	5,  // 54: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	20, // 55: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	20, // 56: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	9,  // 57: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	20, // 58: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	20, // 59: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	20, // 60: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	10, // 61: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	53, // 62: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	13, // 63: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	13, // 64: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 65: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 66: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	22, // 67: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	24, // 68: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	20, // 69: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	54, // 70: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	54, // 71: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	54, // 72: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	55, // 73: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	54, // 74: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	27, // 75: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	30, // 76: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	32, // 77: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	33, // 78: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	53, // 79: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	9,  // 80: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	10, // 81: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	35, // 82: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	37, // 83: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	24, // 84: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	24, // 85: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	22, // 86: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	53, // [53:87] is the sub-list for method output_type
+	19, // [19:53] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }
@@ -3325,6 +3349,7 @@ func file_jobs_proto_init() {
 	}
 	file_log_proto_init()
 	file_timing_proto_init()
+	file_scores_proto_init()
 	file_sweep_proto_init()
 	file_jobs_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}

@@ -2857,16 +2857,16 @@ type JobRecord struct {
 	SubmittedUnixNanos int64                  `protobuf:"varint,12,opt,name=submitted_unix_nanos,json=submittedUnixNanos,proto3" json:"submitted_unix_nanos,omitempty"`
 	StartedUnixNanos   int64                  `protobuf:"varint,13,opt,name=started_unix_nanos,json=startedUnixNanos,proto3" json:"started_unix_nanos,omitempty"`
 	EndedUnixNanos     int64                  `protobuf:"varint,14,opt,name=ended_unix_nanos,json=endedUnixNanos,proto3" json:"ended_unix_nanos,omitempty"`
-	TestLoss           float64                `protobuf:"fixed64,15,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"` // in the last committed evaluation
+	TestLoss           float64                `protobuf:"fixed64,15,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"` // in the last committed evaluation of the test examples
 	TestAccuracy       float64                `protobuf:"fixed64,16,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"`
 	HasTest            bool                   `protobuf:"varint,17,opt,name=has_test,json=hasTest,proto3" json:"has_test,omitempty"`
 	TrainLoss          float64                `protobuf:"fixed64,18,opt,name=train_loss,json=trainLoss,proto3" json:"train_loss,omitempty"` // in the last committed training step
 	HasTrainLoss       bool                   `protobuf:"varint,19,opt,name=has_train_loss,json=hasTrainLoss,proto3" json:"has_train_loss,omitempty"`
-	TestTop5           float64                `protobuf:"fixed64,20,opt,name=test_top5,json=testTop5,proto3" json:"test_top5,omitempty"` // in the last committed evaluation
-	Turn               uint64                 `protobuf:"varint,21,opt,name=turn,proto3" json:"turn,omitempty"`                          // how often the job was paused or resumed
-	RestStep           uint64                 `protobuf:"varint,22,opt,name=rest_step,json=restStep,proto3" json:"rest_step,omitempty"`  // the step at which a pausing job stops, 0 while unknown
-	Standing           *Standing              `protobuf:"bytes,23,opt,name=standing,proto3" json:"standing,omitempty"`                   // after the committed evaluations
-	Best               *Evaluated             `protobuf:"bytes,24,opt,name=best,proto3" json:"best,omitempty"`                           // the best state whose checkpoint is recorded
+	TestTop5           float64                `protobuf:"fixed64,20,opt,name=test_top5,json=testTop5,proto3" json:"test_top5,omitempty"`
+	Turn               uint64                 `protobuf:"varint,21,opt,name=turn,proto3" json:"turn,omitempty"`                         // how often the job was paused or resumed
+	RestStep           uint64                 `protobuf:"varint,22,opt,name=rest_step,json=restStep,proto3" json:"rest_step,omitempty"` // the step at which a pausing job stops, 0 while unknown
+	Standing           *Standing              `protobuf:"bytes,23,opt,name=standing,proto3" json:"standing,omitempty"`                  // after the committed evaluations
+	Best               *Evaluated             `protobuf:"bytes,24,opt,name=best,proto3" json:"best,omitempty"`                          // the best state whose checkpoint is recorded
 	BestCheckpoint     *CheckpointRecord      `protobuf:"bytes,25,opt,name=best_checkpoint,json=bestCheckpoint,proto3" json:"best_checkpoint,omitempty"`
 	Number             uint64                 `protobuf:"varint,26,opt,name=number,proto3" json:"number,omitempty"` // in the order of submission, from 1
 	Active             bool                   `protobuf:"varint,27,opt,name=active,proto3" json:"active,omitempty"` // see JobAdmit
@@ -2882,6 +2882,7 @@ type JobRecord struct {
 	Ending             *Ending                `protobuf:"bytes,120,opt,name=ending,proto3" json:"ending,omitempty"`                    // until the job has ended
 	Losses             *JobLosses             `protobuf:"bytes,121,opt,name=losses,proto3" json:"losses,omitempty"`                    // until their step is committed
 	Cause              Cause                  `protobuf:"varint,122,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"`
+	Validation         *Scores                `protobuf:"bytes,130,opt,name=validation,proto3" json:"validation,omitempty"` // in the last committed evaluation of validation examples
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -3189,12 +3190,19 @@ func (x *JobRecord) GetCause() Cause {
 	return Cause_CAUSE_UNSPECIFIED
 }
 
+func (x *JobRecord) GetValidation() *Scores {
+	if x != nil {
+		return x.Validation
+	}
+	return nil
+}
+
 // Standing is what a job's evaluations so far decide.
 type Standing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Best          *Evaluated             `protobuf:"bytes,1,opt,name=best,proto3" json:"best,omitempty"`                          // by JobSubmit.checkpoint_best; the first of equal ones
 	Improved      *Evaluated             `protobuf:"bytes,2,opt,name=improved,proto3" json:"improved,omitempty"`                  // the last improvement that counts for the recipe's early_stop
-	StopStep      uint64                 `protobuf:"varint,3,opt,name=stop_step,json=stopStep,proto3" json:"stop_step,omitempty"` // the job's last state if it stops early, else 0
+	StopStep      uint64                 `protobuf:"varint,3,opt,name=stop_step,json=stopStep,proto3" json:"stop_step,omitempty"` // the state after the job's last epoch if it stops early, else 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3254,9 +3262,10 @@ func (x *Standing) GetStopStep() uint64 {
 type Evaluated struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Step          uint64                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`
-	Epoch         uint32                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // from 1
-	TestLoss      float64                `protobuf:"fixed64,3,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"`
-	TestAccuracy  float64                `protobuf:"fixed64,4,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"` // 0 to 1
+	Epoch         uint32                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`                                    // from 1
+	TestLoss      float64                `protobuf:"fixed64,3,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"`             // 0 if the job has validation examples
+	TestAccuracy  float64                `protobuf:"fixed64,4,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"` // 0 to 1; likewise
+	Validation    *Scores                `protobuf:"bytes,5,opt,name=validation,proto3" json:"validation,omitempty"`                           // if it has them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3317,6 +3326,13 @@ func (x *Evaluated) GetTestAccuracy() float64 {
 		return x.TestAccuracy
 	}
 	return 0
+}
+
+func (x *Evaluated) GetValidation() *Scores {
+	if x != nil {
+		return x.Validation
+	}
+	return nil
 }
 
 // StepRow closes the gradient of one step. With the row, a replica can apply
@@ -3622,6 +3638,8 @@ type LedgerRow struct {
 	Top5           uint32                 `protobuf:"varint,14,opt,name=top5,proto3" json:"top5,omitempty"`
 	Audited        uint32                 `protobuf:"varint,15,opt,name=audited,proto3" json:"audited,omitempty"`                            // blocks that a second worker computed too, with the same result
 	PublishedUs    uint32                 `protobuf:"varint,16,opt,name=published_us,json=publishedUs,proto3" json:"published_us,omitempty"` // microseconds from the gradient's publication to unix_nanos; 0 if unknown
+	Validation     bool                   `protobuf:"varint,17,opt,name=validation,proto3" json:"validation,omitempty"`                      // an evaluation of the validation examples, not of the test examples
+	Final          bool                   `protobuf:"varint,18,opt,name=final,proto3" json:"final,omitempty"`                                // the one evaluation of the test examples that follows validated epochs
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3768,11 +3786,25 @@ func (x *LedgerRow) GetPublishedUs() uint32 {
 	return 0
 }
 
+func (x *LedgerRow) GetValidation() bool {
+	if x != nil {
+		return x.Validation
+	}
+	return false
+}
+
+func (x *LedgerRow) GetFinal() bool {
+	if x != nil {
+		return x.Final
+	}
+	return false
+}
+
 var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\x1a\vsweep.proto\"\xcc\f\n" +
+	"\tlog.proto\x12\tconvoy.v1\x1a\fscores.proto\x1a\vsweep.proto\"\xcc\f\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x0e\n" +
@@ -3995,7 +4027,7 @@ const file_log_proto_rawDesc = "" +
 	"unreported\x1aN\n" +
 	"\tSetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xe6\v\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\x9a\f\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -4043,19 +4075,25 @@ const file_log_proto_rawDesc = "" +
 	"\tstart_set\x18G \x01(\tR\bstartSet\x12)\n" +
 	"\x06ending\x18x \x01(\v2\x11.convoy.v1.EndingR\x06ending\x12,\n" +
 	"\x06losses\x18y \x01(\v2\x14.convoy.v1.JobLossesR\x06losses\x12&\n" +
-	"\x05cause\x18z \x01(\x0e2\x10.convoy.v1.CauseR\x05cause\x1a>\n" +
+	"\x05cause\x18z \x01(\x0e2\x10.convoy.v1.CauseR\x05cause\x122\n" +
+	"\n" +
+	"validation\x18\x82\x01 \x01(\v2\x11.convoy.v1.ScoresR\n" +
+	"validation\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
 	"\bStanding\x12(\n" +
 	"\x04best\x18\x01 \x01(\v2\x14.convoy.v1.EvaluatedR\x04best\x120\n" +
 	"\bimproved\x18\x02 \x01(\v2\x14.convoy.v1.EvaluatedR\bimproved\x12\x1b\n" +
-	"\tstop_step\x18\x03 \x01(\x04R\bstopStep\"w\n" +
+	"\tstop_step\x18\x03 \x01(\x04R\bstopStep\"\xaa\x01\n" +
 	"\tEvaluated\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\rR\x05epoch\x12\x1b\n" +
 	"\ttest_loss\x18\x03 \x01(\x01R\btestLoss\x12#\n" +
-	"\rtest_accuracy\x18\x04 \x01(\x01R\ftestAccuracy\"\xe0\x03\n" +
+	"\rtest_accuracy\x18\x04 \x01(\x01R\ftestAccuracy\x121\n" +
+	"\n" +
+	"validation\x18\x05 \x01(\v2\x11.convoy.v1.ScoresR\n" +
+	"validation\"\xe0\x03\n" +
 	"\aStepRow\x12\x1f\n" +
 	"\vrecipe_hash\x18\x01 \x01(\fR\n" +
 	"recipeHash\x12\x12\n" +
@@ -4088,7 +4126,7 @@ const file_log_proto_rawDesc = "" +
 	"\x11checkpoint_sha256\x18\b \x01(\fR\x10checkpointSha256\x12\x18\n" +
 	"\aproblem\x18\t \x01(\tR\aproblem\x12/\n" +
 	"\x04best\x18\n" +
-	" \x01(\v2\x1b.convoy.v1.CheckpointRecordR\x04best\"\xdf\x03\n" +
+	" \x01(\v2\x1b.convoy.v1.CheckpointRecordR\x04best\"\x95\x04\n" +
 	"\tLedgerRow\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x1e\n" +
 	"\n" +
@@ -4109,7 +4147,11 @@ const file_log_proto_rawDesc = "" +
 	"\frecord_chain\x18\r \x01(\fR\vrecordChain\x12\x12\n" +
 	"\x04top5\x18\x0e \x01(\rR\x04top5\x12\x18\n" +
 	"\aaudited\x18\x0f \x01(\rR\aaudited\x12!\n" +
-	"\fpublished_us\x18\x10 \x01(\rR\vpublishedUs*G\n" +
+	"\fpublished_us\x18\x10 \x01(\rR\vpublishedUs\x12\x1e\n" +
+	"\n" +
+	"validation\x18\x11 \x01(\bR\n" +
+	"validation\x12\x14\n" +
+	"\x05final\x18\x12 \x01(\bR\x05final*G\n" +
 	"\x05Cause\x12\x15\n" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCAUSE_DIVERGED\x10\x01\x12\x13\n" +
@@ -4186,6 +4228,7 @@ var file_log_proto_goTypes = []any{
 	nil,                      // 43: convoy.v1.JobRecord.WorkersUsedEntry
 	(*SweepCancel)(nil),      // 44: convoy.v1.SweepCancel
 	(*SweepRecord)(nil),      // 45: convoy.v1.SweepRecord
+	(*Scores)(nil),           // 46: convoy.v1.Scores
 }
 var file_log_proto_depIdxs = []int32{
 	3,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -4243,17 +4286,19 @@ var file_log_proto_depIdxs = []int32{
 	21, // 52: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
 	23, // 53: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
 	0,  // 54: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	38, // 55: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	38, // 56: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	16, // 57: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	17, // 58: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	16, // 59: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	12, // 60: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	46, // 55: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	38, // 56: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	38, // 57: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	46, // 58: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	16, // 59: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	17, // 60: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	16, // 61: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	12, // 62: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -4261,6 +4306,7 @@ func file_log_proto_init() {
 	if File_log_proto != nil {
 		return
 	}
+	file_scores_proto_init()
 	file_sweep_proto_init()
 	file_log_proto_msgTypes[0].OneofWrappers = []any{
 		(*Entry_JobSubmit)(nil),

@@ -83,7 +83,7 @@ func (Outcome) EnumDescriptor() ([]byte, []int) {
 type SweepPlan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Metric        string                 `protobuf:"bytes,2,opt,name=metric,proto3" json:"metric,omitempty"` // "accuracy" or "loss", of the test examples
+	Metric        string                 `protobuf:"bytes,2,opt,name=metric,proto3" json:"metric,omitempty"` // "accuracy" or "loss", of the validation examples, or else of the test examples
 	Keys          []string               `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`     // the keys of the job file that vary
 	Rungs         []*Rung                `protobuf:"bytes,4,rep,name=rungs,proto3" json:"rungs,omitempty"`   // by rising epochs; none if all trials run to their end
 	unknownFields protoimpl.UnknownFields
@@ -338,15 +338,18 @@ func (x *SweepRecord) GetEndedUnixNanos() int64 {
 // Trial is a row of a sweep's table. Its figures are those of the job's last
 // state if it finished, or else of the last rung that it reached.
 type Trial struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Values        []string               `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"` // of SweepPlan.keys, as YAML
-	Outcome       Outcome                `protobuf:"varint,3,opt,name=outcome,proto3,enum=convoy.v1.Outcome" json:"outcome,omitempty"`
-	Epochs        uint32                 `protobuf:"varint,4,opt,name=epochs,proto3" json:"epochs,omitempty"` // 0 if there are no figures
-	TestLoss      float64                `protobuf:"fixed64,5,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"`
-	TestAccuracy  float64                `protobuf:"fixed64,6,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"`
-	Digest        []byte                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`
-	Reason        string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"` // why it failed
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Job          string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Values       []string               `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"` // of SweepPlan.keys, as YAML
+	Outcome      Outcome                `protobuf:"varint,3,opt,name=outcome,proto3,enum=convoy.v1.Outcome" json:"outcome,omitempty"`
+	Epochs       uint32                 `protobuf:"varint,4,opt,name=epochs,proto3" json:"epochs,omitempty"` // 0 if there are no figures
+	TestLoss     float64                `protobuf:"fixed64,5,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"`
+	TestAccuracy float64                `protobuf:"fixed64,6,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"`
+	Digest       []byte                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`
+	Reason       string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"` // why it failed
+	// validation is set if the trial has validation examples, with zeros while epochs is 0. The
+	// test figures are then 0 unless the outcome is FINISHED.
+	Validation    *Scores `protobuf:"bytes,9,opt,name=validation,proto3" json:"validation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -435,6 +438,13 @@ func (x *Trial) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *Trial) GetValidation() *Scores {
+	if x != nil {
+		return x.Validation
+	}
+	return nil
 }
 
 // SweepCancel cancels a sweep and its trials.
@@ -840,7 +850,7 @@ var File_sweep_proto protoreflect.FileDescriptor
 
 const file_sweep_proto_rawDesc = "" +
 	"\n" +
-	"\vsweep.proto\x12\tconvoy.v1\"r\n" +
+	"\vsweep.proto\x12\tconvoy.v1\x1a\fscores.proto\"r\n" +
 	"\tSweepPlan\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06metric\x18\x02 \x01(\tR\x06metric\x12\x12\n" +
@@ -863,7 +873,7 @@ const file_sweep_proto_rawDesc = "" +
 	"\tcancelled\x18\n" +
 	" \x01(\bR\tcancelled\x120\n" +
 	"\x14submitted_unix_nanos\x18\v \x01(\x03R\x12submittedUnixNanos\x12(\n" +
-	"\x10ended_unix_nanos\x18\f \x01(\x03R\x0eendedUnixNanos\"\xe9\x01\n" +
+	"\x10ended_unix_nanos\x18\f \x01(\x03R\x0eendedUnixNanos\"\x9c\x02\n" +
 	"\x05Trial\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12,\n" +
@@ -872,7 +882,10 @@ const file_sweep_proto_rawDesc = "" +
 	"\ttest_loss\x18\x05 \x01(\x01R\btestLoss\x12#\n" +
 	"\rtest_accuracy\x18\x06 \x01(\x01R\ftestAccuracy\x12\x16\n" +
 	"\x06digest\x18\a \x01(\fR\x06digest\x12\x16\n" +
-	"\x06reason\x18\b \x01(\tR\x06reason\"#\n" +
+	"\x06reason\x18\b \x01(\tR\x06reason\x121\n" +
+	"\n" +
+	"validation\x18\t \x01(\v2\x11.convoy.v1.ScoresR\n" +
+	"validation\"#\n" +
 	"\vSweepCancel\x12\x14\n" +
 	"\x05sweep\x18\x01 \x01(\tR\x05sweep\"\xc2\x01\n" +
 	"\x12SubmitSweepRequest\x12\x1d\n" +
@@ -934,22 +947,24 @@ var file_sweep_proto_goTypes = []any{
 	(*ListSweepsRequest)(nil),  // 9: convoy.v1.ListSweepsRequest
 	(*ListSweepsResponse)(nil), // 10: convoy.v1.ListSweepsResponse
 	(*SweepSummary)(nil),       // 11: convoy.v1.SweepSummary
+	(*Scores)(nil),             // 12: convoy.v1.Scores
 }
 var file_sweep_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.SweepPlan.rungs:type_name -> convoy.v1.Rung
 	1,  // 1: convoy.v1.SweepRecord.plan:type_name -> convoy.v1.SweepPlan
 	4,  // 2: convoy.v1.SweepRecord.trials:type_name -> convoy.v1.Trial
 	0,  // 3: convoy.v1.Trial.outcome:type_name -> convoy.v1.Outcome
-	1,  // 4: convoy.v1.SubmitSweepRequest.plan:type_name -> convoy.v1.SweepPlan
-	7,  // 5: convoy.v1.SubmitSweepRequest.trials:type_name -> convoy.v1.TrialRequest
-	11, // 6: convoy.v1.ListSweepsResponse.sweeps:type_name -> convoy.v1.SweepSummary
-	3,  // 7: convoy.v1.SweepSummary.record:type_name -> convoy.v1.SweepRecord
-	4,  // 8: convoy.v1.SweepSummary.winner:type_name -> convoy.v1.Trial
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	12, // 4: convoy.v1.Trial.validation:type_name -> convoy.v1.Scores
+	1,  // 5: convoy.v1.SubmitSweepRequest.plan:type_name -> convoy.v1.SweepPlan
+	7,  // 6: convoy.v1.SubmitSweepRequest.trials:type_name -> convoy.v1.TrialRequest
+	11, // 7: convoy.v1.ListSweepsResponse.sweeps:type_name -> convoy.v1.SweepSummary
+	3,  // 8: convoy.v1.SweepSummary.record:type_name -> convoy.v1.SweepRecord
+	4,  // 9: convoy.v1.SweepSummary.winner:type_name -> convoy.v1.Trial
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_sweep_proto_init() }
@@ -957,6 +972,7 @@ func file_sweep_proto_init() {
 	if File_sweep_proto != nil {
 		return
 	}
+	file_scores_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -1319,8 +1319,9 @@ type Head struct {
 	Plan          uint64                 `protobuf:"varint,5,opt,name=plan,proto3" json:"plan,omitempty"`  // version of the current plan
 	Committed     uint64                 `protobuf:"varint,6,opt,name=committed,proto3" json:"committed,omitempty"`
 	Quarantined   []*Quarantined         `protobuf:"bytes,7,rep,name=quarantined,proto3" json:"quarantined,omitempty"`
-	Unsent        uint32                 `protobuf:"varint,8,opt,name=unsent,proto3" json:"unsent,omitempty"`                  // published gradients that the leader is still sending
-	UpNanos       uint64                 `protobuf:"varint,9,opt,name=up_nanos,json=upNanos,proto3" json:"up_nanos,omitempty"` // the leader's clock, by which receivers measure delays
+	Unsent        uint32                 `protobuf:"varint,8,opt,name=unsent,proto3" json:"unsent,omitempty"`                      // published gradients that the leader is still sending
+	UpNanos       uint64                 `protobuf:"varint,9,opt,name=up_nanos,json=upNanos,proto3" json:"up_nanos,omitempty"`     // the leader's clock, by which receivers measure delays
+	StopStep      uint64                 `protobuf:"varint,10,opt,name=stop_step,json=stopStep,proto3" json:"stop_step,omitempty"` // the state at which the job stops early, if the test follows it; else 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1414,6 +1415,13 @@ func (x *Head) GetUnsent() uint32 {
 func (x *Head) GetUpNanos() uint64 {
 	if x != nil {
 		return x.UpNanos
+	}
+	return 0
+}
+
+func (x *Head) GetStopStep() uint64 {
+	if x != nil {
+		return x.StopStep
 	}
 	return 0
 }
@@ -1675,7 +1683,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04step\x18\x02 \x01(\x04R\x04step\x12\x14\n" +
 	"\x05chunk\x18\x03 \x01(\rR\x05chunk\x12\x16\n" +
 	"\x06chunks\x18\x04 \x01(\rR\x06chunks\x12$\n" +
-	"\x03row\x18\x05 \x01(\v2\x12.convoy.v1.StepRowR\x03row\"\x88\x02\n" +
+	"\x03row\x18\x05 \x01(\v2\x12.convoy.v1.StepRowR\x03row\"\xa5\x02\n" +
 	"\x04Head\x12\x1f\n" +
 	"\vrecipe_hash\x18\x01 \x01(\fR\n" +
 	"recipeHash\x12\x16\n" +
@@ -1686,7 +1694,9 @@ const file_wire_proto_rawDesc = "" +
 	"\tcommitted\x18\x06 \x01(\x04R\tcommitted\x128\n" +
 	"\vquarantined\x18\a \x03(\v2\x16.convoy.v1.QuarantinedR\vquarantined\x12\x16\n" +
 	"\x06unsent\x18\b \x01(\rR\x06unsent\x12\x19\n" +
-	"\bup_nanos\x18\t \x01(\x04R\aupNanos\"_\n" +
+	"\bup_nanos\x18\t \x01(\x04R\aupNanos\x12\x1b\n" +
+	"\tstop_step\x18\n" +
+	" \x01(\x04R\bstopStep\"_\n" +
 	"\vQuarantined\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x16\n" +

@@ -64,14 +64,14 @@ func (f File) BestBy() string {
 
 func checkStopMetric(f *File) error {
 	if m := f.EarlyStop.Metric; m != "" && m != MetricAccuracy && m != MetricLoss {
-		return fmt.Errorf("early_stop.metric %q: want %s or %s, both of the test examples", clip(m), MetricAccuracy, MetricLoss)
+		return fmt.Errorf("early_stop.metric %q: want %s or %s, both of the epochs' evaluations", clip(m), MetricAccuracy, MetricLoss)
 	}
 	return nil
 }
 
 func checkBest(f *File) error {
 	if m := f.Checkpoint.Best; m != "" && m != MetricAccuracy && m != MetricLoss && m != BestNone {
-		return fmt.Errorf("checkpoint.best %q: want %s or %s, both of the test examples, or %s", clip(m), MetricAccuracy, MetricLoss, BestNone)
+		return fmt.Errorf("checkpoint.best %q: want %s or %s, both of the epochs' evaluations, or %s", clip(m), MetricAccuracy, MetricLoss, BestNone)
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ var keys = []key{
 	textKey("evaluation.views", func(f *File) *string { return &f.Evaluation.Views }, checkViews, "which epochs' evaluations use the views; last excludes early_stop").of(ViewsAlways, ViewsLast),
 	wholeKey("early_stop.patience", func(f *File) *int { return &f.EarlyStop.Patience }, 0, maxCount, "finishes after this many epochs in a row without an improvement; 0 never does"),
 	floatKey("early_stop.min_delta", func(f *File) *float32 { return &f.EarlyStop.MinDelta }, notNegative, "an improvement must be larger than this; for accuracy, 0.01 is one percentage point"),
-	textKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, checkStopMetric, "what must improve on the test examples").of(MetricAccuracy, MetricLoss),
+	textKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, checkStopMetric, "what must improve on the validation examples, or else the test examples").of(MetricAccuracy, MetricLoss),
 	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "the update rule, as in PyTorch").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW), // optim.Check knows the types
 	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "learning rate; giving it turns off the model's other defaults").or("the model's; 0.001 for Adam and AdamW"),
 	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "SGD: share of the velocity that each step keeps").or(byModel("0")),

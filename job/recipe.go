@@ -99,7 +99,7 @@ func ParseRecipe(canonical []byte) (Recipe, error) {
 // Sequence returns the recipe's steps.
 func (r Recipe) Sequence() Sequence {
 	return Sequence{
-		Train: r.Data.Train, Test: r.Data.Test,
+		Train: r.Data.Train, Val: r.Data.Val, Test: r.Data.Test,
 		Epochs: r.Epochs, Before: r.Schedule.Start.Epochs, Batch: r.Batch, MicroBatches: r.MicroBatches, Last: r.LastBatch,
 	}
 }

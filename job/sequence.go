@@ -1,9 +1,14 @@
 package job
 
+import "cmp"
+
 // Sequence describes a job's steps. Every epoch consists of its training steps,
 // the last of which may be smaller, and then one evaluation on the test
 // examples. An evaluation is a step like any other: it has an index, partials
 // and a row. But its gradient is empty and it does not change the state.
+//
+// If the data has validation examples, the epochs evaluate those instead, and
+// one last step evaluates the test examples.
 //
 // A job that continues another one also starts at step 0. But its epochs and
 // training steps are counted from the beginning of the training, so that both
@@ -15,13 +20,19 @@ type Sequence struct {
 	Batch        int // examples in a training step
 	MicroBatches int // M
 	Last         LastBatch
+	Val          int // examples; 0 without a validation split
+	// Stop is the state at the end of an epoch at which the job stops early, or 0. The recipe
+	// does not have it: evaluations decide it.
+	Stop int
 }
 
 // Step is one element of a Sequence.
 type Step struct {
 	Evaluation bool
-	Epoch      int // epoch of the whole training, from 0
-	Index      int // within the epoch, from 0
+	Validation bool // an evaluation of the validation examples
+	Final      bool // the evaluation of the test examples that follows validated epochs
+	Epoch      int  // epoch of the whole training, from 0
+	Index      int  // within the epoch, from 0
 	Examples   int
 }
 
@@ -32,7 +43,10 @@ func (s Sequence) PerEpoch() int { return s.TrainingPerEpoch() + 1 }
 func (s Sequence) TrainingPerEpoch() int { return (s.Trained() + s.Batch - 1) / s.Batch }
 
 // Len returns the number of steps in the job.
-func (s Sequence) Len() int { return (s.Epochs - s.Before) * s.PerEpoch() }
+func (s Sequence) Len() int { return s.ModelStep() + min(1, s.Val) }
+
+// ModelStep returns the state after the last epoch, which is the job's model.
+func (s Sequence) ModelStep() int { return cmp.Or(s.Stop, (s.Epochs-s.Before)*s.PerEpoch()) }
 
 // Overall returns the index of step t in the whole training.
 func (s Sequence) Overall(t int) int { return s.Before*s.PerEpoch() + t }
@@ -40,16 +54,22 @@ func (s Sequence) Overall(t int) int { return s.Before*s.PerEpoch() + t }
 // TrainingBefore returns the number of training steps before step t in the
 // whole training.
 func (s Sequence) TrainingBefore(t int) int {
+	if s.Val > 0 {
+		t = min(t, s.ModelStep())
+	}
 	t = s.Overall(t)
 	return t/s.PerEpoch()*s.TrainingPerEpoch() + t%s.PerEpoch()
 }
 
 // At returns step t, for 0 ≤ t < Len.
 func (s Sequence) At(t int) Step {
+	if s.Val > 0 && t >= s.ModelStep() {
+		return Step{Evaluation: true, Final: true, Epoch: s.Before + s.ModelStep()/s.PerEpoch() - 1, Index: s.PerEpoch(), Examples: s.Test}
+	}
 	step := Step{Epoch: s.Before + t/s.PerEpoch(), Index: t % s.PerEpoch()}
 	if step.Index == s.TrainingPerEpoch() {
-		step.Evaluation = true
-		step.Examples = s.Test
+		step.Evaluation, step.Validation = true, s.Val > 0
+		step.Examples = cmp.Or(s.Val, s.Test)
 	} else {
 		step.Examples = s.First(step.Index+1) - s.First(step.Index)
 	}
@@ -58,7 +78,7 @@ func (s Sequence) At(t int) Step {
 
 // Positions returns the positions [low, high) of the examples in micro-batch m
 // of step t. For a training step they are positions in the epoch's order, for
-// an evaluation they are indices of test examples. If low == high, the
+// an evaluation they are indices of its examples. If low == high, the
 // micro-batch is empty.
 func (s Sequence) Positions(t, m int) (low, high int) {
 	step := s.At(t)
@@ -80,7 +100,7 @@ func (s Sequence) Cuts(cuts []int, t, low, high int) []int {
 	return append(cuts, end-first)
 }
 
-// EndsEpoch reports whether state t follows an evaluation.
+// EndsEpoch reports whether state t follows an epoch's evaluation.
 func (s Sequence) EndsEpoch(t int) bool { return t > 0 && t%s.PerEpoch() == 0 }
 
 // DigestDue reports whether the run's record contains the digest of state t. It
@@ -91,14 +111,15 @@ func (s Sequence) DigestDue(t int) bool {
 }
 
 // CheckpointDue reports whether state t, for 0 ≤ t ≤ Len, is written to disk.
-// The last state always is. If every > 0, so is the state after every that many
+// The model always is. If every > 0, so is the state after every that many
 // training steps. If every == 0, so is the state at the end of each epoch.
-// State 0 never is, because it follows from the recipe.
+// State 0 never is, because it follows from the recipe, and neither is the state
+// after a final test, which equals the model.
 func (s Sequence) CheckpointDue(every, t int) bool {
 	switch {
-	case t <= 0:
+	case t <= 0, s.Val > 0 && t > s.ModelStep():
 		return false
-	case t >= s.Len():
+	case t >= s.ModelStep():
 		return true
 	case every == 0:
 		return s.EndsEpoch(t)

@@ -60,7 +60,7 @@ func (s *jobShell) progress() *progress {
 	p := &progress{sums: s.machine.Sums(), scaling: s.machine.Scaling(), timing: s.explain()}
 	if k := s.keeper(); k != nil {
 		p.step, p.figures = k.Step(), s.machine.Figures()
-		p.imagesPerSecond = s.speed.add(time.Now(), imagesBefore(s.job.Sequence, k.Step()))
+		p.imagesPerSecond = s.speed.add(time.Now(), imagesBefore(k.Job().Sequence, k.Step()))
 	}
 	if p.workers, p.waiting = s.machine.Planned(); p.workers == 0 && p.waiting != "" {
 		p.waiting += s.fleet.unable()
@@ -94,9 +94,10 @@ func (p *progress) addTo(j *api.JobStatus) {
 	if f.HasTrain {
 		j.HasTrainLoss, j.TrainLoss = true, f.TrainLoss
 	}
-	if f.HasTest {
-		j.HasTest, j.TestLoss, j.TestAccuracy, j.TestTop5 = true, f.TestLoss, f.TestAccuracy, f.TestTop5
+	if t := f.Test; t != nil {
+		j.HasTest, j.TestLoss, j.TestAccuracy, j.TestTop5 = true, t.Loss, t.Accuracy, t.Top5
 	}
+	j.Validation = cmp.Or(f.Validation, j.Validation)
 	if !f.Digest.IsZero() && uint64(f.DigestStep) >= j.DigestStep {
 		j.Digest, j.DigestStep = f.Digest.String(), uint64(f.DigestStep)
 	}
@@ -134,6 +135,7 @@ func (s *speed) add(now time.Time, images int) float64 {
 
 // imagesBefore is the number of training examples in the steps before t.
 func imagesBefore(s job.Sequence, t int) int {
+	t = min(t, s.ModelStep())
 	epoch := t / s.PerEpoch()
 	return epoch*s.Trained() + s.First(t%s.PerEpoch())
 }

@@ -52,7 +52,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		Recipe: string(record.Submit.Recipe), JobFile: string(record.Submit.JobFile),
 		Step: record.Committed, Committed: record.Committed,
 		HasTrainLoss: record.HasTrainLoss, TrainLoss: record.TrainLoss,
-		HasTest: record.HasTest, TestLoss: record.TestLoss, TestAccuracy: record.TestAccuracy, TestTop5: record.TestTop5,
+		HasTest: record.HasTest, TestLoss: record.TestLoss, TestAccuracy: record.TestAccuracy, TestTop5: record.TestTop5, Validation: record.Validation,
 		WorkersUsed: maps.Clone(record.WorkersUsed), DigestStep: record.LastDigestStep,
 		SubmittedUnixNanos: record.SubmittedUnixNanos, StartedUnixNanos: record.StartedUnixNanos, EndedUnixNanos: record.EndedUnixNanos,
 		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hexOf(record.Checkpoint.GetSha256()),
@@ -65,14 +65,14 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		j.Reason = err.Error()
 		return j
 	}
-	seq := recipe.Sequence()
+	seq := control.Sequence(record, recipe.Sequence())
 	j.RecipeHash = recipe.Hash().String()
-	j.Steps, j.Epochs = control.End(record, seq), uint32(seq.Epochs)
+	j.Steps, j.Epochs = uint64(seq.Len()), uint32(seq.Epochs)
 	j.TrainingStepsTotal = uint64(seq.TrainingBefore(int(j.Steps)))
 	switch now := s.activity.Load(); {
 	case record.Phase == api.Phase_PHASE_FINISHED:
-		j.Reason = remarks(record, recipe.EarlyStop)
-	case record.Phase == api.Phase_PHASE_CANCELLED && record.Checkpoint.GetStep() < record.Committed:
+		j.Steps, j.Reason = record.Committed, remarks(record, recipe.EarlyStop) // a trial that its sweep stops is not tested
+	case record.Phase == api.Phase_PHASE_CANCELLED && record.Checkpoint.GetStep() < min(record.Committed, uint64(seq.ModelStep())):
 		j.Reason += fmt.Sprintf("; the steps after step %d were not saved", record.Checkpoint.GetStep())
 	case record.Phase == api.Phase_PHASE_PAUSED:
 		j.Reason = fmt.Sprintf("paused: `coordinator job resume %s` lets it go on", j.Job)
@@ -86,7 +86,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	if !record.Phase.Ended() {
 		j.Place = uint32(slices.Index(s.activity.Load().line, j.Job) + 1)
 	}
-	j.HasTestTop5 = j.HasTest && recipe.Data.Classes > 5
+	j.HasTestTop5, j.HasValidationTop5 = j.HasTest && recipe.Data.Classes > 5, j.Validation != nil && recipe.Data.Classes > 5
 	if j.Step > 0 {
 		j.Epoch = uint32(seq.At(int(j.Step)-1).Epoch) + 1
 	}
@@ -119,7 +119,7 @@ func remarks(r *api.JobRecord, stop job.EarlyStop) string {
 		if stop.MinDelta > 0 {
 			by = fmt.Sprint(" by more than ", stop.MinDelta)
 		}
-		all = append(all, fmt.Sprintf("stopped early: the test %s has not improved%s since epoch %d", stop.Metric, by, r.Standing.Improved.GetEpoch()))
+		all = append(all, fmt.Sprintf("stopped early: the %s %s has not improved%s since epoch %d", api.SplitOf(r.Validation), stop.Metric, by, r.Standing.Improved.GetEpoch()))
 	}
 	if control.UnrecordedBest(r) > 0 {
 		all = append(all, fmt.Sprintf("epoch %d was the best, but the coordinators that held it failed: submit the job again for its checkpoint", r.Standing.Best.Epoch))

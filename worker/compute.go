@@ -63,6 +63,7 @@ func (w *Worker) work(a *assignment, c Compute) {
 	a.poolLock.acquire()
 	defer a.poolLock.release()
 	w.onPool(a, func() {
+		a.computer.StopAt(c.Stop)
 		a.computer.Plan(c.Step, c.Nodes)
 		a.compute(a.ctx, c, w.post)
 	})

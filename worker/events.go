@@ -102,6 +102,7 @@ type (
 	// Compute computes nodes of a step. The machine does not change the state before Idle.
 	Compute struct {
 		Step        int
+		Stop        int // see job.Sequence
 		Nodes       []tree.Node
 		State       *optim.State
 		ChunkFloats int // of a chunk: whole chunks are worth a Computed

@@ -94,7 +94,7 @@ func (m *Machine) drop() {
 	}
 	m.out.Job, m.job, m.keeper, m.early, m.fetched = "", nil, nil, nil, nil
 	m.joining, m.fetching, m.refetch, m.problem, m.differs = false, false, false, "", 0
-	m.headStep, m.headSent, m.panics, m.ofPanic = 0, 0, 0, false
+	m.headStep, m.headSent, m.headStop, m.panics, m.ofPanic = 0, 0, 0, 0, false
 	m.missing = wire.Missing{}
 	m.results, m.requests, m.exchange, m.addends = results{}, nil, exchange{}, nil
 }

@@ -91,6 +91,7 @@ type Machine struct {
 	missing      wire.Missing
 	headStep     int
 	headSent     int    // gradients that the leader has sent
+	headStop     int    // see api.Head.StopStep
 	bytesIn      uint64 // of gradients over the bus
 	offeredAt    time.Duration
 	helloAt      time.Duration
@@ -250,6 +251,10 @@ func (m *Machine) advance() {
 	if m.apply(); m.keeper == nil { // it has started over
 		return
 	}
+	if m.keeper.StopAt(m.headStop) { // the results are of a training step that the test replaces
+		m.results.begin(m.keeper.Step())
+		m.exchange = exchange{}
+	}
 	m.nextStep()
 	m.sendResults()
 	m.compute()
@@ -257,16 +262,16 @@ func (m *Machine) advance() {
 
 // compute starts on the micro-batches of the plan that are not done.
 func (m *Machine) compute() {
-	t := m.keeper.Step()
-	if t >= m.job.Sequence.Len() || m.plan.leader == "" || m.problem != "" || t < m.plan.step {
+	t, seq := m.keeper.Step(), m.keeper.Job().Sequence
+	if t >= seq.Len() || m.plan.leader == "" || m.problem != "" || t < m.plan.step {
 		return
 	}
-	nodes := m.results.due(m.job.Sequence, m.plan.low, m.plan.high, m.job.Recipe.Unit(), m.widest)
+	nodes := m.results.due(seq, m.plan.low, m.plan.high, m.job.Recipe.Unit(), m.widest)
 	if len(nodes) == 0 {
 		return
 	}
 	m.computing, m.computeBegun = nodes, m.out.Now
-	m.out.Do(Compute{Step: t, Nodes: nodes, State: m.keeper.State(), ChunkFloats: m.cfg.ChunkFloats})
+	m.out.Do(Compute{Step: t, Stop: seq.Stop, Nodes: nodes, State: m.keeper.State(), ChunkFloats: m.cfg.ChunkFloats})
 }
 
 func (m *Machine) computed(ev Computed) {

@@ -17,15 +17,21 @@ func (c *FSM) commit(s *api.StepCommit, now int64) []*api.LedgerRow {
 		return nil
 	}
 	recipe, err := job.ParseRecipe(r.Submit.Recipe)
-	if err != nil || int(s.First)+len(s.Rows) > int(End(r, recipe.Sequence())) || slices.ContainsFunc(s.Rows, malformed) {
+	if err != nil {
 		return nil
 	}
-	seq := recipe.Sequence()
+	seq := Sequence(r, recipe.Sequence())
+	if int(s.First)+len(s.Rows) > seq.Len() || slices.ContainsFunc(s.Rows, malformed) {
+		return nil
+	}
 	r.RecordChain = ledger.RecordChain(r.RecordChain, s, now)
 	rows := ledger.FromCommit(seq, s, now, r.RecordChain)
 	for _, row := range rows {
 		c.row(r, row)
-		r.Standing = After(r.Standing, row, &recipe, r.Submit.CheckpointBest)
+		r.Standing = ledger.After(r.Standing, row, &recipe, r.Submit.CheckpointBest)
+	}
+	if seq.Val > 0 && r.Standing.GetStopStep() > 0 {
+		r.HoldStep = 0 // a trial that stops early at a rung has ended, but for its test
 	}
 	r.Committed += uint64(len(rows))
 	r.Chain = rows[len(rows)-1].Chain
@@ -47,6 +53,10 @@ func (c *FSM) row(r *api.JobRecord, row *api.LedgerRow) {
 	mean := row.LossSum / float64(row.Examples)
 	if len(row.StateDigest) > 0 {
 		r.LastDigest, r.LastDigestStep = row.StateDigest, row.Step
+	}
+	if row.Validation {
+		r.Validation = api.ScoresOf(row)
+		return
 	}
 	if row.Evaluation {
 		r.HasTest, r.TestLoss = true, mean

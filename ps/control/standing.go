@@ -2,50 +2,13 @@ package control
 
 import (
 	"convoy/api"
-	"convoy/internal/cluster/ledger"
 	"convoy/job"
 )
 
-// A Row has the figures of a step, committed or not.
-type Row interface {
-	GetStep() uint64
-	GetLossSum() float64
-	GetCorrect() uint32
-	GetExamples() uint32
-}
-
-// After returns a job's standing after one more step. It does not change s, which is nil
-// before the first evaluation. bestBy is JobSubmit.CheckpointBest.
-func After(s *api.Standing, row Row, recipe *job.Recipe, bestBy string) *api.Standing {
-	step := recipe.Sequence().At(int(row.GetStep()))
-	if !step.Evaluation || s.GetStopStep() > 0 {
-		return s
-	}
-	n := float64(row.GetExamples())
-	now := &api.Evaluated{
-		Step: row.GetStep() + 1, Epoch: uint32(step.Epoch) + 1,
-		TestLoss: row.GetLossSum() / n, TestAccuracy: float64(row.GetCorrect()) / n,
-	}
-	next := &api.Standing{Best: s.GetBest(), Improved: s.GetImproved()}
-	if bestBy != "" && ledger.Beats(now, next.Best, bestBy, 0) {
-		next.Best = now
-	}
-	switch stop := recipe.EarlyStop; {
-	case stop.Patience == 0:
-	case ledger.Beats(now, next.Improved, stop.Metric, stop.MinDelta):
-		next.Improved = now
-	case int(now.Epoch-next.Improved.Epoch) >= stop.Patience && int(now.Epoch) < recipe.Epochs:
-		next.StopStep = now.Step
-	}
-	return next
-}
-
-// End returns the number of a job's steps, as far as its committed evaluations tell.
-func End(r *api.JobRecord, seq job.Sequence) uint64 {
-	if stop := r.Standing.GetStopStep(); stop > 0 {
-		return stop
-	}
-	return uint64(seq.Len())
+// Sequence returns the steps of a job's recipe, as far as its committed evaluations let them run.
+func Sequence(r *api.JobRecord, seq job.Sequence) job.Sequence {
+	seq.Stop = int(r.Standing.GetStopStep())
+	return seq
 }
 
 // UnrecordedBest returns the best committed state if its checkpoint is not recorded, else 0.

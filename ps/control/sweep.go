@@ -54,18 +54,18 @@ func note(t *api.Trial, r *api.JobRecord) {
 	case api.Outcome_OUTCOME_FAILED:
 		t.Reason = r.Reason
 	case api.Outcome_OUTCOME_WAITING, api.Outcome_OUTCOME_FINISHED:
-		perEpoch, _ := steps(r)
-		t.Epochs, t.TestLoss, t.TestAccuracy, t.Digest = uint32(r.Committed/perEpoch), r.TestLoss, r.TestAccuracy, r.LastDigest
+		t.Epochs, t.TestLoss, t.TestAccuracy, t.Digest = uint32(int(r.Committed)/sequenceOf(r).PerEpoch()), r.TestLoss, r.TestAccuracy, r.LastDigest
+		t.Validation = r.Validation
 	}
 }
 
-// steps returns the number of steps in an epoch of a job, and in all of them.
-func steps(r *api.JobRecord) (perEpoch, all uint64) {
+// sequenceOf returns the steps of a job's recipe.
+func sequenceOf(r *api.JobRecord) job.Sequence {
 	recipe, err := job.ParseRecipe(r.Submit.Recipe)
 	if err != nil { // such a job takes no step
-		return 1, 0
+		return job.Sequence{Batch: 1}
 	}
-	return uint64(recipe.Sequence().PerEpoch()), uint64(recipe.Sequence().Len())
+	return recipe.Sequence()
 }
 
 // decide decides the next rung, or chooses the winner, if no trial is on its way.
@@ -88,8 +88,8 @@ func (c *FSM) decide(s *api.SweepRecord, now int64) {
 			c.release(s, t)
 			continue
 		}
-		c.stop(t, now, fmt.Sprintf("stopped by its sweep after epoch %d: place %d of %d by test %s, and the best %d continued",
-			t.Epochs, place+1, len(waiting), s.Plan.GetMetric(), keep))
+		c.stop(t, now, fmt.Sprintf("stopped by its sweep after epoch %d: place %d of %d by %s %s, and the best %d continued",
+			t.Epochs, place+1, len(waiting), api.SplitOf(t.Validation), s.Plan.GetMetric(), keep))
 	}
 }
 
@@ -102,9 +102,9 @@ func ranked(s *api.SweepRecord, o api.Outcome) []*api.Trial {
 	trials := having(s, o)
 	slices.SortStableFunc(trials, func(a, b *api.Trial) int {
 		if s.Plan.GetMetric() == job.MetricLoss {
-			return cmp.Compare(a.TestLoss, b.TestLoss)
+			return cmp.Compare(a.Deciding().Loss, b.Deciding().Loss)
 		}
-		return cmp.Compare(b.TestAccuracy, a.TestAccuracy)
+		return cmp.Compare(b.Deciding().Accuracy, a.Deciding().Accuracy)
 	})
 	return trials
 }
@@ -120,8 +120,8 @@ func nextRung(s *api.SweepRecord) *api.Rung {
 // release lets a trial run to the next rung, or to its end if that comes first.
 func (c *FSM) release(s *api.SweepRecord, t *api.Trial) {
 	r := c.jobs.draft(t.Job)
-	perEpoch, all := steps(r)
-	if r.HoldStep = uint64(nextRung(s).GetEpochs()) * perEpoch; r.HoldStep >= all || Held(r) {
+	seq := sequenceOf(r)
+	if r.HoldStep = uint64(nextRung(s).GetEpochs()) * uint64(seq.PerEpoch()); r.HoldStep >= uint64(seq.ModelStep()) || Held(r) {
 		r.HoldStep = 0
 	}
 	t.Outcome = api.Outcome_OUTCOME_PENDING

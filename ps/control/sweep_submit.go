@@ -55,6 +55,9 @@ func (c *FSM) beginSweep(parts []*api.SweepPart, now int64) {
 		j.Sweep = s.Sweep
 		c.submit(j, now)
 		c.release(s, s.Trials[i])
+		if sequenceOf(c.jobs.find(j.Job)).Val > 0 {
+			s.Trials[i].Validation = &api.Scores{}
+		}
 	}
 	c.sweeps.put(s)
 }

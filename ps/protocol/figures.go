@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"fmt"
+
 	"go.uber.org/zap"
 
 	"convoy/api"
@@ -10,15 +12,12 @@ import (
 
 // Figures are the newest figures of a run, from the steps applied last.
 type Figures struct {
-	Epoch        int // of the last step, from 1
-	HasTrain     bool
-	TrainLoss    float64 // mean over the examples of the last training step
-	HasTest      bool
-	TestLoss     float64
-	TestAccuracy float64    // 0 to 1
-	TestTop5     float64    // 0 to 1
-	Digest       digest.Sum // of the last state whose digest was due
-	DigestStep   int
+	Epoch            int // of the last step, from 1
+	HasTrain         bool
+	TrainLoss        float64     // mean over the examples of the last training step
+	Validation, Test *api.Scores // nil before their first evaluation
+	Digest           digest.Sum  // of the last state whose digest was due
+	DigestStep       int
 }
 
 func (m *Machine) noteFigures(r *api.StepRow) {
@@ -29,17 +28,26 @@ func (m *Machine) noteFigures(r *api.StepRow) {
 	if r == nil || r.Examples == 0 {
 		return
 	}
-	mean := r.LossSum / float64(r.Examples)
-	step := m.job.Sequence.At(int(r.Step))
+	step, scores := m.sequence().At(int(r.Step)), api.ScoresOf(r)
 	f.Epoch = step.Epoch + 1
-	if step.Evaluation {
-		f.HasTest, f.TestLoss = true, mean
-		f.TestAccuracy, f.TestTop5 = float64(r.Correct)/float64(r.Examples), float64(r.Top5)/float64(r.Examples)
-		if m.lead != nil {
-			m.out.Note(logs.Event("epoch finished", zap.Int("step", m.keeper.Step()), zap.Int("epoch", f.Epoch), zap.Float64("test_accuracy", f.TestAccuracy), zap.Float64("test_loss", mean)),
-				"epoch %d of %d: test accuracy %.2f %%, test loss %.4f", f.Epoch, m.job.Sequence.Epochs, 100*f.TestAccuracy, mean)
-		}
+	split := "test"
+	switch {
+	case !step.Evaluation:
+		f.HasTrain, f.TrainLoss = true, scores.Loss
+		return
+	case step.Validation:
+		f.Validation, split = scores, "validation"
+	default:
+		f.Test = scores
+	}
+	if m.lead == nil {
+		return
+	}
+	fields := []zap.Field{zap.Int("step", m.keeper.Step()), zap.Int("epoch", f.Epoch), zap.Float64(split+"_accuracy", scores.Accuracy), zap.Float64(split+"_loss", scores.Loss)}
+	results := fmt.Sprintf("%s accuracy %.2f %%, %s loss %.4f", split, 100*scores.Accuracy, split, scores.Loss)
+	if step.Final {
+		m.out.Note(logs.Event("model tested", fields...), "the model after epoch %d: %s", f.Epoch, results)
 	} else {
-		f.HasTrain, f.TrainLoss = true, mean
+		m.out.Note(logs.Event("epoch finished", fields...), "epoch %d of %d: %s", f.Epoch, m.job.Sequence.Epochs, results)
 	}
 }

@@ -71,6 +71,7 @@ func (m *Machine) gradientChunk(msg bus.Message, c *api.Gradient) error {
 func (m *Machine) apply(g *state.Gradient) {
 	m.keeper.Apply(g)
 	m.forgetRows()
+	m.noteStop()
 	m.noteFigures(g.Row)
 	m.checkpoint()
 }

@@ -104,7 +104,7 @@ func refusals(actions []Action) (all []bus.Refused) {
 func FuzzMachine(f *testing.F) {
 	recipe := toyjob.Recipe(4)
 	j := state.NewJob(toyjob.ID, recipe)
-	k := state.NewKeeper(j, toyjob.Initial(j), 0, simTruth(recipe)[0].chain)
+	k := state.NewKeeper(j, toyjob.Initial(j), 0, simTruth(recipe, 0)[0].chain)
 	hash := j.Hash
 	whole := partialFrom("w1", k, tree.Node{Low: 0, High: 4})
 	sums := whole.GetPartial()

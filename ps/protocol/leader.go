@@ -171,7 +171,7 @@ func (l *leader) step() {
 // begin starts to collect the keeper's step.
 func (l *leader) begin() {
 	k, before := l.m.keeper, l.collect
-	l.collect = newCollection(l.m.job.Sequence, k.Step(), k.Form())
+	l.collect = newCollection(l.m.sequence(), k.Step(), k.Form())
 	l.collect.rules, l.collect.allReduce = l.m.cfg.rules, l.allReduces()
 	l.dropParts()
 	l.collect.unit, l.collect.round = l.m.job.Recipe.Unit(), l.m.job.Recipe.Rounds()
@@ -183,6 +183,9 @@ func (l *leader) begin() {
 	l.live.begin()
 	l.schedule.begin(l.collect)
 	l.checks.begin(l.collect)
+	if l.collect.seq.Stop > 0 {
+		l.sendHead() // workers have begun a training step
+	}
 }
 
 // finish makes the step's gradient of the results, unless the outcome is in doubt.
@@ -256,7 +259,7 @@ func mean(k *state.Keeper, root *node) (g *state.Gradient, finite bool) {
 // Publication also waits for commits that lag, and for gradients that are not sent yet.
 func (l *leader) mayPublish() bool {
 	t, committed := l.m.keeper.Step(), int(l.m.record.Committed)
-	if (l.receipts.held(t) < t && !l.m.cfg.rules.noReceipt) || l.fan.full() || l.log.ending != nil {
+	if (l.receipts.held(t) < t && !l.m.cfg.rules.noReceipt) || l.fan.full() || l.log.ending != nil || l.m.awaitsModel() {
 		return false
 	}
 	return t < committed || (t-committed < maxUncommitted && l.log.lag() < maxCommitLag)
@@ -288,7 +291,7 @@ func (l *leader) listeners() []listener {
 // partial takes a chunk of a worker's result, or says why it is of no use.
 func (l *leader) partial(msg bus.Message, p *api.Partial) error {
 	worker := msg.From
-	if err := l.refuse(worker, p); err != nil {
+	if err := l.refuse(worker, p, msg.Data); err != nil {
 		return err
 	}
 	count, fresh, err := l.collect.add(l.m.out.Now, worker, p, msg.Data)
@@ -315,7 +318,7 @@ func (l *leader) sendCredit(worker string, c *api.Credit) {
 
 // refuse says why a worker's result is of no use for the step being collected, or returns
 // nil.
-func (l *leader) refuse(worker string, p *api.Partial) error {
+func (l *leader) refuse(worker string, p *api.Partial, data []float32) error {
 	k, w := l.m.keeper, l.m.workers[worker]
 	chain := k.Chain()
 	_, quarantined := l.m.cfg.Quarantined.Has(worker, w)
@@ -323,6 +326,8 @@ func (l *leader) refuse(worker string, p *api.Partial) error {
 	case !bytes.Equal(p.RecipeHash, l.m.job.Hash[:]):
 		return bus.OtherRecipe
 	case l.collect == nil || l.pending != nil || l.collect.step != k.Step() || p.Step != uint64(k.Step()):
+		return bus.OtherStep
+	case l.collect.seq.Stop > 0 && len(data)+len(p.Digest) > 0: // of the training step that the test replaces
 		return bus.OtherStep
 	case !bytes.Equal(p.Chain, chain[:]) && !l.m.cfg.rules.anyChain:
 		return bus.OtherChain
@@ -380,6 +385,7 @@ func (l *leader) sendHead() {
 		RecipeHash: l.m.job.Hash[:], Leader: l.m.cfg.Self,
 		Step: uint64(l.m.keeper.Step()), Chain: chain[:], Unsent: uint32(l.fan.unsent(l.m.keeper.Step())), UpNanos: uint64(l.m.out.Now),
 		Plan: l.schedule.plan.version, Committed: l.m.record.Committed, Quarantined: l.m.cfg.Quarantined.list(l.m.workers),
+		StopStep: uint64(l.m.sequence().Stop),
 	}}})
 }
 
@@ -395,7 +401,7 @@ func (l *leader) waiting() string {
 		return "asking the other coordinators what they hold"
 	case l.resting():
 		return l.log.waitingToRest(l.m.keeper, l.m.record)
-	case !l.m.goesOn() && l.m.out.Now-l.movedAt >= long:
+	case (!l.m.goesOn() || l.ready != nil && l.m.awaitsModel()) && l.m.out.Now-l.movedAt >= long:
 		return "waiting for a majority of the coordinators to write the last checkpoint"
 	case l.schedule.plan.waiting != "" && l.m.out.Now-l.schedule.plan.lacking >= long: // workers fall silent for a moment on busy machines
 		return l.schedule.plan.waiting

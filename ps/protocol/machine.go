@@ -119,6 +119,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	case Prepared:
 		m.keeper = ev.Keeper
 		m.out.Carry(m.keeper)
+		m.noteStop()
 		m.noteFigures(nil)
 		m.acknowledge()
 	case Leading:
@@ -299,6 +300,7 @@ func (m *Machine) recorded(r *api.JobRecord) {
 	m.record = r
 	if m.keeper != nil {
 		m.forgetRows()
+		m.noteStop()
 		if m.pausing() {
 			m.checkpoint() // the record may say that the job rests here
 		}

@@ -176,7 +176,7 @@ func (p *proposals) commit(k *state.Keeper, r *api.JobRecord) *api.StepCommit {
 	if n == 0 || rows[0].Step != r.Committed {
 		return nil
 	}
-	last := int(rows[n-1].Step)+1 == p.job.Sequence.Len() || rows[n-1].Step+1 == r.HoldStep
+	last := int(rows[n-1].Step)+1 >= k.Job().Sequence.ModelStep() || rows[n-1].Step+1 == r.HoldStep
 	if n < commitRows && p.lag() < commitEvery && len(p.times) > 0 && !last && !control.Resting(r) {
 		return nil
 	}
@@ -271,10 +271,11 @@ func (p *proposals) checkpoint(r *api.JobRecord) *api.CheckpointRecord {
 	return best
 }
 
-// finish ends the job once its last state is committed and on disk.
+// finish ends the job once its last step is committed and its model is on disk.
 func (p *proposals) finish(k *state.Keeper, r *api.JobRecord) *api.JobFinished {
-	end := control.End(r, p.job.Sequence)
-	if r.Committed < end || r.Checkpoint.GetStep() < end || k.Step() < int(end) || p.awaitsBest(r) {
+	seq := control.Sequence(r, p.job.Sequence)
+	end, model := uint64(seq.Len()), seq.ModelStep()
+	if r.Committed < end || r.Checkpoint.GetStep() < uint64(model) || k.Step() < model || p.awaitsBest(r) {
 		return nil
 	}
 	d := k.Digest()
@@ -285,7 +286,7 @@ func (p *proposals) finish(k *state.Keeper, r *api.JobRecord) *api.JobFinished {
 // the last step there is nothing to pause.
 func (p *proposals) rest(k *state.Keeper, r *api.JobRecord) *api.JobPaused {
 	at := r.Committed
-	if !control.Resting(r) || uint64(k.Step()) != at || at >= control.End(r, p.job.Sequence) || (at > 0 && r.RestStep == at) {
+	if !control.Resting(r) || uint64(k.Step()) != at || int(at) >= control.Sequence(r, p.job.Sequence).Len() || (at > 0 && r.RestStep == at) {
 		return nil
 	}
 	d := k.Digest()

@@ -89,6 +89,7 @@ func (m *Machine) adopt(ev FetchedState) {
 	m.out.Note(logs.Event("state fetched", zap.Int("step", ev.Step)), "joined at step %d with a fetched state", ev.Step)
 	m.keeper.Adopt(ev.State, ev.Step, ev.Chain, ev.Rows)
 	m.forgetRows()
+	m.noteStop()
 	m.repair.differs = false
 	m.checkpoint()
 	m.noteFigures(lastRow(ev.Rows))

@@ -27,6 +27,7 @@ type rules struct {
 	allReduceAudits bool // workers add the sums of a job with audits too
 	keepSources     bool // owners add the planned results, whichever count
 	keepParts       bool // the leader keeps the parts of earlier plans
+	hastyTest       bool // the final test is published before the model is on disk
 	noQueues        bool // timeouts do not depend on what the links carry
 	noRetry         bool // an exchange that has stalled is not repeated
 	lateStanding    bool // evaluations count only once they are committed

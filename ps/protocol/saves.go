@@ -43,6 +43,14 @@ func (s *saves) add(out *wire.Outbox, k *state.Keeper, best int) {
 	out.Do(CopyState{now})
 }
 
+// dropAfter forgets the states after t. None of them is being written: the log has not reached them.
+func (s *saves) dropAfter(t int) {
+	for n := len(s.waiting) - 1; n >= 0 && s.waiting[n].Step > t; n-- {
+		s.waiting[n].State.Drop()
+		s.waiting = s.waiting[:n]
+	}
+}
+
 // write has the next state written if all steps before it are committed.
 func (s *saves) write(out *wire.Outbox, committed uint64) {
 	if len(s.waiting) > 0 && !s.writing && uint64(s.waiting[0].Step) <= committed {
@@ -80,7 +88,7 @@ func (s *saves) best(r *api.JobRecord) *api.CheckpointRecord {
 func (m *Machine) checkpoint() {
 	t := m.keeper.Step()
 	rests := m.pausing() && t > 0 && uint64(t) == m.record.RestStep
-	if rests || m.bestOrLast() || m.job.Sequence.CheckpointDue(int(m.record.Submit.CheckpointEvery), t) {
+	if rests || m.bestOrLast() || m.sequence().CheckpointDue(int(m.record.Submit.CheckpointEvery), t) {
 		s, _ := m.standing()
 		if m.cfg.rules.dropBest {
 			s = nil

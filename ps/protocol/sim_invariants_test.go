@@ -94,6 +94,9 @@ func (v *invariants) recorded(r *simShell, rows []*api.LedgerRow) {
 		if !bytes.Equal(row.Chain, r.job.truth[t+1].chain[:]) {
 			v.sim.violated("I7: step %d is committed with chain %.4x", t, row.Chain)
 		}
+		if step := r.job.seq.At(t); row.Validation != step.Validation || row.Final != step.Final {
+			v.sim.violated("I7: step %d is committed as validation %v and final test %v", t, row.Validation, row.Final)
+		}
 		v.shares(r, t, row)
 	}
 	v.servedJob(r.job)
@@ -107,7 +110,7 @@ func (v *invariants) shares(r *simShell, t int, row *api.LedgerRow) {
 		}
 	}
 	for m, n := range seen {
-		low, high := r.job.recipe.Sequence().Positions(t, m)
+		low, high := r.job.seq.Positions(t, m)
 		if n > 1 || (n == 0 && low < high) {
 			v.sim.violated("I5: micro-batch %d of step %d is in %d shares", m, t, n)
 		}
@@ -243,6 +246,8 @@ func (v *invariants) end(r *simShell) {
 		}
 	case record.Phase != api.Phase_PHASE_FINISHED || !bytes.Equal(record.LastDigest, last[:]) || len(r.rows) != len(j.truth)-1:
 		v.sim.violated("I7: %s: %s ends as %v (%s) after %d steps with digest %x, want %s", r.id, j.id, record.Phase, record.Reason, len(r.rows), record.LastDigest, last)
+	case int(record.Checkpoint.GetStep()) != min(len(r.rows), j.seq.ModelStep()) || record.HasTest != (j.seq.Val == 0 || j.stops == 0):
+		v.sim.violated("I7: %s: %s ends with the checkpoint of step %d, tested: %v", r.id, j.id, record.Checkpoint.GetStep(), record.HasTest)
 	}
 }
 

@@ -19,7 +19,8 @@ type simJob struct {
 	recipe job.Recipe
 	submit *api.JobSubmit
 	trial  bool
-	stops  int // epochs after which its sweep must stop it; 0: never
+	stops  int          // epochs after which its sweep must stop it; 0: never
+	seq    job.Sequence // with its early stop
 	truth  []truth
 
 	inLog, cancelled bool
@@ -45,7 +46,15 @@ func (sim *simulation) addJob(epochs, microBatches int) *simJob {
 
 // complete derives what follows from the recipe.
 func (j *simJob) complete() {
-	j.truth = simTruth(j.recipe)[:cmp.Or(j.stops, j.epochs())*j.recipe.Sequence().PerEpoch()+1]
+	if j.sim.scenario.validates {
+		j.recipe.Data.Val, j.recipe.Data.Test = j.recipe.Data.Test, 7
+	}
+	j.seq = j.recipe.Sequence()
+	if j.epochs() < j.recipe.Epochs {
+		j.seq.Stop = j.epochs() * j.seq.PerEpoch()
+	}
+	j.truth = simTruth(j.recipe, j.seq.Stop)
+	j.truth = j.truth[:cmp.Or(j.stops*j.seq.PerEpoch(), j.seq.Len())+1]
 	j.submit.Recipe, j.submit.Needs.Blocks = j.recipe.Canonical(), uint32(j.recipe.MicroBatches/j.recipe.Unit())
 }
 

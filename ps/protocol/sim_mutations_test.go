@@ -78,6 +78,10 @@ var mutations = map[string]mutation{
 		"all replicas lose power in a job that stops early",
 		func(p *scenario) { p.rules.lateStanding = true }, "I7: ",
 	},
+	"the test before the model is on disk": {
+		"two replicas are away in turn at the end of a job with a final test",
+		func(p *scenario) { p.rules.hastyTest = true }, "I6: ",
+	},
 	"the best state replaced on its way to the disk": {
 		"disks are slower than epochs, and the leader dies",
 		func(p *scenario) { p.rules.dropBest = true }, "I8: ",

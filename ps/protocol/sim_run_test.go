@@ -38,6 +38,7 @@ const (
 // scenario sets up a run. The seed decides what is zero.
 type scenario struct {
 	replicas, workers, microBatches, chunk int
+	validates                              bool // the jobs have validation examples
 	stopsEarly                             bool
 	diskTime                               time.Duration // that a checkpoint takes longer
 	losesDisks                             bool          // the cluster has three or five replicas, and may start with empty folders
@@ -84,6 +85,7 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 		sim.recipe.Model = toyjob.Wide
 		sim.chunk *= 128 // since its gradients are longer
 	}
+	sim.scenario.validates = p.validates || !p.calm && p.script == nil && seed%2 == 0
 	if p.stopsEarly || !p.calm && p.script == nil && seed%3 == 0 {
 		sim.recipe.EarlyStop = simStops[seed/3%uint64(len(simStops))].rule
 	}

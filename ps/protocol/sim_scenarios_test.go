@@ -129,6 +129,12 @@ var scenarios = map[string]scenario{
 			sim.atLeader(func(*simReplica) { sim.powerLoss(300 * time.Millisecond) })
 		},
 	},
+	"the leader dies as it publishes the test of a job that stops early": {
+		replicas: 3, calm: true, stopsEarly: true, validates: true, script: dieAtTest,
+	},
+	"two replicas are away in turn at the end of a job with a final test": {
+		replicas: 3, calm: true, validates: true, diskTime: 300 * time.Millisecond, script: passOverModel,
+	},
 	"disks are slower than epochs, and the leader dies": {
 		replicas: 3, calm: true, diskTime: 700 * time.Millisecond, script: func(sim *simulation) {
 			sim.atLeader(func(l *simReplica) { l.crash(time.Second) })

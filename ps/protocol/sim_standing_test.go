@@ -6,6 +6,7 @@ import (
 
 	"convoy/internal/test/toyjob"
 	"convoy/job"
+	"convoy/ps/wire"
 )
 
 // simStops are rules for early stopping, and the epoch after which they stop the toy job.
@@ -75,6 +76,29 @@ func electWithoutBest(sim *simulation) {
 			sim.cutNATS(&late.process, 200*time.Millisecond, true, false)
 			sim.after(5*time.Millisecond, func() { sim.campaign(late) })
 		}
+		return true
+	}
+}
+
+// dieAtTest kills the first leader that publishes the final test.
+func dieAtTest(sim *simulation) {
+	sim.inject = func(p *process, a any) bool {
+		if send, _ := a.(wire.Send); send.Message.ClosingRow() == nil || int(send.Message.ClosingRow().Step) != sim.seq.ModelStep() {
+			return false
+		}
+		sim.occurred, sim.inject, p.downtime = 1, nil, time.Second
+		return true
+	}
+}
+
+// passOverModel kills each follower as it begins to write the model. It returns with the leader's state.
+func passOverModel(sim *simulation) {
+	died := map[string]bool{}
+	sim.inject = func(p *process, a any) bool {
+		if w, _ := a.(WriteCheckpoint); w.Step != sim.seq.ModelStep() || died[p.id] || sim.leader() == sim.replica(p.id) {
+			return false
+		}
+		sim.occurred, died[p.id], p.downtime = 1, true, 20*time.Millisecond
 		return true
 	}
 }

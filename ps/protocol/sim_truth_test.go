@@ -28,22 +28,25 @@ func beginning(s *optim.State) []byte {
 // truths are computed once for all simulations.
 var truths sync.Map
 
-func simTruth(r job.Recipe) []truth {
-	all, known := truths.Load(r.Hash())
+// simTruth returns the states of a job that stops early at state stop, or with 0 does not.
+func simTruth(r job.Recipe, stop int) []truth {
+	key := [2]any{r.Hash(), stop}
+	all, known := truths.Load(key)
 	if !known {
-		all, _ = truths.LoadOrStore(r.Hash(), computeTruth(r))
+		all, _ = truths.LoadOrStore(key, computeTruth(r, stop))
 	}
 	return all.([]truth)
 }
 
 // computeTruth computes all states in one process.
-func computeTruth(r job.Recipe) []truth {
+func computeTruth(r job.Recipe, stop int) []truth {
 	j := state.NewJob(toyjob.ID, r)
 	s := toyjob.Initial(j)
 	k := state.NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
 	all := []truth{{k.Chain(), k.State().Digest(), beginning(k.State())}}
-	for t := range j.Sequence.Len() {
-		data, sums := toyjob.Partial(j, t, tree.Node{Low: 0, High: r.MicroBatches}, k.State().Params)
+	for t := range j.StoppedAt(stop).Sequence.Len() {
+		k.StopAt(stop)
+		data, sums := toyjob.Partial(j.StoppedAt(stop), t, tree.Node{Low: 0, High: r.MicroBatches}, k.State().Params)
 		if len(data) > 0 {
 			for i := range toyjob.Floats {
 				data[i] /= float32(sums.Examples)

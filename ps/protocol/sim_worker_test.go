@@ -226,7 +226,7 @@ func (k *simWorker) compute(c worker.Compute, i int) {
 	}
 	j := k.computes
 	k.later(time.Duration(max(k.slow, 1))*k.sim.between(time.Millisecond, 40*time.Millisecond), func() {
-		data, sums := toyjob.Partial(j, c.Step, c.Nodes[i], c.State.Params)
+		data, sums := toyjob.Partial(j.StoppedAt(c.Stop), c.Step, c.Nodes[i], c.State.Params)
 		if k.errorRate > 0 && k.sim.chance(k.errorRate) {
 			k.errors++
 			flipBit(data, &sums, k.errors)

@@ -45,7 +45,7 @@ func (s *speed) add(now time.Duration, evaluation bool, each float64) {
 	*known += (min(each, 4**known) - *known) / 8
 }
 
-func (s *scheduler) evaluates() bool { return s.job.Sequence.At(s.collect.step).Evaluation }
+func (s *scheduler) evaluates() bool { return s.collect.seq.At(s.collect.step).Evaluation }
 
 // transferTime is how many seconds a node of the step takes to arrive.
 func (s *scheduler) transferTime() float64 {
@@ -81,7 +81,7 @@ func (s *scheduler) exchanged(took time.Duration) {
 // is 0, the time since the step began stands in for it.
 func (s *scheduler) measure(a assignment, computed time.Duration) {
 	w := s.workers[a.worker]
-	examples := state.Examples(s.job.Sequence, s.collect.step, a.low, a.high)
+	examples := state.Examples(s.collect.seq, s.collect.step, a.low, a.high)
 	if w == nil || examples == 0 || s.plan.at > s.step.begun { // it may have had results before this plan
 		return
 	}
@@ -111,7 +111,7 @@ func (s *scheduler) expected(id string, low, high int) time.Duration {
 	if each == 0 {
 		return 0
 	}
-	examples := state.Examples(s.job.Sequence, s.collect.step, low, high)
+	examples := state.Examples(s.collect.seq, s.collect.step, low, high)
 	return time.Duration((each*float64(examples) + s.transferTime()*float64(nodes(low, high))) * float64(time.Second))
 }
 

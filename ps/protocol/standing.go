@@ -2,6 +2,8 @@ package protocol
 
 import (
 	"convoy/api"
+	"convoy/internal/cluster/ledger"
+	"convoy/job"
 	"convoy/ps/control"
 )
 
@@ -15,10 +17,33 @@ func (m *Machine) standing() (s *api.Standing, whole bool) {
 	}
 	for _, row := range m.keeper.Rows() {
 		if row.Step == next {
-			s, next = control.After(s, row, &m.job.Recipe, m.record.Submit.CheckpointBest), next+1
+			s, next = ledger.After(s, row, &m.job.Recipe, m.record.Submit.CheckpointBest), next+1
 		}
 	}
 	return s, next >= uint64(m.keeper.Step())
+}
+
+// sequence returns the job's steps, as far as the evaluations up to the keeper's state are known.
+func (m *Machine) sequence() job.Sequence { return m.keeper.Job().Sequence }
+
+// noteStop puts the test in the place of the next training step if the job stops early. Workers
+// read no evaluations, so the leader's head tells them.
+func (m *Machine) noteStop() {
+	if m.job.Sequence.Val == 0 || m.job.Recipe.EarlyStop.Patience == 0 {
+		return
+	}
+	s, _ := m.standing()
+	if stop := int(s.GetStopStep()); m.keeper.StopAt(stop) {
+		m.saves.dropAfter(stop)
+	}
+}
+
+// awaitsModel reports whether the keeper's step is the final test, and the model's checkpoint is not
+// recorded. Until it is, no replica may pass over that state, because the one after the test is not
+// written. Workers compute the test meanwhile, and the job could not end sooner.
+func (m *Machine) awaitsModel() bool {
+	t := m.keeper.Step()
+	return m.sequence().At(t).Final && m.record.Checkpoint.GetStep() < uint64(t) && !m.cfg.rules.hastyTest
 }
 
 // goesOn reports whether a step is known to follow the keeper's state.
@@ -28,11 +53,11 @@ func (m *Machine) goesOn() bool {
 		return false
 	}
 	if m.job.Recipe.EarlyStop.Patience > 0 && m.job.Sequence.EndsEpoch(t) {
-		if s, whole := m.standing(); !whole || s.GetStopStep() == uint64(t) {
+		if s, whole := m.standing(); !whole || s.GetStopStep() == uint64(t) && m.job.Sequence.Val == 0 {
 			return false
 		}
 	}
-	return t < m.job.Sequence.Len()
+	return t < m.sequence().Len()
 }
 
 // bestOrLast reports whether evaluations may make the keeper's state the best or the last one.

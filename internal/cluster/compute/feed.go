@@ -234,7 +234,7 @@ func (f *feed) fill(p *prepared, low, high int) {
 	size := f.inputs.Len()
 	indices, images, labels := p.indices[low:high], p.images[low*size:high*size], p.labels[low:high]
 	if p.step.Evaluation {
-		f.inputs.Evaluate(f.set.Test, indices, images, labels)
+		f.inputs.Evaluate(f.evaluated(p.step), indices, images, labels)
 	} else {
 		f.augmented[f.recipe.AugmentAt(p.block.step)].Train(f.set.Train, p.step.Epoch, indices, images, labels)
 	}

@@ -80,19 +80,6 @@ func MeanLoss(row *api.LedgerRow) float64 {
 	return row.GetLossSum() / float64(max(1, row.GetExamples()))
 }
 
-// Beats reports whether a is better than b, which may be nil, by more than a margin. The gain
-// is rounded like the margin, so that one of exactly 0.01 is not more than 0.01. It decides the
-// best checkpoint and early stopping, so all replicas must agree on it.
-func Beats(a, b *api.Evaluated, metric string, margin float32) bool {
-	switch {
-	case b == nil:
-		return true
-	case metric == job.MetricLoss:
-		return float32(b.TestLoss-a.TestLoss) > margin
-	}
-	return float32(a.TestAccuracy-b.TestAccuracy) > margin
-}
-
 // step is the time from one step's gradient to the next one's.
 type step struct {
 	took     time.Duration

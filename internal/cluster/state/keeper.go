@@ -88,6 +88,9 @@ func (k *Keeper) LimitAhead(gradients int) { k.window = min(gradients, MaxAhead)
 // arrived since.
 func (k *Keeper) Adopt(s *optim.State, step int, chain digest.Sum, rows []*api.StepRow) {
 	k.undo()
+	if step < k.job.Sequence.Stop {
+		k.job = k.job.StoppedAt(0)
+	}
 	k.state, k.step, k.chain, k.last, k.rows = s, step, chain, nil, rows
 	k.noteDigest()
 	k.forget()

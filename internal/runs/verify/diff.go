@@ -35,13 +35,17 @@ type Comparison struct {
 	// recipe, so they are only compared if the recipes are equal. Digests of states are
 	// compared if both runs have them.
 	First *Difference
+
+	unpaired int // a final test, in whose place the other run trains on
 }
 
 // Equal reports whether there is no difference in the recipes and the common steps.
 func (c Comparison) Equal() bool { return len(c.Recipe) == 0 && c.First == nil }
 
 // Common returns the number of steps that both runs have.
-func (c Comparison) Common() int { return max(0, min(c.StepsA-c.BeforeA, c.StepsB-c.BeforeB)) }
+func (c Comparison) Common() int {
+	return max(0, min(c.StepsA-c.BeforeA, c.StepsB-c.BeforeB)-c.unpaired)
+}
 
 // Diff compares the recipes of two runs, and then their steps. It ignores which workers
 // computed a step, and when. If one run continues another, it compares steps by their place
@@ -75,7 +79,9 @@ func Diff(a, b Side) (Comparison, error) {
 		if !moreA && !moreB {
 			return c, nil
 		}
-		if moreA && moreB && c.First == nil {
+		if moreA && moreB && rowA.Final != rowB.Final {
+			c.unpaired++
+		} else if moreA && moreB && c.First == nil {
 			c.First = part(rowA, rowB, c.RecipesKnown && len(c.Recipe) == 0)
 		}
 	}
@@ -164,7 +170,10 @@ func compare(a, b *api.LedgerRow) []Field {
 	count("examples", a.GetExamples(), b.GetExamples())
 	digests(resultChain, a.GetChain(), b.GetChain())
 	count("epoch", a.GetEpoch(), b.GetEpoch())
-	add(a.GetEvaluation() == b.GetEvaluation(), Field{"evaluation", strconv.FormatBool(a.GetEvaluation()), strconv.FormatBool(b.GetEvaluation())})
+	flag := func(name string, a, b bool) { add(a == b, Field{name, strconv.FormatBool(a), strconv.FormatBool(b)}) }
+	flag("evaluation", a.GetEvaluation(), b.GetEvaluation())
+	flag("validation", a.GetValidation(), b.GetValidation())
+	flag("final", a.GetFinal(), b.GetFinal())
 	return fields
 }
 

@@ -60,9 +60,13 @@ func newMachine(j *state.Job, from begin, chain digest.Sum, set *data.Set, lazy 
 	}, nil
 }
 
-// compute computes the next step and returns its row.
-func (m *machine) compute() *api.StepRow {
+// compute computes the next step and returns its row. The job stops early at state stop, unless
+// that is 0.
+func (m *machine) compute(stop int) *api.StepRow {
 	t := m.keeper.Step()
+	if m.keeper.StopAt(stop) {
+		m.computer.StopAt(stop)
+	}
 	m.computer.Plan(t, []tree.Node{m.root})
 	length := m.keeper.GradientLen(t)
 	m.grad = slices.Grow(m.grad[:0], length)[:length]
@@ -83,7 +87,7 @@ func (m *machine) apply(row *api.StepRow) {
 // ledgerRow converts a computed row to the ledger's form, without workers and times.
 func ledgerRow(r *api.StepRow, step job.Step) *api.LedgerRow {
 	return &api.LedgerRow{
-		Step: r.Step, Evaluation: step.Evaluation, Epoch: uint32(step.Epoch) + 1,
+		Step: r.Step, Evaluation: step.Evaluation, Validation: step.Validation, Final: step.Final, Epoch: uint32(step.Epoch) + 1,
 		Chain: r.ChainNext, GradientDigest: r.GradientDigest, StateDigest: r.StateDigest,
 		LossSum: r.LossSum, Correct: r.Correct, Top5: r.Top5, Examples: r.Examples,
 	}

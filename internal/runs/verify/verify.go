@@ -135,9 +135,10 @@ func (r Run) initial(ctx context.Context) (*optim.State, error) {
 
 // record is the part of the ledger whose chains link.
 type record struct {
-	chain0 digest.Sum
-	rows   []*api.LedgerRow
-	broken *Difference // the first row that does not link
+	chain0   digest.Sum
+	rows     []*api.LedgerRow
+	standing *api.Standing // after the rows; it says where the job must stop early
+	broken   *Difference   // the first row that does not link
 }
 
 // chain is c(t).
@@ -174,8 +175,9 @@ func (r Run) record(initial digest.Sum) (*record, error) {
 		if len(rec.rows) == steps {
 			return nil, fmt.Errorf("the ledger has step %d of a job of %d steps: it is of another recipe", row.GetStep(), steps)
 		}
+		rec.standing = ledger.After(rec.standing, row, &r.Recipe, "")
 		rec.rows = append(rec.rows, &api.LedgerRow{ // without workers and times, to save memory
-			Step: row.Step, Evaluation: row.Evaluation, Epoch: row.Epoch, Chain: row.Chain,
+			Step: row.Step, Evaluation: row.Evaluation, Validation: row.Validation, Final: row.Final, Epoch: row.Epoch, Chain: row.Chain,
 			GradientDigest: row.GradientDigest, StateDigest: row.StateDigest,
 			LossSum: row.LossSum, Correct: row.Correct, Top5: row.Top5, Examples: row.Examples,
 		})
@@ -266,11 +268,11 @@ func (r Run) replay(ctx context.Context, rec *record, from begin, report *Report
 	}
 	defer m.computer.Stop() // before the data's life ends
 	for t := from.step; t < report.To; t++ {
-		row := m.compute()
+		row := m.compute(int(rec.standing.GetStopStep()))
 		if err := cmp.Or(context.Cause(life), set.Err()); err != nil { // the lazy set failed, so its examples are invalid
 			return fmt.Errorf("step %d: %w", t, err)
 		}
-		computed := ledgerRow(row, r.Recipe.Sequence().At(t))
+		computed := ledgerRow(row, m.keeper.Job().Sequence.At(t))
 		if report.First = differenceOf(t, compare(rec.rows[t], computed)); report.First != nil {
 			return nil
 		}

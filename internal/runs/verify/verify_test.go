@@ -100,7 +100,7 @@ func trainedFrom(t testing.TB, s *data.Set, r job.Recipe, initial *optim.State, 
 	var head []byte
 	entry := &api.StepCommit{}
 	for step := range j.Sequence.Len() {
-		row := m.compute()
+		row := m.compute(0)
 		forge(row)
 		next := digest.Next(m.keeper.Chain(), digest.Gradient(row.GradientDigest))
 		row.ChainNext = next[:]

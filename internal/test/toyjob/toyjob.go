@@ -72,8 +72,11 @@ func Partial(j *state.Job, t int, n tree.Node, params []float32) (data []float32
 		sums.Correct += examples / 2
 		sums.Top5 += examples/2 + m%2*(examples-examples/2)
 	}
-	if j.Sequence.At(t).Evaluation {
-		sums.Loss = float64(sums.Examples) * TestLoss(j.Sequence.At(t).Epoch)
+	if step := j.Sequence.At(t); step.Final { // it would be the best evaluation, if it counted
+		sums.Loss = float64(sums.Examples)
+		return nil, sums
+	} else if step.Evaluation {
+		sums.Loss = float64(sums.Examples) * TestLoss(step.Epoch)
 		return nil, sums
 	}
 	data = make([]float32, Floats)

@@ -1,0 +1,24 @@
+package compute
+
+import (
+	"convoy/data"
+	"convoy/job"
+)
+
+// StopAt says that the job stops early at state t, or with 0 that it does not: see
+// state.Keeper.StopAt. Call it before Plan.
+func (c *Computer) StopAt(t int) {
+	if t != c.job.Sequence.Stop {
+		c.feed.stop() // it may have prepared a training step in the test's place
+		c.job = c.job.StoppedAt(t)
+		c.feed.sequence = c.job.Sequence
+	}
+}
+
+// evaluated returns the examples of an evaluation.
+func (f *feed) evaluated(step job.Step) data.Split {
+	if step.Validation {
+		return f.set.Val
+	}
+	return f.set.Test
+}
