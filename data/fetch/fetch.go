@@ -1,10 +1,14 @@
 package fetch
 
 import (
-	"cmp"
+	"bufio"
+	"compress/gzip"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"net/url"
@@ -15,6 +19,8 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/robustio"
+
+	"convoy/internal/system/download"
 )
 
 // Options say how to fetch a set.
@@ -70,10 +76,6 @@ func (s Set) Fetch(ctx context.Context, dir string, o Options) (got Got, err err
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return Got{}, fmt.Errorf("%w: name a folder that can be written", err)
 	}
-	if o.Client == nil {
-		o.Client = &http.Client{}
-	}
-	o.Pause, o.Stall = cmp.Or(o.Pause, time.Second), cmp.Or(o.Stall, 30*time.Second)
 	for _, f := range s.Files {
 		got.Files = append(got.Files, f.names()...)
 		if f.in(dir) {
@@ -98,8 +100,7 @@ func (f File) checkExisting(dir string) error {
 		return nil
 	}
 	path := filepath.Join(dir, f.Name)
-	sum, err := f.digest(path)
-	if err != nil || sum != f.SHA256 {
+	if !f.right(path) {
 		return errNotPublished(path)
 	}
 	return nil
@@ -118,8 +119,11 @@ func (f File) fetch(ctx context.Context, hosts []string, dir string, o Options) 
 		if err != nil {
 			return 0, err
 		}
-		d := download{file: f, from: folder.JoinPath(f.Name), part: part, o: o}
-		n, err := d.run(ctx)
+		d := download.File{From: folder.JoinPath(f.Name), Part: part, Bytes: f.Bytes, Right: f.right, Trouble: o.Trouble, Client: o.Client, Pause: o.Pause, Stall: o.Stall}
+		if o.Progress != nil {
+			d.Progress = func(done, total int64) { o.Progress(f.Name, done, total) }
+		}
+		n, err := d.Get(ctx)
 		if err == nil {
 			return n, f.place(part, dir)
 		}
@@ -129,7 +133,7 @@ func (f File) fetch(ctx context.Context, hosts []string, dir string, o Options) 
 		if local := (*fs.PathError)(nil); errors.As(err, &local) {
 			return 0, fmt.Errorf("%w: make room there, or name another folder", err)
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", d.from.Redacted(), err))
+		errs = append(errs, fmt.Errorf("%s: %w", d.From.Redacted(), err))
 	}
 	return 0, Unreachable{File: f.Name, Dir: dir, err: errors.Join(errs...)}
 }
@@ -159,4 +163,29 @@ func (f File) place(part, dir string) error {
 		return nil // another process has fetched it too
 	}
 	return err
+}
+
+// right reports whether the file at path has the published digest.
+func (f File) right(path string) bool {
+	sum, err := f.digest(path)
+	return err == nil && sum == f.SHA256
+}
+
+// digest returns the SHA-256 of the file at path, in the sense of File.SHA256.
+func (f File) digest(path string) (sum string, err error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	in := bufio.NewReaderSize(file, 1<<20)
+	content := io.Reader(in)
+	if start, err := in.Peek(2); err == nil && f.Holds == nil && start[0] == 0x1f && start[1] == 0x8b {
+		if content, err = gzip.NewReader(in); err != nil {
+			return "", err
+		}
+	}
+	h := sha256.New()
+	_, err = io.Copy(h, content)
+	return hex.EncodeToString(h.Sum(nil)), err
 }

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"convoy/internal/system/download"
 )
 
 func sum(b []byte) string {
@@ -235,7 +237,7 @@ func TestFetchErrors(t *testing.T) {
 		asks   int
 	}{
 		"not there": {func(w http.ResponseWriter, r *http.Request, _ []byte) bool { http.NotFound(w, r); return true }, "404 Not Found", 1},
-		"busy":      {func(w http.ResponseWriter, _ *http.Request, _ []byte) bool { w.WriteHeader(503); return true }, "503", maxTries},
+		"busy":      {func(w http.ResponseWriter, _ *http.Request, _ []byte) bool { w.WriteHeader(503); return true }, "503", download.MaxTries},
 		"login page": {func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
 			_, _ = w.Write([]byte("<html>Welcome to our network"))
 			return true
@@ -250,7 +252,7 @@ func TestFetchErrors(t *testing.T) {
 			}
 			return true
 		}, "sends more than", 1},
-		"silent": {func(_ http.ResponseWriter, r *http.Request, _ []byte) bool { <-r.Context().Done(); return true }, "no answer for 50ms", maxTries},
+		"silent": {func(_ http.ResponseWriter, r *http.Request, _ []byte) bool { <-r.Context().Done(); return true }, "no answer for 50ms", download.MaxTries},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, map[string][]byte{})

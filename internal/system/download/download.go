@@ -1,12 +1,11 @@
-package fetch
+// Package download downloads one file over HTTP. It resumes after a break, also in a later call,
+// and accepts only a file that passes the caller's check.
+package download
 
 import (
-	"bufio"
-	"compress/gzip"
+	"cmp"
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -18,29 +17,54 @@ import (
 	"time"
 )
 
-// maxTries is the number of attempts without progress before a download fails.
+// MaxTries is the number of attempts without progress before a download fails.
 // further is the number of bytes that counts as progress.
 const (
-	maxTries = 5
+	MaxTries = 5
 	further  = 1 << 20 // bytes
 )
 
-// download is the download of one file from one host.
-type download struct {
-	file File
-	from *url.URL
-	part string // the file to write to
-	o    Options
+// File is a file to download.
+type File struct {
+	From  *url.URL
+	Part  string // the file to write to; what it holds is taken as the beginning
+	Bytes int64  // as published; twice as many are accepted
+	// Right reports whether a complete download has the published digest.
+	Right func(path string) bool
+	// Progress may be nil. total is 0 if the server does not announce it.
+	Progress func(done, total int64)
+	// Trouble receives the reason for each retry. It may be nil.
+	Trouble func(why error)
 
+	Client *http.Client  // default: a client that uses the proxy variables
+	Pause  time.Duration // before the first retry, doubled before each later one; default 1 s
+	Stall  time.Duration // time without data after which a connection counts as lost; default 30 s
+}
+
+// Get downloads the file until it is right, and returns its size. Errors of the disk are a
+// *fs.PathError. After an error, Part keeps what a later call can continue.
+func (f File) Get(ctx context.Context) (size int64, err error) {
+	f.Client = cmp.Or(f.Client, &http.Client{})
+	f.Pause, f.Stall = cmp.Or(f.Pause, time.Second), cmp.Or(f.Stall, 30*time.Second)
+	return (&download{File: f}).run(ctx)
+}
+
+// Transient reports whether a request with this status may succeed if it is repeated.
+func Transient(status int) bool {
+	return status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
+}
+
+// download is one call of Get.
+type download struct {
+	File
 	answered bool // the host answered at least once
 }
 
 // refused is an error that a retry would not change.
 type refused struct{ error }
 
-// run downloads the file until its digest is right, and returns its size.
 func (d *download) run(ctx context.Context) (size int64, err error) {
-	farthest, pause := d.size(), d.o.Pause
+	farthest, pause := d.size(), d.Pause
 	begun := farthest > 0 // by an earlier call, perhaps from another host
 	for try := 1; ; try++ {
 		size, err := d.attempt(ctx)
@@ -50,7 +74,7 @@ func (d *download) run(ctx context.Context) (size int64, err error) {
 			}
 			// The part that was downloaded earlier may not match the rest.
 			// Start again once.
-			if removeErr := os.Remove(d.part); removeErr != nil || !begun {
+			if removeErr := os.Remove(d.Part); removeErr != nil || !begun {
 				return 0, errors.Join(err, removeErr)
 			}
 			begun, farthest, try = false, 0, 0
@@ -62,13 +86,13 @@ func (d *download) run(ctx context.Context) (size int64, err error) {
 			return 0, err
 		}
 		if at := d.size(); at >= farthest+further {
-			farthest, try, pause = at, 0, d.o.Pause
+			farthest, try, pause = at, 0, d.Pause
 		}
-		if try == maxTries {
+		if try == MaxTries {
 			return 0, err
 		}
-		if d.o.Trouble != nil {
-			d.o.Trouble(err)
+		if d.Trouble != nil {
+			d.Trouble(err)
 		}
 		select {
 		case <-ctx.Done():
@@ -88,7 +112,7 @@ func (d *download) cutOff(err error) bool {
 
 // size returns the number of bytes downloaded so far.
 func (d *download) size() int64 {
-	info, err := os.Stat(d.part)
+	info, err := os.Stat(d.Part)
 	if err != nil {
 		return 0
 	}
@@ -101,7 +125,7 @@ func (d *download) size() int64 {
 func (d *download) attempt(ctx context.Context) (size int64, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stalled := time.AfterFunc(d.o.Stall, func() { cancel(fmt.Errorf("no answer for %v", d.o.Stall)) })
+	stalled := time.AfterFunc(d.Stall, func() { cancel(fmt.Errorf("no answer for %v", d.Stall)) })
 	defer stalled.Stop()
 
 	have := d.size()
@@ -121,12 +145,12 @@ func (d *download) attempt(ctx context.Context) (size int64, err error) {
 	case http.StatusRequestedRangeNotSatisfiable: // the part has all bytes of the file, or too many
 		return have, nil
 	default:
-		if code := response.StatusCode; code >= 500 || code == http.StatusRequestTimeout || code == http.StatusTooManyRequests {
+		if Transient(response.StatusCode) {
 			return 0, errors.New(response.Status)
 		}
 		return 0, refused{errors.New(response.Status)}
 	}
-	out, err := os.OpenFile(d.part, os.O_CREATE|os.O_WRONLY, 0o644)
+	out, err := os.OpenFile(d.Part, os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
 		return 0, err
 	}
@@ -146,7 +170,7 @@ func (d *download) attempt(ctx context.Context) (size int64, err error) {
 
 // ask requests the bytes from position have.
 func (d *download) ask(ctx context.Context, have int64) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, d.from.String(), nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, d.From.String(), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +181,7 @@ func (d *download) ask(ctx context.Context, have int64) (*http.Response, error) 
 	if have > 0 {
 		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", have))
 	}
-	response, err := d.o.Client.Do(request)
+	response, err := d.Client.Do(request)
 	if failed := (*url.Error)(nil); errors.As(err, &failed) {
 		err = failed.Err // the caller's error contains the address
 	}
@@ -170,25 +194,25 @@ func (d *download) ask(ctx context.Context, have int64) (*http.Response, error) 
 // copy writes what arrives to out, starting at position at, and returns the end
 // position.
 func (d *download) copy(ctx context.Context, out *os.File, in io.Reader, at, total int64, stalled *time.Timer) (int64, error) {
-	limit := 2*d.file.Bytes + 1<<20 // allow for other compression, but not for an endless file
+	limit := 2*d.Bytes + 1<<20 // allow for other compression, but not for an endless file
 	buffer := make([]byte, 256<<10)
 	for {
 		n, err := in.Read(buffer)
-		stalled.Reset(d.o.Stall)
+		stalled.Reset(d.Stall)
 		if n > 0 {
 			if _, err := out.WriteAt(buffer[:n], at); err != nil {
 				return at, err
 			}
 			at += int64(n)
-			if d.o.Progress != nil {
-				d.o.Progress(d.file.Name, at, total)
+			if d.Progress != nil {
+				d.Progress(at, total)
 			}
 		}
 		switch {
 		case ctx.Err() != nil:
 			return at, ctx.Err()
 		case at > limit:
-			return at, refused{fmt.Errorf("it sends more than %d bytes, the published file has %d", limit, d.file.Bytes)}
+			return at, refused{fmt.Errorf("it sends more than %d bytes, the published file has %d", limit, d.Bytes)}
 		case err == io.EOF:
 			return at, nil
 		case err != nil:
@@ -199,12 +223,11 @@ func (d *download) copy(ctx context.Context, out *os.File, in io.Reader, at, tot
 
 // check compares the digest of the downloaded file with the published one.
 func (d *download) check() error {
-	sum, err := d.file.digest(d.part)
-	if err == nil && sum == d.file.SHA256 {
+	if d.Right(d.Part) {
 		return nil
 	}
 	var start [1]byte
-	if f, err := os.Open(d.part); err == nil {
+	if f, err := os.Open(d.Part); err == nil {
 		_, _ = f.Read(start[:]) // start stays 0 if the file is empty
 		if err := f.Close(); err != nil {
 			return err
@@ -214,23 +237,4 @@ func (d *download) check() error {
 		return refused{errors.New("the server sent a web page instead of the file, as networks do that want you to log in")}
 	}
 	return refused{errors.New("the download is not the published file: its digest differs")}
-}
-
-// digest returns the SHA-256 of the file at path, in the sense of File.SHA256.
-func (f File) digest(path string) (sum string, err error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	in := bufio.NewReaderSize(file, 1<<20)
-	content := io.Reader(in)
-	if start, err := in.Peek(2); err == nil && f.Holds == nil && start[0] == 0x1f && start[1] == 0x8b {
-		if content, err = gzip.NewReader(in); err != nil {
-			return "", err
-		}
-	}
-	h := sha256.New()
-	_, err = io.Copy(h, content)
-	return hex.EncodeToString(h.Sum(nil)), err
 }
