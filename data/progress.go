@@ -19,11 +19,13 @@ const (
 	StageDecode Stage = formats.StageDecode
 	StageShard  Stage = "making shards"
 	StageCheck  Stage = "checking shards"
+
+	StageDownload Stage = "downloading weights" // before a job's set is opened
 )
 
 // Unit returns the noun, in the plural, that the stage counts.
 func (s Stage) Unit() string {
-	return cmp.Or(map[Stage]string{StageUnpack: "bytes", StageShard: "examples", StageCheck: "shards"}[s], "files")
+	return cmp.Or(map[Stage]string{StageUnpack: "bytes", StageDownload: "bytes", StageShard: "examples", StageCheck: "shards"}[s], "files")
 }
 
 // Progress receives the progress of opening, importing or verifying a set.

@@ -28,13 +28,16 @@ func (f File) Check() error {
 	if err := f.checkKeysAt(); err != nil {
 		return err
 	}
+	if err := f.checkPretrained(); err != nil {
+		return f.Errorf("model.pretrained", "%w", err)
+	}
 	if key, err := checkSchedule(f.Schedule, f.Optimizer, f.Batch, f.Epochs); err != nil {
 		return f.Errorf(key, "%w", err)
 	}
 	if key, err := f.fitStages(); err != nil {
 		return f.Errorf(key, "%w", err)
 	}
-	if key, err := checkInput(f.Input, f.Augment); err != nil {
+	if key, err := checkInput(f.expectedInput(), f.Augment); err != nil {
 		return f.Errorf(key, "%w", err)
 	}
 	if err := checkWire(f.Wire.Format, f.Wire.unit(), f.MicroBatches); err != nil {
@@ -110,6 +113,9 @@ func checkName(f *File) error {
 }
 
 func checkModel(f *File) error {
+	if f.Model == "" && (f.Weights.From != "" || f.Pretrained) { // the weights choose it
+		return nil
+	}
 	if f.Model == "" {
 		return errors.New("no model is given: add a line such as model: lenet-relu")
 	}

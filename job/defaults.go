@@ -102,6 +102,7 @@ func (s Defaults) Rate(batch int) float32 {
 // network. The settings belong together, so a file with its own learning rate
 // gets none of them. Values that the file gives stay.
 func (f *File) chooseDefaults(d Data) {
+	f.ResolvePretrained()
 	f.defaultLR = !f.given("optimizer.lr") && f.Optimizer.LR == plain.LR
 	if f.Optimizer.canonical().Type == OptimizerAdamW && !f.given("optimizer.weight_decay") {
 		f.Optimizer.WeightDecay = adamWDecay

@@ -17,6 +17,7 @@ type File struct {
 	Layers       []Layer // the network if Model is Listed, else nil
 	Init         string  // initial weights; default InitAuto, the model's own method
 	Weights      Weights // default: none are given, all are trained
+	Pretrained   bool    // start from the model's pinned weights; see ResolvePretrained
 	Data         Source
 	Input        Input     // default: original size, normalised as the model requires
 	Augment      Augment   // default: none
@@ -49,8 +50,9 @@ type File struct {
 	Priority int
 	Labels   Labels // default: none
 
-	origin    *origin
-	defaultLR bool // the file gives no learning rate: ApplyDefaults chooses it
+	origin       *origin
+	defaultLR    bool // the file gives no learning rate: ApplyDefaults chooses it
+	defaultModel bool // the model is that of ParseOverrides
 }
 
 // Source names the data set, the folder that holds its files (unless it is
@@ -119,6 +121,11 @@ func Parse(src []byte, filename string, overrides ...string) (File, error) {
 			return File{}, err
 		}
 	}
+	return f.complete(overrides)
+}
+
+// complete applies the overrides and the defaults to a file that was read, and checks it.
+func (f File) complete(overrides []string) (File, error) {
 	for _, o := range overrides {
 		if err := f.Set(o); err != nil {
 			return File{}, err

@@ -52,7 +52,7 @@ func (f *File) setModel(name string, layers []Layer) {
 	if f.Name == f.Model {
 		f.Name = name
 	}
-	f.Model, f.Layers = name, layers
+	f.Model, f.Layers, f.defaultModel = name, layers, false
 }
 
 func customKey(path, kind string, get func(*File) any, set func(*File, ast.Node) error, check func(*File) error, meaning string) key {

@@ -10,7 +10,7 @@ import (
 // meaning. The reference of job files is made from it.
 var keys = []key{
 	textKey("name", func(f *File) *string { return &f.Name }, checkName, "name of the job: lower-case letters, digits, dots, dashes and underscores").or("the model's name"),
-	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "a model by name, such as resnet18 or vgg11/4").or("required, or model.layers"),
+	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "a model by name, such as resnet18 or vgg11/4").or("required, or model.layers, or as published weights say"),
 	boolKey("model.auxiliary", func(f *File) *bool { return &f.Auxiliary }, "also train the model's auxiliary classifiers"),
 	textKey("model.init", func(f *File) *string { return &f.Init }, func(f *File) error { return checkInit(f.Init) }, "initial weights; auto is the model's own method, else Xavier's").of(inits...).or(byModel(InitAuto)),
 	customKey("model.layers", "list of layers", nil, setLayers, checkLayers, "the network, layer by layer; the last layer gives one value for each class"),
@@ -103,7 +103,8 @@ var keys = []key{
 	textKey("schedule.start.manifest", func(f *File) *string { return &f.Schedule.Start.Manifest }, noCheck, "written by train --resume: the digest of that state's manifest"),
 	wholeKey("schedule.start.missed", func(f *File) *int { return &f.Schedule.Start.Missed }, -maxCount, maxCount, "written by train --resume: earlier training steps that Adam's moments have not seen"),
 	pathKey("schedule.start.run", func(f *File) *string { return &f.Schedule.Start.Run }, noCheck, "written by train --resume: the run that the job continues"),
-	pathKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom, "weights to start from: a file, a run's folder or a cluster's job"),
+	pathKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom, "weights to start from: a file, a folder, a cluster's job, or ORG/NAME[@REVISION] on Hugging Face; a config.json chooses model and input"),
+	boolKey("model.pretrained", func(f *File) *bool { return &f.Pretrained }, "starts from the model's pinned weights, which the client downloads"),
 	textKey("model.weights_key", func(f *File) *string { return &f.Weights.Key }, checkWeightsKey, "chooses a network in a file of weights that has several, by its key or its prefix").or("the average, else the only one that fits"),
 	boolKey("model.weights_partial", func(f *File) *bool { return &f.Weights.Partial }, "accepts weights that leave main layers random"),
 	customKey("model.freeze", "list of names", nil, setFreeze, func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }, "layers, blocks or patterns such as bn* that are not trained; backbone is all but the last layer with weights"),

@@ -65,7 +65,7 @@ var absent = []struct{ names, remedy string }{
 	{"valsplit validationsplit testsize valsize validationfraction", "a tenth of each class is set aside where a data set has no test examples; `coordinator data import --validation` takes another part"},
 	{"testbatchsize evalbatchsize valbatchsize perdeviceevalbatchsize", "the test needs no batch size: leave it out"},
 	{"dropout dropoutrate activation", "it belongs to a layer: list the network's layers as examples/network.yaml does"},
-	{"pretrained finetune", "name a file of weights, a run or a job in model.weights, or with --weights"},
+	{"finetune", "start from published weights with model.pretrained or --pretrained, or from others with model.weights or --weights"},
 	{"outputdir outdir savedir logdir checkpointdir rundir", "name the run's folder with `coordinator train --out FOLDER`"},
 	{"train training trainer hyperparameters hparams params config", "write its keys without indentation, as examples/lenet.yaml does"},
 }

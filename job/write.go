@@ -78,7 +78,7 @@ func (f File) writeData(line func(format string, args ...any)) {
 
 // writeModel writes only the model's name if all else has its default.
 func (f File) writeModel(line func(format string, args ...any)) {
-	if !f.Auxiliary && f.Init == InitAuto && f.Weights.none() && len(f.Layers) == 0 {
+	if !f.Auxiliary && f.Init == InitAuto && f.Weights.none() && !f.Pretrained && len(f.Layers) == 0 {
 		line("model: %s", quoted(f.Model))
 		return
 	}
@@ -89,6 +89,9 @@ func (f File) writeModel(line func(format string, args ...any)) {
 	line("  auxiliary: %t", f.Auxiliary)
 	if f.Init != InitAuto {
 		line("  init: %s", f.Init)
+	}
+	if f.Pretrained && f.Weights.From == "" {
+		line("  pretrained: true")
 	}
 	f.Weights.write(line)
 	if len(f.Layers) > 0 {

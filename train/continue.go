@@ -100,11 +100,12 @@ func (p *previousRun) extended(overrides []string) (job.File, error) {
 			return file, err
 		}
 	}
-	other := file.Weights.From != p.file.Weights.From
+	other := file.Weights.From != p.file.Weights.From || file.Pretrained && file.Weights.From == ""
+	file.Pretrained = false
 	file.Weights = job.Weights{Freeze: file.Weights.Freeze} // the state replaces given weights
 	switch {
 	case other:
-		return file, fmt.Errorf("--resume continues with the weights of %s: leave out --weights or --resume", platform.Quote(p.run))
+		return file, fmt.Errorf("--resume continues with the weights of %s: leave out --weights and --pretrained, or --resume", platform.Quote(p.run))
 	case !names(overrides, "epochs"):
 		return file, fmt.Errorf("%s has trained %d epochs: give the total of the new job with --epochs, for example --epochs %d", platform.Quote(p.run), p.epochs, 2*p.epochs)
 	case file.Epochs <= p.epochs:

@@ -16,7 +16,7 @@ var denseNet121 = Model{
 	Doc:      "DenseNet (2017) with 121 layers, as in torchvision; 224×224 images",
 	Defaults: batchNormalised(0.1, 20),
 	Input:    imageNet,
-	Names:    Names{Renames: []Rename{{`(denselayer\d+\.(?:norm|conv))\.([12])$`, "$1$2"}}}, // in the published weights
+	Names:    Names{Timm: "densenet121", Renames: []Rename{{`(denselayer\d+\.(?:norm|conv))\.([12])$`, "$1$2"}}}, // in the published weights
 	Layers: func(classes int) nn.Chain {
 		return nn.Chain{
 			named("features", block(

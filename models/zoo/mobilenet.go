@@ -13,7 +13,7 @@ var mobileNetV2 = Model{
 	Doc:      "MobileNetV2 (2018) with depthwise convolutions, as in torchvision; 224×224 images",
 	Defaults: batchNormalised(0.1, 20),
 	Input:    imageNet,
-	Names: Names{First: "conv_stem", Order: []Rename{ // timm's
+	Names: Names{Timm: "mobilenetv2_100", First: "conv_stem", Order: []Rename{ // timm's
 		{`^(conv_stem|bn1)$`, "0"},
 		{`^(conv_head|bn2)$`, "2"},
 		{`^(blocks\.0\.0\.conv)_pw$`, "${1}3"},

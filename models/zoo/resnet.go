@@ -11,9 +11,15 @@ import (
 // columns of table 1, each the number of blocks with 64, 128, 256 and 512 channels, and the
 // networks of section 4.2. Names and initial weights are torchvision's.
 var (
-	resNet18 = resNet(18, batchNormalised(0.2, 2), basic, 2, 2, 2, 2)
-	resNet34 = resNet(34, batchNormalised(0.2, 2), basic, 3, 4, 6, 3)
-	resNet50 = resNet(50, batchNormalised(0.05, 20), bottleneck, 3, 4, 6, 3)
+	resNet18 = resNet(18, batchNormalised(0.2, 2), basic, 2, 2, 2, 2).published("resnet18", "resnet basic [2 2 2 2] [64 128 256 512]", Pin{
+		Repository: "timm/resnet18.a1_in1k", Commit: "491b427b45c94c7fb0e78b5474cc919aff584bbf", Licence: "apache-2.0",
+		SHA256: "80c49dee3da4822c009c5a7fe591e9223c5a2cfcf95a4067ca4dfb5a7b89c612",
+	})
+	resNet34 = resNet(34, batchNormalised(0.2, 2), basic, 3, 4, 6, 3).published("resnet34", "resnet basic [3 4 6 3] [64 128 256 512]", Pin{})
+	resNet50 = resNet(50, batchNormalised(0.05, 20), bottleneck, 3, 4, 6, 3).published("resnet50", "resnet bottleneck [3 4 6 3] [256 512 1024 2048]", Pin{
+		Repository: "timm/resnet50.a1_in1k", Commit: "767268603ca0cb0bfe326fa87277f19c419566ef", Licence: "apache-2.0",
+		SHA256: "773525d5821de224f8f30c33377b7a795d7863e08522698200d3217d3f2a41bb",
+	})
 
 	resNet20, resNet32, resNet56 = cifarResNet(3), cifarResNet(5), cifarResNet(9)
 )

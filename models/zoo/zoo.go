@@ -49,6 +49,8 @@ type Model struct {
 	Defaults Defaults
 	HardData Defaults // replaces Defaults for colour images and small data sets, unless it is zero
 	Names    Names
+
+	Pretrained Pin // zero if the model has no pinned weights
 }
 
 // Defaults are the settings with which a network learns in the default number of epochs. The
@@ -85,6 +87,10 @@ func batchNormalised(lr, clip float32) Defaults {
 // Names says how other programs name a model's layers. Package weights applies Renames and Order
 // to every file, since it may load a file into another network than the one it was made for.
 type Names struct {
+	// Timm is the network's architecture in timm's config.json. Transformers describes it as
+	// Transformers' config.json does: type, block, depths and widths. Each is "" unless that
+	// network computes the same as this one.
+	Timm, Transformers string
 	// Sections says that torchvision names the numbered layers features.N and classifier.N.
 	Sections bool
 	// Renames turn other names into torchvision's.

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/internal/cli"
+	"convoy/models/zoo"
 )
 
 // setting is a flag that sets a key of the job file. The job file's own reader parses its
@@ -36,7 +37,8 @@ func settings() []*setting {
 	return []*setting{
 		{flag: "model", key: "model", kind: "name", usage: "network to train (default lenet-relu)"},
 		{flag: "auxiliary", key: "model.auxiliary", kind: "bool", usage: "train the model's auxiliary classifiers too"},
-		{flag: "weights", key: "model.weights", kind: "source", usage: "start from the weights in a .safetensors or .pt file, a run's folder or a cluster's job"},
+		{flag: "weights", key: "model.weights", kind: "source", usage: "start from the weights in a .safetensors or .pt file, a folder, a cluster's job, or ORG/NAME on Hugging Face"},
+		{flag: "pretrained", key: "model.pretrained", kind: "bool", usage: "download the model's published weights, and start from them (default model " + zoo.DefaultPretrained + ")"},
 		{flag: "weights-key", key: "model.weights_key", kind: "key", usage: "network to take from a file of weights that has several, such as teacher"},
 		{flag: "freeze", key: "model.freeze", kind: "layers", usage: "layers that are not trained, with commas between them; backbone means all but the last"},
 		{flag: "data", key: "data", kind: "name", usage: "data set by name, or its folder (default digits, which is built in, unless the job file has one)"},

@@ -23,6 +23,9 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	if err := m.TooLarge(f.Data.Window, data.MaxResidentBytes); err != nil {
 		return f, job.Recipe{}, f.Errorf("data", "data set %q: %w", f.Data.Name, err)
 	}
+	if f.Model == "" {
+		return f, job.Recipe{}, f.Errorf("model.weights", "the job names no model, and only a client reads it from model.weights: submit the job with `coordinator job submit`")
+	}
 	f.ApplyDefaults(m.ForRecipe())
 	r := f.Recipe(m.ForRecipe())
 	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {

@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/jobs/resolve"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/weights"
 )
@@ -68,8 +66,8 @@ func (s Sweep) Close() {
 
 // Resolve opens the data set of f and checks that the job can be trained. It loads no weights.
 func (o Opener) Resolve(ctx context.Context, f job.File) (j Job, err error) {
-	if _, err := resolve.Model(f); err != nil {
-		return j, failure.Usage(err)
+	if f, err = o.Configure(ctx, f); err != nil {
+		return j, err
 	}
 	if j.Set, err = o.Data(ctx, &f); err != nil {
 		return j, interruption(ctx, err)
@@ -83,11 +81,12 @@ func (o Opener) Resolve(ctx context.Context, f job.File) (j Job, err error) {
 // Job is Resolve for a job that will be submitted: it also loads the weights that the job starts
 // from.
 func (o Opener) Job(ctx context.Context, f job.File) (Job, error) {
-	if _, err := resolve.Model(f); err != nil {
-		return Job{}, failure.Usage(err)
-	}
 	c := newCache(o)
-	j, err := c.job(ctx, f)
+	g, err := c.configure(ctx, &f)
+	if err != nil {
+		return Job{}, err
+	}
+	j, err := c.job(ctx, f, g)
 	if err != nil {
 		return j, c.abandon(ctx, err)
 	}
@@ -96,15 +95,22 @@ func (o Opener) Job(ctx context.Context, f job.File) (Job, error) {
 
 // Sweep is Job for each trial.
 func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
-	for i, t := range s.Trials { // before the data sets, which can take minutes
-		if _, err := resolve.Model(t.File); err != nil {
-			return Sweep{}, failure.Usage(s.InTrial(i, err))
-		}
-	}
 	opened, c := Sweep{Sweep: s}, newCache(o)
 	opened.Trials = slices.Clone(s.Trials)
-	for i, t := range s.Trials {
-		j, err := c.job(ctx, t.File)
+	var givens []*given
+	for i := range opened.Trials { // before the data sets, which can take minutes
+		f := &opened.Trials[i].File
+		g, err := c.configure(ctx, f)
+		if err != nil {
+			return Sweep{}, s.InTrial(i, err)
+		}
+		givens = append(givens, g)
+		if opened.Name = cmp.Or(opened.Name, f.Name); s.Name == "" && opened.Name != f.Name { // the weights have chosen the models
+			opened.Name = "sweep"
+		}
+	}
+	for i, t := range opened.Trials {
+		j, err := c.job(ctx, t.File, givens[i])
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return Sweep{}, c.abandon(ctx, s.InTrial(i, err))
 		}
@@ -125,15 +131,15 @@ func interruption(ctx context.Context, err error) error {
 // cache opens jobs. What several of them share is read, held and noted only once.
 type cache struct {
 	Opener
-	data    map[DataKey]Job            // the first job with these settings
-	weights map[string]*weights.Source // by model.weights
-	sets    map[string]*data.Set       // by the digest of their manifest
-	blobs   map[string]*data.Blob      // loaded weights, likewise
+	data    map[DataKey]Job       // the first job with these settings
+	weights map[string]*given     // by model.weights
+	sets    map[string]*data.Set  // by the digest of their manifest
+	blobs   map[string]*data.Blob // loaded weights, likewise
 	noted   map[string]bool
 }
 
 func newCache(o Opener) *cache {
-	return &cache{o, map[DataKey]Job{}, map[string]*weights.Source{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[string]bool{}}
+	return &cache{o, map[DataKey]Job{}, map[string]*given{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[string]bool{}}
 }
 
 // abandon closes what was opened before err.
@@ -155,26 +161,16 @@ func DataKeyOf(f job.File) DataKey {
 	return DataKey{f.Data.Name, f.Data.Dir, f.Data.TestSplit, f.Input.Height, f.Input.Width}
 }
 
-func (c *cache) job(ctx context.Context, f job.File) (Job, error) {
+// job opens a job that is configured. g is nil if it has no weights.
+func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 	var given *weights.Source
-	if from := f.Weights.From; from != "" { // before the data set, which can take minutes
-		path, missing := findPath(&f, from, "model.weights")
-		if missing != nil {
-			if j, ok := c.withStoredWeights(ctx, f); ok {
-				c.notes(fmt.Sprintf("%s is not on this machine: the job starts from the copy of its weights in the run's folder", platform.Quote(from)))
-				return j, nil
-			}
+	if g != nil { // before the data set, which can take minutes
+		stored, err := c.read(ctx, &f, g)
+		if err != nil {
+			return Job{}, weightsError(ctx, &f, err)
 		}
-		var err error
-		switch f.Weights.From = cmp.Or(path, from); {
-		case c.weights[from] != nil:
-		case missing == nil:
-			c.weights[from], err = weights.Open(path)
-		default:
-			c.weights[from], err = c.weightsOfJob(ctx, from, missing)
-		}
-		if given = c.weights[from]; err != nil {
-			return Job{}, failure.Usage(f.Errorf("model.weights", "%w", err))
+		if given = g.source; stored != nil {
+			return *stored, nil
 		}
 	}
 	set, err := c.dataOf(ctx, &f)

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,9 +11,38 @@ import (
 	"convoy/client"
 	"convoy/internal/inspect"
 	"convoy/internal/runs"
+	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/weights"
 )
+
+const wantWeights = "name a .safetensors or .pt file, the folder of a run or of a downloaded model, a cluster's job, or a repository of Hugging Face such as timm/resnet18.a1_in1k"
+
+// read sets g.source. If the weights are gone and f is the job file of a run, it returns that job
+// instead.
+func (c *cache) read(ctx context.Context, f *job.File, g *given) (stored *Job, err error) {
+	from, path, missing := f.Weights.From, g.path, g.missing
+	f.Weights.From = cmp.Or(path, from)
+	if g.source != nil {
+		return nil, nil
+	}
+	if g.model != nil {
+		path, missing = c.published(ctx, g)
+	}
+	if missing == nil {
+		g.source, err = weights.Open(path)
+		return nil, err
+	}
+	if j, ok := c.withStoredWeights(ctx, *f); ok {
+		c.notes(fmt.Sprintf("%s is not on this machine: the job starts from the copy of its weights in the run's folder", platform.Quote(from)))
+		return &j, nil
+	}
+	if g.model != nil || !MayBeJob(from) {
+		return nil, missing
+	}
+	g.source, err = c.weightsOfJob(ctx, from, missing)
+	return nil, err
+}
 
 // withStoredWeights opens the job file of a run with the weights in the run's folder. It fails if a
 // setting has changed that they depend on.
@@ -23,7 +53,10 @@ func (o Opener) withStoredWeights(ctx context.Context, f job.File) (j Job, ok bo
 	}
 	j, err = o.Resolve(ctx, f)
 	j.Initial = blob
-	return j, err == nil && j.Recipe.LoadedFor() == f.Weights.Loaded.For
+	if ok = err == nil && j.Recipe.LoadedFor() == f.Weights.Loaded.For; !ok {
+		j.Close()
+	}
+	return j, ok
 }
 
 var jobName = regexp.MustCompile(`^[a-z0-9._-]+$`)
@@ -34,8 +67,8 @@ func MayBeJob(name string) bool { return jobName.MatchString(name) && !runs.IsPa
 // weightsOfJob downloads the weights of a cluster's job, or of a sweep's winner. missing says
 // where no file of that name is.
 func (o Opener) weightsOfJob(ctx context.Context, name string, missing error) (s *weights.Source, err error) {
-	if o.Cluster == nil || !MayBeJob(name) {
-		return nil, fmt.Errorf("%w: name a .safetensors or .pt file, the folder of a run, or a cluster's job", missing)
+	if o.Cluster == nil {
+		return nil, fmt.Errorf("%w: %s", missing, wantWeights)
 	}
 	err = o.Cluster(func(cl *client.Client) (err error) {
 		finder := runs.Finder{Note: o.note, Dial: func() (*client.Client, error) { return cl, nil }}
@@ -43,7 +76,7 @@ func (o Opener) weightsOfJob(ctx context.Context, name string, missing error) (s
 		return errors.Join(err, finder.Close())
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w, and no weights of such a job in the cluster (%s names it): %w", missing, client.AddressVariable, err)
+		return nil, fmt.Errorf("%w, and no weights of such a job in the cluster (%s names it; a repository of Hugging Face is written ORG/NAME): %w", missing, client.AddressVariable, err)
 	}
 	return s, nil
 }

@@ -32,7 +32,7 @@ type submitFlags struct {
 
 // attach adds the flags to a command that has its RunE.
 func (f *submitFlags) attach(c *cobra.Command, dryRunUsage, watchUsage string) {
-	f.settings.Flags(c.Flags(), inputs.DataSettings...)
+	f.settings.Flags(c.Flags(), append([]string{"pretrained", "weights"}, inputs.DataSettings...)...)
 	progress.Flag(c)
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, dryRunUsage)
 	c.Flags().BoolVar(&f.watching, "watch", false, watchUsage)

@@ -157,6 +157,9 @@ func (s *summaryFlags) model(c *cobra.Command, name string) (models.Model, error
 // ofJobFile opens the job's data only if the flags do not describe it.
 func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, error) {
 	f, err := source.ReadJobFile(path, nil)
+	if err == nil {
+		f, err = source.Opener{}.Configure(c.Context(), f)
+	}
 	if err != nil {
 		return models.Model{}, err
 	}

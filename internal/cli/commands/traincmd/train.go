@@ -25,9 +25,6 @@ import (
 	"convoy/train"
 )
 
-// defaultJob is the job that `train` runs without flags.
-const defaultJob = "model: lenet-relu\ndata: digits\n"
-
 // trainFlags are the flags of `train`.
 type trainFlags struct {
 	settings         inputs.Settings
@@ -53,7 +50,8 @@ immediately. The bits of the model depend only on the recipe: neither --workers
 nor --threads changes them.`,
 		Example: `  coordinator train
   coordinator train --data photos --resize 64 --epochs 10
-  coordinator train --model resnet18 --weights resnet18.pt --data photos
+  coordinator train --data photos --pretrained
+  coordinator train --data photos --weights timm/resnet50.a1_in1k
   coordinator train --workers 4 --out runs/four -o json
   coordinator train --sweep examples/sweep.yaml
   coordinator train --resume runs/four`,
@@ -141,7 +139,7 @@ func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Resu
 	case f.jobFile != "":
 		file, err = source.ReadJobFile(f.jobFile, overrides)
 	default:
-		file, err = job.Parse([]byte(defaultJob), "command line", overrides...)
+		file, err = job.ParseOverrides(overrides...)
 	}
 	if err != nil {
 		return nil, failure.Usage(err)
