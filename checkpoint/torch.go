@@ -46,37 +46,37 @@ type torchZip struct {
 	left  allowance
 }
 
-func readTorchZip(f io.ReaderAt, size int64) (Weights, error) {
+func readTorchZip(f io.ReaderAt, size int64) ([]Network, error) {
 	archive, err := zip.NewReader(f, size)
 	if err != nil {
-		return Weights{}, errTorch
+		return nil, errTorch
 	}
 	z := torchZip{map[string]*zip.File{}, allowanceOf(size)}
 	for _, file := range archive.File {
 		_, name, _ := strings.Cut(file.Name, "/")
 		if z.files[name] != nil && name == "data.pkl" {
-			return Weights{}, errors.New("a ZIP archive of several models: " + wantWeights)
+			return nil, errors.New("a ZIP archive of several models: " + wantWeights)
 		}
 		z.files[name] = file
 	}
 	switch {
 	case z.files["data.pkl"] == nil:
-		return Weights{}, errors.New("a ZIP archive that torch.save did not write: " + wantWeights)
+		return nil, errors.New("a ZIP archive that torch.save did not write: " + wantWeights)
 	case z.files["constants.pkl"] != nil:
-		return Weights{}, errors.New("a TorchScript program: save its weights with torch.save(torch.jit.load(FILE).state_dict(), NEW)")
+		return nil, errors.New("a TorchScript program: load it with the PyTorch that wrote it, and save its state_dict() with torch.save")
 	}
 	if order, err := z.read("byteorder"); err == nil && string(order) != "little" { // older files do not say it
-		return Weights{}, errors.New("a big-endian machine wrote it: load it in PyTorch and save it as safetensors")
+		return nil, errors.New("a big-endian machine wrote it: load it in PyTorch and save it as safetensors")
 	}
 	b, err := z.read("data.pkl")
 	if err != nil {
-		return Weights{}, err
+		return nil, err
 	}
 	p, err := pickle.Read(b)
 	if err != nil {
-		return Weights{}, err
+		return nil, err
 	}
-	return torchWeights(p.Value, size, func(key string) ([]byte, error) { return z.read("data/" + key) })
+	return torchNetworks(p.Value, size, func(key string) ([]byte, error) { return z.read("data/" + key) })
 }
 
 func (z *torchZip) read(name string) ([]byte, error) {
@@ -101,22 +101,22 @@ func (z *torchZip) read(name string) ([]byte, error) {
 	return b, nil
 }
 
-func readTorchLegacy(f io.ReaderAt, size int64) (Weights, error) {
+func readTorchLegacy(f io.ReaderAt, size int64) ([]Network, error) {
 	head, err := readAt(f, 0, min(size, maxPickle))
 	if err != nil {
-		return Weights{}, err
+		return nil, err
 	}
 	var pickles [5]pickle.Pickle
 	var at int64
 	for i := range pickles {
 		if pickles[i], err = pickle.Read(head[at:]); err != nil {
-			return Weights{}, err
+			return nil, err
 		}
 		at += int64(pickles[i].Len)
 	}
 	keys, is := pickles[4].Value.(*pickle.List)
 	if !is {
-		return Weights{}, errTorch
+		return nil, errTorch
 	}
 	storages := map[string]storage{}
 	for _, r := range pickles[3].References {
@@ -130,44 +130,62 @@ func readTorchLegacy(f io.ReaderAt, size int64) (Weights, error) {
 		s, found := storages[key]
 		count, err := readAt(f, at, 8)
 		if at += 8; err != nil || !found {
-			return Weights{}, errTorch
+			return nil, errTorch
 		}
 		n, each := little.Uint64(count), int64(s.elementBytes())
 		if each == 0 { // the later storages cannot be found
-			return Weights{}, fmt.Errorf("it has values in a %.80q: convert them to float32", s.class)
+			return nil, fmt.Errorf("it has values in a %.80q: convert them to float32", s.class)
 		}
 		if n > uint64((size-at)/each) {
-			return Weights{}, errTorch
+			return nil, errTorch
 		}
 		places[key] = [2]int64{at, int64(n) * each}
 		at += int64(n) * each
 	}
-	return torchWeights(pickles[3].Value, size, func(key string) ([]byte, error) { return readAt(f, places[key][0], places[key][1]) })
+	return torchNetworks(pickles[3].Value, size, func(key string) ([]byte, error) { return readAt(f, places[key][0], places[key][1]) })
 }
 
-// torchWeights returns the tensors of the state_dict in a pickle's value. read returns the
+// torchNetworks returns the tensors of the state_dicts in a pickle's value. read returns the
 // bytes of a storage; size is the file's.
-func torchWeights(value any, size int64, read func(key string) ([]byte, error)) (Weights, error) {
-	entries, err := stateDict(value)
+func torchNetworks(value any, size int64, read func(key string) ([]byte, error)) ([]Network, error) {
+	dicts, err := stateDicts(value)
 	if err != nil {
-		return Weights{}, err
+		return nil, err
 	}
-	w, left, storages := Weights{Ordered: true}, allowanceOf(size), map[string][]byte{}
-	for _, e := range entries {
+	r, networks := tensorReader{read, allowanceOf(size), map[string][]byte{}}, make([]Network, len(dicts))
+	for i, d := range dicts {
+		networks[i] = Network{Key: strings.Join(d.path, "."), Usual: i == 0 && d.usual}
+		if networks[i].Weights, err = r.weights(d.tensors); err != nil {
+			return nil, err
+		}
+	}
+	return networks, nil
+}
+
+// tensorReader reads the tensors of one file, which may share storages.
+type tensorReader struct {
+	read     func(key string) ([]byte, error)
+	left     allowance
+	storages map[string][]byte
+}
+
+func (r *tensorReader) weights(tensors []item) (Weights, error) {
+	w := Weights{Ordered: true}
+	for _, e := range tensors {
 		v, err := viewOf(e.value)
 		if errors.As(err, new(unconvertible)) {
-			if err := left.take(container); err != nil {
+			if err := r.left.take(container); err != nil {
 				return w, err
 			}
 			w.Unread = append(w.Unread, Unread{e.key, v.dims, len(w.Tensors), err})
 			continue
 		}
-		if err == nil && storages[v.key] == nil {
-			storages[v.key], err = read(v.key)
+		if err == nil && r.storages[v.key] == nil {
+			r.storages[v.key], err = r.read(v.key)
 		}
 		var values []float32
 		if err == nil {
-			values, err = v.values(storages[v.key], &left)
+			values, err = v.values(r.storages[v.key], &r.left)
 		}
 		if err != nil {
 			return w, fmt.Errorf("tensor %q: %w", e.key, err)

@@ -2,7 +2,6 @@ package checkpoint
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,10 +11,11 @@ import (
 // modelKeys are the keys under which training scripts save a state_dict, by preference.
 var modelKeys = []string{"state_dict", "model_state_dict", "model_state", "model", "net", "network", "module", "weights"}
 
-// Bounds of the search for a state_dict. A pickle's dictionaries can contain themselves.
+// Bounds of the search for state_dicts. A pickle's dictionaries can contain themselves.
 const (
-	maxNesting = 4
-	maxKeys    = 64
+	maxNesting  = 4
+	maxNetworks = 64
+	maxVisited  = 1 << 21 // entries
 )
 
 var errWholeModel = errors.New("it has a whole pickled model, which only its Python code can load: save the weights with torch.save(model.state_dict(), FILE)")
@@ -26,61 +26,84 @@ type item struct {
 	value any
 }
 
-// stateDict returns the network's tensors in a saved value.
-func stateDict(v any) ([]item, error) {
-	for range maxNesting {
-		if isModule(v) {
-			return nil, errWholeModel
-		}
-		items := itemsOf(v)
-		if inner := underModelKey(items); inner != nil {
-			v = inner
-			continue
-		}
-		var holders []string
-		for _, e := range items[:min(len(items), maxKeys)] {
-			if isModule(e.value) || len(tensorsIn(itemsOf(e.value))) > 0 {
-				holders, v = append(holders, e.key), e.value
-			}
-		}
-		tensors := tensorsIn(items)
-		switch ofLayers := slices.ContainsFunc(tensors, func(e item) bool { return strings.Contains(e.key, ".") }); {
-		case ofLayers, len(tensors) > 0 && len(holders) == 0:
-			return tensors, nil
-		case len(holders) > 1:
-			return nil, fmt.Errorf("it has weights under each of the keys %.40q: save one of them with torch.save(torch.load(FILE)[KEY], NEW)", holders)
-		}
+// stateDict is a dictionary of a network's tensors.
+type stateDict struct {
+	path    []string // the keys that lead to it
+	usual   bool     // all of them are modelKeys
+	tensors []item
+}
+
+// search looks for the state_dicts in a saved value.
+type search struct {
+	found   []stateDict
+	module  bool // there is a torch.nn.Module
+	visited int
+	known   map[any][]item
+}
+
+// stateDicts returns the dictionaries of tensors in a saved value, those under modelKeys first.
+func stateDicts(v any) ([]stateDict, error) {
+	s := search{known: map[any][]item{}}
+	switch s.visit(v, nil, true); {
+	case len(s.found) > 0:
+		return s.found, nil
+	case s.module:
+		return nil, errWholeModel
 	}
 	return nil, errors.New("it has no dictionary of tensors: " + wantWeights)
 }
 
-func underModelKey(items []item) any {
+func (s *search) visit(v any, path []string, usual bool) {
+	if len(path) > maxNesting || s.visited > maxVisited || isTensor(v) {
+		return
+	}
+	if call, is := v.(*pickle.Call); is && slices.ContainsFunc(s.items(call.State), func(e item) bool { return e.key == "_modules" }) {
+		s.module = true
+		return
+	}
+	items, before := s.items(v), len(s.found)
+	under := func(key string) []string { return append(slices.Clip(path), key) }
 	for _, key := range modelKeys {
-		i := slices.IndexFunc(items, func(e item) bool { return e.key == key })
-		if i < 0 {
-			continue
+		if i := slices.IndexFunc(items, func(e item) bool { return e.key == key }); i >= 0 {
+			s.visit(items[i].value, under(key), usual)
 		}
-		inner := itemsOf(items[i].value)
-		if len(tensorsIn(inner)) > 0 || slices.ContainsFunc(inner, func(e item) bool { return slices.Contains(modelKeys, e.key) }) {
-			return items[i].value
+	}
+	tensors := slices.DeleteFunc(slices.Clone(items), func(e item) bool { return !isTensor(e.value) })
+	if slices.ContainsFunc(tensors, func(e item) bool { return e.key == "weight" || strings.Contains(e.key, ".") }) {
+		s.add(stateDict{path, usual, tensors})
+	}
+	for _, e := range items {
+		if !slices.Contains(modelKeys, e.key) && !strings.HasPrefix(e.key, "optim") {
+			s.visit(e.value, under(e.key), false)
 		}
+	}
+	if len(s.found) == before && len(tensors) > 0 && !s.module && usual { // tensors of no layer
+		s.add(stateDict{path, usual, tensors})
+	}
+}
+
+func (s *search) add(d stateDict) {
+	if len(s.found) < maxNetworks {
+		s.found = append(s.found, d)
+	}
+}
+
+// items is itemsOf, but reads a dictionary once and counts each visit.
+func (s *search) items(v any) []item {
+	switch v.(type) {
+	case *pickle.Dict, *pickle.Call:
+		if _, known := s.known[v]; !known {
+			s.known[v] = itemsOf(v)
+		}
+		s.visited += len(s.known[v])
+		return s.known[v]
 	}
 	return nil
 }
 
-func tensorsIn(items []item) (tensors []item) {
-	for _, e := range items {
-		if call, is := e.value.(*pickle.Call); is && strings.HasPrefix(string(call.Function), "torch.") && strings.Contains(string(call.Function), "._rebuild_") {
-			tensors = append(tensors, e)
-		}
-	}
-	return tensors
-}
-
-// isModule reports whether v is a torch.nn.Module.
-func isModule(v any) bool {
+func isTensor(v any) bool {
 	call, is := v.(*pickle.Call)
-	return is && slices.ContainsFunc(itemsOf(call.State), func(e item) bool { return e.key == "_modules" })
+	return is && strings.HasPrefix(string(call.Function), "torch.") && strings.Contains(string(call.Function), "._rebuild_")
 }
 
 // itemsOf returns the entries of a dict or an OrderedDict whose keys are names.

@@ -53,43 +53,68 @@ const (
 // wantWeights says what users can name instead of a file without weights.
 const wantWeights = "name a .safetensors file, or one that torch.save(model.state_dict(), FILE) wrote"
 
-// ReadWeights reads a safetensors file or a file of torch.save, whatever its name is. It runs
-// nothing that the file names, and takes memory in proportion to the file's size. It converts
-// all values to float32, leaves out empty tensors and the optimizer's state, and lists those that it
-// cannot convert.
-func ReadWeights(path string) (w Weights, err error) {
-	if w, err = withFile(path, readWeights); err != nil {
-		return Weights{}, fmt.Errorf("weights %q: %w", path, err)
-	}
-	return w, nil
+// Network is one of a file's dictionaries of tensors. A safetensors file has one.
+type Network struct {
+	Weights
+	Key   string // the keys that lead to it, with dots between them; "" at the top of the file
+	Usual bool   // it is where training scripts save their model: at the top, or under a key such as state_dict
 }
 
-func readWeights(f io.ReaderAt, size int64) (Weights, error) {
+// ReadNetworks reads a safetensors file or a file of torch.save, whatever its name is. It returns
+// at least one network, and only the first can be the usual one. It runs nothing that the file
+// names, and takes memory in proportion to the file's size. It converts all values to float32,
+// leaves out empty tensors and the optimizer's state, and lists those that it cannot convert.
+func ReadNetworks(path string) ([]Network, error) {
+	networks, err := withFile(path, readNetworks)
+	if err != nil {
+		return nil, fmt.Errorf("weights %q: %w", path, err)
+	}
+	return networks, nil
+}
+
+// ReadWeights is ReadNetworks for a file's only network, or its usual one.
+func ReadWeights(path string) (w Weights, err error) {
+	networks, err := ReadNetworks(path)
+	if err != nil {
+		return w, err
+	}
+	if len(networks) == 1 || networks[0].Usual {
+		return networks[0].Weights, nil
+	}
+	var keys []string
+	for _, n := range networks {
+		keys = append(keys, n.Key)
+	}
+	return w, fmt.Errorf("weights %q: it has weights under each of the keys %.40q: ReadNetworks returns them all", path, keys)
+}
+
+func readNetworks(f io.ReaderAt, size int64) ([]Network, error) {
 	h, notSafetensors := readHeader(f, size)
 	if notSafetensors == nil {
-		return h.weights(f)
+		w, err := h.weights(f)
+		return []Network{{Weights: w, Usual: true}}, err
 	}
 	head, err := readAt(f, 0, min(size, 512))
 	switch {
 	case err != nil:
-		return Weights{}, err
+		return nil, err
 	case size == 0:
-		return Weights{}, errors.New("the file is empty: fetch or save it again")
+		return nil, errors.New("the file is empty: fetch or save it again")
 	case bytes.HasPrefix(head, []byte("PK\x03\x04")):
 		return readTorchZip(f, size)
 	case bytes.Contains(head[:min(size, 32)], []byte(torchMagic)):
 		return readTorchLegacy(f, size)
 	case bytes.HasPrefix(head[min(size, lengthSize):], []byte("{")):
-		return Weights{}, fmt.Errorf("an incomplete or damaged safetensors file (%.200q): fetch it again", notSafetensors)
+		return nil, fmt.Errorf("an incomplete or damaged safetensors file (%.200q): fetch it again", notSafetensors)
 	case bytes.HasPrefix(head[min(size, 257):], []byte("ustar")):
-		return Weights{}, errors.New("a tar archive: unpack it; if PyTorch 0.1 wrote it, load it in PyTorch and save it again")
+		return nil, errors.New("a tar archive: unpack it; if PyTorch 0.1 wrote it, load it in PyTorch and save it again")
 	}
 	for _, b := range beginnings {
 		if bytes.HasPrefix(head, []byte(b.magic)) {
-			return Weights{}, fmt.Errorf("the file is %s: %s", b.name, wantWeights)
+			return nil, fmt.Errorf("the file is %s: %s", b.name, wantWeights)
 		}
 	}
-	return Weights{}, errors.New("the file's format is unknown: " + wantWeights)
+	return nil, errors.New("the file's format is unknown: " + wantWeights)
 }
 
 // weights reads the tensors of a safetensors file.

@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -30,9 +31,17 @@ func samples(t testing.TB) map[string]string {
 	return files
 }
 
+func firstNetwork(file string) (Weights, error) {
+	networks, err := readNetworks(strings.NewReader(file), int64(len(file)))
+	if err != nil {
+		return Weights{}, err
+	}
+	return networks[0].Weights, nil
+}
+
 // weightsIn returns the shape and the values of each tensor as text.
 func weightsIn(file string) (map[string]string, error) {
-	w, err := readWeights(strings.NewReader(file), int64(len(file)))
+	w, err := firstNetwork(file)
 	texts := map[string]string{}
 	for _, t := range w.Tensors {
 		texts[t.Name] = fmt.Sprint([]int(t.Value.Shape()), t.Value.Float32s())
@@ -64,7 +73,7 @@ func TestReadWeights(t *testing.T) {
 func TestOddTensorsAreListed(t *testing.T) {
 	files := samples(t)
 	for name, unread := range map[string]int{"odd.safetensors": 2, "odd.pt": 5, "odd-legacy.pt": 5} {
-		w, err := readWeights(strings.NewReader(files[name]), int64(len(files[name])))
+		w, err := firstNetwork(files[name])
 		if err != nil || len(w.Unread) != unread || len(w.Tensors) != 1 || fmt.Sprint(w.Tensors[0].Value.Float32s()) != "[3 65535]" {
 			t.Errorf("%s: %+v, %v", name, w, err)
 		}
@@ -106,11 +115,37 @@ func TestWeightsOfPython2(t *testing.T) {
 	}
 }
 
+func TestSeveralNetworks(t *testing.T) {
+	if _, err := ReadWeights("testdata/weights/two.pt"); err == nil || !strings.Contains(err.Error(), `["student" "teacher"]`) {
+		t.Errorf("two networks: %v", err)
+	}
+	// A pickle of dictionaries: N is a network, { and } enclose one, and a word is a key.
+	pickled := func(text string) (p string) {
+		for word := range strings.FieldsSeq(text) {
+			p += cmp.Or(map[string]string{"N": python2[2 : len(python2)-1], "{": "}(", "}": "u"}[word], fmt.Sprintf("U%c%s", len(word), word))
+		}
+		return p + "."
+	}
+	for text, want := range map[string]string{
+		"{ state_dict_ema N optimizer { state N } state_dict N }": "state_dict true, state_dict_ema false, ",
+		"{ ema { model N } model { net N } }":                     "model.net true, ema.model false, ",
+		"{ model { student N teacher N } }":                       "model.student false, model.teacher false, ",
+	} {
+		file, got := zipped(t, "data.pkl", pickled(text), "data/0", "abc"), ""
+		networks, err := readNetworks(strings.NewReader(file), int64(len(file)))
+		for _, n := range networks {
+			got += fmt.Sprintf("%s %v, ", n.Key, n.Usual)
+		}
+		if got != want {
+			t.Errorf("%s: %s%v, want %s", text, got, err, want)
+		}
+	}
+}
+
 func TestRefusedWeights(t *testing.T) {
 	files := samples(t)
 	for name, c := range map[string]struct{ file, want string }{
 		"a whole model":     {files["module.pt"], "whole pickled model"},
-		"two models":        {files["two.pt"], `["student" "teacher"]`},
 		"strides of 0":      {files["greedy.pt"], "far more memory"},
 		"a flipped bit":     {strings.Replace(files["good.pt"], "\x00\x00\x30\x41", "\x01\x00\x30\x41", 1), "damaged"},
 		"compressed zeros":  {zipped(t, "data.pkl", python2, "data/0", strings.Repeat("\x00", 2<<20)), "far more memory"},
@@ -119,7 +154,7 @@ func TestRefusedWeights(t *testing.T) {
 		"a cycle":           {zipped(t, "data.pkl", "}q\x00U\x05modelh\x00s."), "no dictionary of tensors"},
 		"a call":            {zipped(t, "data.pkl", "cbuiltins\nprint\n)R."), "no dictionary of tensors"},
 		"big-endian":        {zipped(t, "data.pkl", python2, "byteorder", "big"), "big-endian"},
-		"TorchScript":       {zipped(t, "data.pkl", "", "constants.pkl", ""), "torch.jit.load"},
+		"TorchScript":       {zipped(t, "data.pkl", "", "constants.pkl", ""), "the PyTorch that wrote it"},
 		"Git LFS":           {"version https://git-lfs", "git lfs pull"},
 	} {
 		if _, err := weightsIn(c.file); err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), c.want) {
@@ -142,7 +177,7 @@ func FuzzWeights(f *testing.F) {
 		f.Add([]byte(file))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		w, err := readWeights(bytes.NewReader(b), int64(len(b)))
+		w, err := firstNetwork(string(b))
 		left := allowanceOf(int64(len(b)))
 		for _, x := range w.Tensors {
 			if n := len(x.Value.Float32s()); err == nil && (n != x.Value.Shape().TotalSize() || left.take(4*uint64(n)) != nil) {
