@@ -2,142 +2,237 @@ package weights
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 
-	"gorgonia.org/tensor"
-
 	"convoy/internal/text/printable"
+	"convoy/models"
 	"convoy/nn"
 )
 
-// report says what became of the layers of a network and of a file.
-type report struct {
-	taken                                  int
-	adapted, head, misfit, missing, unused []string
+// target is the network that gets weights, and what its job asks of them.
+type target struct {
+	net             *nn.Net
+	layers          []*layer
+	otherClasses    bool // the weights have other names for the classes
+	keepsStatistics bool
+	partial         bool // job.Weights.Partial
+	sketched        bool // only the main layers are certain
 }
 
-// fit copies the source's layers that fit into a network's params, and returns notes for the
-// user. classes are the names of the network's.
-func (s *Source) fit(net *nn.Net, params []float32, classes []string) ([]string, error) {
-	layers, file := layersOf(net, params), layersIn(s.Weights)
-	p, how, err := match(net, layers, file, s.Ordered)
+// sketch returns a model as a target for unknown data.
+func sketch(m models.Model) (_ target, ok bool) {
+	net, err := m.Build(2, m.Input, nn.Options{})
+	if err != nil {
+		return target{}, false
+	}
+	layers := layersOf(net, nil)
+	layers[0].anyChannels = true
+	return target{net: net, layers: layers, sketched: true}, true
+}
+
+// A plan says which layers of a target get which layers of a part of a file.
+type plan struct {
+	target
+	part
+	how    string
+	paired pairs
+	taken  pairs // those of paired that fit
+	size   int   // the values that they get
+
+	adapted, head, misfit, missing []string // for the notes
+}
+
+func planOf(t target, from part) (*plan, error) {
+	spell(from.file, from.prefix)
+	paired, how, err := match(t.net, t.layers, from.file, from.ordered)
 	if err != nil {
 		return nil, err
 	}
-	var r report
-	paired := map[*layer]bool{}
-	otherClasses := s.Classes != nil && !slices.Equal(s.Classes, classes)
-	for _, l := range layers {
-		from := p[l]
-		paired[from] = true
-		switch {
+	p := &plan{target: t, part: from, how: how, paired: paired, taken: pairs{}}
+	for _, l := range t.layers {
+		switch from := paired[l]; {
+		case t.sketched && !l.main:
 		case from == nil:
-			r.missing = append(r.missing, l.name)
-		case from.tensor("weight") != nil && slices.Equal(from.dims(), unknownDims): // it may fit
-			return nil, from.refuse(*from.tensor("weight"))
-		case l.head && (otherClasses || from.dims()[0] != net.Classes()):
-			r.head = append(r.head, l.name)
+			p.missing = append(p.missing, l.name)
+		case from.tensor("weight") != nil && slices.Equal(from.dims(), unknownDims): // it may fit, and usable refuses it
+			p.take(l, from)
+		case l.head && (t.otherClasses || from.dims()[0] != t.net.Classes()):
+			p.head = append(p.head, l.name)
 		case !l.fits(from):
-			r.misfit = append(r.misfit, fmt.Sprintf("%s (%s, given %s)", l.name, shape(l.dims()), shape(from.dims())))
+			p.misfit = append(p.misfit, fmt.Sprintf("%s (%s, given %s)", l.name, shape(l.dims()), shape(from.dims())))
 		default:
-			if err := r.take(l, from); err != nil {
-				return nil, err
+			p.take(l, from)
+		}
+	}
+	return p, nil
+}
+
+func (p *plan) take(l, from *layer) {
+	p.taken[l] = from
+	for _, to := range l.tensors {
+		a := from.tensor(to.name)
+		if a == nil {
+			p.missing = append(p.missing, l.fullName(to))
+			continue
+		}
+		p.size += to.len()
+		if len(a.dims) == 4 && len(to.dims) == 4 && a.dims[1] != to.dims[1] && !p.sketched {
+			p.adapted = append(p.adapted, fmt.Sprintf("%s (from %d to %d)", l.name, a.dims[1], to.dims[1]))
+		}
+	}
+}
+
+// maxNew is the share of the main layers' values that may be new, if they come last.
+const maxNew = 0.1
+
+// flaw says why the network would not start as the one that was trained. It returns "" if the
+// main layers get their weights.
+func (p *plan) flaw() string {
+	var all, absent int
+	var first, before *layer // the first main layer without weights, and one with weights after it
+	for _, l := range p.layers {
+		if !l.main {
+			continue
+		}
+		if all += l.size(); p.taken[l] == nil {
+			absent, first = absent+l.size(), cmp.Or(first, l)
+		} else if first != nil {
+			before = cmp.Or(before, l)
+		}
+	}
+	switch share := float64(absent) / float64(max(all, 1)); {
+	case len(p.taken) == 0:
+		return "all weights are random"
+	case share > maxNew:
+		return fmt.Sprintf("%d %% of the parameters before the classifier are random, from %s on", 100*absent/all, first.name)
+	case before != nil:
+		return fmt.Sprintf("%s is new, so the given layers after it get other inputs than in their training", first.name)
+	}
+	if l := p.withoutStatistics(); l != nil && p.keepsStatistics {
+		return l.name + " gets no running statistics, by which this job normalises (a state_dict has them, a network's parameters do not)"
+	}
+	return ""
+}
+
+// withoutStatistics returns the first batch normalisation that gets weights but no statistics.
+func (p *plan) withoutStatistics() *layer {
+	for _, l := range p.layers {
+		if from := p.taken[l]; from != nil && l.tensor("running_var") != nil && (from.tensor("running_mean") == nil || from.tensor("running_var") == nil) {
+			return l
+		}
+	}
+	return nil
+}
+
+// each calls do for the tensors that get values, until it fails.
+func (p *plan) each(do func(to array, from *layer, a array) error) error {
+	for _, l := range p.layers {
+		for _, to := range l.tensors {
+			if from := p.taken[l]; from != nil && from.tensor(to.name) != nil {
+				if err := do(to, from, *from.tensor(to.name)); err != nil {
+					return err
+				}
 			}
 		}
+	}
+	return nil
+}
+
+// usable returns an error if the plan takes values that are unread or impossible.
+func (p *plan) usable() error {
+	return p.each(func(_ array, from *layer, a array) error {
+		if a.unread != nil {
+			return fmt.Errorf("tensor %q: %w", from.fullName(a), a.unread)
+		}
+		return from.checkValues(a)
+	})
+}
+
+func (l *layer) checkValues(a array) error {
+	least := float32(-math.MaxFloat32)
+	if a.name == "running_var" {
+		least = 0
+	}
+	for _, v := range a.values {
+		switch {
+		case math.IsInf(float64(v), 0):
+			return fmt.Errorf("tensor %q has the value %v: its training diverged, or the value was too large for half precision; name an earlier checkpoint, or one in float32", l.fullName(a), v)
+		case !(v >= least):
+			return fmt.Errorf("tensor %q has the value %v: the file is damaged or its training diverged; name an earlier checkpoint", l.fullName(a), v)
+		}
+	}
+	return nil
+}
+
+// apply writes the values of a usable plan into the target's layers.
+func (p *plan) apply() error {
+	return p.each(func(to array, from *layer, a array) error {
+		if len(a.values) == len(to.values) {
+			copy(to.values, a.values)
+			return nil
+		}
+		adapt(to, a)
+		return from.checkValues(to) // a sum can overflow
+	})
+}
+
+// unused returns the names of the layers and tensors of file that no layer of the network is
+// paired with.
+func (p *plan) unused(file []*layer) (names []string) {
+	into := map[*layer]*layer{}
+	for to, from := range p.paired {
+		into[from] = to
 	}
 	for _, l := range file {
-		switch {
-		case paired[l]:
-		case l.name == "" || l.tensor("weight") == nil: // such as n_averaged, or a buffer of a whole block
-			for _, a := range l.tensors {
-				r.unused = append(r.unused, cmp.Or(l.fullName(a), `""`))
-			}
-		default:
-			r.unused = append(r.unused, l.name)
-		}
-	}
-	if r.taken == 0 || 2*r.taken < len(layers)-len(r.head) {
-		err := fmt.Errorf("only %d of the network's %d layers with weights fit: name the model that they were trained with, or rename them as `coordinator model summary` shows",
-			r.taken, len(layers))
-		for _, line := range r.lines() {
-			err = errors.Join(err, errors.New("  "+line))
-		}
-		return nil, err
-	}
-	return append([]string{fmt.Sprintf("%d of %d layers start from the given weights, matched by %s", r.taken, len(layers), how)}, r.lines()...), nil
-}
-
-// check returns an error if a Go program or a file gave tensors that layersIn cannot take.
-func (s *Source) check() error {
-	seen := map[string]bool{}
-	for _, t := range s.Tensors {
-		if v := t.Value; v == nil || v.Dtype() != tensor.Float32 || v.Dims() == 0 || v.IsMaterializable() {
-			return fmt.Errorf("tensor %q: want a contiguous array of float32", t.Name)
-		}
-		if seen[t.Name] {
-			return fmt.Errorf("tensor %q is given twice: save one of them", t.Name)
-		}
-		seen[t.Name] = true
-	}
-	return nil
-}
-
-// refuse returns the error for an unread tensor that the network needs.
-func (l *layer) refuse(a array) error { return fmt.Errorf("tensor %q: %w", l.fullName(a), a.unread) }
-
-// take copies a layer that fits.
-func (r *report) take(l, from *layer) error {
-	r.taken++
-	for _, to := range l.tensors {
-		switch a := from.tensor(to.name); {
-		case a == nil:
-			r.missing = append(r.missing, l.name+"."+to.name)
+		to := into[l]
+		if to == nil && l.name != "" && l.tensor("weight") != nil {
+			names = append(names, l.name)
 			continue
-		case a.unread != nil:
-			return from.refuse(*a)
-		case len(a.values) != len(to.values):
-			adapt(to, *a)
-			r.adapted = append(r.adapted, fmt.Sprintf("%s (from %d to %d)", l.name, a.dims[1], to.dims[1]))
-		default:
-			copy(to.values, a.values)
 		}
-		least := float32(-math.MaxFloat32)
-		if to.name == "running_var" {
-			least = 0
-		}
-		for _, v := range to.values {
-			if !(v >= least && v <= math.MaxFloat32) {
-				return fmt.Errorf("tensor %q has the value %v: the file is damaged or its training diverged; name an earlier checkpoint", from.fullName(to), v)
+		for _, a := range l.tensors { // such as n_averaged, or a buffer of a whole block
+			if to == nil || p.taken[to] != nil && to.tensor(a.name) == nil {
+				names = append(names, cmp.Or(l.fullName(a), `""`))
 			}
 		}
 	}
-	for _, a := range from.tensors {
-		if l.tensor(a.name) == nil {
-			r.unused = append(r.unused, from.fullName(a))
-		}
-	}
-	return nil
+	return names
 }
 
-func (r *report) lines() (lines []string) {
-	add := func(title string, names []string) {
-		const shown = 12
-		text := printable.Text(strings.Join(names[:min(len(names), shown)], ", "))
-		if len(names) > shown {
-			text += fmt.Sprintf(" and %d more", len(names)-shown)
-		}
-		if len(names) > 0 {
-			lines = append(lines, title+": "+text)
+// leavesConvolutions reports whether the part has convolutions that the network lacks.
+func (p *plan) leavesConvolutions() bool {
+	n := len(ofRank(p.file, 4))
+	for _, from := range p.paired {
+		if len(from.dims()) == 4 {
+			n--
 		}
 	}
-	add("adapted to the images' channels", r.adapted)
-	add("new, because the classes differ", r.head)
-	add("new, because the shapes differ", r.misfit)
-	add("new, because no weights are given", r.missing)
-	add("given, but not used", r.unused)
+	return n > 0
+}
+
+// lines lists the layers that are not simply taken. file has those that could have been.
+func (p *plan) lines(file []*layer) (lines []string) {
+	add := func(title string, names []string) {
+		if len(names) > 0 {
+			lines = append(lines, title+": "+listed(names))
+		}
+	}
+	add("adapted to the images' channels", p.adapted)
+	add("new, because the classes differ", p.head)
+	add("new, because the shapes differ", p.misfit)
+	add("new, because no weights are given", p.missing)
+	add("given, but not used", p.unused(file))
 	return lines
+}
+
+// listed formats the first of some names that come from a file.
+func listed(names []string) string {
+	const shown = 6
+	text := printable.Text(strings.Join(names[:min(len(names), shown)], ", "))
+	if len(names) > shown {
+		text += fmt.Sprintf(" and %d more", len(names)-shown)
+	}
+	return text
 }

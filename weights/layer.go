@@ -16,10 +16,12 @@ type layer struct {
 	spelled string // the name of a file's layer as torchvision has it
 
 	// These describe the layers of a network.
-	first     bool // a convolution that sees all channels of the image
-	head      bool // this and all later layers have an output for each class
-	whitens   bool
-	auxiliary bool
+	first       bool // a convolution that sees all channels of the image
+	anyChannels bool // their number is not known yet
+	main        bool // see markMain
+	head        bool // this and all later layers have an output for each class
+	whitens     bool
+	auxiliary   bool
 }
 
 // array is a tensor of a layer.
@@ -28,6 +30,14 @@ type array struct {
 	dims   []int
 	values []float32
 	unread error // why a file's tensor has no values
+}
+
+func (a array) len() int {
+	n := 1
+	for _, d := range a.dims {
+		n *= d
+	}
+	return n
 }
 
 // counter is a tensor of PyTorch's batch normalisation that no result depends on.
@@ -81,13 +91,24 @@ func tensorsOf(net *nn.Net, params []float32) (tensors []checkpoint.Named) {
 }
 
 // layersOf returns the layers of a network that have tensors. Their values are windows of
-// params.
-func layersOf(net *nn.Net, params []float32) []*layer {
+// params, unless that is nil.
+func layersOf(net *nn.Net, params []float32) (layers []*layer) {
 	infos := map[string]nn.Info{}
 	for _, i := range net.Layers() {
 		infos[i.Name] = i
 	}
-	layers, head := layersIn(checkpoint.Weights{Tensors: tensorsOf(net, params)}), true
+	for _, t := range net.Tensors() {
+		name, tensor := split(t.Name)
+		if len(layers) == 0 || layers[len(layers)-1].name != name {
+			layers = append(layers, &layer{name: name})
+		}
+		l, a := layers[len(layers)-1], array{name: tensor, dims: t.Dims}
+		if params != nil {
+			a.values = params[t.Offset:][:t.Len]
+		}
+		l.tensors = append(l.tensors, a)
+	}
+	head := true
 	for i, l := range slices.Backward(layers) {
 		dims := l.dims()
 		head = head && dims[0] == net.Classes()
@@ -95,7 +116,35 @@ func layersOf(net *nn.Net, params []float32) []*layer {
 		l.first = i == 0 && len(dims) == 4 && dims[1] == net.Input().C
 		head = head && len(dims) != 2 // nothing before a fully connected layer belongs to classes
 	}
+	markMain(layers)
 	return layers
+}
+
+// markMain marks the layers for which one takes given weights: all but the classifier. That is
+// the head, and the fully connected layers after the last convolution, which may depend on the
+// size of the images.
+func markMain(layers []*layer) {
+	own := slices.DeleteFunc(slices.Clone(layers), func(l *layer) bool { return l.head || l.auxiliary || l.whitens })
+	end := len(own)
+	for i, l := range slices.Backward(own) {
+		if rank := len(l.dims()); rank == 2 {
+			end = i
+		} else if rank == 4 {
+			own = own[:end]
+			break
+		}
+	}
+	for _, l := range own {
+		l.main = true
+	}
+}
+
+// size returns the number of the layer's values.
+func (l *layer) size() (n int) {
+	for _, a := range l.tensors {
+		n += a.len()
+	}
+	return n
 }
 
 func (l *layer) tensor(name string) *array {
@@ -138,7 +187,7 @@ func (l *layer) takes(to, from []int) bool {
 	switch {
 	case len(from) == 4 && len(to) == 2: // timm writes VGG's fully connected layers as convolutions
 		return to[0] == from[0] && to[1] == from[1]*from[2]*from[3]
-	case len(from) == 4 && len(to) == 4 && l.first && (from[1] == 1 || from[1] == 3):
+	case len(from) == 4 && len(to) == 4 && l.first && (from[1] == 1 || from[1] == 3 || l.anyChannels):
 		return to[0] == from[0] && slices.Equal(to[2:], from[2:])
 	}
 	return slices.Equal(to, from)

@@ -2,7 +2,6 @@ package weights
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 
@@ -40,10 +39,8 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	f.Weights.Loaded = job.Loaded{}
 	if s != nil {
 		f.Weights.From = cmp.Or(f.Weights.From, "(given by a program)")
-		f.ApplyDefaults(set.Manifest.ForRecipe()) // given weights have other defaults
-		if j.Notes, err = s.suit(&f, set.Manifest.Channels); err != nil {
-			return j, f.Errorf("model.weights", "%w", err)
-		}
+	} else if f.Weights.Key != "" {
+		return j, f.Errorf("model.weights_key", "model.weights_key chooses a network in a file of weights, but the job has none: name the file in model.weights")
 	}
 	if j.File, j.Recipe, err = resolve.Job(f, set.Manifest); err != nil || f.Schedule.Start != (job.Start{}) {
 		return j, err
@@ -58,83 +55,148 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	if s == nil && !resolve.Whitens(net) {
 		return j, nil
 	}
-	// The parameters, and a tensor in another order on its way to them.
-	if err := host.Afford("loading the weights", s.bytes()+8*int64(net.NumParams()), ""); err != nil {
-		return j, f.Errorf("model.weights", "%w", err)
-	}
-	given := &optim.State{Params: slices.Repeat([]float32{state.Absent}, net.NumParams())}
-	if err := j.fill(net, given.Params, set, s); err != nil {
+	l := loader{j, set, s, net, &optim.State{}}
+	if err := l.load(before.Digest); err != nil {
 		return j, err
 	}
-	if j.Initial, err = state.ToBlob(given); err != nil {
-		return j, err
-	}
-	j.Start = j.Initial.AsSet()
-	loaded := job.Loaded{Digest: given.Digest().String(), Manifest: j.Initial.Manifest().Digest().String(), For: j.Recipe.LoadedFor()}
-	if before.For == loaded.For && before.Digest != loaded.Digest {
+	if j = l.Job; before.For == j.Recipe.LoadedFor() && before.Digest != j.Recipe.Weights.Loaded.Digest {
 		j.Notes = append(j.Notes, "the weights have changed since the job file was written: this job starts from the new ones")
 	}
-	j.File.Weights.Loaded, j.Recipe.Weights.Loaded = loaded, loaded
 	return j, nil
 }
 
-// fill sets the parameters that the source or the data set gives.
-func (j *Job) fill(net *nn.Net, params []float32, set *data.Set, s *Source) error {
-	absent := func(t nn.Tensor) bool { return math.IsNaN(float64(params[t.Offset])) }
-	if s != nil {
-		notes, err := s.fit(net, params, inspect.ClassNamesOf(set.Manifest))
-		if err != nil {
-			return j.File.Errorf("model.weights", "weights for model %s: %w", j.Recipe.Model, err)
+// Check returns an error of Load that shows without the data set, which can take minutes to
+// read. It judges the main layers of a named model.
+func (s *Source) Check(f job.File) error {
+	r := f.Recipe(job.Data{})
+	m, err := models.Of(r)
+	if err != nil || len(f.Layers) > 0 || f.Weights.Loaded.Digest != "" {
+		return nil // Load decides
+	}
+	t, ok := sketch(m)
+	if !ok {
+		return nil
+	}
+	t.partial, t.keepsStatistics = f.Weights.Partial, keepsStatistics(r)
+	if err := s.check(); err != nil {
+		return f.Errorf("model.weights", "%w", err)
+	}
+	c, err := s.choices(t, f.Weights.Key)
+	if err == nil {
+		_, err = c.choose()
+	}
+	return misfit(f, err)
+}
+
+// misfit gives an error of choosing weights its place in the job file. err may be nil.
+func misfit(f job.File, err error) error {
+	if err == nil {
+		return nil
+	}
+	return f.Errorf("model.weights", "weights for model %s: %w", f.Model, err)
+}
+
+// loader gives a resolved job the values that it starts from.
+type loader struct {
+	Job
+	set    *data.Set
+	source *Source // nil if the job only whitens
+	net    *nn.Net
+	given  *optim.State
+}
+
+// load sets the job's weights. recorded is the digest that its file had of them, or "".
+func (l *loader) load(recorded string) (err error) {
+	if l.source != nil {
+		if err := l.source.check(); err != nil {
+			return l.File.Errorf("model.weights", "%w", err)
 		}
-		j.Notes = append(notes, j.Notes...)
 	}
-	tensors := net.Tensors()
-	if first := tensors[0]; resolve.Whitens(net) && absent(first) {
-		if err := whiten(params[:first.Len], first.Dims[2], net.Input(), j.Recipe, set); err != nil {
-			return j.File.Errorf(j.File.ModelKey(), "%w", err)
-		}
+	// The parameters, and a tensor in another order on its way to them.
+	if err := host.Afford("loading the weights", l.source.bytes()+8*int64(l.net.NumParams()), ""); err != nil {
+		return l.File.Errorf("model.weights", "%w", err)
 	}
-	if i := slices.IndexFunc(tensors, func(t nn.Tensor) bool { return t.Frozen && len(t.Dims) > 1 && absent(t) }); s != nil && i >= 0 {
-		j.Notes = append(j.Notes, tensors[i].Name+" is new and frozen, so it stays random: name only layers with given weights in model.freeze")
+	l.given.Params = make([]float32, l.net.NumParams())
+	if l.source == nil {
+		err = l.fill(nil)
+	} else {
+		err = l.take(recorded)
 	}
+	if err != nil {
+		return err
+	}
+	if l.Initial, err = state.ToBlob(l.given); err != nil {
+		return err
+	}
+	l.Start = l.Initial.AsSet()
+	loaded := job.Loaded{Digest: l.given.Digest().String(), Manifest: l.Initial.Manifest().Digest().String(), For: l.Recipe.LoadedFor()}
+	l.File.Weights.Loaded, l.Recipe.Weights.Loaded = loaded, loaded
 	return nil
 }
 
-// suit checks the source, and gives a job the normalisation that the weights were trained
-// with, unless the job names one.
-func (s *Source) suit(f *job.File, channels int) (notes []string, err error) {
-	if err := s.check(); err != nil {
-		return nil, err
+// take loads one of the source's networks. If one has the recorded digest, that is the one: a
+// run's job file gives the same job again, whatever a new job would take or refuse.
+func (l *loader) take(recorded string) error {
+	s, w := l.source, l.File.Weights
+	c, err := s.choices(target{
+		net: l.net, layers: layersOf(l.net, l.given.Params), partial: w.Partial, keepsStatistics: keepsStatistics(l.Recipe),
+		otherClasses: s.Classes != nil && !slices.Equal(s.Classes, inspect.ClassNamesOf(l.set.Manifest)),
+	}, w.Key)
+	if err != nil {
+		return misfit(l.File, err)
 	}
-	if s.changed {
-		notes = append(notes, "the checkpoint is not as this release writes it: it was edited, is damaged or is of another release; its weights are taken as they are")
-	}
-	in, why := s.input, "as in the training of the weights"
-	switch {
-	case in.Normalize != "":
-	case s.ofImageNet():
-		in.Normalize, why = job.NormalizeImageNet, "because the weights seem to be trained on ImageNet"
-	default:
-		in.Normalize, why = job.NormalizeUnit, "because the weights do not say how they were trained: set it if that was another"
-	}
-	if in.Normalize == job.NormalizeImageNet && channels != 1 && channels != 3 {
-		in.Normalize, why = job.NormalizeSet, "because ImageNet has other channels"
-	}
-	if own := f.Input.Normalize; own != job.NormalizeAuto {
-		if was := s.input.Normalize; was != "" && was != own {
-			notes = append(notes, fmt.Sprintf("input.normalize is %s, but the weights were trained with %s", own, was))
+	chosen, refusal := c.choose()
+	if recorded != "" {
+		for _, p := range append([]*plan{chosen}, c.named...) {
+			if other := *l; p != nil && len(p.taken) > 0 && p.usable() == nil && other.fill(p) == nil && l.given.Digest().String() == recorded {
+				other.Notes = append(c.notes(p), other.Notes...)
+				*l = other
+				return nil
+			}
 		}
-		return notes, nil
 	}
-	f.Input.Low, f.Input.High = in.Low, in.High
-	return append(notes, fmt.Sprintf("input.normalize is %s, %s", in.Normalize, why)), f.Set("input.normalize=" + in.Normalize)
+	if refusal != nil {
+		return misfit(l.File, refusal)
+	}
+	l.Notes = c.notes(chosen)
+	return l.fill(chosen)
 }
 
-// ofImageNet reports whether the weights take colour images, and have a fully connected layer
-// for ImageNet's 1000 classes or none at all.
-func (s *Source) ofImageNet() bool {
-	layers := layersIn(s.Weights)
-	linear := ofRank(layers, 2)
-	return slices.ContainsFunc(ofRank(layers, 4), func(l *layer) bool { return l.dims()[1] == 3 }) &&
-		(len(linear) == 0 || slices.ContainsFunc(linear, func(l *layer) bool { return l.dims()[0] == 1000 }))
+// keepsStatistics reports whether a job may normalise by running statistics while it trains.
+func keepsStatistics(r job.Recipe) bool {
+	return len(r.Weights.Freeze) > 0 ||
+		slices.ContainsFunc(r.Stages, func(s job.Stage) bool { return s.Statistics == job.StatisticsGiven || len(s.Freeze) > 0 })
+}
+
+// fill sets the parameters that a plan or the data set gives, and the input that suits the plan.
+// p may be nil.
+func (l *loader) fill(p *plan) error {
+	params := l.given.Params
+	for i := range params {
+		params[i] = state.Absent
+	}
+	if p != nil {
+		notes, err := l.source.suit(&l.File, p, l.set.Manifest.Channels)
+		if err != nil {
+			return l.File.Errorf("model.weights", "%w", err)
+		}
+		if l.File, l.Recipe, err = resolve.Job(l.File, l.set.Manifest); err != nil {
+			return err
+		}
+		l.Notes = append(l.Notes, notes...)
+		if err := p.apply(); err != nil {
+			return misfit(l.File, err)
+		}
+	}
+	absent := func(t nn.Tensor) bool { return math.IsNaN(float64(params[t.Offset])) }
+	tensors := l.net.Tensors()
+	if first := tensors[0]; resolve.Whitens(l.net) && absent(first) {
+		if err := whiten(params[:first.Len], first.Dims[2], l.net.Input(), l.Recipe, l.set); err != nil {
+			return l.File.Errorf(l.File.ModelKey(), "%w", err)
+		}
+	}
+	if i := slices.IndexFunc(tensors, func(t nn.Tensor) bool { return t.Frozen && len(t.Dims) > 1 && absent(t) }); p != nil && i >= 0 {
+		l.Notes = append(l.Notes, tensors[i].Name+" is new and frozen, so it stays random: name only layers with given weights in model.freeze")
+	}
+	return nil
 }

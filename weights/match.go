@@ -21,9 +21,8 @@ func (p pairs) fitting() (n int) {
 }
 
 // match pairs layers by name. It pairs them by order instead if more layers fit that way and
-// no name contradicts it.
+// no name contradicts it. The names of the file must be spelled.
 func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how string, err error) {
-	spell(file)
 	named := map[string]*layer{}
 	for _, l := range file {
 		name := l.spelled
@@ -32,8 +31,9 @@ func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how strin
 		}
 		named[name] = l
 	}
+	forms := []func(string) string{strings.Clone, sectioned(net)}
 	for _, prefix := range prefixes(file) {
-		for _, form := range []func(string) string{strings.Clone, sectioned(net)} {
+		for _, form := range forms {
 			next := byName(layers, func(name string) *layer { return named[prefix+form(name)] })
 			if len(p) == 0 || next.fitting() > p.fitting() {
 				p = next

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"convoy/models/zoo"
@@ -52,8 +53,8 @@ var dialects = sync.OnceValue(func() (all []dialect) {
 	return all
 })
 
-// spell gives the layers of a file the names that torchvision has for them.
-func spell(file []*layer) {
+// spell gives the layers of a file the names that torchvision has for them, without a prefix.
+func spell(file []*layer, prefix string) {
 	var rules []rule
 	for _, d := range dialects() {
 		if slices.ContainsFunc(file, func(l *layer) bool { return d.marker.MatchString(l.name) }) {
@@ -61,7 +62,7 @@ func spell(file []*layer) {
 		}
 	}
 	for _, l := range file {
-		l.spelled = rewrite(unwrapped(l.name), rules)
+		l.spelled = rewrite(strings.TrimPrefix(unwrapped(l.name), prefix), rules)
 	}
 }
 

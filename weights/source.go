@@ -9,7 +9,10 @@ package weights
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
+
+	"gorgonia.org/tensor"
 
 	"convoy/checkpoint"
 	"convoy/data"
@@ -24,6 +27,11 @@ type Source struct {
 	checkpoint.Weights
 	Classes []string // names; nil if they are unknown
 
+	// A file can have several dictionaries of tensors. Weights is the first.
+	key     string
+	unusual bool
+	others  []checkpoint.Network
+
 	input   job.Input // zero if it is unknown
 	changed bool      // it is a checkpoint that fails its checks
 }
@@ -36,7 +44,7 @@ const (
 )
 
 // Open reads the weights of a run's folder, a checkpoint, any other safetensors file, or a
-// file of torch.save.
+// file of torch.save. If the file has several networks, Load chooses one.
 func Open(path string) (*Source, error) {
 	t, notOurs := inspect.Open(path)
 	if notOurs == nil {
@@ -45,12 +53,13 @@ func Open(path string) (*Source, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() || errors.As(notOurs, &host.Shortage{}) {
 		return nil, notOurs
 	}
-	w, err := checkpoint.ReadWeights(path)
+	networks, err := checkpoint.ReadNetworks(path)
 	if err != nil {
 		return nil, err
 	}
+	w := networks[0]
 	// Other programs may use the same keys for other things.
-	s := &Source{Weights: w, changed: w.Meta["format"] == "convoy"}
+	s := &Source{Weights: w.Weights, key: w.Key, unusual: !w.Usual, others: networks[1:], changed: w.Meta["format"] == "convoy"}
 	if json.Unmarshal([]byte(w.Meta[classesKey]), &s.Classes) != nil {
 		s.Classes = nil
 	}
@@ -75,13 +84,36 @@ func sourceOf(t *inspect.Trained) (*Source, error) {
 	return s, err
 }
 
+func (s *Source) dictionaries() []checkpoint.Network {
+	return append([]checkpoint.Network{{Weights: s.Weights, Key: s.key, Usual: !s.unusual}}, s.others...)
+}
+
+// check returns an error if a Go program or a file gave tensors that layersIn cannot take.
+func (s *Source) check() error {
+	for _, d := range s.dictionaries() {
+		seen := map[string]bool{}
+		for _, t := range d.Tensors {
+			if v := t.Value; v == nil || v.Dtype() != tensor.Float32 || v.Dims() == 0 || v.IsMaterializable() {
+				return fmt.Errorf("tensor %q: want a contiguous array of float32", t.Name)
+			}
+			if seen[t.Name] {
+				return fmt.Errorf("tensor %q is given twice: save one of them", t.Name)
+			}
+			seen[t.Name] = true
+		}
+	}
+	return nil
+}
+
 // bytes returns the memory of the tensors. s may be nil.
 func (s *Source) bytes() (n int64) {
 	if s == nil {
 		return 0
 	}
-	for _, t := range s.Tensors {
-		n += int64(t.Value.MemSize())
+	for _, d := range s.dictionaries() {
+		for _, t := range d.Tensors {
+			n += int64(t.Value.MemSize())
+		}
 	}
 	return n
 }

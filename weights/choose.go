@@ -1,0 +1,211 @@
+package weights
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/internal/text/printable"
+	"convoy/models"
+)
+
+// choices are the ways in which a source can give weights to a target.
+type choices struct {
+	key   string  // job.Weights.Key
+	all   []*plan // one for each part, the best fit first
+	named []*plan // those that key names
+}
+
+func (s *Source) choices(t target, key string) (*choices, error) {
+	c := &choices{key: key}
+	for _, part := range s.parts() {
+		p, err := planOf(t, part)
+		if err != nil {
+			return nil, err
+		}
+		c.all = append(c.all, p)
+	}
+	slices.SortStableFunc(c.all, func(a, b *plan) int {
+		order := cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(len(b.paired), len(a.paired)))
+		if a.size == 0 {
+			return order
+		}
+		return cmp.Or(order, cmp.Compare(len(b.prefix), len(a.prefix))) // the narrower part names the network
+	})
+	// A key may leave out its beginning, as encoder_q does of state_dict.encoder_q.
+	if c.named = where(c.all, func(p *plan) bool { return strings.HasPrefix(path(p.key()), path(key)) }); len(c.named) == 0 {
+		c.named = where(c.all, func(p *plan) bool { return p.under(key) })
+	}
+	if len(c.named) == 0 {
+		return nil, fmt.Errorf("model.weights_key %q is not in the file: %s", key, c.offer())
+	}
+	return c, nil
+}
+
+func where(plans []*plan, is func(*plan) bool) []*plan {
+	return slices.DeleteFunc(slices.Clone(plans), func(p *plan) bool { return !is(p) })
+}
+
+// networks returns the plans that fit, one for each network. If none does, it returns those that
+// come closest.
+func networks(plans []*plan) (distinct []*plan) {
+	fitting := where(plans, func(p *plan) bool { return p.flaw() == "" })
+	if len(fitting) == 0 {
+		fitting = where(plans, func(p *plan) bool { return p.size == plans[0].size && p.size > 0 })
+	}
+	used := map[*layer]bool{}
+	for _, p := range fitting {
+		if !slices.ContainsFunc(p.layers, func(l *layer) bool { return used[p.taken[l]] }) {
+			distinct = append(distinct, p)
+			for _, from := range p.taken {
+				used[from] = true
+			}
+		}
+	}
+	return distinct
+}
+
+// choose returns the plan that a new job takes: that of the key, the average, the usual one, or
+// the only one that fits.
+func (c *choices) choose() (*plan, error) {
+	left := networks(c.named)
+	if len(left) == 0 {
+		return nil, c.refuse(c.named[0])
+	}
+	prefer := func(is func(*plan) bool) {
+		if some := where(left, is); len(some) > 0 {
+			left = some
+		}
+	}
+	prefer(func(p *plan) bool { return c.key != "" && path(p.key()) == path(c.key) })
+	prefer(func(p *plan) bool { return p.withoutStatistics() == nil && !p.neverAveraged() })
+	for _, key := range averageKeys {
+		prefer(func(p *plan) bool { return p.under(key) })
+	}
+	prefer(func(p *plan) bool { return p.usual })
+	p := left[0]
+	if p.flaw() != "" && !p.partial {
+		return nil, c.refuse(p)
+	}
+	if len(left) > 1 {
+		return nil, fmt.Errorf("the file has several networks that fit: choose one of %s with --weights-key (model.weights_key)", keysOf(networks(c.named)))
+	}
+	err := p.usable()
+	if others := c.besides(p); err != nil && len(others) > 0 {
+		err = fmt.Errorf("under the key %s, %w; model.weights_key can choose %s", keysOf(left), err, keysOf(others))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func keysOf(plans []*plan) string {
+	var keys []string
+	for _, p := range plans {
+		keys = append(keys, p.key())
+	}
+	slices.Sort(keys)
+	return listed(slices.Compact(keys))
+}
+
+// besides returns the file's other networks that fit.
+func (c *choices) besides(p *plan) []*plan {
+	others := where(c.all, func(q *plan) bool { return q != p && q.flaw() == "" })
+	if p.flaw() != "" {
+		return networks(others)
+	}
+	return networks(append([]*plan{p}, others...))[1:]
+}
+
+// offer says which keys the file has.
+func (c *choices) offer() string {
+	some := networks(c.all)
+	if len(some) == 0 {
+		some = where(c.all, func(p *plan) bool { return p.prefix == "" })
+	}
+	if len(some) == 1 {
+		return "it has one network, so leave the key out"
+	}
+	return "choose one of " + keysOf(some)
+}
+
+// refuse explains why a plan is not enough.
+func (c *choices) refuse(p *plan) error {
+	remedy := "name the model that the weights were trained with, or rename them as `coordinator model summary` shows"
+	if others := c.besides(p); len(others) > 0 {
+		remedy = "set model.weights_key to " + keysOf(others)
+	} else if p.size > 0 && len(p.misfit) == 0 && !slices.ContainsFunc(p.layers, func(l *layer) bool { return l.main && p.taken[l] == nil }) {
+		remedy = "name a file with all tensors"
+	} else if names := modelsFor(c.named); names != "" {
+		remedy = "the weights are for --model " + names
+	}
+	if len(p.taken) > 0 {
+		remedy += "; to train the rest from scratch, set model.weights_partial=true"
+	}
+	which := fmt.Sprintf("only %d of the network's %d layers with weights fit, and ", len(p.taken), len(p.layers))
+	if len(p.taken)+len(p.head) == len(p.layers) && len(p.taken) > 0 {
+		which = ""
+	}
+	err := fmt.Errorf("%s%s: %s", which, p.flaw(), remedy)
+	for _, line := range p.lines(p.file) {
+		err = errors.Join(err, errors.New("  "+line))
+	}
+	return err
+}
+
+// modelsFor names the models that would take all convolutions of the part of one of the plans.
+func modelsFor(plans []*plan) string {
+	var names []string
+	for _, m := range models.All() {
+		t, ok := sketch(m)
+		if ok && slices.ContainsFunc(plans, func(other *plan) bool {
+			if more := len(ofRank(t.layers, 4)) - len(ofRank(other.file, 4)); more != 0 && more != 1 { // a head may be a convolution
+				return false
+			}
+			p, err := planOf(t, other.part)
+			return err == nil && len(p.missing)+len(p.misfit) == 0 && !p.leavesConvolutions()
+		}) {
+			names = append(names, m.Name)
+		}
+	}
+	return strings.Join(names, " or ")
+}
+
+// notes says what a plan takes, and what it leaves.
+func (c *choices) notes(p *plan) []string {
+	notes := []string{fmt.Sprintf("%d of %d layers start from the given weights, matched by %s", len(p.taken), len(p.layers), p.how)}
+	left, file := c.besides(p), slices.Clone(p.all)
+	for _, q := range left { // their layers need no list
+		theirs := map[*layer]bool{}
+		for _, l := range q.file {
+			theirs[l] = !strings.HasPrefix(p.prefix, q.prefix)
+		}
+		file = slices.DeleteFunc(file, func(l *layer) bool { return theirs[l] })
+	}
+	for _, q := range c.all { // dictionaries with other networks
+		if q.prefix == "" && q.dictionary != p.dictionary && len(ofRank(q.file, 2))+len(ofRank(q.file, 4)) > 0 &&
+			!slices.ContainsFunc(left, func(o *plan) bool { return o.dictionary == q.dictionary }) {
+			left = append(left, q)
+		}
+	}
+	if len(left) > 0 {
+		taken := printable.Text(p.key())
+		if slices.ContainsFunc(averageKeys, p.under) {
+			taken += " (averaged weights)"
+		}
+		notes = append(notes, fmt.Sprintf("taken from the file: %s; left: %s; model.weights_key chooses", taken, keysOf(left)))
+	}
+	notes = append(notes, p.lines(file)...)
+	if flaw := p.flaw(); flaw != "" {
+		notes = append(notes, "the weights are partial: "+flaw)
+	}
+	if p.leavesConvolutions() {
+		if names := modelsFor([]*plan{p}); names != "" {
+			notes = append(notes, "the weights are for --model "+names+": without its other layers they compute something else")
+		}
+	}
+	return notes
+}
