@@ -13,6 +13,7 @@ type Budget struct {
 	Ahead     int   // gradients beyond the next one that it has room for
 	Early     int   // likewise while it fetches the first state, and computes nothing yet
 	Copy      bool  // whether it has room for a second state
+	Features  int64 // bytes of Features that it may keep
 	Data      int64 // bytes of the data set that it may hold
 	Bytes     int64 // about what all this takes, with ProcessBytes
 }
@@ -44,6 +45,8 @@ func BudgetOf(net *nn.Net, r job.Recipe, threads int, memory int64) Budget {
 	b.Ahead = leastAhead + take(mostAhead-leastAhead, s.gradient)
 	b.Early = int(min(mostAhead, int64(b.Ahead)+max(0, s.computing(b.Widest)-s.state-2*s.gradient)/max(1, s.gradient)))
 	b.Copy = take(1, s.state) == 1
+	b.Features = min(s.features(), spare/2) // the rest of the machine needs memory too
+	spare, b.Bytes = spare-b.Features, b.Bytes+b.Features
 	b.Data = held(need.Data, need.Set, spare)
 	b.Bytes += min(spare, need.Set-need.Data)
 	return b

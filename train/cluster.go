@@ -1,11 +1,13 @@
 package train
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -15,6 +17,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/coordinator"
+	"convoy/internal/cluster/compute"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
@@ -59,7 +62,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 	watching, interrupt := context.WithCancelCause(ctx)
 	defer interrupt(nil)
 	sets := newRunData(ctx, s, files, need, log, interrupt) // lost data saves the state like an interrupt
-	err = s.serve(context.WithoutCancel(ctx), server, sets, log, func(life context.Context, cl *client.Client) error {
+	err = s.serve(context.WithoutCancel(ctx), server, sets, s.kept(files), log, func(life context.Context, cl *client.Client) error {
 		train := func(life context.Context) error {
 			ctx, cancel := context.WithCancel(life)
 			defer cancel()
@@ -94,7 +97,7 @@ func openLog(dir string) (*zap.Logger, func() error, error) {
 }
 
 // serve runs the server and the workers until do returns.
-func (s *session) serve(ctx context.Context, server *coordinator.Server, sets *runData, log *zap.Logger, do func(context.Context, *client.Client) error) error {
+func (s *session) serve(ctx context.Context, server *coordinator.Server, sets *runData, kept func() *compute.Kept, log *zap.Logger, do func(context.Context, *client.Client) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
@@ -105,7 +108,7 @@ func (s *session) serve(ctx context.Context, server *coordinator.Server, sets *r
 		return errors.Join(err, group.Wait())
 	}
 	for n := range s.Workers {
-		group.Go(func() error { return s.work(ctx, fmt.Sprintf("w%d", n+1), server, cl, sets, log) })
+		group.Go(func() error { return s.work(ctx, fmt.Sprintf("w%d", n+1), server, cl, sets, kept(), log) })
 	}
 	group.Go(func() error {
 		defer cancel()
@@ -114,11 +117,23 @@ func (s *session) serve(ctx context.Context, server *coordinator.Server, sets *r
 	return errors.Join(group.Wait(), cl.Close())
 }
 
+// kept returns a function that gives a worker its place for features. All have the same one, unless
+// they audit each other: with the same wrong features, two workers would agree.
+func (s *session) kept(files []job.File) func() *compute.Kept {
+	limit := cmp.Or(s.FeatureMemory, compute.DefaultKeptBytes)
+	if slices.ContainsFunc(files, func(f job.File) bool { return f.Audit > 0 }) {
+		return func() *compute.Kept { return compute.NewKept(limit / int64(s.Workers)) }
+	}
+	shared := compute.NewKept(limit)
+	return func() *compute.Kept { return shared }
+}
+
 // work runs one worker of this process.
-func (s *session) work(ctx context.Context, id string, server *coordinator.Server, cl *client.Client, sets *runData, log *zap.Logger) error {
+func (s *session) work(ctx context.Context, id string, server *coordinator.Server, cl *client.Client, sets *runData, kept *compute.Kept, log *zap.Logger) error {
 	w, err := worker.New(worker.Config{
 		ID: id, Cluster: clusterName, Threads: s.Threads, Beside: s.Workers,
 		Data:     sets.open,
+		Features: kept,
 		Carrier:  server.Carrier(),
 		Replicas: cl.Connections,
 		Log:      log.With(zap.String("worker", id)),

@@ -35,6 +35,10 @@ type Options struct {
 	// Threads is the number of threads of each worker. The default is the cores divided by the
 	// workers.
 	Threads int
+	// FeatureMemory is the most bytes in which the workers keep the outputs of frozen first layers
+	// for later epochs. The default is 16 GiB, and a negative number keeps none. They take at most
+	// half of the memory that the job leaves.
+	FeatureMemory int64
 	// Events receives what happens, one event at a time. The steps do not wait for it.
 	Events func(Event)
 

@@ -30,6 +30,7 @@ type assignment struct {
 	net         *nn.Net
 	computer    *compute.Computer
 	budget      models.Budget
+	differed    int // see Compute; poolLock guards it
 	unsubscribe func()
 	drop        func() // ends the reuse of buffers
 
@@ -56,7 +57,7 @@ func (a *assignment) close() {
 	a.unsubscribe()
 	a.poolLock.acquire()
 	defer a.poolLock.release()
-	a.computer.Stop()
+	a.computer.Close()
 	if a.lazy != nil {
 		a.lazy.Wait()
 	}
@@ -136,6 +137,7 @@ func (w *Worker) prepare(ctx context.Context, id string) (*assignment, error) {
 	if a.unsubscribe, err = w.cfg.Carrier.Subscribe(bus.Gradients(w.cfg.Cluster, id), w.receive); err != nil {
 		return nil, fmt.Errorf("subscribe to the gradients: %w", err)
 	}
+	a.computer.Keep(w.cfg.Features, budget.Features)
 	a.drop, done = floats.Keep(), true
 	return a, nil
 }

@@ -64,6 +64,10 @@ func (w *Worker) work(a *assignment, c Compute) {
 	defer a.poolLock.release()
 	w.onPool(a, func() {
 		a.computer.StopAt(c.Stop)
+		if c.Differed != a.differed {
+			a.differed = c.Differed
+			a.computer.Forget()
+		}
 		a.computer.Plan(c.Step, c.Nodes)
 		a.compute(a.ctx, c, w.post)
 	})

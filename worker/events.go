@@ -106,6 +106,7 @@ type (
 		Nodes       []tree.Node
 		State       *optim.State
 		ChunkFloats int // of a chunk: whole chunks are worth a Computed
+		Differed    int // how many earlier states differed from the leader's
 	}
 	// Locate asks any replica who leads.
 	Locate struct{ Job string }

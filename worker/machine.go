@@ -271,7 +271,11 @@ func (m *Machine) compute() {
 		return
 	}
 	m.computing, m.computeBegun = nodes, m.out.Now
-	m.out.Do(Compute{Step: t, Stop: seq.Stop, Nodes: nodes, State: m.keeper.State(), ChunkFloats: m.cfg.ChunkFloats})
+	c := Compute{Step: t, Stop: seq.Stop, Nodes: nodes, State: m.keeper.State(), ChunkFloats: m.cfg.ChunkFloats, Differed: m.differs}
+	if m.refetch {
+		c.Differed-- // it still has the last of them
+	}
+	m.out.Do(c)
 }
 
 func (m *Machine) computed(ev Computed) {

@@ -26,6 +26,7 @@ import (
 	"convoy/data"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/compute"
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/cluster/metrics"
 	"convoy/internal/cluster/state"
@@ -51,6 +52,9 @@ type Config struct {
 	// Data opens the data sets of jobs like client.Sets.Open, in place of Cache and
 	// DataMemory. It may be nil.
 	Data func(ctx, life context.Context, r job.Recipe) (*data.Set, *data.Lazy, error)
+	// Features keeps the outputs of frozen layers. The workers of a process can share it, unless
+	// they audit each other. If it is nil, the worker has its own, with the default limit.
+	Features *compute.Kept
 	// Memory is how many bytes this process may have; 0: what the system says. Beside is
 	// the number of workers in it where it coordinates too, and 0 where this worker has it
 	// to itself.
@@ -127,6 +131,9 @@ func New(cfg Config) (*Worker, error) {
 	cfg.Memory = cmp.Or(cfg.Memory, host.Memory())
 	if cfg.DataMemory == 0 {
 		cfg.DataMemory = data.MaxResidentBytes
+	}
+	if cfg.Features == nil {
+		cfg.Features = compute.NewKept(compute.DefaultKeptBytes)
 	}
 	if cfg.Metrics == nil {
 		cfg.Metrics = metrics.NewWorker()

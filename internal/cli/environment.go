@@ -3,6 +3,7 @@ package cli
 import (
 	"os"
 	"os/user"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -33,9 +34,13 @@ func variable(flag string) string {
 // FromEnvironment sets flags that are not on the command line from their environment
 // variables. It ignores empty variables. The variable of an alias wins, so that an operator's
 // setting still overrides the one in an upgraded systemd unit.
-func FromEnvironment(flags *pflag.FlagSet) (err error) {
+// With names, it sets only those flags.
+func FromEnvironment(flags *pflag.FlagSet, names ...string) (err error) {
 	for _, aliases := range []bool{true, false} {
 		flags.VisitAll(func(f *pflag.Flag) {
+			if len(names) > 0 && !slices.Contains(names, f.Name) {
+				return
+			}
 			text, target, given := os.Getenv(variable(f.Name)), f.Annotations[aliasAnnotation], f.Changed
 			if target != nil {
 				given = flags.Changed(target[0])

@@ -6,7 +6,7 @@
 // number of goroutines and after any earlier computation. Workers compute their
 // partials with this package, and verification repeats steps with it to compare
 // them with the record. The package knows no protocol and keeps no state of the
-// job.
+// job. It can keep the outputs of frozen first layers: see Kept.
 package compute
 
 import (
@@ -37,6 +37,11 @@ type Computer struct {
 	done   <-chan struct{} // see AbandonWhen
 	limit  int             // see LimitEvaluation; 0: none
 
+	keepable []models.Features
+	offered  int64     // to the feed's store
+	features []float32 // of the block that is computed
+	labels   []int32
+
 	planned  int         // micro-batches in the plan
 	halves   [][]float32 // right halves of sums that are rounded
 	unitCuts []int
@@ -58,7 +63,10 @@ func New(j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernel
 	}
 	c := assemble(j, net, set, inputs, pool)
 	c.feed.job, c.feed.lazy = j.ID, lazy
-	return c, c.prepareStages(net, in)
+	if err := c.prepareStages(net, in); err != nil {
+		return nil, err
+	}
+	return c, c.prepareCuts(net)
 }
 
 func assemble(j *state.Job, net *nn.Net, set *data.Set, inputs *data.Preparation, pool *kernels.Pool) *Computer {
@@ -117,6 +125,7 @@ func (c *Computer) Params(s *optim.State, t int) []float32 {
 // calls it during the computation with the index from which on grad is final.
 // If the recipe rounds sums, that happens during the node's last unit.
 func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
+	c.pass.StartAt(c.feed.cutAt(t))
 	switch {
 	case c.job.Recipe.Simulated() > 0:
 		return c.simulated(t, n, grad)
@@ -129,6 +138,7 @@ func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, fi
 		return c.rounded(params, t, n, grad, final)
 	}
 	b := c.batch(t, n)
+	c.toFeatures(params, &b)
 	b.Final = final
 	return digest.Sums(c.pass.Gradient(params, b, grad))
 }
@@ -176,6 +186,7 @@ func (c *Computer) evaluate(params []float32, t int, n tree.Node) nn.Sums {
 		for left := cuts[len(cuts)-1]; left > 0; {
 			var b nn.Batch
 			c.next(&b)
+			c.toFeatures(params, &b)
 			left -= len(b.Labels)
 			if !yield(b) {
 				return

@@ -33,6 +33,9 @@ type feed struct {
 	order     order
 	idle      bool // the machine has cores that the pool does not use
 
+	cuts  []stageCuts // by stage
+	store *store      // nil if no features are kept
+
 	lazy   *data.Lazy // nil if the whole set is in memory
 	looked [2]int     // epoch and window of the last prefetch; starts with epoch −1
 
@@ -51,8 +54,8 @@ type block struct {
 	low, high int
 }
 
-// prepared holds the inputs of a block. The buffers grow as needed and are
-// reused.
+// prepared holds the inputs of a block's examples, except those whose features
+// are kept. The buffers grow as needed and are reused.
 type prepared struct {
 	block   block
 	step    job.Step
@@ -61,7 +64,8 @@ type prepared struct {
 	indices []int
 	images  []float32
 	labels  []int32
-	second  []nn.SecondLabel // empty unless the examples are mixed
+	lookup
+	second []nn.SecondLabel // empty unless the examples are mixed
 
 	// A task is a few examples. The pool's threads take tasks and prepare them,
 	// and so does the goroutine that runs in parallel, if there is one.
@@ -163,11 +167,13 @@ func (f *feed) begin() bool {
 	p.block, p.step, p.first = b, f.sequence.At(b.step), low+b.low
 	if !p.step.Evaluation {
 		p.order = f.order.of(p.step.Epoch)
+	}
+	n := f.look(p)
+	if n > 0 && !p.step.Evaluation {
 		f.lookAhead(p)
 	}
-	n := b.high - b.low
 	p.indices, p.images, p.labels = floats.Grown(p.indices, n), floats.Grown(p.images, n*f.inputs.Len()), floats.Grown(p.labels, n)
-	if p.second = p.second[:0]; !p.step.Evaluation && f.inputs.Mixes() {
+	if p.second = p.second[:0]; !p.step.Evaluation && f.inputsAt(b.step).Mixes() {
 		p.second = floats.Grown(p.second, n)
 	}
 	p.tasks = floats.Grown(p.tasks, (n+nn.AtOnce-1)/nn.AtOnce)
@@ -226,21 +232,34 @@ func (f *feed) prepare(p *prepared, first, end int, enough func() bool) {
 func (f *feed) fill(p *prepared, low, high int) {
 	failpoint.PassIn(f.job, failpoint.Examples)
 	for k := low; k < high; k++ {
-		p.indices[k] = p.first + k
-		if !p.step.Evaluation {
-			p.indices[k] = p.order.At(p.first + k)
-		}
+		p.indices[k] = p.indexAt(p.place(k))
 	}
 	size := f.inputs.Len()
 	indices, images, labels := p.indices[low:high], p.images[low*size:high*size], p.labels[low:high]
 	if p.step.Evaluation {
 		f.inputs.Evaluate(f.evaluated(p.step), indices, images, labels)
 	} else {
-		f.augmented[f.recipe.AugmentAt(p.block.step)].Train(f.set.Train, p.step.Epoch, indices, images, labels)
+		f.inputsAt(p.block.step).Train(f.set.Train, p.step.Epoch, indices, images, labels)
 	}
 	if len(p.second) > 0 {
-		f.inputs.Mix(f.set.Train, &p.order, p.step.Epoch, p.first+low, images, labels, p.second[low:high])
+		f.inputsAt(p.block.step).Mix(f.set.Train, &p.order, p.step.Epoch, p.first+low, images, labels, p.second[low:high])
 	}
+}
+
+// inputsAt returns the preparation of training step t.
+func (f *feed) inputsAt(t int) *data.Preparation {
+	if len(f.recipe.Stages) == 0 {
+		return f.inputs
+	}
+	return f.augmented[f.recipe.AugmentAt(t)]
+}
+
+// indexAt returns the index in its split of the example at a place of the block.
+func (p *prepared) indexAt(place int) int {
+	if p.step.Evaluation {
+		return p.first + place
+	}
+	return p.order.At(p.first + place)
 }
 
 // order caches the data set's order for the epoch that was requested last.

@@ -19,6 +19,7 @@ func (c *Computer) rounded(params []float32, t int, n tree.Node, grad []float32,
 	if r.empty(n) {
 		return digest.Sums{}
 	}
+	c.toFeatures(params, &r.batch)
 	return r.sum(n, grad, nil, 0)
 }
 

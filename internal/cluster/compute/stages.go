@@ -40,7 +40,8 @@ func (c *Computer) formAt(t int) *gradient.Form {
 	return c.stages[c.job.Recipe.StageAt(t).Index].form
 }
 
-// enter changes to the network of step t's stage, and drops the buffers of the one before.
+// enter changes to the network of step t's stage, and drops the buffers and features that only
+// earlier ones need.
 func (c *Computer) enter(t int) {
 	i := c.job.Recipe.StageAt(t).Index
 	if i == c.stage {
@@ -48,6 +49,10 @@ func (c *Computer) enter(t int) {
 	}
 	c.stage, c.form, c.pass = i, c.stages[i].form, c.stages[i].net.NewPass(c.feed.pool)
 	c.pass.AbandonWhen(c.done)
+	c.pass.HoldFrozen()
+	if s := c.feed.store; s != nil {
+		s.empty(func(sh *shelf) bool { return sh.Last < i })
+	}
 	if c.limit > 0 {
 		c.pass.LimitEvaluation(c.limit)
 	}

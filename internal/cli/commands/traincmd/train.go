@@ -2,6 +2,7 @@
 package traincmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,7 @@ type trainFlags struct {
 	jobFile, sweep   string
 	out, resume      string
 	workers, threads int
+	features         int64
 	output           cli.Output
 	monitor          monitoring
 }
@@ -63,6 +65,7 @@ nor --threads changes them.`,
 	c.Flags().StringVar(&f.sweep, "sweep", "", "run all trials of this sweep file, by default with a worker for each core")
 	c.Flags().IntVar(&f.workers, "workers", 1, "workers in this process")
 	c.Flags().IntVar(&f.threads, "threads", 0, "threads of each worker (default: the cores divided by the workers)")
+	cli.FeatureMemoryFlag(c.Flags(), &f.features)
 	c.Flags().StringVar(&f.out, "out", "", "folder for the run, new or empty (default runs/NAME-N)")
 	c.Flags().StringVar(&f.resume, "resume", "", "resume the run in this folder")
 	progress.Flag(c)
@@ -96,11 +99,14 @@ func (f *trainFlags) run(c *cobra.Command) error {
 	if err := failure.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
 		return err
 	}
+	if err := cli.FromEnvironment(c.Flags(), cli.FeatureMemory); err != nil {
+		return err
+	}
 	if filepath.Base(f.resume) == rundir.JobFile { // it stands for its run
 		f.resume = filepath.Dir(f.resume)
 	}
 	opener := inputs.Opener(c, nil)
-	o := train.Options{Dir: f.out, Threads: f.threads, Fetch: opener.Fetch, Cluster: opener.Cluster}
+	o := train.Options{Dir: f.out, Threads: f.threads, FeatureMemory: cmp.Or(f.features, -1), Fetch: opener.Fetch, Cluster: opener.Cluster}
 	if c.Flags().Changed("workers") {
 		o.Workers = f.workers
 	}

@@ -20,6 +20,7 @@ import (
 	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/compute"
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/cluster/metrics"
 	"convoy/internal/system/failure"
@@ -45,6 +46,7 @@ type options struct {
 	threads                   int
 	cache                     string
 	cacheSize, memory         int64 // bytes
+	features                  int64
 	logging                   cli.Logging
 	probes                    cli.Probes
 	peerListen, peerAdvertise string
@@ -81,6 +83,7 @@ Environment variables can set all flags: CONVOY_NATS sets --nats.`,
 	flags.StringVar(&f.cache, "cache", defaultCache(), "folder for shards of data sets; several workers can share it")
 	flags.Var(cli.MebibytesFlag(&f.cacheSize), "cache-size", "most space for shards in the cache, 0 for no limit")
 	flags.Var(cli.MebibytesFlag(&f.memory), "data-memory", "most memory for a data set; less if the job leaves less. The rest is read from --cache")
+	cli.FeatureMemoryFlag(flags, &f.features)
 	flags.StringVar(&f.peerListen, "peer-listen", "", "host:port or :port for gradients from other workers, or off (default: a free port on the address that reaches NATS)")
 	flags.StringVar(&f.peerAdvertise, "peer-advertise", "", "host:port at which others reach --peer-listen, if that is another one")
 	f.probes.Flags(flags)
@@ -124,7 +127,7 @@ func (f options) run(ctx context.Context) error {
 	return cli.KeepConnected(ctx, cl, log, func() error {
 		return f.work(ctx, worker.Config{
 			ID: f.id, Cluster: f.cluster, Threads: cmp.Or(f.threads, runtime.GOMAXPROCS(0)), Cache: f.cache, CacheBytes: f.cacheSize, DataMemory: f.memory,
-			Advertise: f.peerAdvertise, Keys: ring, Replicas: cl.Connections, Metrics: count, Log: log,
+			Features: compute.NewKept(f.features), Advertise: f.peerAdvertise, Keys: ring, Replicas: cl.Connections, Metrics: count, Log: log,
 		})
 	})
 }

@@ -1,0 +1,16 @@
+package cli
+
+import (
+	"github.com/spf13/pflag"
+
+	"convoy/internal/cluster/compute"
+)
+
+// FeatureMemory is the name of the flag that FeatureMemoryFlag adds.
+const FeatureMemory = "feature-memory"
+
+// FeatureMemoryFlag adds the limit of the features that a process keeps, in bytes.
+func FeatureMemoryFlag(flags *pflag.FlagSet, bytes *int64) {
+	*bytes = compute.DefaultKeptBytes
+	flags.Var(MebibytesFlag(bytes), FeatureMemory, "most memory for kept outputs of frozen layers, 0 for none; less if the job leaves less (variable "+variable(FeatureMemory)+")")
+}

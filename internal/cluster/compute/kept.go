@@ -1,0 +1,132 @@
+package compute
+
+import (
+	"slices"
+	"sync"
+
+	"convoy/digest"
+	"convoy/models"
+)
+
+// DefaultKeptBytes is the default limit of the features that a process keeps.
+const DefaultKeptBytes = 16 << 30
+
+// Kept holds features, the outputs of frozen first layers, for the Computers of one process. It
+// is a cache that changes no bit. When it is full it takes no more, and replaces nothing: each
+// epoch needs each example once, so any others would be found no more often.
+type Kept struct {
+	limit int64
+
+	lock   sync.Mutex
+	stores map[digest.Sum]*store // by recipe
+	used   int64
+}
+
+// NewKept returns a Kept that takes at most limit bytes, and no more than its Computers offer.
+func NewKept(limit int64) *Kept { return &Kept{limit: limit, stores: map[digest.Sum]*store{}} }
+
+// A store has the features of one recipe. The lock of its Kept guards it.
+type store struct {
+	kept    *Kept
+	recipe  digest.Sum
+	shelves []*shelf // by ascending cuts
+
+	users         int
+	offered, used int64 // bytes
+}
+
+// A shelf has the features of one split at one cut.
+type shelf struct {
+	models.Features
+	examples map[version]example
+}
+
+// A version is an example's mirror image or view. Number 0 is the example itself.
+type version struct{ index, number int32 }
+
+// An example is one version's features, which never change, and its label.
+type example struct {
+	values []float32
+	label  int32
+}
+
+// open returns the store of a recipe for one more user, who offers some memory.
+func (k *Kept) open(recipe digest.Sum, all []models.Features, bytes int64) *store {
+	k.lock.Lock()
+	defer k.lock.Unlock()
+	s := k.stores[recipe]
+	if s == nil {
+		s = &store{kept: k, recipe: recipe}
+		for _, f := range all {
+			s.shelves = append(s.shelves, &shelf{f, map[version]example{}})
+		}
+		slices.SortStableFunc(s.shelves, func(a, b *shelf) int { return a.Cut.Operators - b.Cut.Operators })
+		k.stores[recipe] = s
+	}
+	s.users, s.offered = s.users+1, s.offered+bytes
+	return s
+}
+
+// close ends a use, and gives back the memory that open was offered.
+func (s *store) close(bytes int64) {
+	s.kept.lock.Lock()
+	defer s.kept.lock.Unlock()
+	if s.users, s.offered = s.users-1, s.offered-bytes; s.users == 0 {
+		delete(s.kept.stores, s.recipe)
+	}
+	for _, sh := range s.shelves {
+		for v := range sh.examples {
+			if s.used <= s.offered {
+				return
+			}
+			delete(sh.examples, v)
+			s.count(-sh.EachBytes())
+		}
+	}
+}
+
+func (s *store) count(bytes int64) { s.used, s.kept.used = s.used+bytes, s.kept.used+bytes }
+
+// empty frees the shelves for which drop returns true.
+func (s *store) empty(drop func(*shelf) bool) {
+	s.kept.lock.Lock()
+	defer s.kept.lock.Unlock()
+	for _, sh := range s.shelves {
+		if drop(sh) {
+			s.count(-sh.bytes())
+			sh.examples = map[version]example{}
+		}
+	}
+}
+
+func (sh *shelf) bytes() int64 { return int64(len(sh.examples)) * sh.EachBytes() }
+
+// find appends count versions of an example to found, if the shelf has all of them.
+func (s *store) find(found []example, sh *shelf, first version, count int) (_ []example, ok bool) {
+	s.kept.lock.Lock()
+	defer s.kept.lock.Unlock()
+	before := len(found)
+	for n := range int32(count) {
+		e, ok := sh.examples[version{first.index, first.number + n}]
+		if !ok {
+			return found[:before], false
+		}
+		found = append(found, e)
+	}
+	return found, true
+}
+
+// put copies an example onto a shelf, if room for all of the shelves in first remains.
+func (s *store) put(sh *shelf, v version, e example, first []*shelf) {
+	s.kept.lock.Lock()
+	defer s.kept.lock.Unlock()
+	need := sh.EachBytes()
+	for _, other := range first {
+		need += other.Bytes() - other.bytes()
+	}
+	if _, has := sh.examples[v]; has || int(v.number) >= sh.Versions || s.used+need > s.offered || s.kept.used+need > s.kept.limit {
+		return
+	}
+	sh.examples[v] = example{slices.Clone(e.values), e.label}
+	s.count(sh.EachBytes())
+}

@@ -1,0 +1,100 @@
+package models
+
+import (
+	"slices"
+
+	"convoy/job"
+	"convoy/nn"
+)
+
+// Features are the outputs of frozen first layers at one cut, for all examples of a split, in
+// stages that do not change those layers. Workers keep them.
+type Features struct {
+	Cut        nn.Cut
+	Evaluation bool // of the examples that each epoch evaluates, not of those that train
+	// First and Last are the indices of the first stage that can compute them, and of the last
+	// one that uses them.
+	First, Last int
+	Epoch       int // the last one that uses them
+	Examples    int
+	Versions    int // of each example: mirror images in training, views in evaluations
+}
+
+// EachBytes is the memory for one version of one example: the values, their place in a map, and the
+// garbage that the collector allows for both.
+func (f Features) EachBytes() int64 { return (floatBytes*int64(f.Cut.Shape.Len()) + 96) / 8 * 9 }
+
+// Bytes is the memory for all of them.
+func (f Features) Bytes() int64 { return int64(f.Examples) * int64(f.Versions) * f.EachBytes() }
+
+// features is the memory for all features of the job.
+func (s sizes) features() (bytes int64) {
+	all, _ := FeaturesOf(s.net, s.recipe) // none for stages that ForRecipe rejects
+	for _, f := range all {
+		bytes += f.Bytes()
+	}
+	return bytes
+}
+
+// leastMACs is how many multiply-adds a value must save to be worth its memory. A whitening, for
+// example, is computed as fast as its output is read.
+const leastMACs = 32
+
+// CutOf returns the cut at which the steps of a network begin, or the zero Cut if its frozen first
+// layers compute too little.
+func CutOf(net *nn.Net, evaluation bool) nn.Cut {
+	if cut := net.Cut(!evaluation); cut.MACs >= leastMACs*cut.Shape.Len() {
+		return cut
+	}
+	return nn.Cut{}
+}
+
+// Repeats reports whether an augmentation gives an example no other version than its mirror image.
+func Repeats(a job.Augment) bool { return a == job.Augment{Flip: a.Flip, Alternate: a.Alternate} }
+
+// FeaturesOf lists the features that a recipe's stages use. net comes from ForRecipe.
+func FeaturesOf(net *nn.Net, r job.Recipe) (all []Features, err error) {
+	var frozen []int // operators that each stage leaves as they are
+	seq := r.Sequence()
+	for n, per := seq.TrainingBefore(0), seq.TrainingPerEpoch(); n < seq.Epochs*per; {
+		s := r.StageAt((n/per-seq.Before)*seq.PerEpoch() + n%per)
+		n = s.End
+		staged, err := ForStage(net, s.Stage)
+		if err != nil {
+			return nil, err
+		}
+		frozen = append(frozen, staged.Cut(false).Operators)
+		first, end := s.First/per, s.End/per // epochs that end in it
+		if a := s.Augmentation(r.Augment); Repeats(a) {
+			f := Features{Cut: CutOf(staged, false), Epoch: (s.End - 1) / per, Examples: r.Data.Train, Versions: 1}
+			if a.Flip {
+				f.Versions = 2
+			}
+			all = withUse(all, f, frozen)
+		}
+		if first < end {
+			views := r.Views((end-seq.Before)*seq.PerEpoch() - 1)
+			f := Features{Cut: CutOf(staged, true), Evaluation: true, Epoch: end - 1, Examples: seq.At(seq.PerEpoch() - 1).Examples, Versions: views.Len()}
+			all = withUse(all, f, frozen)
+		}
+	}
+	return all, nil
+}
+
+// withUse adds features that the last stage of frozen uses, or prolongs those that are the same.
+func withUse(all []Features, f Features, frozen []int) []Features {
+	if f.Cut.Operators == 0 {
+		return all
+	}
+	f.First, f.Last = len(frozen)-1, len(frozen)-1
+	for f.First > 0 && frozen[f.First-1] >= f.Cut.Operators {
+		f.First--
+	}
+	i := slices.IndexFunc(all, func(o Features) bool { return o.Cut == f.Cut && o.Evaluation == f.Evaluation && o.First == f.First })
+	if i < 0 {
+		return append(all, f)
+	}
+	f.Versions = max(f.Versions, all[i].Versions)
+	all[i] = f
+	return all
+}
