@@ -138,7 +138,7 @@ func Decode(content []byte, on Background) (*Image, error) {
 	if err := p.fill(m, on); err != nil {
 		return nil, err
 	}
-	p.Orientation.apply(p.Pixels, p.Channels, m.Bounds().Dy(), m.Bounds().Dx())
+	p.Orientation.Apply(p.Pixels, p.Channels, m.Bounds().Dy(), m.Bounds().Dx())
 	return p, nil
 }
 

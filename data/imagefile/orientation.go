@@ -65,8 +65,8 @@ func profileOrientation(text []byte) Orientation {
 	return exifOrientation(exif)
 }
 
-// apply rotates and mirrors stored pixels to be upright, in place.
-func (o Orientation) apply(pixels []byte, channels, height, width int) {
+// Apply rotates and mirrors stored pixels of height × width to be upright, in place.
+func (o Orientation) Apply(pixels []byte, channels, height, width int) {
 	if o < 2 {
 		return
 	}

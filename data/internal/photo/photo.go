@@ -1,11 +1,17 @@
 // Package photo stores one photo of a data set: upright, reduced to what training can use, and
-// compressed. The bytes and the decoded pixels are the same on every machine.
+// compressed. A stored photo is a JPEG file without metadata, or has the lossless form of
+// lossless.go.
+//
+// The stored bytes and the decoded pixels determine a model's bits. So the package has its own
+// JPEG codec (ITU-T T.81) in integers, with one path for all processors: image/jpeg may change
+// with the toolchain. The decoder rounds as libjpeg does, so its pixels are Pillow's.
 package photo
 
 import (
-	"encoding/binary"
+	"bytes"
 	"errors"
 	"fmt"
+	"sync"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/resize"
@@ -20,61 +26,174 @@ func Size(height, width, side int) (int, int) {
 	return (height*side + shorter/2) / shorter, (width*side + shorter/2) / shorter
 }
 
-// Encode turns an image file into stored bytes, at the Size for side. It blends transparent
-// pixels with the background; without one, they are an error. It is safe for concurrent use.
+// limit returns the most bytes that a stored photo may have: 50 kB, or two bits a pixel if that
+// is more.
+func limit(height, width int) int { return max(50_000, height*width/4) }
+
+// codec holds the memory for one photo at a time.
+type codec struct {
+	decoder
+	encoder
+	scaler      resize.Scaler
+	full, small resize.Planes
+}
+
+var codecs = sync.Pool{New: func() any { return new(codec) }}
+
+// Encode turns an image file into stored bytes, at the Size for side. An image that needs no
+// reduction loses nothing if that takes at most 50 kB. Encode blends transparent pixels with the
+// background; without one, they are an error. It is safe for concurrent use.
 func Encode(file []byte, side int, on imagefile.Background) (stored []byte, err error) {
-	m, err := imagefile.Decode(file, on)
+	h, err := imagefile.ReadHeader(bytes.NewReader(file), int64(len(file)))
 	if err != nil {
 		return nil, err
 	}
-	return EncodePixels(resize.Planes{Pixels: m.Pixels, Channels: m.Channels, Height: m.Height, Width: m.Width}, side), nil
+	c := codecs.Get().(*codec)
+	defer codecs.Put(c)
+	// A small JPEG file that must be turned keeps its pixels, because it cannot keep its bytes.
+	if h.Orientation < 2 || min(h.Height, h.Width) > side {
+		if stored, err := c.transcode(file, h, side); err == nil {
+			return stored, nil
+		}
+	}
+	if err := c.read(&c.full, file, h, on); err != nil {
+		return nil, err
+	}
+	return c.store(c.full, side), nil
+}
+
+// transcode stores a JPEG file of a common kind. It decodes no more detail than the stored photo
+// has, and stays in the file's luma and chroma.
+func (c *codec) transcode(file []byte, h imagefile.Header, side int) ([]byte, error) {
+	if err := c.open(file); err != nil {
+		return nil, err
+	}
+	height, width := Size(c.height, c.width, side)
+	keeps := func(size int) bool { return height == c.height && width == c.width && size <= limit(height, width) }
+	for i := range c.components {
+		switch p := &c.components[i]; {
+		case keeps(c.essential() + len(c.rest)): // the pixels are only checked
+			p.reduce(1, 1)
+		case i > 0 && halvesChroma(height, width):
+			p.reduce(height/2, width/2)
+		default:
+			p.reduce(height, width)
+		}
+	}
+	if err := c.decodeScans(); err != nil {
+		return nil, err
+	}
+	if keeps(c.essential()) {
+		return c.stripped(), nil
+	}
+	c.small.Reshape(len(c.components), height, width)
+	for i := range c.components {
+		p := &c.components[i]
+		c.scaler.Plane(c.small.Plane(i), width, p.pixels, p.stride(), p.rows.axis(p.side, height), p.columns.axis(p.side, width), resize.Bicubic)
+	}
+	h.Orientation.Apply(c.small.Pixels, c.small.Channels, height, width)
+	c.small.Height, c.small.Width = Size(h.Height, h.Width, side)
+	return c.compress(c.small), nil
 }
 
 // EncodePixels is Encode for an image of 1 or 3 channels that is already decoded.
 func EncodePixels(m resize.Planes, side int) []byte {
-	var small resize.Planes
+	c := codecs.Get().(*codec)
+	defer codecs.Put(c)
+	return c.store(m, side)
+}
+
+func (c *codec) store(m resize.Planes, side int) []byte {
 	height, width := Size(m.Height, m.Width, side)
-	small.Reshape(m.Channels, height, width)
-	new(resize.Scaler).Box(small, m, resize.Box{Height: m.Height, Width: m.Width}, resize.Bicubic)
-	head := binary.BigEndian.AppendUint16([]byte{byte(m.Channels)}, uint16(height))
-	return append(binary.BigEndian.AppendUint16(head, uint16(width)), small.Pixels...)
+	if height == m.Height && width == m.Width {
+		if stored := encodeLossless(m, limit(height, width)); stored != nil {
+			return stored
+		}
+	}
+	c.small.Reshape(m.Channels, height, width)
+	c.scaler.Box(c.small, m, resize.Box{Height: m.Height, Width: m.Width}, resize.Bicubic)
+	if m.Channels == 3 {
+		toLumaChroma(c.small)
+	}
+	return c.compress(c.small)
 }
 
 // Shape reads the shape of a stored photo, without decoding it. A grey photo has one channel.
 func Shape(stored []byte) (channels, height, width int, err error) {
-	if len(stored) < 5 {
-		return 0, 0, 0, errors.New("stored photo: its header is incomplete")
+	if isLossless(stored) {
+		channels, height, width, err = losslessShape(stored)
+	} else {
+		channels, height, width, err = jpegShape(stored)
 	}
-	channels, height, width = int(stored[0]), int(binary.BigEndian.Uint16(stored[1:])), int(binary.BigEndian.Uint16(stored[3:]))
-	if channels != 1 && channels != 3 || height*width == 0 || len(stored) != 5+channels*height*width {
-		return 0, 0, 0, fmt.Errorf("stored photo: %d bytes do not hold %d×%d×%d", len(stored), channels, height, width)
+	if err != nil {
+		return 0, 0, 0, fmt.Errorf("stored photo: %w", err)
 	}
 	return channels, height, width, nil
+}
+
+// checkShape returns an error if no image file has a shape.
+func checkShape(channels, height, width int) error {
+	if channels != 1 && channels != 3 || min(height, width) < 1 || max(height, width) > imagefile.MaxSide || height*width > imagefile.MaxPixels {
+		return fmt.Errorf("it says that it has %d×%d×%d values", channels, height, width)
+	}
+	return nil
 }
 
 // Decode writes a stored photo's pixels into dst, whose memory it reuses. For a set of 3 channels
 // it repeats a grey photo's only one. Damaged bytes give an error or other pixels, but no panic
 // and no more memory than their length justifies. It is safe for concurrent use.
 func Decode(dst *resize.Planes, stored []byte, channels int) error {
-	own, height, width, err := Shape(stored)
-	if err != nil {
-		return err
+	c := codecs.Get().(*codec)
+	defer codecs.Put(c)
+	if err := c.decode(dst, stored); err != nil {
+		return fmt.Errorf("stored photo: %w", err)
 	}
-	if own > channels {
-		return errors.New("stored photo: it has colours, but its set is grey")
-	}
-	dst.Reshape(channels, height, width)
-	for c := range channels {
-		copy(dst.Plane(c), stored[5+c%own*height*width:])
-	}
-	return nil
+	return widen(dst, channels)
 }
 
-// Read is Decode for an image file, at its full size.
+func (c *codec) decode(dst *resize.Planes, stored []byte) error {
+	if isLossless(stored) {
+		return c.bits.decodeLossless(dst, stored)
+	}
+	return c.decodeJPEG(dst, stored)
+}
+
+// Read is Decode for an image file, upright and at its full size.
 func Read(dst *resize.Planes, file []byte, channels int, on imagefile.Background) error {
-	stored, err := Encode(file, imagefile.MaxSide, on)
+	h, err := imagefile.ReadHeader(bytes.NewReader(file), int64(len(file)))
 	if err != nil {
 		return err
 	}
-	return Decode(dst, stored, channels)
+	c := codecs.Get().(*codec)
+	defer codecs.Put(c)
+	if err := c.read(dst, file, h, on); err != nil {
+		return err
+	}
+	return widen(dst, channels)
+}
+
+// read leaves to imagefile all but common JPEG files: other formats, CMYK, unusual subsampling,
+// and damaged files, for which it has the messages.
+func (c *codec) read(dst *resize.Planes, file []byte, h imagefile.Header, on imagefile.Background) error {
+	if c.decodeJPEG(dst, file) == nil {
+		h.Orientation.Apply(dst.Pixels, dst.Channels, dst.Height, dst.Width)
+		dst.Height, dst.Width = h.Height, h.Width
+		return nil
+	}
+	m, err := imagefile.Decode(file, on)
+	if err == nil {
+		*dst = resize.Planes{Pixels: m.Pixels, Channels: m.Channels, Height: m.Height, Width: m.Width}
+	}
+	return err
+}
+
+// widen repeats a grey image's channel.
+func widen(m *resize.Planes, channels int) error {
+	if m.Channels > channels {
+		return errors.New("the photo has colours, but its set is grey")
+	}
+	for ; m.Channels < channels; m.Channels++ {
+		m.Pixels = append(m.Pixels, m.Plane(0)...)
+	}
+	return nil
 }
