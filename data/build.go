@@ -5,9 +5,11 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"convoy/data/internal/formats"
 	"convoy/data/internal/parallel"
 	"convoy/digest"
 	"convoy/internal/system/host"
+	"convoy/job"
 )
 
 // examples is a list of labelled images from which shards are made. Reading one
@@ -18,28 +20,29 @@ type examples interface {
 	Read(i int, pixels []byte) (label int, err error)
 }
 
-func (s source) split(name string) examples {
-	if name == Train {
-		return s.train
+// plan returns the manifest without its digests and sums.
+func (s source) plan() (Manifest, error) {
+	m := s.about
+	m.Train, m.Val, m.Test = s.splits[Train].Len(), s.files.Val.Len(), s.splits[Test].Len()
+	m.Shards, m.PixelSums = nil, make([]PixelSums, m.Channels)
+	if err := m.checkShape(); err != nil {
+		return Manifest{}, err
 	}
-	return s.test
+	err := m.divide(s.shard, s.files)
+	return m, err
 }
 
 // build reads every example once, passes the shards to sink and returns the
 // manifest. It calls sink from several goroutines and in any order. sink owns
 // the bytes.
 func (s source) build(ctx context.Context, sink func(at int, shard Shard, b []byte) error) (Manifest, error) {
-	m := s.about
-	m.Train, m.Test, m.Shards, m.PixelSums = s.train.Len(), s.test.Len(), nil, make([]PixelSums, m.Channels)
-	if err := m.checkShape(); err != nil {
-		return Manifest{}, err
-	}
-	if err := m.divide(s.shard); err != nil {
+	m, err := s.plan()
+	if err != nil {
 		return Manifest{}, err
 	}
 	sums := make([][]PixelSums, len(m.Shards))
-	advance := begin(s.progress, StageShard, m.Train+m.Test)
-	err := eachShard(ctx, m, func(at int) (err error) {
+	advance := begin(s.progress, StageShard, m.examples())
+	err = eachShard(ctx, m, func(at int) (err error) {
 		defer advance(m.Shards[at].Count)
 		sums[at], err = s.buildShard(m, at, sink)
 		return err
@@ -69,21 +72,26 @@ func (s source) buildShard(m Manifest, at int, sink func(int, Shard, []byte) err
 	if err != nil {
 		return nil, err
 	}
-	if err := checkLabels(b, m, *shard); err != nil {
+	p := partOf(b, m, *shard)
+	if err := p.checkLabels(m, *shard); err != nil {
 		return nil, err
 	}
 	shard.SHA256 = digest.Of(b).String()
 	if shard.Split == Train {
 		sums = make([]PixelSums, m.Channels)
-		pixels, _ := shardParts(b, m.ImageBytes(), shard.Count)
-		addPixels(sums, pixels, m.Height*m.Width)
+		if !m.HasPhotos() {
+			addPixels(sums, p.pixels, m.Height*m.Width)
+		} else if err := addPhotos(sums, m, *shard, p); err != nil {
+			return nil, err
+		}
 	}
 	return sums, sink(at, *shard, b)
 }
 
 // divide fills in the shards, without their digests. A shard has target bytes,
-// or more if the manifest would otherwise exceed MaxManifestBytes.
-func (m *Manifest) divide(target int) error {
+// or more if the manifest would otherwise exceed MaxManifestBytes. files has the
+// sizes of photos.
+func (m *Manifest) divide(target int, files formats.Set) error {
 	// entry is less than the size of any shard's entry in a manifest.
 	const entry = len(`{"sha256":"","bytes":1,"split":"test","first":0,"count":1}`) + 64
 	size := m.ImageBytes()
@@ -91,8 +99,15 @@ func (m *Manifest) divide(target int) error {
 		target = shardTarget
 	}
 	for ; ; target *= 2 {
-		if n := (m.Train + m.Test) / perShard(size, target); n <= MaxManifestBytes/entry {
-			m.Shards = append(cut(Train, m.Train, size, target), cut(Test, m.Test, size, target)...)
+		if n := m.examples() / perShard(size, target); n <= MaxManifestBytes/entry || m.HasPhotos() {
+			m.Shards = nil
+			for _, split := range splits {
+				if m.HasPhotos() {
+					m.Shards = append(m.Shards, cutPhotos(split, files.Split(split).Sizes, target)...)
+				} else {
+					m.Shards = append(m.Shards, cut(split, m.Len(split), size, target)...)
+				}
+			}
 			// Digests and sums of pixels are still missing.
 			if len(m.Canonical())+64*len(m.Shards)+64*m.Channels <= MaxManifestBytes {
 				return nil
@@ -100,7 +115,7 @@ func (m *Manifest) divide(target int) error {
 		}
 		if target >= largestTarget {
 			return fmt.Errorf("%d examples of %d bytes in %d classes are more than a manifest can list, which has at most %d bytes: import a part of them, smaller images, or classes with shorter names",
-				m.Train+m.Test, size, m.Classes, MaxManifestBytes)
+				m.examples(), size, m.Classes, MaxManifestBytes)
 		}
 	}
 }
@@ -125,12 +140,15 @@ func cut(split string, n, size, target int) (shards []Shard) {
 
 // encodeShard returns the bytes of the shard that the manifest describes.
 func (s source) encodeShard(m Manifest, shard Shard) ([]byte, error) {
-	from, size := s.split(shard.Split), m.ImageBytes()
-	b := make([]byte, shardBytes(size, shard.Count))
+	from, size := s.splits[shard.Split], m.ImageBytes()
+	b := make([]byte, shard.Bytes)
 	copy(b, shardHeaderOf(m, shard))
-	pixels, labels := shardParts(b, size, shard.Count)
+	p := partOf(b, m, shard)
+	if m.HasPhotos() {
+		p.layPhotos(s.files.Split(shard.Split).Sizes[shard.First:][:shard.Count])
+	}
 	for i := range shard.Count {
-		label, err := from.Read(shard.First+i, pixels[i*size:(i+1)*size])
+		label, err := from.Read(shard.First+i, p.image(i, size))
 		if err != nil {
 			return nil, err
 		}
@@ -139,7 +157,7 @@ func (s source) encodeShard(m Manifest, shard Shard) ([]byte, error) {
 		if label < 0 || label > maxClasses {
 			label = maxClasses
 		}
-		binary.LittleEndian.PutUint16(labels[2*i:], uint16(label))
+		binary.LittleEndian.PutUint16(p.labels[2*i:], uint16(label))
 	}
 	return b, nil
 }
@@ -159,7 +177,8 @@ func Import(about Manifest, train, test Split) (*Set, error) {
 // ImportInShards is like Import, with shards of at most this many bytes. A
 // shard with one example may be larger.
 func ImportInShards(about Manifest, train, test Split, bytes int) (*Set, error) {
-	m, err := source{about: about, train: splitReader{train}, test: splitReader{test}, shard: bytes}.build(context.Background(), func(int, Shard, []byte) error { return nil })
+	about.Photos, about.ValAside = job.Reduction{}, nil
+	m, err := source{about: about, splits: map[string]examples{Train: splitReader{train}, Test: splitReader{test}}, shard: bytes}.build(context.Background(), func(int, Shard, []byte) error { return nil })
 	if err != nil {
 		return nil, err
 	}

@@ -6,8 +6,9 @@
 //
 // A manifest's digest identifies the content. Two sets with the same digest
 // hold the same pixels and labels in the same order, on every machine and from
-// whichever files. Images are decoded once, to uint8, when a set is opened.
-// Nothing between those bytes and a network's input depends on the machine.
+// whichever files. Files are decoded once, when a set is opened: to uint8, or
+// to reduced and compressed Photos. Nothing between those bytes and a network's
+// input depends on the machine.
 //
 // Shards are content-addressed, like the chunks of restic and git. A shard's
 // name is the SHA-256 of its bytes, so every reader can check its copy and
@@ -16,7 +17,6 @@ package data
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"convoy/data/internal/formats"
@@ -33,22 +33,6 @@ type Split interface {
 	Example(i int, pixels []byte) (label int)
 }
 
-// Photos is a split whose images have their own sizes. Its Example gives the
-// centre of a photo at the manifest's size.
-type Photos interface {
-	Split
-	// Photo decodes example i at its own size into p and returns its label. It
-	// reuses the memory of p.
-	Photo(i int, p *Photo) (label int)
-}
-
-// Photo is a decoded photo with the manifest's channels. The zero value is ready
-// for use.
-type Photo struct {
-	Pixels        []byte // channels × Height × Width, channel by channel, row by row
-	Height, Width int
-}
-
 // Set is a data set: its manifest and its examples.
 type Set struct {
 	Manifest    Manifest
@@ -59,13 +43,28 @@ type Set struct {
 	// which files were left out. File names in it are quoted for a terminal.
 	Notes []string
 
-	testFolder string // folder with the test examples, if they came from one
+	testFolder string                    // folder with the test examples, if they came from one
+	names      func() (fileNames, error) // may be nil
 	// stored reads a shard that is already stored. If it is nil, Shard builds
 	// the shard from the examples.
 	stored func(Shard) ([]byte, error)
 	life   context.Context // of a lazy set; nil if the set is in memory
 	source *fileSource     // nil unless a lazy set reads this machine's files
 	close  func() error    // closes the files that are open; may be nil
+}
+
+// Split returns the split called Train, Val or Test, or nil if the set does not have it.
+func (s *Set) Split(name string) Split {
+	return map[string]Split{Train: s.Train, Val: s.Val, Test: s.Test}[name]
+}
+
+// setOf returns the set whose splits have these records.
+func setOf(m Manifest, of func(split string) records) *Set {
+	set := &Set{Manifest: m, Train: splitOf(m, of(Train)), Test: splitOf(m, of(Test))}
+	if m.Val > 0 {
+		set.Val = splitOf(m, of(Val))
+	}
+	return set
 }
 
 // Err returns why examples could not be read, or nil. It is always nil for a set
@@ -92,7 +91,7 @@ func (s *Set) Shard(shard Shard) ([]byte, error) {
 	if s.stored != nil {
 		return s.stored(shard)
 	}
-	return source{train: splitReader{s.Train}, test: splitReader{s.Test}}.encodeShard(s.Manifest, shard)
+	return source{splits: map[string]examples{shard.Split: splitReader{s.Split(shard.Split)}}}.encodeShard(s.Manifest, shard)
 }
 
 // TestFrom describes where the test examples come from.
@@ -145,20 +144,7 @@ func open(ctx context.Context, name, dir string, o Options, memory int64) (*Set,
 	if err != nil {
 		return nil, err
 	}
-	var set *Set
-	if int64(s.train.Len()+s.test.Len())*int64(s.about.ImageBytes()) <= memory {
-		set, err = s.resident(ctx)
-	} else {
-		set, err = s.large(ctx, memory)
-	}
-	if err != nil || set.close == nil {
-		err = errors.Join(err, s.files.Close())
-	}
-	if err != nil {
-		return nil, err
-	}
-	set.Notes, set.testFolder = s.files.Notes, s.files.TestFolder
-	return set, nil
+	return s.open(ctx, memory)
 }
 
 // NeedsFolder returns the error for a data set that is not built in and has no

@@ -55,3 +55,15 @@ type Resizer struct{ resize.Resizer }
 func NewResizer(height, width, toHeight, toWidth int) *Resizer {
 	return &Resizer{*resize.New(height, width, toHeight, toWidth)}
 }
+
+// Distorts reports whether resizing an image changes its proportions visibly.
+func Distorts(height, width, toHeight, toWidth int) bool {
+	return formats.Distorts(height, width, toHeight, toWidth)
+}
+
+// KeepShape is the remedy if a job distorts images.
+const KeepShape = formats.KeepShape
+
+// ErrSizes is wrapped by the error for a folder whose images have different sizes, if the
+// options give none.
+var ErrSizes = formats.ErrSizes

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"convoy/digest"
 	"convoy/internal/system/platform"
@@ -60,6 +61,9 @@ func (s source) write(ctx context.Context, dir string) (Manifest, error) {
 	if err != nil {
 		return Manifest{}, err
 	}
+	if err := store.PutNames(&Set{Manifest: m, names: s.names()}); err != nil {
+		return Manifest{}, err
+	}
 	return m, store.PutManifest(m)
 }
 
@@ -75,7 +79,7 @@ func IsImported(dir string) bool {
 
 // Keeps reports whether dir holds an imported set or a Store, and has its data in this entry.
 func Keeps(dir, entry string) bool {
-	return (entry == shardFiles || entry == manifestFiles) && IsImported(dir)
+	return (entry == shardFiles || entry == manifestFiles || entry == nameFiles) && IsImported(dir)
 }
 
 // importedManifest reads the manifest of the set in dir. It changes nothing
@@ -127,7 +131,15 @@ func openImported(ctx context.Context, name, dir string, memory int64, p Progres
 	if m.Name != name {
 		return nil, fmt.Errorf("%s holds data set %q, not %q: give it by that name", dir, m.Name, name)
 	}
-	folder := importedFiles{dir, m}
+	set, err := importedFiles{dir, m}.open(ctx, memory, p)
+	if err == nil {
+		set.names = sync.OnceValues(func() (fileNames, error) { return (&Store{dir}).names(m) })
+	}
+	return set, err
+}
+
+func (f importedFiles) open(ctx context.Context, memory int64, p Progress) (_ *Set, err error) {
+	dir, m := f.dir, f.manifest
 	switch {
 	case m.Bytes() <= memory:
 		advance := begin(p, StageCheck, len(m.Shards))
@@ -135,12 +147,12 @@ func openImported(ctx context.Context, name, dir string, memory int64, p Progres
 			defer advance(1)
 			return importedShard(dir, sha)
 		})
-		return set, folder.explain(err)
+		return set, f.explain(err)
 	case m.Bytes() <= MaxResidentBytes:
 		advance := begin(p, StageCheck, len(m.Shards))
 		err = eachShard(ctx, m, func(at int) error {
 			defer advance(1)
-			_, err := folder.shard(m.Shards[at])
+			_, err := f.shard(m.Shards[at])
 			return err
 		})
 	default: // checking would take minutes, so shards are checked when they are read
@@ -151,7 +163,7 @@ func openImported(ctx context.Context, name, dir string, memory int64, p Progres
 	if err != nil {
 		return nil, err
 	}
-	return openLarge(m, memory, folder)
+	return openLarge(m, memory, f)
 }
 
 // importedFiles reads shards from an imported set's folder. Unlike a Store, it
@@ -180,7 +192,7 @@ func (f importedFiles) explain(err error) error {
 func checkedShard(dir string, m Manifest, s Shard) ([]byte, error) {
 	b, err := importedShard(dir, s.Digest())
 	if err == nil {
-		_, _, err = decodeShard(b, m, s)
+		_, err = decodeShard(b, m, s)
 	}
 	return b, err
 }
@@ -191,7 +203,7 @@ func importedShard(dir string, sha digest.Sum) ([]byte, error) {
 
 // Verify reads every shard of the imported set in dir. It calls damaged for
 // each shard that is missing or differs from the manifest. It changes nothing.
-// It returns an error if the set cannot be checked.
+// It returns an error if the set cannot be checked, or its list of file names is damaged.
 func Verify(ctx context.Context, dir string, damaged func(at int, s Shard, err error)) (Manifest, error) {
 	return VerifyWith(ctx, dir, nil, damaged)
 }
@@ -215,5 +227,6 @@ func VerifyWith(ctx context.Context, dir string, p Progress, damaged func(at int
 		}
 		advance(1)
 	}
-	return m, nil
+	_, err = (&Store{dir}).names(m)
+	return m, err
 }

@@ -1,7 +1,9 @@
 package data
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sort"
 	"sync"
 	"time"
@@ -43,7 +45,8 @@ type ExampleSource interface {
 	Source
 	// ReadExample fills pixels with example i of a shard, counted from the
 	// shard's first. It need not check them. If it fails or the pixels are
-	// wrong, Get is called.
+	// wrong, Get is called. They are len(pixels) bytes at s.Offset(i), which
+	// for photos are the stored ones.
 	ReadExample(ctx context.Context, s Shard, i int, pixels []byte) error
 }
 
@@ -63,13 +66,23 @@ func Lazily(ctx context.Context, m Manifest, limit int64, source Source) (*Lazy,
 // Set returns the set. Its examples are valid until ctx ends.
 func (l *Lazy) Set() *Set {
 	m := l.shards.manifest
-	train := sort.Search(len(m.Shards), func(i int) bool { return m.Shards[i].Split == Test })
-	return &Set{
-		Manifest: m,
-		life:     l.ctx,
-		Train:    &lazySplit{l, 0, m.Shards[:train], m.Train},
-		Test:     &lazySplit{l, train, m.Shards[train:], m.Test},
+	of := func(split string) *lazySplit {
+		from := func(rank int) int {
+			return sort.Search(len(m.Shards), func(i int) bool { return slices.Index(splits, m.Shards[i].Split) >= rank })
+		}
+		low, high := from(slices.Index(splits, split)), from(slices.Index(splits, split)+1)
+		return &lazySplit{l, low, m.Shards[low:high], m.Len(split)}
 	}
+	set := setOf(m, func(split string) records { return of(split) })
+	set.life = l.ctx
+	if m.HasPhotos() {
+		set.stored = func(s Shard) ([]byte, error) {
+			split := of(s.Split)
+			p, err := l.shards.whole(l.ctx, split.base+split.holder(s.First))
+			return slices.Clone(p.pixels), cmp.Or(set.Err(), err)
+		}
+	}
+	return set
 }
 
 // lazySplit is a split of a lazy set. base is the index of its first shard.
@@ -83,8 +96,18 @@ type lazySplit struct {
 func (s *lazySplit) Len() int { return s.n }
 
 func (s *lazySplit) Example(i int, pixels []byte) int {
-	k := sort.Search(len(s.shards), func(k int) bool { return s.shards[k].First > i }) - 1
-	return s.lazy.shards.example(s.lazy.ctx, s.base+k, i-s.shards[k].First, pixels)
+	_, label := s.record(i, pixels[:s.lazy.shards.manifest.ImageBytes()])
+	return label
+}
+
+func (s *lazySplit) record(i int, buffer []byte) ([]byte, int) {
+	k := s.holder(i)
+	return s.lazy.shards.record(s.lazy.ctx, s.base+k, i-s.shards[k].First, buffer)
+}
+
+// holder returns which of the split's shards has example i.
+func (s *lazySplit) holder(i int) int {
+	return sort.Search(len(s.shards), func(k int) bool { return s.shards[k].First > i }) - 1
 }
 
 // Prefetch starts to load the missing shards, one after the other, and returns
@@ -131,4 +154,9 @@ func (m Manifest) Needs(window int) int64 {
 }
 
 // IndexBytes returns the memory that a lazy set needs to read single examples.
-func (m Manifest) IndexBytes() int64 { return int64(m.Train+m.Test) * markBytes }
+func (m Manifest) IndexBytes() int64 {
+	if m.HasPhotos() {
+		return int64(m.examples()) * (markBytes + offsetBytes)
+	}
+	return int64(m.examples()) * markBytes
+}

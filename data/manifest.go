@@ -3,7 +3,9 @@ package data
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
 	"unicode/utf8"
 
 	"convoy/data/imagefile"
@@ -16,10 +18,13 @@ import (
 const (
 	Train = formats.Train
 	Test  = formats.Test
-	// Val is the split that people use for tuning. Options.TestSplit accepts it
-	// like Test.
+	// Val is the validation split, which decides during training. Options.TestSplit
+	// accepts it like Test.
 	Val = formats.Val
 )
+
+// splits lists them in the order of a manifest's shards.
+var splits = []string{Train, Val, Test}
 
 // These limits keep a hostile manifest from making a process allocate memory
 // without bound.
@@ -55,18 +60,26 @@ type Manifest struct {
 	// Validation says how test examples were set aside. It is nil if the set
 	// came with test examples.
 	Validation *Aside `json:"validation,omitempty"`
+	// ValAside says how the validation split was set aside from the training examples that
+	// were left. It is nil if the set came with one, or has none.
+	ValAside *Aside `json:"val_aside,omitempty"`
+	// Target is the type of what the network learns for each example. "" is one class, and
+	// the only one that this program knows.
+	Target string `json:"target,omitempty"`
 	// PixelSums has an entry for each channel.
 	PixelSums []PixelSums `json:"pixel_sums"`
-	Shards    []Shard     `json:"shards"` // the training examples in order, then the test examples
+	Shards    []Shard     `json:"shards"` // in the order of the examples: training, validation, test
 }
 
 // Shard is one entry of a manifest: examples [First, First+Count) of a split.
 type Shard struct {
 	SHA256 string `json:"sha256"` // digest of the shard's bytes, 64 hex digits
 	Bytes  int    `json:"bytes"`
-	Split  string `json:"split"` // Train or Test
+	Split  string `json:"split"` // Train, Val or Test
 	First  int    `json:"first"`
 	Count  int    `json:"count"`
+
+	photo int // offset of the photo that a lazy set asks an ExampleSource for, else 0
 }
 
 // Digest returns the shard's name in a Store. It panics if the manifest was not
@@ -82,6 +95,20 @@ func (s Shard) Digest() digest.Sum {
 // ImageBytes returns the size of an example's pixels: channels × height ×
 // width.
 func (m Manifest) ImageBytes() int { return m.Channels * m.Height * m.Width }
+
+// Len returns the number of examples in the split called Train, Val or Test.
+func (m Manifest) Len(split string) int {
+	switch split {
+	case Train:
+		return m.Train
+	case Val:
+		return m.Val
+	}
+	return m.Test
+}
+
+// examples returns the number of examples in all splits.
+func (m Manifest) examples() int { return m.Train + m.Val + m.Test }
 
 // Builtin reports whether every process can make the set itself.
 func (m Manifest) Builtin() bool { return m.Generator != 0 }
@@ -142,7 +169,13 @@ func (m Manifest) Check() error {
 		if s.Split == Train && at[Test] > 0 {
 			return fmt.Errorf("manifest of %q, shard %d: training examples after test examples", m.Name, i)
 		}
+		if s.Split == Train && at[Val] > 0 || s.Split == Val && at[Test] > 0 {
+			return fmt.Errorf("manifest of %q, shard %d: want the validation examples between the training and test examples", m.Name, i)
+		}
 		at[s.Split] += s.Count
+	}
+	if at[Val] != m.Val {
+		return fmt.Errorf("manifest of %q: shards hold %d validation examples, want %d", m.Name, at[Val], m.Val)
 	}
 	if at[Train] != m.Train || at[Test] != m.Test {
 		return fmt.Errorf("manifest of %q: shards hold %d training and %d test examples, want %d and %d",
@@ -162,6 +195,7 @@ func (m Manifest) checkShape() error {
 	}{
 		{"generator", m.Generator, 0, 1 << 30},
 		{"train", m.Train, 1, maxExamples},
+		{"val", m.Val, 0, maxExamples},
 		{"test", m.Test, 1, maxExamples},
 		{"classes", m.Classes, 1, maxClasses},
 		{"channels", m.Channels, 1, maxChannels},
@@ -172,8 +206,13 @@ func (m Manifest) checkShape() error {
 			return fmt.Errorf("manifest of %q: %s is %d: want %d to %d", m.Name, bound.what, bound.value, bound.low, bound.high)
 		}
 	}
-	if v := m.Validation; v != nil && (v.Of10000 < 1 || v.Of10000 >= ValidationUnit) {
-		return fmt.Errorf("manifest of %q: %d of %d examples set aside: want less than all, and more than none", m.Name, v.Of10000, ValidationUnit)
+	for _, v := range []*Aside{m.Validation, m.ValAside} {
+		if v != nil && (v.Of10000 < 1 || v.Of10000 >= ValidationUnit) {
+			return fmt.Errorf("manifest of %q: %d of %d examples set aside: want less than all, and more than none", m.Name, v.Of10000, ValidationUnit)
+		}
+	}
+	if err := m.checkKind(); err != nil {
+		return fmt.Errorf("manifest of %q: %w", m.Name, err)
 	}
 	if m.ImageBytes() > maxImageBytes {
 		return fmt.Errorf("manifest of %q: images of %d × %d × %d: at most %d bytes each", m.Name, m.Channels, m.Height, m.Width, maxImageBytes)
@@ -189,17 +228,26 @@ func (m Manifest) checkShape() error {
 	return nil
 }
 
+// checkKind checks the fields that only some sets have.
+func (m Manifest) checkKind() error {
+	switch {
+	case m.Target != "":
+		return fmt.Errorf("targets of the type %.80q, which this program does not know: run the same release everywhere", m.Target)
+	case m.ValAside != nil && m.Val == 0:
+		return errors.New("a validation split was set aside, but has no examples")
+	case m.HasPhotos() && m.Channels != 1 && m.Channels != 3:
+		return fmt.Errorf("photos of %d channels: want 1 or 3", m.Channels)
+	}
+	return m.Photos.Check()
+}
+
 // checkShard checks s. The shards before it list the examples of its split up
 // to next.
 func (m Manifest) checkShard(s Shard, next int) error {
-	total := m.Train
-	switch s.Split {
-	case Train:
-	case Test:
-		total = m.Test
-	default:
-		return fmt.Errorf("split %.80q: want %q or %q", s.Split, Train, Test)
+	if !slices.Contains(splits, s.Split) {
+		return fmt.Errorf("split %.80q: want %q or %q, or %q", s.Split, Train, Test, Val)
 	}
+	total := m.Len(s.Split)
 	if sum, err := digest.Parse(s.SHA256); err != nil {
 		return err
 	} else if sum.String() != s.SHA256 {
@@ -211,7 +259,10 @@ func (m Manifest) checkShard(s Shard, next int) error {
 	if s.Count < 1 || s.Count > total-s.First {
 		return fmt.Errorf("%d %s examples from %d of %d", s.Count, s.Split, s.First, total)
 	}
-	if want := shardBytes(m.ImageBytes(), s.Count); s.Bytes != want || want > MaxShardBytes {
+	if least := photosStart(s.Count) + s.Count; m.HasPhotos() && (s.Bytes < least || s.Bytes > MaxShardBytes) {
+		return fmt.Errorf("%d bytes for %d photos: want %d to %d", s.Bytes, s.Count, least, MaxShardBytes)
+	}
+	if want := shardBytes(m.ImageBytes(), s.Count); !m.HasPhotos() && (s.Bytes != want || want > MaxShardBytes) {
 		return fmt.Errorf("%d bytes for %d examples: want %d, and at most %d", s.Bytes, s.Count, want, MaxShardBytes)
 	}
 	return nil
@@ -230,6 +281,6 @@ func validName(name string) bool {
 func (m Manifest) ForRecipe() job.Data {
 	return job.Data{
 		Name: m.Name, Manifest: m.Digest().String(), Train: m.Train, Val: m.Val, Test: m.Test,
-		Classes: m.Classes, Channels: m.Channels, Height: m.Height, Width: m.Width, Photos: m.Photos,
+		Classes: m.Classes, Channels: m.Channels, Height: m.Height, Width: m.Width, Photos: m.Photos, ValShare: m.valShare(),
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/formats"
+	"convoy/job"
 )
 
 // Options say how to read a set from files. The zero value is the default for
@@ -18,8 +19,10 @@ type Options struct {
 	RGB        bool   // convert a folder's grey images to RGB, with three equal channels
 	SkipBroken bool   // leave out files of a folder that cannot be read
 	// Background is the colour behind transparent pixels of a folder's images.
-	// If it is "", transparent pixels are an error.
-	Background imagefile.Background
+	// If it is "", transparent pixels are an error, except with KeepAspect or
+	// Transparent: then they become white, with a note.
+	Background  imagefile.Background
+	Transparent bool
 	// TestSplit chooses the test examples if a folder has several candidates:
 	// Test, Val or a folder's own name. "" prefers Test to Val.
 	TestSplit string
@@ -34,12 +37,22 @@ type Options struct {
 	// example. Images that share one size are stored unchanged. If both are 0,
 	// differing sizes are an error.
 	FitHeight, FitWidth int
+	// KeepAspect stores a folder's images as Photos, reduced for an input of either
+	// size above and of CropPct, as in job.Input. Small images of one size that need
+	// no reduction are stored unchanged.
+	KeepAspect bool
+	CropPct    float32
+	// Without KeepAspect, images of one size also become Photos if they are larger than
+	// FitHeight × FitWidth needs, and have more than HugeBytes in all. 0 means never.
+	HugeBytes int64
 	// Validation is the number of examples out of 10,000 that are set aside for
-	// testing if a set has no test examples. Seed determines which. 0 means
-	// 1,000.
+	// testing if a set has no test examples; 0 then means 1,000. If it has some,
+	// they are set aside as with Val. Seed determines which.
 	Validation int
-	Shuffle    bool // mix the training examples, by Seed, before dividing them into shards
-	Seed       uint64
+	// Val chooses the validation split, as data.validation does in a job file.
+	Val     job.Validation
+	Shuffle bool // mix the training examples, by Seed, before dividing them into shards
+	Seed    uint64
 
 	// Scratch is the folder for a temporary file, if a large set's pixels must be
 	// unpacked, parsed or decoded. "" is the system's.
@@ -63,7 +76,7 @@ const (
 func Formats() []string { return formats.Names() }
 
 // ValidationUnit is the total that Options.Validation refers to.
-const ValidationUnit = 10_000
+const ValidationUnit = job.ValidationUnit
 
 // defaultValidation sets a tenth of the examples aside.
 const defaultValidation = ValidationUnit / 10
@@ -76,6 +89,10 @@ func (o Options) check() error {
 		return fmt.Errorf("background %q: choose %s or %s", o.Background, imagefile.White, imagefile.Black)
 	case o.Validation < 0 || o.Validation >= ValidationUnit:
 		return fmt.Errorf("a validation part of %d in %d: want less than all", o.Validation, ValidationUnit)
+	case o.Val >= ValidationUnit:
+		return fmt.Errorf("a validation split of %v: want less than all", o.Val)
+	case o.CropPct != 0 && !(o.CropPct >= 0.25 && o.CropPct <= 1):
+		return fmt.Errorf("crop_pct %v: want 0.25 to 1", o.CropPct)
 	}
 	return cmp.Or(checkResize(o.Height, o.Width), checkResize(o.FitHeight, o.FitWidth))
 }
@@ -87,16 +104,48 @@ func checkResize(height, width int) error {
 	return nil
 }
 
+// background returns the colour behind transparent pixels, "" if they are an error.
+func (o Options) background() imagefile.Background {
+	if o.KeepAspect || o.Transparent {
+		return cmp.Or(o.Background, imagefile.White)
+	}
+	return o.Background
+}
+
+// side returns the shorter side that photos are reduced to, 0 if no size is given.
+func (o Options) side() int {
+	return SideFor(job.Input{Height: cmp.Or(o.Height, o.FitHeight), Width: cmp.Or(o.Width, o.FitWidth), CropPct: o.CropPct})
+}
+
+const (
+	// smallImage is the size of the largest image that is not worth compressing: 128 × 128 in RGB.
+	smallImage = 48 << 10
+	// largeImage is the size from which an image counts as a photograph.
+	largeImage = 256 << 10
+)
+
+// reduces reports whether n images of one shape become photos.
+func (o Options) reduces(s formats.Shape, n int) bool {
+	side, shorter, all := o.side(), min(s.Height, s.Width), int64(n)*int64(s.Bytes())
+	larger := side > 0 && shorter > side
+	if o.KeepAspect {
+		return larger || s.Bytes() > smallImage
+	}
+	wasteful := s.Bytes() > largeImage && shorter >= 2*side
+	return larger && o.HugeBytes > 0 && all > o.HugeBytes && (wasteful || all > MaxResidentBytes)
+}
+
 func (o Options) forReader() formats.Options {
 	return formats.Options{
-		Form:   formats.Form{Background: o.Background, RGB: o.RGB, Height: o.Height, Width: o.Width},
+		Form:   formats.Form{Background: o.background(), RGB: o.RGB, Height: o.Height, Width: o.Width},
 		Format: o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch,
 		Coarse: o.Coarse, SkipBroken: o.SkipBroken, Nested: o.Nested, FitHeight: o.FitHeight, FitWidth: o.FitWidth,
+		NoVal: o.Val == job.ValidationNone, Side: o.side(), KeepAspect: o.KeepAspect, Reduces: o.reduces, Filled: o.Background == "",
 		Begin: func(stage string, total int) func(int) { return begin(o.Progress, Stage(stage), total) },
 		Fits: func(s formats.Set, n int) error {
 			m := describe(s)
 			m.Train = n
-			return m.divide(0)
+			return m.divide(0, s)
 		},
 	}
 }

@@ -17,6 +17,7 @@ const (
 	StageUnpack Stage = formats.StageUnpack // the total is unknown
 	StageSizes  Stage = formats.StageSizes
 	StageDecode Stage = formats.StageDecode
+	StageLabels Stage = "reading labels"
 	StageShard  Stage = "making shards"
 	StageCheck  Stage = "checking shards"
 
@@ -25,7 +26,7 @@ const (
 
 // Unit returns the noun, in the plural, that the stage counts.
 func (s Stage) Unit() string {
-	return cmp.Or(map[Stage]string{StageUnpack: "bytes", StageDownload: "bytes", StageShard: "examples", StageCheck: "shards"}[s], "files")
+	return cmp.Or(map[Stage]string{StageUnpack: "bytes", StageDownload: "bytes", StageLabels: "examples", StageShard: "examples", StageCheck: "shards"}[s], "files")
 }
 
 // Progress receives the progress of opening, importing or verifying a set.

@@ -2,13 +2,14 @@ package data
 
 import (
 	"fmt"
+	"slices"
 
 	"convoy/data/internal/formats"
 	"convoy/internal/numeric/rng"
 	"convoy/internal/text/printable"
 )
 
-// Aside says how test examples were chosen from a set that came without any.
+// Aside says how test or validation examples were chosen from a set that came without any.
 type Aside struct {
 	Of10000 int    `json:"of_10000"` // this many of 10,000 training examples
 	Seed    uint64 `json:"seed"`
@@ -17,6 +18,9 @@ type Aside struct {
 // TestFrom describes where the test examples come from, as far as the manifest
 // says.
 func (m Manifest) TestFrom() string { return testFrom(m, "") }
+
+// ValFrom describes where the validation examples come from, if there are any.
+func (m Manifest) ValFrom() string { return testFrom(Manifest{Validation: m.ValAside}, "") }
 
 func testFrom(m Manifest, folder string) string {
 	switch v := m.Validation; {
@@ -31,18 +35,19 @@ func testFrom(m Manifest, folder string) string {
 // divide takes a part of every class's training examples as test examples. A set
 // with one image of each class has none to spare, so it counts as one class.
 func (a Aside) divide(s *formats.Set) {
-	train, test := a.choose(s.Train.Labels, s.Classes)
+	train, test := a.choose(s.Train.Labels, s.Classes, Test)
 	if len(test) == 0 {
-		train, test = a.choose(make([]uint16, s.Train.Len()), 1)
+		train, test = a.choose(make([]uint16, s.Train.Len()), 1, Test)
 		s.Notes = append(s.Notes, "one image of each class: the accuracy says nothing")
 	}
 	s.Train, s.Test = selected(s.Train, train), selected(s.Train, test)
 }
 
-// choose returns the indices of both splits, in order. The test gets the part of
+// choose returns the indices of both splits, in order. The split gets the part of
 // each class's size, rounded to the nearest integer, but at least one example
 // and never all. The choice depends only on the seed and the class.
-func (a Aside) choose(labels []uint16, classes int) (train, test []int) {
+func (a Aside) choose(labels []uint16, classes int, split string) (train, test []int) {
+	draw := uint64(slices.Index([]string{Test, Val}, split))
 	byClass := make([][]int, classes)
 	for i, label := range labels {
 		byClass[label] = append(byClass[label], i)
@@ -53,7 +58,7 @@ func (a Aside) choose(labels []uint16, classes int) (train, test []int) {
 			continue
 		}
 		take := (2*len(members)*a.Of10000 + ValidationUnit) / (2 * ValidationUnit)
-		order := rng.PermutationOf(a.Seed, rng.Validation, uint64(class), 0, len(members))
+		order := rng.PermutationOf(a.Seed, rng.Validation, uint64(class), draw, len(members))
 		for k := range min(max(take, 1), len(members)-1) {
 			aside[members[order.At(k)]] = true
 		}
@@ -82,9 +87,20 @@ func shuffled(e formats.Examples, seed uint64) formats.Examples {
 
 // selected returns the examples at indices, in that order.
 func selected(e formats.Examples, indices []int) formats.Examples {
-	labels := make([]uint16, len(indices))
-	for i, at := range indices {
-		labels[i] = e.Labels[at]
+	return formats.Examples{
+		Labels: pick(e.Labels, indices), Sizes: pick(e.Sizes, indices), Files: pick(e.Files, indices),
+		Image: func(i int, pixels []byte) error { return e.Image(indices[i], pixels) },
 	}
-	return formats.Examples{Labels: labels, Image: func(i int, pixels []byte) error { return e.Image(indices[i], pixels) }}
+}
+
+// pick returns the elements at indices, or nil if all is nil.
+func pick[T any](all []T, indices []int) []T {
+	if all == nil {
+		return nil
+	}
+	picked := make([]T, len(indices))
+	for i, at := range indices {
+		picked[i] = all[at]
+	}
+	return picked
 }

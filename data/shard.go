@@ -1,17 +1,19 @@
 package data
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"convoy/digest"
 	"convoy/internal/system/host"
 )
 
-// A shard has this form. All numbers are little-endian.
+// A shard of images of one size has this form. All numbers are little-endian.
 //
 //	8 bytes   "convoyS1"
-//	uint32    split: 0 training, 1 test
+//	uint32    split: 0 training, 1 test, 2 validation
 //	uint32    index of the first example in its split
 //	uint32    count
 //	uint32    channels, height, width
@@ -29,52 +31,60 @@ const (
 func shardBytes(size, count int) int { return shardHeader + count*(size+2) }
 
 // Offset returns where the pixels of example i begin in the shard's bytes. i
-// counts from the shard's first example.
+// counts from the shard's first example. Of a shard of photos, it is known only to
+// ExampleSource.ReadExample, for the example that it is asked for.
 func (s Shard) Offset(i int) int64 {
+	if s.photo != 0 {
+		return int64(s.photo)
+	}
 	size := (s.Bytes-shardHeader)/s.Count - 2
 	return int64(shardHeader + i*size)
 }
 
-// decodeShard checks b against its entry s in manifest m. It returns the pixels
-// and the labels, two bytes each. Both are slices of b.
-func decodeShard(b []byte, m Manifest, s Shard) (pixels, labels []byte, err error) {
-	if len(b) != s.Bytes || len(b) != shardBytes(m.ImageBytes(), s.Count) {
-		return nil, nil, fmt.Errorf("shard %.8s of %q has %d bytes, want %d: fetch it again", s.SHA256, m.Name, len(b), s.Bytes)
+// decodeShard checks b against its entry s in manifest m. The part consists of
+// slices of b.
+func decodeShard(b []byte, m Manifest, s Shard) (part, error) {
+	if len(b) != s.Bytes || !m.HasPhotos() && len(b) != shardBytes(m.ImageBytes(), s.Count) {
+		return part{}, fmt.Errorf("shard %.8s of %q has %d bytes, want %d: fetch it again", s.SHA256, m.Name, len(b), s.Bytes)
 	}
 	if sum := digest.Of(b); sum.String() != s.SHA256 {
-		return nil, nil, fmt.Errorf("shard %.8s of %q has content %.8s: it was damaged, fetch it again", s.SHA256, m.Name, sum)
+		return part{}, fmt.Errorf("shard %.8s of %q has content %.8s: it was damaged, fetch it again", s.SHA256, m.Name, sum)
 	}
-	if string(b[:shardHeader]) != string(shardHeaderOf(m, s)) {
-		return nil, nil, fmt.Errorf("shard %.8s of %q is not what its manifest says: import the data set again", s.SHA256, m.Name)
+	if !bytes.HasPrefix(b, shardHeaderOf(m, s)) {
+		return part{}, fmt.Errorf("shard %.8s of %q is not what its manifest says: import the data set again", s.SHA256, m.Name)
 	}
-	if err := checkLabels(b, m, s); err != nil {
-		return nil, nil, err
+	p := partOf(b, m, s)
+	if m.HasPhotos() {
+		if err := p.checkPhotos(m, s); err != nil {
+			return part{}, fmt.Errorf("shard %.8s of %q: %w: import the data set again", s.SHA256, m.Name, err)
+		}
 	}
-	pixels, labels = shardParts(b, m.ImageBytes(), s.Count)
-	return pixels, labels, nil
+	return p, p.checkLabels(m, s)
 }
 
 func shardHeaderOf(m Manifest, s Shard) []byte {
-	b := append(make([]byte, 0, shardHeader), shardMagic...)
-	split := uint32(0)
-	if s.Split == Test {
-		split = 1
+	b, numbers := []byte(shardMagic), []int{slices.Index([]string{Train, Test, Val}, s.Split), s.First, s.Count, m.Channels, m.Height, m.Width}
+	if m.HasPhotos() {
+		b, numbers = []byte(photosMagic), append(numbers, targetClass)
 	}
-	b = binary.LittleEndian.AppendUint32(b, split)
-	for _, v := range []int{s.First, s.Count, m.Channels, m.Height, m.Width} {
+	for _, v := range numbers {
 		b = binary.LittleEndian.AppendUint32(b, uint32(v))
 	}
 	return b
 }
 
-func shardParts(b []byte, size, count int) (pixels, labels []byte) {
-	return b[shardHeader : shardHeader+count*size], b[shardHeader+count*size:]
+// partOf divides the bytes of a shard whose entry was checked.
+func partOf(b []byte, m Manifest, s Shard) part {
+	if m.HasPhotos() {
+		return photoParts(b, s)
+	}
+	end := shardHeader + s.Count*m.ImageBytes()
+	return part{first: s.First, pixels: b[shardHeader:end], labels: b[end:]}
 }
 
-func checkLabels(b []byte, m Manifest, s Shard) error {
-	_, labels := shardParts(b, m.ImageBytes(), s.Count)
+func (p *part) checkLabels(m Manifest, s Shard) error {
 	for i := range s.Count {
-		if label := int(binary.LittleEndian.Uint16(labels[2*i:])); label >= m.Classes {
+		if label := p.label(i); label >= m.Classes {
 			return fmt.Errorf("%s example %d of %q has label %d: want 0 to %d", s.Split, s.First+i, m.Name, label, m.Classes-1)
 		}
 	}
@@ -99,24 +109,25 @@ func FromShards(m Manifest, get func(sha digest.Sum) ([]byte, error)) (*Set, err
 	if err := host.Afford(fmt.Sprintf("data set %q", m.Name), m.Bytes(), ""); err != nil {
 		return nil, err
 	}
-	train, test := &resident{size: m.ImageBytes()}, &resident{size: m.ImageBytes()}
+	size := m.ImageBytes()
+	held := map[string]*resident{Train: {size: size}, Val: {size: size}, Test: {size: size}}
 	for _, s := range m.Shards {
 		b, err := get(s.Digest())
 		if err != nil {
 			return nil, fmt.Errorf("shard %.8s of %q: %w", s.SHA256, m.Name, err)
 		}
-		pixels, labels, err := decodeShard(b, m, s)
+		p, err := decodeShard(b, m, s)
 		if err != nil {
 			return nil, err
 		}
-		split := train
-		if s.Split == Test {
-			split = test
-		}
-		split.parts = append(split.parts, part{s.First, pixels, labels})
-		split.n += s.Count
+		split := held[s.Split]
+		split.parts, split.n = append(split.parts, p), split.n+s.Count
 	}
-	return &Set{Manifest: m, Train: train, Test: test}, nil
+	set := setOf(m, func(split string) records { return held[split] })
+	if m.HasPhotos() {
+		set.stored = func(s Shard) ([]byte, error) { return slices.Clone(held[s.Split].partOf(s.First).pixels), nil }
+	}
+	return set, nil
 }
 
 // resident is a split in memory, in parts of any length.
@@ -125,16 +136,23 @@ type resident struct {
 	parts   []part
 }
 
+// part is the content of a shard.
 type part struct {
 	first          int
 	pixels, labels []byte // labels of two bytes each
+	offsets        []byte // nil unless it has photos; pixels is then the whole shard
 }
 
 func (r *resident) Len() int { return r.n }
 
 func (r *resident) Example(i int, pixels []byte) int {
+	_, label := r.record(i, pixels[:r.size])
+	return label
+}
+
+func (r *resident) record(i int, buffer []byte) ([]byte, int) {
 	p := r.partOf(i)
-	return p.example(i-p.first, r.size, pixels)
+	return p.record(i-p.first, r.size, buffer)
 }
 
 func (r *resident) prefetch(i int) {
@@ -143,7 +161,7 @@ func (r *resident) prefetch(i int) {
 }
 
 // partOf returns the last part that begins at or before example i.
-func (r *resident) partOf(i int) part {
+func (r *resident) partOf(i int) *part {
 	low, high := 0, len(r.parts)
 	for high-low > 1 {
 		if mid := (low + high) / 2; r.parts[mid].first <= i {
@@ -152,16 +170,20 @@ func (r *resident) partOf(i int) part {
 			high = mid
 		}
 	}
-	return r.parts[low]
+	return &r.parts[low]
 }
 
-// example copies the part's example i, of size bytes, to pixels and returns its
-// label.
-func (p part) example(i, size int, pixels []byte) (label int) {
-	copy(pixels[:size], p.image(i, size))
-	return p.label(i)
+// record copies the part's example i to buffer.
+func (p *part) record(i, size int, buffer []byte) (stored []byte, label int) {
+	return append(buffer[:0], p.image(i, size)...), p.label(i)
 }
 
-func (p part) image(i, size int) []byte { return p.pixels[i*size : (i+1)*size] }
+// image returns the part's image i, which has size bytes unless it is a photo.
+func (p *part) image(i, size int) []byte {
+	if p.offsets != nil {
+		return p.pixels[offset(p.offsets, i):offset(p.offsets, i+1)]
+	}
+	return p.pixels[i*size : (i+1)*size]
+}
 
-func (p part) label(i int) int { return int(binary.LittleEndian.Uint16(p.labels[2*i:])) }
+func (p *part) label(i int) int { return int(binary.LittleEndian.Uint16(p.labels[2*i:])) }

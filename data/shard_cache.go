@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"convoy/data/internal/resize"
 	"convoy/internal/system/panics"
 )
 
@@ -20,12 +21,13 @@ type shardCache struct {
 	limit    int64         // for the shards in held
 	seed     maphash.Seed
 
-	lock   sync.Mutex
-	held   []*heldShard // by shard; nil if it is neither loaded nor being loaded
-	loaded []int        // the shards in held that are loaded
-	marks  [][]mark     // by shard and example; nil until the shard was loaded
-	bytes  int64        // size of all shards in held
-	clock  int64        // counts uses
+	lock    sync.Mutex
+	held    []*heldShard // by shard; nil if it is neither loaded nor being loaded
+	loaded  []int        // the shards in held that are loaded
+	marks   [][]mark     // by shard and example; nil until the shard was loaded
+	offsets [][]byte     // likewise, of photos
+	bytes   int64        // size of all shards in held
+	clock   int64        // counts uses
 }
 
 // heldShard is a shard in memory. Until ready is closed, it is being loaded.
@@ -51,7 +53,7 @@ func (m mark) label() int { return int(uint16(m)) }
 func newShardCache(m Manifest, limit int64, source Source) *shardCache {
 	c := &shardCache{
 		manifest: m, source: source, limit: limit, seed: maphash.MakeSeed(),
-		held: make([]*heldShard, len(m.Shards)), marks: make([][]mark, len(m.Shards)),
+		held: make([]*heldShard, len(m.Shards)), marks: make([][]mark, len(m.Shards)), offsets: make([][]byte, len(m.Shards)),
 	}
 	if singly, can := source.(ExampleSource); can && m.IndexBytes() <= limit {
 		c.singly, c.limit = singly, limit-m.IndexBytes()
@@ -59,33 +61,36 @@ func newShardCache(m Manifest, limit int64, source Source) *shardCache {
 	return c
 }
 
-// example copies example i of shard at to pixels and returns its label. Both
-// are invalid if ctx has ended.
-func (c *shardCache) example(ctx context.Context, at, i int, pixels []byte) (label int) {
+// record copies example i of shard at to buffer. It is empty if ctx has ended.
+func (c *shardCache) record(ctx context.Context, at, i int, buffer []byte) (stored []byte, label int) {
 	s, size := c.manifest.Shards[at], c.manifest.ImageBytes()
 	// Evaluations read in order, so they will need the rest of the shard too.
-	if marks := c.marksIfAbsent(at); marks != nil && (s.Split == Train || i > 0) {
-		label = marks[i].label()
-		if c.singly.ReadExample(ctx, s, i, pixels[:size]) == nil && c.markOf(pixels[:size], label) == marks[i] {
-			return label
+	if marks, offsets := c.marksIfAbsent(at); marks != nil && (s.Split == Train || i > 0) {
+		if offsets != nil {
+			s.photo = offset(offsets, i)
+			size = offset(offsets, i+1) - s.photo
+		}
+		buffer, label = resize.Sized(buffer, size), marks[i].label()
+		if c.singly.ReadExample(ctx, s, i, buffer) == nil && c.markOf(buffer, label) == marks[i] {
+			return buffer, label
 		}
 	}
 	p, err := c.whole(ctx, at)
 	if err != nil {
-		return 0
+		return buffer[:0], 0
 	}
-	return p.example(i, size, pixels)
+	return p.record(i, size, buffer)
 }
 
-// marksIfAbsent returns the marks of a shard that was loaded and removed again,
-// or else nil.
-func (c *shardCache) marksIfAbsent(at int) []mark {
+// marksIfAbsent returns the marks and the offsets of a shard that was loaded and
+// removed again, or else nil.
+func (c *shardCache) marksIfAbsent(at int) ([]mark, []byte) {
 	c.lock.Lock()
 	defer c.lock.Unlock()
 	if c.held[at] != nil {
-		return nil
+		return nil, nil
 	}
-	return c.marks[at]
+	return c.marks[at], c.offsets[at]
 }
 
 // whole returns shard at. It loads the shard, or waits for it, if necessary. The
@@ -131,8 +136,9 @@ func (c *shardCache) fill(ctx context.Context, at int, h *heldShard) {
 		defer panic(caught) // once the shard is dropped, since other jobs may share the cache
 	}
 	var marks []mark
+	var offsets []byte
 	if h.err == nil && c.singly != nil {
-		marks = make([]mark, c.manifest.Shards[at].Count)
+		marks, offsets = make([]mark, c.manifest.Shards[at].Count), slices.Clone(h.part.offsets)
 		for i := range marks {
 			marks[i] = c.markOf(h.part.image(i, c.manifest.ImageBytes()), h.part.label(i))
 		}
@@ -143,7 +149,7 @@ func (c *shardCache) fill(ctx context.Context, at int, h *heldShard) {
 		c.drop(at)
 		return
 	}
-	c.marks[at], c.loaded = marks, append(c.loaded, at)
+	c.marks[at], c.offsets[at], c.loaded = marks, offsets, append(c.loaded, at)
 }
 
 // makeRoom removes the least recently used shards until the limit is met.
@@ -172,9 +178,9 @@ func (c *shardCache) load(ctx context.Context, at int) (part, error) {
 	for ctx.Err() == nil {
 		b, err := c.source.Get(ctx, s.Digest())
 		if err == nil {
-			var pixels, labels []byte
-			if pixels, labels, err = decodeShard(b, c.manifest, s); err == nil {
-				return part{s.First, pixels, labels}, nil
+			var p part
+			if p, err = decodeShard(b, c.manifest, s); err == nil {
+				return p, nil
 			}
 		}
 		if ctx.Err() != nil {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"convoy/data/internal/formats"
 	"convoy/digest"
 	"convoy/internal/system/platform"
 	"convoy/internal/test/datafiles"
@@ -267,7 +268,8 @@ func FuzzShard(f *testing.F) {
 		m := small()
 		m.Classes = classes
 		s := Shard{SHA256: digest.Of(b).String(), Bytes: len(b), Split: Train, First: first, Count: count}
-		pixels, labels, err := decodeShard(b, m, s)
+		p, err := decodeShard(b, m, s)
+		pixels, labels := p.pixels, p.labels
 		if err == nil && (len(pixels) != count*m.ImageBytes() || len(labels) != 2*count) {
 			t.Errorf("%d pixels and %d labels of %d examples", len(pixels), len(labels), count)
 		}
@@ -286,7 +288,7 @@ func TestDivide(t *testing.T) {
 		"larger still": {maxExamples, 1000, 0},
 	} {
 		m := Manifest{Name: "x", Classes: 2, Channels: 3, Height: c.side, Width: c.side, Train: c.train, Test: 1}
-		err := m.divide(0)
+		err := m.divide(0, formats.Set{})
 		if c.shard == 0 {
 			datafiles.CheckError(t, err, []string{"more than a manifest can list"})
 			continue

@@ -9,16 +9,17 @@ import (
 
 	"convoy/data/internal/formats"
 	"convoy/digest"
+	"convoy/job"
 )
 
 // source is a data set from which shards are made. about holds its name,
 // generator, classes and the shape of its images.
 type source struct {
-	about       Manifest
-	train, test examples
-	shard       int         // maximum bytes of a shard, unless one example has more; 0 means shardTarget
-	progress    Progress    // of build; may be nil
-	files       formats.Set // empty unless the set comes from files
+	about    Manifest
+	splits   map[string]examples
+	shard    int         // maximum bytes of a shard, unless one example has more; 0 means shardTarget
+	progress Progress    // of build; may be nil
+	files    formats.Set // empty unless the set comes from files
 }
 
 // openSource finds the set called name in dir. After it succeeds, close the
@@ -32,28 +33,67 @@ func openSource(ctx context.Context, name, dir string, o Options) (source, error
 	if err == nil {
 		files, err = formats.Read(ctx, name, dir, o.forReader())
 	}
-	if err == nil && files.Test.Len() > 0 && o.Validation != 0 {
-		err = errors.Join(fmt.Errorf("%s has its own test examples: leave out the validation part", dir), files.Close())
-	}
 	if err != nil {
 		return source{}, fmt.Errorf("data set %q: %w", name, err)
 	}
 	about := describe(files)
 	about.Name = name
+	if files.Transparent && about.HasPhotos() {
+		about.Photos.Background = string(o.background())
+	}
+	val := max(int(o.Val), 0)
 	if files.Test.Len() == 0 {
 		about.Validation = &Aside{Of10000: cmp.Or(o.Validation, defaultValidation), Seed: o.Seed}
 		about.Validation.divide(&files)
+	} else {
+		val = cmp.Or(val, o.Validation)
 	}
 	if o.Shuffle {
 		files.Train = shuffled(files.Train, o.Seed)
 	}
-	return source{about: about, train: files.Train, test: files.Test, progress: o.Progress, files: files}, nil
+	if val > 0 {
+		if err := setValAside(&about, &files, Aside{Of10000: val, Seed: o.Seed}); err != nil {
+			return source{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), files.Close())
+		}
+	}
+	return newSource(about, files, o.Progress), nil
+}
+
+func newSource(about Manifest, files formats.Set, p Progress) source {
+	return source{about: about, splits: map[string]examples{Train: files.Train, Val: files.Val, Test: files.Test}, progress: p, files: files}
+}
+
+// open returns the set, in memory if it has at most memory bytes. It closes the source's
+// files unless the set needs them.
+func (s source) open(ctx context.Context, memory int64) (set *Set, err error) {
+	m, err := s.plan()
+	switch {
+	case err != nil:
+	case m.Bytes() <= memory:
+		set, err = s.resident(ctx)
+	default:
+		set, err = s.large(ctx, memory)
+	}
+	if err != nil || set.close == nil {
+		err = errors.Join(err, s.files.Close())
+	}
+	if err != nil {
+		return nil, err
+	}
+	set.Notes, set.testFolder, set.names = s.files.Notes, s.files.TestFolder, s.names()
+	return set, nil
+}
+
+// names returns a function that gives the names of the files, and holds nothing else of them.
+func (s source) names() func() (fileNames, error) {
+	names := fileNames{Train: s.files.Train.Files, Val: s.files.Val.Files, Test: s.files.Test.Files}
+	return func() (fileNames, error) { return names, nil }
 }
 
 // describe returns the part of a manifest that is known before the examples are
 // read.
 func describe(s formats.Set) Manifest {
-	return Manifest{Classes: s.Classes, ClassNames: s.ClassNames, Channels: s.Channels, Height: s.Height, Width: s.Width}
+	return Manifest{Classes: s.Classes, ClassNames: s.ClassNames, Channels: s.Channels, Height: s.Height, Width: s.Width, Photos: job.Reduction{Side: s.Side}}
 }
 
 // resident reads the whole set into memory.
@@ -147,6 +187,6 @@ func (f ownFiles) shard(s Shard) ([]byte, error) {
 }
 
 func (f ownFiles) example(s Shard, i int, pixels []byte) error {
-	_, err := f.split(s.Split).Read(s.First+i, pixels)
+	_, err := f.splits[s.Split].Read(s.First+i, pixels)
 	return err
 }

@@ -7,7 +7,8 @@ import (
 )
 
 // PixelSums holds the exact sums of one channel's pixel values, 0 to 255, and
-// of their squares, over the training examples. They are integers, so a set's
+// of their squares, over the training examples. Of Photos, they have what
+// Split.Example gives for a sample of 256. They are integers, so a set's
 // mean and deviation are the same to the bit, whatever the order of the
 // additions.
 type PixelSums struct {
@@ -76,8 +77,16 @@ func (m Manifest) Moments() (mean, deviation []float64) {
 	return mean, deviation
 }
 
-// plane returns the number of pixels of one channel in all training examples.
-func (m Manifest) plane() uint64 { return uint64(m.Train) * uint64(m.Height) * uint64(m.Width) }
+// plane returns the number of pixels of one channel in the sums.
+func (m Manifest) plane() uint64 { return uint64(m.summed()) * uint64(m.Height) * uint64(m.Width) }
+
+// summed returns the number of examples in the sums.
+func (m Manifest) summed() int {
+	if m.HasPhotos() {
+		return min(m.Train, summedPhotos)
+	}
+	return m.Train
+}
 
 // checkSums is the part of Check that checks the sums of pixels.
 func (m Manifest) checkSums() error {

@@ -63,6 +63,8 @@ type Data struct {
 	// Photos is not zero if the images have their own sizes. Height and Width are then the
 	// input's size that they were reduced for.
 	Photos Reduction `json:"photos,omitzero"`
+	// ValShare is the share that was set aside as the validation split, else 0.
+	ValShare Validation `json:"val_share,omitempty"`
 }
 
 // Canonical returns the JSON that Hash hashes.
@@ -244,6 +246,9 @@ func (d Data) check() error {
 	}
 	if d.Val < 0 || d.Val > maxCount {
 		return fmt.Errorf("data set %s has %d validation examples: want 0 to %d", d.Name, d.Val, maxCount)
+	}
+	if d.ValShare < 0 || d.ValShare >= ValidationUnit {
+		return fmt.Errorf("data set %s has %d of %d examples set aside: want less than all", d.Name, d.ValShare, ValidationUnit)
 	}
 	if d.Classes < 2 || d.Classes > maxClasses {
 		return fmt.Errorf("data set %s has %d classes: want 2 to %d", d.Name, d.Classes, maxClasses)

@@ -15,6 +15,7 @@ func FileOf(r Recipe) File {
 	f.Algorithm, f.Loss, f.Optimizer, f.Schedule = r.Algorithm, r.Loss, r.Optimizer, r.Schedule
 	f.Wire, f.SimulateComputeMS = Wire{Format: r.Wire, Unit: r.WireUnit}, r.SimulateComputeMS
 	f.LabelSmoothing, f.Evaluation, f.EarlyStop = r.LabelSmoothing, r.Evaluation, r.EarlyStop
+	f.Data.Validation, f.Data.Background = r.Data.ValShare, r.Data.Photos.Background
 	f.LastBatch = r.LastBatch
 	return f
 }

@@ -131,9 +131,10 @@ func (s sizes) evaluated() int64 {
 
 // These describe how package data stores a set.
 const (
-	shardBytes = 4_000_000 // unless one image is larger
-	labelBytes = 2
-	indexBytes = 8 // of each example of a set that is not held whole
+	shardBytes  = 4_000_000 // unless one image is larger
+	labelBytes  = 2
+	indexBytes  = 8 // of each example of a set that is not held whole
+	offsetBytes = 4 // more, for a photo
 )
 
 func (s sizes) image() int64 {
@@ -141,7 +142,11 @@ func (s sizes) image() int64 {
 	return int64(d.Channels)*int64(d.Height)*int64(d.Width) + labelBytes
 }
 
-func (s sizes) set() int64 { return int64(s.recipe.Data.Train+s.recipe.Data.Test) * s.image() }
+func (s sizes) set() int64 { return s.setExamples() * s.image() }
+
+func (s sizes) setExamples() int64 {
+	return int64(s.recipe.Data.Train) + int64(s.recipe.Data.Val) + int64(s.recipe.Data.Test)
+}
 
 // shard is the size of the largest shard that travels.
 func (s sizes) shard() int64 {
@@ -161,5 +166,9 @@ func (s sizes) data() (least, whole int64) {
 		return s.set(), s.set()
 	}
 	whole = s.set()/8*9 + 2*s.shard() // the collector lets a tenth of garbage pile up
-	return min(whole, int64(s.recipe.Data.Train+s.recipe.Data.Test)*indexBytes+4*s.shard()), whole
+	index := int64(indexBytes)
+	if s.recipe.Data.Photos != (job.Reduction{}) {
+		index += offsetBytes
+	}
+	return min(whole, s.setExamples()*index+4*s.shard()), whole
 }

@@ -191,3 +191,15 @@ func (d *runData) close() (err error) {
 	}
 	return err
 }
+
+// keepNames stores in a run's folder which file each example came from.
+func keepNames(dir string, jobs ...source.Job) error {
+	store, err := data.OpenStore(filepath.Join(dir, rundir.Data))
+	kept := map[*data.Set]bool{}
+	for _, j := range jobs {
+		if err == nil && !kept[j.Set] {
+			kept[j.Set], err = true, store.PutNames(j.Set)
+		}
+	}
+	return err
+}

@@ -17,6 +17,9 @@ const (
 	Black Background = "black"
 )
 
+// ErrTransparent is the error for transparent pixels without a background.
+var ErrTransparent error = unsupported{"the image has transparent pixels: choose white or black as their background"}
+
 func (b Background) valid() bool { return b == None || b == White || b == Black }
 
 // fill copies the pixels of m, channel by channel.
@@ -46,7 +49,7 @@ func (p *Image) fill(m image.Image, on Background) error {
 			c := colour(x, y)
 			if c.A != 0xff {
 				if on == None {
-					return unsupported{"the image has transparent pixels: put it on white or black first, for example with ImageMagick: magick OLD -background white -flatten NEW.png"}
+					return ErrTransparent
 				}
 				p.Transparent = true
 				c.R, c.G, c.B = over(c.R, c.A, ground), over(c.G, c.A, ground), over(c.B, c.A, ground)

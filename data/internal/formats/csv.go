@@ -59,8 +59,8 @@ func holdsImages(path string) (square bool) {
 	return err == nil && square
 }
 
-// readCSV reads the tables of a set. Their names say which is for training and
-// which for tests.
+// readCSV reads the tables of a set. Their names say which is for training,
+// validation and tests.
 func readCSV(ctx context.Context, at place, o request) (Set, error) {
 	var t tables
 	from := map[string]string{}
@@ -79,7 +79,6 @@ func readCSV(ctx context.Context, at place, o request) (Set, error) {
 	if from[Train] == "" && len(from) == 1 { // named by the user
 		from = map[string]string{Train: names[0]}
 	}
-	used := ""
 	for _, split := range []string{Train, Test, Val} {
 		name := from[split]
 		if name == "" {
@@ -95,10 +94,12 @@ func readCSV(ctx context.Context, at place, o request) (Set, error) {
 			t.leftOut(name, "it has no labels")
 		case split == Train:
 			t.train = read
-		case used != "":
-			t.leftOut(name, used+" has the test examples")
+		case len(t.test.numbers) == 0:
+			t.test = read
+		case o.NoVal:
+			t.leftOut(name, withoutVal)
 		default:
-			t.test, used = read, name
+			t.val = read
 		}
 	}
 	s, err := t.set()

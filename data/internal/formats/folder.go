@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// A folder of images is ROOT/train/CLASS/FILE and ROOT/test/CLASS/FILE, or
+// A folder of images is ROOT/SPLIT/CLASS/FILE with train, val and test, or
 // ROOT/CLASS/FILE. People name and wrap these folders in many ways, which
 // layout.go handles. Classes are in bytewise order of their names, and examples
 // in bytewise order of class and file. So the digest depends on the content,
@@ -33,21 +33,21 @@ func readImages(ctx context.Context, at place, o request) (set Set, err error) {
 
 // scanned describes a folder's content.
 type scanned struct {
-	root       string
-	classes    []string
-	files      []file // the training examples, then the test examples
-	train      int    // number of training examples
-	testFolder string // "" if there are no test examples
-	notes      []string
+	root                  string
+	classes               []string
+	files                 []file // split by split
+	testFolder, valFolder string // "" if there are no such examples
+	notes                 []string
 }
 
 // file is an image file of a set. scan fills in what decoding it shows.
 type file struct {
 	path  string // relative to the root
+	split string
 	class int
 	kept  decoded
-	shape Shape
-	err   error
+	read
+	err error
 }
 
 // findFolder finds the classes and files in root.
@@ -60,15 +60,15 @@ func findFolder(ctx context.Context, root string, o Options) (*scanned, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &scanned{root: root, testFolder: l.testFolder, notes: append(notes, l.notes...)}
+	s := &scanned{root: root, testFolder: l.testFolder, valFolder: l.valFolder, notes: append(notes, l.notes...)}
 	var others []string
-	for i, c := range l.train {
+	for _, c := range l.train {
 		s.classes = append(s.classes, c.name)
-		others = append(others, s.add(l, c, i)...)
 	}
-	s.train = len(s.files)
-	for i, c := range l.test {
-		others = append(others, s.add(l, c, i)...)
+	for at, classes := range [][]class{l.train, l.val, l.test} {
+		for i, c := range classes {
+			others = append(others, s.add(l, c, file{split: []string{Train, Val, Test}[at], class: i})...)
+		}
 	}
 	if n := len(s.files); n > MaxExamples {
 		return nil, fmt.Errorf("%s holds %d files: at most %d are read", root, n, MaxExamples)
@@ -80,11 +80,12 @@ func findFolder(ctx context.Context, root string, o Options) (*scanned, error) {
 }
 
 // add lists the images of a class and returns its files that are not images.
-func (s *scanned) add(l *layout, c class, number int) (others []string) {
+func (s *scanned) add(l *layout, c class, like file) (others []string) {
 	var walk func(f *folder)
 	walk = func(f *folder) {
 		for _, name := range f.images {
-			s.files = append(s.files, file{path: filepath.Join(f.path, name), class: number})
+			like.path = filepath.Join(f.path, name)
+			s.files = append(s.files, like)
 		}
 		for _, name := range f.others {
 			others = append(others, filepath.Join(f.path, name))

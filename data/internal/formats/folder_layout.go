@@ -22,11 +22,11 @@ type class struct {
 // it has a split's name and holds folders of classes. If there are no splits,
 // the folders are the classes. Outer folders that only wrap these are skipped.
 type layout struct {
-	root        string
-	o           Options
-	train, test []class // the same classes; test is nil if no folder holds test examples
-	testFolder  string  // path below the root
-	notes       []string
+	root                  string
+	o                     Options
+	train, val, test      []class // the same classes; val and test are nil if no folder holds them
+	testFolder, valFolder string  // paths below the root
+	notes                 []string
 }
 
 func findLayout(root string, top *folder, o Options) (*layout, error) {
@@ -140,7 +140,7 @@ func namesOf(folders []*folder) (names []string) {
 	return names
 }
 
-// readSplits finds the classes in the folder train, and the test examples next
+// readSplits finds the classes in the folder train, and the other splits next
 // to it.
 func (l *layout) readSplits(at, train *folder) (err error) {
 	if l.train, err = l.classesIn(l.within(train, noClass), 2); err != nil {
@@ -155,9 +155,10 @@ func (l *layout) readSplits(at, train *folder) (err error) {
 			l.full(at), firstOf(namesOf(chosen)), platform.Quote(chosen[0].name))
 	}
 	if len(chosen) == 1 {
-		if err := l.readTest(chosen[0]); err != nil {
+		if l.test, err = l.heldOut(chosen[0]); err != nil {
 			return err
 		}
+		l.testFolder, others = chosen[0].path, l.readVal(chosen[0], others)
 	}
 	for _, f := range others {
 		switch split, _ := splitOf(f.name); {
@@ -220,14 +221,39 @@ func (l *layout) hasLabels(f *folder) bool {
 	return len(inner) > 1 || len(inner) == 1 && l.isClass(inner[0].name)
 }
 
-// readTest finds the test examples of each class of the training examples in f.
-func (l *layout) readTest(f *folder) error {
+// readVal takes the validation examples from one of the unused folders, unless those are the test
+// examples. It prefers the split's own name. It returns the folders that are left to explain.
+func (l *layout) readVal(test *folder, unused []*folder) []*folder {
+	if split, _ := splitOf(test.name); split == Val {
+		return unused
+	}
+	var val *folder
+	best := 0
+	for _, f := range unused {
+		if split, rank := splitOf(f.name); split == Val && l.hasLabels(f) && (val == nil || rank < best) {
+			val, best = f, rank
+		}
+	}
+	if val == nil {
+		return unused
+	}
+	if l.o.NoVal {
+		l.note("the folder %s is not used: %s", val.path, withoutVal)
+	} else if classes, err := l.heldOut(val); err != nil {
+		l.note("the folder %s is not used: %v", val.path, err)
+	} else {
+		l.val, l.valFolder = classes, val.path
+	}
+	return slices.DeleteFunc(unused, func(f *folder) bool { return f == val })
+}
+
+// heldOut finds the folders in f of each class of the training examples.
+func (l *layout) heldOut(f *folder) ([]class, error) {
 	found, err := l.classesIn(l.within(f, l.isClass), 1)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	l.testFolder = f.path
-	l.test = make([]class, len(l.train))
+	classes := make([]class, len(l.train))
 	var missing []string
 	for i, c := range l.train {
 		// Windows and macOS treat names as equal that differ only in case.
@@ -237,12 +263,12 @@ func (l *layout) readTest(f *folder) error {
 				return strings.EqualFold(t.name, c.name) && !slices.ContainsFunc(l.train, func(c class) bool { return c.name == t.name })
 			})
 		}
-		l.test[i].name = c.name
+		classes[i].name = c.name
 		if at < 0 {
 			missing = append(missing, c.name)
 			continue
 		}
-		l.test[i].folders = found[at].folders
+		classes[i].folders = found[at].folders
 		found = slices.Delete(found, at, at+1)
 	}
 	if len(found) > 0 {
@@ -254,12 +280,12 @@ func (l *layout) readTest(f *folder) error {
 		if len(missing) > 0 {
 			text = "only the training examples have " + firstOf(missing) + "; " + text
 		}
-		return fmt.Errorf("the classes in %s differ: %s: give the folders of a class the same name, or move away the folders that are not classes", l.full(f), text)
+		return nil, fmt.Errorf("the classes in %s differ: %s: give the folders of a class the same name, or move away the folders that are not classes", l.full(f), text)
 	}
 	if len(missing) > 0 {
 		l.note("%s has no images of %s: the accuracy says nothing about them", f.path, firstOf(missing))
 	}
-	return nil
+	return classes, nil
 }
 
 // noteEmpty adds a note about the folders in f that hold no images.

@@ -7,19 +7,20 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 
+	"convoy/data/imagefile"
 	"convoy/data/internal/parallel"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/host"
 )
 
-// decoded says where a decoded image is in the bulk. If size is 0, its file must be
-// decoded again.
+// decoded says where a decoded image of size bytes is in the bulk. If it is not there, its
+// file must be decoded again.
 type decoded struct {
 	offset int64
-	size   int
+	size   int32
+	there  bool
 }
 
 // keeper returns a function that adds images to b, so that their files are not
@@ -32,13 +33,10 @@ func keeper(b *bulk, n int) func(pixels []byte) decoded {
 	return func(pixels []byte) decoded {
 		lock.Lock()
 		defer lock.Unlock()
-		k, size := decoded{b.size(), len(pixels)}, int64(len(pixels))
-		if k.offset+size > SmallBytes() && (!writable || size*int64(n) > space.Free/3) {
-			return decoded{}
-		}
-		if b.add(pixels) != nil {
-			writable = false
-			return decoded{}
+		k, size := decoded{offset: b.size(), size: int32(len(pixels))}, int64(len(pixels))
+		if k.offset+size <= SmallBytes() || writable && size*int64(n) <= space.Free/3 {
+			k.there = b.add(pixels) == nil
+			writable = writable && k.there
 		}
 		return k
 	}
@@ -50,13 +48,14 @@ func (s *scanned) scan(ctx context.Context, o request) (Set, error) {
 	if err := s.checkAside(); err != nil {
 		return Set{}, err
 	}
-	if err := s.chooseSize(ctx, &o.Options); err != nil {
+	to, err := s.chooseSize(ctx, o.Options)
+	if err != nil {
 		return Set{}, err
 	}
 	keep := keeper(o.bulk, len(s.files))
-	err := s.eachFile(ctx, o.Begin(StageDecode, len(s.files)), func(f *file, path string) error {
+	err = s.eachFile(ctx, o.Begin(StageDecode, len(s.files)), func(f *file, path string) error {
 		var pixels []byte
-		pixels, f.shape, f.err = o.load(path)
+		pixels, f.read, f.err = to.load(path)
 		if errors.As(f.err, &host.Shortage{}) { // the file is not broken, and other machines would not skip it
 			return fmt.Errorf("%s: %w", path, f.err)
 		}
@@ -70,16 +69,39 @@ func (s *scanned) scan(ctx context.Context, o request) (Set, error) {
 	if err != nil {
 		return Set{}, err
 	}
-	o.RGB = s.mixesGrey() || o.RGB
+	to.RGB = s.mixesGrey() || o.RGB
 	first := s.files[0]
 	for _, f := range s.files {
 		if f.shape != first.shape {
 			return Set{}, fmt.Errorf("%s is %v and %s is %v: bring them to one size with --resize", first.path, first.shape, f.path, f.shape)
 		}
 	}
+	s.noteSquashed(to, o.Options)
+	transparent := s.noteTransparent(o.Options)
 	set := s.set(first.shape)
-	set.Train, set.Test, set.Skipped = s.examples(s.files[:s.train], o), s.examples(s.files[s.train:], o), skipped
+	set.Skipped, set.Side, set.Transparent = skipped, to.side, transparent
+	set.Train, set.Val, set.Test = s.examples(Train, to, o.bulk), s.examples(Val, to, o.bulk), s.examples(Test, to, o.bulk)
 	return set, nil
+}
+
+// count returns the number of files of which something is true, and the first one's path.
+func (s *scanned) count(is func(f *file) bool) (n int, first string) {
+	for i := range s.files {
+		if is(&s.files[i]) {
+			n, first = n+1, cmp.Or(first, s.files[i].path)
+		}
+	}
+	return n, first
+}
+
+// noteTransparent reports whether images have transparent pixels, and says so if nobody has
+// chosen their background.
+func (s *scanned) noteTransparent(o Options) bool {
+	n, first := s.count(func(f *file) bool { return f.transparent })
+	if n > 0 && o.Filled {
+		s.notes = append(s.notes, fmt.Sprintf("transparent pixels in %s, such as %s, become white: --background black makes them black", amount(n, "image"), first))
+	}
+	return n > 0
 }
 
 // eachFile calls do for every file, on all cores.
@@ -95,42 +117,48 @@ func (s *scanned) set(shape Shape) Set {
 	return Set{Shape: shape, Classes: len(s.classes), ClassNames: s.classes, TestFolder: s.testFolder, Notes: s.notes}
 }
 
-// examples returns the images of files that were decoded once.
-func (s *scanned) examples(files []file, o request) Examples {
-	labels := make([]uint16, len(files))
-	for i, f := range files {
-		labels[i] = uint16(f.class)
+// examples returns the images of a split, which were decoded once.
+func (s *scanned) examples(split string, to conversion, b *bulk) (e Examples) {
+	n, _ := s.count(func(f *file) bool { return f.split == split })
+	if n == 0 {
+		return e
 	}
-	return Examples{labels, func(i int, pixels []byte) error {
-		if k := files[i].kept; k.size > 0 {
-			_, err := o.bulk.ReadAt(pixels[:k.size], k.offset)
-			for at := k.size; at < len(pixels); at += k.size { // a grey image among RGB ones
+	files := s.files[slices.IndexFunc(s.files, func(f file) bool { return f.split == split }):][:n]
+	e.Labels, e.Files = make([]uint16, n), make([]string, n)
+	for i, f := range files {
+		e.Labels[i], e.Files[i] = uint16(f.class), filepath.ToSlash(f.path)
+		if to.side > 0 {
+			e.Sizes = append(e.Sizes, f.kept.size)
+		}
+	}
+	e.Image = func(i int, pixels []byte) error {
+		if k := files[i].kept; k.there {
+			_, err := b.ReadAt(pixels[:k.size], k.offset)
+			for at := int(k.size); at < len(pixels); at += int(k.size) { // a grey image among RGB ones
 				copy(pixels[at:], pixels[:k.size])
 			}
 			return err
 		}
 		path := filepath.Join(s.root, files[i].path)
-		again, shape, err := o.load(path)
-		if err == nil && shape != files[i].shape {
-			err = fmt.Errorf("is %v and was %v: do not change the files meanwhile", shape, files[i].shape)
+		again, read, err := to.load(path)
+		if err == nil && read.shape != files[i].shape {
+			err = fmt.Errorf("is %v and was %v: do not change the files meanwhile", read.shape, files[i].shape)
+		} else if err == nil && len(again) != len(pixels) {
+			err = ErrChanged
 		}
 		if err != nil {
 			return escaped{fmt.Errorf("%s: %w", path, err)}
 		}
 		copy(pixels, again)
 		return nil
-	}}
+	}
+	return e
 }
 
 // mixesGrey converts grey images to RGB if others are in colour. This loses
 // nothing.
 func (s *scanned) mixesGrey() bool {
-	grey := 0
-	for _, f := range s.files {
-		if f.shape.Channels == 1 {
-			grey++
-		}
-	}
+	grey, _ := s.count(func(f *file) bool { return f.shape.Channels == 1 })
 	if grey == 0 || grey == len(s.files) {
 		return false
 	}
@@ -144,12 +172,13 @@ func (s *scanned) mixesGrey() bool {
 // leaveOutBroken removes the files that could not be read and returns them. It
 // returns an error if skip is false.
 func (s *scanned) leaveOutBroken(skip bool) (skipped []string, err error) {
-	train := 0
-	for i, f := range s.files {
-		if f.err != nil {
+	for _, f := range s.files {
+		if errors.Is(f.err, imagefile.ErrTransparent) && !skip {
+			n, first := s.count(func(f *file) bool { return errors.Is(f.err, imagefile.ErrTransparent) })
+			return nil, fmt.Errorf("%s in %s %s transparent pixels, such as %s: choose the colour behind them with --background white or --background black",
+				amount(n, "image"), s.root, plural(n, "has", "have"), first)
+		} else if f.err != nil {
 			skipped = append(skipped, fmt.Sprintf("%s (%v)", f.path, f.err))
-		} else if i < s.train {
-			train++
 		}
 	}
 	switch {
@@ -161,7 +190,7 @@ func (s *scanned) leaveOutBroken(skip bool) (skipped []string, err error) {
 		return nil, fmt.Errorf("%d of %d files in %s cannot be read: %s: repair or remove them, or leave them out with %s, and train on that folder",
 			len(skipped), len(s.files), s.root, firstOf(skipped), importing(s.root, "--skip-broken"))
 	}
-	s.files, s.train = slices.DeleteFunc(s.files, func(f file) bool { return f.err != nil }), train
+	s.files = slices.DeleteFunc(s.files, func(f file) bool { return f.err != nil })
 	return skipped, cmp.Or(s.checkClasses(), s.checkAside())
 }
 
@@ -170,8 +199,10 @@ func (s *scanned) checkClasses() error {
 	if class := slices.Index(s.counts(), 0); class >= 0 {
 		return fmt.Errorf("%s: no training image of class %s can be read: repair them, or remove the class", s.root, s.classes[class])
 	}
-	if s.testFolder != "" && s.train == len(s.files) {
-		return fmt.Errorf("%s: no test image can be read: repair them, or remove the folder %s", s.root, s.testFolder)
+	for _, held := range [][3]string{{Val, "validation", s.valFolder}, {Test, "test", s.testFolder}} {
+		if n, _ := s.count(func(f *file) bool { return f.split == held[0] }); n == 0 && held[2] != "" {
+			return fmt.Errorf("%s: no %s image can be read: repair them, or remove the folder %s", s.root, held[1], held[2])
+		}
 	}
 	return nil
 }
@@ -179,8 +210,10 @@ func (s *scanned) checkClasses() error {
 // counts returns the number of training images in each class.
 func (s *scanned) counts() []int {
 	count := make([]int, len(s.classes))
-	for _, f := range s.files[:s.train] {
-		count[f.class]++
+	for _, f := range s.files {
+		if f.split == Train {
+			count[f.class]++
+		}
 	}
 	return count
 }
@@ -204,77 +237,4 @@ func (s *scanned) checkAside() error {
 		s.notes = append(s.notes, fmt.Sprintf("one image each of %s: the accuracy says nothing about them", firstOf(single)))
 	}
 	return nil
-}
-
-// sized is the images of one size.
-type sized struct {
-	count int
-	first file
-}
-
-func (s sized) size() string { return fmt.Sprintf("%d×%d", s.first.shape.Height, s.first.shape.Width) }
-
-// sizes reads the headers of all files and returns the images' sizes, the most
-// frequent first. It ignores files whose header cannot be read: decoding them
-// reports the error.
-func (s *scanned) sizes(ctx context.Context, o Options) (found []sized, err error) {
-	err = s.eachFile(ctx, o.Begin(StageSizes, len(s.files)), func(f *file, path string) error {
-		if h, err := ImageHeader(path); err == nil {
-			f.shape = Shape{3, h.Height, h.Width} // a header does not tell whether an image is grey
-		}
-		return nil
-	})
-	at := map[Shape]int{}
-	for _, f := range s.files {
-		if f.shape.Height == 0 {
-			continue
-		}
-		if _, known := at[f.shape]; !known {
-			at[f.shape] = len(found)
-			found = append(found, sized{first: f})
-		}
-		found[at[f.shape]].count++
-	}
-	slices.SortStableFunc(found, func(a, b sized) int { return cmp.Compare(b.count, a.count) })
-	return found, err
-}
-
-// chooseSize determines the size to which images are resized, if necessary. It
-// also checks everything about the set that the headers tell.
-func (s *scanned) chooseSize(ctx context.Context, o *Options) error {
-	if o.Height == 0 {
-		found, err := s.sizes(ctx, *o)
-		if err != nil || len(found) == 0 { // every file is broken
-			return err
-		}
-		shape := found[0].first.shape
-		if shape.Bytes() > MaxImageBytes { // it may fit if it is grey
-			if _, decoded, err := o.load(filepath.Join(s.root, found[0].first.path)); err == nil {
-				shape = decoded
-			}
-		}
-		switch {
-		case len(found) == 1 && shape.Bytes() <= MaxImageBytes:
-			return o.Fits(s.set(shape), len(s.files))
-		case o.FitHeight != 0:
-			o.Height, o.Width = o.FitHeight, o.FitWidth
-		case len(found) == 1:
-			return fmt.Errorf("the images in %s have %s pixels, and an example has at most %d bytes: make them smaller with --resize, such as --resize 64", s.root, found[0].size(), MaxImageBytes)
-		default:
-			return fmt.Errorf("the %d images in %s are of different sizes, height×width: %s: bring them to one with --resize, such as --resize 64", len(s.files), s.root, listSizes(found))
-		}
-	}
-	return o.Fits(s.set(Shape{1, o.Height, o.Width}), len(s.files))
-}
-
-func listSizes(found []sized) string {
-	const few = 4
-	var list []string
-	for _, f := range found[:min(few, len(found))] {
-		list = append(list, fmt.Sprintf("%d %s %s (%s)", f.count, plural(f.count, "is", "are"), f.size(), f.first.path))
-	}
-	if n := len(found) - few; n > 0 {
-		list = append(list, amount(n, "more size"))
-	}
-	return strings.Join(list, ", ")
 }

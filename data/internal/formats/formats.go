@@ -66,6 +66,14 @@ type Options struct {
 	Format, TestSplit, Scratch string
 	Coarse, SkipBroken, Nested bool
 	FitHeight, FitWidth        int
+	NoVal                      bool
+	// A folder's images become photos whose shorter side has at most Side pixels: images of
+	// different sizes with KeepAspect, and n images of one shape if Reduces says so.
+	Side       int
+	KeepAspect bool
+	Reduces    func(s Shape, n int) bool
+	// Filled means that nobody has chosen the Background.
+	Filled bool
 	// Begin reports the start of a stage with total units, or 0 if that is
 	// unknown. Several goroutines may call advance.
 	Begin func(stage string, total int) (advance func(n int))
@@ -104,6 +112,11 @@ type Examples struct {
 	// Image writes image i into pixels, channel by channel. It is safe for
 	// concurrent use.
 	Image func(i int, pixels []byte) error
+	// Sizes has the bytes of each image if they are stored photos, which Image then
+	// writes instead of pixels. Otherwise it is nil.
+	Sizes []int32
+	// Files has the path of each image below the set's folder, or is nil.
+	Files []string
 }
 
 // Len returns the number of examples.
@@ -120,6 +133,10 @@ type Set struct {
 	Classes     int
 	ClassNames  []string // one for each class, or none
 	Train, Test Examples // Test is empty if the files have no test examples
+	Val         Examples // empty unless the files have validation examples beside the test examples
+	// Side is not 0 if the images are photos. Shape has the size that they were reduced for.
+	Side        int
+	Transparent bool     // some images were put on the background
 	TestFolder  string   // the folder with the test examples, if they came from one
 	Skipped     []string // files that could not be read, with the reasons
 	Notes       []string // what the reader decided, for the user
@@ -166,4 +183,9 @@ func (o Options) suit(format, dir string) error {
 		return nil
 	}
 	return fmt.Errorf("%s holds a set of format %s: %s", dir, format, why)
+}
+
+// Split returns the examples of Train, Val or Test.
+func (s Set) Split(name string) Examples {
+	return map[string]Examples{Train: s.Train, Val: s.Val, Test: s.Test}[name]
 }

@@ -314,7 +314,7 @@ func readIDXSplit(dir, set string, files []idxFile, train bool, b *bulk) (Exampl
 		}
 		labels[i] = uint16(class)
 	}
-	return Examples{labels, images.image}, shape, nil
+	return Examples{Labels: labels, Image: images.image}, shape, nil
 }
 
 // readIDXOne reads the images or the labels of a split. If there are several

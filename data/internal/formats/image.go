@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"sync"
 
 	"golang.org/x/sync/semaphore"
 
 	"convoy/data/imagefile"
+	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
 	"convoy/internal/system/host"
 )
@@ -49,24 +51,43 @@ func ImageHeader(path string) (h imagefile.Header, err error) {
 	return h, err
 }
 
-// load decodes the image file at path.
-func (f Form) load(path string) (pixels []byte, shape Shape, err error) {
+// conversion says what becomes of an image. If side is not 0, it becomes a stored photo for an
+// input of the form's size.
+type conversion struct {
+	Form
+	side int
+}
+
+// read is what decoding shows of a file.
+type read struct {
+	shape         Shape // as its set describes it
+	height, width int32 // in the file
+	transparent   bool
+}
+
+// load converts the image file at path.
+func (c conversion) load(path string) (b []byte, r read, err error) {
 	err = withFile(path, func(file *io.SectionReader) error {
 		if file.Size() > maxImageFile {
 			return fmt.Errorf("more than %d bytes", maxImageFile)
 		}
-		pixels, shape, err = f.Decode(file, file.Size())
+		b, r, err = c.convert(file, file.Size())
 		return err
 	})
-	return pixels, shape, err
+	return b, r, err
 }
 
 // Decode decodes an image file of size bytes and converts it to the form. It
 // waits while other goroutines use too much memory for decoding.
 func (f Form) Decode(file io.ReaderAt, size int64) ([]byte, Shape, error) {
+	pixels, r, err := conversion{Form: f}.convert(file, size)
+	return pixels, r.shape, err
+}
+
+func (c conversion) convert(file io.ReaderAt, size int64) (b []byte, r read, err error) {
 	h, err := imagefile.ReadHeader(file, size)
 	if err != nil {
-		return nil, Shape{}, err
+		return nil, r, err
 	}
 	need := size + int64(h.Height)*int64(h.Width)*decodedPixel
 	memory, all := decoding()
@@ -74,16 +95,26 @@ func (f Form) Decode(file io.ReaderAt, size int64) ([]byte, Shape, error) {
 		err = memory.Acquire(context.Background(), min(need, all))
 	}
 	if err != nil {
-		return nil, Shape{}, err
+		return nil, r, err
 	}
 	defer memory.Release(min(need, all))
 	content := make([]byte, size)
 	if _, err := io.ReadFull(io.NewSectionReader(file, 0, size), content); err != nil {
-		return nil, Shape{}, err
+		return nil, r, err
 	}
+	if c.side > 0 {
+		b, r, err = c.photo(content, h)
+	} else {
+		b, r, err = c.pixels(content)
+	}
+	r.height, r.width = int32(h.Height), int32(h.Width)
+	return b, r, err
+}
+
+func (f Form) pixels(content []byte) ([]byte, read, error) {
 	p, err := imagefile.Decode(content, f.Background)
 	if err != nil {
-		return nil, Shape{}, err
+		return nil, read{}, err
 	}
 	pixels, s := p.Pixels, Shape{p.Channels, p.Height, p.Width}
 	if f.Height != 0 && (f.Height != s.Height || f.Width != s.Width) {
@@ -93,5 +124,42 @@ func (f Form) Decode(file io.ReaderAt, size int64) ([]byte, Shape, error) {
 	if f.RGB && s.Channels == 1 {
 		pixels, s.Channels = slices.Concat(pixels, pixels, pixels), 3
 	}
-	return pixels, s, nil
+	return pixels, read{shape: s, transparent: p.Transparent}, nil
+}
+
+// photo returns the stored photo. A grey one stays grey, also in an RGB set.
+func (c conversion) photo(content []byte, h imagefile.Header) (stored []byte, r read, err error) {
+	side := SideOf(h.Height, h.Width, c.side)
+	if h.Format == "JPEG" { // which has no transparent pixels, and a faster way
+		stored, err = photo.Encode(content, side, c.Background)
+	} else {
+		var p *imagefile.Image
+		if p, err = imagefile.Decode(content, c.Background); err == nil {
+			stored = photo.EncodePixels(resize.Planes{Pixels: p.Pixels, Channels: p.Channels, Height: p.Height, Width: p.Width}, side)
+			r.transparent = p.Transparent
+		}
+	}
+	if err != nil {
+		return nil, r, err
+	}
+	if len(stored) > MaxImageBytes {
+		return nil, r, fmt.Errorf("reduced for %d×%d it still has %d bytes, and an example has at most %d: choose a smaller size", c.Height, c.Width, len(stored), MaxImageBytes)
+	}
+	r.shape = Shape{3, c.Height, c.Width}
+	if !c.RGB {
+		r.shape.Channels, _, _, err = photo.Shape(stored)
+	}
+	return stored, r, err
+}
+
+// longestPhoto is the number of squares of the set's side that a photo's area may have.
+const longestPhoto = 3
+
+// SideOf returns the shorter side to which an image is reduced in a set of this side. A very
+// long one keeps its proportions and its ends, which padding and squashing show, and gets a
+// shorter side that bounds its area.
+func SideOf(height, width, side int) int {
+	short, long := int64(min(height, width)), int64(max(height, width))
+	bounded := math.Sqrt(float64(longestPhoto * int64(side) * int64(side) * short / long))
+	return max(1, min(side, int(bounded)))
 }

@@ -87,7 +87,7 @@ func readNumpy(_ context.Context, at place, o request) (Set, error) {
 		return a.width() == 0
 	})
 	slices.SortStableFunc(list, func(a, b namedArray) int { return strings.Compare(a.name, b.name) })
-	s, err := arraySet(list, o.bulk)
+	s, err := arraySet(list, o)
 	if err != nil {
 		return Set{}, cmp.Or(other, fmt.Errorf("%s: %w", where, err))
 	}
@@ -197,7 +197,7 @@ func nameArray(name string, a array) namedArray {
 // arraySet combines arrays to a set. Arrays without a split in their names are
 // training examples first and then test examples, in the order in which savez
 // numbers them.
-func arraySet(list []namedArray, b *bulk) (Set, error) {
+func arraySet(list []namedArray, o request) (Set, error) {
 	type pair struct{ images, labels *namedArray }
 	splits := map[string]*pair{Train: {}, Test: {}, Val: {}}
 	for i := range list {
@@ -227,20 +227,22 @@ func arraySet(list []namedArray, b *bulk) (Set, error) {
 			return Set{}, fmt.Errorf("holds %s: want images and labels of each split, named x_train, y_train, x_test and y_test", firstOf(names))
 		}
 	}
-	test, other := splits[Test], splits[Val]
+	test, val := splits[Test], splits[Val]
 	if test.images == nil {
-		test, other = other, test
+		test, val = val, test
 	}
 	var t tables
-	if other.images != nil {
-		t.leftOut(other.images.name+" and "+other.labels.name, test.images.name+" has the test examples")
+	if val.images != nil && o.NoVal {
+		t.leftOut(val.images.name+" and "+val.labels.name, withoutVal)
+		val = &pair{}
 	}
-	var err error
-	if t.train, err = arraySplit(splits[Train].images, splits[Train].labels, b); err == nil && test.images != nil {
-		t.test, err = arraySplit(test.images, test.labels, b)
-	}
-	if err != nil {
-		return Set{}, err
+	for i, into := range []*tabled{&t.train, &t.test, &t.val} {
+		if p := []*pair{splits[Train], test, val}[i]; p.images != nil {
+			var err error
+			if *into, err = arraySplit(p.images, p.labels, o.bulk); err != nil {
+				return Set{}, err
+			}
+		}
 	}
 	return t.set()
 }

@@ -10,6 +10,7 @@ import (
 	"convoy/data"
 	"convoy/data/internal/formats"
 	"convoy/internal/test/datafiles"
+	"convoy/job"
 )
 
 func npz(t testing.TB, files map[string][]byte) []byte {
@@ -94,6 +95,12 @@ func TestNumpy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			set, err := data.Open("mine", datafiles.Write(t, files))
 			if err != nil {
+				t.Fatal(err)
+			}
+			if name == "words" {
+				datafiles.SameExamples(t, set.Val, want.Test, 3)
+			}
+			if set, err = set.WithValidation(t.Context(), job.ValidationNone, nil); err != nil {
 				t.Fatal(err)
 			}
 			if set.Manifest.Digest() != want.Manifest.Digest() {

@@ -59,11 +59,10 @@ type tabled struct {
 	interleaved bool // the channels of each pixel are adjacent
 }
 
-// tables holds the splits of a set. If there are no test examples, test has no
-// numbers.
+// tables holds the splits of a set. One without examples has no numbers.
 type tables struct {
-	train, test tabled
-	notes       []string
+	train, val, test tabled
+	notes            []string
 }
 
 // leftOut adds a note about something that is not used.
@@ -83,15 +82,38 @@ func (t tables) set() (Set, error) {
 	if len(t.test.numbers) > 0 && t.test.shape != shape {
 		return Set{}, fmt.Errorf("training images are %v, test images %v: take both from one set", shape, t.test.shape)
 	}
-	classes, names, class, err := numbered(t.train.numbers, t.test.numbers, shape.Bytes())
+	numbers := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.train.numbers, t.test.numbers))))
+	t.checkVal(numbers)
+	classes, names, class, err := numbered(numbers, shape.Bytes())
 	if err != nil {
 		return Set{}, err
 	}
-	s := Set{Shape: shape, Classes: classes, ClassNames: names, Train: t.train.examples(class), Test: t.test.examples(class), Notes: t.notes}
+	s := Set{Shape: shape, Classes: classes, ClassNames: names, Notes: t.notes}
+	s.Train, s.Val, s.Test = t.train.examples(class), t.val.examples(class), t.test.examples(class)
 	if names == nil {
 		s.ClassNames = knownClasses(s)
 	}
 	return s, nil
+}
+
+// checkVal leaves the validation examples out if they are not like the others, whose labels
+// are the sorted numbers.
+func (t *tables) checkVal(numbers []int) {
+	if t.val.size != 0 && t.val.size == t.train.size {
+		t.val.shape, t.val.interleaved = t.train.shape, t.train.interleaved
+	}
+	unknown := slices.IndexFunc(t.val.numbers, func(n int) bool { _, found := slices.BinarySearch(numbers, n); return !found })
+	switch {
+	case len(t.val.numbers) == 0:
+		return
+	case t.val.shape != t.train.shape:
+		t.leftOut("validation examples", fmt.Sprintf("their images are not %v like the others", t.train.shape))
+	case unknown >= 0:
+		t.leftOut("validation examples", fmt.Sprintf("only they have the label %d", t.val.numbers[unknown]))
+	default:
+		return
+	}
+	t.val = tabled{}
 }
 
 // examples converts the numbers to classes, and the pixels to the order of a set.
@@ -103,7 +125,7 @@ func (t tabled) examples(class func(int) uint16) Examples {
 	if s := t.shape; t.interleaved && s.Channels > 1 {
 		t.pixels = t.pixels.transposed(s.Height*s.Width, s.Channels)
 	}
-	return Examples{labels, t.pixels.image}
+	return Examples{Labels: labels, Image: t.pixels.image}
 }
 
 // findShape determines the images' shape from their number of values. They
@@ -188,15 +210,12 @@ func knownClasses(s Set) []string {
 	return nil
 }
 
-// numbered derives classes from the numbers that a table or an array uses as
+// numbered derives classes from the sorted numbers that a table or an array uses as
 // labels. If the numbers run from 0 without a gap, they are the classes.
 // Otherwise each number that occurs becomes a class, with the number as its
 // name. Sets of digits like MNIST always get ten classes if more than five
 // digits occur, since a small part of such a set may lack some.
-func numbered(train, test []int, size int) (classes int, names []string, of func(int) uint16, err error) {
-	numbers := slices.Concat(train, test)
-	slices.Sort(numbers)
-	numbers = slices.Compact(numbers)
+func numbered(numbers []int, size int) (classes int, names []string, of func(int) uint16, err error) {
 	last := numbers[len(numbers)-1]
 	same := func(n int) uint16 { return uint16(n) }
 	switch {

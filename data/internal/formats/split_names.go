@@ -100,3 +100,6 @@ func isCalled(name string, words []string) bool {
 	return slices.Contains(words, strings.Join(parts, "")) ||
 		len(parts) > 0 && !slices.ContainsFunc(parts, func(p string) bool { return !slices.Contains(words, p) })
 }
+
+// withoutVal says why validation examples are not read with Options.NoVal.
+const withoutVal = "the job has no validation split; --validation auto gives it this one"

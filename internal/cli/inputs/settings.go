@@ -31,7 +31,7 @@ type Settings struct {
 }
 
 // DataSettings are the flags that errors about a data set advise.
-var DataSettings = []string{"data", "data-dir", "test-split", "validation", "background", "resize"}
+var DataSettings = []string{"data", "data-dir", "test-split", "validation", "background", "resize", "fit"}
 
 func settings() []*setting {
 	return []*setting{
@@ -47,6 +47,7 @@ func settings() []*setting {
 		{flag: "validation", key: "data.validation", kind: "share", usage: "share of the training examples to set aside for validation, or none (default: the set's own, if any)"},
 		{flag: "background", key: "data.background", kind: "colour", usage: "white or black, behind transparent pixels (default white)"},
 		{flag: "resize", key: "input.resize", kind: "size", usage: "resize images to this side in pixels, or to HEIGHTxWIDTH (default: no change)"},
+		{flag: "fit", key: "input.fit", kind: "name", usage: "crop, pad or squash photos to the size of --resize (default: squashed as they are read)"},
 		{flag: "normalize", key: "input.normalize", kind: "name", usage: "auto, unit, dataset or imagenet (default the model's own, auto with --lr)"},
 		{flag: "epochs", key: "epochs", kind: "n", usage: "passes over the training examples (default 3)"},
 		{flag: "batch", key: "batch", kind: "n", usage: "examples of a step (default 256, less for small data sets)"},

@@ -26,6 +26,9 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	if f.Model == "" {
 		return f, job.Recipe{}, f.Errorf("model.weights", "the job names no model, and only a client reads it from model.weights: submit the job with `coordinator job submit`")
 	}
+	if v := f.Data.Validation; v > 0 && v != m.ForRecipe().ValShare || v == job.ValidationNone && m.Val > 0 {
+		return f, job.Recipe{}, f.Errorf("data.validation", "data set %q is stored with other splits than data.validation %v: submit the job with `coordinator job submit`, which divides it", m.Name, v)
+	}
 	f.ApplyDefaults(m.ForRecipe())
 	r := f.Recipe(m.ForRecipe())
 	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {

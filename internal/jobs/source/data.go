@@ -1,7 +1,9 @@
 package source
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +12,7 @@ import (
 
 	"convoy/data"
 	"convoy/data/fetch"
+	"convoy/data/imagefile"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -18,10 +21,84 @@ import (
 	"convoy/job"
 )
 
-// Data opens the data set of f, and stores its name and folder in f. If only a folder is
+// Data opens the data set of f, and stores in f what it has decided: the set's name and folder,
+// and whatever else a run's job file needs to open the same set again. If only a folder is
 // given, the set is named after it. If only a name is given, it may be a folder's path.
 // A large set is not in memory: check its Err after reading examples.
 func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
+	options := optionsOf(*f)
+	options.Scratch = o.scratch()
+	if o.Progress != nil {
+		options.Progress = o.Progress
+		defer o.Progress("", 0, 0)
+	}
+	if d := &f.Data; d.Name == data.DigitsWithVal && d.Dir == "" && d.Validation != 0 && d.Validation != job.ValidationAuto {
+		d.Name = data.Digits().Manifest.Name
+	}
+	found, err := o.find(ctx, f, options)
+	if err != nil {
+		return nil, err
+	}
+	set, err := found.WithValidation(ctx, f.Data.Validation, options.Progress)
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(f.Errorf("data.validation", "%w", err), found.Close())))
+	}
+	m := set.Manifest
+	if f.Data.Name = m.Name; m.Val > 0 {
+		f.Data.Validation = cmp.Or(m.ForRecipe().ValShare, job.ValidationAuto)
+	}
+	if note := sizeNote(f.Input, m); note != "" {
+		noted := *set // the built-in set is shared
+		noted.Notes = append(slices.Clip(set.Notes), note)
+		set = &noted
+	}
+	return set, nil
+}
+
+// hugeBytes is the size from which large images of one size are reduced without input.fit.
+const hugeBytes = 256 << 20
+
+// optionsOf says how a job reads a set's own files.
+func optionsOf(f job.File) data.Options {
+	o := data.Options{
+		TestSplit: f.Data.TestSplit, Val: f.Data.Validation, Background: imagefile.Background(f.Data.Background), Transparent: true,
+		FitHeight: f.Input.Height, FitWidth: f.Input.Width, KeepAspect: f.Input.Fit != "", CropPct: f.Input.CropPct, HugeBytes: hugeBytes,
+	}
+	if f.Recorded() { // its job must get the same examples again; none has run on more bytes
+		o.Val, o.HugeBytes = cmp.Or(o.Val, job.ValidationNone), data.MaxResidentBytes
+	}
+	return o
+}
+
+// sizeNote says what a set's images lose on their way to the input, "" if nothing.
+func sizeNote(in job.Input, m data.Manifest) string {
+	height, width := in.Resized(m.ForRecipe())
+	switch {
+	case m.HasPhotos() && 4*max(height, width) > 5*max(m.Photos.Side, m.Height, m.Width):
+		return fmt.Sprintf("the photos of %s were reduced for %d×%d and are enlarged to %d×%d: import them again with a larger --resize", m.Name, m.Height, m.Width, height, width)
+	case !m.HasPhotos() && in.Fit == "" && data.Distorts(m.Height, m.Width, height, width):
+		return fmt.Sprintf("images of %d×%d are squashed to %d×%d: %s", m.Height, m.Width, height, width, data.KeepShape)
+	}
+	return ""
+}
+
+// DataKey is equal for job files that open the same data set.
+type DataKey struct {
+	name, dir string
+	options   data.Options
+}
+
+// DataKeyOf returns the settings on which Opener.Data depends.
+func DataKeyOf(f job.File) DataKey { return DataKey{f.Data.Name, f.Data.Dir, optionsOf(f)} }
+
+// adoptData stores in f what Opener.Data has decided for a file with the same DataKey.
+func adoptData(f *job.File, opened job.File) {
+	f.Data.Name, f.Data.Dir, f.Data.Validation = opened.Data.Name, opened.Data.Dir, opened.Data.Validation
+	f.Input.Fit = cmp.Or(f.Input.Fit, opened.Input.Fit)
+}
+
+// find opens the set that f names, and stores its name and folder in f.
+func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*data.Set, error) {
 	if err := chooseData(f); err != nil {
 		return nil, err
 	}
@@ -54,17 +131,16 @@ func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
 		}
 		f.Data.Name = normalName(f.Data.Name)
 	}
-	options := data.Options{TestSplit: f.Data.TestSplit, FitHeight: f.Input.Height, FitWidth: f.Input.Width, Scratch: o.scratch()}
-	if o.Progress != nil {
-		options.Progress = o.Progress
-		defer o.Progress("", 0, 0)
-	}
 	set, err := data.Stream(ctx, f.Data.Name, dir, options)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	if err != nil {
 		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
+	}
+	if m := set.Manifest; m.HasPhotos() && f.Input.Fit == "" && !data.IsImported(dir) {
+		f.Input.Fit = job.FitSquash
+		set.Notes = append(set.Notes, fmt.Sprintf("the images are far larger than %d×%d, so they are reduced as they are read, and squashed as with --fit squash: %s", m.Height, m.Width, data.KeepShape))
 	}
 	return set, nil
 }
@@ -121,6 +197,17 @@ func (o Opener) scratch() string {
 func (o Opener) Named(ctx context.Context, name, dir string) (*data.Set, error) {
 	f := job.Default()
 	f.Data = job.Source{Name: name, Dir: dir}
+	return o.Data(ctx, &f)
+}
+
+// Shown is Named for looking at a set: photos of different sizes are reduced for side × side pixels.
+func (o Opener) Shown(ctx context.Context, name string, side int) (*data.Set, error) {
+	set, err := o.Named(ctx, name, "")
+	if !errors.Is(err, data.ErrSizes) {
+		return set, err
+	}
+	f := job.Default()
+	f.Data.Name, f.Input.Height, f.Input.Width, f.Input.Fit = name, side, side, job.FitCrop
 	return o.Data(ctx, &f)
 }
 

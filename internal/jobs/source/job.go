@@ -150,17 +150,6 @@ func (c *cache) abandon(ctx context.Context, err error) error {
 	return interruption(ctx, err)
 }
 
-// DataKey is equal for job files that open the same data set.
-type DataKey struct {
-	name, dir, testSplit string
-	height, width        int
-}
-
-// DataKeyOf returns the settings on which Opener.Data depends.
-func DataKeyOf(f job.File) DataKey {
-	return DataKey{f.Data.Name, f.Data.Dir, f.Data.TestSplit, f.Input.Height, f.Input.Width}
-}
-
 // job opens a job that is configured. g is nil if it has no weights.
 func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 	var given *weights.Source
@@ -197,7 +186,7 @@ func (c *cache) dataOf(ctx context.Context, f *job.File) (*data.Set, error) {
 		first = Job{File: *f, Set: shared(c.sets, set.Manifest.Digest().String(), set)}
 		c.data[key] = first
 	}
-	f.Data.Name, f.Data.Dir = first.File.Data.Name, first.File.Data.Dir
+	adoptData(f, first.File)
 	return first.Set, nil
 }
 

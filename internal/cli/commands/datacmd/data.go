@@ -32,21 +32,23 @@ digest of the set's manifest is part of a job's recipe.`,
 // ImportedJSON describes an imported set.
 type ImportedJSON struct {
 	runs.DataJSON
-	Manifest   string    `json:"manifest"`
-	ClassNames []string  `json:"class_names"`
-	Input      [3]int    `json:"input"`
-	Mean       []float64 `json:"mean"`
-	Deviation  []float64 `json:"deviation"`
-	Shards     int       `json:"shard_count"`
-	Bytes      int64     `json:"bytes"`
-	Folder     string    `json:"folder"`
-	Problems   []string  `json:"problems"` // files that were left out, or damaged shards
+	Manifest    string    `json:"manifest"`
+	ClassNames  []string  `json:"class_names"`
+	Input       [3]int    `json:"input"`
+	Mean        []float64 `json:"mean"`
+	Deviation   []float64 `json:"deviation"`
+	Shards      int       `json:"shard_count"`
+	Bytes       int64     `json:"bytes"`
+	ShorterSide int       `json:"shorter_side,omitempty"` // of the largest photos, if they keep their proportions
+	Folder      string    `json:"folder"`
+	Problems    []string  `json:"problems"` // files that were left out, or damaged shards
 }
 
 func importedOf(m data.Manifest, testFrom, folder string, problems []string) ImportedJSON {
 	j := ImportedJSON{
 		DataJSON: runs.AboutRecipe(m.ForRecipe()), Manifest: m.Digest().String(), ClassNames: m.ClassNames,
 		Input: [3]int{m.Channels, m.Height, m.Width}, Shards: len(m.Shards), Bytes: m.Bytes(), Folder: folder, Problems: problems,
+		ShorterSide: m.Photos.Side,
 	}
 	j.TestSource = testFrom
 	j.Mean, j.Deviation = m.Moments()
@@ -66,14 +68,28 @@ func printManifest(w io.Writer, m data.Manifest, testFrom string, more [][]strin
 		{"data set", m.Name},
 		{"manifest", m.Digest().String()},
 		{"classes", classesOf(w, m)},
-		{"images", fmt.Sprintf("%d×%d×%d", m.Channels, m.Height, m.Width)},
+		{"images", imagesOf(m)},
 		{"train", strconv.Itoa(m.Train)},
+	}
+	if m.Val > 0 {
+		rows = append(rows, []string{"validation", strconv.Itoa(m.Val) + ", " + m.ValFrom()})
+	}
+	rows = append(rows, [][]string{
 		{"test", test},
 		{"mean", perChannel(mean)},
 		{"deviation", perChannel(deviation)},
 		{"shards", fmt.Sprintf("%d, %s", len(m.Shards), host.Bytes(m.Bytes()))},
-	}
+	}...)
 	return layout.Pairs(w, append(rows, more...))
+}
+
+// imagesOf describes the shape of a set's images.
+func imagesOf(m data.Manifest) string {
+	shape := fmt.Sprintf("%d×%d×%d", m.Channels, m.Height, m.Width)
+	if m.HasPhotos() {
+		return fmt.Sprintf("photos for %s, shorter side at most %d", shape, m.Photos.Side)
+	}
+	return shape
 }
 
 // classesOf returns the number of classes and the names of the first ones.

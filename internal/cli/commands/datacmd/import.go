@@ -2,8 +2,8 @@ package datacmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
-	"math"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -18,6 +18,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
+	"convoy/job"
 )
 
 // importFlags are the flags of `data import`.
@@ -35,12 +36,12 @@ func importCommand() *cobra.Command {
 		Long: `Reads the data set in the folder SOURCE, decodes and checks every image, and
 writes shards and a manifest to a new folder. Name that folder as data.dir of a
 job. The format follows from the files, unless --format names it. A folder of
-images has the form SOURCE/train/CLASS and SOURCE/test/CLASS, or SOURCE/CLASS.
+images has the form SOURCE/CLASS, or SOURCE/SPLIT/CLASS with train, val and test.
 If a set has no test examples, a part of each class is set aside for them. Files
 that are left out are listed on stderr. The new folder appears only once it is
 complete.`,
 		Example: `  coordinator data import ~/cifar-10-batches-bin --name cifar10 -o sets/cifar10
-  coordinator data import ~/flowers --name flowers --resize 64 --validation 0.2 -o sets/flowers
+  coordinator data import ~/flowers --name flowers --resize 224 --keep-aspect -o sets/flowers
   coordinator train --data cifar10 --data-dir sets/cifar10 --model nin`,
 		Args: cli.One("the folder that holds the set's files"),
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
@@ -49,14 +50,16 @@ complete.`,
 	f.out.Flag(c, "folder to write, new or empty")
 	flags.StringVar(&f.name, "name", "", "the set's name in job files (default SOURCE's, or cifar10, cifar100)")
 	flags.StringVar(&f.o.Format, "format", data.FormatAuto, strings.Join(data.Formats(), ", "))
-	flags.StringVar(&f.validation, "validation", "", "part of each class to set aside if there are no test examples (default 0.1)")
+	flags.StringVar(&f.validation, "validation", "", "part of each class to set aside: for the test if there is none (default 0.1), else for validation")
 	flags.Uint64Var(&f.o.Seed, "seed", 0, "seed for the examples that are set aside and for --shuffle")
 	flags.BoolVar(&f.o.Shuffle, "shuffle", false, "shuffle the training examples first, for jobs with data.window")
 	flags.StringVar(&f.resize, "resize", "", "size for a folder's images in pixels: one side, as in 64, or height and width, as in 96x128")
+	flags.BoolVar(&f.o.KeepAspect, "keep-aspect", false, "store photos compressed and in their proportions, as a job with input.fit does")
+	flags.Float32Var(&f.o.CropPct, "crop-pct", 0, "with --keep-aspect: the job's input.crop_pct, if it is below 0.875")
 	flags.StringVar(&f.o.TestSplit, "test-split", "", "folder of the test examples if there are several: test, val or its own name (default test)")
 	flags.BoolVar(&f.o.Nested, "nested", false, "use the upper folders as classes if several contain the same folders")
 	flags.BoolVar(&f.o.RGB, "rgb", false, "convert a folder's grey images to RGB")
-	flags.StringVar((*string)(&f.o.Background), "background", "", "background for transparent pixels: white or black")
+	flags.StringVar((*string)(&f.o.Background), "background", "", "background for transparent pixels: white or black (default white with --keep-aspect)")
 	flags.BoolVar(&f.o.SkipBroken, "skip-broken", false, "leave out images that cannot be read, and list them")
 	flags.BoolVar(&f.o.Coarse, "coarse", false, "use CIFAR-100's 20 superclasses instead of its 100 classes")
 	progress.Flag(c)
@@ -121,12 +124,17 @@ func (f *importFlags) parse() error {
 		}
 	}
 	if f.validation != "" {
-		part, err := strconv.ParseFloat(f.validation, 64)
-		units := math.Round(part * data.ValidationUnit)
-		if err != nil || !(units >= 1 && units < data.ValidationUnit) || math.Abs(part*data.ValidationUnit-units) > 1e-6 {
+		switch v, ok := job.ParseValidation(f.validation); {
+		case ok && v > 0:
+			f.o.Validation = int(v)
+		case f.validation == job.ValidationNone.String() || f.validation == job.ValidationAuto.String():
+			f.o.Val = v
+		default:
 			return fmt.Errorf("--validation %q: want a part between 0 and 1 with at most four decimals, as in 0.1", f.validation)
 		}
-		f.o.Validation = int(units)
+	}
+	if f.o.CropPct != 0 && !f.o.KeepAspect {
+		return errors.New("--crop-pct says how far --keep-aspect reduces photos: give both, or neither")
 	}
 	return nil
 }

@@ -4,9 +4,13 @@ import (
 	"fmt"
 	"image"
 	"image/color"
+	"slices"
 	"strconv"
+	"strings"
 
 	"convoy/internal/cli/progress"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
 
 	"github.com/spf13/cobra"
 
@@ -36,13 +40,17 @@ type sampleFlags struct {
 type SampleJSON struct {
 	File string `json:"file"`
 	runs.DataJSON
-	Split    string `json:"split"`
-	Examples int    `json:"examples"`
-	Seed     uint64 `json:"seed"`
+	Split    string   `json:"split"`
+	Examples int      `json:"examples"`
+	Seed     uint64   `json:"seed"`
+	Files    []string `json:"files,omitempty"` // that the examples came from, row by row
 }
 
 // maxSample bounds the examples of a picture.
 const maxSample = 1024
+
+// sampleSide is the size in pixels at which photos of different sizes are drawn.
+const sampleSide = 128
 
 func sampleCommand() *cobra.Command {
 	var f sampleFlags
@@ -50,14 +58,15 @@ func sampleCommand() *cobra.Command {
 		Use:   "sample SET",
 		Short: "Draw examples with their labels",
 		Long: `Draws a grid of random examples, each with its class below. SET is the folder of
-an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
+an imported set, a folder that ` + "`data import`" + ` can read, or digits. If the
+examples came from image files, it lists those.`,
 		Example: `  coordinator data sample digits -o digits.png
   coordinator data sample sets/cifar10 --split test -n 100 -o test.png
   coordinator data sample sets/cifar10 --augment cifar.yaml -o changed.png`,
 		Args: cli.One("a set's folder, or digits"),
 		RunE: func(c *cobra.Command, args []string) error {
-			if f.n < 1 || f.n > maxSample || (f.split != data.Train && f.split != data.Test) {
-				return failure.Usagef("-n %d --split %s: want 1 to %d examples of %s or %s", f.n, f.split, maxSample, data.Train, data.Test)
+			if f.n < 1 || f.n > maxSample || !slices.Contains([]string{data.Train, data.Val, data.Test}, f.split) {
+				return failure.Usagef("-n %d --split %s: want 1 to %d examples of %s or %s, or of %s", f.n, f.split, maxSample, data.Train, data.Test, data.Val)
 			}
 			if f.out.Path == "" {
 				return failure.Usagef("name the file to draw into with -o")
@@ -66,11 +75,12 @@ an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
 			if err != nil {
 				return err
 			}
-			set, err := inputs.Opener(c, nil).Named(c.Context(), args[0], "")
+			set, err := inputs.Opener(c, nil).Shown(c.Context(), args[0], sampleSide)
 			if err != nil {
 				return err
 			}
-			g, err := f.grid(set)
+			defer func() { _ = set.Close() }() // nothing was written
+			g, files, err := f.grid(set)
 			if err != nil {
 				return failure.Usage(err)
 			}
@@ -84,12 +94,12 @@ an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
 			if err := cli.PrintNotes(c.ErrOrStderr(), set.Notes); err != nil {
 				return err
 			}
-			return f.out.Print(c, SampleJSON{f.out.Path, runs.AboutSet(set), f.split, len(g.Tiles), f.seed}, "%s: %s; %s\nclasses %s\ntest examples %d, %s",
-				f.out.Path, g.Title, g.Lines[0], classesOf(c.OutOrStdout(), set.Manifest), set.Manifest.Test, set.TestFrom())
+			return f.out.Print(c, SampleJSON{f.out.Path, runs.AboutSet(set), f.split, len(g.Tiles), f.seed, files}, "%s: %s; %s\nclasses %s\ntest examples %d, %s%s",
+				f.out.Path, g.Title, g.Lines[0], classesOf(c.OutOrStdout(), set.Manifest), set.Manifest.Test, set.TestFrom(), listFiles(files))
 		},
 	}
 	c.Flags().IntVarP(&f.n, "number", "n", 64, "examples to draw")
-	c.Flags().StringVar(&f.split, "split", data.Train, data.Train+" or "+data.Test)
+	c.Flags().StringVar(&f.split, "split", data.Train, "train, val or test")
 	c.Flags().Uint64Var(&f.seed, "seed", 1, "seed that chooses them")
 	c.Flags().StringVar(&f.augment, "augment", "", "job file whose augmentation to apply, as in its first epoch")
 	f.out.Flag(c, "file to draw into, PNG")
@@ -98,46 +108,61 @@ an imported set, a folder that ` + "`data import`" + ` can read, or digits.`,
 	return c
 }
 
-// grid draws the examples that the seed chooses.
-func (f sampleFlags) grid(set *data.Set) (picture.Grid, error) {
-	m, from := set.Manifest, set.Train
-	if f.split == data.Test {
-		from = set.Test
+// listFiles returns a line for each file, after a line break.
+func listFiles(files []string) string {
+	var list strings.Builder
+	for i, path := range files {
+		fmt.Fprintf(&list, "%s\n%4d  %s", text.If(i == 0, "\nfiles, row by row:"), i+1, printable.Text(path))
+	}
+	return list.String()
+}
+
+// grid draws the examples that the seed chooses, and returns their files if those are known.
+func (f sampleFlags) grid(set *data.Set) (g picture.Grid, files []string, err error) {
+	m, from := set.Manifest, set.Split(f.split)
+	if from == nil {
+		return g, nil, fmt.Errorf("data set %q has no validation split: choose --split %s or %s", m.Name, data.Train, data.Test)
 	}
 	if m.Channels != 1 && m.Channels != 3 {
-		return picture.Grid{}, fmt.Errorf("data set %q has images of %d channels: only grey and RGB ones can be drawn", m.Name, m.Channels)
+		return g, nil, fmt.Errorf("data set %q has images of %d channels: only grey and RGB ones can be drawn", m.Name, m.Channels)
 	}
 	n := min(f.n, from.Len())
 	if err := host.Afford(fmt.Sprintf("a picture of %d examples", n), 12*int64(n*m.Height*m.Width), "draw fewer with -n"); err != nil {
-		return picture.Grid{}, err
+		return g, nil, err
 	}
-	change, err := f.changes(m)
+	read, err := f.reader(m, from)
 	if err != nil {
-		return picture.Grid{}, err
+		return g, nil, err
 	}
-	g := picture.Grid{
+	all, err := set.Files(f.split)
+	if err != nil {
+		return g, nil, err
+	}
+	g = picture.Grid{
 		Title: "data set " + m.Name,
 		Lines: []string{fmt.Sprintf("%d of %d %s examples, %d×%d×%d, chosen by seed %d", n, from.Len(), f.split, m.Channels, m.Height, m.Width, f.seed)},
 	}
 	order := rng.NewPermutation(f.seed, 0, from.Len())
 	pixels := make([]byte, m.ImageBytes())
 	for k := range n {
-		class := from.Example(order.At(k), pixels)
-		change(order.At(k), pixels)
+		class := read(order.At(k), pixels)
 		label := strconv.Itoa(class)
 		if len(m.ClassNames) > 0 {
 			label = m.ClassNames[class]
 		}
 		g.Tiles = append(g.Tiles, picture.Tile{Image: tile(pixels, m), Label: label})
+		if all != nil {
+			files = append(files, all[order.At(k)])
+		}
 	}
-	return g, set.Err()
+	return g, files, set.Err()
 }
 
-// changes returns a function that augments example i as the job file of --augment does in
-// its first epoch.
-func (f sampleFlags) changes(m data.Manifest) (func(i int, pixels []byte), error) {
+// reader returns a function that reads example i, fitted and augmented as by the job file of
+// --augment in its first epoch.
+func (f sampleFlags) reader(m data.Manifest, from data.Split) (func(i int, pixels []byte) (label int), error) {
 	if f.augment == "" {
-		return func(int, []byte) {}, nil
+		return from.Example, nil
 	}
 	if f.split != data.Train {
 		return nil, fmt.Errorf("--augment %s: only training examples are changed: leave out --split %s", f.augment, f.split)
@@ -149,11 +174,19 @@ func (f sampleFlags) changes(m data.Manifest) (func(i int, pixels []byte), error
 	if err != nil {
 		return nil, err
 	}
-	p, err := data.NewPreparation(m, job.Input{Normalize: job.NormalizeUnit}, file.Augment, file.Seed)
+	in := job.Input{Normalize: job.NormalizeUnit, Fit: file.Input.Fit, Filter: file.Input.Filter, CropPct: file.Input.CropPct}
+	p, err := data.NewPreparation(m, in, file.Augment, file.Seed)
 	if err != nil {
 		return nil, err
 	}
-	return func(i int, pixels []byte) { p.Change(0, i, pixels) }, nil
+	values, label := make([]float32, p.Len()), make([]int32, 1)
+	return func(i int, pixels []byte) int {
+		p.Train(from, 0, []int{i}, values, label)
+		for k, v := range values {
+			pixels[k] = byte(float32(v*255) + 0.5)
+		}
+		return int(label[0])
+	}, nil
 }
 
 // tile converts an example to an image.

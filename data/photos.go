@@ -1,0 +1,129 @@
+package data
+
+import (
+	"fmt"
+	"sync"
+
+	"convoy/data/internal/photo"
+	"convoy/data/internal/resize"
+	"convoy/job"
+)
+
+// Photos is a split whose images have their own sizes. Its Example gives the
+// centre of a photo at the manifest's size.
+type Photos interface {
+	Split
+	// Photo decodes example i at its own size into p and returns its label. It
+	// reuses the memory of p.
+	Photo(i int, p *Photo) (label int)
+}
+
+// Photo is a decoded photo with the manifest's channels. The zero value is ready
+// for use.
+type Photo struct {
+	Pixels        []byte // channels × Height × Width, channel by channel, row by row
+	Height, Width int
+}
+
+// HasPhotos reports whether the images have their own sizes.
+func (m Manifest) HasPhotos() bool { return m.Photos != job.Reduction{} }
+
+// SideFor returns the shorter side that photos need for an input with a size: what its crop_pct
+// needs, and at least 8/7 of its longer side, so that random crops are rarely enlarged. The
+// fit and the filter do not matter, so one import serves them all.
+func SideFor(in job.Input) int {
+	height, width := in.Scaled(job.Data{})
+	return min(maxSide, max(height, width, (max(in.Height, in.Width)*8+6)/7))
+}
+
+// records is a split whose examples can be read as its shards have them.
+type records interface {
+	Split
+	// record returns example i, in the memory of buffer if that is large enough. It is empty
+	// if a lazy set has ended.
+	record(i int, buffer []byte) (stored []byte, label int)
+}
+
+// splitOf returns the split of a set that has these records.
+func splitOf(m Manifest, r records) Split {
+	if m.HasPhotos() {
+		return photoSplit{r, m.Channels, m.Height, m.Width}
+	}
+	return r
+}
+
+// photoSplit decodes the records of a split.
+type photoSplit struct {
+	records
+	channels, height, width int
+}
+
+// photoWork is the memory for decoding one photo.
+type photoWork struct {
+	stored []byte
+	whole  resize.Planes
+	scaler resize.Scaler
+}
+
+var photoWorks = sync.Pool{New: func() any { return new(photoWork) }}
+
+func (s photoSplit) Photo(i int, p *Photo) int {
+	w := photoWorks.Get().(*photoWork)
+	defer photoWorks.Put(w)
+	whole := resize.Planes{Pixels: p.Pixels}
+	label := s.decode(i, w, &whole)
+	*p = Photo{whole.Pixels, whole.Height, whole.Width}
+	return label
+}
+
+func (s photoSplit) Example(i int, pixels []byte) int {
+	w := photoWorks.Get().(*photoWork)
+	defer photoWorks.Put(w)
+	label := s.decode(i, w, &w.whole)
+	w.centre(resize.Planes{Pixels: pixels, Channels: s.channels, Height: s.height, Width: s.width})
+	return label
+}
+
+// decode panics if the photo is invalid although its shard has the right digest. No import
+// writes such a shard, and fetching it again would not help.
+func (s photoSplit) decode(i int, w *photoWork, into *resize.Planes) (label int) {
+	if w.stored, label = s.record(i, w.stored); len(w.stored) == 0 {
+		into.Reshape(s.channels, s.height, s.width)
+	} else if err := photo.Decode(into, w.stored, s.channels); err != nil {
+		panic(fmt.Sprintf("data: example %d: %v: import the data set again", i, err))
+	}
+	return label
+}
+
+// centre resizes the largest box in the middle of the whole photo that has the proportions of dst.
+func (w *photoWork) centre(dst resize.Planes) {
+	height, width := w.whole.Height, w.whole.Width
+	b := resize.Box{Height: min(height, max(1, width*dst.Height/dst.Width)), Width: min(width, max(1, height*dst.Width/dst.Height))}
+	b.Top, b.Left = (height-b.Height)/2, (width-b.Width)/2
+	w.scaler.Box(dst, w.whole, b, resize.Bilinear)
+}
+
+// summedPhotos is the largest number of photos in a manifest's sums of pixels. More would hardly
+// change the mean and the deviation, and each must be decoded.
+const summedPhotos = 256
+
+// addPhotos adds the centres of a shard's photos to sums, if they are among summedPhotos that
+// are spread evenly over the training examples.
+func addPhotos(sums []PixelSums, m Manifest, s Shard, p part) error {
+	w := photoWorks.Get().(*photoWork)
+	defer photoWorks.Put(w)
+	var centre resize.Planes
+	n, all := int64(m.summed()), int64(m.Train)
+	for i := range s.Count {
+		if at := int64(s.First + i); at*n/all == (at+1)*n/all {
+			continue
+		}
+		if err := photo.Decode(&w.whole, p.image(i, 0), m.Channels); err != nil {
+			return err
+		}
+		centre.Reshape(m.Channels, m.Height, m.Width)
+		w.centre(centre)
+		addPixels(sums, centre.Pixels, m.Height*m.Width)
+	}
+	return nil
+}
