@@ -5,7 +5,8 @@
 // or an error.
 //
 // The parameters have PyTorch's names, so a checkpoint is also the file of the trained model.
-// The optimizer's slots follow, such as "optimizer.velocity.<parameter>". The metadata has
+// The optimizer's slots follow, such as "optimizer.velocity.<parameter>". A job with
+// stages has none for frozen parameters, and none at the end of a stage. The metadata has
 // the recipe, the step, the chain and the digest. The format is Hugging Face's safetensors.
 // The order temp file, fsync, rename, fsync of the folder is that of Pillai et al., "All file
 // systems are not created equal", 2014.
@@ -207,6 +208,9 @@ func layout(s *optim.State, m Meta) (*header, error) {
 		return nil, err
 	}
 	slots := optim.RuleOf(m.Recipe.Optimizer).Slots()
+	if m.Recipe.BetweenStages(m.Step) {
+		slots = nil
+	}
 	if len(slots) != len(s.Slots) {
 		return nil, fmt.Errorf("a state with %d optimizer slots, the recipe's optimizer has %d", len(s.Slots), len(slots))
 	}
@@ -220,23 +224,23 @@ func layout(s *optim.State, m Meta) (*header, error) {
 	if n != len(s.Params) {
 		return nil, fmt.Errorf("a layout of %d elements for %d parameters", n, len(s.Params))
 	}
-	return &header{Meta: m.encode(), Tensors: entries(s.Layout, slots)}, nil
+	return &header{Meta: m.encode(), Tensors: entries(s, slots)}, nil
 }
 
 // entries lists the tensors of a file: the parameters in canonical order, then each
 // slot's.
-func entries(layout []optim.Tensor, slots []string) (list []entry) {
+func entries(s *optim.State, slots []string) (list []entry) {
 	end := int64(0)
 	add := func(name string, t optim.Tensor) {
 		high := end + 4*int64(t.Len())
 		list = append(list, entry{name, "F32", append([]int{}, t.Dims...), end, high, t.Len()})
 		end = high
 	}
-	for _, t := range layout {
+	for _, t := range s.Layout {
 		add(t.Name, t)
 	}
 	for _, slot := range slots {
-		for _, t := range layout {
+		for _, t := range s.Slotted() {
 			add(slotName(slot, t.Name), t)
 		}
 	}
@@ -276,6 +280,9 @@ func load(f io.ReaderAt, size int64, into *optim.State) (m Meta, err error) {
 	if m, err = sealedMeta(h); err != nil {
 		return m, err
 	}
+	if err := into.Reshape(m.Recipe, m.Step); err != nil {
+		return m, err
+	}
 	if err := h.fits(into, m.Recipe); err != nil {
 		return m, err
 	}
@@ -302,7 +309,7 @@ func damaged(err error) error { return fmt.Errorf("%w: %w", err, ErrDamaged) }
 
 // fits compares the file's tensors with those of a state.
 func (h *header) fits(s *optim.State, r job.Recipe) error {
-	want := entries(s.Layout, s.Names)
+	want := entries(s, s.Names)
 	same := func(a, b entry) bool { return a.Name == b.Name && a.DType == b.DType && slices.Equal(a.Dims, b.Dims) }
 	n := min(len(s.Layout), len(h.Tensors))
 	switch slots := h.Tensors[n:]; {

@@ -93,26 +93,26 @@ func formWith(layout []Tensor, chosen func(weights Tensor) bool) *Form {
 			f.Row += p.In + p.Out
 			products += p.Len()
 		case t.Role == Statistic:
-			first := f.unfrozen(f.Params) - products
+			first := f.Unfrozen(f.Params) - products
 			f.Statistics = append(f.Statistics, Span{first, first + t.Len()})
 		}
 		f.Params += t.Len()
 	}
-	f.Sums = f.unfrozen(f.Params) - products
+	f.Sums = f.Unfrozen(f.Params) - products
 	return f
 }
 
 // freeze leaves out the n parameters that follow those of f.
 func (f *Form) freeze(n int) {
 	if len(f.frozen) == 0 || f.frozen[len(f.frozen)-1].End < f.Params {
-		f.frozen = append(f.frozen, gap{Span{f.Params, f.Params}, f.Params - f.unfrozen(f.Params)})
+		f.frozen = append(f.frozen, gap{Span{f.Params, f.Params}, f.Params - f.Unfrozen(f.Params)})
 	}
 	last := &f.frozen[len(f.frozen)-1]
 	last.End, last.total = last.End+n, last.total+n
 }
 
-// unfrozen counts the parameters before end that are not frozen.
-func (f *Form) unfrozen(end int) int {
+// Unfrozen counts the parameters before end that are not frozen.
+func (f *Form) Unfrozen(end int) int {
 	i := sort.Search(len(f.frozen), func(i int) bool { return f.frozen[i].First >= end })
 	if i == 0 {
 		return end
@@ -151,7 +151,7 @@ func (f *Form) Final(first, examples int) int {
 	if len(f.Products) > 0 && f.Products[0].First < first {
 		return f.Len(examples)
 	}
-	return f.unfrozen(first) // no product stands before it
+	return f.Unfrozen(first) // no product stands before it
 }
 
 // Statistic returns the first part of elements [low, high) of a gradient that belongs to a
@@ -207,5 +207,5 @@ func (f *Form) Window(low, high int) (first, end int) {
 			panic(fmt.Sprintf("gradient: parameters [%d,%d) have factors from %d on, not sums", low, high, p.First))
 		}
 	}
-	return f.unfrozen(low) - before, f.unfrozen(high) - before
+	return f.Unfrozen(low) - before, f.Unfrozen(high) - before
 }

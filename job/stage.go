@@ -10,8 +10,7 @@ import (
 )
 
 // A Stage is a part of a job with its own frozen layers, statistics and learning rates. The
-// schedule and the optimizer begin again in each stage. If the job averages its weights, a stage
-// ends by setting them to the average. The zero value trains like a job without stages.
+// schedule, the optimizer and the average of the weights begin again in each stage.
 type Stage struct {
 	// Epochs may be a fraction. It is 0 in the last stage, which takes the rest of the job.
 	Epochs     float32  `json:"epochs,omitempty"`
@@ -82,9 +81,12 @@ func (r Recipe) stageOf(n int) StageSpan {
 // BetweenStages reports whether state t of a recipe with stages lies before the first training
 // step of a stage, or after the last of the job. The optimizer has no slots then.
 func (r Recipe) BetweenStages(t int) bool {
+	if len(r.Stages) == 0 {
+		return false
+	}
 	n := r.Sequence().TrainingBefore(t)
 	s := r.stageOf(n)
-	return len(r.Stages) > 0 && (n == s.First || n >= s.End)
+	return n == s.First || n >= s.End
 }
 
 // AugmentAt returns the augmentation of training step t.
@@ -202,6 +204,9 @@ func (r Recipe) checkStages() error {
 	}
 	if steps := r.trainingSteps() - r.Sequence().TrainingBefore(0); steps < len(r.Stages) {
 		return fmt.Errorf("%d stages need a training step each, and the job has %d: raise epochs or lower batch", len(r.Stages), steps)
+	}
+	if every, last := r.Optimizer.Average.Every, r.stageOf(r.trainingSteps()); every > last.End-last.First {
+		return fmt.Errorf("average.every %d of %d training steps in the last stage: the average would never change: give fewer", every, last.End-last.First)
 	}
 	return nil
 }

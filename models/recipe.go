@@ -110,7 +110,7 @@ func Initial(r job.Recipe) (*optim.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := Zeros(net, optim.RuleOf(r.Optimizer))
+	s := ZerosOf(net, r)
 	net.Init(r.Seed, s.Params)
 	if r.Init == job.InitBalanced {
 		balance(net, s.Params)
@@ -120,11 +120,19 @@ func Initial(r job.Recipe) (*optim.State, error) {
 
 // Zeros is a state of a network and an optimizer, all zeros.
 func Zeros(net *nn.Net, r optim.Rule) *optim.State {
-	var layout []optim.Tensor
+	return optim.StateOf(r, layoutOf(net), floats.Make(net.NumParams()))
+}
+
+// ZerosOf is ZerosFor with the recipe's network at hand.
+func ZerosOf(net *nn.Net, r job.Recipe) *optim.State {
+	return optim.StateFor(r, layoutOf(net), floats.Make(net.NumParams()))
+}
+
+func layoutOf(net *nn.Net) (layout []optim.Tensor) {
 	for _, t := range net.Layout() {
 		layout = append(layout, optim.Tensor(t))
 	}
-	return optim.StateOf(r, layout, floats.Make(net.NumParams()))
+	return layout
 }
 
 // ZerosFor is Zeros for a recipe: what a state of its job is read into.
@@ -133,5 +141,5 @@ func ZerosFor(r job.Recipe) (*optim.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Zeros(net, optim.RuleOf(r.Optimizer)), nil
+	return ZerosOf(net, r), nil
 }

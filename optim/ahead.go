@@ -56,8 +56,8 @@ func (o *Optimizer) Ahead(s *State, g gradient.Vector, at Step, have func(first,
 	}
 	a.saved = floats.Grown(a.saved, 1+o.slots)
 	for i, v := range a.saved {
-		if len(v) < g.Params {
-			a.saved[i] = floats.Make(g.Params)
+		if n := len(s.vector(i)); len(v) < n {
+			a.saved[i] = floats.Make(n)
 		}
 	}
 	o.digest = false
@@ -74,8 +74,8 @@ func (o *Optimizer) Undo() {
 	o.run(digest.Leaves(len(a.state.Params)), o.factors.span(), func(task int) {
 		if a.done[task] {
 			low, high := o.factors.part(task, len(a.state.Params))
-			for i, saved := range a.saved {
-				copy(a.state.vector(i)[low:high], saved[low:])
+			for i := range a.saved {
+				copy(a.state.window(i, low, high), a.savedFrom(i, low))
 			}
 		}
 	})
@@ -92,7 +92,7 @@ func (o *Optimizer) chooseSlice(have func(first, end int) bool, rows bool) (more
 	a, total := &o.ahead, 0
 	a.slice = a.slice[:0]
 	for task, done := range a.done {
-		if done {
+		if done || o.state.fixed(o.factors.part(task, o.grad.Params)) {
 			continue
 		}
 		work, arrived := o.workOf(task, have, rows)
@@ -132,11 +132,19 @@ func (o *Optimizer) saveAndUpdate(i int) {
 	a := &o.ahead
 	task := a.slice[i]
 	low, high := o.factors.part(task, o.grad.Params)
-	for i, saved := range a.saved {
-		copy(saved[low:high], a.state.vector(i)[low:])
+	for i := range a.saved {
+		copy(a.savedFrom(i, low), a.state.window(i, low, high))
 	}
 	o.stateLeaves(task)
 	a.done[task] = true
+}
+
+// savedFrom returns the saved elements of vector i from those of a parameter on.
+func (a *ahead) savedFrom(i, parameter int) []float32 {
+	if i > 0 {
+		parameter = a.state.slotAt(parameter)
+	}
+	return a.saved[i][parameter:]
 }
 
 // did reports whether Ahead has done a task.

@@ -12,12 +12,27 @@ import (
 const averageSlot = "average"
 
 // Model returns the parameters to evaluate and to export: their average if the state has
-// one, else Params. It shares the state's memory.
+// one, else Params. It shares the state's memory. Calls must not overlap.
 func (s *State) Model() []float32 {
+	average := s.average()
+	switch {
+	case average == nil:
+		return s.Params
+	case len(average) == len(s.Params):
+		return average
+	case s.model == nil:
+		s.model = slices.Clone(s.Params)
+	}
+	s.spread(average, s.model)
+	return s.model
+}
+
+// average returns the slot of the average if it has values, else nil.
+func (s *State) average() []float32 {
 	if i := slices.Index(s.Names, averageSlot); i >= 0 && begun(s.Slots[i]) {
 		return s.Slots[i]
 	}
-	return s.Params
+	return nil
 }
 
 // begun reports whether an average has values. Like every slot it starts with zeros, wherever
@@ -37,7 +52,6 @@ func (a averaged) Slots() []string { return append(a.Rule.Slots(), averageSlot) 
 
 // averaging is what one step does with the average. The zero value does nothing.
 type averaging struct {
-	average   []float32
 	begin     bool
 	share     float32 // of the new parameters; 0: the average stays
 	lookahead bool
@@ -49,8 +63,7 @@ func averagingOf(r Rule, s *State, at Step) averaging {
 	if !ok {
 		return averaging{}
 	}
-	average := s.Slots[len(s.Slots)-1]
-	a := averaging{average: average, begin: !begun(average), lookahead: rule.Lookahead}
+	a := averaging{begin: !begun(s.Slots[len(s.Slots)-1]), lookahead: rule.Lookahead}
 	if n := at.Before + 1; n%max(1, rule.Every) == 0 {
 		ramp := fmath.Power(float64(n)/float64(max(n, at.Steps)), rule.Ramp)
 		a.share = float32(1 - float64(float64(rule.Decay)*ramp))
@@ -58,20 +71,21 @@ func averagingOf(r Rule, s *State, at Step) averaging {
 	return a
 }
 
-// before precedes the update of parameters [low, high), frozen or not.
-func (a *averaging) before(params []float32, low, high int) {
+// before precedes the update of parameters [low, high), which are all frozen or all trained.
+func (a *averaging) before(s *State, low, high int) {
 	if a.begin {
-		copy(a.average[low:high], params[low:])
+		copy(s.window(len(s.Slots), low, high), s.Params[low:])
 	}
 }
 
 // after follows the update of parameters [low, high).
-func (a *averaging) after(params []float32, low, high int) {
+func (a *averaging) after(s *State, low, high int) {
 	if a.share == 0 {
 		return
 	}
-	kernels.Approach(params[low:high], a.average[low:high], a.share)
+	average := s.window(len(s.Slots), low, high)
+	kernels.Approach(s.Params[low:high], average, a.share)
 	if a.lookahead {
-		copy(params[low:high], a.average[low:])
+		copy(s.Params[low:high], average)
 	}
 }

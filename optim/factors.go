@@ -78,8 +78,12 @@ var written = sync.Pool{New: func() any { return new([]float32) }}
 
 // squareLeaves sums the squares of a task's leaves of the gradient.
 func (o *Optimizer) squareLeaves(task int) {
-	v := written.Get().(*[]float32)
 	low, high := o.factors.part(task, o.grad.Params)
+	if o.grad.Unfrozen(low) == o.grad.Unfrozen(high) {
+		clear(o.squares[low/digest.LeafFloats : digest.Leaves(high)])
+		return
+	}
+	v := written.Get().(*[]float32)
 	*v = floats.Grown(*v, high-low)
 	for at := low; at < high; {
 		end, p := o.factors.next(at, high)

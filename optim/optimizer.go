@@ -27,6 +27,7 @@ type Optimizer struct {
 	gradientTask, squaresTask, updates func(task int)
 	aheadTask                          func(i int)
 	ahead                              ahead
+	stageDigests                       stageDigests
 
 	// of the current call
 	state          *State
@@ -72,7 +73,7 @@ func (o *Optimizer) Apply(s *State, g gradient.Vector, at Step, wantDigest bool)
 	if !o.ahead.hasRows(g) {
 		o.factors.take(g)
 	}
-	o.digest = wantDigest
+	o.digest = wantDigest && s.stage == nil
 	o.overState()
 	o.ahead.forget()
 	if wantDigest {
@@ -100,8 +101,10 @@ func (o *Optimizer) end() { o.state, o.grad = nil, gradient.Vector{} }
 
 // Digest is s.Digest().
 func (o *Optimizer) Digest(s *State) digest.Sum {
-	o.state, o.update, o.digest = s, false, true
-	o.overState()
+	o.state, o.update, o.digest = s, false, s.stage == nil
+	if o.digest {
+		o.overState()
+	}
 	sum := o.sum()
 	o.state = nil
 	return sum
@@ -222,7 +225,7 @@ func (o *Optimizer) overState() {
 func (o *Optimizer) stateLeaves(task int) {
 	first, end := o.factors.part(task, len(o.state.Params))
 	leaf, last := first/digest.LeafFloats, digest.Leaves(end)
-	if o.update && !o.ahead.did(task) {
+	if o.update && !o.ahead.did(task) && !o.state.fixed(first, end) {
 		for i := leaf; i < last; i++ {
 			o.state.keep(i)
 		}
@@ -241,6 +244,9 @@ func (o *Optimizer) stateLeaves(task int) {
 
 // sum combines the digests of the state's leaves.
 func (o *Optimizer) sum() digest.Sum {
+	if o.state.stage != nil {
+		return o.stageDigest()
+	}
 	o.hashed = append(o.hashed[:0], digest.Hashed{Name: "params", Len: len(o.state.Params), Leaves: o.leaves[0]})
 	for i, v := range o.state.Slots {
 		o.hashed = append(o.hashed, digest.Hashed{Name: o.state.slot(i), Len: len(v), Leaves: o.leaves[1+i]})

@@ -36,8 +36,8 @@ type Rule interface {
 
 // A Step is what a rule needs to know about a training step.
 type Step struct {
-	Before   int     // training steps before it, those of the runs it continues included
-	Steps    int     // training steps of the whole training, for the ramp of an average
+	Before   int     // training steps before it, those of the runs it continues included; or in its stage
+	Steps    int     // training steps of the whole training or the stage, for the ramp of an average
 	Missed   int     // steps of Before that Adam's moments have not seen
 	LR, Clip float32 // the learning rate, and the factor that Gradient returned
 }

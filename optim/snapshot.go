@@ -29,13 +29,14 @@ const (
 // of the result may run beside updates.
 func (s *State) Snapshot() *Snapshot {
 	s.forget() // without updates, earlier snapshots would stay in memory
-	n := len(s.Params)
-	c := &Snapshot{from: s, to: &State{Layout: s.Layout, Names: s.Names}, leaves: make([]atomic.Uint32, digest.Leaves(n))}
+	from := State{Layout: s.Layout, Params: s.Params, Slots: s.Slots, Names: s.Names, recipe: s.recipe, stage: s.stage}
+	to := from // s itself may lose its slots
+	c := &Snapshot{from: &from, to: &to, leaves: make([]atomic.Uint32, digest.Leaves(len(s.Params)))}
 	c.left.Store(int64(len(c.leaves)))
-	for range 1 + len(s.Slots) {
-		c.memory = append(c.memory, floats.GetBuffer(n))
+	for i := range 1 + len(s.Slots) {
+		c.memory = append(c.memory, floats.GetBuffer(len(s.vector(i))))
 	}
-	c.to.Params = c.memory[0].Floats
+	c.to.Params, c.to.Slots = c.memory[0].Floats, nil
 	for _, m := range c.memory[1:] {
 		c.to.Slots = append(c.to.Slots, m.Floats)
 	}
@@ -70,9 +71,9 @@ func (c *Snapshot) keep(i int) {
 		}
 		return
 	}
-	copy(digest.LeafAt(c.to.Params, i), digest.LeafAt(c.from.Params, i))
-	for slot, v := range c.from.Slots {
-		copy(digest.LeafAt(c.to.Slots[slot], i), digest.LeafAt(v, i))
+	low, high := c.from.leaf(i)
+	for v := range c.memory {
+		copy(c.to.window(v, low, high), c.from.window(v, low, high))
 	}
 	l.Store(copied)
 	c.left.Add(-1)

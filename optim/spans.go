@@ -1,6 +1,7 @@
 package optim
 
 import (
+	"cmp"
 	"sort"
 
 	"convoy/gradient"
@@ -27,7 +28,7 @@ func (o *Optimizer) plan(at Step) {
 	}
 	end := 0
 	o.spans = o.spans[:0]
-	for _, t := range o.state.Layout {
+	for _, t := range o.state.training() {
 		end += t.Len()
 		s := span{end: end}
 		switch {
@@ -37,6 +38,7 @@ func (o *Optimizer) plan(at Step) {
 			s.statistic, s.scalars.LR = true, t.Momentum
 		default:
 			s.scalars = scalars[t.Role]
+			s.scalars.LR *= cmp.Or(t.LRFactor, 1)
 		}
 		if n := len(o.spans); n > 0 && o.spans[n-1].treatment == s.treatment {
 			o.spans[n-1].end = end
@@ -48,13 +50,13 @@ func (o *Optimizer) plan(at Step) {
 
 // updateRange updates elements [low, high).
 func (o *Optimizer) updateRange(low, high int) {
-	o.averaging.before(o.state.Params, low, high)
 	for i := sort.Search(len(o.spans), func(i int) bool { return o.spans[i].end > low }); low < high; i++ {
 		s := &o.spans[i]
 		end := min(high, s.end)
+		o.averaging.before(o.state, low, end)
 		if !s.frozen {
 			o.updateAlike(s, low, end)
-			o.averaging.after(o.state.Params, low, end)
+			o.averaging.after(o.state, low, end)
 		}
 		low = end
 	}
@@ -66,13 +68,15 @@ func (o *Optimizer) updateAlike(s *span, low, high int) {
 	if s.statistic {
 		rule = statistics{}
 	}
+	gap := low - o.state.slotAt(low) // parameters before the span that have no slots
+	params := o.state.Params[gap:]
 	for low < high {
 		end, product := o.factors.next(low, high)
 		if product == nil {
 			first, last := o.grad.Window(low, end)
-			kernels.Apply(rule, s.scalars, o.state.Params, o.state.Slots, low, o.grad.Data[first:last])
+			kernels.Apply(rule, s.scalars, params, o.state.Slots, low-gap, o.grad.Data[first:last])
 		} else {
-			product.Apply(rule, s.scalars, o.state.Params, o.state.Slots, low, end-low, low-product.first)
+			product.Apply(rule, s.scalars, params, o.state.Slots, low-gap, end-low, low-product.first)
 		}
 		low = end
 	}

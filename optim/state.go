@@ -7,6 +7,7 @@ import (
 	"convoy/digest"
 	"convoy/gradient"
 	"convoy/internal/numeric/floats"
+	"convoy/job"
 )
 
 // DigestTag is the format under which a state's digest is taken.
@@ -30,10 +31,14 @@ func (t Tensor) Len() int { return gradient.Tensor(t).Len() }
 type State struct {
 	Layout []Tensor
 	Params []float32
-	Slots  [][]float32 // of the optimizer; each as long as Params
+	Slots  [][]float32 // of the optimizer; each as long as Params, or within a stage as Slotted
 	Names  []string    // of Slots; unset: those of SGD
 
 	snapshots []*Snapshot // that may not have all leaves yet
+
+	recipe *job.Recipe // if it has stages
+	stage  *stage      // nil without stages, and between two
+	model  []float32   // of Model, within a stage
 }
 
 // StateOf returns the state before the first step: params, which it keeps, and a rule's
@@ -53,21 +58,30 @@ func StateOf(r Rule, layout []Tensor, params []float32) *State {
 	return s
 }
 
-// Blank returns a state of the same shape, all zeros.
+// Blank returns a state to read another one of the same job into, all zeros.
 func (s *State) Blank() *State {
-	blank := &State{Layout: s.Layout, Params: floats.Make(len(s.Params)), Names: s.Names}
+	blank := &State{Layout: s.Layout, Params: floats.Make(len(s.Params)), recipe: s.recipe}
+	if s.recipe != nil {
+		return blank
+	}
+	blank.Names = s.Names
 	for _, v := range s.Slots {
 		blank.Slots = append(blank.Slots, floats.Make(len(v)))
 	}
 	return blank
 }
 
+// Bytes is the size of the parameters and the slots.
+func (s *State) Bytes() int64 {
+	return 4 * (int64(len(s.Params)) + int64(len(s.Slots))*int64(s.slotAt(len(s.Params))))
+}
+
 // Inherit makes s, whose slots are zeros, continue a state of the same network, whose memory it
-// takes over. Slots that from lacks stay zeros. A frozen tensor is its own average.
+// takes over. Slots that from lacks, or has for a stage, stay zeros. A frozen tensor is its own average.
 func (s *State) Inherit(from *State) {
 	s.Params = from.Params
 	for i, name := range s.Names {
-		if j := slices.Index(from.Names, name); j >= 0 {
+		if j := slices.Index(from.Names, name); j >= 0 && from.stage == nil {
 			s.Slots[i] = from.Slots[j]
 		}
 	}
@@ -98,6 +112,19 @@ func (s *State) vector(i int) []float32 {
 		return s.Params
 	}
 	return s.Slots[i-1]
+}
+
+// window returns the elements of vector i that belong to parameters [low, high).
+func (s *State) window(i, low, high int) []float32 {
+	if i == 0 {
+		return s.Params[low:high]
+	}
+	return s.Slots[i-1][s.slotAt(low):s.slotAt(high)]
+}
+
+// leaf returns the range of the parameters in leaf i.
+func (s *State) leaf(i int) (low, high int) {
+	return i * digest.LeafFloats, min((i+1)*digest.LeafFloats, len(s.Params))
 }
 
 // slot is the name of slot i in the state's digest.

@@ -84,7 +84,7 @@ func (c *checkpoints) path(job string, step uint64) string {
 // write writes a job's checkpoint once the disk has room for it. A failed write would stop
 // all coordinators alike, and then no user could delete anything.
 func (c *checkpoints) write(ctx context.Context, job string, s *optim.State, meta checkpoint.Meta) (sha digest.Sum, err error) {
-	size := 4 * int64(len(s.Params)) * int64(1+len(s.Slots))
+	size := s.Bytes()
 	for told := false; ; told = true {
 		full := disk.Room(c.dir, c.writing.Add(size))
 		if full == nil || !c.waits {

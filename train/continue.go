@@ -57,6 +57,9 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	if j.File.Schedule.Start, j.Initial, err = p.start(j.Recipe); err != nil {
 		return nil, failure.Usage(err)
 	}
+	if err := j.File.Recipe(j.Recipe.Data).Check(); err != nil { // stages count from the start
+		return nil, failure.Usage(err)
+	}
 	return s.trainContinued(ctx, j)
 }
 
@@ -95,6 +98,9 @@ func (s *session) trainContinued(ctx context.Context, j source.Job) (*Result, er
 // extended returns the file of the job that continues the run.
 func (p *previousRun) extended(overrides []string) (job.File, error) {
 	file := p.file
+	if n := len(file.Stages); n > 0 { // the further epochs are like the last stage
+		file.Stages = file.Stages[n-1:]
+	}
 	for _, o := range overrides {
 		if err := file.Set(o); err != nil {
 			return file, err

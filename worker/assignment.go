@@ -202,7 +202,7 @@ func (a *assignment) fetchState(ctx context.Context, from api.ReplicasClient) (*
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(a.ctx, cancel)()
-	return state.FetchState(ctx, from, a.job.ID, models.Zeros(a.net, a.job.Rule))
+	return state.FetchState(ctx, from, a.job.ID, models.ZerosOf(a.net, a.job.Recipe))
 }
 
 func (w *Worker) fetchGradient(ctx context.Context, f FetchGradient) Event {

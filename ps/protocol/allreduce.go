@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/gradient"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/mesh"
 	"convoy/internal/cluster/state"
@@ -151,7 +152,7 @@ func (m *Machine) connect() {
 			peers = append(peers, mesh.Peer{Name: bus.WorkerIn(m.cfg.Cluster, id), Address: w.Hello.Address})
 		}
 	}
-	if !m.worthAllReduce(len(peers)) {
+	if !m.keeper.Forms().Any(func(f *gradient.Form) bool { return m.worthAllReduce(len(peers), f) }) {
 		peers = nil
 	}
 	if !slices.Equal(peers, m.peers) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/gradient"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/numeric/tree"
 )
@@ -37,18 +38,19 @@ type owners struct {
 	why     string        // the leader adds, "" if workers do or there is no need
 }
 
-// worthAllReduce reports whether that many workers should add the job's gradients themselves.
-func (m *Machine) worthAllReduce(workers int) bool {
-	return workers > 1 && workers*m.keeper.Form().Len(m.job.Recipe.Batch) >= m.cfg.AllReduceFrom
+// worthAllReduce reports whether that many workers should add gradients of a form themselves.
+func (m *Machine) worthAllReduce(workers int, form *gradient.Form) bool {
+	return workers > 1 && form.Sums > 0 && workers*form.Len(m.job.Recipe.Batch) >= m.cfg.AllReduceFrom
 }
 
 // exchange returns the exchange for the standing plan from a step on, or nil.
 func (o *owners) exchange(step int) *api.Exchange {
-	if o.why = ""; !o.m.worthAllReduce(len(o.m.workers)) {
+	form := o.m.keeper.Forms().At(step)
+	if o.why = ""; !o.m.worthAllReduce(len(o.m.workers), form) {
 		return nil
 	}
 	healthy := o.schedule.healthy()
-	if !o.m.worthAllReduce(len(healthy)) {
+	if !o.m.worthAllReduce(len(healthy), form) {
 		return nil
 	}
 	if o.m.record.Submit.Audit > 0 && !o.m.cfg.rules.allReduceAudits {
@@ -65,7 +67,7 @@ func (o *owners) exchange(step int) *api.Exchange {
 		x.Workers = append(x.Workers, &api.Peer{Id: id, Address: address})
 	}
 	if o.why = o.obstacle(x, step); o.why == "" && setSources(x, o.planned()) {
-		x.Owners, x.Chunks = uint32(len(healthy)), uint32(o.chunks(len(healthy)))
+		x.Owners, x.Chunks = uint32(len(healthy)), uint32(o.chunks(len(healthy), form.Sums))
 	}
 	return x
 }
@@ -130,8 +132,8 @@ func (o *owners) planned() (all []share) {
 }
 
 // chunks is the number of chunks of the sums, the same for each owner.
-func (o *owners) chunks(owners int) int {
-	sums, most := o.m.keeper.Form().Sums, o.m.cfg.ChunkFloats
+func (o *owners) chunks(owners, sums int) int {
+	most := o.m.cfg.ChunkFloats
 	each := max((sums/owners+most)/most, min(turns, sums/owners/max(1, most/turns)))
 	return min(sums, each*owners)
 }

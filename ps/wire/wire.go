@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/gradient"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/mesh"
 	"convoy/internal/cluster/state"
@@ -64,7 +63,7 @@ type Outbox struct {
 	Job     string // "" without one
 	Term    uint64 // of the leader, as far as it is known here
 
-	rounded *gradient.Form // of vectors that travel as bfloat16, else nil
+	rounded *state.Forms // of vectors that travel as bfloat16, else nil
 	actions []any
 	awake   time.Duration // since when the process has not stood still
 }
@@ -73,7 +72,7 @@ type Outbox struct {
 func (o *Outbox) Carry(k *state.Keeper) {
 	o.rounded = nil
 	if k.Job().Recipe.Rounds() {
-		o.rounded = k.Form()
+		o.rounded = k.Forms()
 	}
 }
 
@@ -109,7 +108,8 @@ func (o *Outbox) Message(e *api.Envelope, first int, data []float32, buffer *flo
 	e.Job, e.From, e.Term = o.Job, o.From, o.Term
 	e.Bf16 = len(data) > 0 && o.rounded != nil
 	if end := first + len(data); e.Bf16 {
-		for s := o.rounded.Statistic(first, end); s.First < end; s = o.rounded.Statistic(s.End, end) {
+		form := o.rounded.At(int(max(e.GetGradient().GetStep(), e.GetPartial().GetStep(), e.GetAddend().GetStep(), e.GetPart().GetStep())))
+		for s := form.Statistic(first, end); s.First < end; s = form.Statistic(s.End, end) {
 			e.Exact = append(e.Exact, &api.Exact{First: uint32(s.First - first), Values: slices.Clone(data[s.First-first : s.End-first])})
 		}
 	}

@@ -4,7 +4,7 @@ package state
 // reports whether it could update more. Apply then does only the rest. No row has confirmed
 // these parts, so the update is undone if the state is read or another vector is applied.
 func (k *Keeper) UpdateAhead() (more bool) {
-	if !k.HasParts() {
+	if !k.HasParts() || k.job.Recipe.BetweenStages(k.step) { // its slots could not be undone
 		return false
 	}
 	p := k.incoming[k.step].parts

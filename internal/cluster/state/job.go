@@ -31,6 +31,10 @@ func NewJob(id string, r job.Recipe) *Job {
 // update describes step t to the optimizer.
 func (j *Job) update(t int, lr, clip float32) optim.Step {
 	s := j.Sequence
+	if len(j.Recipe.Stages) > 0 {
+		stage := j.Recipe.StageAt(t)
+		return optim.Step{Before: s.TrainingBefore(t) - stage.First, Steps: stage.End - stage.First, LR: lr, Clip: clip}
+	}
 	return optim.Step{Before: s.TrainingBefore(t), Steps: s.TrainingBefore(s.Len()), Missed: j.Recipe.Schedule.Start.Missed, LR: lr, Clip: clip}
 }
 

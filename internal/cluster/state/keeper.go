@@ -37,7 +37,7 @@ func (g *Gradient) Step() int { return int(g.Row.Step) }
 // Keeper has state t of a job, and the gradients that lead to later states.
 type Keeper struct {
 	job       *Job
-	form      *gradient.Form
+	forms     *Forms
 	cuts      []int // of the step's batch
 	optimizer *optim.Optimizer
 	state     *optim.State
@@ -72,7 +72,7 @@ func (in *incoming) whole() ([]float32, *floats.Buffer) {
 // NewKeeper starts from a state: the initial one, a checkpoint, or one fetched from a
 // replica. The keeper owns it from then on.
 func NewKeeper(j *Job, s *optim.State, step int, chain digest.Sum) *Keeper {
-	k := &Keeper{job: j, form: j.Recipe.Form(s.Tensors()), optimizer: optim.New(j.Rule, nil), incoming: map[int]*incoming{}, window: MaxAhead}
+	k := &Keeper{job: j, forms: FormsOf(j.Recipe, s.Tensors()), optimizer: optim.New(j.Rule, nil), incoming: map[int]*incoming{}, window: MaxAhead}
 	k.Adopt(s, step, chain, nil)
 	return k
 }
@@ -128,16 +128,19 @@ func (k *Keeper) Committed(n int) {
 	}
 }
 
-// Form is the form of the job's gradients.
-func (k *Keeper) Form() *gradient.Form { return k.form }
+// Form is the form of the gradient of step t.
+func (k *Keeper) Form() *gradient.Form { return k.forms.At(k.step) }
+
+// Forms are the forms of all of the job's gradients.
+func (k *Keeper) Forms() *Forms { return k.forms }
 
 // vector is a gradient of the keeper's step. An evaluation has no data.
 func (k *Keeper) vector(data []float32) gradient.Vector {
 	if len(data) == 0 {
-		return gradient.Vector{Form: k.form}
+		return gradient.Vector{Form: k.Form()}
 	}
 	k.cuts = k.job.Sequence.Cuts(k.cuts[:0], k.step, 0, k.job.Recipe.MicroBatches)
-	return gradient.Vector{Form: k.form, Cuts: k.cuts, Data: data}
+	return gradient.Vector{Form: k.Form(), Cuts: k.cuts, Data: data}
 }
 
 // GradientLen is the number of floats in the gradient of step t, 0 for an evaluation.
@@ -146,7 +149,7 @@ func (k *Keeper) GradientLen(t int) int {
 	if step.Evaluation {
 		return 0
 	}
-	return k.form.Len(step.Examples)
+	return k.forms.At(t).Len(step.Examples)
 }
 
 // AddChunk adds a chunk from the stream, and the row that comes with the first one. It
@@ -298,6 +301,9 @@ func (k *Keeper) Apply(g *Gradient) {
 	k.ahead = nil
 	evaluated, v := k.job.Sequence.At(k.step).Evaluation, k.vector(g.Data)
 	at := k.job.update(k.step, g.Row.LearningRate, g.Row.ClipFactor)
+	if len(g.Data) > 0 {
+		k.state.Enter(k.step)
+	}
 	k.step++
 	k.chain = digest.Sum(g.Row.ChainNext)
 	if k.last != nil {
@@ -306,6 +312,10 @@ func (k *Keeper) Apply(g *Gradient) {
 	k.last = g
 	k.rows = append(k.rows, g.Row)
 	switch due := k.job.Sequence.DigestDue(k.step); {
+	case len(g.Data) > 0 && k.job.Recipe.BetweenStages(k.step):
+		k.optimizer.Apply(k.state, v, at, false)
+		k.state.Leave(k.job.Recipe.StageAt(k.step-1).Index == len(k.job.Recipe.Stages)-1)
+		k.noteDigest()
 	case len(g.Data) > 0:
 		k.digest = k.optimizer.Apply(k.state, v, at, due)
 	case !evaluated: // an evaluation leaves the state and its digest as they are
@@ -345,7 +355,7 @@ func (k *Keeper) Mean(mean []float32, total optim.Total, sums digest.Sums) (row 
 
 // MeanPart writes a part of Mean's result, before the rest of the sum has arrived.
 func (k *Keeper) MeanPart(part []float32, first int, total optim.Total) (finite bool) {
-	return k.optimizer.MeanPart(k.job.Recipe.Rounds(), k.form, part, first, total, k.job.Sequence.At(k.step).Examples)
+	return k.optimizer.MeanPart(k.job.Recipe.Rounds(), k.Form(), part, first, total, k.job.Sequence.At(k.step).Examples)
 }
 
 func (k *Keeper) row(sum digest.Gradient, clip float32, sums digest.Sums) *api.StepRow {

@@ -61,7 +61,7 @@ func Load(r job.Recipe, blob *data.Blob, initial *optim.State) error {
 // Check returns the error that Load would return for a network with this number of parameters,
 // without the memory for its state.
 func Check(r job.Recipe, blob *data.Blob, params int) error {
-	return read(r, blob, params, optim.RuleOf(r.Optimizer).Slots(), func(int, int, []float32) {})
+	return read(r, blob, params, optim.StateFor(r, nil, nil).Names, func(int, int, []float32) {})
 }
 
 // read gives take each leaf of the parameters, which are vector 0, and of the slots. Then it

@@ -40,11 +40,9 @@ func (k *Keeper) Snapshot() func() *Copy {
 }
 
 // StateBytes is the size of a copy's state.
-func (k *Keeper) StateBytes() int64 {
-	return 4 * int64(len(k.state.Params)) * int64(1+len(k.state.Slots))
-}
+func (k *Keeper) StateBytes() int64 { return k.state.Bytes() }
 
-// Blank is an empty state of the same shape, to fetch another one into.
+// Blank is an empty state of the job, to fetch another one into.
 func (k *Keeper) Blank() *optim.State { return k.state.Blank() }
 
 // pieceFloats is the size of a message of a transfer over gRPC: 1 MiB.
@@ -86,7 +84,7 @@ func untilSilent(ctx context.Context, silence time.Duration) (_ context.Context,
 	}
 }
 
-// FetchState reads a state from a replica into a state of the same shape, which the result
+// FetchState reads a state from a replica into a blank state of its job, which the result
 // keeps, and checks its digest. It gives up after a silence of stateSilence.
 func FetchState(ctx context.Context, from api.ReplicasClient, job string, into *optim.State) (*Copy, error) {
 	ctx, heard, stop := untilSilent(ctx, stateSilence)
@@ -97,22 +95,20 @@ func FetchState(ctx context.Context, from api.ReplicasClient, job string, into *
 	}
 	var head *api.StatePiece
 	c := &Copy{State: into}
-	vectors := append([][]float32{c.State.Params}, c.State.Slots...)
-	missing := 0
-	for _, v := range vectors {
-		missing += len(v)
-	}
+	arrived := 0
 	err = rpc.Each(stream, func(piece *api.StatePiece) error {
 		heard()
-		head = cmp.Or(head, piece)
-		n, err := place(vectors, piece)
-		missing -= n
+		if head = cmp.Or(head, piece); piece.Vector > 0 {
+			into.Enter(int(min(head.Step, maxSteps))) // a state with slots lies within a stage
+		}
+		n, err := place(append([][]float32{into.Params}, into.Slots...), piece)
+		arrived += n
 		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("fetch the state: %w", cmp.Or(context.Cause(ctx), err))
 	}
-	if head == nil || missing != 0 {
+	if missing := into.Bytes()/4 - int64(arrived); head == nil || missing != 0 {
 		return nil, fmt.Errorf("fetch the state: %d floats are missing; it is fetched again", missing)
 	}
 	chain, ok := digest.FromBytes(head.Chain)
