@@ -15,7 +15,7 @@ const fewExamples = 8
 func (f File) noisyStatistics() []string {
 	network, _ := networkOf(f.Layers) // Check reports the error
 	normalises := DefaultsFor(f.Model, Data{}).MicroBatch > 0 || hasBatchNorm(network)
-	if !normalises || f.Batch >= fewExamples*f.MicroBatches || slices.Contains(f.Weights.Freeze, nn.Backbone) {
+	if !normalises || f.Batch >= fewExamples*f.MicroBatches || !f.measures() {
 		return nil
 	}
 	remedy := fmt.Sprintf("batch: %d", fewExamples*f.MicroBatches)

@@ -89,6 +89,27 @@ func (r Recipe) BetweenStages(t int) bool {
 	return n == s.First || n >= s.End
 }
 
+// LastStage returns the stage that ends the job.
+func (r Recipe) LastStage() StageSpan { return r.stageOf(r.trainingSteps()) }
+
+// quickExamples is how many examples a head trains on between two checkpoints.
+const quickExamples = 50_000
+
+// Postpones reports whether state t ends an epoch that is too quick for a checkpoint, which would
+// repeat the frozen backbone. Such epochs lie within a stage that trains only the head, and at most
+// flips its examples. every is as for Sequence.CheckpointDue.
+func (r Recipe) Postpones(every, t int) bool {
+	seq := r.Sequence()
+	if len(r.Stages) == 0 || every > 0 || !seq.EndsEpoch(t) {
+		return false
+	}
+	s, n := r.StageAt(t-1), seq.TrainingBefore(t)
+	headOnly := slices.Contains(s.Freeze, gradient.Backbone) || slices.Contains(r.Weights.Freeze, gradient.Backbone)
+	within := s.First <= n-seq.TrainingPerEpoch() && n < s.End
+	a := s.Augmentation(r.Augment)
+	return headOnly && within && a == a.flips() && t/seq.PerEpoch()%(1+quickExamples/seq.Train) != 0
+}
+
 // AugmentAt returns the augmentation of training step t.
 func (r Recipe) AugmentAt(t int) Augment { return r.StageAt(t).Augmentation(r.Augment) }
 
@@ -98,9 +119,19 @@ func (s Stage) Augmentation(a Augment) Augment {
 	case AugmentNone:
 		return Augment{}
 	case AugmentFlip:
-		return Augment{Flip: a.Flip, Alternate: a.Alternate}
+		return a.flips()
 	}
 	return a
+}
+
+func (a Augment) flips() Augment { return Augment{Flip: a.Flip, Alternate: a.Alternate} }
+
+// measures reports whether the batch normalisations of the backbone may measure their micro-batches
+// in some stage.
+func (f File) measures() bool {
+	return !slices.Contains(f.Weights.Freeze, gradient.Backbone) && (len(f.Stages) == 0 || slices.ContainsFunc(f.Stages, func(s Stage) bool {
+		return s.Statistics != StatisticsGiven && !slices.Contains(s.Freeze, gradient.Backbone)
+	}))
 }
 
 // Layout returns the layout of a network's parameters during the stage: more tensors may be
@@ -205,7 +236,7 @@ func (r Recipe) checkStages() error {
 	if steps := r.trainingSteps() - r.Sequence().TrainingBefore(0); steps < len(r.Stages) {
 		return fmt.Errorf("%d stages need a training step each, and the job has %d: raise epochs or lower batch", len(r.Stages), steps)
 	}
-	if every, last := r.Optimizer.Average.Every, r.stageOf(r.trainingSteps()); every > last.End-last.First {
+	if every, last := r.Optimizer.Average.Every, r.LastStage(); every > last.End-last.First {
 		return fmt.Errorf("average.every %d of %d training steps in the last stage: the average would never change: give fewer", every, last.End-last.First)
 	}
 	return nil

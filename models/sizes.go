@@ -6,7 +6,6 @@ import (
 	"convoy/data"
 	"convoy/job"
 	"convoy/nn"
-	"convoy/optim"
 )
 
 const floatBytes = 4
@@ -28,11 +27,12 @@ type sizes struct {
 }
 
 func sizesOf(net *nn.Net, r job.Recipe) sizes {
+	net = forAllStages(net, r.Stages)
 	form := r.Form(net.Layout())
 	r.MicroBatches = max(1, r.MicroBatches)
 	s := sizes{
 		net: net, recipe: r, blocks: max(1, r.MicroBatches/r.Unit()),
-		state:    floatBytes * int64(net.NumParams()) * int64(1+len(optim.RuleOf(r.Optimizer).Slots())),
+		state:    floatBytes * stateFloats(form, r),
 		gradient: floatBytes * int64(form.Len(r.Batch)), partial: floatBytes * int64(form.Sums),
 	}
 	s.levels = bits.Len(uint(s.blocks)) - 1

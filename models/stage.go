@@ -3,8 +3,10 @@ package models
 import (
 	"fmt"
 
+	"convoy/gradient"
 	"convoy/job"
 	"convoy/nn"
+	"convoy/optim"
 )
 
 // ForStage returns a recipe's network as it trains in a stage. net comes from ForRecipe. Both
@@ -30,4 +32,38 @@ func checkStages(net *nn.Net, stages []job.Stage) error {
 		}
 	}
 	return nil
+}
+
+// forAllStages returns the network in which the tensors are frozen that all stages freeze. No
+// stage needs more memory than it does.
+func forAllStages(net *nn.Net, stages []job.Stage) *nn.Net {
+	if len(stages) == 0 {
+		return net
+	}
+	common := net.Layout()
+	for i, s := range stages {
+		layout, err := s.Layout(net.Layout())
+		if err != nil {
+			return net // ForRecipe refuses it
+		}
+		for j, t := range layout {
+			common[j].Frozen = t.Frozen && (i == 0 || common[j].Frozen)
+		}
+	}
+	if frozen, err := net.WithLayout(common); err == nil {
+		return frozen
+	}
+	return net
+}
+
+// stateFloats is the size of a recipe's largest state. form is that of forAllStages.
+func stateFloats(form *gradient.Form, r job.Recipe) int64 {
+	params, slots := int64(form.Params), int64(len(optim.RuleOf(r.Optimizer).Slots()))
+	if len(r.Stages) == 0 {
+		return params * (1 + slots)
+	}
+	if r.Optimizer.Average != (job.Average{}) {
+		params *= 2 // evaluations join the average and the frozen parameters
+	}
+	return params + slots*int64(form.Unfrozen(form.Params))
 }

@@ -103,7 +103,7 @@ func (j *clusterJob) Record(ctx context.Context) (verify.Run, error) {
 	if sum, err := digest.Parse(j.status.Digest); err == nil {
 		run.Digests[int(j.status.DigestStep)] = sum
 	}
-	for _, step := range keptSteps(j.status, recipe.Sequence()) {
+	for _, step := range keptSteps(j.status, recipe) {
 		run.States = append(run.States, verify.State{Step: step, File: func(ctx context.Context) (string, error) {
 			path, err := j.finder.download("state.safetensors")
 			if err != nil {
@@ -117,14 +117,14 @@ func (j *clusterJob) Record(ctx context.Context) (verify.Run, error) {
 
 // keptSteps returns the steps whose checkpoints the coordinators keep: the newest ones, as
 // many as the job file says, and the best.
-func keptSteps(s *api.JobStatus, seq job.Sequence) (steps []int) {
+func keptSteps(s *api.JobStatus, r job.Recipe) (steps []int) {
 	newest := int(s.GetCheckpointStep())
 	file, err := job.Parse([]byte(s.GetJobFile()), "job file")
 	if err != nil {
 		file.Checkpoint = job.Default().Checkpoint
 	}
 	for t := newest; t > 0 && len(steps) < file.Checkpoint.Keep; t-- {
-		if t == newest || seq.CheckpointDue(file.Checkpoint.Every, t) {
+		if every := file.Checkpoint.Every; t == newest || r.Sequence().CheckpointDue(every, t) && !r.Postpones(every, t) {
 			steps = append(steps, t)
 		}
 	}

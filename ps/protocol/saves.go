@@ -17,6 +17,7 @@ const savesWaiting = 2
 // it, and so could never commit them. A state that cannot be written stops the replica.
 type saves struct {
 	waiting []WriteCheckpoint   // oldest first
+	held    WriteCheckpoint     // the best state, while checkpoints are postponed
 	writing bool                // the first of them
 	newest  api.Ack             // the step and SHA-256 of the newest file, as acknowledged
 	files   []CheckpointWritten // that may be recorded as the best
@@ -26,10 +27,45 @@ type saves struct {
 // slower than the steps, the newest state replaces the one before it. So the last state of a
 // job is always written, and so is state best, which is not replaced.
 func (s *saves) add(out *wire.Outbox, k *state.Keeper, best int) {
-	t := k.Step()
-	if n := len(s.waiting); uint64(t) <= s.newest.CheckpointStep || n > 0 && s.waiting[n-1].Step >= t {
+	if s.has(k.Step()) {
 		return
 	}
+	if h := s.held; h.State != nil && best <= h.Step && h.Step < k.Step() {
+		s.held, best = WriteCheckpoint{}, h.Step
+		s.queue(out, h, best)
+	}
+	s.dropHeld()
+	s.queue(out, snapshot(k), best)
+}
+
+// hold keeps the keeper's state as the best one until the next add. Nothing is written, and only
+// the parameters that change are copied.
+func (s *saves) hold(k *state.Keeper) {
+	if !s.has(k.Step()) && s.held.Step != k.Step() {
+		s.dropHeld()
+		s.held = snapshot(k)
+	}
+}
+
+func (s *saves) dropHeld() {
+	if s.held.State != nil {
+		s.held.State.Drop()
+		s.held.State.Release()
+	}
+	s.held = WriteCheckpoint{}
+}
+
+// has reports whether state t, or a later one, is written or waits.
+func (s *saves) has(t int) bool {
+	n := len(s.waiting)
+	return uint64(t) <= s.newest.CheckpointStep || n > 0 && s.waiting[n-1].Step >= t
+}
+
+func snapshot(k *state.Keeper) WriteCheckpoint {
+	return WriteCheckpoint{State: k.State().Snapshot(), Step: k.Step(), Chain: k.Chain()}
+}
+
+func (s *saves) queue(out *wire.Outbox, w WriteCheckpoint, best int) {
 	if len(s.waiting) > savesWaiting {
 		i := savesWaiting
 		if s.waiting[i].Step == best {
@@ -38,9 +74,8 @@ func (s *saves) add(out *wire.Outbox, k *state.Keeper, best int) {
 		s.waiting[i].State.Drop()
 		s.waiting = slices.Delete(s.waiting, i, i+1)
 	}
-	now := k.State().Snapshot()
-	s.waiting = append(s.waiting, WriteCheckpoint{State: now, Step: t, Chain: k.Chain()})
-	out.Do(CopyState{now})
+	s.waiting = append(s.waiting, w)
+	out.Do(CopyState{w.State})
 }
 
 // dropAfter forgets the states after t. None of them is being written: the log has not reached them.
@@ -88,11 +123,19 @@ func (s *saves) best(r *api.JobRecord) *api.CheckpointRecord {
 func (m *Machine) checkpoint() {
 	t := m.keeper.Step()
 	rests := m.pausing() && t > 0 && uint64(t) == m.record.RestStep
-	if rests || m.bestOrLast() || m.sequence().CheckpointDue(int(m.record.Submit.CheckpointEvery), t) {
-		s, _ := m.standing()
-		if m.cfg.rules.dropBest {
-			s = nil
-		}
-		m.saves.add(&m.out, m.keeper, int(s.GetBest().GetStep()))
+	every := int(m.record.Submit.CheckpointEvery)
+	if !rests && !m.bestOrLast() && !m.sequence().CheckpointDue(every, t) {
+		return
 	}
+	s, whole := m.standing()
+	if !rests && whole && s.GetStopStep() != uint64(t) && m.job.Recipe.Postpones(every, t) {
+		if s.GetBest().GetStep() == uint64(t) {
+			m.saves.hold(m.keeper)
+		}
+		return
+	}
+	if m.cfg.rules.dropBest {
+		s = nil
+	}
+	m.saves.add(&m.out, m.keeper, int(s.GetBest().GetStep()))
 }

@@ -9,6 +9,7 @@ import (
 	"convoy/internal/jobs/pace"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
 // lineInterval is the time between two lines if nothing special happens.
@@ -56,9 +57,18 @@ func (l *lines) due(now time.Time, s *api.JobStatus) bool {
 
 func (l *lines) Close() error { return nil }
 
+// stage writes the stage of the job's last step, "" unless it has several.
+func stage(s *api.JobStatus) string {
+	r, err := job.ParseRecipe([]byte(s.GetRecipe()))
+	if err != nil || len(r.Stages) < 2 {
+		return ""
+	}
+	return "  stage " + text.Of(uint32(r.StageAt(max(0, int(s.GetStep())-1)).Index+1), uint32(len(r.Stages)))
+}
+
 // line writes how far the training is.
 func line(s *api.JobStatus, left time.Duration) string {
-	out := fmt.Sprintf("epoch %s  step %s", text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()))
+	out := fmt.Sprintf("epoch %s  step %s", text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps())) + stage(s)
 	out += text.If(s.GetHasTrainLoss(), "  loss "+text.TrainLoss(s))
 	if t := text.Rate(s.GetImagesPerSecond()); t != "" {
 		out += "  " + t + " images/s"

@@ -28,11 +28,12 @@ func After(s *api.Standing, row Row, recipe *job.Recipe, bestBy string) *api.Sta
 	if bestBy != "" && Beats(now, next.Best, bestBy, 0) {
 		next.Best = now
 	}
+	earlier := recipe.LastStage().First / recipe.Sequence().TrainingPerEpoch() // epochs that use no patience
 	switch stop := recipe.EarlyStop; {
 	case stop.Patience == 0:
 	case Beats(now, next.Improved, stop.Metric, stop.MinDelta):
 		next.Improved = now
-	case int(now.Epoch-next.Improved.Epoch) >= stop.Patience && int(now.Epoch) < recipe.Epochs:
+	case int(now.Epoch)-max(earlier, int(next.Improved.Epoch)) >= stop.Patience && int(now.Epoch) < recipe.Epochs:
 		next.StopStep = now.Step
 	}
 	return next

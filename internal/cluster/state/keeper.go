@@ -314,7 +314,7 @@ func (k *Keeper) Apply(g *Gradient) {
 	switch due := k.job.Sequence.DigestDue(k.step); {
 	case len(g.Data) > 0 && k.job.Recipe.BetweenStages(k.step):
 		k.optimizer.Apply(k.state, v, at, false)
-		k.state.Leave(k.job.Recipe.StageAt(k.step-1).Index == len(k.job.Recipe.Stages)-1)
+		k.state.Leave(k.job.Recipe.StageAt(k.step-1).Index == k.job.Recipe.LastStage().Index)
 		k.noteDigest()
 	case len(g.Data) > 0:
 		k.digest = k.optimizer.Apply(k.state, v, at, due)
