@@ -106,7 +106,7 @@ func (p *previousRun) extended(overrides []string) (job.File, error) {
 			return file, err
 		}
 	}
-	other := file.Weights.From != p.file.Weights.From || file.Pretrained && file.Weights.From == ""
+	other := file.Weights.From != p.file.Weights.From || file.Weights.Key != p.file.Weights.Key || file.Pretrained && file.Weights.From == ""
 	file.Pretrained = false
 	file.Weights = job.Weights{Freeze: file.Weights.Freeze} // the state replaces given weights
 	switch {

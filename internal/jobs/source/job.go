@@ -161,6 +161,9 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 		if given = g.source; stored != nil {
 			return *stored, nil
 		}
+		if err := given.Check(f); err != nil {
+			return Job{}, failure.Usage(err)
+		}
 	}
 	set, err := c.dataOf(ctx, &f)
 	if err != nil {
