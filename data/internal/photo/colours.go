@@ -61,8 +61,8 @@ func double(out, near, far []byte, left, right uint16) {
 func toRGB(red, green, blue, luma, cb, cr []byte) {
 	n := len(luma)
 	red, green, blue, cb, cr = red[:n], green[:n], blue[:n], cb[:n], cr[:n]
-	for x, v := range luma {
-		y, b, r := int(v)<<16+1<<15, int(cb[x])-128, int(cr[x])-128
+	for x := toRGBVectors(red, green, blue, luma, cb, cr); x < n; x++ {
+		y, b, r := int(luma[x])<<16+1<<15, int(cb[x])-128, int(cr[x])-128
 		red[x] = clip[(y+91881*r)>>16&1023]
 		green[x] = clip[(y-22554*b-46802*r)>>16&1023]
 		blue[x] = clip[(y+116130*b)>>16&1023]

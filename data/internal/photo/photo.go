@@ -3,8 +3,8 @@
 // lossless.go.
 //
 // The stored bytes and the decoded pixels determine a model's bits. So the package has its own
-// JPEG codec (ITU-T T.81) in integers, with one path for all processors: image/jpeg may change
-// with the toolchain. The decoder rounds as libjpeg does, so its pixels are Pillow's.
+// JPEG codec (ITU-T T.81) in integers: image/jpeg may change with the toolchain. The decoder
+// rounds as libjpeg does, so its pixels are Pillow's.
 package photo
 
 import (

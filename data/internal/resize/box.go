@@ -51,11 +51,19 @@ type Axis struct {
 // It keeps its memory for the next image, so it is not safe for concurrent use. The zero value is
 // ready.
 type Scaler struct {
-	weights []float64
-	taps    []uint64 // signed, in multiples of 2⁻²²
-	spans   []span
-	lanes   [][4]uint64
-	turned  []byte
+	weighings       [2][2]weighing // of rows and columns, for each call of both
+	lanes           [][4]uint64
+	turned, between []byte
+}
+
+// weighing holds the weights for an axis. The channels of an image share them.
+type weighing struct {
+	axis      Axis
+	filter    Filter
+	low, high int // the source pixels that are used
+	spans     []span
+	taps      []uint64 // of one span after the other; signed, in multiples of 2⁻²²
+	weights   []float64
 }
 
 // span lists the source pixels of a new one.
@@ -71,23 +79,35 @@ func (s *Scaler) Box(dst, src Planes, b Box, f Filter) {
 }
 
 // Plane resizes one channel, and writes rows.Keep × columns.Keep pixels. A stride is the distance
-// between rows. Like Pillow it resizes each row first, then each column, and rounds after both.
+// between rows. Like Pillow 13 it changes the width first, unless the height shrinks by more than
+// twice as many pixels, and rounds after each side.
 func (s *Scaler) Plane(dst []byte, dstStride int, src []byte, srcStride int, rows, columns Axis, f Filter) {
 	for _, a := range [2]Axis{rows, columns} {
 		if a.First < 0 || a.Count < 1 || a.Skip < 0 || a.Keep < 1 || a.Skip+a.Keep > a.To || columns.First+columns.Count > srcStride {
 			panic(fmt.Sprintf("data: resize rows %+v and columns %+v of an image %d wide", rows, columns, srcStride))
 		}
 	}
-	top, _ := rows.reach(rows.Skip, f)
-	_, bottom := rows.reach(rows.Skip+rows.Keep-1, f)
-	s.turned = Sized(s.turned, columns.Keep*(bottom-top))
+	if lost := rows.Count - rows.To; lost > 0 && lost > 2*(columns.Count-columns.To) {
+		s.between = Sized(s.between, rows.Keep*columns.Count)
+		s.both(&s.weighings[1], s.between, columns.Count, src, srcStride, rows, unchanged(columns.First, columns.Count), f)
+		src, srcStride, rows, columns.First = s.between, columns.Count, unchanged(0, rows.Keep), 0
+	}
+	s.both(&s.weighings[0], dst, dstStride, src, srcStride, rows, columns, f)
+}
 
-	left, _ := columns.reach(columns.Skip, f)
-	_, right := columns.reach(columns.Skip+columns.Keep-1, f)
-	s.weigh(columns, left, f)
-	s.pass(s.turned, bottom-top, src[(rows.First+top)*srcStride+columns.First+left:], srcStride, bottom-top, right-left)
-	s.weigh(rows, top, f)
-	s.pass(dst, dstStride, s.turned, bottom-top, columns.Keep, bottom-top)
+func unchanged(first, count int) Axis {
+	return Axis{First: first, Count: count, To: count, Keep: count}
+}
+
+// both changes the width, and then the height.
+func (s *Scaler) both(w *[2]weighing, dst []byte, dstStride int, src []byte, srcStride int, rows, columns Axis, f Filter) {
+	down, across := &w[0], &w[1]
+	down.weigh(rows, f)
+	across.weigh(columns, f)
+	height := down.high - down.low
+	s.turned = Sized(s.turned, columns.Keep*height)
+	s.pass(across, s.turned, height, src[(rows.First+down.low)*srcStride+columns.First+across.low:], srcStride, height)
+	s.pass(down, dst, dstStride, s.turned, height, columns.Keep)
 }
 
 // scale returns the source pixels for each new one, and the factor that widens the filter.
@@ -116,9 +136,15 @@ func (f Filter) at(x float64) float64 {
 	return 0
 }
 
-// weigh computes the spans and taps of an axis. Spans count from the source pixel origin. Every
+// weigh computes the spans and taps of an axis. Spans count from the source pixel low. Every
 // operation rounds where Pillow's does.
-func (s *Scaler) weigh(a Axis, origin int, f Filter) {
+func (s *weighing) weigh(a Axis, f Filter) {
+	if a == s.axis && f == s.filter {
+		return
+	}
+	s.axis, s.filter = a, f
+	s.low, _ = a.reach(a.Skip, f)
+	_, s.high = a.reach(a.Skip+a.Keep-1, f)
 	step, widen := a.scale()
 	narrow := 1 / widen
 	s.spans, s.taps = s.spans[:0], s.taps[:0]
@@ -141,22 +167,25 @@ func (s *Scaler) weigh(a Axis, origin int, f Filter) {
 			w = float64(w / sum * (1 << fractionBits))
 			s.taps = append(s.taps, uint64(int64(w+math.Copysign(0.5, w))))
 		}
-		s.spans = append(s.spans, span{int32(low - origin), int32(len(weights))})
+		s.spans = append(s.spans, span{int32(low - s.low), int32(len(weights))})
 	}
 }
 
 // pass resizes each of the height rows of src, and writes it as a column of dst. So two passes
 // resize an image. It computes eight rows at a time, two in each word.
-func (s *Scaler) pass(dst []byte, dstStride int, src []byte, srcStride, height, width int) {
-	s.lanes = Sized(s.lanes, width)
+func (s *Scaler) pass(w *weighing, dst []byte, dstStride int, src []byte, srcStride, height int) {
+	s.lanes = Sized(s.lanes, w.high-w.low)
 	for y := 0; y < height; y += 8 {
 		y = max(0, min(y, height-8)) // the last eight may overlap the ones before
+		if height >= 8 && w.eightVectors(dst[y:], dstStride, s.lanes, src[y*srcStride:], srcStride) {
+			continue
+		}
 		for k := range 4 {
 			low, high := min(y+k, height-1), min(y+k+4, height-1)
 			interleave(s.lanes, k, src[low*srcStride:], src[high*srcStride:])
 		}
-		taps := s.taps
-		for x, from := range s.spans {
+		taps := w.taps
+		for x, from := range w.spans {
 			eight := weighted(s.lanes[from.first:], taps[:from.count])
 			taps = taps[from.count:]
 			if out := dst[x*dstStride+y:]; height >= 8 {

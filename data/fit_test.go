@@ -1,0 +1,84 @@
+package data
+
+import (
+	"image"
+	"math"
+	"slices"
+	"testing"
+
+	"convoy/digest"
+	"convoy/internal/test/datafiles"
+	"convoy/job"
+)
+
+// rings are photos of several proportions.
+type rings struct{ photographs }
+
+var ringSizes = [][2]int{{83, 131}, {131, 83}, {20, 21}, {50, 50}, {37, 200}, {61, 64}}
+
+func (rings) Photo(i int, p *Photo) int {
+	p.Height, p.Width = ringSizes[i][0], ringSizes[i][1]
+	p.Pixels = datafiles.Rings(3, p.Height, p.Width)
+	return i
+}
+
+// The digests are those of timm 1.0's transforms_imagenet_eval, with the crop modes center, border
+// and squash.
+func TestFitIsTimms(t *testing.T) {
+	for fit, want := range map[string]string{
+		job.FitCrop:   "4fea9d4180fe9dcd241ddf4cd71efa4b8948d816f83af0166a72b2575bbcef15",
+		job.FitPad:    "8f6fdb1be9703d40a6ceaeb91cd5c1add80e91475fb95ae7540a5207e10f3442",
+		job.FitSquash: "dec2fe543031926352bddbb20c72a53a584410fe20dababb370e2a41fca3c8c3",
+	} {
+		var all []byte
+		for _, in := range []job.Input{
+			{Height: 32, Width: 32, CropPct: 0.875, Filter: job.FilterBicubic},
+			{Height: 28, Width: 28, CropPct: 0.8},
+			{Height: 24, Width: 40, CropPct: 0.95, Filter: job.FilterBicubic},
+			{Height: 40, Width: 24},
+		} {
+			in.Fit, in.Normalize = fit, job.NormalizeUnit
+			p := prepared(t, Manifest{Channels: 3, Height: 9, Width: 9}, in, job.Augment{})
+			images := make([]float32, len(ringSizes)*p.Len())
+			p.Evaluate(rings{}, []int{0, 1, 2, 3, 4, 5}, images, make([]int32, len(ringSizes)))
+			for _, v := range images {
+				all = append(all, byte(math.Round(float64(v)*255)))
+			}
+		}
+		if got := digest.Of(all).String(); got != want {
+			t.Errorf("%s: digest %s, want %s", fit, got, want)
+		}
+	}
+}
+
+func TestFitImagesOfOneSize(t *testing.T) {
+	var split Split = photographs{4, 8}
+	p := prepared(t, photographs{4, 8}.manifest(), job.Input{Height: 4, Width: 4, Fit: job.FitCrop, Normalize: job.NormalizeUnit}, job.Augment{})
+	pixels, got, labels := make([]byte, 3*4*8), make([]float32, p.Len()), make([]int32, 1)
+	split.Example(3, pixels)
+	indices := []int{3}
+	if n := testing.AllocsPerRun(2, func() { p.Evaluate(split, indices, got, labels) }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+	for i, v := range got {
+		if want := float32(pixels[i/4*8+2+i%4]) / 255; v != want {
+			t.Fatalf("value %d is %v, want %v from the middle columns", i, v, want)
+		}
+	}
+}
+
+func TestOrderAndOwnMoments(t *testing.T) {
+	m := image.NewNRGBA(image.Rect(0, 0, 1, 1))
+	copy(m.Pix, []byte{200, 100, 10, 255})
+	caffe := job.Input{Normalize: job.NormalizeCustom, Mean: [3]float32{104. / 255, 117. / 255, 123. / 255}, Std: [3]float32{1. / 255, 1. / 255, 1. / 255}}
+	for in, want := range map[job.Input][]float32{
+		caffe:                              {10 - 104, 100 - 117, 200 - 123},
+		{Normalize: job.NormalizeImageNet}: {(10./255 - 0.406) / 0.225, (100./255 - 0.456) / 0.224, (200./255 - 0.485) / 0.229},
+	} {
+		in.Height, in.Width, in.Fit, in.Order = 1, 1, job.FitCrop, job.OrderBGR
+		got, err := PrepareFile(datafiles.PNG(t, m), in)
+		if err != nil || !slices.EqualFunc(got, want, func(a, b float32) bool { return math.Abs(float64(a-b)) < 1e-4 }) {
+			t.Errorf("%s: %v, want %v: %v", in.Normalize, got, want, err)
+		}
+	}
+}

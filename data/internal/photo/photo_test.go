@@ -1,0 +1,270 @@
+package photo
+
+import (
+	"bytes"
+	"fmt"
+	"image"
+	"image/jpeg"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/data/imagefile"
+	"convoy/data/internal/resize"
+	"convoy/digest"
+	"convoy/internal/test/datafiles"
+)
+
+// byPillow has the digests of the pixels that Pillow 13 reads from the files in testdata.
+var byPillow = map[string]string{
+	"full":        "a56e995584b49304136c5f74f772805766c37660609304e42c9b69ee21dd1467",
+	"half-width":  "112062f75b7cf55ab6679bcda4b9869b55a0109993da818635023efa172ebb0b",
+	"half":        "e059b8b5735134ee1f49df53e8ccf12fb2bf5d1cf8b7d68a8791e6168fa893f6",
+	"progressive": "e059b8b5735134ee1f49df53e8ccf12fb2bf5d1cf8b7d68a8791e6168fa893f6",
+	"grey":        "427b5b7a14bcf6e78675bce974dab676f1b21413745626998e3aafc23464d667",
+}
+
+func sample(t testing.TB, name string) []byte {
+	t.Helper()
+	file, err := os.ReadFile(filepath.Join("testdata", name+".jpg"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+func encoded(t testing.TB, file []byte, side int) []byte {
+	t.Helper()
+	stored, err := Encode(file, side, imagefile.None)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return stored
+}
+
+func decoded(t testing.TB, stored []byte) (m resize.Planes) {
+	t.Helper()
+	channels, height, width, err := Shape(stored)
+	if err == nil {
+		err = Decode(&m, stored, channels)
+	}
+	if err != nil || m.Height != height || m.Width != width {
+		t.Fatalf("%d×%d pixels for the shape %d×%d: %v", m.Height, m.Width, height, width, err)
+	}
+	return m
+}
+
+// hills is a smooth image without symmetry.
+func hills(channels, height, width int) (m resize.Planes) {
+	m.Reshape(channels, height, width)
+	new(resize.Scaler).Box(m, resize.Planes{Pixels: datafiles.Noise(3 * 7 * 9), Channels: 3, Height: 7, Width: 9}, resize.Box{Height: 7, Width: 9}, resize.Bicubic)
+	return m
+}
+
+// fileOf returns a JPEG file of any size, with an orientation.
+func fileOf(m resize.Planes, o imagefile.Orientation) []byte {
+	m.Pixels = slices.Clone(m.Pixels)
+	if m.Channels == 3 {
+		toLumaChroma(m)
+	}
+	file := new(encoder).compress(m)
+	exif := fmt.Sprintf("\xff\xe1\x00\x22Exif\x00\x00MM\x00*\x00\x00\x00\x08\x00\x01\x01\x12\x00\x03\x00\x00\x00\x01\x00%c\x00\x00\x00\x00\x00\x00", o)
+	return slices.Concat(file[:2], []byte(exif), file[2:])
+}
+
+// distance returns the root of the mean squared difference.
+func distance(a, b []byte) float64 {
+	sum := 0
+	for i := range a {
+		sum += (int(a[i]) - int(b[i])) * (int(a[i]) - int(b[i]))
+	}
+	return math.Sqrt(float64(sum) / float64(len(b)))
+}
+
+func TestSmallJPEGsKeepPillowsPixels(t *testing.T) {
+	for name, want := range byPillow {
+		file := sample(t, name)
+		stored := encoded(t, append(file, "a video"...), 27)
+		if got := digest.Of(decoded(t, stored).Pixels).String(); got != want {
+			t.Errorf("%s: digest %s, want %s", name, got, want)
+		}
+		if len(stored) >= len(file) || bytes.Contains(stored, []byte("JFIF")) {
+			t.Errorf("%s: %d bytes are stored of %d, want no metadata", name, len(stored), len(file))
+		}
+	}
+}
+
+func TestOtherSmallImagesLoseNothing(t *testing.T) {
+	for _, m := range []resize.Planes{
+		hills(3, 1, 1), hills(1, 1, 40), hills(3, 40, 1), hills(3, 200, 150),
+		{Pixels: datafiles.Noise(3 * 64 * 64), Channels: 3, Height: 64, Width: 64},
+	} {
+		if got := decoded(t, EncodePixels(m, 256)); !bytes.Equal(got.Pixels, m.Pixels) {
+			t.Errorf("%d×%d×%d changed", m.Channels, m.Height, m.Width)
+		}
+	}
+	for _, file := range [][]byte{sample(t, "cmyk"), fileOf(hills(3, 30, 50), 6), datafiles.Grey(t, 5, 9, 77)} {
+		var want, got resize.Planes
+		if err := Read(&want, file, 3, imagefile.None); err != nil {
+			t.Fatal(err)
+		}
+		if err := Decode(&got, encoded(t, file, 256), 3); err != nil || got.Height != want.Height || !bytes.Equal(got.Pixels, want.Pixels) {
+			t.Errorf("%d×%d changed: %v", want.Height, want.Width, err)
+		}
+	}
+}
+
+// The sides make the decoder use blocks of 8, 4, 2 and 1 pixels. imagefile is the reference.
+func TestReducedPhotosAreUpright(t *testing.T) {
+	var all []byte
+	for o, side := range []int{1: 161, 100, 80, 40, 39, 20, 19, 10} {
+		if o == 0 {
+			continue
+		}
+		file := fileOf(hills(3-o/7*2, 171, 229), imagefile.Orientation(o))
+		full, err := imagefile.Decode(file, imagefile.None)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var want resize.Planes
+		height, width := Size(full.Height, full.Width, side)
+		want.Reshape(full.Channels, height, width)
+		source := resize.Planes{Pixels: full.Pixels, Channels: full.Channels, Height: full.Height, Width: full.Width}
+		new(resize.Scaler).Box(want, source, resize.Box{Height: full.Height, Width: full.Width}, resize.Bicubic)
+		stored := encoded(t, file, side)
+		got := decoded(t, stored)
+		if min(got.Height, got.Width) != side || got.Height != height || distance(got.Pixels, want.Pixels) > 5 {
+			t.Errorf("orientation %d, side %d: %d×%d, off by %.1f", o, side, got.Height, got.Width, distance(got.Pixels, want.Pixels))
+		}
+		if _, err := jpeg.Decode(bytes.NewReader(stored)); err != nil {
+			t.Errorf("side %d: %v", side, err)
+		}
+		all = slices.Concat(all, stored, got.Pixels)
+	}
+	rings := resize.Planes{Pixels: datafiles.Rings(3, 170, 190), Channels: 3, Height: 170, Width: 190}
+	all = slices.Concat(all, EncodePixels(rings, 165), EncodePixels(rings, 50), EncodePixels(hills(3, 20, 30), 20))
+	const golden = "f043f858bf9335fce0149f68e4b832c2a40881a2757fd23009a7a96b7c622fd6"
+	if got := digest.Of(all).String(); got != golden {
+		t.Errorf("digest %s, want %s", got, golden)
+	}
+}
+
+func TestNoiseStaysWithinTheLimit(t *testing.T) {
+	m := resize.Planes{Pixels: datafiles.Noise(3 * 256 * 512), Channels: 3, Height: 256, Width: 512}
+	if stored := EncodePixels(m, 256); len(stored) > 50_000 || len(stored) < 30_000 || decoded(t, stored).Width != 512 {
+		t.Errorf("%d bytes, want nearly 50,000", len(stored))
+	}
+}
+
+func TestCodesHaveAtMostSixteenBits(t *testing.T) {
+	frequencies := [256]int{1, 2}
+	for i := 2; i < 30; i++ {
+		frequencies[i] = frequencies[i-1] + frequencies[i-2] + 1
+	}
+	var c codes
+	var back table
+	segment := c.define(nil, &frequencies)
+	if n, ok := back.define(segment[:16], segment[16:]); n != 30 || !ok {
+		t.Fatalf("%d symbols, valid: %t", n, ok)
+	}
+	var w writer
+	for s := range 30 {
+		w.put(uint32(c[s].bits), uint(c[s].length))
+	}
+	var r reader
+	r.start(w.finish())
+	for s := range uint(30) {
+		if got := r.symbol(&back); got != s {
+			t.Fatalf("symbol %d, want %d", got, s)
+		}
+	}
+}
+
+func TestBrokenFilesAreExplained(t *testing.T) {
+	file := sample(t, "half")
+	if _, err := Encode(file[:len(file)-40], 16, imagefile.None); err == nil || !strings.Contains(err.Error(), "download it again") {
+		t.Errorf("a cut file: %v", err)
+	}
+	if _, err := Encode(datafiles.PNG(t, image.NewNRGBA(image.Rect(0, 0, 2, 2))), 16, imagefile.None); err == nil || !strings.Contains(err.Error(), "transparent") {
+		t.Errorf("a transparent file: %v", err)
+	}
+}
+
+// checkDamaged: the result must not depend on what a codec has decoded before.
+func checkDamaged(t *testing.T, used *codec, stored []byte) {
+	var got, want resize.Planes
+	if err := used.decode(&got, stored); err == nil {
+		if err := new(codec).decode(&want, stored); err != nil || !bytes.Equal(got.Pixels, want.Pixels) {
+			t.Fatalf("%q gives other pixels in a new codec: %v", stored, err)
+		}
+	}
+	if len(got.Pixels) > 3*8*64*len(stored) {
+		t.Fatalf("%d bytes took %d of pixels", len(stored), len(got.Pixels))
+	}
+}
+
+func storedSamples(t testing.TB) [][]byte {
+	return [][]byte{encoded(t, sample(t, "half-width"), 27), encoded(t, sample(t, "progressive"), 27), EncodePixels(hills(3, 9, 12), 9)}
+}
+
+func TestDamagedBytes(t *testing.T) {
+	used := new(codec)
+	for _, stored := range storedSamples(t) {
+		for i, v := range stored {
+			if i > 200 && i%5 != 0 { // behind the tables
+				continue
+			}
+			if err := used.decode(new(resize.Planes), stored[:i]); err == nil {
+				t.Fatalf("%d of %d bytes are decoded", i, len(stored))
+			}
+			for _, stored[i] = range []byte{0, 0x3f, v ^ 1, 0xff} {
+				checkDamaged(t, used, stored)
+			}
+			stored[i] = v
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	for _, stored := range storedSamples(f) {
+		f.Add(stored)
+	}
+	used := new(codec)
+	f.Fuzz(func(t *testing.T, file []byte) {
+		checkDamaged(t, used, file)
+		if stored, err := Encode(file, 6, imagefile.White); err == nil {
+			decoded(t, stored)
+		}
+	})
+}
+
+func TestDecodingReusesMemory(t *testing.T) {
+	c, m := new(codec), new(resize.Planes)
+	for _, stored := range storedSamples(t) {
+		if n := testing.AllocsPerRun(3, func() { _ = c.decode(m, stored) }); n > 0 {
+			t.Errorf("%v allocations", n)
+		}
+	}
+}
+
+func BenchmarkPhoto(b *testing.B) {
+	m := hills(3, 333, 500)
+	for i, v := range datafiles.Noise(len(m.Pixels)) {
+		m.Pixels[i] = m.Pixels[i]/8*7 + v/8
+	}
+	file := fileOf(m, 1)
+	stored := encoded(b, file, 256)
+	b.Run("encode", func(b *testing.B) {
+		for b.Loop() {
+			encoded(b, file, 256)
+		}
+	})
+	b.Run("decode", func(b *testing.B) {
+		for b.Loop() {
+			decoded(b, stored)
+		}
+	})
+}
