@@ -25,14 +25,13 @@ func (s *Source) choices(t target, key string) (*choices, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.all = append(c.all, p)
-	}
-	slices.SortStableFunc(c.all, func(a, b *plan) int {
-		order := cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(len(b.paired), len(a.paired)))
-		if a.size == 0 {
-			return order
+		// In a block of another network, such as layer1.0, a layer or two fit by chance.
+		if part.prefix == "" || p.flaw() == "" || 2*len(p.taken) > len(part.file) && len(part.file) > 4 || part.is(key) {
+			c.all = append(c.all, p)
 		}
-		return cmp.Or(order, cmp.Compare(len(b.prefix), len(a.prefix))) // the narrower part names the network
+	}
+	slices.SortStableFunc(c.all, func(a, b *plan) int { // of equals, the narrower part names the network
+		return cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(len(b.paired), len(a.paired)), cmp.Compare(len(b.prefix), len(a.prefix)))
 	})
 	// A key may leave out its beginning, as encoder_q does of state_dict.encoder_q.
 	if c.named = where(c.all, func(p *plan) bool { return strings.HasPrefix(path(p.key()), path(key)) }); len(c.named) == 0 {
@@ -134,22 +133,24 @@ func (c *choices) offer() string {
 
 // refuse explains why a plan is not enough.
 func (c *choices) refuse(p *plan) error {
+	cause := fmt.Sprintf("only %d of the network's %d layers with weights fit", len(p.taken), len(p.layers))
 	remedy := "name the model that the weights were trained with, or rename them as `coordinator model summary` shows"
+	switch {
+	case len(p.taken) == 0:
+	case slices.ContainsFunc(p.layers, func(l *layer) bool { return l.main && p.taken[l] == nil }):
+		cause += ", and " + p.flaw()
+	default:
+		cause, remedy = p.flaw(), "name a file of the network's state_dict, which has them"
+	}
 	if others := c.besides(p); len(others) > 0 {
 		remedy = "set model.weights_key to " + keysOf(others)
-	} else if p.size > 0 && len(p.misfit) == 0 && !slices.ContainsFunc(p.layers, func(l *layer) bool { return l.main && p.taken[l] == nil }) {
-		remedy = "name a file with all tensors"
 	} else if names := modelsFor(c.named); names != "" {
-		remedy = "the weights are for --model " + names
+		remedy = "the weights are those of " + names + ", so name that model"
 	}
 	if len(p.taken) > 0 {
-		remedy += "; to train the rest from scratch, set model.weights_partial=true"
+		remedy += "; model.weights_partial=true starts with what fits"
 	}
-	which := fmt.Sprintf("only %d of the network's %d layers with weights fit, and ", len(p.taken), len(p.layers))
-	if len(p.taken)+len(p.head) == len(p.layers) && len(p.taken) > 0 {
-		which = ""
-	}
-	err := fmt.Errorf("%s%s: %s", which, p.flaw(), remedy)
+	err := fmt.Errorf("%s: %s", cause, remedy)
 	for _, line := range p.lines(p.file) {
 		err = errors.Join(err, errors.New("  "+line))
 	}
@@ -204,7 +205,7 @@ func (c *choices) notes(p *plan) []string {
 	}
 	if p.leavesConvolutions() {
 		if names := modelsFor([]*plan{p}); names != "" {
-			notes = append(notes, "the weights are for --model "+names+": without its other layers they compute something else")
+			notes = append(notes, "the weights are those of "+names+", and compute something else without its other layers: name that model")
 		}
 	}
 	return notes

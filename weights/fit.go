@@ -112,7 +112,7 @@ func (p *plan) flaw() string {
 		return fmt.Sprintf("%s is new, so the given layers after it get other inputs than in their training", first.name)
 	}
 	if l := p.withoutStatistics(); l != nil && p.keepsStatistics {
-		return l.name + " gets no running statistics, by which this job normalises (a state_dict has them, a network's parameters do not)"
+		return l.name + " gets no running statistics, by which this job normalises"
 	}
 	return ""
 }

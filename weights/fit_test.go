@@ -178,6 +178,7 @@ func TestSeveralNetworks(t *testing.T) {
 		{": N ema.N", "", "[4 5 6 0] taken from the file: ema (averaged weights); left: .;"},
 		{": N ema.N", ".", "[1 2 3 0]"},
 		{": a=7 b=7 c=7 d=7 model._orig_mod.body.N", "", "[5 6 7 0] new, because no weights are given: 5; given, but not used: a, b, c, d."},
+		{": big.N other.0=F other.1=7", "other", "set model.weights_key to big"},
 		{": N", "ema", "it has one network, so leave the key out"},
 	} {
 		if got := fitted(t, flat, several(t, c.file), job.Weights{Key: c.key}); !strings.Contains(got, c.want) {

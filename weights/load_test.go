@@ -220,7 +220,7 @@ func TestNamesOfTransformers(t *testing.T) {
 	if err != nil || len(c.all[0].taken) != 107 || c.all[0].how != "name" {
 		t.Fatalf("%v, %+v", err, c)
 	}
-	for model, want := range map[string]string{"resnet50": "<nil>", "resnet18": "the weights are for --model resnet50;"} {
+	for model, want := range map[string]string{"resnet50": "<nil>", "resnet18": "the weights are those of resnet50, so"} {
 		f, err := job.Parse([]byte("data: absent\nmodel: "+model), "job.yaml")
 		if err != nil {
 			t.Fatal(err)

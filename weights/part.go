@@ -57,6 +57,10 @@ func (s *Source) parts() (parts []part) {
 // averageKeys are the keys of averaged weights. timm prefers the first two, in this order.
 var averageKeys = []string{"state_dict_ema", "model_ema", "ema_model", "ema"}
 
+// is reports whether key is the part's, or the end of it.
+func (p part) is(key string) bool { return path(key) != "." && strings.HasSuffix(path(p.key()), path(key)) }
+
+// under reports whether key is some words of the part's.
 func (p part) under(key string) bool { return strings.Contains(path(p.key()), path(key)) }
 
 // neverAveraged reports whether the part is an AveragedModel without an update. It has the
