@@ -130,7 +130,7 @@ for name in a.cases:
             differences = check(CASES[name], pathlib.Path(temporary))
         except RuntimeError as error:
             differences = {str(error): numpy.nan}
-    print(f"{name:20}", "  ".join(f"{way} {d:.1e}" for way, d in differences.items()), flush=True)
+    print(f"{name:22}", "  ".join(f"{way} {d:.1e}" for way, d in differences.items()), flush=True)
     if not all(d < TOLERANCE for d in differences.values()):
         failed.append(name)
 if failed:

@@ -5,6 +5,7 @@ import functools
 import timm
 import torch
 import torchvision
+import transformers
 from torch import nn
 
 import models
@@ -21,6 +22,14 @@ def vision(name):
 
 def of_timm(name):
     return functools.partial(timm.create_model, name, num_classes=CLASSES)
+
+
+class TransformersResNet34(transformers.ResNetForImageClassification):
+    def __init__(self) -> None:
+        super().__init__(transformers.ResNetConfig(layer_type="basic", hidden_sizes=[64, 128, 256, 512], num_labels=CLASSES))
+
+    def forward(self, images: torch.Tensor) -> torch.Tensor:
+        return super().forward(images).logits
 
 
 def both(model, side, network, saved="safetensors"):
@@ -93,6 +102,7 @@ ODD_LAYERS = listed(f"""conv, out: 3, kernel: 3, table: XX./.XX/X..; subsample; 
 CASES = {
     "resnet18": both("resnet18", 48, vision("resnet18"), "pt"),
     "resnet50-timm": Case("resnet50", 48, of_timm("resnet50"), vision("resnet50")),
+    "resnet34-transformers": Case("resnet34", 48, TransformersResNet34),
     "densenet121": both("densenet121", 48, vision("densenet121"), "legacy"),
     "mobilenet-v2": both("mobilenet-v2", 48, vision("mobilenet_v2")),
     "mobilenet-v2-timm": Case("mobilenet-v2", 48, of_timm("mobilenetv2_100")),
