@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"convoy/gradient"
 	"convoy/nn"
 )
 
@@ -24,6 +25,72 @@ func (f File) noisyStatistics() []string {
 	}
 	return []string{fmt.Sprintf("batch normalisation measures each micro-batch by itself, and a batch of %d in %d has fewer than %d examples in each, which costs accuracy: set %s",
 		f.Batch, f.MicroBatches, fewExamples, remedy)}
+}
+
+// tooFewExamples is the size of a micro-batch below which a single step in each epoch does harm.
+// Their variance can be near 0, and the gradient is divided by its root.
+const tooFewExamples = 4
+
+// ProtectLastBatch sets share_last if a small last batch would harm batch normalisation. layout is
+// that of the job's network. It changes only new jobs: not a file that gives share_last, that
+// continues a run, that File.YAML has written or that was not parsed.
+func (f *File) ProtectLastBatch(d Data, layout []gradient.Tensor) {
+	if f.origin == nil || f.given("share_last") || f.Schedule.Start != (Start{}) || f.written() {
+		return
+	}
+	if r := f.Recipe(d); r.Sequence().lastIsTiny() && r.measures(layout) {
+		f.LastBatch.Share = true
+	}
+}
+
+// written reports whether the file gives the keys that File.YAML has always written, as a run's
+// job.yaml does. There, a missing key means that the run did not use it.
+func (f *File) written() bool {
+	always := []string{"name", "epochs", "batch", "micro_batches", "seed", "algorithm", "loss", "workers", "checkpoint"}
+	return !slices.ContainsFunc(always, func(key string) bool { return !f.given(key) })
+}
+
+// LastBatchWarning returns a warning if the last batch harms batch normalisation, else "". layout
+// is that of the recipe's network.
+func (r Recipe) LastBatchWarning(layout []gradient.Tensor) string {
+	s := r.Sequence()
+	if !s.lastIsTiny() || !r.measures(layout) {
+		return ""
+	}
+	last := s.At(s.TrainingPerEpoch() - 1).Examples
+	return fmt.Sprintf("the last batch of each epoch has %d of %d examples, so batch normalisation measures as few as %d at a time, which costs accuracy: set share_last: true, which gives another model",
+		last, r.Batch, s.leastInLast())
+}
+
+// lastIsTiny reports whether an epoch's last step has micro-batches of too few examples, at most
+// half as many as the other steps, and LastBatch.Share would give them more.
+func (s Sequence) lastIsTiny() bool {
+	least, usual := s.leastInLast(), s.Batch/s.MicroBatches
+	s.Last.Share = true
+	return least < tooFewExamples && usual >= max(tooFewExamples, 2*least) && s.leastInLast() > least
+}
+
+// leastInLast returns the examples in the smallest micro-batch of an epoch's last step that has any.
+func (s Sequence) leastInLast() int {
+	least := s.Batch
+	for m := range s.MicroBatches {
+		if low, high := s.Positions(s.TrainingPerEpoch()-1, m); low < high {
+			least = min(least, high-low)
+		}
+	}
+	return least
+}
+
+// measures reports whether a normalisation measures micro-batches in any stage.
+func (r Recipe) measures(layout []gradient.Tensor) bool {
+	measuring := func(t gradient.Tensor) bool { return t.Role == gradient.Statistic && !t.Frozen }
+	if len(r.Stages) == 0 {
+		return slices.ContainsFunc(layout, measuring)
+	}
+	return slices.ContainsFunc(r.Stages, func(s Stage) bool {
+		during, _ := s.Layout(layout) // building the stage's network reports the error
+		return slices.ContainsFunc(during, measuring)
+	})
 }
 
 // hasBatchNorm searches listed layers and their blocks.

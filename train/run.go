@@ -112,7 +112,8 @@ func (r *run) follow(ctx context.Context, c localCluster) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	result, err := r.result(c, r.Dir, last, speed.ImagesPerSecond(r.file.Batch))
+	steps := r.file.Recipe(job.Data{Train: r.about.TrainExamples}).Sequence()
+	result, err := r.result(c, r.Dir, last, speed.ImagesPerSecond(steps.MeanBatch()))
 	if err != nil {
 		return nil, err
 	}

@@ -49,6 +49,9 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	if err != nil {
 		return j, err
 	}
+	if warning := j.Recipe.LastBatchWarning(net.Layout()); warning != "" {
+		j.Notes = append(j.Notes, warning)
+	}
 	if s == nil && len(f.Weights.Freeze) > 0 {
 		j.Notes = append(j.Notes, "model.freeze without model.weights: the frozen layers keep their random weights")
 	}

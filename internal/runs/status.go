@@ -201,7 +201,7 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 			if recent = append(recent[max(0, len(recent)-speedRows):], row); row.Evaluation {
 				recent = recent[len(recent)-1:]
 			} else if took := row.DoneUnixNanos() - recent[0].DoneUnixNanos(); took > 0 {
-				s.ImagesPerSecond = float64((len(recent)-1)*h.recipe.Batch) * 1e9 / float64(took)
+				s.ImagesPerSecond = float64(len(recent)-1) * h.recipe.Sequence().MeanBatch() * 1e9 / float64(took)
 			}
 		}
 	})

@@ -126,7 +126,7 @@ func (r run) Left() string {
 		return ""
 	}
 	epochs := (float64(r.TrainingStepsTotal) - float64(r.TrainingSteps)) / float64(recipe.Sequence().TrainingPerEpoch())
-	seconds := min(epochs*float64(recipe.Data.Train)/r.ImagesPerSecond, 1e9)
+	seconds := min(epochs*float64(recipe.Sequence().Trained())/r.ImagesPerSecond, 1e9)
 	return text.Roughly(time.Duration(seconds * float64(time.Second)))
 }
 

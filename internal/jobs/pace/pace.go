@@ -42,4 +42,4 @@ func (p *Pace) Left(s *api.JobStatus) time.Duration {
 }
 
 // ImagesPerSecond returns the mean speed, 0 if it is not known.
-func (p *Pace) ImagesPerSecond(batch int) float64 { return p.speed * float64(batch) }
+func (p *Pace) ImagesPerSecond(meanBatch float64) float64 { return p.speed * meanBatch }

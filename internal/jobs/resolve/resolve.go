@@ -51,6 +51,8 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	if err != nil {
 		return f, r, f.Errorf("input.normalize", "%w", err)
 	}
+	f.ProtectLastBatch(r.Data, net.Layout())
+	r.LastBatch = f.LastBatch
 	return f, r.WithFactors(net.Layout()), nil
 }
 

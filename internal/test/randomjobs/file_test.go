@@ -136,6 +136,9 @@ var settings = []choice{
 	{3, []string{
 		"augment: {flip: true}", "augment: {flip: alternate, crop: 1}", "augment: {shift: 3, cutout: 4}", "augment: {cutout: 1, brightness: 4}",
 		"augment: {contrast: 4, brightness: 0.1}", "augment: {saturation: 4, crop: 2}",
+		"augment: {resized_crop: 0.001, rotate: 180}", "augment: {resized_crop: 1, trivial: true, shift: 1}", "augment: {trivial: true, mixup: 0.001}",
+		"augment: {cutmix: 100, rotate: 5}", "augment: {mixup: 0.8, cutmix: 1, flip: true}",
 	}},
+	{4, []string{"drop_last: true", "share_last: true", "share_last: false", "drop_last: true\nshare_last: true"}},
 	{4, []string{"evaluation: {flip: true}", "evaluation: {shift: 1}", "evaluation: {flip: true, shift: 3, views: last}"}},
 }
