@@ -14,6 +14,8 @@ func TestSmallMicroBatchesAreAvoidedOrReported(t *testing.T) {
 		{"model: resnet20", 8, ""},
 		{"model: resnet20\nbatch: 32", 2, ""},
 		{"model: resnet20\nbatch: 32\noptimizer: {lr: 0.1}", 8, "micro_batches: 4 or batch: 64"},
+		{"model: resnet20\nbatch: 4\nstages: [{epochs: 1, freeze: backbone}, {statistics: given}]", 1, ""},
+		{"model: resnet20\nbatch: 4\nstages: [{epochs: 1, statistics: given}, {statistics: batch}]", 1, "batch: 8"},
 		{"model: vgg11-bn/4\nbatch: 4", 1, "batch: 8"},
 		{"model: vgg11/4\nbatch: 4", 8, ""},
 		{"model: {layers: [{type: residual, layers: [{type: batchnorm}]}]}\nbatch: 63", 8, "micro_batches: 4 or batch: 64"},

@@ -32,7 +32,9 @@ func (s Sequence) Trained() int {
 }
 
 // MeanBatch returns the mean number of examples in a training step.
-func (s Sequence) MeanBatch() float64 { return float64(s.Trained()) / float64(max(1, s.TrainingPerEpoch())) }
+func (s Sequence) MeanBatch() float64 {
+	return float64(s.Trained()) / float64(max(1, s.TrainingPerEpoch()))
+}
 
 // First returns the number of examples that an epoch trains on before its training step index,
 // for 0 ≤ index ≤ TrainingPerEpoch. It is also the position of that step's first example.

@@ -20,11 +20,11 @@ import (
 	"convoy/internal/cli/outfile"
 	"convoy/internal/formats/picture"
 	"convoy/internal/jobs/source"
-	"convoy/internal/numeric/rng"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/job"
+	"convoy/nn"
 )
 
 // sampleFlags are the flags of `data sample`.
@@ -127,11 +127,14 @@ func (f sampleFlags) grid(set *data.Set) (g picture.Grid, files []string, err er
 		return g, nil, fmt.Errorf("data set %q has images of %d channels: only grey and RGB ones can be drawn", m.Name, m.Channels)
 	}
 	n := min(f.n, from.Len())
-	if err := host.Afford(fmt.Sprintf("a picture of %d examples", n), 12*int64(n*m.Height*m.Width), "draw fewer with -n"); err != nil {
+	p, err := f.preparation(m)
+	if err != nil {
 		return g, nil, err
 	}
-	read, err := f.reader(m, from)
-	if err != nil {
+	if p != nil {
+		m.Height, m.Width = p.ChangedSize()
+	}
+	if err := host.Afford(fmt.Sprintf("a picture of %d examples", n), 12*int64(n*m.Height*m.Width), "draw fewer with -n"); err != nil {
 		return g, nil, err
 	}
 	all, err := set.Files(f.split)
@@ -142,15 +145,18 @@ func (f sampleFlags) grid(set *data.Set) (g picture.Grid, files []string, err er
 		Title: "data set " + m.Name,
 		Lines: []string{fmt.Sprintf("%d of %d %s examples, %d×%d×%d, chosen by seed %d", n, from.Len(), f.split, m.Channels, m.Height, m.Width, f.seed)},
 	}
-	order := rng.NewPermutation(f.seed, 0, from.Len())
+	order := data.NewOrder(data.Manifest{Train: from.Len()}, 0, f.seed, 0)
 	pixels := make([]byte, m.ImageBytes())
 	for k := range n {
-		class := read(order.At(k), pixels)
-		label := strconv.Itoa(class)
-		if len(m.ClassNames) > 0 {
-			label = m.ClassNames[class]
+		var names []string
+		for _, class := range readExample(p, from, &order, k, pixels) {
+			name := strconv.Itoa(int(class))
+			if len(m.ClassNames) > 0 {
+				name = m.ClassNames[class]
+			}
+			names = append(names, name)
 		}
-		g.Tiles = append(g.Tiles, picture.Tile{Image: tile(pixels, m), Label: label})
+		g.Tiles = append(g.Tiles, picture.Tile{Image: tile(pixels, m), Label: strings.Join(names, " + ")})
 		if all != nil {
 			files = append(files, all[order.At(k)])
 		}
@@ -158,11 +164,11 @@ func (f sampleFlags) grid(set *data.Set) (g picture.Grid, files []string, err er
 	return g, files, set.Err()
 }
 
-// reader returns a function that reads example i, fitted and augmented as by the job file of
-// --augment in its first epoch.
-func (f sampleFlags) reader(m data.Manifest, from data.Split) (func(i int, pixels []byte) (label int), error) {
+// preparation returns the preparation of the job file of --augment, as far as a picture shows it: how
+// photos are fitted, and the augmentation. Without that file it returns nil.
+func (f sampleFlags) preparation(m data.Manifest) (*data.Preparation, error) {
 	if f.augment == "" {
-		return from.Example, nil
+		return nil, nil
 	}
 	if f.split != data.Train {
 		return nil, fmt.Errorf("--augment %s: only training examples are changed: leave out --split %s", f.augment, f.split)
@@ -175,18 +181,33 @@ func (f sampleFlags) reader(m data.Manifest, from data.Split) (func(i int, pixel
 		return nil, err
 	}
 	in := job.Input{Normalize: job.NormalizeUnit, Fit: file.Input.Fit, Filter: file.Input.Filter, CropPct: file.Input.CropPct}
-	p, err := data.NewPreparation(m, in, file.Augment, file.Seed)
-	if err != nil {
-		return nil, err
+	if in.Fit != "" { // the augmentation counts the pixels of the fitted image
+		in.Height, in.Width = file.Input.Height, file.Input.Width
 	}
-	values, label := make([]float32, p.Len()), make([]int32, 1)
-	return func(i int, pixels []byte) int {
-		p.Train(from, 0, []int{i}, values, label)
-		for k, v := range values {
-			pixels[k] = byte(float32(v*255) + 0.5)
-		}
-		return int(label[0])
-	}, nil
+	return data.NewPreparation(m, in, file.Augment, file.Seed)
+}
+
+// visibleShare is the least share of a mixed example whose class is named.
+const visibleShare = 0.02
+
+// readExample reads the example at a position of order, as p prepares it in the first epoch unless p is
+// nil. A mixed example has two classes.
+func readExample(p *data.Preparation, from data.Split, order *data.Order, position int, pixels []byte) (classes []int32) {
+	if p == nil {
+		return []int32{int32(from.Example(order.At(position), pixels))}
+	}
+	values, classes, second := make([]float32, p.Len()), make([]int32, 1), make([]nn.SecondLabel, 1)
+	p.Train(from, 0, []int{order.At(position)}, values, classes)
+	if p.Mixes() {
+		p.Mix(from, order, 0, position, values, classes, second)
+	}
+	for k, v := range values {
+		pixels[k] = byte(float32(v*255) + 0.5)
+	}
+	if second[0].Weight >= visibleShare && second[0].Label != classes[0] {
+		classes = append(classes, second[0].Label)
+	}
+	return classes
 }
 
 // tile converts an example to an image.
