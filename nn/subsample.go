@@ -53,7 +53,7 @@ func (l Subsample) bind(b *binder, in Shape) (operator, error) {
 	s := &subsample{shape: Shape{in.C, in.H / 2, in.W / 2}, factor: 4}
 	s.pooling = &avgPool{s: geometry}
 	if l.Max {
-		s.pooling, s.factor = &maxPool{s: geometry}, 1
+		s.pooling, s.factor = &maxPool{s: geometry, below: b.below}, 1
 	}
 	s.scale, s.shift = l.params(b, in)
 	s.scales = make([]float32, in.C)
