@@ -39,6 +39,19 @@ func TestTrivialIsTorchvisions(t *testing.T) {
 	}
 }
 
+// Half a turn reverses each channel, however many there are.
+func TestHalfTurn(t *testing.T) {
+	for channels := 1; channels <= 5; channels++ {
+		g := newAugmenter(job.Augment{}, channels, 3, 4, 1)
+		w := &workspace{image: datafiles.Noise(channels * 12)}
+		want := slices.Clone(w.image)
+		g.eachChannel(want, slices.Reverse)
+		if g.warp(w, g.rotation(180)); !slices.Equal(w.image, want) {
+			t.Errorf("%d channels: %v, want %v", channels, w.image, want)
+		}
+	}
+}
+
 // The means are those of 5,000 boxes of torchvision's RandomResizedCrop.
 func TestBoxes(t *testing.T) {
 	const n, height, width = 5000, 250, 333
@@ -163,7 +176,7 @@ var photoChanges = job.Augment{Flip: true, ResizedCrop: 0.08, Rotate: 10, Trivia
 
 // The same bits on every machine, for grey and colour, with and without fitting.
 func TestAugmentedDigest(t *testing.T) {
-	const golden = "50d89b23ee6bd902c513bec3e5ac6483dfc3f4f0bf9ec46b072b171ac9a4fe57"
+	const golden = "099894c8bfd51c4dca95fad8dabc652f1d9c26ab3b05d0d0f63b998f0586c8a6"
 	var all []byte
 	for _, channels := range []int{1, 3} {
 		for _, fit := range []string{"", job.FitCrop} {

@@ -1,8 +1,8 @@
 package data
 
 import (
+	"bytes"
 	"math"
-	"slices"
 )
 
 // An operation is one of the changes of torchvision's TrivialAugmentWide.
@@ -126,7 +126,11 @@ func sharpenRow(out, rows []byte, factor uint32) {
 
 // stretch maps the darkest value of a channel to 0 and the brightest to 255.
 func stretch(channel []byte) {
-	if low, high := int(slices.Min(channel)), int(slices.Max(channel)); low < high {
+	var seen [256]byte
+	for _, v := range channel {
+		seen[v] = 1
+	}
+	if low, high := bytes.IndexByte(seen[:], 1), bytes.LastIndexByte(seen[:], 1); low < high {
 		mapValues(channel, func(v int) int { return (v - low) * 255 / (high - low) })
 	}
 }

@@ -44,7 +44,8 @@ const prefetchedBytes = 4 << 10
 // workspace is the memory for preparing one example.
 type workspace struct {
 	partner      partner
-	photo        Photo // the example before it is fitted
+	packed       []uint64 // the image while it is warped
+	photo        Photo    // the example before it is fitted
 	scaler       resize.Scaler
 	image, other []byte // the image, and a buffer for its next version
 	resized      []byte
