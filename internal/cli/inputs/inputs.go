@@ -17,6 +17,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/data/fetch"
+	"convoy/data/imagefile"
 	"convoy/internal/cli"
 	"convoy/internal/cli/progress"
 	"convoy/internal/cli/remote"
@@ -25,6 +26,7 @@ import (
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
+	"convoy/job"
 )
 
 // Opener returns the opener of a command. It prints on stderr, and on a terminal it offers to
@@ -58,20 +60,25 @@ func OnMeter(meter *progress.Stages) data.ProgressFunc {
 }
 
 // DataFlags name a data set for a trained network.
-type DataFlags struct{ Name, Dir string }
+type DataFlags struct{ Name, Dir, Background string }
 
 // Flags adds the flags to c. unset describes their default.
 func (d *DataFlags) Flags(c *cobra.Command, unset string) {
 	c.Flags().StringVar(&d.Name, "data", "", "data set by name, or its folder (default "+unset+")")
 	c.Flags().StringVar(&d.Dir, "data-dir", "", "folder that holds the data set's files")
+	c.Flags().StringVar(&d.Background, "background", "", "white or black, behind transparent pixels (default white)")
 }
 
-// Open opens the data set that the flags name, nil if they name none.
-func (d *DataFlags) Open(c *cobra.Command) (*data.Set, error) {
-	if *d == (DataFlags{}) {
+// Open opens the data set that the flags name, for a network that was trained by r. It returns
+// nil if they name none.
+func (d *DataFlags) Open(c *cobra.Command, r job.Recipe) (*data.Set, error) {
+	if b := imagefile.Background(d.Background); b != imagefile.None && b != imagefile.White && b != imagefile.Black {
+		return nil, failure.Usagef("--background %q: want %s or %s", b, imagefile.White, imagefile.Black)
+	}
+	if d.Name == "" && d.Dir == "" {
 		return nil, nil
 	}
-	return Opener(c, nil).Named(c.Context(), d.Name, d.Dir)
+	return Opener(c, nil).ForRecipe(c.Context(), job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background}, r)
 }
 
 // FetchFlags are the flags of `data fetch`.

@@ -26,7 +26,10 @@ import (
 // given, the set is named after it. If only a name is given, it may be a folder's path.
 // A large set is not in memory: check its Err after reading examples.
 func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
-	options := optionsOf(*f)
+	return o.dataWith(ctx, f, optionsOf(*f))
+}
+
+func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options) (*data.Set, error) {
 	options.Scratch = o.scratch()
 	if o.Progress != nil {
 		options.Progress = o.Progress
@@ -191,24 +194,6 @@ func (o Opener) scratch() string {
 		dir = filepath.Dir(dir)
 	}
 	return dir
-}
-
-// Named opens a data set by its name, its folder or both, without a job file.
-func (o Opener) Named(ctx context.Context, name, dir string) (*data.Set, error) {
-	f := job.Default()
-	f.Data = job.Source{Name: name, Dir: dir}
-	return o.Data(ctx, &f)
-}
-
-// Shown is Named for looking at a set: photos of different sizes are reduced for side × side pixels.
-func (o Opener) Shown(ctx context.Context, name string, side int) (*data.Set, error) {
-	set, err := o.Named(ctx, name, "")
-	if !errors.Is(err, data.ErrSizes) {
-		return set, err
-	}
-	f := job.Default()
-	f.Data.Name, f.Input.Height, f.Input.Width, f.Input.Fit = name, side, side, job.FitCrop
-	return o.Data(ctx, &f)
 }
 
 // chooseData decides whether f names a built-in set, a fetched set or a folder.

@@ -45,12 +45,8 @@ first one.`,
   coordinator job verify lenet-relu-k3v9qa --steps 100:200 --addr 10.0.0.5:7070`,
 		Args: cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
-			set, err := f.data.Open(c)
-			if err != nil {
-				return err
-			}
 			return r.WithRun(c, args[0], func(run runs.Run) error {
-				record, err := recordOf(c.Context(), run, set)
+				record, err := f.recordOf(c, run)
 				if err != nil {
 					return err
 				}
@@ -66,9 +62,13 @@ first one.`,
 	return c
 }
 
-// recordOf opens the record of a run. set replaces its data, unless it is nil.
-func recordOf(ctx context.Context, run runs.Run, set *data.Set) (verify.Run, error) {
-	record, err := run.Record(ctx)
+// recordOf opens the record of a run. A set that the flags name replaces its data.
+func (f verifyFlags) recordOf(c *cobra.Command, run runs.Run) (verify.Run, error) {
+	record, err := run.Record(c.Context())
+	if err != nil {
+		return record, err
+	}
+	set, err := f.data.Open(c, record.Recipe)
 	if err != nil || set == nil {
 		return record, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/checkpoint"
 	"convoy/client"
 	"convoy/data"
 	"convoy/digest"
@@ -65,7 +66,8 @@ func (f *networkFlags) withCheckpoint(c *cobra.Command, name string, do func(run
 		if err != nil {
 			return err
 		}
-		set, err := f.data.Open(c)
+		about, _ := checkpoint.About(path) // do explains what is wrong with the file
+		set, err := f.data.Open(c, about.Recipe)
 		if err != nil {
 			return err
 		}
