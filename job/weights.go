@@ -71,6 +71,8 @@ func (w Weights) adapt(s Defaults) Defaults {
 
 func checkWeightsFrom(f *File) error {
 	switch from := f.Weights.From; {
+	case strings.HasPrefix(from, "https://huggingface.co/"), strings.HasPrefix(from, "hf://"):
+		return fmt.Errorf("model.weights %q is an address: give only the repository, as in timm/resnet18.a1_in1k", clip(from))
 	case strings.Contains(from, "://"):
 		return fmt.Errorf("model.weights %q is an address: download the file, and name it", clip(from))
 	case from != "" && f.Schedule.Start != Start{}:

@@ -21,6 +21,15 @@ type Summary struct {
 	Batch       int            `json:"batch,omitempty"`
 	Memory      *MemorySummary `json:"memory,omitempty"`
 	Defaults    *Defaults      `json:"defaults,omitempty"` // of a named model
+	Pretrained  *Pretrained    `json:"pretrained,omitempty"`
+}
+
+// Pretrained names the weights that model.pretrained takes.
+type Pretrained struct {
+	Repository string `json:"repository"`
+	Commit     string `json:"commit"`
+	SHA256     string `json:"digest"` // of the file
+	Licence    string `json:"license"`
 }
 
 // Defaults are the values of a job without a learning rate, named like the job file's keys.
@@ -84,6 +93,9 @@ func Summarize(m models.Model, o SummaryOptions) (Summary, error) {
 	if m.Name != job.Listed {
 		own := job.DefaultsFor(m.Name, job.Data{})
 		s.Defaults = &Defaults{own.LR, own.Momentum, own.ClipNorm, own.Schedule, own.Init, own.Normalize}
+	}
+	if m.Pretrained.Repository != "" {
+		s.Pretrained = (*Pretrained)(&m.Pretrained)
 	}
 	for _, l := range net.Layers() {
 		activations := floatBytes * l.Out.Len()

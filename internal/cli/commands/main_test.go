@@ -45,6 +45,7 @@ func TestScript(t *testing.T) {
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error { // a mistyped name must not reach a cluster on this machine
 			env.Setenv("CONVOY_ADDR", testports.Address(t))
+			env.Setenv("HF_HUB_OFFLINE", "1") // nor Hugging Face
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){

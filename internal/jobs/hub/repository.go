@@ -184,6 +184,11 @@ func (r *repository) file(ctx context.Context, name string, most int64, pinned s
 	case there:
 		r.Note(fmt.Sprintf("%s is damaged: downloading it again", platform.Quote(path)))
 	}
+	return path, r.classify(ctx, name, r.download(ctx, r.fileOf(name, e, most), e, path))
+}
+
+// fileOf describes the download of a file of at most that many bytes.
+func (r *repository) fileOf(name string, e entry, most int64) download.File {
 	d := download.File{
 		From: r.address(r.name, r.commit, name), Part: r.blob(e.tag) + ".incomplete", Bytes: cmp.Or(e.bytes, most/2),
 		Right:   func(path string) bool { return hasTag(path, e.tag) },
@@ -193,7 +198,7 @@ func (r *repository) file(ctx context.Context, name string, most int64, pinned s
 	if most == maxWeights {
 		d.Progress = r.Progress
 	}
-	return path, r.classify(ctx, name, r.download(ctx, d, e, path))
+	return d
 }
 
 // errNoRoom means that a download would not fit the disk.

@@ -35,7 +35,7 @@ func listCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List the models",
 		Long: `Lists the models with the images that they were made for, their parameters for
-ten classes, and the default learning rate.`,
+ten classes, the default learning rate, and the weights that --pretrained takes.`,
 		Example: "  coordinator model list",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -48,6 +48,9 @@ ten classes, and the default learning rate.`,
 				}
 				s.Layers = nil
 				list = append(list, s)
+				if p := s.Pretrained; p != nil {
+					m.Doc += fmt.Sprintf("; --pretrained: %s (%s)", p.Repository, p.Licence)
+				}
 				rows = append(rows, []string{m.Name, m.Input.String(), text.Grouped(s.Params), text.Grouped(s.MACs), fmt.Sprint(s.Defaults.LR), m.Doc})
 			}
 			if o == cli.JSON {
@@ -234,6 +237,9 @@ func printSummary(w io.Writer, s inspect.Summary) error {
 	out.Table(layout.Table{Wrapped: []string{"TYPE"}, Second: "FIELD"}, rows)
 	if s.Defaults != nil {
 		out.Printf("\ndefaults for batches of 256: %s\n", s.Defaults)
+	}
+	if p := s.Pretrained; p != nil {
+		out.Printf("pretrained weights: %s, licence %s\n", p.Repository, p.Licence)
 	}
 	if s.Memory == nil {
 		return out.Err

@@ -1,0 +1,84 @@
+package hub
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"convoy/internal/test/hubtest"
+)
+
+// folderOf writes files, given as name and content.
+func folderOf(t *testing.T, files ...string) string {
+	dir := t.TempDir()
+	for i := 0; i < len(files); i += 2 {
+		check(t, os.WriteFile(filepath.Join(dir, files[i]), []byte(files[i+1]), 0o644))
+	}
+	return dir
+}
+
+func TestConfig(t *testing.T) {
+	const (
+		resNet   = `{"model_type": "resnet"}`
+		imageNet = `"image_mean": [0.485, 0.456, 0.406], "image_std": [0.229, 0.224, 0.225]`
+		timm     = "resize=32 fit=crop crop_pct=0.9 filter=bicubic normalize=custom mean=[0.5, 0.5, 0.5] std=[0.25, 0.25, 0.25]"
+	)
+	for _, c := range []struct{ config, preprocessor, model, input string }{
+		{hubtest.ResNet18, "{}", "resnet18", timm},
+		{"\ufeff" + strings.Replace(hubtest.ResNet18, "resnet18", "mobilenetv2_100.ra", 1), "{}", "mobilenet-v2", timm},
+		{`{"architecture": "resnet34", "input_size": [3, 64, 48], "crop_mode": "border"}`, "{}", "resnet34", "resize=64x48 fit=pad"},
+		{`{"architecture": "resnet18d"}`, "{}", "", ""},
+		{`{"architecture": "resnet18", "model_args": {"num_classes": 3}}`, "{}", "resnet18", ""},
+		{`{"architecture": "resnet18", "model_args": {"act_layer": "silu"}}`, "{}", "", ""},
+		{`{"architecture": "resnet18", "global_pool": "max"}`, "{}", "", ""},
+		{`{"architecture": {"depth": 18}, "mean": "yes"}`, "{}", "", ""},
+		{`{"model_type": "vit"}`, "{}", "", ""},
+		{`{"model_type": "resnet", "downsample_in_bottleneck": true}`, "{}", "", ""},
+		{`{"model_type": "resnet", "depths": [3, 4, 23, 3]}`, "{}", "", ""},
+		{`{"model_type": "resnet", "layer_type": "basic", "depths": [2, 2, 2, 2], "hidden_sizes": [64, 128, 256, 512]}`, "{}", "resnet18", ""},
+		{resNet, `{"feature_extractor_type": "ConvNextFeatureExtractor", "size": 224, "crop_pct": 0.875, "resample": 3, ` + imageNet + "}", "resnet50", "resize=224 fit=crop crop_pct=0.875 filter=bicubic normalize=imagenet"},
+		{resNet, `{"image_processor_type": "ConvNextImageProcessor", "size": {"shortest_edge": 384}, "rescale_factor": 0.00392156862745098, ` + imageNet + "}", "resnet50", "resize=384 fit=squash normalize=imagenet"},
+		{resNet, `{"size": {"shortest_edge": 232}, "do_center_crop": true, "crop_size": 224, "resample": 2}`, "resnet50", "resize=224 fit=crop crop_pct=0.96551 filter=bilinear"},
+		{resNet, `{"size": {"height": 96, "width": 64}, "do_normalize": false}`, "resnet50", "resize=96x64 fit=squash normalize=custom mean=[0] std=[1]"},
+		{resNet, `{"do_rescale": false, "image_mean": [127.5], "image_std": [51]}`, "resnet50", "normalize=custom mean=[0.5] std=[0.2]"},
+	} {
+		got, err := Local(folderOf(t, configFile, c.config, preprocessorFile, c.preprocessor)).Config(t.Context())
+		if input := strings.ReplaceAll(strings.Join(got.Input, " "), "input.", ""); err != nil || got.Model != c.model || input != c.input {
+			t.Errorf("%s %s: got %q, %q, %v", c.config, c.preprocessor, got.Model, input, err)
+		}
+	}
+	for _, wrong := range []string{"", "[]", hubtest.ResNet18[:50], `{"architecture": "resnet18", "pretrained_cfg": {"mean": "0.5"}}`} {
+		_, err := Local(folderOf(t, configFile, wrong)).Config(t.Context())
+		says(t, err, "cannot be read")
+	}
+}
+
+func TestLicence(t *testing.T) {
+	for card, want := range map[string]string{
+		"---\ntags:\n- a\nlicense: mit\nb: c\n---\nlicense: no":  "mit",
+		"\ufeff---\r\nlicense: 'cc-by-nc-4.0' # so\r\n---\r\n":   "cc-by-nc-4.0",
+		"---\nlicense:\n  - mit\n  - bsd\ntags:\n- a\n---":       "mit, bsd",
+		"---\nlicense: other\nlicense_name: apple-ascl\n---":     "apple-ascl",
+		"---\nlicense: \x1b[2J\n---":                             `\x1b[2J`,
+		"---\ntags: []\n---\nlicense: not in the header\n---\n ": "of the config",
+	} {
+		if got, err := Local(folderOf(t, configFile, "{}", cardFile, card)).Licence(t.Context(), Config{licence: "of the config"}); got != want || err != nil {
+			t.Errorf("%q: got %q, %v", card, got, err)
+		}
+	}
+}
+
+func TestLocal(t *testing.T) {
+	dir := folderOf(t, configFile, "{}", "a.pth", "")
+	for _, path := range []string{dir, filepath.Join(dir, "a.pth")} {
+		if got, err := Local(path).Weights(t.Context()); got != filepath.Join(dir, "a.pth") {
+			t.Errorf("%s: got %s, %v", path, got, err)
+		}
+	}
+	dir = folderOf(t, configFile, "{}", "a.pth", "", "b.pth", "")
+	_, err := Local(dir).Weights(t.Context())
+	if says(t, err, "name one of them"); Local(filepath.Join(dir, "a.pth")) != nil {
+		t.Error("the config.json may be that of the other file")
+	}
+}
