@@ -12,13 +12,17 @@ import (
 // of timm's evaluation, whose crop modes center, border and squash are crop, pad and squash here.
 type fitter struct {
 	fit                       string
+	round                     func(float64) float64 // of the centre
 	filter                    resize.Filter
 	channels, height, width   int // of the result
 	scaledHeight, scaledWidth int // job.Input.Scaled
 }
 
 func newFitter(in job.Input, d job.Data) *fitter {
-	f := &fitter{fit: in.Fit, channels: d.Channels}
+	f := &fitter{fit: in.Fit, channels: d.Channels, round: math.RoundToEven}
+	if in.CropRounding == job.RoundDown {
+		f.round = math.Floor
+	}
 	if in.Filter == job.FilterBicubic {
 		f.filter = resize.Bicubic
 	}
@@ -31,8 +35,8 @@ func newFitter(in job.Input, d job.Data) *fitter {
 func (f *fitter) whole(w *workspace) {
 	src := w.photo.planes(f.channels)
 	height, width := f.size(src.Height, src.Width)
-	rows, top := centred(src.Height, height, f.height)
-	columns, left := centred(src.Width, width, f.width)
+	rows, top := f.centred(src.Height, height, f.height)
+	columns, left := f.centred(src.Width, width, f.width)
 	if rows.Keep < f.height || columns.Keep < f.width {
 		clear(w.image)
 	}
@@ -65,9 +69,9 @@ func (f *fitter) size(height, width int) (int, int) {
 
 // centred returns the axis that resizes from pixels to scaled and keeps the middle ones that fit
 // into room, and the width of the bar before them.
-func centred(from, scaled, room int) (a resize.Axis, bar int) {
+func (f *fitter) centred(from, scaled, room int) (a resize.Axis, bar int) {
 	a = resize.Axis{Count: from, To: scaled, Keep: min(scaled, room)}
-	a.Skip = int(math.RoundToEven(float64(scaled-a.Keep) / 2))
+	a.Skip = int(f.round(float64(scaled-a.Keep) / 2))
 	return a, (room - a.Keep) / 2
 }
 

@@ -67,6 +67,17 @@ func TestFitImagesOfOneSize(t *testing.T) {
 	}
 }
 
+func TestCentreBetweenTwoPixels(t *testing.T) {
+	for rounding, want := range map[string]float32{job.RoundEven: 2, job.RoundDown: 1} {
+		in := job.Input{Height: 1, Width: 1, Fit: job.FitCrop, CropRounding: rounding, Normalize: job.NormalizeRange, High: 255}
+		got := []float32{0}
+		prepared(t, Manifest{Channels: 1, Height: 1, Width: 4}, in, job.Augment{}).Image([]byte{0, 1, 2, 3}, got)
+		if got[0] != want {
+			t.Errorf("%s takes pixel %v of four, want %v", rounding, got[0], want)
+		}
+	}
+}
+
 func TestOrderAndOwnMoments(t *testing.T) {
 	m := image.NewNRGBA(image.Rect(0, 0, 1, 1))
 	copy(m.Pix, []byte{200, 100, 10, 255})

@@ -150,7 +150,8 @@ func (p *Preparation) Image(pixels []byte, dst []float32) {
 	p.Photo(Photo{Pixels: pixels, Height: p.height, Width: p.width}, dst)
 }
 
-// Photo is Image for a photo. With job.Input.Fit it may have any size.
+// Photo is Image for a photo of any size. Without job.Input.Fit it takes the
+// centre, like the Example of Photos.
 func (p *Preparation) Photo(photo Photo, dst []float32) {
 	if len(dst) != p.Len() {
 		panic(fmt.Sprintf("data: prepare an image in %d floats: want %d", len(dst), p.Len()))
@@ -164,11 +165,16 @@ func (p *Preparation) Photo(photo Photo, dst []float32) {
 
 // put copies a photo to where read would leave it.
 func (p *Preparation) put(w *workspace, photo Photo) {
-	if len(photo.Pixels) != p.channels*photo.Height*photo.Width || p.fitter == nil && (photo.Height != p.height || photo.Width != p.width) {
-		panic(fmt.Sprintf("data: prepare %d bytes of %d×%d for a set of %d×%d×%d", len(photo.Pixels), photo.Height, photo.Width, p.channels, p.height, p.width))
+	if len(photo.Pixels) != p.channels*photo.Height*photo.Width {
+		panic(fmt.Sprintf("data: prepare %d bytes as %d×%d×%d", len(photo.Pixels), p.channels, photo.Height, photo.Width))
+	}
+	if p.fitter == nil && photo.Height == p.height && photo.Width == p.width {
+		copy(w.image, photo.Pixels)
+		return
 	}
 	if p.fitter == nil {
-		copy(w.image, photo.Pixels)
+		work := photoWork{whole: photo.planes(p.channels)}
+		work.centre(resize.Planes{Pixels: w.image, Channels: p.channels, Height: p.height, Width: p.width})
 		return
 	}
 	w.photo = Photo{Pixels: append(w.photo.Pixels[:0], photo.Pixels...), Height: photo.Height, Width: photo.Width}

@@ -1,7 +1,10 @@
 package data
 
 import (
+	"bytes"
+
 	"convoy/data/imagefile"
+	"convoy/data/internal/formats"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
 	"convoy/job"
@@ -23,4 +26,20 @@ func PrepareFile(file []byte, in job.Input) ([]float32, error) {
 	input := make([]float32, p.Len())
 	p.Photo(Photo{Pixels: read.Pixels, Height: read.Height, Width: read.Width}, input)
 	return input, nil
+}
+
+// Reduce returns an image file's photo as a set holds it whose Manifest.Photos has this side, with
+// three channels.
+func Reduce(file []byte, side int, on imagefile.Background) (Photo, error) {
+	h, err := imagefile.ReadHeader(bytes.NewReader(file), int64(len(file)))
+	if err != nil {
+		return Photo{}, err
+	}
+	stored, err := photo.Encode(file, formats.SideOf(h.Height, h.Width, side), on)
+	if err != nil {
+		return Photo{}, err
+	}
+	var read resize.Planes
+	err = photo.Decode(&read, stored, 3)
+	return Photo{Pixels: read.Pixels, Height: read.Height, Width: read.Width}, err
 }

@@ -30,10 +30,17 @@ const (
 	OrderBGR = "bgr" // as in Caffe and OpenCV
 )
 
+// These are the ways to round the distance of a centre crop from the image's top and left.
+const (
+	RoundEven = "even" // as in torchvision and timm
+	RoundDown = "down" // as in Transformers
+)
+
 var (
-	fits    = []string{FitCrop, FitPad, FitSquash}
-	filters = []string{FilterBilinear, FilterBicubic}
-	orders  = []string{OrderRGB, OrderBGR}
+	roundings = []string{RoundEven, RoundDown}
+	fits      = []string{FitCrop, FitPad, FitSquash}
+	filters   = []string{FilterBilinear, FilterBicubic}
+	orders    = []string{OrderRGB, OrderBGR}
 
 	cropShare = bounds{func(v float32) bool { return v == 0 || v >= 0.25 && v <= 1 }, "from 0.25 to 1"}
 )
@@ -111,6 +118,8 @@ func (i Input) checkFit() (key string, err error) {
 		return "input.filter", fmt.Errorf(needsFit, "input.filter "+i.Filter, alternatives(fits))
 	case i.Fit == "" && i.CropPct != 0 && i.CropPct != 1:
 		return "input.crop_pct", fmt.Errorf(needsFit, "input.crop_pct "+short(i.CropPct), alternatives(fits))
+	case i.Fit == "" && i.CropRounding == RoundDown:
+		return "input.crop_rounding", fmt.Errorf(needsFit, "input.crop_rounding "+RoundDown, alternatives(fits))
 	case custom && i.Std == [3]float32{}:
 		return "input.normalize", errors.New("input.normalize custom needs input.std, and usually input.mean: such as 0.5, or [0.229, 0.224, 0.225]")
 	case !custom && i.Mean != [3]float32{}:
@@ -130,6 +139,9 @@ func (i Input) canonical() Input {
 	if i.Order == OrderRGB {
 		i.Order = ""
 	}
+	if i.CropRounding == RoundEven {
+		i.CropRounding = ""
+	}
 	if i.CropPct == 1 {
 		i.CropPct = 0
 	}
@@ -141,7 +153,7 @@ func (i Input) writeFit(line func(string, ...any)) {
 	if i.Normalize == NormalizeCustom {
 		line("  mean: %s\n  std: %s", triple(i.Mean), triple(i.Std))
 	}
-	for _, k := range [][2]string{{"order", i.Order}, {"fit", i.Fit}, {"filter", i.Filter}} {
+	for _, k := range [][2]string{{"order", i.Order}, {"fit", i.Fit}, {"filter", i.Filter}, {"crop_rounding", i.CropRounding}} {
 		if k[1] != "" {
 			line("  %s: %s", k[0], k[1])
 		}

@@ -38,6 +38,8 @@ type Input struct {
 	Filter string `json:"filter,omitempty"` // with which Fit resizes; "" is FilterBilinear
 	// CropPct is the share of each side that the network sees of the photo: see Scaled. 0 is 1.
 	CropPct float32 `json:"crop_pct,omitempty"`
+	// CropRounding places a centre that falls between two pixels; "" is RoundEven.
+	CropRounding string `json:"crop_rounding,omitempty"`
 }
 
 // These are the ways to convert a pixel value, 0 to 255, to the network's

@@ -31,6 +31,7 @@ var keys = []key{
 	wordKey("input.fit", func(f *File) *string { return &f.Input.Fit }, fits, "keeps photos in their proportions, and then takes their centre, adds black bars or stretches them").or("squashed at import"),
 	wordKey("input.filter", func(f *File) *string { return &f.Input.Filter }, filters, "how input.fit resizes, as in Pillow").or(FilterBilinear),
 	floatKey("input.crop_pct", func(f *File) *float32 { return &f.Input.CropPct }, cropShare, "input.fit resizes to input.resize ÷ crop_pct and takes the centre, as in timm").or("1"),
+	wordKey("input.crop_rounding", func(f *File) *string { return &f.Input.CropRounding }, roundings, "where a centre lies between two pixels: as in timm, or as in Transformers").or(RoundEven),
 	customKey("augment.flip", "true, false or alternate", func(f *File) any { return f.Augment.flip() }, setFlip, checkFlip, "mirrors half of the examples; alternate mirrors each one in every second epoch"),
 	wholeKey("augment.crop", func(f *File) *int { return &f.Augment.Crop }, 0, maxPad, "moves the image by up to this many pixels each way, and fills with black"),
 	wholeKey("augment.shift", func(f *File) *int { return &f.Augment.Shift }, 0, maxPad, "like augment.crop, but repeats the image's edge"),

@@ -2,6 +2,7 @@ package weights
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -14,7 +15,6 @@ import (
 	"convoy/internal/formats/onnx"
 	"convoy/internal/inspect"
 	"convoy/job"
-	"convoy/models"
 )
 
 // The formats of Export.
@@ -101,8 +101,8 @@ func (p predictor) stateDict() []checkpoint.Named {
 	return append(counters, tensors...) // wider types first, so that all are aligned
 }
 
-// input says how an image becomes the network's input: resize it, add a border of pixel value
-// 0, and compute (pixel ÷ 255 − mean) ÷ std.
+// input says how an image becomes the network's input: fit it to the size as job.Input says, add a
+// border of pixel value 0, order the colours, and compute (pixel ÷ 255 − mean) ÷ std.
 type input struct {
 	Channels int       `json:"channels"`
 	Height   int       `json:"height"`
@@ -110,28 +110,33 @@ type input struct {
 	Pad      int       `json:"pad"`
 	Mean     []float64 `json:"mean"`
 	Std      []float64 `json:"std"`
+	Order    string    `json:"order"`
+	Fit      string    `json:"fit"`
+	CropPct  float32   `json:"crop_pct"`
+	Rounding string    `json:"crop_rounding"`
+	Filter   string    `json:"filter"`
+	// Stored is the height and width of the examples, if all have one size and are then fitted or
+	// resized. Prediction first squashes an image to it, with the bilinear filter.
+	Stored []int `json:"stored,omitempty"`
 }
 
 func inputOf(t *inspect.Trained) (input, error) {
-	given, err := models.InputOf(t.Recipe)
+	given, m, err := t.Input()
 	if err != nil {
 		return input{}, err
 	}
 	d := t.Recipe.Data
-	all := func(v float64) []float64 { return slices.Repeat([]float64{v}, d.Channels) }
-	in := input{Channels: d.Channels, Pad: given.Pad, Mean: all(0), Std: all(1)}
-	in.Height, in.Width = given.Resized(d)
-	switch given.Normalize {
-	case job.NormalizeRange:
-		low, high := float64(given.Low), float64(given.High)
-		in.Mean, in.Std = all(low/(low-high)), all(1/(high-low))
-	case job.NormalizeImageNet:
-		in.Mean, in.Std, err = data.ImageNetMoments(d.Channels)
-	case job.NormalizeSet:
-		if t.Manifest() == nil {
-			return in, fmt.Errorf("the network's inputs are normalised by data set %s, and the checkpoint is outside its run's folder: name that data set with --data", d.Name)
-		}
-		in.Mean, in.Std = t.Manifest().Moments()
+	in := input{
+		Channels: d.Channels, Pad: given.Pad, Order: cmp.Or(given.Order, job.OrderRGB), Fit: cmp.Or(given.Fit, job.FitCrop),
+		CropPct: cmp.Or(given.CropPct, 1), Rounding: cmp.Or(given.CropRounding, job.RoundEven), Filter: cmp.Or(given.Filter, job.FilterBilinear),
 	}
+	in.Height, in.Width = given.Resized(d)
+	if d.Photos == (job.Reduction{}) {
+		in.Fit = cmp.Or(given.Fit, job.FitSquash)
+		if given.Fit != "" || in.Height != d.Height || in.Width != d.Width {
+			in.Stored = []int{d.Height, d.Width}
+		}
+	}
+	in.Mean, in.Std, err = data.InputMoments(m, given)
 	return in, err
 }

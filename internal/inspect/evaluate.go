@@ -57,7 +57,7 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Se
 			progress(low, n)
 		}
 		count := min(block, n-low)
-		prepare(pool, inputs, split, low, images[:count*size], labels[:count])
+		prepare(pool, inputs, photosOf(split, set.Manifest), low, images[:count*size], labels[:count])
 		if err := set.Err(); err != nil {
 			return Evaluation{}, err
 		}

@@ -1,6 +1,8 @@
 package inspect
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"image"
@@ -13,6 +15,7 @@ import (
 	"convoy/internal/inspect/figure"
 	"convoy/internal/system/host"
 	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
 // Image is a user's image, converted to a network's input.
@@ -56,15 +59,27 @@ func (c Changes) String() string {
 type ImageOptions struct {
 	Invert bool // every value v becomes 255 − v
 	Whole  bool // use the whole image: do not look for a figure
+	// Background is the colour behind transparent pixels. The default is that of the network's
+	// photos, if it is known.
+	Background imagefile.Background
+}
+
+func (o ImageOptions) invert(pixels []byte) {
+	if o.Invert {
+		for i := range pixels {
+			pixels[i] = 255 - pixels[i]
+		}
+	}
 }
 
 // Image reads an image file for the network and turns it upright. Transparent pixels get
-// a white background, or a black one if the image would be invisible on white. Then
+// a white background by default, or a black one if the image would be invisible on white. Then
 //
 //   - for a network with one channel, colours become Y' of ITU-R BT.601 in integers,
 //     (19595 R + 38470 G + 7471 B + 2¹⁵) ÷ 2¹⁶ rounded down, as in Pillow; for one with three
 //     channels, grey is repeated three times;
-//   - data.Resize resizes the image to the size of the examples;
+//   - data.Resize resizes the image to the size of the examples, or, if those are photos of their
+//     own sizes, data.Reduce repeats what their import did;
 //   - if the examples are single figures like MNIST's, the image's figure is cut out and
 //     drawn in their form instead (see package figure), unless it already has that form;
 //   - finally it is prepared like the examples of an evaluation.
@@ -82,50 +97,82 @@ func (t *Trained) Image(path string, o ImageOptions) (_ *Image, err error) {
 	if err != nil {
 		return nil, err
 	}
-	read, on, err := decode(file)
+	p, convert := &Image{Path: path}, t.example
+	if d.Photos != (job.Reduction{}) {
+		convert = t.photo
+	}
+	example, err := convert(p, file, o)
 	if err != nil {
 		return nil, err
-	}
-	p := &Image{Path: path, Height: read.Height, Width: read.Width}
-	p.Turned = read.Orientation > 1
-	if read.Transparent {
-		p.Background = string(on)
 	}
 	inputs, err := t.preparation()
 	if err != nil {
 		return nil, err
 	}
 	p.Input = make([]float32, inputs.Len())
-	inputs.Image(t.example(p, read, o), p.Input)
+	inputs.Photo(example, p.Input)
 	return p, nil
 }
 
 // pale is the darkest value that is almost invisible on white.
 const pale = 230
 
-// decode reads an image on a background on which it is visible.
-func decode(file []byte) (*imagefile.Image, imagefile.Background, error) {
-	p, err := imagefile.Decode(file, imagefile.White)
-	if err != nil || !p.Transparent || slices.Min(p.Pixels) < pale {
-		return p, imagefile.White, err
+// decode reads an image, and describes it in p. Without a background it takes one on which the
+// image is visible.
+func (p *Image) decode(file []byte, given imagefile.Background) (*imagefile.Image, error) {
+	on := cmp.Or(given, imagefile.White)
+	read, err := imagefile.Decode(file, on)
+	if err == nil && read.Transparent && given == imagefile.None && slices.Min(read.Pixels) >= pale {
+		on = imagefile.Black
+		read, err = imagefile.Decode(file, on)
 	}
-	p, err = imagefile.Decode(file, imagefile.Black)
-	return p, imagefile.Black, err
+	if err != nil {
+		return nil, err
+	}
+	if p.describe(read.Header); read.Transparent {
+		p.Background = string(on)
+	}
+	return read, nil
 }
 
-// example converts an image to the shape of the examples, and its figure to their form.
-func (t *Trained) example(p *Image, read *imagefile.Image, o ImageOptions) []byte {
+func (p *Image) describe(h imagefile.Header) {
+	p.Height, p.Width, p.Turned = h.Height, h.Width, h.Orientation > 1
+}
+
+// photo reads an image as the import of the network's photos did.
+func (t *Trained) photo(p *Image, file []byte, o ImageOptions) (data.Photo, error) {
+	d := t.Recipe.Data
+	h, err := imagefile.ReadHeader(bytes.NewReader(file), int64(len(file)))
+	if p.describe(h); err == nil && h.Format != "JPEG" { // which has no transparent pixels
+		_, err = p.decode(file, cmp.Or(o.Background, imagefile.Background(d.Photos.Background)))
+	}
+	if err != nil {
+		return data.Photo{}, err
+	}
+	photo, err := data.Reduce(file, d.Photos.Side, imagefile.Background(p.Background))
+	photo.Pixels = inChannels(photo.Pixels, 3, d.Channels)
+	o.invert(photo.Pixels)
+	return photo, err
+}
+
+// example reads an image in the shape of the examples.
+func (t *Trained) example(p *Image, file []byte, o ImageOptions) (data.Photo, error) {
+	read, err := p.decode(file, o.Background)
+	if err != nil {
+		return data.Photo{}, err
+	}
+	return data.Photo{Pixels: t.shaped(p, read, o), Height: t.Recipe.Data.Height, Width: t.Recipe.Data.Width}, nil
+}
+
+// shaped converts an image to the shape of the examples, and its figure to their form.
+func (t *Trained) shaped(p *Image, read *imagefile.Image, o ImageOptions) []byte {
 	d := t.Recipe.Data
 	pixels := inChannels(read.Pixels, read.Channels, d.Channels)
 	same := read.Height == d.Height && read.Width == d.Width
 	if !same {
 		pixels = data.Resize(pixels, d.Channels, read.Height, read.Width, d.Height, d.Width)
 	}
-	if o.Invert {
-		for i := range pixels {
-			pixels[i] = 255 - pixels[i]
-		}
-	}
+	o.invert(pixels)
 	if form, ok := t.figures(); ok && !o.Whole {
 		if _, own := form.Shows(pixels); own && same {
 			return pixels
@@ -212,6 +259,9 @@ const judged = 512
 // figures like MNIST's: grey, light on black, centred, and with black all around. ok is false
 // for other data sets, and if no examples are available.
 func (t *Trained) figures() (form figure.Form, ok bool) {
+	if t.Recipe.Data.Photos != (job.Reduction{}) {
+		return figure.Form{}, false
+	}
 	if t.form == nil {
 		t.form = &figure.Form{Height: t.Recipe.Data.Height, Width: t.Recipe.Data.Width}
 		if t.examples != nil && t.TrainedOnDark() && min(t.form.Height, t.form.Width) >= 16 {
@@ -226,7 +276,7 @@ func (t *Trained) figures() (form figure.Form, ok bool) {
 // FigureTrouble returns why images cannot be given the form of the examples, although those may be
 // single figures. Then Image uses whole images.
 func (t *Trained) FigureTrouble() error {
-	if t.Recipe.Data.Channels == 1 && t.manifest == nil {
+	if t.Recipe.Data.Channels == 1 && t.manifest == nil && t.Recipe.Data.Photos == (job.Reduction{}) {
 		return fmt.Errorf("the data set %s that the network was trained on is not near %s", t.Recipe.Data.Name, t.File)
 	}
 	if _, ok := t.figures(); !ok && t.examples != nil && t.examples.Err() != nil {

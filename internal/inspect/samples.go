@@ -25,7 +25,7 @@ const (
 // Example is a test example as its data set stores it.
 type Example struct {
 	Index, Class int
-	pixels       []byte
+	photo        data.Photo
 }
 
 // ChooseExamples returns test examples from all over a set, always the same ones. It calls get for
@@ -45,8 +45,8 @@ func ChooseExamples(ctx context.Context, m data.Manifest, get func(context.Conte
 		s := shards[k*len(shards)/used]
 		n := min(s.Count, (MaxSamples-len(examples))/(used-k))
 		for i := range n {
-			e := Example{Index: s.First + i*s.Count/n, pixels: make([]byte, m.ImageBytes())}
-			e.Class = set.Test.Example(e.Index, e.pixels)
+			e := Example{Index: s.First + i*s.Count/n}
+			e.Class = photosOf(set.Test, m).Photo(e.Index, &e.photo)
 			examples = append(examples, e)
 		}
 	}
@@ -73,7 +73,7 @@ func (t *Trained) Samples(pool *kernels.Pool, examples []Example) ([]Sample, err
 		var inputs []*Image
 		for _, e := range some {
 			input := &Image{Path: fmt.Sprint("test example ", e.Index), Input: make([]float32, preparation.Len())}
-			preparation.Image(e.pixels, input.Input)
+			preparation.Photo(e.photo, input.Input)
 			inputs = append(inputs, input)
 		}
 		for i, answers := range t.Predict(pool, inputs, 1) {
@@ -86,11 +86,11 @@ func (t *Trained) Samples(pool *kernels.Pool, examples []Example) ([]Sample, err
 
 // imageOf draws three channels in colour, and otherwise the first one in grey.
 func (t *Trained) imageOf(e Example) image.Image {
-	d := t.Recipe.Data
+	d := e.photo
 	side := max(d.Height, d.Width, sampleSide)
 	h, w := max(1, d.Height*sampleSide/side), max(1, d.Width*sampleSide/side)
 	var values []float32
-	for _, v := range data.Resize(e.pixels, d.Channels, d.Height, d.Width, h, w) {
+	for _, v := range data.Resize(d.Pixels, t.Recipe.Data.Channels, d.Height, d.Width, h, w) {
 		values = append(values, float32(v))
 	}
 	return picture.Map(values, h, w, 0, 255)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 
 	"convoy/data"
 	"convoy/digest"
@@ -105,10 +106,30 @@ func (s shardSource) Get(_ context.Context, sha digest.Sum) ([]byte, error) { re
 
 func (s shardSource) Trouble(err error) { s.fail(err) }
 
-// Accepts returns an error if the network cannot classify a data set's examples.
+// photosOf returns a split of the set m, with images that say their size.
+func photosOf(s data.Split, m data.Manifest) data.Photos {
+	if photos, ok := s.(data.Photos); ok {
+		return photos
+	}
+	return oneSize{s, m}
+}
+
+type oneSize struct {
+	data.Split
+	m data.Manifest
+}
+
+func (s oneSize) Photo(i int, p *data.Photo) (label int) {
+	n := s.m.ImageBytes()
+	*p = data.Photo{Pixels: slices.Grow(p.Pixels[:0], n)[:n], Height: s.m.Height, Width: s.m.Width}
+	return s.Example(i, p.Pixels)
+}
+
+// Accepts returns an error if the network cannot classify a data set's examples. With input.fit
+// they may have any size.
 func (t *Trained) Accepts(m data.Manifest) error {
 	d := t.Recipe.Data
-	if m.Channels != d.Channels || m.Height != d.Height || m.Width != d.Width {
+	if m.Channels != d.Channels || t.Recipe.Input.Fit == "" && (m.Height != d.Height || m.Width != d.Width) {
 		return fmt.Errorf("data set %s has images of %d×%d×%d, the network was trained on %d×%d×%d: name a set of the same shape",
 			m.Name, m.Channels, m.Height, m.Width, d.Channels, d.Height, d.Width)
 	}
@@ -143,22 +164,28 @@ func (t *Trained) SetData(set *data.Set) error {
 	return nil
 }
 
-// preparation returns the recipe's preparation of examples and images. If it uses the
-// mean and deviation of the training data, the manifest must be available.
-func (t *Trained) preparation() (*data.Preparation, error) {
+// Input returns how images become the network's input, and as much of the manifest of its data as
+// that needs. If it uses the mean and deviation of the training data, the manifest must be available.
+func (t *Trained) Input() (job.Input, data.Manifest, error) {
 	in, err := models.InputOf(t.Recipe)
-	if err != nil {
-		return nil, err
+	if t.manifest != nil {
+		return in, *t.manifest, err
 	}
 	d := t.Recipe.Data
-	m := data.Manifest{
+	if err == nil && in.Normalize == job.NormalizeSet {
+		err = fmt.Errorf("%s takes inputs normalised by the mean and deviation of data set %s, which is not in a run's folder around it: name it with --data", t.File, d.Name)
+	}
+	return in, data.Manifest{
 		Name: d.Name, Train: d.Train, Channels: d.Channels, Height: d.Height, Width: d.Width,
 		PixelSums: make([]data.PixelSums, d.Channels),
-	}
-	if t.manifest != nil {
-		m = *t.manifest
-	} else if in.Normalize == job.NormalizeSet {
-		return nil, fmt.Errorf("%s takes inputs normalised by the mean and deviation of data set %s, which is not in a run's folder around it: name it with --data", t.File, d.Name)
+	}, err
+}
+
+// preparation returns the recipe's preparation of examples and images.
+func (t *Trained) preparation() (*data.Preparation, error) {
+	in, m, err := t.Input()
+	if err != nil {
+		return nil, err
 	}
 	return data.NewPreparation(m, in, t.Recipe.Augment, t.Recipe.Seed)
 }

@@ -256,6 +256,9 @@ func (p preprocessor) describe(c *Config) {
 	case p.Size.Shortest > 0 && p.Crops && square: // rounded down, so that crop ÷ share rounds down to side
 		c.fit(crop, crop, job.FitCrop, float64(crop*1e5/side)/1e5, filter)
 	}
+	if slices.Contains(c.Input, "input.fit="+job.FitCrop) {
+		c.Input = append(c.Input, "input.crop_rounding="+job.RoundDown)
+	}
 	white := 255.0 // what the preprocessor makes of it, before it normalises
 	if p.Rescales {
 		white *= p.Factor

@@ -1,0 +1,74 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"image/color"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"convoy/data"
+	"convoy/digest"
+	"convoy/internal/test/datafiles"
+)
+
+// TestPhotoIsTheExample: a test photo's file gives the very input that the evaluation and the
+// page's samples see.
+func TestPhotoIsTheExample(t *testing.T) {
+	names := []string{"a/wide.jpg", "a/zebra.png", "b/small.jpg", "b/tall.png"}
+	files := map[string][]byte{}
+	for i, size := range [][2]int{{90, 61}, {300, 40}, {20, 17}, {45, 70}} {
+		file, err := os.ReadFile(save(t, filepath.Base(names[i]), size[0], size[1], func(x, y int) color.Color {
+			return color.NRGBA{byte(x * x), byte(3 * y), byte(x * y), byte(255 - i%2*y)}
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		files["train/"+names[i]], files["test/"+names[i]] = file, file
+	}
+	dir := datafiles.Write(t, files)
+	set, err := data.OpenWith(t.Context(), "photos", dir, data.Options{FitHeight: 28, FitWidth: 28, KeepAspect: true, Background: "black"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	shards := set.Manifest.Shards
+	examples, err := ChooseExamples(t.Context(), set.Manifest, func(_ context.Context, sha digest.Sum) ([]byte, error) {
+		return set.Shard(shards[slices.IndexFunc(shards, func(s data.Shard) bool { return s.Digest() == sha })])
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, overrides := range [][]string{nil, {"input.fit=crop", "input.crop_pct=0.9", "input.filter=bicubic"}, {"input.fit=pad", "input.order=bgr"}} {
+		t.Run(fmt.Sprint(overrides), func(t *testing.T) {
+			tr := mustOpen(t, write(t, "lenet-relu", set.Manifest, overrides...))
+			want, size := batchOf(t, tr, set, len(names)).Images, tr.Net.Input().Len()
+			samples, err := tr.Samples(pool(t, 1), examples)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i, name := range names {
+				p, err := tr.Image(filepath.Join(dir, "test", name), ImageOptions{})
+				if err != nil || !slices.Equal(p.Input, want[i*size:][:size]) || !slices.Equal(p.Input, samples[i].Input.Input) {
+					t.Errorf("%s is not the example: %v", name, err)
+				}
+			}
+		})
+	}
+}
+
+func TestFitTakesSetsOfOtherSizes(t *testing.T) {
+	set, m := colourful(t), colourful(t).Manifest
+	var sums [2]float64
+	for i := range sums {
+		e, err := mustOpen(t, write(t, "lenet-relu", m, "input.resize=28", "input.fit=crop")).Evaluate(t.Context(), pool(t, 1), set, set.Test, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sums[i], m.Height = e.LossSum, 40
+	}
+	if sums[0] != sums[1] {
+		t.Errorf("loss %v for a network of the set's size, %v for one of another", sums[0], sums[1])
+	}
+}
