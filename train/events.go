@@ -26,7 +26,7 @@ type Started struct {
 	Status *api.JobStatus
 }
 
-// Step has the job's step, epoch, loss and last test results. It comes when they have changed,
+// Step has the job's step, epoch, loss and last evaluations. It comes when they have changed,
 // but not for every step of a fast job.
 type Step struct{ Status *api.JobStatus }
 
@@ -37,7 +37,7 @@ type SweepStarted struct {
 	Record           *api.SweepRecord
 }
 
-// TrialEvaluated says that a trial has new test results, or a reason why it has none.
+// TrialEvaluated says that a trial has new figures, or a reason why it has none.
 type TrialEvaluated struct {
 	Number int // from 1
 	Trial  *api.Trial

@@ -24,17 +24,23 @@ type Result struct {
 type (
 	// Summary is what result.json in the run's folder holds. Its main fields are Digest, which is
 	// the same for every run of the job, TestAccuracy (0 to 1), TestLoss, TrainLoss, Epochs, Steps,
-	// ModelFile, Best, History and Advice, which is empty unless the network did not learn.
+	// ModelFile, Best, History, Cautions and Advice, which is empty unless the network did not learn.
+	// The test figures are those of the last state, which is in ModelFile. ValidationAccuracy and
+	// ValidationLoss are nil without validation examples.
 	Summary = runs.Result
 	// Epoch is an element of a Summary's History. It has Epoch (from 1), LearningRate, TrainLoss,
-	// TrainAccuracy, TestLoss, TestAccuracy, TestTop5 and Seconds.
+	// TrainAccuracy, Seconds, and pointers to the figures of its evaluation: ValidationLoss,
+	// ValidationAccuracy and ValidationTop5, or TestLoss, TestAccuracy and TestTop5. With validation
+	// examples, only the last epoch has test figures.
 	Epoch = runs.EpochJSON
-	// Best is a Summary's best epoch. It has Epoch, Step, TestAccuracy, TestLoss, and the File and
+	// Best is a Summary's best epoch. It has Epoch, Step, the same figures as an Epoch, and the File and
 	// SHA256 of its checkpoint.
 	Best = runs.BestJSON
-	// Data describes a data set. It has the name in Data, and Classes, TrainExamples, TestExamples
-	// and TestSource.
+	// Data describes a data set. It has the name in Data, and Classes, TrainExamples,
+	// ValidationExamples, TestExamples and TestSource.
 	Data = runs.DataJSON
+	// Caution says why a Summary may mislead. It has a Kind for programs and a Text for people.
+	Caution = runs.Caution
 )
 
 // result returns the result of a finished job whose files go to dir. speed is in images a
@@ -59,6 +65,7 @@ func (r *run) result(c localCluster, dir string, s *api.JobStatus, speed float64
 	if s.GetHasTestTop5() {
 		res.TestTop5 = &s.TestTop5
 	}
+	res.Complete(s.GetSweep())
 	res.Advice = h.Advice(againCommand(dir))
 	return &Result{Summary: res, Dir: dir}, nil
 }
@@ -81,6 +88,7 @@ func (r *run) storedResult() (*Result, error) {
 	if res.Classes == 0 { // of an earlier release
 		res.DataJSON = runs.DataOf(res.Recipe)
 	}
+	res.Complete("")
 	if err := r.unedited(res.Recipe); err != nil {
 		return nil, err
 	}

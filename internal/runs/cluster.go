@@ -58,7 +58,7 @@ func (j *clusterJob) Model(ctx context.Context, best bool) (string, error) {
 	s, err := fetch(ctx, j.ID(), path)
 	if err == nil {
 		step, _ := s.Checkpoint(best)
-		j.finder.Note(fmt.Sprintf("the weights are those of job %s at step %d of %d", s.Job, step, s.Steps))
+		j.finder.Note(fmt.Sprintf("the weights are those of job %s at step %d of %d", s.Job, step, s.ModelStep()))
 	}
 	return path, err
 }

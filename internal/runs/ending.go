@@ -55,7 +55,7 @@ func AwaitPause(ctx context.Context, cl *client.Client, job string) (*api.JobSta
 }
 
 // WatchTrials follows a sweep from its record last until it ends, and returns its last record. It
-// calls evaluated for a trial with new test results or a new reason, and ended, which may be nil,
+// calls evaluated for a trial with new figures or a new reason, and ended, which may be nil,
 // for one that has got its outcome. Trials count from 1.
 func WatchTrials(ctx context.Context, from Source, last *api.SweepRecord, evaluated, ended func(number int, t *api.Trial)) (*api.SweepRecord, error) {
 	err := from.WatchSweep(ctx, last.GetSweep(), func(r *api.SweepRecord) error {

@@ -16,14 +16,15 @@ import (
 
 // EpochJSON is an epoch as -o json prints it.
 type EpochJSON struct {
-	Epoch         int      `json:"epoch"` // 1-based
-	LearningRate  float32  `json:"lr"`    // of the last training step
-	TrainLoss     float64  `json:"train_loss"`
-	TrainAccuracy float64  `json:"train_accuracy"` // 0 to 1
-	TestLoss      float64  `json:"test_loss"`
-	TestAccuracy  float64  `json:"test_accuracy"` // 0 to 1
-	TestTop5      *float64 `json:"test_top5"`     // 0 to 1; null with 5 classes or fewer
-	Seconds       float64  `json:"seconds"`
+	Epoch         int     `json:"epoch"` // 1-based
+	LearningRate  float32 `json:"lr"`    // of the last training step
+	TrainLoss     float64 `json:"train_loss"`
+	TrainAccuracy float64 `json:"train_accuracy"` // 0 to 1
+	ValidationJSON
+	TestLoss     *float64 `json:"test_loss"`     // see Test
+	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1
+	TestTop5     *float64 `json:"test_top5"`     // 0 to 1; null with 5 classes or fewer
+	Seconds      float64  `json:"seconds"`
 }
 
 // History is the outcome of a job's epochs.
@@ -45,15 +46,13 @@ func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h His
 func (h History) Advice(again string) string { return advice.Of(h.epochs, h.recipe, again) }
 
 func (h History) JSON() []EpochJSON {
-	list := make([]EpochJSON, len(h.epochs))
+	list, withTop5 := make([]EpochJSON, len(h.epochs)), h.recipe.Data.Classes > 5
 	for i, e := range h.epochs {
 		list[i] = EpochJSON{
 			Epoch: e.Epoch, LearningRate: e.LearningRate, TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy,
-			TestLoss: e.TestLoss, TestAccuracy: e.TestAccuracy, Seconds: e.Took.Round(time.Millisecond).Seconds(),
+			ValidationJSON: validationOf(e.Validation, withTop5), Seconds: e.Took.Round(time.Millisecond).Seconds(),
 		}
-		if h.recipe.Data.Classes > 5 {
-			list[i].TestTop5 = &h.epochs[i].TestTop5
-		}
+		list[i].TestLoss, list[i].TestAccuracy, list[i].TestTop5 = fieldsOf(e.Test, withTop5)
 	}
 	return list
 }
@@ -61,7 +60,7 @@ func (h History) JSON() []EpochJSON {
 // Best returns the first of a job's best epochs by a metric, or nil if there is no epoch.
 func Best(s *api.JobStatus, epochs []EpochJSON, metric string) (best *api.Evaluated) {
 	for _, e := range epochs {
-		if now := (&api.Evaluated{Epoch: uint32(e.Epoch), TestLoss: e.TestLoss, TestAccuracy: e.TestAccuracy}); ledger.Beats(now, best, metric, 0) {
+		if now := api.NewEvaluated(0, uint32(e.Epoch), e.Validation(), e.Test()); ledger.Beats(now, best, metric, 0) {
 			best = now
 		}
 	}

@@ -3,6 +3,7 @@ package runs
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"path/filepath"
 
 	"convoy/api"
@@ -14,12 +15,13 @@ import (
 
 // BestJSON describes the best checkpoint.
 type BestJSON struct {
-	Epoch        uint32  `json:"epoch"`
-	Step         uint64  `json:"step"`
-	TestAccuracy float64 `json:"test_accuracy"` // 0 to 1
-	TestLoss     float64 `json:"test_loss"`
-	SHA256       string  `json:"checkpoint_sha256,omitempty"`
-	File         string  `json:"model_file,omitempty"` // in the folder of a run
+	Epoch uint32 `json:"epoch"`
+	Step  uint64 `json:"step"`
+	ValidationJSON
+	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1; null if validation chose an epoch before the last
+	TestLoss     *float64 `json:"test_loss"`
+	SHA256       string   `json:"checkpoint_sha256,omitempty"`
+	File         string   `json:"model_file,omitempty"` // in the folder of a run
 }
 
 // BestOf returns nil for a job without a best checkpoint.
@@ -28,14 +30,25 @@ func BestOf(s *api.JobStatus) *BestJSON {
 	if b == nil {
 		return nil
 	}
-	return &BestJSON{Epoch: b.Epoch, Step: b.Step, TestAccuracy: b.TestAccuracy, TestLoss: b.TestLoss, SHA256: s.GetBestSha256()}
+	j := &BestJSON{Epoch: b.Epoch, Step: b.Step, ValidationJSON: validationOf(b.Validation, s.HasValidationTop5), SHA256: s.BestSha256}
+	j.TestLoss, j.TestAccuracy, _ = fieldsOf(s.BestTest(), false)
+	return j
+}
+
+// evaluated is the reverse of BestOf.
+func (b *BestJSON) evaluated() *api.Evaluated {
+	if b == nil {
+		return nil
+	}
+	return api.NewEvaluated(b.Step, b.Epoch, b.Validation(), scoresOf(b.TestLoss, b.TestAccuracy, nil))
 }
 
 func (b *BestJSON) String() string {
 	if b == nil {
 		return ""
 	}
-	return fmt.Sprintf("epoch %d, test accuracy %s, test loss %s", b.Epoch, text.Percent(b.TestAccuracy), text.Loss(b.TestLoss))
+	split, by := api.SplitOf(b.Validation()), b.evaluated().Deciding()
+	return fmt.Sprintf("epoch %d, %s accuracy %s, %s loss %s", b.Epoch, split, text.Percent(by.Accuracy), split, text.Loss(by.Loss))
 }
 
 // Result is what `train -o json` prints.
@@ -50,8 +63,9 @@ type Result struct {
 	Epochs          uint32            `json:"epochs"`
 	Steps           uint64            `json:"steps" common:"training_steps"` // of training
 	ImagesPerSecond float64           `json:"images_per_second"`
-	TrainLoss       float64           `json:"train_loss"`    // of the last step
-	TestAccuracy    float64           `json:"test_accuracy"` // 0 to 1
+	TrainLoss       float64           `json:"train_loss"` // of the last step
+	ValidationJSON                    // of the last state
+	TestAccuracy    float64           `json:"test_accuracy"` // of the last state, 0 to 1
 	TestLoss        float64           `json:"test_loss"`
 	TestTop5        *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
 	Digest          string            `json:"digest"`    // of the last state
@@ -60,7 +74,27 @@ type Result struct {
 	StoppedEarly    bool              `json:"stopped_early,omitempty"`
 	Reason          string            `json:"reason,omitempty"` // as in a job's status
 	Advice          string            `json:"advice,omitempty"` // if the network did not learn
+	Cautions        []Caution         `json:"cautions"`
 	History         []EpochJSON       `json:"history"`
+}
+
+// Complete derives what follows from the history and the other fields. sweep is the ID of the
+// run's sweep, or "". The test figures become NaN for a trial that its sweep stopped before the test.
+func (res *Result) Complete(sweep string) {
+	s := &api.JobStatus{
+		Phase: api.Phase_PHASE_FINISHED, Sweep: sweep, Epoch: res.Epochs, HasTest: true,
+		Best: res.Best.evaluated(), StoppedEarly: res.StoppedEarly,
+	}
+	if n := len(res.History); n > 0 {
+		last := res.History[n-1]
+		res.ValidationJSON, s.Validation = last.ValidationJSON, last.Validation()
+		if last.Test() == nil {
+			res.TestAccuracy, res.TestLoss = math.NaN(), math.NaN()
+		}
+	}
+	if len(res.Cautions) == 0 {
+		res.Cautions = CautionsOf(s)
+	}
 }
 
 // Locate sets the paths of the models in a run's folder.
@@ -73,11 +107,12 @@ func (res *Result) Locate(dir string) {
 
 // DataJSON describes the data that a job is trained and tested on.
 type DataJSON struct {
-	Data          string `json:"data"`
-	Classes       int    `json:"classes"`
-	TrainExamples int    `json:"train_examples"`
-	TestExamples  int    `json:"test_examples"`
-	TestSource    string `json:"test_source,omitempty"` // where the test examples come from
+	Data               string `json:"data"`
+	Classes            int    `json:"classes"`
+	TrainExamples      int    `json:"train_examples"`
+	ValidationExamples int    `json:"validation_examples,omitempty"`
+	TestExamples       int    `json:"test_examples"`
+	TestSource         string `json:"test_source,omitempty"` // where the test examples come from
 }
 
 // AboutSet describes an open data set.
@@ -90,7 +125,7 @@ func AboutSet(set *data.Set) DataJSON {
 
 // AboutRecipe describes the data of a recipe.
 func AboutRecipe(d job.Data) DataJSON {
-	return DataJSON{Data: d.Name, Classes: d.Classes, TrainExamples: d.Train, TestExamples: d.Test}
+	return DataJSON{Data: d.Name, Classes: d.Classes, TrainExamples: d.Train, ValidationExamples: d.Val, TestExamples: d.Test}
 }
 
 // DataOf describes the data of a canonical recipe, which may be another release's.
@@ -106,7 +141,8 @@ func (d DataJSON) String() string {
 	if d.Data == "" {
 		return ""
 	}
-	text := fmt.Sprintf("%s: %d classes, %d training and %d test examples", d.Data, d.Classes, d.TrainExamples, d.TestExamples)
+	validation := text.If(d.ValidationExamples > 0, fmt.Sprintf(", %d validation", d.ValidationExamples))
+	text := fmt.Sprintf("%s: %d classes, %d training%s and %d test examples", d.Data, d.Classes, d.TrainExamples, validation, d.TestExamples)
 	if d.TestSource != "" {
 		text += " (" + d.TestSource + ")"
 	}

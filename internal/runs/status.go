@@ -100,9 +100,9 @@ func (o *reading) fill(r *folder) error {
 	s.SubmittedUnixNanos = cmp.Or(modified(filepath.Join(r.home, rundir.Plan)), s.StartedUnixNanos, o.stamp.files[0])
 	if n := len(o.epochs); n > 0 {
 		last := o.epochs[n-1]
-		s.HasTest, s.TestAccuracy, s.TestLoss = true, last.TestAccuracy, last.TestLoss
-		if last.TestTop5 != nil {
-			s.HasTestTop5, s.TestTop5 = true, *last.TestTop5
+		s.Validation, s.HasValidationTop5, s.HasTestTop5 = last.Validation(), last.ValidationTop5 != nil, last.TestTop5 != nil
+		if test := last.Test(); test != nil {
+			s.HasTest, s.TestAccuracy, s.TestLoss, s.TestTop5 = true, test.Accuracy, test.Loss, test.Top5
 		}
 	}
 	if s.Best == nil && s.JobFile != "" && file.BestBy() != "" {
@@ -157,10 +157,13 @@ func (o *reading) readResult(dir string) error {
 	s.Phase, s.Reason, s.StoppedEarly = api.Phase_PHASE_FINISHED, res.Reason, res.StoppedEarly
 	s.Epoch, s.TrainingSteps, s.TrainingStepsTotal = res.Epochs, res.Steps, res.Steps
 	s.Step = uint64(max(0, int(res.Epochs)-seq.Before) * seq.PerEpoch())
+	if n := len(o.epochs); seq.Val > 0 && n > 0 && o.epochs[n-1].Test() != nil {
+		s.Step++
+	}
 	s.Steps, s.Digest, s.DigestStep = s.Step, res.Digest, s.Step
 	s.HasTrainLoss, s.TrainLoss, s.ImagesPerSecond, s.WorkersUsed = true, res.TrainLoss, res.ImagesPerSecond, res.WorkersUsed
 	if b := res.Best; b != nil {
-		s.Best, s.BestSha256 = &api.Evaluated{Step: b.Step, Epoch: b.Epoch, TestLoss: b.TestLoss, TestAccuracy: b.TestAccuracy}, b.SHA256
+		s.Best, s.BestSha256 = b.evaluated(), b.SHA256
 	}
 	s.EndedUnixNanos = cmp.Or(s.EndedUnixNanos, modified(filepath.Join(dir, rundir.Result)))
 	s.StartedUnixNanos = cmp.Or(s.StartedUnixNanos, s.EndedUnixNanos-int64(Seconds(o.epochs)*1e9))
@@ -180,7 +183,7 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 	if r.plan != nil && len(r.checkpoints()) == 0 {
 		// The plan has enough of the recipe to count steps, but not to show it.
 		d := r.plan.Trials[r.number-1].Data
-		canonical = file.Recipe(job.Data{Train: d.TrainExamples, Test: d.TestExamples, Classes: d.Classes}).Canonical()
+		canonical = file.Recipe(job.Data{Train: d.TrainExamples, Val: d.ValidationExamples, Test: d.TestExamples, Classes: d.Classes}).Canonical()
 	} else if canonical, err = r.Recipe(); err != nil {
 		return err
 	} else if len(canonical) == 0 {
@@ -205,8 +208,13 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 			}
 		}
 	})
-	o.epochs, s.TrainingSteps = h.JSON(), uint64(h.recipe.Sequence().TrainingBefore(int(s.Step)))
-	if s.Phase == api.Phase_PHASE_RUNNING && r.rung(s) > 0 && s.Step == uint64(r.rung(s)*h.recipe.Sequence().PerEpoch()) && s.Step < s.Steps {
+	seq := h.recipe.Sequence()
+	if n := len(recent); n > 0 && recent[n-1].Final { // it may have stopped early
+		seq.Stop = int(recent[n-1].Step)
+		s.Steps, s.TrainingStepsTotal = s.Step, uint64(seq.TrainingBefore(seq.Len()))
+	}
+	o.epochs, s.TrainingSteps = h.JSON(), uint64(seq.TrainingBefore(int(s.Step)))
+	if rung := r.rung(o.epochs); s.Phase == api.Phase_PHASE_RUNNING && rung > 0 && s.Step == uint64(rung*seq.PerEpoch()) && s.Step < s.Steps {
 		s.Phase, s.Reason = api.Phase_PHASE_QUEUED, "waiting for the other trials of its sweep"
 	}
 	if s.Phase != api.Phase_PHASE_RUNNING {

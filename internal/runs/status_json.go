@@ -14,43 +14,45 @@ type StatusJSON struct {
 	Name  string `json:"name"`
 	Model string `json:"model,omitempty"`
 	DataJSON
-	Phase              string            `json:"phase"` // queued, running, pausing, paused, finished, failed, cancelled, suspect
-	Reason             string            `json:"reason,omitempty"`
-	Recipe             json.RawMessage   `json:"recipe,omitempty"`
-	RecipeHash         string            `json:"recipe_hash"`
-	Step               uint64            `json:"step"`  // done, evaluations included
-	Steps              uint64            `json:"steps"` // of the whole job
-	Committed          uint64            `json:"committed"`
-	TrainingSteps      uint64            `json:"training_steps"`
-	TrainingStepsTotal uint64            `json:"training_steps_total"`
-	Epoch              uint32            `json:"epoch"` // 1-based
-	Epochs             uint32            `json:"epochs"`
-	TrainLoss          *float64          `json:"train_loss"`
-	TestAccuracy       *float64          `json:"test_accuracy"` // 0 to 1
-	TestLoss           *float64          `json:"test_loss"`
-	TestTop5           *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
-	ImagesPerSecond    float64           `json:"images_per_second"`
-	Digest             string            `json:"digest,omitempty"`
-	DigestStep         uint64            `json:"digest_step"`
-	Workers            uint32            `json:"workers" common:"worker_count"`
-	WorkersUsed        map[string]uint64 `json:"workers_used"`      // accepted partials
-	Sums               string            `json:"sums,omitempty"`    // who adds the gradients
-	Scaling            string            `json:"scaling,omitempty"` // what more workers gain
-	Timing             *timingJSON       `json:"timing,omitempty"`
-	Submitted          string            `json:"submitted,omitempty"`
-	Started            string            `json:"started,omitempty"`
-	Ended              string            `json:"ended,omitempty"`
-	CheckpointSHA256   string            `json:"checkpoint_sha256,omitempty"`
-	CheckpointStep     uint64            `json:"checkpoint_step"`
-	Best               *BestJSON         `json:"best,omitempty"`
-	StoppedEarly       bool              `json:"stopped_early,omitempty"`
-	Owner              string            `json:"owner,omitempty"`
-	Priority           int32             `json:"priority"`
-	Sweep              string            `json:"sweep,omitempty"`
-	Tags               []string          `json:"tags"`
-	Notes              string            `json:"notes,omitempty"`
-	JobFile            string            `json:"job_file"`
-	Advice             string            `json:"advice,omitempty"` // if the network did not learn
+	Phase              string          `json:"phase"` // queued, running, pausing, paused, finished, failed, cancelled, suspect
+	Reason             string          `json:"reason,omitempty"`
+	Recipe             json.RawMessage `json:"recipe,omitempty"`
+	RecipeHash         string          `json:"recipe_hash"`
+	Step               uint64          `json:"step"`  // done, evaluations included
+	Steps              uint64          `json:"steps"` // of the whole job
+	Committed          uint64          `json:"committed"`
+	TrainingSteps      uint64          `json:"training_steps"`
+	TrainingStepsTotal uint64          `json:"training_steps_total"`
+	Epoch              uint32          `json:"epoch"` // 1-based
+	Epochs             uint32          `json:"epochs"`
+	TrainLoss          *float64        `json:"train_loss"`
+	ValidationJSON
+	TestAccuracy     *float64          `json:"test_accuracy"` // 0 to 1
+	TestLoss         *float64          `json:"test_loss"`
+	TestTop5         *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
+	ImagesPerSecond  float64           `json:"images_per_second"`
+	Digest           string            `json:"digest,omitempty"`
+	DigestStep       uint64            `json:"digest_step"`
+	Workers          uint32            `json:"workers" common:"worker_count"`
+	WorkersUsed      map[string]uint64 `json:"workers_used"`      // accepted partials
+	Sums             string            `json:"sums,omitempty"`    // who adds the gradients
+	Scaling          string            `json:"scaling,omitempty"` // what more workers gain
+	Timing           *timingJSON       `json:"timing,omitempty"`
+	Submitted        string            `json:"submitted,omitempty"`
+	Started          string            `json:"started,omitempty"`
+	Ended            string            `json:"ended,omitempty"`
+	CheckpointSHA256 string            `json:"checkpoint_sha256,omitempty"`
+	CheckpointStep   uint64            `json:"checkpoint_step"`
+	Best             *BestJSON         `json:"best,omitempty"`
+	StoppedEarly     bool              `json:"stopped_early,omitempty"`
+	Owner            string            `json:"owner,omitempty"`
+	Priority         int32             `json:"priority"`
+	Sweep            string            `json:"sweep,omitempty"`
+	Tags             []string          `json:"tags"`
+	Notes            string            `json:"notes,omitempty"`
+	JobFile          string            `json:"job_file"`
+	Advice           string            `json:"advice,omitempty"` // if the network did not learn
+	Cautions         []Caution         `json:"cautions"`
 }
 
 // StatusOf converts a job's status.
@@ -68,6 +70,7 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
 		Best: BestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
 		Owner: s.GetOwner(), Priority: s.GetPriority(), Sweep: s.GetSweep(), Tags: s.GetTags(), Notes: s.GetNotes(),
+		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5()), Cautions: CautionsOf(s),
 	}
 	var recipe struct{ Model string }
 	if json.Unmarshal([]byte(s.GetRecipe()), &recipe) == nil {
@@ -76,12 +79,7 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 	if s.GetHasTrainLoss() {
 		j.TrainLoss = &s.TrainLoss
 	}
-	if s.GetHasTest() {
-		j.TestAccuracy, j.TestLoss = &s.TestAccuracy, &s.TestLoss
-	}
-	if s.GetHasTestTop5() {
-		j.TestTop5 = &s.TestTop5
-	}
+	j.TestLoss, j.TestAccuracy, j.TestTop5 = fieldsOf(s.Test(), s.GetHasTestTop5())
 	return j
 }
 

@@ -110,6 +110,9 @@ func (f *Folders) Sweep(ctx context.Context, id string) (*api.SweepRecord, error
 	}
 	for i, t := range trials {
 		r.Trials = append(r.Trials, &api.Trial{Job: t.dir, Values: plan.Trials[i].Values})
+		if plan.Trials[i].Data.ValidationExamples > 0 {
+			r.Trials[i].Validation = &api.Scores{}
+		}
 	}
 	err := readTable(r)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -142,7 +145,7 @@ func readTable(r *api.SweepRecord) error {
 	for i, row := range table.Trials {
 		t := r.Trials[i]
 		t.Outcome = api.Outcome(api.Outcome_value["OUTCOME_"+strings.ToUpper(row.Outcome)])
-		t.Epochs, t.Reason = row.Epochs, row.Reason
+		t.Epochs, t.Reason, t.Validation = row.Epochs, row.Reason, cmp.Or(row.Validation(), t.Validation)
 		if row.TestAccuracy != nil && row.TestLoss != nil {
 			t.TestAccuracy, t.TestLoss = *row.TestAccuracy, *row.TestLoss
 		}
@@ -160,9 +163,9 @@ func (r *folder) fillTrial(t *api.Trial) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", platform.Quote(r.dir), err)
 	}
-	s, epoch := now.status, r.rung(now.status)
+	s, epoch := now.status, r.rung(now.epochs)
 	switch atRung := epoch > 0 && epoch == int(s.Epoch) && s.Step < s.Steps; {
-	case s.Phase == api.Phase_PHASE_FINISHED && atRung:
+	case s.Phase == api.Phase_PHASE_FINISHED && (atRung || s.Validation != nil && !s.HasTest):
 		t.Outcome = api.Outcome_OUTCOME_STOPPED
 	case s.Phase == api.Phase_PHASE_FINISHED:
 		t.Outcome, epoch = api.Outcome_OUTCOME_FINISHED, int(s.Epoch)
@@ -174,18 +177,19 @@ func (r *folder) fillTrial(t *api.Trial) error {
 		t.Outcome = api.Outcome_OUTCOME_WAITING
 	}
 	if i := slices.IndexFunc(now.epochs, func(e EpochJSON) bool { return e.Epoch == epoch }); i >= 0 {
-		t.Epochs, t.TestAccuracy, t.TestLoss = uint32(epoch), now.epochs[i].TestAccuracy, now.epochs[i].TestLoss
+		e := now.epochs[i]
+		t.Epochs, t.Validation, t.TestAccuracy, t.TestLoss = uint32(epoch), e.Validation(), e.Test().GetAccuracy(), e.Test().GetLoss()
 	}
 	return nil
 }
 
 // rung returns the epoch of the last rung that a trial has reached, or 0.
-func (r *folder) rung(s *api.JobStatus) (epoch int) {
-	if r.plan == nil || s.Steps == 0 {
+func (r *folder) rung(done []EpochJSON) (epoch int) {
+	if r.plan == nil {
 		return 0
 	}
 	for _, rung := range r.plan.Rungs {
-		if uint64(rung.Epochs)*s.Steps <= s.Step*uint64(s.Epochs) {
+		if rung.Epochs <= len(done) {
 			epoch = rung.Epochs
 		}
 	}

@@ -10,27 +10,29 @@ import (
 
 // SweepJSON is a sweep with its table. When it has ended, nothing in it depends on speed.
 type SweepJSON struct {
-	Sweep  string      `json:"sweep"`
-	Name   string      `json:"name"`
-	Phase  string      `json:"phase"`
-	Metric string      `json:"metric"`
-	Keys   []string    `json:"keys"`
-	Rungs  []*api.Rung `json:"rungs"`
-	Winner *TrialJSON  `json:"winner"`
-	Trials []TrialJSON `json:"trials,omitempty"`
+	Sweep    string      `json:"sweep"`
+	Name     string      `json:"name"`
+	Phase    string      `json:"phase"`
+	Metric   string      `json:"metric"`
+	Keys     []string    `json:"keys"`
+	Rungs    []*api.Rung `json:"rungs"`
+	Winner   *TrialJSON  `json:"winner"`
+	Cautions []Caution   `json:"cautions"`
+	Trials   []TrialJSON `json:"trials,omitempty"`
 }
 
 // TrialJSON is a row of a sweep's table.
 type TrialJSON struct {
-	Trial        int            `json:"trial"`
-	Job          string         `json:"job"`
-	Settings     map[string]any `json:"settings"`
-	Outcome      string         `json:"outcome"`
-	Epochs       uint32         `json:"epochs"`
-	TestAccuracy *float64       `json:"test_accuracy"` // 0 to 1; null with 0 epochs
-	TestLoss     *float64       `json:"test_loss"`
-	Digest       string         `json:"digest"`
-	Reason       string         `json:"reason,omitempty"`
+	Trial    int            `json:"trial"`
+	Job      string         `json:"job"`
+	Settings map[string]any `json:"settings"`
+	Outcome  string         `json:"outcome"`
+	Epochs   uint32         `json:"epochs"`
+	ValidationJSON
+	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1; null unless the trial was tested
+	TestLoss     *float64 `json:"test_loss"`
+	Digest       string   `json:"digest"`
+	Reason       string   `json:"reason,omitempty"`
 }
 
 // SweepOf converts a sweep's record.
@@ -38,7 +40,7 @@ func SweepOf(r *api.SweepRecord) SweepJSON {
 	plan := r.GetPlan()
 	s := SweepJSON{
 		Sweep: r.GetSweep(), Name: plan.GetName(), Phase: text.SweepPhase(r),
-		Metric: plan.GetMetric(), Keys: plan.GetKeys(), Rungs: plan.GetRungs(),
+		Metric: plan.GetMetric(), Keys: plan.GetKeys(), Rungs: plan.GetRungs(), Cautions: SweepCautions(r, nil),
 	}
 	for i, t := range r.GetTrials() {
 		trial := TrialOf(i+1, s.Keys, t)
@@ -56,6 +58,9 @@ func TrialOf(number int, keys []string, t *api.Trial) TrialJSON {
 		Epochs: t.GetEpochs(), Digest: hex.EncodeToString(t.GetDigest()), Reason: t.GetReason(),
 	}
 	if j.Epochs > 0 {
+		j.ValidationJSON = validationOf(t.Validation, false)
+	}
+	if t.Tested() {
 		j.TestAccuracy, j.TestLoss = &t.TestAccuracy, &t.TestLoss
 	}
 	return j

@@ -42,6 +42,21 @@ func Top5(s *api.JobStatus) string { return If(s.GetHasTestTop5(), Percent(s.Get
 
 func TestLoss(s *api.JobStatus) string { return If(s.GetHasTest(), Loss(s.GetTestLoss())) }
 
+// Validation returns the loss, accuracy and top-5 accuracy of the validation examples. They are
+// empty without such figures.
+func Validation(s *api.JobStatus) (loss, accuracy, top5 string) {
+	v := s.GetValidation()
+	if v == nil {
+		return "", "", ""
+	}
+	return Loss(v.Loss), Percent(v.Accuracy), If(s.HasValidationTop5, Percent(v.Top5))
+}
+
+func ValidationAccuracy(s *api.JobStatus) string {
+	_, accuracy, _ := Validation(s)
+	return accuracy
+}
+
 func Percent(share float64) string { return fmt.Sprintf("%.2f %%", 100*share) }
 
 func Rate(perSecond float64) string {

@@ -22,13 +22,13 @@ const (
 type history struct {
 	Epochs []epoch // the last ones
 
-	loss, testLoss, accuracy picture.Trace
-	mostAccurate, leastLoss  epoch
-	next                     uint64 // the first unread step
-	cut                      bool   // at maxRead
-	tally                    ledger.Tally
-	startUnixNanos           int64
-	seconds                  float64 // from the first step to the last
+	loss, evaluatedLoss, accuracy picture.Trace
+	mostAccurate, leastLoss       epoch
+	next                          uint64 // the first unread step
+	cut                           bool   // at maxRead
+	tally                         ledger.Tally
+	startUnixNanos                int64
+	seconds                       float64 // from the first step to the last
 }
 
 type epoch struct {
@@ -43,13 +43,15 @@ func (h *history) add(row *api.LedgerRow) {
 	h.seconds = max(h.seconds, float64(at-h.startUnixNanos)/1e9) // a new leader's clock may be behind
 	sum, ended := h.tally.Add(row)
 	steps := h.tally.TrainingSteps
-	if !ended {
+	if !row.Evaluation {
 		h.loss.Add(float64(steps), h.seconds, ledger.MeanLoss(row))
+	}
+	if !ended {
 		return
 	}
-	e := epoch{&api.Evaluated{Epoch: row.Epoch, TestLoss: sum.TestLoss, TestAccuracy: sum.TestAccuracy}, steps, h.seconds, sum.TrainLoss}
-	h.testLoss.Add(float64(steps), h.seconds, e.TestLoss)
-	h.accuracy.Add(float64(steps), h.seconds, 100*e.TestAccuracy)
+	e := epoch{api.NewEvaluated(row.Step+1, row.Epoch, sum.Validation, sum.Test), steps, h.seconds, sum.TrainLoss}
+	h.evaluatedLoss.Add(float64(steps), h.seconds, sum.Deciding().Loss)
+	h.accuracy.Add(float64(steps), h.seconds, 100*sum.Deciding().Accuracy)
 	if ledger.Beats(e.Evaluated, h.mostAccurate.Evaluated, job.MetricAccuracy, 0) {
 		h.mostAccurate = e
 	}

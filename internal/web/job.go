@@ -119,6 +119,22 @@ func runsOf(jobs ...*api.JobStatus) (runs []run) {
 
 func (r run) Paused() bool { return r.Phase == api.Phase_PHASE_PAUSED }
 
+// Validates reports whether the job has validation examples.
+func (r run) Validates() bool { return runs.DataOf([]byte(r.Recipe)).ValidationExamples > 0 }
+
+// Cautions says why the job's result may mislead.
+func (r run) Cautions() []runs.Caution { return runs.CautionsOf(r.shown()) }
+
+// shown returns the status with the best epoch that the page names, also for a job that keeps none.
+func (r run) shown() *api.JobStatus {
+	if r.Best != nil || r.History == nil || r.BestEpoch() == nil {
+		return r.JobStatus
+	}
+	s := proto.CloneOf(r.JobStatus)
+	s.Best = r.BestEpoch().Evaluated
+	return s
+}
+
 // Left estimates the time to the end, "" if the job takes no steps.
 func (r run) Left() string {
 	recipe, err := job.ParseRecipe([]byte(r.Recipe))

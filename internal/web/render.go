@@ -60,7 +60,7 @@ var templates = sync.OnceValue(func() *template.Template {
 		"phase": text.Phase, "loss": text.Loss, "trainLoss": text.TrainLoss, "testLoss": text.TestLoss, "accuracy": text.Accuracy,
 		"percent": text.Percent, "rate": text.Rate, "time": text.Local, "short": text.Short,
 		"outcome": text.Outcome, "sweepPhase": text.SweepPhase, "size": host.Bytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
-		"name": printable.Text,
+		"name": printable.Text, "validationAccuracy": text.ValidationAccuracy,
 
 		"ms": func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) },
 	}).ParseFS(files, "templates/*.html"))

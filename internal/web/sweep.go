@@ -3,23 +3,27 @@ package web
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/internal/runs"
 	"convoy/job"
 )
 
 type sweepView struct {
 	*visit
-	Sweep    *api.SweepRecord
-	Winner   *api.Trial
-	Ended    int          // trials
-	Trials   []*api.Trial // a page of them, the best first
-	Pager    pager
-	Activity activity
-	Curves   curves
+	Sweep     *api.SweepRecord
+	Winner    *api.Trial
+	Validates bool // a trial has validation examples
+	Cautions  []runs.Caution
+	Ended     int          // trials
+	Trials    []*api.Trial // a page of them, the best first
+	Pager     pager
+	Activity  activity
+	Curves    curves
 }
 
 func (v *visit) sweep() view { return v.sweepNamed(v.Query.Get("sweep")) }
@@ -42,10 +46,12 @@ func (v *visit) sweepNamed(id string) view {
 			s.Winner = t
 		}
 	}
-	sort, badness := "-accuracy", func(t *api.Trial) float64 { return -t.TestAccuracy }
+	s.Validates, s.Cautions = record.Split() != api.SplitOf(nil), runs.SweepCautions(record, nil)
+	sort, badness := "-%s_accuracy", func(t *api.Trial) float64 { return -t.Deciding().Accuracy }
 	if record.Plan.GetMetric() == job.MetricLoss {
-		sort, badness = "test_loss", (*api.Trial).GetTestLoss
+		sort, badness = "%s_loss", func(t *api.Trial) float64 { return t.Deciding().Loss }
 	}
+	sort = fmt.Sprintf(sort, api.SplitOf(record.Trials[0].Validation))
 	s.Trials = slices.SortedStableFunc(slices.Values(record.Trials), func(a, b *api.Trial) int {
 		return cmp.Or(cmp.Compare(min(b.Epochs, 1), min(a.Epochs, 1)), cmp.Compare(badness(a), badness(b)))
 	})[s.Pager.From:s.Pager.End]

@@ -72,8 +72,8 @@ func TestTables(t *testing.T) {
 	out.Reset()
 	five := 0.99
 	if err := follow.PrintHistory(&out, []runs.EpochJSON{
-		{Epoch: 1, LearningRate: 0.05, TrainLoss: 1.25, TrainAccuracy: 0.5, TestLoss: 1, TestAccuracy: 0.625, TestTop5: &five, Seconds: 2.25},
-		{Epoch: 2, LearningRate: 1e-6, TrainLoss: 0.25, TrainAccuracy: 0.875, TestLoss: 0.5, TestAccuracy: 0.75, TestTop5: nil, Seconds: 60},
+		{Epoch: 1, LearningRate: 0.05, TrainLoss: 1.25, TrainAccuracy: 0.5, TestLoss: new(1.0), TestAccuracy: new(0.625), TestTop5: &five, Seconds: 2.25},
+		{Epoch: 2, LearningRate: 1e-6, TrainLoss: 0.25, TrainAccuracy: 0.875, TestLoss: new(0.5), TestAccuracy: new(0.75), TestTop5: nil, Seconds: 60},
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -27,7 +27,7 @@ func TestTrainFromWeights(t *testing.T) {
 	}
 	first, _ := train("first")
 	tuned, shown := train("tuned", "--weights", at("first"))
-	if !strings.Contains(shown, "5 of 5 layers") || tuned.History[0].TestLoss >= first.History[0].TestLoss {
+	if !strings.Contains(shown, "5 of 5 layers") || *tuned.History[0].TestLoss >= *first.History[0].TestLoss {
 		t.Errorf("%+v after %+v\n%s", tuned.History, first.History, shown)
 	}
 	model, err := os.ReadFile(at("first", rundir.Model))

@@ -61,7 +61,7 @@ func TestContinue(t *testing.T) {
 	if start := continuedRecipe(t, four); start.Epochs != 2 || start.State != two.Digest || !strings.Contains(shown, "continues from epoch 2 of "+at("two")) {
 		t.Errorf("it began with %+v, want state %s\n%s", start, two.Digest, shown)
 	}
-	if four.History[0].Epoch != 3 || len(four.History) != 2 || four.Epochs != 4 || four.History[1].TestLoss != whole.History[3].TestLoss {
+	if four.History[0].Epoch != 3 || len(four.History) != 2 || four.Epochs != 4 || *four.History[1].TestLoss != *whole.History[3].TestLoss {
 		t.Errorf("epochs %+v, want the last two of %+v", four.History, whole.History[:4])
 	}
 	if contents(t, at("two")) != before {

@@ -3,6 +3,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,20 +26,26 @@ func Job(ctx context.Context, cl runs.Source, job string, p progress.Progress) (
 	return last, errors.Join(err, p.Close())
 }
 
-// PrintHistory prints a table of epochs.
+// PrintHistory prints a table of epochs, with the evaluations by which they are compared.
 func PrintHistory(w io.Writer, history []runs.EpochJSON) error {
 	heading := []string{"EPOCH", "LR", "TRAIN LOSS", "TRAIN ACCURACY", "TEST LOSS", "TOP-1", "TOP-5", "SECONDS"}
 	rows := [][]string{heading}
 	for _, e := range history {
-		five := ""
-		if e.TestTop5 != nil {
-			five = text.Percent(*e.TestTop5)
+		by := e.Deciding()
+		if e.Validation() != nil {
+			heading[4] = "VAL LOSS"
 		}
+		five := text.If(cmp.Or(e.ValidationTop5, e.TestTop5) != nil, text.Percent(by.Top5))
 		rows = append(rows, []string{
 			fmt.Sprint(e.Epoch), fmt.Sprintf("%.4g", e.LearningRate),
 			text.Loss(e.TrainLoss), text.Percent(e.TrainAccuracy),
-			text.Loss(e.TestLoss), text.Percent(e.TestAccuracy), five, fmt.Sprintf("%.1f", e.Seconds),
+			text.Loss(by.Loss), text.Percent(by.Accuracy), five, fmt.Sprintf("%.1f", e.Seconds),
 		})
 	}
 	return cli.Table(w, rows)
+}
+
+// OfLastState says which state a test figure describes. It is empty if the job reports no other one.
+func OfLastState(epoch uint32, best *runs.BestJSON, validated bool) string {
+	return text.If(validated || best != nil && best.Epoch != epoch, fmt.Sprintf(" (the last state, epoch %d)", epoch))
 }

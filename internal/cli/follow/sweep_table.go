@@ -15,9 +15,9 @@ import (
 	"convoy/internal/text/printable"
 )
 
-// PlanText says what a sweep does.
-func PlanText(plan *api.SweepPlan, trials int) string {
-	line := fmt.Sprintf("%d trials by test %s", trials, plan.GetMetric())
+// PlanText says what a sweep does. split names the examples that rank its trials.
+func PlanText(plan *api.SweepPlan, trials int, split string) string {
+	line := fmt.Sprintf("%d trials by %s %s", trials, split, plan.GetMetric())
 	for _, r := range plan.GetRungs() {
 		line += fmt.Sprintf(", the best %d after epoch %d", r.GetKeep(), r.GetEpochs())
 	}
@@ -67,10 +67,27 @@ func (t *TrialTable) Print(w io.Writer, below ...[]string) error {
 
 // TrialFigures returns a trial's test accuracy and loss, or empty texts.
 func TrialFigures(t *api.Trial) (accuracy, loss string) {
-	if t.GetEpochs() == 0 {
+	if !t.Tested() {
 		return "", ""
 	}
 	return text.Percent(t.GetTestAccuracy()), text.Loss(t.GetTestLoss())
+}
+
+// figureColumns returns the headings of a sweep's figures, and a function for a trial's cells.
+func figureColumns(r *api.SweepRecord) (headings []string, cells func(*api.Trial) []string) {
+	if r.Split() == api.SplitOf(nil) {
+		return []string{"ACCURACY", "LOSS"}, func(t *api.Trial) []string {
+			accuracy, loss := TrialFigures(t)
+			return []string{accuracy, loss}
+		}
+	}
+	return []string{"VAL ACCURACY", "VAL LOSS", "TEST ACCURACY"}, func(t *api.Trial) []string {
+		tested, _ := TrialFigures(t)
+		if t.Validation == nil || t.Epochs == 0 {
+			return []string{"", "", tested}
+		}
+		return []string{text.Percent(t.Validation.Accuracy), text.Loss(t.Validation.Loss), tested}
+	}
 }
 
 // PrintSweep prints a sweep's table and winner. The text ends with more.
@@ -78,32 +95,34 @@ func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, more ...[]string)
 	if o == cli.JSON {
 		return cli.WriteJSON(w, runs.SweepOf(r))
 	}
-	all := NewTrialTable(r.GetPlan().GetKeys(), "EPOCHS", "ACCURACY", "LOSS", "DIGEST", "OUTCOME")
+	headings, figures := figureColumns(r)
+	all := NewTrialTable(r.GetPlan().GetKeys(), slices.Concat([]string{"EPOCHS"}, headings, []string{"DIGEST", "OUTCOME"})...)
 	var failures [][]string
 	summary := [][]string{{"sweep", printable.Text(r.GetSweep()) + ", " + text.SweepPhase(r)}}
 	for i, t := range r.GetTrials() {
 		outcome, sum := text.Outcome(t), hex.EncodeToString(t.GetDigest())
 		if i+1 == int(r.GetWinner()) {
 			outcome = "winner"
-			summary = append(summary, []string{"winner", fmt.Sprintf("trial %d by test %s, job %s", i+1, r.GetPlan().GetMetric(), printable.Text(t.GetJob()))}, []string{"digest", sum})
+			summary = append(summary, []string{"winner", fmt.Sprintf("trial %d by %s %s, job %s", i+1, r.Split(), r.GetPlan().GetMetric(), printable.Text(t.GetJob()))}, []string{"digest", sum})
 		}
 		if t.GetReason() != "" {
 			failures = append(failures, []string{fmt.Sprint("trial ", i+1), printable.Text(t.GetReason())})
 		}
-		accuracy, loss := TrialFigures(t)
-		all.Add(i+1, t.GetValues(), fmt.Sprint(t.GetEpochs()), accuracy, loss, text.Short(sum), outcome)
+		all.Add(i+1, t.GetValues(), slices.Concat([]string{fmt.Sprint(t.GetEpochs())}, figures(t), []string{text.Short(sum), outcome})...)
 	}
-	return all.Print(w, slices.Concat(failures, summary, more)...)
+	out := cli.Printer{To: w, Err: all.Print(w, slices.Concat(failures, summary, more)...)}
+	out.Printf("%s", runs.Remarks("", runs.SweepCautions(r, nil)))
+	return out.Err
 }
 
 // SweepLine announces a sweep.
 func SweepLine(r *api.SweepRecord) string {
-	return fmt.Sprintf("sweep %s: %s", r.GetSweep(), PlanText(r.GetPlan(), len(r.GetTrials())))
+	return fmt.Sprintf("sweep %s: %s", r.GetSweep(), PlanText(r.GetPlan(), len(r.GetTrials()), r.Split()))
 }
 
 // TrialLine reports a trial's newest result.
 func TrialLine(number, trials int, t *api.Trial) string {
-	accuracy, loss := TrialFigures(t)
-	figures := fmt.Sprintf("epoch %d  accuracy %s  loss %s", t.GetEpochs(), accuracy, loss)
+	by, split := t.Deciding(), text.If(t.GetValidation() != nil, "validation ")
+	figures := fmt.Sprintf("epoch %d  %saccuracy %s  loss %s", t.GetEpochs(), split, text.Percent(by.Accuracy), text.Loss(by.Loss))
 	return fmt.Sprintf("trial %d/%d  %s", number, trials, cmp.Or(printable.Text(t.GetReason()), figures))
 }

@@ -120,6 +120,7 @@ func endText(s *api.JobStatus) string {
 	line := "Job " + literal(s.GetJob())
 	line += text.If(s.GetOwner() != "", " of "+literal(s.GetOwner()))
 	line += fmt.Sprintf(": %s at step %d of %d", s.GetPhase().Name(), s.GetStep(), s.GetSteps())
+	line += text.If(s.GetValidation() != nil, ", validation accuracy "+text.ValidationAccuracy(s))
 	line += text.If(s.GetHasTest(), ", test accuracy "+text.Percent(s.GetTestAccuracy()))
 	line += text.If(s.GetReason() != "", ": "+literal(s.GetReason()))
 	return line

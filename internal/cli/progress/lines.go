@@ -15,7 +15,7 @@ import (
 // lineInterval is the time between two lines if nothing special happens.
 const lineInterval = 2 * time.Second
 
-// lines prints one plain line an interval, and one at the first loss, at each new test
+// lines prints one plain line an interval, and one at the first loss, at each new
 // accuracy, at each new reason to wait, and at the end.
 type lines struct {
 	w     io.Writer
@@ -32,8 +32,10 @@ func (l *lines) Show(s *api.JobStatus) error {
 		return nil
 	}
 	out := line(s, l.pace.Left(s))
-	if tested := testLine(s); tested != "" && tested != testLine(l.shown) {
-		out += "\n" + tested
+	for _, results := range []func(*api.JobStatus) string{validationLine, testLine} {
+		if now := results(s); now != "" && now != results(l.shown) {
+			out += "\n" + now
+		}
 	}
 	l.last, l.shown = now, s
 	_, err := fmt.Fprintln(l.w, out)
@@ -49,7 +51,8 @@ func (l *lines) due(now time.Time, s *api.JobStatus) bool {
 		return true
 	case s.GetHasTrainLoss() && !before.GetHasTrainLoss():
 		return true
-	case s.GetHasTest() && (!before.GetHasTest() || s.GetTestAccuracy() != before.GetTestAccuracy()):
+	case s.GetHasTest() && (!before.GetHasTest() || s.GetTestAccuracy() != before.GetTestAccuracy()),
+		s.GetValidation() != nil && text.ValidationAccuracy(s) != text.ValidationAccuracy(before):
 		return true
 	}
 	return now.Sub(l.last) >= lineInterval && s.GetStep() != before.GetStep()
@@ -79,8 +82,16 @@ func line(s *api.JobStatus, left time.Duration) string {
 	return out
 }
 
-// testLine writes the results of the last evaluation, "" if there is none.
 func testLine(s *api.JobStatus) string {
-	top5 := text.If(s.GetHasTestTop5(), "  top-5 "+text.Top5(s))
-	return text.If(s.GetHasTest(), "  test loss "+text.TestLoss(s)+"  accuracy "+text.Accuracy(s)+top5)
+	return resultsLine("test", text.TestLoss(s), text.Accuracy(s), text.Top5(s))
+}
+
+func validationLine(s *api.JobStatus) string {
+	loss, accuracy, top5 := text.Validation(s)
+	return resultsLine("validation", loss, accuracy, top5)
+}
+
+// resultsLine writes the results of the last evaluation of a split, "" if there is none.
+func resultsLine(split, loss, accuracy, top5 string) string {
+	return text.If(loss != "", "  "+split+" loss "+loss+"  accuracy "+accuracy+text.If(top5 != "", "  top-5 "+top5))
 }

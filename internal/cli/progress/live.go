@@ -127,8 +127,13 @@ func (v *view) lines(width int) [][]span {
 	}
 	const speedWidth = len("  images/s 123456  left 10h00m")
 	speed := facts("  ", [][2]string{{"images/s", text.Rate(s.GetImagesPerSecond())}, {"left", leftText(v.pace.Left(s))}})
+	split, loss, accuracy, top5 := "test", text.TestLoss(s), text.Accuracy(s), text.Top5(s)
+	if s.Validation != nil && !s.HasTest {
+		split = "validation"
+		loss, accuracy, top5 = text.Validation(s)
+	}
 	lines = append(lines, append(v.bar(min(width-2-speedWidth, 60)), speed...),
-		facts("", [][2]string{{"loss", text.TrainLoss(s)}, {"test loss", text.TestLoss(s)}, {"accuracy", text.Accuracy(s)}, {"top-5", text.Top5(s)}}))
+		facts("", [][2]string{{"loss", text.TrainLoss(s)}, {split + " loss", loss}, {"accuracy", accuracy}, {"top-5", top5}}))
 	if s.GetReason() != "" {
 		for _, line := range layout.Wrap(printable.Text(s.GetReason()), width) {
 			lines = append(lines, []span{{plain, line}})

@@ -18,13 +18,16 @@ type Epoch struct {
 	LearningRate  float32 // of its last training step
 	TrainLoss     float64 // mean over the training examples
 	TrainAccuracy float64 // 0 to 1
-	TestLoss      float64 // mean over the test examples
-	TestAccuracy  float64 // 0 to 1
-	TestTop5      float64 // 0 to 1
+	// Validation is nil without validation examples. With them, Test is nil but for the last
+	// epoch of a job that ran to its end.
+	Validation, Test *api.Scores
 	// Took is the time of the epoch's steps. It excludes the job's first step, whose start is
 	// not recorded, and breaks in which the job was interrupted or waited.
 	Took time.Duration
 }
+
+// Deciding returns the figures by which epochs are compared.
+func (e Epoch) Deciding() *api.Scores { return cmp.Or(e.Validation, e.Test) }
 
 // History sums up a job's rows by epoch. The rows must start with step 0. It leaves out an
 // epoch without an evaluation.
@@ -39,6 +42,9 @@ func History(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]Epoch, erro
 		}
 		if int64(row.GetStep()) >= int64(r.Sequence().Len()) {
 			return nil, fmt.Errorf("the ledger has step %d of a job of %d steps: it is of another recipe", row.GetStep(), r.Sequence().Len())
+		}
+		if n := len(history); row.GetFinal() && n > 0 {
+			history[n-1].Test = api.ScoresOf(row)
 		}
 		at := row.DoneUnixNanos()
 		took := time.Duration(max(0, at-cmp.Or(before, at))) // a clock may be set back
@@ -57,19 +63,22 @@ type Tally struct {
 	train         totals // of the current epoch
 }
 
-// Add takes the next row. If that is an evaluation, it returns the epoch that has ended, without
-// its learning rate and time.
+// Add takes the next row. If that is an epoch's evaluation, it returns the epoch that has ended,
+// without its learning rate and time.
 func (t *Tally) Add(row *api.LedgerRow) (e Epoch, ended bool) {
+	if row.GetFinal() {
+		return e, false
+	}
 	if !row.GetEvaluation() {
 		t.TrainingSteps++
 		t.train.add(row)
 		return e, false
 	}
-	var own totals
-	own.add(row)
-	e = Epoch{
-		Epoch: int(row.GetEpoch()), TrainLoss: t.train.loss(), TrainAccuracy: t.train.share(t.train.correct),
-		TestLoss: own.loss(), TestAccuracy: own.share(own.correct), TestTop5: own.share(own.top5),
+	e = Epoch{Epoch: int(row.GetEpoch()), TrainLoss: t.train.loss(), TrainAccuracy: t.train.accuracy()}
+	if row.GetValidation() {
+		e.Validation = api.ScoresOf(row)
+	} else {
+		e.Test = api.ScoresOf(row)
 	}
 	t.train = totals{}
 	return e, true
@@ -110,17 +119,16 @@ func working(steps []step) (sum time.Duration) {
 
 // totals adds rows up.
 type totals struct {
-	lossSum                 float64
-	correct, top5, examples uint64
+	lossSum           float64
+	correct, examples uint64
 }
 
 func (t *totals) add(r *api.LedgerRow) {
 	t.lossSum += r.GetLossSum()
 	t.correct += uint64(r.GetCorrect())
-	t.top5 += uint64(r.GetTop5())
 	t.examples += uint64(r.GetExamples())
 }
 
 func (t *totals) loss() float64 { return t.lossSum / float64(max(1, t.examples)) }
 
-func (t *totals) share(n uint64) float64 { return float64(n) / float64(max(1, t.examples)) }
+func (t *totals) accuracy() float64 { return float64(t.correct) / float64(max(1, t.examples)) }

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -39,12 +40,12 @@ func TestHistory(t *testing.T) {
 		{Step: 5, Epoch: 2, Evaluation: true, LossSum: 1, Correct: 7, Top5: 10, Examples: 10, UnixNanos: 9e9},
 	}
 	want := []Epoch{
-		{1, 0.5, 1.8, 0.4, 0.5, 0.3, 0.9, 2 * time.Second},
-		{2, 0.25, 1, 0.8, 0.1, 0.7, 1, 5 * time.Second},
+		{1, 0.5, 1.8, 0.4, nil, &api.Scores{Loss: 0.5, Accuracy: 0.3, Top5: 0.9}, 2 * time.Second},
+		{2, 0.25, 1, 0.8, nil, &api.Scores{Loss: 0.1, Accuracy: 0.7, Top5: 1}, 5 * time.Second},
 	}
 	for n, epochs := range map[int]int{0: 0, 2: 0, 3: 1, 5: 1, 6: 2} {
 		got, err := History(r, each(rows[:n], nil))
-		if err != nil || !slices.Equal(got, want[:epochs]) {
+		if err != nil || !slices.EqualFunc(got, want[:epochs], func(a, b Epoch) bool { return reflect.DeepEqual(a, b) }) {
 			t.Errorf("%d rows: %+v, %v, want %+v", n, got, err, want[:epochs])
 		}
 	}

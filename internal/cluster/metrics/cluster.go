@@ -44,8 +44,10 @@ var (
 	jobEpoch        = describe("job_epoch", "Epoch of the last step, from 1.", jobLabel)
 	jobEpochs       = describe("job_epochs", "Epochs of the whole job.", jobLabel)
 	jobTrainLoss    = describe("job_train_loss", "Loss of the last training step.", jobLabel)
-	jobTestLoss     = describe("job_test_loss", "Loss of the last evaluation.", jobLabel)
-	jobTestAccuracy = describe("job_test_accuracy", "Accuracy of the last evaluation, 0 to 1.", jobLabel)
+	jobTestLoss     = describe("job_test_loss", "Loss of the last evaluation of the test examples.", jobLabel)
+	jobTestAccuracy = describe("job_test_accuracy", "Accuracy of the last evaluation of the test examples, 0 to 1.", jobLabel)
+	jobValLoss      = describe("job_validation_loss", "Loss of the last evaluation of the validation examples.", jobLabel)
+	jobValAccuracy  = describe("job_validation_accuracy", "Accuracy of the last evaluation of the validation examples, 0 to 1.", jobLabel)
 	jobSpeed        = describe("job_images_per_second", "Training examples a second, over the last seconds.", jobLabel)
 	jobWorkers      = describe("job_workers", "Workers in the job's plan.", jobLabel)
 	jobDisplaced    = describe("job_displaced", "1 while other jobs have the workers that the job needs.", jobLabel)
@@ -91,6 +93,10 @@ func (j Job) show(out gauges) {
 	if j.HasTest {
 		out.set(jobTestLoss, j.TestLoss, j.Job)
 		out.set(jobTestAccuracy, j.TestAccuracy, j.Job)
+	}
+	if v := j.Validation; v != nil {
+		out.set(jobValLoss, v.Loss, j.Job)
+		out.set(jobValAccuracy, v.Accuracy, j.Job)
 	}
 	if !j.Phase.Running() { // its mean speed would count in the cluster's sum
 		return

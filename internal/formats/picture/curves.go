@@ -4,14 +4,16 @@ import "fmt"
 
 // Run has the curves of one training run.
 type Run struct {
-	Name     string
-	Loss     []Point // of training, by training step
-	Accuracy []Point // of the test examples, 0 to 1, by epoch
+	Name      string
+	Loss      []Point // of training, by training step
+	Accuracy  []Point // of the evaluations, 0 to 1, by epoch
+	Validated bool    // they are of validation examples
 }
 
 // Curves draws the training losses and the accuracies of runs side by side, and encodes the
-// picture in one of Formats. Each loss is a pale band around its moving average.
-func Curves(runs []Run, format string) ([]byte, error) {
+// picture in one of Formats. Each loss is a pale band around its moving average. split names
+// the examples that were evaluated.
+func Curves(runs []Run, split, format string) ([]byte, error) {
 	names := []string{"run"}
 	var losses, accuracies []Curve
 	for _, r := range runs {
@@ -27,7 +29,7 @@ func Curves(runs []Run, format string) ([]byte, error) {
 		losses, accuracies = append(losses, loss.Curve(false, DefaultSmoothing)), append(accuracies, accuracy)
 	}
 	return drawSheet(format, legend{names},
-		panelOf("training loss", "training step", losses, Automatic), panelOf("test accuracy, %", "epoch", accuracies, Linear))
+		panelOf("training loss", "training step", losses, Automatic), panelOf(split+" accuracy, %", "epoch", accuracies, Linear))
 }
 
 // Compared is one run of a comparison.
@@ -39,14 +41,14 @@ type Compared struct {
 
 // Epoch has the results of one epoch.
 type Epoch struct {
-	Number                        int
-	TrainLoss, TestLoss, Accuracy float64 // Accuracy is from 0 to 1
+	Number                    int
+	TrainLoss, Loss, Accuracy float64 // Accuracy is from 0 to 1
 }
 
 // Comparison draws the curves of runs above a table, and encodes the picture in one of Formats.
 // Each column is a heading and a cell for each run. The curves go by epoch, because steps of
-// different batch sizes do not compare.
-func Comparison(runs []Compared, columns [][]string, format string) ([]byte, error) {
+// different batch sizes do not compare. split names the examples that were evaluated.
+func Comparison(runs []Compared, columns [][]string, split, format string) ([]byte, error) {
 	if most := len(colours) * len(dashes); len(runs) > most {
 		return nil, fmt.Errorf("%d runs cannot be told apart in one picture: name at most %d", len(runs), most)
 	}
@@ -68,8 +70,8 @@ func Comparison(runs []Compared, columns [][]string, format string) ([]byte, err
 	}
 	return drawSheet(format, append(legend{names}, columns...),
 		byEpoch("training loss", Automatic, func(e Epoch) float64 { return e.TrainLoss }),
-		byEpoch("test loss", Automatic, func(e Epoch) float64 { return e.TestLoss }),
-		byEpoch("test accuracy, %", Linear, func(e Epoch) float64 { return 100 * e.Accuracy }))
+		byEpoch(split+" loss", Automatic, func(e Epoch) float64 { return e.Loss }),
+		byEpoch(split+" accuracy, %", Linear, func(e Epoch) float64 { return 100 * e.Accuracy }))
 }
 
 func panelOf(title, xLabel string, curves []Curve, scale Scale) panel {

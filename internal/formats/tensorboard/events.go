@@ -99,15 +99,15 @@ func speed(rows []*api.LedgerRow) float64 {
 // stepEvent describes the last of some consecutive rows.
 func stepEvent(r *job.Recipe, recent []*api.LedgerRow) []byte {
 	row := recent[len(recent)-1]
-	examples, split := float64(max(1, row.Examples)), "train/"
+	examples, split, done := float64(max(1, row.Examples)), "train/", int(row.Step)+1
 	if row.Evaluation {
-		split = "test/"
+		split, done = row.Split()+"/", int(row.Step) // after an early stop, the recipe has a training step here
 	}
 	values := [][]byte{scalar(split+"loss", row.LossSum/examples), scalar(split+"accuracy", float64(row.Correct)/examples)}
 	if row.Evaluation {
 		values = append(values, scalar("epoch", float64(row.Epoch)))
 		if r.Data.Classes > 5 {
-			values = append(values, scalar("test/top5", float64(row.Top5)/examples))
+			values = append(values, scalar(split+"top5", float64(row.Top5)/examples))
 		}
 	} else {
 		values = append(values, scalar("train/lr", float64(r.LearningRate(int(row.Step)))))
@@ -115,5 +115,5 @@ func stepEvent(r *job.Recipe, recent []*api.LedgerRow) []byte {
 			values = append(values, scalar("train/images_per_second", rate))
 		}
 	}
-	return event(row.DoneUnixNanos(), r.Sequence().TrainingBefore(int(row.Step)+1), summary(values...))
+	return event(row.DoneUnixNanos(), r.Sequence().TrainingBefore(done), summary(values...))
 }

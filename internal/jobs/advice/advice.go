@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"convoy/api"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/text"
 	"convoy/job"
@@ -23,10 +24,11 @@ func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 		return ""
 	}
 	first, last := history[0], history[len(history)-1]
-	by := fmt.Sprintf("%s of the test examples are right, guessing gives %s", text.Percent(last.TestAccuracy), text.Percent(guess(r.Data)))
+	split := api.SplitOf(last.Validation)
+	by := fmt.Sprintf("%s of the %s examples are right, guessing gives %s", text.Percent(last.Deciding().Accuracy), split, text.Percent(guess(r.Data)))
 	switch {
-	case guesses(last, r.Data) && last.TestLoss > 1.2*cmp.Or(guessingLoss(r), first.TestLoss):
-		return fmt.Sprintf("The training diverged: the loss is %.3g, and %s. %s", last.TestLoss, by, Diverged(r, again))
+	case guesses(last, r.Data) && last.Deciding().Loss > 1.2*cmp.Or(guessingLoss(r), first.Deciding().Loss):
+		return fmt.Sprintf("The training diverged: the loss is %.3g, and %s. %s", last.Deciding().Loss, by, Diverged(r, again))
 	case lags(last, r):
 		return fmt.Sprintf("The average of the weights is still close to the initial ones: %s, and training reached %s. Let it follow faster at first: %s",
 			by, text.Percent(last.TrainAccuracy), with(again, "average.ramp=3"))
@@ -35,8 +37,8 @@ func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 	case stuck(history, r.Data):
 		return fmt.Sprintf("The loss stays at %.3g, and the network seems to give every image the same answer. %s", last.TrainLoss, remedy(r, again))
 	case memorised(last, r.Data):
-		return fmt.Sprintf("The network knows its training examples (%s are right) but not the test examples (%s). %s",
-			text.Percent(last.TrainAccuracy), text.Percent(last.TestAccuracy), variety(r, again))
+		return fmt.Sprintf("The network knows its training examples (%s are right) but not the %s examples (%s). %s",
+			text.Percent(last.TrainAccuracy), split, text.Percent(last.Deciding().Accuracy), variety(r, again))
 	}
 	return ""
 }
@@ -44,6 +46,9 @@ func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 // deviations is how many standard deviations two shares must differ by to count as
 // different. Chance does that in one run of a thousand.
 const deviations = 3.1
+
+// evaluated returns the number of examples that an epoch evaluates.
+func evaluated(d job.Data) int { return cmp.Or(d.Val, d.Test) }
 
 func guess(d job.Data) float64 { return 1 / float64(d.Classes) }
 
@@ -54,8 +59,8 @@ func guesses(e ledger.Epoch, d job.Data) bool {
 	p := guess(d)
 	noise := func(examples int) float64 { return deviations * math.Sqrt(p*(1-p)/float64(examples)) }
 	uneven := min(p/5, 0.03) // what one answer for all gains if classes differ in size, as in MNIST
-	return noise(d.Test+d.Train) < (1-p)/5 &&
-		e.TestAccuracy <= p+max(noise(d.Test), uneven) && e.TrainAccuracy <= p+max(noise(d.Train), uneven)
+	return noise(evaluated(d)+d.Train) < (1-p)/5 &&
+		e.Deciding().Accuracy <= p+max(noise(evaluated(d)), uneven) && e.TrainAccuracy <= p+max(noise(d.Train), uneven)
 }
 
 // guessingLoss returns the loss of a network that finds all classes equally likely, or 0 if
@@ -72,11 +77,11 @@ func guessingLoss(r job.Recipe) float64 {
 // network that learns changes its accuracy or its loss.
 func stuck(history []ledger.Epoch, d job.Data) bool {
 	first, last := history[0], history[len(history)-1]
-	if len(history) < 2 || d.Test < 50 || last.TestAccuracy > 0.98 {
+	if len(history) < 2 || evaluated(d) < 50 || last.Deciding().Accuracy > 0.98 {
 		return false
 	}
 	for _, e := range history {
-		if e.TestAccuracy != first.TestAccuracy {
+		if e.Deciding().Accuracy != first.Deciding().Accuracy {
 			return false
 		}
 	}
@@ -88,8 +93,8 @@ func stuck(history []ledger.Epoch, d job.Data) bool {
 func memorised(e ledger.Epoch, d job.Data) bool {
 	// Add two right and two wrong answers, which gives a share of few examples a fair
 	// deviation, even if it is 0 or 1 (Agresti and Coull, 1998).
-	n := float64(d.Test) + 4
-	share := (e.TestAccuracy*float64(d.Test) + 2) / n
+	n := float64(evaluated(d)) + 4
+	share := (e.Deciding().Accuracy*float64(evaluated(d)) + 2) / n
 	noise := deviations * math.Sqrt(share*(1-share)/n)
 	learned := e.TrainAccuracy - guess(d)
 	return e.TrainAccuracy > 0.5 && learned > 0.2 && share+noise < guess(d)+learned/2

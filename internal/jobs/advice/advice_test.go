@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/api"
 	"convoy/internal/cluster/ledger"
 	"convoy/job"
 )
@@ -15,7 +16,7 @@ import (
 func epochsOfRun(rows ...[4]float64) []ledger.Epoch {
 	history := make([]ledger.Epoch, len(rows))
 	for i, r := range rows {
-		history[i] = ledger.Epoch{Epoch: i + 1, TrainLoss: r[0], TrainAccuracy: r[1], TestLoss: r[2], TestAccuracy: r[3]}
+		history[i] = ledger.Epoch{Epoch: i + 1, TrainLoss: r[0], TrainAccuracy: r[1], Test: &api.Scores{Loss: r[2], Accuracy: r[3]}}
 	}
 	return history
 }
@@ -180,8 +181,8 @@ func TestNoFalseAlarm(t *testing.T) {
 		for e := range 1 + s.IntN(4) {
 			right := p + (1-p)*skill
 			history = append(history, ledger.Epoch{
-				Epoch: e + 1, TrainLoss: loss * (1 - skill/2), TestLoss: loss * (1 - skill/2),
-				TrainAccuracy: draw(d.Train, right), TestAccuracy: draw(d.Test, right),
+				Epoch: e + 1, TrainLoss: loss * (1 - skill/2),
+				TrainAccuracy: draw(d.Train, right), Test: &api.Scores{Loss: loss * (1 - skill/2), Accuracy: draw(d.Test, right)},
 			})
 			skill += (1 - skill) / 3
 		}

@@ -80,7 +80,7 @@ func recordOf(s *api.JobStatus, number uint64) *api.JobRecord {
 	sum, _ := hex.DecodeString(s.Digest) // a damaged digest matches no condition
 	return &api.JobRecord{
 		Submit: &api.JobSubmit{Job: s.Job, Name: s.Name, Owner: s.Owner, Sweep: s.Sweep, JobFile: []byte(s.JobFile), Recipe: []byte(s.Recipe)},
-		Number: number, Phase: s.Phase, Tags: s.Tags, Notes: s.Notes, Committed: s.Step, LastDigest: sum, Best: s.Best,
+		Number: number, Phase: s.Phase, Tags: s.Tags, Notes: s.Notes, Committed: s.Step, LastDigest: sum, Best: s.Best, Validation: s.Validation,
 		HasTrainLoss: s.HasTrainLoss, TrainLoss: s.TrainLoss, HasTest: s.HasTest, TestLoss: s.TestLoss, TestAccuracy: s.TestAccuracy,
 		SubmittedUnixNanos: s.SubmittedUnixNanos, StartedUnixNanos: s.StartedUnixNanos, EndedUnixNanos: s.EndedUnixNanos,
 	}
@@ -111,8 +111,15 @@ var results = []Key{
 	{"top5", share, func(j subject) value { s := j.status(); return numeric(s.TestTop5, s.HasTestTop5) }},
 	{"train_loss", number, func(j subject) value { return numeric(j.TrainLoss, j.HasTrainLoss) }},
 	{"test_loss", number, func(j subject) value { return numeric(j.TestLoss, j.HasTest) }},
-	{"best_accuracy", share, func(j subject) value { return numeric(j.Best.GetTestAccuracy(), j.Best != nil) }},
-	{"best_loss", number, func(j subject) value { return numeric(j.Best.GetTestLoss(), j.Best != nil) }},
+	{"validation_accuracy", share, func(j subject) value { return accuracyOf(j.Validation) }},
+	{"validation_loss", number, func(j subject) value { return lossOf(j.Validation) }},
+	{"validation_top5", share, func(j subject) value { s := j.status(); return numeric(s.Validation.GetTop5(), s.HasValidationTop5) }},
+	{"best_accuracy", share, func(j subject) value { return numeric(j.Best.Deciding().Accuracy, j.Best != nil) }},
+	{"best_loss", number, func(j subject) value { return numeric(j.Best.Deciding().Loss, j.Best != nil) }},
+	{"best.test_accuracy", share, func(j subject) value { return accuracyOf(j.status().BestTest()) }},
+	{"best.test_loss", number, func(j subject) value { return lossOf(j.status().BestTest()) }},
+	{"best.validation_accuracy", share, func(j subject) value { return accuracyOf(j.Best.GetValidation()) }},
+	{"best.validation_loss", number, func(j subject) value { return lossOf(j.Best.GetValidation()) }},
 	{"best_epoch", number, func(j subject) value { return numeric(float64(j.Best.GetEpoch()), j.Best != nil) }},
 	{"images_per_second", number, func(j subject) value { n := j.status().ImagesPerSecond; return numeric(math.Round(n), n > 0) }},
 	{submitted, instant, func(j subject) value { return fromNanos(j.SubmittedUnixNanos) }},
@@ -131,10 +138,14 @@ var results = []Key{
 	}},
 }
 
+func accuracyOf(s *api.Scores) value { return numeric(s.GetAccuracy(), s != nil) }
+
+func lossOf(s *api.Scores) value { return numeric(s.GetLoss(), s != nil) }
+
 // aliases has other names of results, mostly those in a status as JSON.
 var aliases = map[string]string{
 	"id": "job", "tags": "tag", "test_accuracy": "accuracy", "test_top5": "top5",
-	"best.test_accuracy": "best_accuracy", "best.test_loss": "best_loss", "best.epoch": "best_epoch",
+	"val_accuracy": "validation_accuracy", "val_loss": "validation_loss", "best.epoch": "best_epoch",
 }
 
 // Lookup returns the key with a name. A setting's last part is enough if no other has it: lr.

@@ -54,6 +54,11 @@ func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, autom
 			rows[i] = append(rows[i], cell)
 		}
 	}
+	if validated := columnOf("validation_accuracy", jobs, text.ValidationAccuracy); validated.hasOther("") {
+		rows[0][slices.Index(rows[0], "ACCURACY")] = "TEST ACCURACY"
+		add(validated)
+		rows[0][len(rows[0])-1] = "VAL ACCURACY"
+	}
 	for _, k := range named {
 		if !slices.Contains(shown, k.Name) {
 			add(columnOf(k.Name, jobs, k.Show))

@@ -134,20 +134,30 @@ func (jobs comparison) result(heading string, cell func(compared) string) column
 
 // headline returns the results that both the table and the picture have.
 func (jobs comparison) headline() []column {
-	return []column{
+	split := text.If(jobs.split() != api.SplitOf(nil), jobs.split()+" ")
+	columns := []column{
 		jobs.result("best epoch", func(o compared) string { return fmt.Sprint(o.Status.Best.Epoch) }),
-		jobs.result("best accuracy", func(o compared) string { return text.Percent(o.Status.Best.TestAccuracy) }),
-		jobs.result("its test loss", func(o compared) string { return text.Loss(o.Status.Best.TestLoss) }),
+		jobs.result("best "+split+"accuracy", func(o compared) string { return text.Percent(o.Status.Best.Deciding().Accuracy) }),
+		jobs.result("its "+jobs.split()+" loss", func(o compared) string { return text.Loss(o.Status.Best.Deciding().Loss) }),
 		jobs.result("last epoch", func(o compared) string { return text.Of(uint32(o.Last().Epoch), o.Status.Epochs) }),
-		jobs.result("last accuracy", func(o compared) string { return text.Percent(o.Last().TestAccuracy) }),
+		jobs.result("last "+split+"accuracy", func(o compared) string { return text.Percent(o.Last().Deciding().Accuracy) }),
 	}
+	if split != "" {
+		columns = append(columns, columnOf("last test accuracy", jobs.statuses(), text.Accuracy))
+	}
+	return columns
+}
+
+// split names the examples by which the jobs compare their epochs.
+func (jobs comparison) split() string {
+	return api.SplitOfAll(jobs, func(o compared) bool { return runs.DataOf([]byte(o.Status.Recipe)).ValidationExamples > 0 })
 }
 
 // print prints the jobs side by side, so each of the columns becomes a line.
 func (jobs comparison) print(w io.Writer) error {
 	all := jobs.statuses()
 	lines := slices.Concat([]column{columnOf("job", all, (*api.JobStatus).GetJob)}, jobs.settings(cli.CellRoom(w)), jobs.headline(), []column{
-		jobs.result("last test loss", func(o compared) string { return text.Loss(o.Last().TestLoss) }),
+		jobs.result("last test loss", func(o compared) string { return text.If(o.Last().Test() != nil, text.Loss(o.Last().Test().GetLoss())) }),
 		jobs.result("last train loss", func(o compared) string { return text.Loss(o.Last().TrainLoss) }),
 		jobs.result("seconds", func(o compared) string { return fmt.Sprintf("%.1f", runs.Seconds(o.Epochs)) }),
 		columnOf("phase", all, func(s *api.JobStatus) string { return text.Phase(s.Phase) }),
@@ -160,7 +170,9 @@ func (jobs comparison) print(w io.Writer) error {
 			rows = append(rows, line)
 		}
 	}
-	return cli.SideBySide(w, rows)
+	out := cli.Printer{To: w, Err: cli.SideBySide(w, rows)}
+	out.Printf("%s", runs.Remarks("", runs.CautionsOf(all...)))
+	return out.Err
 }
 
 func (jobs comparison) draw(c *cobra.Command, file *outfile.PictureFile) error {
@@ -169,14 +181,14 @@ func (jobs comparison) draw(c *cobra.Command, file *outfile.PictureFile) error {
 	for i, o := range jobs {
 		runs[i] = picture.Compared{Name: names[i+1], Best: int(o.Status.Best.GetEpoch())}
 		for _, e := range o.Epochs {
-			runs[i].Epochs = append(runs[i].Epochs, picture.Epoch{Number: e.Epoch, TrainLoss: e.TrainLoss, TestLoss: e.TestLoss, Accuracy: e.TestAccuracy})
+			runs[i].Epochs = append(runs[i].Epochs, picture.Epoch{Number: e.Epoch, TrainLoss: e.TrainLoss, Loss: e.Deciding().Loss, Accuracy: e.Deciding().Accuracy})
 		}
 	}
 	var columns [][]string
 	for _, more := range append(jobs.headline(), jobs.settings(drawnWidth)...) {
 		columns = append(columns, more)
 	}
-	content, err := picture.Comparison(runs, columns, file.Format)
+	content, err := picture.Comparison(runs, columns, jobs.split(), file.Format)
 	if err != nil {
 		return failure.Usage(err)
 	}

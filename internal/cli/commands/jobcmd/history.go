@@ -9,6 +9,7 @@ import (
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/remote"
 	"convoy/internal/runs"
+	"convoy/internal/text"
 )
 
 func historyCommand(r *remote.Flags) *cobra.Command {
@@ -18,9 +19,10 @@ func historyCommand(r *remote.Flags) *cobra.Command {
 		Short: "Print loss and accuracy of each epoch",
 		Long: `Prints a line for each finished epoch: its learning rate, its mean loss and
 accuracy on the training examples, each measured before the step's update, and
-then loss, top-1 and top-5 accuracy on the test examples. There is no top-5
-accuracy with five classes or fewer. The time excludes the first step and
-interruptions. RUN is the folder of a run, which may still be training.`,
+then loss, top-1 and top-5 accuracy on the validation examples, or else on the
+test examples. There is no top-5 accuracy with five classes or fewer. The time
+excludes the first step and interruptions. RUN is the folder of a run, which may
+still be training.`,
 		Example: "  coordinator job history lenet-relu-k3v9qa\n  coordinator job history runs/lenet-relu-1 -o json",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -29,8 +31,19 @@ interruptions. RUN is the folder of a run, which may still be training.`,
 				if err != nil {
 					return err
 				}
-				return o.Show(c, epochs, func(w io.Writer) error { return follow.PrintHistory(w, epochs) })
+				return o.Show(c, epochs, func(w io.Writer) error { return printHistory(w, epochs) })
 			})
 		},
 	})
+}
+
+// printHistory prints the epochs, and below them a final test.
+func printHistory(w io.Writer, epochs []runs.EpochJSON) error {
+	out := cli.Printer{To: w, Err: follow.PrintHistory(w, epochs)}
+	if n := len(epochs); n > 0 && epochs[n-1].Validation() != nil {
+		if test := epochs[n-1].Test(); test != nil {
+			out.Printf("\nafter epoch %d: test loss %s, test accuracy %s\n", epochs[n-1].Epoch, text.Loss(test.Loss), text.Percent(test.Accuracy))
+		}
+	}
+	return out.Err
 }

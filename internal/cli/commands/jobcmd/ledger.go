@@ -152,8 +152,10 @@ func seconds(nanos int64) float64 { return time.Duration(nanos).Round(time.Milli
 type RowJSON struct {
 	Step           uint64      `json:"step"`
 	Evaluation     bool        `json:"evaluation"`
-	Epoch          uint32      `json:"epoch"` // 1-based
-	Chain          string      `json:"chain"` // after the step
+	Validation     bool        `json:"validation,omitempty"` // the evaluation is of the validation examples
+	Final          bool        `json:"final,omitempty"`      // the one test after validated epochs
+	Epoch          uint32      `json:"epoch"`                // 1-based
+	Chain          string      `json:"chain"`                // after the step
 	GradientDigest string      `json:"gradient_digest"`
 	StateDigest    string      `json:"state_digest,omitempty" common:"digest"` // before the step, in steps that record it
 	LossSum        float64     `json:"loss_sum"`
@@ -178,7 +180,7 @@ type shareJSON struct {
 
 func rowOf(r timedRow) RowJSON {
 	j := RowJSON{
-		Step: r.GetStep(), Evaluation: r.GetEvaluation(), Epoch: r.GetEpoch(),
+		Step: r.GetStep(), Evaluation: r.GetEvaluation(), Validation: r.GetValidation(), Final: r.GetFinal(), Epoch: r.GetEpoch(),
 		Chain: hex.EncodeToString(r.GetChain()), GradientDigest: hex.EncodeToString(r.GetGradientDigest()),
 		StateDigest: hex.EncodeToString(r.GetStateDigest()),
 		LossSum:     r.GetLossSum(), Correct: r.GetCorrect(), Top5: r.GetTop5(), Examples: r.GetExamples(),
@@ -233,7 +235,7 @@ func PrintLedger(w io.Writer, rows iter.Seq2[timedRow, error]) error {
 }
 
 func ledgerCells(r RowJSON) []string {
-	step := fmt.Sprint(r.Step) + text.If(r.Evaluation, " test")
+	step := fmt.Sprint(r.Step) + text.If(r.Validation, " val") + text.If(r.Evaluation && !r.Validation, " test")
 	mean, took := text.If(r.Examples > 0, text.Loss(r.LossSum/float64(r.Examples))), ""
 	if r.Took != nil {
 		took = fmt.Sprintf("%.3f", *r.Took)

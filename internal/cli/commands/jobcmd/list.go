@@ -43,8 +43,10 @@ folders. They are in the order of submission, with the settings that differ.
 A condition is a key, one of = != < <= > >= ~ (contains), and a value. * stands
 for any text, and | separates alternatives. A key is one of the job file, such
 as optimizer.lr, or one of: job, owner, sweep, tag, phase, step, epoch, accuracy,
-top5, train_loss, test_loss, best_accuracy, best_loss, best_epoch, submitted,
-started, ended, age, duration, images_per_second, digest, recipe_hash.`,
+top5, train_loss, test_loss, validation_accuracy, validation_loss, best_accuracy,
+best_loss, best_epoch, submitted, started, ended, age, duration,
+images_per_second, digest, recipe_hash. accuracy and top5 are the test's. The
+best epoch's figures are the validation's, or else the test's.`,
 		Example: `  coordinator job list --addr 10.0.0.5:7070
   coordinator job list --where "optimizer.lr>=0.05" --sort -accuracy --limit 10
   coordinator job list runs --tag baseline --where "age<7d"`,

@@ -60,7 +60,7 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 		return err
 	}
 	step, sum := s.Checkpoint(best)
-	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.GetSteps(), sum}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.GetSteps(), sum)
+	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.ModelStep(), sum}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.ModelStep(), sum)
 }
 
 // DownloadJSON is what `job model -o json` prints.

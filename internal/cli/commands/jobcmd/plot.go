@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"convoy/api"
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cli/remote"
@@ -23,9 +25,10 @@ func plotCommand(r *remote.Flags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "plot JOB|SWEEP|RUN...",
 		Short: "Draw the curves of one or more runs",
-		Long: `Draws the training loss by step and the test accuracy by epoch. Several runs
-share one picture. RUN is the folder of a run, which may still be training; JOB
-is the id of a cluster's job. The file name ends in .svg or .png.`,
+		Long: `Draws the training loss by step and the accuracy by epoch: of the validation
+examples, or else of the test examples. Several runs share one picture. RUN is
+the folder of a run, which may still be training; JOB is the id of a cluster's
+job. The file name ends in .svg or .png.`,
 		Example: `  coordinator job plot runs/lenet-relu-1 -o curves.svg
   coordinator job plot runs/lenet-1 runs/lenet-relu-1 -o both.png
   coordinator job plot lenet-relu-k3v9qa --addr 10.0.0.5:7070 -o job.png`,
@@ -52,7 +55,7 @@ is the id of a cluster's job. The file name ends in .svg or .png.`,
 			if err != nil {
 				return err
 			}
-			content, err := picture.Curves(drawn, file.Format)
+			content, err := picture.Curves(drawn, splitOf(drawn), file.Format)
 			if err != nil {
 				return err
 			}
@@ -67,7 +70,7 @@ is the id of a cluster's job. The file name ends in .svg or .png.`,
 	return c
 }
 
-// curvesOf returns a run's training loss by step and its test accuracy by epoch.
+// curvesOf returns a run's training loss by step and its accuracy by epoch.
 func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.Run, err error) {
 	run, err := f.Run(ctx, name)
 	if err != nil {
@@ -83,8 +86,9 @@ func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.
 			return curves, failure.Usagef("the ledger's row of step %d has no examples: see `%s`", row.GetStep(), platform.Coordinator("job", "ledger", platform.Operand(name)))
 		}
 		if e, ended := tally.Add(row); ended {
-			curves.Accuracy = append(curves.Accuracy, picture.Point{X: float64(e.Epoch), Y: e.TestAccuracy})
-		} else {
+			curves.Accuracy = append(curves.Accuracy, picture.Point{X: float64(e.Epoch), Y: e.Deciding().Accuracy})
+			curves.Validated = e.Validation != nil
+		} else if !row.GetEvaluation() {
 			curves.Loss = append(curves.Loss, picture.Point{X: float64(tally.TrainingSteps), Y: ledger.MeanLoss(row)})
 		}
 	}
@@ -94,12 +98,19 @@ func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.
 	return curves, nil
 }
 
+func splitOf(drawn []picture.Run) string {
+	return api.SplitOfAll(drawn, func(r picture.Run) bool { return r.Validated })
+}
+
 // printCurves prints what was drawn.
 func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run) error {
 	if out.Output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), cli.FileJSON{File: out.Path})
 	}
 	rows := [][]string{{"RUN", "STEPS", "LOSS", "EPOCHS", "ACCURACY"}}
+	if split := splitOf(drawn); split != api.SplitOf(nil) {
+		rows[0][4] = strings.ToUpper(split) + " ACCURACY"
+	}
 	for _, r := range drawn {
 		last, accuracy := r.Loss[len(r.Loss)-1], ""
 		if n := len(r.Accuracy); n > 0 {

@@ -61,11 +61,9 @@ func showStatus(c *cobra.Command, from runs.Source, o cli.Output, s *api.JobStat
 		j.DataJSON, j.Advice = about, advice
 		return cli.WriteJSON(w, j)
 	}
-	if err := printStatus(w, s, about); err != nil || advice == "" {
-		return err
-	}
-	_, err := fmt.Fprintln(w, "\n"+advice)
-	return err
+	out := cli.Printer{To: w, Err: printStatus(w, s, about)}
+	out.Printf("%s", runs.Remarks(advice, runs.CautionsOf(s)))
+	return out.Err
 }
 
 func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
@@ -81,8 +79,14 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 		{"step", text.Of(s.GetStep(), s.GetSteps())},
 		{"committed", fmt.Sprint(s.GetCommitted())},
 		{"loss", text.TrainLoss(s)}, // of the last step; an epoch's mean is its train loss
+	}
+	if loss, accuracy, top5 := text.Validation(s); loss != "" {
+		rows = append(rows, []string{"validation loss", loss}, []string{"validation accuracy", accuracy}, []string{"validation top-5", top5})
+	}
+	which := text.If(s.GetHasTest() && s.GetPhase() == api.Phase_PHASE_FINISHED, follow.OfLastState(s.GetEpoch(), runs.BestOf(s), s.GetValidation() != nil))
+	rows = append(rows, [][]string{
 		{"test loss", text.TestLoss(s)},
-		{"test accuracy", text.Accuracy(s)},
+		{"test accuracy", text.Accuracy(s) + which},
 		{"test top-5", text.Top5(s)},
 		{"images/s", text.Rate(s.GetImagesPerSecond())},
 		{"workers", workers(s)},
@@ -92,7 +96,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 		{"submitted", text.Local(s.GetSubmittedUnixNanos())},
 		{"started", text.Local(s.GetStartedUnixNanos())},
 		{"ended", text.Local(s.GetEndedUnixNanos())},
-	}
+	}...)
 	for _, row := range [][]string{
 		{"best", runs.BestOf(s).String()},
 		{"sums", s.GetSums()},

@@ -110,7 +110,7 @@ func printTrials(w io.Writer, o cli.Output, s source.Sweep) error {
 		return cli.WriteJSON(w, PlannedSweepJSON{plan.Name, plan.Metric, plan.Keys, plan.Rungs, trials})
 	}
 	out := cli.Printer{To: w, Err: rows.Print(w)}
-	out.Printf("%s\n", follow.PlanText(plan, len(trials)))
+	out.Printf("%s\n", follow.PlanText(plan, len(trials), api.SplitOfAll(trials, func(t plannedTrialJSON) bool { return t.ValidationExamples > 0 })))
 	return out.Err
 }
 
@@ -270,7 +270,7 @@ func sweepSummaries(sweeps []*api.SweepSummary) []SweepSummaryJSON {
 		all[i] = SweepSummaryJSON{runs.SweepOf(r), r.GetOwner(), s.GetTrials(), s.GetEndedTrials(), text.Instant(r.GetSubmittedUnixNanos())}
 		if s.GetWinner() != nil {
 			winner := runs.TrialOf(int(r.GetWinner()), all[i].Keys, s.GetWinner())
-			all[i].Winner = &winner
+			all[i].Winner, all[i].Cautions = &winner, runs.SweepCautions(r, s.GetWinner())
 		}
 	}
 	return all

@@ -12,6 +12,7 @@ import (
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cli/progress"
 	"convoy/internal/inspect"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -43,8 +44,11 @@ cluster's job the command downloads the examples that it evaluates.` + networkHe
   coordinator model eval model.safetensors --data mnist --data-dir ~/mnist -o json`,
 		Args: cli.One(aNetwork),
 		RunE: func(c *cobra.Command, args []string) error {
-			if f.split != data.Test && f.split != data.Train {
-				return failure.Usagef("--split %s: want %s or %s", f.split, data.Test, data.Train)
+			if f.split == "validation" {
+				f.split = data.Val
+			}
+			if f.split != data.Test && f.split != data.Val && f.split != data.Train {
+				return failure.Usagef("--split %s: want %s, %s or %s", f.split, data.Test, data.Val, data.Train)
 			}
 			file, err := outfile.ClaimPicture(c, f.confusion, outfile.OnlyPNG, args[0], f.data.Name, f.data.Dir)
 			if err != nil {
@@ -65,7 +69,7 @@ cluster's job the command downloads the examples that it evaluates.` + networkHe
 			})
 		},
 	}
-	c.Flags().StringVar(&f.split, "split", data.Test, "examples to evaluate: test or train")
+	c.Flags().StringVar(&f.split, "split", data.Test, "examples to evaluate: test, val or train")
 	c.Flags().StringVar(&f.confusion, "confusion", "", "PNG file for the confusion matrix")
 	c.Flags().IntVar(&f.threads, "threads", 0, "threads (default: one for each core)")
 	f.flags(c)
@@ -87,9 +91,9 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, set *data.Set
 			return r, err
 		}
 	}
-	examples := set.Test
-	if f.split == data.Train {
-		examples = set.Train
+	examples := map[string]data.Split{data.Test: set.Test, data.Val: set.Val, data.Train: set.Train}[f.split]
+	if examples == nil {
+		return r, failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split, or train with --set data.validation=0.1", f.split, set.Manifest.Name)
 	}
 	meter := progress.Start(c, "evaluating", "examples")
 	defer meter.Close()
@@ -112,22 +116,23 @@ type evaluated struct {
 
 // EvaluationJSON is what `model eval -o json` prints.
 type EvaluationJSON struct {
-	Model         string      `json:"model"`
-	Checkpoint    string      `json:"checkpoint" common:"model_file"`
-	Step          int         `json:"step"`
-	Digest        string      `json:"digest"` // of the state
-	Data          string      `json:"data"`
-	Manifest      string      `json:"manifest"`
-	Split         string      `json:"split"`
-	Examples      int         `json:"examples"`
-	Loss          float64     `json:"loss" deprecated:"test_loss or train_loss"` // mean of the examples
-	LossSum       float64     `json:"loss_sum"`
-	Correct       int         `json:"correct"`
-	Accuracy      float64     `json:"accuracy" deprecated:"test_accuracy or train_accuracy"` // 0 to 1
-	Top5          float64     `json:"top5_accuracy" deprecated:"test_top5 or train_top5"`
-	TestLoss      *float64    `json:"test_loss,omitempty"`
-	TestAccuracy  *float64    `json:"test_accuracy,omitempty"`
-	TestTop5      *float64    `json:"test_top5,omitempty"`
+	Model        string   `json:"model"`
+	Checkpoint   string   `json:"checkpoint" common:"model_file"`
+	Step         int      `json:"step"`
+	Digest       string   `json:"digest"` // of the state
+	Data         string   `json:"data"`
+	Manifest     string   `json:"manifest"`
+	Split        string   `json:"split"`
+	Examples     int      `json:"examples"`
+	Loss         float64  `json:"loss" deprecated:"test_loss or train_loss"` // mean of the examples
+	LossSum      float64  `json:"loss_sum"`
+	Correct      int      `json:"correct"`
+	Accuracy     float64  `json:"accuracy" deprecated:"test_accuracy or train_accuracy"` // 0 to 1
+	Top5         float64  `json:"top5_accuracy" deprecated:"test_top5 or train_top5"`
+	TestLoss     *float64 `json:"test_loss,omitempty"`
+	TestAccuracy *float64 `json:"test_accuracy,omitempty"`
+	TestTop5     *float64 `json:"test_top5,omitempty"`
+	runs.ValidationJSON
 	TrainLoss     *float64    `json:"train_loss,omitempty"`
 	TrainAccuracy *float64    `json:"train_accuracy,omitempty"`
 	TrainTop5     *float64    `json:"train_top5,omitempty"`
@@ -158,9 +163,12 @@ func (r evaluated) json() EvaluationJSON {
 	if len(r.names) > inspect.TopN {
 		top5 = &j.Top5
 	}
-	if r.split == data.Test {
+	switch r.split {
+	case data.Test:
 		j.TestLoss, j.TestAccuracy, j.TestTop5 = &j.Loss, &j.Accuracy, top5
-	} else {
+	case data.Val:
+		j.ValidationLoss, j.ValidationAccuracy, j.ValidationTop5 = &j.Loss, &j.Accuracy, top5
+	default:
 		j.TrainLoss, j.TrainAccuracy, j.TrainTop5 = &j.Loss, &j.Accuracy, top5
 	}
 	for i, s := range r.Scores() {

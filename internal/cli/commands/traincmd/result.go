@@ -1,12 +1,14 @@
 package traincmd
 
 import (
-	"fmt"
 	"io"
+	"math"
 	"path/filepath"
+	"slices"
 
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
+	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
@@ -25,14 +27,12 @@ func printResult(w io.Writer, o cli.Output, res *train.Result) error {
 	if n := len(res.History); n > 0 {
 		trainLoss = res.History[n-1].TrainLoss // as in the table above
 	}
-	rows := [][]string{
-		{"data", res.DataJSON.String()},
-		{"test accuracy", fmt.Sprintf("%.2f %%", 100*res.TestAccuracy)},
+	rows := slices.Concat([][]string{{"data", res.DataJSON.String()}}, accuracyRows(res), [][]string{
 		{"train loss", text.Loss(trainLoss)},
 		{"images/s", text.Rate(res.ImagesPerSecond)},
 		{"digest", res.Digest},
 		{"model", layout.Whole(res.ModelFile)},
-	}
+	})
 	if b := res.Best; b != nil && b.Epoch != res.Epochs {
 		rows = append(rows, []string{"best", printable.Text(b.File) + ": " + b.String()})
 	}
@@ -40,9 +40,7 @@ func printResult(w io.Writer, o cli.Output, res *train.Result) error {
 		rows = append(rows, []string{"finished", res.Reason})
 	}
 	out.Pairs(rows)
-	if res.Advice != "" {
-		out.Printf("\n%s\n", res.Advice)
-	}
+	out.Printf("%s", runs.Remarks(res.Advice, res.Cautions))
 	job := filepath.Join(res.Dir, rundir.JobFile)
 	// Each command has its own line, so that users can copy it. zsh and cmd would read a
 	// comment after it as arguments.
@@ -57,6 +55,17 @@ What next?
     %s
 `, platform.Coordinator("train", "--job", job, "--workers", "2"), platform.Coordinator("train", "--job", job, "--seed", "2"), platform.Coordinator("train", "--help"))
 	return out.Err
+}
+
+func accuracyRows(res *train.Result) (rows [][]string) {
+	v := res.Validation()
+	if v != nil {
+		rows = append(rows, []string{"validation accuracy", text.Percent(v.Accuracy)})
+	}
+	if !math.IsNaN(res.TestAccuracy) {
+		rows = append(rows, []string{"test accuracy", text.Percent(res.TestAccuracy) + follow.OfLastState(res.Epochs, res.Best, v != nil)})
+	}
+	return rows
 }
 
 func printSweep(w io.Writer, o cli.Output, res *train.SweepResult) error {
