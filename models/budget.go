@@ -38,7 +38,7 @@ func BudgetOf(net *nn.Net, r job.Recipe, threads int, memory int64) Budget {
 	for b.Widest > s.thrifty && take(1, s.computing(b.Widest)-s.least) == 0 {
 		b.Widest /= 2
 	}
-	included, wanted := max(1, s.examples(b.Widest)/4), min(net.EvaluatedAtOnce(b.Threads), r.Data.Test)
+	included, wanted := max(1, s.examples(b.Widest)/4), min(net.EvaluatedAtOnce(b.Threads), max(r.Data.Val, r.Data.Test))
 	if n := included + take(wanted-included, s.evaluated()); n < wanted {
 		b.Evaluated = n
 	}

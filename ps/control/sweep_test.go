@@ -11,6 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/api"
+	"convoy/internal/test/toyjob"
+	"convoy/job"
 )
 
 // partEntry has trials [first, first+n) of a sweep of six. Their epochs have five steps.
@@ -96,6 +98,47 @@ func TestSweepIgnoresTiming(t *testing.T) {
 				t.Fatalf("a stopped trial is %v with %v", r.Phase, r.Standing)
 			}
 		})
+	}
+}
+
+// The test examples prefer s2. s3 stops early at the rung, where it neither waits nor takes a place.
+func TestValidationRanksTrials(t *testing.T) {
+	entry := partEntry("s", "accuracy", 0, 4)
+	part := entry.GetSweepPart()
+	part.Last, part.Sweep.Plan.Rungs = true, []*api.Rung{{Epochs: 2, Keep: 2}}
+	for i, j := range part.Jobs {
+		r := toyjob.Recipe(4)
+		if r.Data.Val = 10; i == 2 {
+			r.EarlyStop = job.EarlyStop{Metric: job.MetricAccuracy, Patience: 1}
+		}
+		j.Recipe = r.Canonical()
+	}
+	c := sweepFSM(entry)
+	validated := map[string]uint32{"s1": 5, "s2": 4, "s3": 3, "s4": 2}
+	test := func(id string, model uint64, correct uint32) {
+		give(c, checkpointEntry(id, model))
+		give(c, trialSteps(c.Job(id), 1, correct)[2], finishEntry(id, model+1))
+	}
+	give(c, trialSteps(c.Job("s3"), 10, validated["s3"])...)
+	if r := c.Job("s3"); Held(r) || r.Standing.StopStep != 10 {
+		t.Fatalf("a trial that stops early at a rung: held %v, %v", Held(r), r.Standing)
+	}
+	test("s3", 10, 2)
+	for _, id := range []string{"s1", "s2", "s4"} {
+		runTrial(c, id, validated[id])
+	}
+	for id, correct := range map[string]uint32{"s1": 1, "s2": 6} {
+		give(c, trialSteps(c.Job(id), 10, validated[id])...)
+		test(id, 20, correct)
+	}
+	s := c.Sweep("s")
+	if got, want := sweepTable(s), "finished 4, finished 4, finished 2, stopped 2, winner 1"; got != want {
+		t.Fatalf("%s, want %s", got, want)
+	}
+	for i, want := range []float64{0.1, 0.6, 0.2, 0} {
+		if got := s.Trials[i]; got.TestAccuracy != want || got.Tested() != (want > 0) || got.Validation.Accuracy != float64(validated[got.Job])/10 {
+			t.Errorf("%v, want test accuracy %v", got, want)
+		}
 	}
 }
 
