@@ -44,9 +44,6 @@ cluster's job the command downloads the examples that it evaluates.` + networkHe
   coordinator model eval model.safetensors --data mnist --data-dir ~/mnist -o json`,
 		Args: cli.One(aNetwork),
 		RunE: func(c *cobra.Command, args []string) error {
-			if f.split == "validation" {
-				f.split = data.Val
-			}
 			if f.split != data.Test && f.split != data.Val && f.split != data.Train {
 				return failure.Usagef("--split %s: want %s, %s or %s", f.split, data.Test, data.Val, data.Train)
 			}
