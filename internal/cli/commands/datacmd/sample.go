@@ -1,15 +1,16 @@
 package datacmd
 
 import (
+	"cmp"
 	"fmt"
 	"image"
 	"image/color"
+	"io"
 	"slices"
 	"strconv"
-	"strings"
 
 	"convoy/internal/cli/progress"
-	"convoy/internal/text"
+	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 
 	"github.com/spf13/cobra"
@@ -94,8 +95,10 @@ examples came from image files, it lists those.`,
 			if err := cli.PrintNotes(c.ErrOrStderr(), set.Notes); err != nil {
 				return err
 			}
-			return f.out.Print(c, SampleJSON{f.out.Path, runs.AboutSet(set), f.split, len(g.Tiles), f.seed, files}, "%s: %s; %s\nclasses %s\ntest examples %d, %s%s",
-				f.out.Path, g.Title, g.Lines[0], classesOf(c.OutOrStdout(), set.Manifest), set.Manifest.Test, set.TestFrom(), listFiles(files))
+			return f.out.Show(c, SampleJSON{f.out.Path, runs.AboutSet(set), f.split, len(g.Tiles), f.seed, files}, func(w io.Writer) error {
+				return cmp.Or(layout.Printf(w, "%s: %s; %s\nclasses %s\ntest examples %d, %s\n",
+					f.out.Path, g.Title, g.Lines[0], classesOf(w, set.Manifest), set.Manifest.Test, set.TestFrom()), printFiles(w, files))
+			})
 		},
 	}
 	c.Flags().IntVarP(&f.n, "number", "n", 64, "examples to draw")
@@ -108,13 +111,16 @@ examples came from image files, it lists those.`,
 	return c
 }
 
-// listFiles returns a line for each file, after a line break.
-func listFiles(files []string) string {
-	var list strings.Builder
+// printFiles lists the files of the tiles.
+func printFiles(w io.Writer, files []string) error {
+	out := cli.Printer{To: w}
 	for i, path := range files {
-		fmt.Fprintf(&list, "%s\n%4d  %s", text.If(i == 0, "\nfiles, row by row:"), i+1, printable.Text(path))
+		if i == 0 {
+			out.Printf("files, row by row:\n")
+		}
+		out.Printf("%4d  %s\n", i+1, printable.Text(path))
 	}
-	return list.String()
+	return out.Err
 }
 
 // grid draws the examples that the seed chooses, and returns their files if those are known.
