@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 
 	"convoy/internal/cli/progress"
 	"convoy/internal/text/layout"
