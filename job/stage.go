@@ -234,7 +234,7 @@ func (r Recipe) checkStages() error {
 		return err
 	}
 	if steps := r.trainingSteps() - r.Sequence().TrainingBefore(0); steps < len(r.Stages) {
-		return fmt.Errorf("%d stages need a training step each, and the job has %d: raise epochs or lower batch", len(r.Stages), steps)
+		return fmt.Errorf("each of the %d stages needs a training step, and the job has %d: raise epochs or lower batch", len(r.Stages), steps)
 	}
 	if every, last := r.Optimizer.Average.Every, r.LastStage(); every > last.End-last.First {
 		return fmt.Errorf("average.every %d of %d training steps in the last stage: the average would never change: give fewer", every, last.End-last.First)

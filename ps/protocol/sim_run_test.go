@@ -39,6 +39,7 @@ const (
 type scenario struct {
 	replicas, workers, microBatches, chunk int
 	validates                              bool // the jobs have validation examples
+	staged                                 bool
 	stopsEarly                             bool
 	diskTime                               time.Duration // that a checkpoint takes longer
 	losesDisks                             bool          // the cluster has three or five replicas, and may start with empty folders
@@ -81,12 +82,14 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	if sim.chance(0.25) {
 		sim.recipe.Wire, sim.recipe.WireUnit = job.WireBFloat16, 1<<sim.rng.IntN(3)
 	}
-	if sim.chance(0.15) && p.floatTime == 0 {
+	if sim.chance(0.15) && p.floatTime == 0 && !p.staged {
 		sim.recipe.Model = toyjob.Wide
 		sim.chunk *= 128 // since its gradients are longer
 	}
 	sim.scenario.validates = p.validates || !p.calm && p.script == nil && seed%2 == 0
-	if p.stopsEarly || !p.calm && p.script == nil && seed%3 == 0 {
+	if p.staged {
+		sim.recipe.Stages = toyjob.Stages
+	} else if p.stopsEarly || !p.calm && p.script == nil && seed%3 == 0 {
 		sim.recipe.EarlyStop = simStops[seed/3%uint64(len(simStops))].rule
 	}
 	for i := range pick(p.workers, 1, 2, 3, 4) {

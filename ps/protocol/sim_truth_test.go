@@ -22,7 +22,11 @@ type truth struct {
 
 // beginning returns the bytes of a state without the layer of toyjob.Wide.
 func beginning(s *optim.State) []byte {
-	return slices.Concat(floats.Bytes(s.Params[:toyjob.Floats]), floats.Bytes(s.Slots[0][:toyjob.Floats]))
+	first := slices.Clone(s.Params[:toyjob.Floats])
+	for _, slot := range s.Slots {
+		first = append(first, slot[:min(len(slot), toyjob.Floats)]...)
+	}
+	return floats.Bytes(first)
 }
 
 // truths are computed once for all simulations.
@@ -48,7 +52,7 @@ func computeTruth(r job.Recipe, stop int) []truth {
 		k.StopAt(stop)
 		data, sums := toyjob.Partial(j.StoppedAt(stop), t, tree.Node{Low: 0, High: r.MicroBatches}, k.State().Params)
 		if len(data) > 0 {
-			for i := range toyjob.Floats {
+			for i := range min(len(data), toyjob.Floats) {
 				data[i] /= float32(sums.Examples)
 			}
 		}

@@ -141,4 +141,9 @@ var settings = []choice{
 	}},
 	{4, []string{"drop_last: true", "share_last: true", "share_last: false", "drop_last: true\nshare_last: true"}},
 	{4, []string{"evaluation: {flip: true}", "evaluation: {shift: 1}", "evaluation: {flip: true, shift: 3, views: last}"}},
+	{4, []string{
+		"stages: [{statistics: given, backbone_lr_factor: [0.01, 0.5]}]",
+		"stages: [{epochs: 0.5, freeze: backbone, augment: false}, {statistics: given, warmup: 0.5}]",
+		`stages: [{epochs: 0.1, augment: flip}, {freeze: "*0", lr_factor: 2}]`,
+	}},
 }

@@ -74,7 +74,7 @@ func TestRandomJobs(t *testing.T) {
 // features are what some jobs must train with, besides the types of layers.
 var features = []string{
 	"lanes", "direct", "1×1", "depthwise", "Winograd F(4×4,3×3)", "Winograd F(2×2,5×5)", "a table",
-	"a wide maxpool", "factors", "factors by link", "bf16", "frozen layers", "views", "augment",
+	"a wide maxpool", "factors", "factors by link", "bf16", "frozen layers", "stages", "views", "augment",
 	"resized_crop", "trivial", "mixing", "drop_last", "share_last",
 }
 
@@ -167,7 +167,7 @@ func work(net *nn.Net, examples int) float64 {
 func used(r job.Recipe, net *nn.Net) []string {
 	has := map[string]bool{
 		"factors": r.Form(net.Layout()).Row > 0, "factors by link": r.Factors == job.FactorsByLink, "bf16": r.Rounds(),
-		"frozen layers": len(r.Weights.Freeze) > 0, "views": r.Evaluation != job.Evaluation{}, "augment": r.Augment != job.Augment{},
+		"frozen layers": len(r.Weights.Freeze) > 0, "stages": len(r.Stages) > 1, "views": r.Evaluation != job.Evaluation{}, "augment": r.Augment != job.Augment{},
 		"resized_crop": r.Augment.ResizedCrop > 0, "trivial": r.Augment.Trivial, "mixing": r.Augment.Mixes(), "drop_last": r.LastBatch.Drop, "share_last": r.LastBatch.Share,
 	}
 	for _, l := range net.Layers() {

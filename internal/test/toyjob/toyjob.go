@@ -26,8 +26,17 @@ const (
 	Wide = "wide toy"
 )
 
+// backbone is the number of parameters that the first of Stages freezes.
+const backbone = 28
+
+// Stages suit a recipe of at least four epochs whose model is not Wide.
+var Stages = []job.Stage{{Epochs: 3.5, Freeze: []string{gradient.Backbone}}, {LRFactor: 0.5}}
+
 func layout(r job.Recipe) []optim.Tensor {
 	tensors := []optim.Tensor{{Name: "0.weight", Dims: []int{Floats}}}
+	if len(r.Stages) > 0 {
+		tensors = []optim.Tensor{{Name: "0.weight", Dims: []int{1, backbone}}, {Name: "1.weight", Dims: []int{1, Floats - backbone}}}
+	}
 	if r.Model == Wide {
 		tensors = append(tensors,
 			optim.Tensor{Name: "1.weight", Dims: []int{256, 256}, Role: gradient.Weight, Factors: true},
@@ -46,7 +55,7 @@ func Initial(j *state.Job) *optim.State {
 	for i := range params {
 		params[i] = float32(i%Floats) / Floats
 	}
-	return optim.StateOf(j.Rule, tensors, params)
+	return optim.StateFor(j.Recipe, tensors, params)
 }
 
 // factors returns the row that the example at a position adds to the gradient of the
@@ -98,6 +107,9 @@ func Partial(j *state.Job, t int, n tree.Node, params []float32) (data []float32
 		roundedSum(j.Recipe.Unit(), n, data, scratch, leaf)
 	} else {
 		tree.Sum(n, data, scratch, leaf)
+	}
+	if len(j.Recipe.StageAt(t).Freeze) > 0 {
+		return data[backbone:], sums
 	}
 	if j.Recipe.Model != Wide {
 		return data, sums

@@ -1,0 +1,150 @@
+package state
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"convoy/api"
+	"convoy/checkpoint"
+	"convoy/digest"
+	"convoy/gradient"
+	"convoy/job"
+	"convoy/optim"
+)
+
+// stagedLayout has whole leaves that a stage freezes, statistics, and a layer with factors.
+var stagedLayout = []optim.Tensor{
+	{Name: "conv.weight", Dims: []int{300, 120}, Role: gradient.Weight},
+	{Name: "bn.bias", Dims: []int{7}, Role: gradient.Bias},
+	{Name: "bn.running_mean", Dims: []int{7}, Role: gradient.Statistic, Momentum: 0.1},
+	{Name: "fc.weight", Dims: []int{256, 256}, Role: gradient.Weight, Factors: true},
+	{Name: "fc.bias", Dims: []int{256}, Role: gradient.Bias},
+	{Name: "head.weight", Dims: []int{3, 5}, Role: gradient.Weight},
+}
+
+// stagedKeeper is at the start of a job whose stages have 2, 1, 2 and 3 training steps.
+func stagedKeeper(clip float32) *Keeper {
+	f := job.FileOf(testJob().Recipe)
+	f.Input.Normalize = job.NormalizeAuto
+	f.Optimizer = job.Optimizer{Type: job.OptimizerAdamW, LR: 0.1, WeightDecay: 0.1, ClipNorm: clip, Average: job.Average{Decay: 0.5, Ramp: 1}}
+	f.Stages = []job.Stage{
+		{Epochs: 0.5, Freeze: []string{gradient.Backbone}},
+		{Epochs: 0.01},
+		{Epochs: 0.75, Freeze: []string{"c*"}},
+		{Statistics: job.StatisticsGiven, BackboneLRFactor: [2]float32{0.01, 0.1}},
+	}
+	j, n := NewJob("job-1", f.Recipe(testJob().Recipe.Data)), 0
+	for _, t := range stagedLayout {
+		n += t.Len()
+	}
+	params := make([]float32, n)
+	for i := range params {
+		params[i] = float32(i%13) - 6
+	}
+	s := optim.StateFor(j.Recipe, stagedLayout, params)
+	return NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+}
+
+// Each stage does what a new optimizer does to a network with those layers frozen.
+func TestStagesBeginAgain(t *testing.T) {
+	const want = "2ba1bd970a8193752b125ea31dfa2ad761fbc3006405db6455969b8c6e3e949f"
+	k := stagedKeeper(2)
+	r, plain := k.Job().Recipe, &optim.State{Params: slices.Clone(k.State().Params)}
+	for k.Step() < k.Job().Sequence.Len() {
+		step, g := k.Step(), nextGradient(k)
+		stage := r.StageAt(step)
+		n := r.Sequence().TrainingBefore(step) - stage.First
+		if n == 0 {
+			layout, err := stage.Layout(k.State().Tensors())
+			if err != nil {
+				t.Fatal(err)
+			}
+			var tensors []optim.Tensor
+			for _, t := range layout {
+				tensors = append(tensors, optim.Tensor(t))
+			}
+			plain = optim.StateOf(k.Job().Rule, tensors, plain.Params)
+		}
+		if len(g.Data) > 0 {
+			at := optim.Step{Before: n, Steps: stage.End - stage.First, LR: g.Row.LearningRate, Clip: g.Row.ClipFactor}
+			optim.New(k.Job().Rule, nil).Apply(plain, k.vector(g.Data), at, false)
+		}
+		k.Apply(g)
+		model := plain.Model()
+		if r.BetweenStages(k.Step()) && stage.Index < 3 {
+			model = plain.Params // only the last average outlasts its stage
+		}
+		if !slices.Equal(k.State().Model(), model) {
+			t.Fatalf("state %d has another model than a new optimizer gives", k.Step())
+		}
+		if sum := k.Digest(); !sum.IsZero() && sum != k.State().Digest() {
+			t.Fatalf("state %d has another digest than the keeper says", k.Step())
+		}
+	}
+	if got := k.Digest().String(); got != want {
+		t.Errorf("digest %s, want %s", got, want)
+	}
+}
+
+// States travel with slots for just the trained tensors, and with none between stages.
+func TestStagedStatesTravel(t *testing.T) {
+	k, path := stagedKeeper(0), filepath.Join(t.TempDir(), "state")
+	params := len(k.State().Params)
+	var snapshots []*optim.Snapshot
+	var digests []digest.Sum
+	for _, trained := range []int{0, 15, 0, 0, params - 36000, params - 36000, 0, params - 7, params - 7, 0} {
+		s, step := k.State(), k.Step()
+		if got, want := k.StateBytes(), int64(4*(params+3*trained)); got != want {
+			t.Errorf("state %d has %d bytes, want %d", step, got, want)
+		}
+		snapshots, digests = append(snapshots, s.Snapshot()), append(digests, s.Digest())
+		fetched, err := FetchState(t.Context(), &fakeReplica{states: sent(t, k)}, "job-1", k.Blank())
+		if err != nil {
+			t.Fatalf("state %d: %v", step, err)
+		}
+		if _, err := checkpoint.Write(path, fetched.State, checkpoint.Meta{Recipe: k.Job().Recipe, Step: step, Digest: s.Digest()}); err != nil {
+			t.Fatal(err)
+		}
+		loaded := optim.StateOf(k.Job().Rule, stagedLayout, make([]float32, params))
+		if _, err := checkpoint.Load(path, loaded); err != nil {
+			t.Fatal(err)
+		}
+		other, g := NewKeeper(k.Job(), loaded, step, k.Chain()), nextGradient(k)
+		other.Apply(g)
+		if k.Apply(g); other.State().Digest() != k.State().Digest() {
+			t.Fatalf("state %d continues differently after a transfer and a checkpoint", step)
+		}
+	}
+	for step, c := range snapshots {
+		if c.State().Digest() != digests[step] {
+			t.Errorf("the snapshot of state %d has changed", step)
+		}
+	}
+}
+
+// An update that begins early is undone, or finished, as without stages.
+func TestStagesUpdateAhead(t *testing.T) {
+	k, plain := stagedKeeper(0), stagedKeeper(0)
+	for k.Step() < k.Job().Sequence.Len() {
+		g, chain := nextGradient(plain), k.Chain()
+		if len(g.Data) > 0 {
+			if err := k.AddPart(&api.Part{RecipeHash: k.Job().Hash[:], Step: uint64(k.Step()), Chain: chain[:]}, g.Data); err != nil {
+				t.Fatal(err)
+			}
+			if k.UpdateAhead(); k.State().Digest() != plain.State().Digest() {
+				t.Fatalf("the update of state %d was not undone", k.Step())
+			}
+			k.UpdateAhead()
+			parts := k.TakeParts()
+			parts.Row = g.Row
+			k.Apply(parts)
+		} else {
+			k.Apply(g)
+		}
+		plain.Apply(g)
+	}
+	if k.State().Digest() != plain.State().Digest() {
+		t.Error("early updates give another state")
+	}
+}

@@ -1,0 +1,27 @@
+package optim
+
+import (
+	"slices"
+	"testing"
+
+	"convoy/gradient"
+	"convoy/job"
+)
+
+// The factors by depth multiply the rate, and a frozen layer between others has no slots.
+func TestStageUpdatesByDepth(t *testing.T) {
+	r := job.Recipe{
+		Data: job.Data{Train: 2}, Epochs: 1, Batch: 1, Optimizer: job.Optimizer{Momentum: 0.5},
+		Stages: []job.Stage{{Freeze: []string{"b"}, BackboneLRFactor: [2]float32{0.125, 0.5}}},
+	}
+	var layout []Tensor
+	for _, name := range []string{"a", "b", "c", "head"} {
+		layout = append(layout, Tensor{Name: name + ".weight", Dims: []int{1, 1}, Role: gradient.Weight})
+	}
+	s := StateFor(r, layout, make([]float32, 4))
+	s.Enter(0)
+	New(RuleOf(r.Optimizer), nil).Apply(s, gradient.Vector{Form: s.stage.form, Data: []float32{1, 2, 3}}, Step{LR: 8, Clip: 1}, false)
+	if !slices.Equal(s.Params, []float32{-1, 0, -8, -24}) || !slices.Equal(s.Slots[0], []float32{1, 2, 3}) {
+		t.Errorf("parameters %v, velocity %v", s.Params, s.Slots)
+	}
+}

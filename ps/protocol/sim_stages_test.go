@@ -1,0 +1,7 @@
+package protocol
+
+import "testing"
+
+// TestSimulatedStages has random faults while gradients change their length, and while the best
+// state waits for a checkpoint.
+func TestSimulatedStages(t *testing.T) { simulate(t, scenario{staged: true}, *simSeeds/4) }
