@@ -1,9 +1,11 @@
 package models
 
 import (
+	"errors"
 	"fmt"
 
 	"convoy/gradient"
+	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/nn"
 	"convoy/optim"
@@ -24,11 +26,14 @@ func ForStage(net *nn.Net, s job.Stage) (*nn.Net, error) {
 
 func freezes(s job.Stage) bool { return len(s.Freeze) > 0 || s.Statistics != "" }
 
+// ErrStage marks the error of ForRecipe if a stage does not fit the network.
+var ErrStage = errors.New("a stage does not fit the network")
+
 // checkStages returns an error if a stage does not fit a recipe's network.
 func checkStages(net *nn.Net, stages []job.Stage) error {
 	for i, s := range stages {
 		if _, err := s.Layout(net.Layout()); err != nil {
-			return fmt.Errorf("stages[%d]: %w", i, err)
+			return failure.Mark(fmt.Errorf("stages[%d]: %w", i, err), ErrStage)
 		}
 	}
 	return nil

@@ -64,7 +64,7 @@ func Open(run string) (*Trained, error) {
 	if err := t.Afford("the network", 0, ""); err != nil {
 		return nil, fmt.Errorf("checkpoint %s: %w", file, err)
 	}
-	state := models.Zeros(net, optim.RuleOf(about.Recipe.Optimizer))
+	state := models.ZerosOf(net, about.Recipe)
 	if _, err := checkpoint.Load(file, state); err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ package resolve
 
 import (
 	"cmp"
+	"errors"
 
 	"convoy/data"
 	"convoy/job"
@@ -38,6 +39,9 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 		return f, r, f.Errorf("optimizer.type", "%w", err)
 	}
 	net, err := models.ForRecipe(r)
+	if errors.Is(err, models.ErrStage) {
+		return f, r, f.Errorf("stages", "%w", err)
+	}
 	if err != nil {
 		return f, r, f.Errorf(f.ModelKey(), "%w", err)
 	}
