@@ -5,7 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"convoy/api"
 	"convoy/internal/numeric/tree"
+	"convoy/internal/test/toyjob"
+	"convoy/job"
 	"convoy/ps/wire"
 )
 
@@ -67,5 +70,25 @@ func TestAStoppedWorkerIsPassedOverAndTakenBack(t *testing.T) {
 	s.pass(wire.TickEvery)
 	if got := describe(s.m.lead.schedule.plan.assigned); !strings.Contains(got, "w1") {
 		t.Errorf("w1 is awake, the plan is %s", got)
+	}
+}
+
+// Steps of a new stage may take much longer. Nobody is late or gone for that, and the plan stays.
+func TestANewStageIsMeasuredAgain(t *testing.T) {
+	r := toyjob.Recipe(4)
+	r.Epochs, r.Schedule.WarmupSteps, r.Stages = 200, 0, []job.Stage{{Epochs: 2}, {}}
+	s := &story{t: t, m: leadingOn(t, r, 0, func(*api.JobSubmit) {}), now: wire.TickEvery, workers: []string{"w1", "w2"}}
+	s.pass(wire.TickEvery)
+	s.next()
+	s.run(2*r.Sequence().PerEpoch()-1, 4*time.Millisecond)
+	before := s.m.lead.schedule.plan.version
+	for range 2 {
+		s.pass(10 * time.Second)
+		s.sends("w2", 2, 4)
+		s.pass(time.Second)
+		s.publishes(s.sends("w1", 0, 2))
+	}
+	if notes := strings.Join(s.notes, "\n"); strings.Contains(notes, "late") || s.m.lead.schedule.plan.version != before {
+		t.Errorf("%d new plans, and the notes\n%s", s.m.lead.schedule.plan.version-before, notes)
 	}
 }
