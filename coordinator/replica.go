@@ -88,6 +88,7 @@ func openReplica(cfg Config, raftListener net.Listener, p *connections) (replica
 		Lacks:       cfg.lacks,
 		Dial:        p.to,
 		Initial:     models.Initial,
+		Complete:    models.Complete,
 		Zeros:       models.ZerosFor,
 		Fits:        cfg.fits,
 		Memory:      host.Memory(),

@@ -204,12 +204,20 @@ const (
 // depends only on seed, the tensor's place in Tensors and the element's place in the
 // tensor.
 func (n *Net) Init(seed uint64, dst []float32) {
+	n.InitSome(seed, dst, func(Tensor) bool { return true })
+}
+
+// InitSome is Init for the tensors that are wanted. It leaves the others in dst as they are.
+func (n *Net) InitSome(seed uint64, dst []float32, wanted func(Tensor) bool) {
 	if len(dst) != n.params {
 		panic(fmt.Sprintf("nn: initial parameters into %d elements, want %d", len(dst), n.params))
 	}
 	pool := kernels.NewPool(runtime.GOMAXPROCS(0))
 	defer pool.Close()
 	for i, p := range n.tensors {
+		if !wanted(p.Tensor) {
+			continue
+		}
 		v := dst[p.Offset : p.Offset+p.Len]
 		pool.Run((len(v)+fillAtOnce-1)/fillAtOnce, func(task int) {
 			first := task * fillAtOnce

@@ -134,9 +134,8 @@ func (s *jobShell) fromStart(record *api.JobRecord) (*state.Keeper, error) {
 // about to have.
 func (s *jobShell) initial() (*optim.State, error) {
 	failpoint.PassIn(s.id(), failpoint.Initialise)
-	first, err := s.cfg.Initial(s.job.Recipe)
-	if err != nil || s.job.Recipe.Stored() == (job.Start{}) {
-		return first, err
+	if s.job.Recipe.Stored() == (job.Start{}) {
+		return s.cfg.Initial(s.job.Recipe)
 	}
 	store, err := data.OpenStore(filepath.Join(s.cfg.Dir, rundir.Data))
 	if err != nil {
@@ -146,5 +145,15 @@ func (s *jobShell) initial() (*optim.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	return first, state.Load(s.job.Recipe, blob, first)
+	first, err := s.cfg.Zeros(s.job.Recipe)
+	if err != nil {
+		return nil, err
+	}
+	for i := range first.Params {
+		first.Params[i] = state.Absent
+	}
+	if err := state.Load(s.job.Recipe, blob, first); err != nil {
+		return nil, err
+	}
+	return first, s.cfg.Complete(s.job.Recipe, first.Params)
 }

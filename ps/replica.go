@@ -41,6 +41,8 @@ type Config struct {
 	Dial func(address string) (grpc.ClientConnInterface, error)
 	// Initial returns state 0 of a recipe. It is a pure function.
 	Initial func(job.Recipe) (*optim.State, error)
+	// Complete sets the parameters that given weights have left absent, as Initial would.
+	Complete func(r job.Recipe, params []float32) error
 	// Zeros returns a state of the same shape, which checkpoints are read into.
 	Zeros func(job.Recipe) (*optim.State, error)
 	// Fits returns an error if the coordinator id, with this much memory in bytes, has no
