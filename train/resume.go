@@ -47,6 +47,9 @@ func Resume(ctx context.Context, path string, o Options, overrides ...string) (*
 		if result, err := r.storedResult(); result != nil || err != nil {
 			return result, err
 		}
+		if err := r.restoreCheckpoints(); err != nil {
+			return nil, err
+		}
 		return r.train(ctx)
 	})
 }

@@ -75,6 +75,7 @@ func (r *run) train(ctx context.Context) (result *Result, err error) {
 	if err != nil {
 		return nil, err
 	}
+	r.dropCheckpoints(result.Job)
 	return result, nil
 }
 
@@ -105,11 +106,7 @@ func (r *run) follow(ctx context.Context, c localCluster) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	last, err = c.Model(c.life, last.GetJob(), filepath.Join(r.Dir, rundir.Model))
-	if err == nil && last.GetBest() != nil {
-		_, err = c.BestModel(c.life, last.GetJob(), filepath.Join(r.Dir, rundir.Best))
-	}
-	if err != nil {
+	if last, err = r.writeModels(c, last.GetJob()); err != nil {
 		return nil, err
 	}
 	steps := r.file.Recipe(job.Data{Train: r.about.TrainExamples}).Sequence()

@@ -2,16 +2,12 @@ package train
 
 import (
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
-
-	"github.com/rogpeppe/go-internal/robustio"
 
 	"convoy/api"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
-	"convoy/internal/system/platform"
 	"convoy/job"
 )
 
@@ -87,19 +83,4 @@ func (t endedTrial) write(from string) error {
 		}
 	}
 	return runs.WriteJSONFile(filepath.Join(t.dir, rundir.Result), t.result.Summary)
-}
-
-// linkFile gives a file a second name. It copies the file if the file system has no hard links.
-func linkFile(from, to string) error {
-	if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), robustio.RemoveAll(to)); err != nil || os.Link(from, to) == nil {
-		return err
-	}
-	content, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	return errors.Join(platform.Replace(to, 0o644, func(f *os.File) error {
-		_, err := io.Copy(f, content)
-		return err
-	}), content.Close())
 }

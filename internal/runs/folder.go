@@ -268,7 +268,11 @@ func (r *folder) Record(ctx context.Context) (verify.Run, error) {
 		Recipe: recipe, Rows: r.Rows(ctx, 0), Digests: map[int]digest.Sum{}, Data: r.Data,
 		Start: func(context.Context) (*data.Blob, error) { return inspect.Start(r.home, recipe.Stored()) },
 	}
-	for _, path := range r.checkpoints() {
+	paths := r.checkpoints()
+	if len(paths) == 0 && r.job != "" {
+		paths = rundir.Models(r.dir)
+	}
+	for _, path := range paths {
 		about, err := checkpoint.About(path)
 		if err != nil {
 			if r.note != nil {

@@ -89,6 +89,12 @@ func LastState(run string) string {
 	return run
 }
 
+// Models returns the model and the best checkpoint of a finished run, as far as they exist. With
+// checkpoint.keep 1 it has no other checkpoints.
+func Models(run string) []string {
+	return slices.DeleteFunc([]string{filepath.Join(run, Model), filepath.Join(run, Best)}, func(path string) bool { return !Exists(path) })
+}
+
 // Job returns the folder of a job. The functions below take it.
 func Job(dir, id string) string { return filepath.Join(dir, Jobs, id) }
 
