@@ -82,6 +82,9 @@ func TestOrderAndOwnMoments(t *testing.T) {
 	m := image.NewNRGBA(image.Rect(0, 0, 1, 1))
 	copy(m.Pix, []byte{200, 100, 10, 255})
 	caffe := job.Input{Normalize: job.NormalizeCustom, Mean: [3]float32{104. / 255, 117. / 255, 123. / 255}, Std: [3]float32{1. / 255, 1. / 255, 1. / 255}}
+	if _, err := PrepareFile(datafiles.PNG(t, m), caffe); err == nil {
+		t.Error("an input without a size is prepared")
+	}
 	for in, want := range map[job.Input][]float32{
 		caffe:                              {10 - 104, 100 - 117, 200 - 123},
 		{Normalize: job.NormalizeImageNet}: {(10./255 - 0.406) / 0.225, (100./255 - 0.456) / 0.224, (200./255 - 0.485) / 0.229},

@@ -2,6 +2,8 @@ package data
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/formats"
@@ -15,6 +17,9 @@ import (
 // job.NormalizeAuto and job.NormalizeSet. Transparent pixels are put on white.
 func PrepareFile(file []byte, in job.Input) ([]float32, error) {
 	const channels = 3
+	if min(in.Height, in.Width) < 1 || in.Fit == "" || slices.Contains([]string{"", job.NormalizeAuto, job.NormalizeSet}, in.Normalize) {
+		return nil, fmt.Errorf("prepare an image for %+v: give a size, a fit, and a normalisation that needs neither a model nor a data set", in)
+	}
 	p, err := NewPreparation(Manifest{Train: 1, Channels: channels, Height: in.Height, Width: in.Width, PixelSums: make([]PixelSums, channels)}, in, job.Augment{}, 0)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/data/imagefile"
 	"convoy/digest"
 	"convoy/internal/test/datafiles"
 )
@@ -70,5 +71,19 @@ func TestFitTakesSetsOfOtherSizes(t *testing.T) {
 	}
 	if sums[0] != sums[1] {
 		t.Errorf("loss %v for a network of the set's size, %v for one of another", sums[0], sums[1])
+	}
+}
+
+func TestChosenBackground(t *testing.T) {
+	path := save(t, "clear.png", 32, 32, func(x, _ int) color.Color { return color.NRGBA{A: byte(x / 31 * 255)} })
+	tr := mustOpen(t, write(t, "lenet-relu", colourful(t).Manifest, "input.normalize=unit"))
+	for on, want := range map[imagefile.Background]float32{imagefile.None: 1, imagefile.White: 1, imagefile.Black: 0} {
+		p, err := tr.Image(path, ImageOptions{Background: on})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p.Input[0] != want {
+			t.Errorf("on %q a transparent pixel is %v, want %v", on, p.Input[0], want)
+		}
 	}
 }

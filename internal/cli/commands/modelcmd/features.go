@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/data"
+	"convoy/data/imagefile"
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/formats/picture"
@@ -99,6 +100,7 @@ func (f *featureFlags) grid(c *cobra.Command, t *inspect.Trained, images []strin
 	if err != nil {
 		return g, err
 	}
+	f.image.Background = imagefile.Background(f.data.Background)
 	p, err := t.Image(files[0], f.image.ImageOptions)
 	if err != nil {
 		return g, err

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/data"
+	"convoy/data/imagefile"
 	"convoy/internal/cli"
 	"convoy/internal/cli/progress"
 	"convoy/internal/inspect"
@@ -39,6 +40,7 @@ run's folder, name the set with --data.` + networkHelp,
   coordinator model predict runs/lenet-relu-1 scan.tif photo.jpg -o json`,
 		Args: cli.AtLeast(2, "a run's folder, a checkpoint or a cluster's job, and the images"),
 		RunE: func(c *cobra.Command, args []string) error {
+			f.Background = imagefile.Background(n.data.Background)
 			return n.withNetwork(c, args[0], func(t *inspect.Trained, _ *data.Set) error {
 				return cli.WithPool(0, func(pool *kernels.Pool) error {
 					meter := progress.Start(c, "classifying", "images")
