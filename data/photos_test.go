@@ -39,6 +39,8 @@ func album(t testing.TB) map[string][]byte {
 	return files
 }
 
+const albumManifest = "deb39801d3df68e80d3f3fe11130d56348a218fd5bacb8a89f54e6dd1e30a199"
+
 var albumOptions = Options{KeepAspect: true, FitHeight: 14, FitWidth: 14}
 
 func mustStream(t testing.TB, dir string, o Options) *Set {
@@ -64,6 +66,9 @@ func TestPhotosKeepTheirShape(t *testing.T) {
 	m := set.Manifest
 	if m.Photos != (job.Reduction{Side: 16, Background: "white"}) || m.Train != 5 || m.Val != 2 || m.Test != 3 || m.ImageBytes() != 3*14*14 {
 		t.Fatalf("manifest %+v", m)
+	}
+	if got := m.Digest().String(); got != albumManifest {
+		t.Errorf("manifest %s, want %s: the stored bytes are part of recipes", got, albumManifest)
 	}
 	var p Photo
 	for i, want := range []struct{ height, width, label, red int }{{16, 24, 0, 10}, {5, 7, 0, 40}, {96, 8, 0, 70}, {16, 16, 1, 100}, {1, 1, 1, 255}} {

@@ -167,6 +167,22 @@ func TestTableColours(t *testing.T) {
 	}
 }
 
+// TestTableOfValidation: a third table is the validation split, if its labels are the set's.
+func TestTableOfValidation(t *testing.T) {
+	table := func(labels ...int) []byte {
+		return []byte(formats.TableHeader + formats.TableOf(labels, formats.LabelFirst))
+	}
+	for label, want := range map[int]int{1: 3, 7: 0} {
+		set, err := data.Open("mine", datafiles.Write(t, map[string][]byte{"train.csv": table(0, 1, 0, 1), "valid.csv": table(0, label, 0), "test.csv": table(1, 0)}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if m := set.Manifest; m.Train != 4 || m.Val != want || m.Test != 2 || m.Classes != 2 || (len(set.Notes) == 0) != (want > 0) {
+			t.Errorf("label %d: manifest %+v, notes %q", label, m, set.Notes)
+		}
+	}
+}
+
 func TestTableErrors(t *testing.T) {
 	good := formats.TableHeader + formats.TableOf([]int{0, 1, 0, 1}, formats.LabelFirst)
 	for name, c := range map[string]struct {

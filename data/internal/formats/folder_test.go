@@ -96,6 +96,7 @@ func TestFolderErrors(t *testing.T) {
 		},
 		"transparent": {
 			change: func(f map[string][]byte) { f["test/dog/z.png"] = datafiles.Colour(t, color.NRGBA{A: 9}) },
+			o:      data.Options{Height: 2, Width: 3},
 			want:   []string{"1 image in", "test/dog/z.png", "--background white"},
 		},
 		"format":           {o: data.Options{Format: "tar"}, want: []string{`format "tar"`, "auto, idx"}},

@@ -143,7 +143,7 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 	}
 	if m := set.Manifest; m.HasPhotos() && f.Input.Fit == "" && !data.IsImported(dir) {
 		f.Input.Fit = job.FitSquash
-		set.Notes = append(set.Notes, fmt.Sprintf("the images are far larger than %d×%d, so they are reduced as they are read, and squashed as with --fit squash: %s", m.Height, m.Width, data.KeepShape))
+		set.Notes = append(set.Notes, fmt.Sprintf("the images are far larger than %d×%d, so they are stored reduced, and then squashed: %s", m.Height, m.Width, data.KeepShape))
 	}
 	return set, nil
 }
