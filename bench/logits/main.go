@@ -3,8 +3,9 @@
 //
 //	go run ./bench/logits WEIGHTS DATA IMAGE...
 //
-// It opens the weights as `coordinator train` does, and reads the images as `coordinator model
-// predict` does. The head is kept if the folder DATA has as many classes.
+// It opens the weights as `coordinator train` does. The head is kept if the folder DATA has as many
+// classes. Each image is prepared twice: "file" by data.PrepareFile, and "predict" as `coordinator
+// model predict` does, which first reduces a photo as the import of DATA would.
 package main
 
 import (
@@ -13,6 +14,7 @@ import (
 	"fmt"
 	"os"
 
+	"convoy/data"
 	"convoy/internal/cluster/state"
 	"convoy/internal/inspect"
 	"convoy/internal/jobs/source"
@@ -32,29 +34,39 @@ func main() {
 	}
 }
 
-func run(weights, data string, images []string) error {
-	t, err := untrained(weights, data)
+func run(weights, set string, images []string) error {
+	t, err := untrained(weights, set)
 	if err != nil {
 		return err
 	}
 	pool := kernels.NewPool(1)
 	defer pool.Close()
-	viewer, all := t.Net.NewPass(pool).Viewer(t.Recipe.Views(0)), [][]float32{}
+	viewer, all := t.Net.NewPass(pool).Viewer(t.Recipe.Views(0)), map[string][][]float32{}
 	for _, path := range images {
-		image, err := t.Image(path, inspect.ImageOptions{})
+		file, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
-		logits := make([]float32, t.Net.Classes())
-		viewer.Examine(t.Params, image.Input, nil, nil, logits)
-		all = append(all, logits)
+		whole, err := data.PrepareFile(file, t.Recipe.Input)
+		if err != nil {
+			return err
+		}
+		reduced, err := t.Image(path, inspect.ImageOptions{})
+		if err != nil {
+			return err
+		}
+		for way, input := range map[string][]float32{"file": whole, "predict": reduced.Input} {
+			logits := make([]float32, t.Net.Classes())
+			viewer.Examine(t.Params, input, nil, nil, logits)
+			all[way] = append(all[way], logits)
+		}
 	}
 	return json.NewEncoder(os.Stdout).Encode(all)
 }
 
 // untrained returns state 0 of the job.
-func untrained(weights, data string) (*inspect.Trained, error) {
-	f, err := job.ParseOverrides("data="+data, "model.weights="+weights)
+func untrained(weights, set string) (*inspect.Trained, error) {
+	f, err := job.ParseOverrides("data="+set, "model.weights="+weights)
 	if err != nil {
 		return nil, err
 	}

@@ -21,8 +21,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 WEIGHTS = ["timm/resnet18.a1_in1k", "timm/resnet50.a1_in1k", "microsoft/resnet-50"]
 SIZES = [(500, 333), (333, 500), (320, 240), (241, 239), (180, 150), (1201, 403)]
 # With equal pixels only the order of sums differs. Decoders of JPEG, and the resizing of Pillow and of torchvision, round
-# pixels differently.
-EQUAL_PIXELS, ROUNDED_PIXELS = 1e-4, 0.05
+# pixels differently. `model predict` first reduces and compresses a photo, as an import does.
+EQUAL_PIXELS, ROUNDED_PIXELS, REDUCED = 1e-4, 0.05, 0.15
 
 Prepare = Callable[[Image.Image], torch.Tensor]
 
@@ -38,11 +38,11 @@ def drawn(folder: pathlib.Path) -> list[pathlib.Path]:
 
 
 def thousand_classes(folder: pathlib.Path) -> pathlib.Path:
-    """Writes a data set with which a job keeps ImageNet's head."""
+    """Writes a data set with which a job keeps ImageNet's head. With one large image it counts as a set of photos."""
     for blue, split in enumerate(("train", "test")):
         for i in range(1000):
             (folder / split / str(i)).mkdir(parents=True)
-            Image.new("RGB", (8, 8), (i % 256, i // 256, blue)).save(folder / split / str(i) / "0.png")
+            Image.new("RGB", (8, 8) if i else (800, 600), (i % 256, i // 256, blue)).save(folder / split / str(i) / "0.png")
     return folder
 
 
@@ -60,15 +60,15 @@ def theirs(name: str) -> tuple[Callable[[torch.Tensor], torch.Tensor], dict[str,
     return lambda images: model(images).logits, {backend: preparation(backend) for backend in ("pil", "torchvision")}
 
 
-def ours(name: str, data: pathlib.Path, paths: list[pathlib.Path]) -> numpy.ndarray:
+def ours(name: str, data: pathlib.Path, paths: list[pathlib.Path]) -> dict[str, numpy.ndarray]:
     done = subprocess.run(["go", "run", "./bench/logits", name, data, *paths], cwd=ROOT, stdout=subprocess.PIPE, check=True)
-    return numpy.array(json.loads(done.stdout))
+    return {way: numpy.array(logits) for way, logits in json.loads(done.stdout).items()}
 
 
 def agree(title: str, got: numpy.ndarray, want: numpy.ndarray, tolerance: float) -> bool:
     difference = abs(got - want).max(1)
     relative, same = (difference / numpy.ptp(want, 1)).max(), (got.argmax(1) == want.argmax(1)).sum()
-    print(f"{title:42} logits {difference.max():.1e}  of their range {relative:.1e}  same class {same} of {len(want)}", flush=True)
+    print(f"{title:46} logits {difference.max():.1e}  of their range {relative:.1e}  same class {same} of {len(want)}", flush=True)
     return relative < tolerance
 
 
@@ -90,12 +90,14 @@ def main() -> None:
             image.save(path)
         for name in a.weights:
             net, preparations = theirs(name)
-            of_photos, of_copies = numpy.split(ours(name, data, photos + copies), 2)
+            got = {(way, form): half for way, logits in ours(name, data, photos + copies).items()
+                   for form, half in zip(("JPEG", "PNG"), numpy.split(logits, 2))}
             for library, prepare in preparations.items():
                 want = net(torch.stack([prepare(image) for image in images])).numpy()
-                exact = EQUAL_PIXELS if library == "pil" else ROUNDED_PIXELS
-                for form, got, tolerance in ("PNG", of_copies, exact), ("JPEG", of_photos, ROUNDED_PIXELS):
-                    if not agree(title := f"{name} {library} {form}", got, want, tolerance):
+                for (way, form), logits in got.items():
+                    equal = (library, way, form) == ("pil", "file", "PNG")
+                    tolerance = REDUCED if way == "predict" else EQUAL_PIXELS if equal else ROUNDED_PIXELS
+                    if not agree(title := f"{name} {library} {way} {form}", logits, want, tolerance):
                         failed.append(title)
     if failed:
         sys.exit("failed: " + ", ".join(failed))
