@@ -20,9 +20,8 @@ from PIL import Image
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WEIGHTS = ["timm/resnet18.a1_in1k", "timm/resnet50.a1_in1k", "microsoft/resnet-50"]
 SIZES = [(500, 333), (333, 500), (320, 240), (241, 239), (180, 150), (1201, 403)]
-# With equal pixels only the order of sums differs. Decoders of JPEG, and the resizing of Pillow and of torchvision, round
-# pixels differently. `model predict` first reduces and compresses a photo, as an import does.
-EQUAL_PIXELS, ROUNDED_PIXELS, REDUCED = 1e-4, 0.05, 0.15
+# With equal pixels only the order of sums differs. torchvision rounds resized pixels differently from Pillow.
+EQUAL_PIXELS, ROUNDED_PIXELS = 1e-4, 0.05
 
 Prepare = Callable[[Image.Image], torch.Tensor]
 
@@ -95,8 +94,7 @@ def main() -> None:
             for library, prepare in preparations.items():
                 want = net(torch.stack([prepare(image) for image in images])).numpy()
                 for (way, form), logits in got.items():
-                    equal = (library, way, form) == ("pil", "file", "PNG")
-                    tolerance = REDUCED if way == "predict" else EQUAL_PIXELS if equal else ROUNDED_PIXELS
+                    tolerance = EQUAL_PIXELS if library == "pil" else ROUNDED_PIXELS
                     if not agree(title := f"{name} {library} {way} {form}", logits, want, tolerance):
                         failed.append(title)
     if failed:
