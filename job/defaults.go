@@ -90,12 +90,13 @@ func (s Defaults) Rate(batch int) float32 {
 	if s == plain {
 		return s.LR
 	}
-	text := strconv.FormatFloat(float64(s.LR)*math.Sqrt(float64(batch)/256), 'e', 1, 64)
-	rate, err := strconv.ParseFloat(text, 32)
-	if err != nil {
-		panic(err) // no batch is so large
-	}
-	return float32(rate)
+	return twoDigits(float64(s.LR) * math.Sqrt(float64(batch)/256))
+}
+
+// twoDigits rounds to two significant digits.
+func twoDigits(v float64) float32 {
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', 1, 64), 32) // an infinity if v is too large, which Check rejects
+	return float32(rounded)
 }
 
 // chooseDefaults gives a file without a learning rate the defaults of its
@@ -115,10 +116,20 @@ func (f *File) chooseDefaults(d Data) {
 // batch size with which the network learns this set. Values that the file gives
 // stay. A file written by File.YAML gives all of them.
 func (f *File) ApplyDefaults(d Data) {
-	if !f.defaultLR {
-		return
+	switch {
+	case f.fineTunes():
+		f.fineTune(d)
+	case f.defaultLR:
+		f.fromScratch(d)
 	}
-	s := f.Weights.adapt(DefaultsFor(f.Model, d))
+}
+
+// fromScratch applies the network's defaults to the keys that the file does not give.
+func (f *File) fromScratch(d Data) {
+	s := DefaultsFor(f.Model, d)
+	if f.Weights.From != "" { // weights.Load chooses
+		s.Normalize, s.Low, s.High = NormalizeAuto, 0, 0
+	}
 	if _, named := family(f.Model); named && d.Train > 0 && !f.given("batch") {
 		f.Batch = max(batchFor(d), f.MicroBatches, 2*s.MicroBatch)
 	}

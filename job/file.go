@@ -52,6 +52,7 @@ type File struct {
 
 	origin       *origin
 	defaultLR    bool // the file gives no learning rate: ApplyDefaults chooses it
+	published    bool // the weights came with their settings: see Adopt
 	defaultModel bool // the model is that of ParseOverrides
 }
 

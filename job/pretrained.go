@@ -79,6 +79,7 @@ func (f *File) Adopt(model string, input []string) (taken []string, err error) {
 		f.setModel(model, nil)
 		taken = append(taken, "model="+model)
 	}
+	f.published = true
 	own := *f
 	for _, setting := range input {
 		key, value, _ := strings.Cut(setting, "=")

@@ -53,22 +53,6 @@ func (r Recipe) LoadedFor() string {
 	return digest.Of(append(part.Canonical(), from...)).String()[:16]
 }
 
-// fineTuning holds the settings for given weights in a network whose own settings do not clip
-// gradients. Those of a new head are large enough to destroy the weights.
-var fineTuning = Defaults{LR: 0.05, Momentum: 0.9, ClipNorm: 1, Schedule: ScheduleCosine, Init: InitAuto}
-
-// adapt adapts a network's settings to given weights. weights.Load chooses the normalisation.
-func (w Weights) adapt(s Defaults) Defaults {
-	if w.From == "" {
-		return s
-	}
-	if s.ClipNorm == 0 {
-		s = fineTuning
-	}
-	s.Normalize, s.Low, s.High = NormalizeAuto, 0, 0
-	return s
-}
-
 func checkWeightsFrom(f *File) error {
 	switch from := f.Weights.From; {
 	case strings.HasPrefix(from, "https://huggingface.co/"), strings.HasPrefix(from, "hf://"):

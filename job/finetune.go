@@ -1,0 +1,140 @@
+package job
+
+import (
+	"math"
+	"slices"
+
+	"convoy/nn"
+)
+
+// This file has the defaults of a job that starts from given weights. First the head trains on
+// kept features of the frozen backbone, then all layers train with low rates that fall towards the
+// input (Kumar, Raghunathan, Jones, Ma and Liang, "Fine-tuning can distort pretrained features and
+// underperform out-of-distribution", 2022). bench/README.md has the sets that chose the numbers.
+const (
+	headEpochs = 10
+	// headRate suits headSteps steps on images with a side of headSide pixels.
+	headRate, headSteps, headSide = 0.01, 320, 224
+
+	tuningRate   = 0.0005 // of the last layers, with a batch of tuningBatch
+	tuningBatch  = 16
+	tuningWarmup = 0.3
+	// sgdFactor converts Adam's rates to those of SGD with momentum.
+	sgdFactor = 10
+)
+
+// fineTunes reports whether the job gets the defaults of fine-tuning. A learning rate turns them
+// off, unless the weights were published with their settings. Weights that leave main layers
+// random need the defaults of training from scratch.
+func (f *File) fineTunes() bool {
+	return f.Weights.From != "" && !f.Weights.Partial && (f.defaultLR || f.published && !f.given("model.loaded"))
+}
+
+// fineTune applies the defaults of fine-tuning to the keys that the file does not give.
+func (f *File) fineTune(d Data) {
+	headOnly := slices.Contains(f.Weights.Freeze, nn.Backbone)
+	choose(f, "batch", &f.Batch, max(tuningBatchFor(d), f.givenMicroBatches()))
+	choose(f, "micro_batches", &f.MicroBatches, max(MicroBatchesOf(f.Batch, 2), min(f.Wire.Unit, defaultMicroBatches)))
+	choose(f, "model.init", &f.Init, InitZeroHead)
+	choose(f, "schedule", &f.Schedule.Type, ScheduleCosine)
+	choose(f, "checkpoint.keep", &f.Checkpoint.Keep, 1)
+	if f.EarlyStop.Patience == 0 { // without validation, the test examples would choose
+		choose(f, "checkpoint.best", &f.Checkpoint.Best, map[bool]string{true: BestNone}[d.Val == 0])
+	}
+	if !f.given("input.normalize") && !f.given("input.low") && !f.given("input.high") {
+		f.Input.Normalize, f.Input.Low, f.Input.High = NormalizeAuto, 0, 0 // weights.Load chooses
+	}
+	if f.published && !headOnly && f.Input.Fit == FitCrop {
+		choose(f, "augment", &f.Augment, Augment{Flip: true, ResizedCrop: 0.6})
+	}
+	f.chooseOptimizer()
+
+	head := float64(headEpochs)
+	switch {
+	case headOnly:
+		choose(f, "epochs", &f.Epochs, headEpochs)
+		head = float64(f.Epochs)
+	case !f.given("epochs"):
+		f.Epochs = headEpochs + tuningEpochsFor(d)
+	case f.Epochs < 3:
+		head = float64(f.Epochs) / 4
+	default:
+		head = float64(min(headEpochs, f.Epochs/3))
+	}
+	f.chooseStages(d, head, headOnly)
+}
+
+// choose sets a key's value unless the file gives the key.
+func choose[T any](f *File, key string, field *T, value T) {
+	if !f.given(key) {
+		*field = value
+	}
+}
+
+func (f *File) givenMicroBatches() int {
+	if f.given("micro_batches") {
+		return f.MicroBatches
+	}
+	return 1
+}
+
+// chooseOptimizer chooses AdamW, unless the file names an optimizer or a setting of SGD.
+func (f *File) chooseOptimizer() {
+	o := &f.Optimizer
+	if o.Type == "" && !f.given("optimizer.type") && o.Momentum == 0 && !o.Nesterov {
+		o.Type = OptimizerAdamW
+		choose(f, "optimizer.weight_decay", &o.WeightDecay, adamWDecay)
+	}
+	if !o.adam() {
+		choose(f, "optimizer.momentum", &o.Momentum, 0.9)
+		choose(f, "optimizer.clip_norm", &o.ClipNorm, 1)
+	}
+}
+
+// chooseStages chooses the learning rate and the stages. The head trains for that many epochs.
+func (f *File) chooseStages(d Data, head float64, headOnly bool) {
+	perEpoch := float64(max(1, f.Recipe(d).Sequence().TrainingPerEpoch()))
+	first, rate := f.headRate(d, head*perEpoch), tuningRate*math.Sqrt(float64(f.Batch)/tuningBatch)
+	if !f.Optimizer.adam() {
+		first, rate = first*sgdFactor, rate*sgdFactor
+	}
+	probe := Stage{Warmup: 0.1}
+	tuning := Stage{Statistics: StatisticsGiven, BackboneLRFactor: [2]float32{0.1, 1}, Warmup: tuningWarmup}
+	if f.Schedule.WarmupEpochs > 0 || f.Schedule.WarmupSteps > 0 {
+		probe.Warmup, tuning.Warmup = 0, 0
+	}
+	stages := []Stage{tuning}
+	if headOnly {
+		rate, stages = first, []Stage{probe}
+	}
+	if f.defaultLR {
+		f.Optimizer.LR = twoDigits(rate)
+	}
+	if !headOnly && (d.Train == 0 || float64(f.Epochs)*perEpoch > 1) {
+		probe.Epochs, probe.Freeze, probe.Augment = float32(head), []string{nn.Backbone}, AugmentNone
+		probe.LRFactor = twoDigits(first / float64(f.Optimizer.LR))
+		stages = []Stage{probe, tuning}
+	}
+	choose(f, "stages", &f.Stages, stages)
+}
+
+// headRate returns Adam's rate for a new head. The features are means over the last maps, so they
+// scatter more for small images. A short training needs larger steps.
+func (f *File) headRate(d Data, steps float64) float64 {
+	height, width := f.Input.Size(d)
+	side := math.Sqrt(float64(height*width)) / headSide
+	return headRate * min(max(side, 0.25), 1.5) * min(math.Sqrt(headSteps/steps), 3)
+}
+
+// tuningBatchFor returns a small batch, so that a small set gets enough steps. Given statistics
+// do not depend on its size.
+func tuningBatchFor(d Data) int {
+	batch := smallestBatch
+	for batch < 64 && d.Train >= 50*batch*batch/smallestBatch {
+		batch *= 2
+	}
+	return batch
+}
+
+// tuningEpochsFor returns the number of epochs in which all layers train.
+func tuningEpochsFor(d Data) int { return 3 }
