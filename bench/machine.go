@@ -98,6 +98,12 @@ type rate struct {
 // call runs a program on the first cores and decodes the JSON value that it prints. It returns how
 // many of these cores other processes used meanwhile.
 func call(ctx context.Context, into any, args ...string) (others float64, err error) {
+	_, others, err = timed(ctx, into, args...)
+	return others, err
+}
+
+// timed is call, and also returns the program's CPU time.
+func timed(ctx context.Context, into any, args ...string) (own time.Duration, others float64, err error) {
 	line := strings.Join(args, " ")
 	if taskset, err := exec.LookPath("taskset"); err == nil && runtime.NumCPU() > cores {
 		args = append([]string{taskset, "--cpu-list", fmt.Sprintf("0-%d", cores-1)}, args...)
@@ -111,9 +117,9 @@ func call(ctx context.Context, into any, args ...string) (others float64, err er
 		err = json.Unmarshal(bytes.TrimSpace(out), into)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%s: %w", line, err)
+		return 0, 0, fmt.Errorf("%s: %w", line, err)
 	}
 	after, _ := host.Busy(cores) // without both, others count as idle
-	own := c.ProcessState.UserTime() + c.ProcessState.SystemTime()
-	return max(0, (after-before-own).Seconds()/time.Since(begin).Seconds()), nil
+	own = c.ProcessState.UserTime() + c.ProcessState.SystemTime()
+	return own, max(0, (after-before-own).Seconds()/time.Since(begin).Seconds()), nil
 }

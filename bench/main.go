@@ -32,7 +32,7 @@ const clusters = "clusters"
 
 func parts() []part {
 	return []part{
-		stepsPart(), trainPart(), roundingPart(), accuracyPart(),
+		stepsPart(), trainPart(), roundingPart(), accuracyPart(), fineTuningPart(),
 		recoveryPart(), replicasPart(), keysPart(), ddpPart(), computingPart(), sleepingPart(), bytesPart(),
 	}
 }
@@ -41,7 +41,7 @@ func main() {
 	var m machine
 	flag.IntVar(&m.turns, "turns", 5, "how often each figure is measured")
 	flag.BoolVar(&m.disturbed, "disturbed", false, "accept figures although other processes use the cores")
-	flag.StringVar(&m.photos, "photos", "", "for accuracy: a folder with train/CLASS/FILE and test/CLASS/FILE")
+	flag.StringVar(&m.photos, "photos", "", "for accuracy and fine-tuning: a folder with train/CLASS/FILE and test/CLASS/FILE")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
