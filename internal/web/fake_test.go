@@ -158,3 +158,7 @@ func expect(t *testing.T, p *Page, r *http.Request, code int, texts ...string) s
 }
 
 func get(url string) *http.Request { return httptest.NewRequest("GET", url, nil) }
+
+func (*fake) Manifest(context.Context, job.Data) (data.Manifest, error) {
+	return data.Digits().Manifest, nil
+}

@@ -11,6 +11,7 @@ import (
 	"mime/multipart"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"regexp"
 	"strings"
 	"testing"
@@ -169,6 +170,19 @@ func TestAStreamSaysThatItHasNoLeader(t *testing.T) {
 	if !lost {
 		t.Error("no update says so")
 	}
+}
+
+func TestTheFormOffersPretrainedWeights(t *testing.T) {
+	t.Setenv("HF_HUB_CACHE", t.TempDir())
+	t.Setenv("HF_ENDPOINT", "http://127.0.0.1:1")
+	p := New(newFake(t, "lenet-relu"))
+	expect(t, p, httptest.NewRequest("GET", "/submit", nil), 200, "submit?pretrained=1")
+	expect(t, p, httptest.NewRequest("GET", "/submit?pretrained=1", nil), 200, "pretrained: true", "selected")
+
+	form := url.Values{"file": {fmt.Sprintf(fineTuning, "photos")}, "set": {markup}}
+	r := httptest.NewRequest("POST", "/submit", strings.NewReader(form.Encode()))
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	expect(t, p, r, 400, "a coordinator downloads no weights", "coordinator job web")
 }
 
 func TestUploads(t *testing.T) {

@@ -34,6 +34,9 @@ type Cluster interface {
 
 // Page serves the page at "/". Its links and redirects are relative, so any prefix may be stripped.
 type Page struct {
+	// Downloads lets the form download pretrained weights. Only a client's page may.
+	Downloads bool
+
 	// OpenOnRun is for a cluster that exists for one run or sweep: "/" shows it, and Finish says
 	// that it is over. Set it before the first request.
 	OpenOnRun bool

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -19,12 +20,16 @@ import (
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/jobs/resolve"
+	"convoy/internal/jobs/source"
+	"convoy/internal/system/failure"
 	"convoy/job"
+	"convoy/models/zoo"
 )
 
 const (
 	maxFormBytes = 256 << 10
 	firstJob     = "model: lenet-relu\ndata: digits\nepochs: 3\noptimizer:\n  lr: 0.2\n"
+	fineTuning   = "model:\n  name: " + zoo.DefaultPretrained + "\n  pretrained: true\ndata: %s\n"
 )
 
 // draft is the form for a job.
@@ -38,13 +43,20 @@ type draft struct {
 
 var errNoSubmit = refusal(codes.PermissionDenied, "this page takes no jobs: it is only for watching, or belongs to one run")
 
-// form offers a first job, or the file of the job that the query names.
+// form offers a first job, one that fine-tunes pretrained weights, or the file of the job that the query names.
 func (v *visit) form() view {
 	v.Static, v.ctx = true, context.WithoutCancel(v.ctx) // no stream would bring late data
 	if !v.MaySubmit() {
 		return v.failed(errNoSubmit)
 	}
 	d := draft{visit: v, ID: rand.Text(), File: firstJob, Sets: v.heldSets()}
+	if v.Query.Has("pretrained") {
+		name := "photos"
+		if len(d.Sets) > 0 {
+			name, d.Set = d.Sets[0].Name, d.Sets[0].Manifest
+		}
+		d.File = fmt.Sprintf(fineTuning, strconv.Quote(name))
+	}
 	if id := v.Query.Get("job"); id != "" {
 		j := v.status(id)
 		if r, err := job.ParseRecipe([]byte(j.GetRecipe())); err == nil {
@@ -125,10 +137,24 @@ func (d *draft) submission() (client.Submission, error) {
 	if f.Data.Name != m.Name {
 		f.Data = job.Source{Name: m.Name, Window: f.Data.Window}
 	}
-	if f, _, err = resolve.Job(f, m); err == nil {
+	if source.WantsPinned(f) {
+		f, s.Initial, err = d.withPinned(f, m)
+	} else {
+		f, _, err = resolve.Job(f, m)
+	}
+	if err == nil {
 		s.File, s.Held = f.YAML(), &m
 	}
 	return s, err
+}
+
+// withPinned loads a job's pretrained weights.
+func (d *draft) withPinned(f job.File, m data.Manifest) (job.File, *data.Blob, error) {
+	j, err := source.Opener{Offline: !d.page.Downloads}.Pinned(d.ctx, f, m)
+	if errors.Is(err, failure.ErrUnreachable) && !d.page.Downloads {
+		err = errors.New("a coordinator downloads no weights: open this form with `coordinator job web` on your machine, or use `coordinator job submit --pretrained`")
+	}
+	return j.File, j.Initial, err
 }
 
 // heldSet returns the data set that was chosen, or else the one that the file names.

@@ -43,6 +43,13 @@ func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 	return ""
 }
 
+// PhotosFromScratch reports whether a job trains on what seem to be photos without given weights.
+// Small grey images, such as digits, gain little from ImageNet's weights.
+func PhotosFromScratch(f job.File, d job.Data) bool {
+	photos := d.Channels == 3 || d.Channels == 1 && min(d.Height, d.Width) >= 48
+	return photos && f.Weights.From == "" && f.Schedule.Start == job.Start{}
+}
+
 // deviations is how many standard deviations two shares must differ by to count as
 // different. Chance does that in one run of a thousand.
 const deviations = 3.1

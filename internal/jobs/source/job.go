@@ -8,6 +8,7 @@ import (
 
 	"convoy/client"
 	"convoy/data"
+	"convoy/internal/jobs/advice"
 	"convoy/internal/jobs/resolve"
 	"convoy/internal/system/failure"
 	"convoy/job"
@@ -174,6 +175,9 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 		return Job{}, failure.Usage(err)
 	}
 	c.notes(slices.Concat(j.Notes, set.Notes)...)
+	if advice.PhotosFromScratch(j.File, set.Manifest.ForRecipe()) {
+		c.notes("the network starts from random weights; on photos, --pretrained is usually far more accurate")
+	}
 	return Job{j.File, set, j.Recipe, shared(c.blobs, j.Recipe.Stored().Manifest, j.Initial)}, nil
 }
 

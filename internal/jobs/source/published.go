@@ -129,6 +129,7 @@ func (c *cache) fromHub(ctx context.Context, name string) (*hub.Model, hub.Confi
 	if err != nil {
 		return nil, hub.Config{}, err
 	}
+	h.Offline = h.Offline || c.Offline
 	h.Note = func(text string) { c.notes(text) }
 	if c.Progress != nil {
 		h.Progress = func(done, total int64) { c.Progress(data.StageDownload, done, total) }

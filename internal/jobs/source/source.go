@@ -30,6 +30,8 @@ type Opener struct {
 	Cluster func(do func(*client.Client) error) error
 	// ClusterData lets a job name a data set that the cluster holds.
 	ClusterData bool
+	// Offline takes published weights only from the cache.
+	Offline bool
 }
 
 func (o Opener) note(text string) {

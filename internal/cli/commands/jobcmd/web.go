@@ -61,7 +61,9 @@ they train. It needs no cluster and changes nothing.`,
 				if f.link {
 					return f.printLinks(c, cl, ring)
 				}
-				return f.serve(c, ring, web.New(cl), cl)
+				page := web.New(cl)
+				page.Downloads = true
+				return f.serve(c, ring, page, cl)
 			})
 		},
 	}

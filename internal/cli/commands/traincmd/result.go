@@ -1,6 +1,7 @@
 package traincmd
 
 import (
+	"cmp"
 	"io"
 	"math"
 	"path/filepath"
@@ -8,12 +9,15 @@ import (
 
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
+	"convoy/internal/jobs/advice"
+	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
+	"convoy/job"
 	"convoy/train"
 )
 
@@ -41,19 +45,7 @@ func printResult(w io.Writer, o cli.Output, res *train.Result) error {
 	}
 	out.Pairs(rows)
 	out.Printf("%s", runs.Remarks(res.Advice, res.Cautions))
-	job := filepath.Join(res.Dir, rundir.JobFile)
-	// Each command has its own line, so that users can copy it. zsh and cmd would read a
-	// comment after it as arguments.
-	out.To = layout.Raw(w)
-	out.Printf(`
-What next?
-  two workers, the same digest:
-    %s
-  another seed, another digest:
-    %s
-  other models, your own data:
-    %s
-`, platform.Coordinator("train", "--job", job, "--workers", "2"), platform.Coordinator("train", "--job", job, "--seed", "2"), platform.Coordinator("train", "--help"))
+	printNextSteps(&out, res.Dir, res.Recipe)
 	return out.Err
 }
 
@@ -66,6 +58,24 @@ func accuracyRows(res *train.Result) (rows [][]string) {
 		rows = append(rows, []string{"test accuracy", text.Percent(res.TestAccuracy) + follow.OfLastState(res.Epochs, res.Best, v != nil)})
 	}
 	return rows
+}
+
+// printNextSteps names what to do with a finished run. Each command has its own line, so that
+// users can copy it: zsh and cmd would read a comment after it as arguments.
+func printNextSteps(out *cli.Printer, dir string, recipe []byte) {
+	out.To = layout.Raw(out.To)
+	out.Printf("\nWhat next?\n")
+	step := func(what string, args ...string) { out.Printf("  %s:\n    %s\n", what, platform.Coordinator(args...)) }
+	path := filepath.Join(dir, rundir.JobFile)
+	f, errFile := source.ReadJobFile(path, nil)
+	r, errRecipe := job.ParseRecipe(recipe)
+	if errFile == nil && errRecipe == nil && advice.PhotosFromScratch(f, r.Data) {
+		step("start from pretrained weights, usually far more accurate", "train", "--data", cmp.Or(f.Data.Dir, f.Data.Name), "--pretrained")
+	}
+	step("evaluate each class", "model", "eval", dir)
+	step("classify your own image", "model", "predict", dir, "IMAGE")
+	step("export for other programs", "model", "export", dir, "--out", filepath.Base(dir)+".onnx")
+	step("two workers, the same digest", "train", "--job", path, "--workers", "2")
 }
 
 func printSweep(w io.Writer, o cli.Output, res *train.SweepResult) error {
