@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"convoy/internal/test/hubtest"
+	"convoy/internal/test/skip"
 	"convoy/models/zoo"
 )
 
@@ -110,9 +111,7 @@ func TestTrainFromPublishedWeights(t *testing.T) {
 
 // TestPretrainedFromHuggingFace downloads 47 MB.
 func TestPretrainedFromHuggingFace(t *testing.T) {
-	if os.Getenv("TEST_HUB") == "" {
-		t.Skip("set TEST_HUB=1 to download weights from Hugging Face")
-	}
+	skip.Offline(t)
 	t.Setenv("HF_HUB_CACHE", t.TempDir())
 	amongFiles(t)
 	const train = "train --data set --resize 32 --epochs 1 --freeze backbone -o json "

@@ -68,6 +68,9 @@ func TestTranscripts(t *testing.T) {
 
 // testPage stops at the first wrong step, because the later ones may wait for what it should have done.
 func testPage(t *testing.T, page, text string, steps []step) {
+	if slices.ContainsFunc(steps, func(s step) bool { return strings.Contains(s.command, "--pretrained") }) {
+		skip.Offline(t)
+	}
 	sh, edits := startShell(t, sandbox(t)), []edit(nil)
 	for _, s := range steps {
 		out, failed := sh.run(t, s.command)

@@ -32,6 +32,9 @@ type shell struct {
 // if the test crashes or times out, so no background process outlives the test.
 const watchdog = "( (read line <&3; kill -KILL 0) & )\n"
 
+// forDownloads matches the variables that say how this machine reaches Hugging Face.
+var forDownloads = regexp.MustCompile(`(?i)^(HF_ENDPOINT|HF_HUB_\w+_TIMEOUT|HTTPS_PROXY|SSL_CERT_\w+)=`)
+
 func startShell(t *testing.T, p place) *shell {
 	t.Helper()
 	s := &shell{place: p, outputs: t.TempDir(), ports: map[string]string{}}
@@ -42,6 +45,11 @@ func startShell(t *testing.T, p place) *shell {
 		"HOME=" + p.dir, "TMPDIR=" + t.TempDir(),
 		"GOMAXPROCS=1",                                           // the pages run side by side
 		"CONVOY_ADDR=" + testports.Address(t), "CONVOY_HTTP=off", // no default port, which a real cluster may have
+	}
+	for _, setting := range os.Environ() {
+		if forDownloads.MatchString(setting) {
+			c.Env = append(c.Env, setting)
+		}
 	}
 	watched, alive, errPipe := os.Pipe()
 	typed, errIn := c.StdinPipe()

@@ -60,3 +60,11 @@ func LongStory(t testing.TB) {
 		Long(t)
 	}
 }
+
+// Offline skips a test that downloads weights from Hugging Face, unless TEST_HUB allows that.
+func Offline(t testing.TB) {
+	t.Helper()
+	if os.Getenv("TEST_HUB") == "" {
+		t.Skip("set TEST_HUB=1 to download weights from Hugging Face")
+	}
+}
