@@ -1,12 +1,10 @@
 package data
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
 	"convoy/data/imagefile"
-	"convoy/data/internal/formats"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
 	"convoy/job"
@@ -24,27 +22,18 @@ func PrepareFile(file []byte, in job.Input) ([]float32, error) {
 	if err != nil {
 		return nil, err
 	}
-	var read resize.Planes
-	if err := photo.Read(&read, file, channels, imagefile.White); err != nil {
+	read, err := DecodePhoto(file, imagefile.White)
+	if err != nil {
 		return nil, err
 	}
 	input := make([]float32, p.Len())
-	p.Photo(Photo{Pixels: read.Pixels, Height: read.Height, Width: read.Width}, input)
+	p.Photo(read, input)
 	return input, nil
 }
 
-// Reduce returns an image file's photo as a set holds it whose Manifest.Photos has this side, with
-// three channels.
-func Reduce(file []byte, side int, on imagefile.Background) (Photo, error) {
-	h, err := imagefile.ReadHeader(bytes.NewReader(file), int64(len(file)))
-	if err != nil {
-		return Photo{}, err
-	}
-	stored, err := photo.Encode(file, formats.SideOf(h.Height, h.Width, side), on)
-	if err != nil {
-		return Photo{}, err
-	}
+// DecodePhoto returns an image file's whole photo, upright and with three channels.
+func DecodePhoto(file []byte, on imagefile.Background) (Photo, error) {
 	var read resize.Planes
-	err = photo.Decode(&read, stored, 3)
+	err := photo.Read(&read, file, 3, on)
 	return Photo{Pixels: read.Pixels, Height: read.Height, Width: read.Width}, err
 }

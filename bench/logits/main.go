@@ -5,7 +5,7 @@
 //
 // It opens the weights as `coordinator train` does. The head is kept if the folder DATA has as many
 // classes. Each image is prepared twice: "file" by data.PrepareFile, and "predict" as `coordinator
-// model predict` does, which first reduces a photo as the import of DATA would.
+// model predict` does.
 package main
 
 import (

@@ -78,8 +78,8 @@ func (o ImageOptions) invert(pixels []byte) {
 //   - for a network with one channel, colours become Y' of ITU-R BT.601 in integers,
 //     (19595 R + 38470 G + 7471 B + 2¹⁵) ÷ 2¹⁶ rounded down, as in Pillow; for one with three
 //     channels, grey is repeated three times;
-//   - data.Resize resizes the image to the size of the examples, or, if those are photos of their
-//     own sizes, data.Reduce repeats what their import did;
+//   - data.Resize resizes the image to the size of the examples, unless those are photos of their
+//     own sizes;
 //   - if the examples are single figures like MNIST's, the image's figure is cut out and
 //     drawn in their form instead (see package figure), unless it already has that form;
 //   - finally it is prepared like the examples of an evaluation.
@@ -139,7 +139,7 @@ func (p *Image) describe(h imagefile.Header) {
 	p.Height, p.Width, p.Turned = h.Height, h.Width, h.Orientation > 1
 }
 
-// photo reads an image as the import of the network's photos did.
+// photo reads an image at its own size, as the exported metadata describes it.
 func (t *Trained) photo(p *Image, file []byte, o ImageOptions) (data.Photo, error) {
 	d := t.Recipe.Data
 	h, err := imagefile.ReadHeader(bytes.NewReader(file), int64(len(file)))
@@ -149,7 +149,7 @@ func (t *Trained) photo(p *Image, file []byte, o ImageOptions) (data.Photo, erro
 	if err != nil {
 		return data.Photo{}, err
 	}
-	photo, err := data.Reduce(file, d.Photos.Side, imagefile.Background(p.Background))
+	photo, err := data.DecodePhoto(file, imagefile.Background(p.Background))
 	photo.Pixels = inChannels(photo.Pixels, 3, d.Channels)
 	o.invert(photo.Pixels)
 	return photo, err

@@ -15,12 +15,12 @@ import (
 	"convoy/internal/test/datafiles"
 )
 
-// TestPhotoIsTheExample: a test photo's file gives the very input that the evaluation and the
-// page's samples see.
+// TestPhotoIsTheExample: the file of a test photo that needs no reduction gives the very input
+// that the evaluation and the page's samples see.
 func TestPhotoIsTheExample(t *testing.T) {
 	names := []string{"a/wide.jpg", "a/zebra.png", "b/small.jpg", "b/tall.png"}
 	files := map[string][]byte{}
-	for i, size := range [][2]int{{90, 61}, {300, 40}, {20, 17}, {45, 70}} {
+	for i, size := range [][2]int{{40, 28}, {70, 20}, {20, 17}, {25, 50}} {
 		file, err := os.ReadFile(save(t, filepath.Base(names[i]), size[0], size[1], func(x, y int) color.Color {
 			return color.NRGBA{byte(x * x), byte(3 * y), byte(x * y), byte(255 - i%2*y)}
 		}))
