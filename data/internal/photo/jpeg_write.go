@@ -8,16 +8,14 @@ import (
 	"convoy/data/internal/resize"
 )
 
-// halvesChroma reports whether a photo's chroma is stored at half resolution. In a small photo
-// every pixel matters, and bytes are few.
-func halvesChroma(height, width int) bool { return min(height, width) >= 160 }
-
 // These are the quantiser's steps for the lowest frequency. The highest one's is 4½ times as large.
 const (
-	smallStep = 2 // for photos with full chroma
+	smallStep = 2 // for photos below smallSide, where every pixel matters and bytes are few
 	usualStep = 5
 	maxStep   = 255
 )
+
+const smallSide = 160
 
 // encoder writes baseline JPEG files, with Huffman codes that are made for each.
 type encoder struct {
@@ -27,7 +25,6 @@ type encoder struct {
 	frequencies [4][256]int // by table
 	codes       [4]codes
 	coded       []byte
-	halved      resize.Planes
 }
 
 // token is a symbol and the bits after it. Tables 0 and 1 are for the luma's DC and AC
@@ -37,36 +34,18 @@ type token struct {
 	bits          uint16
 }
 
-// compress returns an image in luma and chroma as a JPEG file within the limit.
+// compress returns an image in luma and chroma as a JPEG file within the limit. The chroma keeps its
+// resolution: halving it doubles the change of ResNet-18's logits.
 func (e *encoder) compress(m resize.Planes) []byte {
-	unit, step, chroma := 1, smallStep, m
-	if halvesChroma(m.Height, m.Width) {
-		step = usualStep
-		if m.Channels == 3 {
-			e.halve(m)
-			unit, chroma = 2, e.halved
-		}
+	step := usualStep
+	if min(m.Height, m.Width) < smallSide {
+		step = smallStep
 	}
 	for ; ; step += (step + 2) / 3 {
 		e.setSteps(step)
-		e.tokenise(m, chroma, unit)
-		if file := e.write(m, unit); len(file) <= limit(m.Height, m.Width) || step >= maxStep {
+		e.tokenise(m)
+		if file := e.write(m); len(file) <= limit(m.Height, m.Width) || step >= maxStep {
 			return file
-		}
-	}
-}
-
-// halve leaves the means of each 2×2 pixels of m's chroma in the same planes of e.halved.
-func (e *encoder) halve(m resize.Planes) {
-	e.halved.Reshape(3, ceil(m.Height, 2), ceil(m.Width, 2))
-	for c := 1; c < 3; c++ {
-		for y := range e.halved.Height {
-			upper, lower := m.Plane(c)[2*y*m.Width:][:m.Width], m.Plane(c)[min(2*y+1, m.Height-1)*m.Width:][:m.Width]
-			out := e.halved.Plane(c)[y*e.halved.Width:][:e.halved.Width]
-			for x := range out {
-				left, right := 2*x, min(2*x+1, m.Width-1)
-				out[x] = byte((int(upper[left]) + int(upper[right]) + int(lower[left]) + int(lower[right]) + 1 + x&1) >> 2)
-			}
 		}
 	}
 }
@@ -80,20 +59,16 @@ func (e *encoder) setSteps(lowest int) {
 	}
 }
 
-// tokenise codes all blocks. A unit has unit × unit of the luma in m, and one of each chroma.
-func (e *encoder) tokenise(m, chroma resize.Planes, unit int) {
+// tokenise codes all blocks.
+func (e *encoder) tokenise(m resize.Planes) {
 	e.tokens, e.frequencies = e.tokens[:0], [4][256]int{}
 	var last [3]int32
 	var b block
-	for y := range ceil(m.Height, 8*unit) {
-		for x := range ceil(m.Width, 8*unit) {
-			for i := range unit * unit {
-				b.load(m, 0, y*unit+i/unit, x*unit+i%unit)
-				e.code(&b, 0, &last[0])
-			}
-			for c := 1; c < m.Channels; c++ {
-				b.load(chroma, c, y, x)
-				e.code(&b, 2, &last[c])
+	for y := range ceil(m.Height, 8) {
+		for x := range ceil(m.Width, 8) {
+			for c := range m.Channels {
+				b.load(m, c, y, x)
+				e.code(&b, byte(2*min(c, 1)), &last[c])
 			}
 		}
 	}
@@ -158,9 +133,9 @@ func (e *encoder) add(table byte, zeros int, v int32) {
 }
 
 // write returns the file for the tokens.
-func (e *encoder) write(m resize.Planes, unit int) []byte {
+func (e *encoder) write(m resize.Planes) []byte {
 	frame := binary.BigEndian.AppendUint16([]byte{8}, uint16(m.Height))
-	frame = append(binary.BigEndian.AppendUint16(frame, uint16(m.Width)), byte(m.Channels), 1, byte(unit*0x11), 0)
+	frame = append(binary.BigEndian.AppendUint16(frame, uint16(m.Width)), byte(m.Channels), 1, 0x11, 0)
 	scan, tables := []byte{byte(m.Channels), 1, 0}, 2
 	if m.Channels == 3 {
 		frame, scan, tables = append(frame, 2, 0x11, 0, 3, 0x11, 0), append(scan, 2, 0x11, 3, 0x11), 4

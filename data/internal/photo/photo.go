@@ -71,13 +71,10 @@ func (c *codec) transcode(file []byte, h imagefile.Header, side int) ([]byte, er
 	height, width := Size(c.height, c.width, side)
 	keeps := func(size int) bool { return height == c.height && width == c.width && size <= limit(height, width) }
 	for i := range c.components {
-		switch p := &c.components[i]; {
-		case keeps(c.essential() + len(c.rest)): // the pixels are only checked
-			p.reduce(1, 1)
-		case i > 0 && halvesChroma(height, width):
-			p.reduce(height/2, width/2)
-		default:
-			p.reduce(height, width)
+		if keeps(c.essential() + len(c.rest)) { // the pixels are only checked
+			c.components[i].reduce(1, 1)
+		} else {
+			c.components[i].reduce(height, width)
 		}
 	}
 	if err := c.decodeScans(); err != nil {

@@ -146,7 +146,7 @@ func TestReducedPhotosAreUpright(t *testing.T) {
 	}
 	rings := resize.Planes{Pixels: datafiles.Rings(3, 170, 190), Channels: 3, Height: 170, Width: 190}
 	all = slices.Concat(all, EncodePixels(rings, 165), EncodePixels(rings, 50), EncodePixels(hills(3, 20, 30), 20))
-	const golden = "f043f858bf9335fce0149f68e4b832c2a40881a2757fd23009a7a96b7c622fd6"
+	const golden = "67087ca6dc4a74f29f14fe0094028c25d1860268c141b35a28f42dd13cb1502e"
 	if got := digest.Of(all).String(); got != golden {
 		t.Errorf("digest %s, want %s", got, golden)
 	}
