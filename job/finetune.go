@@ -12,13 +12,14 @@ import (
 // input (Kumar, Raghunathan, Jones, Ma and Liang, "Fine-tuning can distort pretrained features and
 // underperform out-of-distribution", 2022). bench/README.md has the sets that chose the numbers.
 const (
-	headEpochs = 10
+	// A head that trains by itself gets headEpochs. Before all layers it needs only firstSteps.
+	headEpochs, firstSteps = 10, 90
 	// headRate suits headSteps steps on images with a side of headSide pixels.
 	headRate, headSteps, headSide = 0.01, 320, 224
 
-	tuningRate   = 0.0005 // of the last layers, with a batch of tuningBatch
-	tuningBatch  = 16
-	tuningWarmup = 0.3
+	tuningEpochs = 2
+	// tuningRate is the head's rate while all layers train in batches of tuningBatch.
+	tuningRate, tuningBatch = 0.005, 16
 	// sgdFactor converts Adam's rates to those of SGD with momentum.
 	sgdFactor = 10
 )
@@ -34,34 +35,35 @@ func (f *File) fineTunes() bool {
 func (f *File) fineTune(d Data) {
 	headOnly := slices.Contains(f.Weights.Freeze, nn.Backbone)
 	choose(f, "batch", &f.Batch, max(tuningBatchFor(d), f.givenMicroBatches()))
-	choose(f, "micro_batches", &f.MicroBatches, max(MicroBatchesOf(f.Batch, 2), min(f.Wire.Unit, defaultMicroBatches)))
+	choose(f, "micro_batches", &f.MicroBatches, max(MicroBatchesOf(f.Batch, 4), min(f.Wire.Unit, defaultMicroBatches)))
 	choose(f, "model.init", &f.Init, InitZeroHead)
-	choose(f, "schedule", &f.Schedule.Type, ScheduleCosine)
+	choose(f, "schedule", &f.Schedule.Type, ScheduleLinear)
 	choose(f, "checkpoint.keep", &f.Checkpoint.Keep, 1)
-	if f.EarlyStop.Patience == 0 { // without validation, the test examples would choose
-		choose(f, "checkpoint.best", &f.Checkpoint.Best, map[bool]string{true: BestNone}[d.Val == 0])
+	if d.Train > 0 && d.Val == 0 && f.EarlyStop.Patience == 0 { // the test examples would choose
+		choose(f, "checkpoint.best", &f.Checkpoint.Best, BestNone)
 	}
 	if !f.given("input.normalize") && !f.given("input.low") && !f.given("input.high") {
 		f.Input.Normalize, f.Input.Low, f.Input.High = NormalizeAuto, 0, 0 // weights.Load chooses
 	}
 	if f.published && !headOnly && f.Input.Fit == FitCrop {
-		choose(f, "augment", &f.Augment, Augment{Flip: true, ResizedCrop: 0.6})
+		choose(f, "augment", &f.Augment, Augment{Flip: true, ResizedCrop: 0.7})
 	}
 	f.chooseOptimizer()
 
-	head := float64(headEpochs)
+	perEpoch := max(1, f.Recipe(d).Sequence().TrainingPerEpoch())
+	head := float64(min((firstSteps+perEpoch-1)/perEpoch, headEpochs))
 	switch {
 	case headOnly:
 		choose(f, "epochs", &f.Epochs, headEpochs)
 		head = float64(f.Epochs)
 	case !f.given("epochs"):
-		f.Epochs = headEpochs + tuningEpochsFor(d)
+		f.Epochs = int(head) + tuningEpochs
 	case f.Epochs < 3:
-		head = float64(f.Epochs) / 4
+		head = float64(f.Epochs) / 5
 	default:
-		head = float64(min(headEpochs, f.Epochs/3))
+		head = min(head, float64(f.Epochs/3))
 	}
-	f.chooseStages(d, head, headOnly)
+	f.chooseStages(d, head, float64(perEpoch), headOnly)
 }
 
 // choose sets a key's value unless the file gives the key.
@@ -87,19 +89,18 @@ func (f *File) chooseOptimizer() {
 	}
 	if !o.adam() {
 		choose(f, "optimizer.momentum", &o.Momentum, 0.9)
-		choose(f, "optimizer.clip_norm", &o.ClipNorm, 1)
 	}
+	choose(f, "optimizer.clip_norm", &o.ClipNorm, 1)
 }
 
 // chooseStages chooses the learning rate and the stages. The head trains for that many epochs.
-func (f *File) chooseStages(d Data, head float64, headOnly bool) {
-	perEpoch := float64(max(1, f.Recipe(d).Sequence().TrainingPerEpoch()))
+func (f *File) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
 	first, rate := f.headRate(d, head*perEpoch), tuningRate*math.Sqrt(float64(f.Batch)/tuningBatch)
 	if !f.Optimizer.adam() {
 		first, rate = first*sgdFactor, rate*sgdFactor
 	}
 	probe := Stage{Warmup: 0.1}
-	tuning := Stage{Statistics: StatisticsGiven, BackboneLRFactor: [2]float32{0.1, 1}, Warmup: tuningWarmup}
+	tuning := Stage{Statistics: StatisticsGiven, BackboneLRFactor: [2]float32{0.01, 0.1}, Warmup: 0.2}
 	if f.Schedule.WarmupEpochs > 0 || f.Schedule.WarmupSteps > 0 {
 		probe.Warmup, tuning.Warmup = 0, 0
 	}
@@ -135,6 +136,3 @@ func tuningBatchFor(d Data) int {
 	}
 	return batch
 }
-
-// tuningEpochsFor returns the number of epochs in which all layers train.
-func tuningEpochsFor(d Data) int { return 3 }

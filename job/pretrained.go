@@ -43,6 +43,7 @@ func (f *File) ResolvePretrained() {
 	}
 	if m, _ := zoo.Find(f.Model); m.Pretrained != (zoo.Pin{}) {
 		f.Weights.From, f.Weights.Loaded, f.Pretrained = m.Pretrained.Address(), Loaded{}, false
+		f.published = true
 	}
 }
 
