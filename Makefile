@@ -22,7 +22,7 @@ export CGO_ENABLED := 0
 # Packages whose bits have to be those of amd64 on arm64 too. Their tests pin digests.
 # Those that are left out under emulation or the race detector say so themselves:
 # internal/test/skip.
-ARM64 := ./data ./data/internal/digits ./data/internal/formats ./data/internal/resize ./digest ./job ./kernels ./models ./models/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric/fmath ./internal/numeric/rng ./internal/numeric/tree
+ARM64 := ./data ./data/internal/digits ./data/internal/formats ./data/internal/photo ./data/internal/resize ./digest ./job ./kernels ./models ./models/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric/fmath ./internal/numeric/rng ./internal/numeric/tree
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
@@ -137,7 +137,7 @@ released: ## what the released commits offered keeps working, and what they stor
 .PHONY: purego
 purego: ## the kernels without assembly
 	go vet -tags purego ./kernels/...
-	go test -vet=off -tags purego -short ./kernels
+	go test -vet=off -tags purego -short ./kernels ./data/internal/photo ./data/internal/resize
 
 .PHONY: arm64
 arm64: ## the tests that pin bits, on arm64 under qemu
@@ -198,6 +198,7 @@ bench: build ## bench/results: measure PARTS, such as steps:lenet; bench/README.
 interop: build ## weights and exported models against PyTorch, timm and onnxruntime
 	bench/torch/install.sh
 	bench/torch/python bench/torch/interop.py --coordinator "$(CURDIR)/bin/coordinator"
+	bench/torch/python bench/torch/interop_published.py
 
 .PHONY: images
 images: ## the images convoy-coordinator and convoy-worker

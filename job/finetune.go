@@ -20,6 +20,8 @@ const (
 	tuningEpochs = 2
 	// tuningRate is the head's rate while all layers train in batches of tuningBatch.
 	tuningRate, tuningBatch = 0.005, 16
+	// Sets below fewPhotos get a lower rate. The network would memorise them, and be too sure.
+	fewPhotos = 400
 	// sgdFactor converts Adam's rates to those of SGD with momentum.
 	sgdFactor = 10
 )
@@ -28,7 +30,8 @@ const (
 // off, unless the weights were published with their settings. Weights that leave main layers
 // random need the defaults of training from scratch.
 func (f *File) fineTunes() bool {
-	return f.Weights.From != "" && !f.Weights.Partial && (f.defaultLR || f.published && !f.given("model.loaded"))
+	written := f.Recorded() || f.given("model.loaded")
+	return f.Weights.From != "" && !f.Weights.Partial && (f.defaultLR || f.published && !written)
 }
 
 // fineTune applies the defaults of fine-tuning to the keys that the file does not give.
@@ -56,6 +59,8 @@ func (f *File) fineTune(d Data) {
 	case headOnly:
 		choose(f, "epochs", &f.Epochs, headEpochs)
 		head = float64(f.Epochs)
+	case !f.given("epochs") && f.given("stages"):
+		f.Epochs = int(math.Ceil(epochsBeforeLast(f.Stages))) + tuningEpochs
 	case !f.given("epochs"):
 		f.Epochs = int(head) + tuningEpochs
 	case f.Epochs < 3:
@@ -83,8 +88,8 @@ func (f *File) givenMicroBatches() int {
 // chooseOptimizer chooses AdamW, unless the file names an optimizer or a setting of SGD.
 func (f *File) chooseOptimizer() {
 	o := &f.Optimizer
-	if o.Type == "" && !f.given("optimizer.type") && o.Momentum == 0 && !o.Nesterov {
-		o.Type = OptimizerAdamW
+	if o.Type == "" && !f.given("optimizer.type") && !f.given("optimizer.momentum") && !o.Nesterov {
+		o.Type, o.Momentum = OptimizerAdamW, 0
 		choose(f, "optimizer.weight_decay", &o.WeightDecay, adamWDecay)
 	}
 	if !o.adam() {
@@ -96,6 +101,12 @@ func (f *File) chooseOptimizer() {
 // chooseStages chooses the learning rate and the stages. The head trains for that many epochs.
 func (f *File) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
 	first, rate := f.headRate(d, head*perEpoch), tuningRate*math.Sqrt(float64(f.Batch)/tuningBatch)
+	if 0 < d.Train && d.Train < fewPhotos {
+		rate *= math.Sqrt(float64(d.Train) / fewPhotos)
+	}
+	if f.given("stages") { // they may give the backbone the whole rate
+		rate = adamLR
+	}
 	if !f.Optimizer.adam() {
 		first, rate = first*sgdFactor, rate*sgdFactor
 	}

@@ -203,18 +203,24 @@ func (f File) fitStages() (key string, err error) {
 	if s := f.Schedule; s.WarmupFrom.given && s.WarmupEpochs == 0 && s.WarmupSteps == 0 && !warms {
 		return "schedule.warmup_from", errors.New("schedule.warmup_from needs a warm-up: give schedule.warmup_steps or warmup_epochs, or leave it out")
 	}
-	before, epochs := f.Schedule.Start.Epochs, 0.0
+	before := f.Schedule.Start.Epochs
 	for i, s := range f.Stages {
-		epochs += float64(s.Epochs)
 		if lr := float32(f.Schedule.peak(f.Optimizer.LR, f.Batch) * s.lrFactor()); lr == 0 || !finite(lr) {
 			return "stages", fmt.Errorf("%s.lr_factor %v makes a learning rate of %v: choose it nearer to 1", stageName(i), s.LRFactor, lr)
 		}
 	}
-	if taken := float32(epochs); taken >= float32(f.Epochs-before) {
+	if taken := float32(epochsBeforeLast(f.Stages)); taken >= float32(f.Epochs-before) {
 		return "stages", fmt.Errorf("the stages before the last take %v epochs, and the job has %d: raise epochs to at least %d, or shorten them",
 			taken, f.Epochs-before, before+int(taken)+1)
 	}
 	return "", nil
+}
+
+func epochsBeforeLast(stages []Stage) (epochs float64) {
+	for _, s := range stages {
+		epochs += float64(s.Epochs)
+	}
+	return epochs
 }
 
 func (s Stage) lrFactor() float64 {

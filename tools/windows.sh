@@ -146,6 +146,9 @@ same "an imported set" \
 	"$(wined data import 'C:\Users\Ada L\My pictures' -o 'sets\fruit' | grep ^manifest)" "$(linux data import "My pictures" -o linux/set | grep ^manifest)"
 same "what the network sees in pictures" \
 	"$(wined model predict 'runs\fruit' 'My pictures\birnen\*.pgm' | tr '\\' /)" "$(linux model predict linux/fruit "My pictures/birnen/"*.pgm)"
+tuning=(--data "My pictures" --resize 20 --fit crop --set augment.resized_crop=0.5 -o json)
+same "fine-tuning in two stages, on reduced photos" \
+	"$(wined train --weights 'runs\fruit' "${tuning[@]}" --workers 2 | digest)" "$(linux train --weights linux/fruit "${tuning[@]}" | digest)"
 cluster
 job=$(wined job submit job.yaml --addr "$address")
 same "the job on a cluster" "$(wined job watch "$job" --addr "$address" -o json | digest)" "$(digest <linux/fruit/result.json)"

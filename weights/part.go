@@ -58,7 +58,9 @@ func (s *Source) parts() (parts []part) {
 var averageKeys = []string{"state_dict_ema", "model_ema", "ema_model", "ema"}
 
 // is reports whether key is the part's, or the end of it.
-func (p part) is(key string) bool { return path(key) != "." && strings.HasSuffix(path(p.key()), path(key)) }
+func (p part) is(key string) bool {
+	return path(key) != "." && strings.HasSuffix(path(p.key()), path(key))
+}
 
 // under reports whether key is some words of the part's.
 func (p part) under(key string) bool { return strings.Contains(path(p.key()), path(key)) }

@@ -3,7 +3,7 @@
 // Open reads weights, and Load fits them to a job's network. The result depends on neither
 // the seed nor the optimizer, and has the same bits on every machine. A layer gets weights
 // only if their name or their place identifies it, and Load reports everything else.
-// docs/guides/fine-tune.md has the rules.
+// docs/reference/weights.md has the rules.
 package weights
 
 import (

@@ -1,0 +1,80 @@
+package job
+
+import (
+	"math"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+// tuned returns a job's file for a set of photos.
+func tuned(t *testing.T, train int, overrides ...string) (File, Data) {
+	t.Helper()
+	f, err := ParseOverrides(append([]string{"model=resnet18"}, overrides...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := Data{Name: "photos", Manifest: strings.Repeat("0", 64), Train: train, Test: 10, Classes: 5, Channels: 3, Height: 224, Width: 224}
+	f.ApplyDefaults(d)
+	if err := f.Recipe(d).Check(); err != nil {
+		t.Fatalf("%d examples, %v: %v", train, overrides, err)
+	}
+	return f, d
+}
+
+func TestFineTuningSuitsTheSet(t *testing.T) {
+	for _, c := range []struct {
+		train         int
+		overrides     string
+		batch, epochs int
+		head          float32 // epochs of the first of two stages
+	}{
+		{50, "", 8, 12, 10},
+		{500, "", 16, 5, 3},
+		{50_000, "", 64, 3, 1},
+		{500, "epochs=1", 16, 1, 0.2},
+		{500, "epochs=6", 16, 6, 2},
+		{500, "epochs=60", 16, 60, 3},
+		{500, "batch=100", 100, 12, 10},
+		{500, "micro_batches=32", 32, 8, 6},
+		{500, "model.freeze=backbone", 16, 10, 0},
+		{500, "stages=[{epochs: 20, freeze: backbone}, {}]", 16, 22, 20},
+		{5, "epochs=1", 8, 1, 0}, // one step
+	} {
+		overrides := []string{"model.weights=w.pt"}
+		if c.overrides != "" {
+			overrides = append(overrides, c.overrides)
+		}
+		f, _ := tuned(t, c.train, overrides...)
+		if f.Batch != c.batch || f.Epochs != c.epochs || f.Stages[0].Epochs != c.head || f.Optimizer.Type != OptimizerAdamW {
+			t.Errorf("%d examples, %q: batch %d, %d epochs, %s, stages %+v; want %d, %d, and a head for %v", c.train, c.overrides, f.Batch, f.Epochs, f.Optimizer.Type, f.Stages, c.batch, c.epochs, c.head)
+		}
+	}
+}
+
+func TestALearningRateKeepsTheStagesOnlyOfPublishedWeights(t *testing.T) {
+	if f, _ := tuned(t, 500, "model.weights=w.pt", "optimizer.lr=0.01"); f.Stages != nil || f.Optimizer.adam() || f.Epochs != defaultEpochs {
+		t.Errorf("a file's weights: stages %v, optimizer %+v, %d epochs", f.Stages, f.Optimizer, f.Epochs)
+	}
+	usual, _ := tuned(t, 500, "model.pretrained=true")
+	f, _ := tuned(t, 500, "model.pretrained=true", "optimizer.lr=0.001", "optimizer.beta1=0.8")
+	head := func(f File) float32 { return f.Optimizer.LR * f.Stages[0].LRFactor } // of two factors with two digits each
+	if f.Optimizer.LR != 0.001 || f.Stages[1].Statistics != StatisticsGiven || math.Abs(float64(head(f)/head(usual)-1)) > 0.1 {
+		t.Errorf("rate %v and stages %+v; the head's is %v, without a rate %v", f.Optimizer.LR, f.Stages, head(f), head(usual))
+	}
+}
+
+func TestAFineTuningFileKeepsItsRecipe(t *testing.T) {
+	for _, choice := range []string{"seed=2", "stages=none", "optimizer=sgd", "optimizer.momentum=0.5", "model.init=auto", "schedule.warmup_steps=3"} {
+		f, d := tuned(t, 500, "model.pretrained=true", choice)
+		f.Weights.Loaded = Loaded{Digest: d.Manifest, Manifest: d.Manifest}
+		again, err := Parse(f.YAML(), "job.yaml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		again.published = true
+		if again.ApplyDefaults(d); !reflect.DeepEqual(again.Recipe(d), f.Recipe(d)) {
+			t.Errorf("%s: recipe\n%s\nwas\n%s", choice, again.Recipe(d).Canonical(), f.Recipe(d).Canonical())
+		}
+	}
+}
