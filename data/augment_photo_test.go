@@ -10,6 +10,7 @@ import (
 	"convoy/data/internal/resize"
 	"convoy/digest"
 	"convoy/internal/numeric/rng"
+	"convoy/internal/test/allocs"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 	"convoy/nn"
@@ -221,12 +222,12 @@ func preparer(t testing.TB, a job.Augment, side, n int) func() {
 
 func TestAugmentingAllocatesNothing(t *testing.T) {
 	prepare := preparer(t, photoChanges, 14, 125)
-	epoch := func() { // the buffers grow in the first, which does not count
+	epoch := func() { // the buffers grow in the first
 		for range 8 {
 			prepare()
 		}
 	}
-	if n := testing.AllocsPerRun(1, epoch); n > 0 {
+	if n := allocs.Few(epoch); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"convoy/digest"
+	"convoy/internal/test/allocs"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 )
@@ -57,7 +58,7 @@ func TestFitImagesOfOneSize(t *testing.T) {
 	pixels, got, labels := make([]byte, 3*4*8), make([]float32, p.Len()), make([]int32, 1)
 	split.Example(3, pixels)
 	indices := []int{3}
-	if n := testing.AllocsPerRun(2, func() { p.Evaluate(split, indices, got, labels) }); n > 0 {
+	if n := allocs.Steady(func() { p.Evaluate(split, indices, got, labels) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 	for i, v := range got {

@@ -15,6 +15,7 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/resize"
 	"convoy/digest"
+	"convoy/internal/test/allocs"
 	"convoy/internal/test/datafiles"
 )
 
@@ -244,7 +245,7 @@ func FuzzDecode(f *testing.F) {
 func TestDecodingReusesMemory(t *testing.T) {
 	c, m := new(codec), new(resize.Planes)
 	for _, stored := range storedSamples(t) {
-		if n := testing.AllocsPerRun(3, func() { _ = c.decode(m, stored) }); n > 0 {
+		if n := allocs.Steady(func() { _ = c.decode(m, stored) }); n > 0 {
 			t.Errorf("%v allocations", n)
 		}
 	}
