@@ -30,20 +30,21 @@ func (m *Machine) noteFigures(r *api.StepRow) {
 	}
 	step, scores := m.sequence().At(int(r.Step)), api.ScoresOf(r)
 	f.Epoch = step.Epoch + 1
-	split := "test"
+	split, accuracy, loss := "test", zap.Float64("test_accuracy", scores.Accuracy), zap.Float64("test_loss", scores.Loss)
 	switch {
 	case !step.Evaluation:
 		f.HasTrain, f.TrainLoss = true, scores.Loss
 		return
 	case step.Validation:
-		f.Validation, split = scores, "validation"
+		f.Validation = scores
+		split, accuracy, loss = "validation", zap.Float64("validation_accuracy", scores.Accuracy), zap.Float64("validation_loss", scores.Loss)
 	default:
 		f.Test = scores
 	}
 	if m.lead == nil {
 		return
 	}
-	fields := []zap.Field{zap.Int("step", m.keeper.Step()), zap.Int("epoch", f.Epoch), zap.Float64(split+"_accuracy", scores.Accuracy), zap.Float64(split+"_loss", scores.Loss)}
+	fields := []zap.Field{zap.Int("step", m.keeper.Step()), zap.Int("epoch", f.Epoch), accuracy, loss}
 	results := fmt.Sprintf("%s accuracy %.2f %%, %s loss %.4f", split, 100*scores.Accuracy, split, scores.Loss)
 	if step.Final {
 		m.out.Note(logs.Event("model tested", fields...), "the model after epoch %d: %s", f.Epoch, results)

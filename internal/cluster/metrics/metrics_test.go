@@ -23,7 +23,7 @@ func TestPagesShowWhatTheDocsList(t *testing.T) {
 	replica, worker := NewReplica(), NewWorker()
 	replica.Refused("/a/method", "malformed")
 	replica.Disk(func() *api.DiskSpace { return &api.DiskSpace{} })
-	running := &api.JobStatus{Job: "a", Phase: api.Phase_PHASE_RUNNING, HasTrainLoss: true, HasTest: true}
+	running := &api.JobStatus{Job: "a", Phase: api.Phase_PHASE_RUNNING, HasTrainLoss: true, HasTest: true, Validation: &api.Scores{}}
 	replica.Cluster(func() *Cluster { return &Cluster{Jobs: []Job{{JobStatus: running}}, Webhook: true} })
 	text, err := os.ReadFile("../../../docs/reference/metrics.md")
 	if err != nil {

@@ -37,9 +37,9 @@ func TestConfig(t *testing.T) {
 		{`{"model_type": "resnet", "downsample_in_bottleneck": true}`, "{}", "", ""},
 		{`{"model_type": "resnet", "depths": [3, 4, 23, 3]}`, "{}", "", ""},
 		{`{"model_type": "resnet", "layer_type": "basic", "depths": [2, 2, 2, 2], "hidden_sizes": [64, 128, 256, 512]}`, "{}", "resnet18", ""},
-		{resNet, `{"feature_extractor_type": "ConvNextFeatureExtractor", "size": 224, "crop_pct": 0.875, "resample": 3, ` + imageNet + "}", "resnet50", "resize=224 fit=crop crop_pct=0.875 filter=bicubic normalize=imagenet"},
+		{resNet, `{"feature_extractor_type": "ConvNextFeatureExtractor", "size": 224, "crop_pct": 0.875, "resample": 3, ` + imageNet + "}", "resnet50", "resize=224 fit=crop crop_pct=0.875 filter=bicubic crop_rounding=down normalize=imagenet"},
 		{resNet, `{"image_processor_type": "ConvNextImageProcessor", "size": {"shortest_edge": 384}, "rescale_factor": 0.00392156862745098, ` + imageNet + "}", "resnet50", "resize=384 fit=squash normalize=imagenet"},
-		{resNet, `{"size": {"shortest_edge": 232}, "do_center_crop": true, "crop_size": 224, "resample": 2}`, "resnet50", "resize=224 fit=crop crop_pct=0.96551 filter=bilinear"},
+		{resNet, `{"size": {"shortest_edge": 232}, "do_center_crop": true, "crop_size": 224, "resample": 2}`, "resnet50", "resize=224 fit=crop crop_pct=0.96551 filter=bilinear crop_rounding=down"},
 		{resNet, `{"size": {"height": 96, "width": 64}, "do_normalize": false}`, "resnet50", "resize=96x64 fit=squash normalize=custom mean=[0] std=[1]"},
 		{resNet, `{"do_rescale": false, "image_mean": [127.5], "image_std": [51]}`, "resnet50", "normalize=custom mean=[0.5] std=[0.2]"},
 	} {
