@@ -84,6 +84,20 @@ func TestFactors(t *testing.T) {
 }
 
 // TestModel: an unknown model is found without the data set.
+func TestDefaultStagesSuitEveryNetwork(t *testing.T) {
+	for model, stages := range map[string]int{
+		"name: lenet": 2, "name: lenet5": 2, "name: lenet, freeze: 11": 1, "layers: [{type: flatten}, {type: linear, out: 10}]": 1,
+	} {
+		f, err := job.Parse([]byte("data: digits\nmodel: {weights: w.pt, "+model+"}"), "job.yaml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f, r, err := Job(f, data.Digits().Manifest); err != nil || len(f.Stages) != stages || len(r.Stages) != stages {
+			t.Errorf("%s: stages %v, %v: want %d", model, r.Stages, err, stages)
+		}
+	}
+}
+
 func TestModel(t *testing.T) {
 	f, err := job.Parse([]byte("model: lenot\ndata: nowhere\n"), "job.yaml")
 	if err != nil {
