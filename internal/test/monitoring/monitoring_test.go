@@ -11,6 +11,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/test/clustertest"
+	"convoy/job"
 )
 
 func TestMain(m *testing.M) { clustertest.Main(m) }
@@ -33,10 +34,13 @@ func TestStalledAndFailedJobsAlert(t *testing.T) {
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1, Keys: true})
 	c.Workers["w1"].Metrics.Release("test")
 	submit := func(file string) string { return c.Submit(file, clustertest.Small()) }
-	done := c.WaitDone(submit(clustertest.Job(2, 1)))
+	validated, err := clustertest.Small().WithValidation(t.Context(), job.ValidationUnit/10, nil)
+	c.Must(err, "set validation examples aside")
+	done := c.WaitDone(c.Submit(clustertest.Job(2, 1), validated))
 	shows(c, `workers{state="idle"} 1`, `jobs{phase="finished"} 1`, "voters 3",
 		ofJob("step", done.Job, done.Steps), ofJob("epoch", done.Job, 2), ofJob("train_loss", done.Job, done.TrainLoss),
-		ofJob("test_loss", done.Job, done.TestLoss), ofJob("test_accuracy", done.Job, done.TestAccuracy))
+		ofJob("test_loss", done.Job, done.TestLoss), ofJob("test_accuracy", done.Job, done.TestAccuracy),
+		ofJob("validation_loss", done.Job, done.GetValidation().GetLoss()), ofJob("validation_accuracy", done.Job, done.GetValidation().GetAccuracy()))
 	var seen history
 	seen.scrape(c)
 
@@ -50,7 +54,7 @@ func TestStalledAndFailedJobsAlert(t *testing.T) {
 	stalled := submit(clustertest.Job(10_000, 4) + "priority: 1\n")
 	c.WaitStep(stalled, 1)
 	shows(c, ofJob("displaced", paused, 1), ofJob("workers", stalled, 1), `workers{state="busy"} 1`)
-	_, err := c.Client.Pause(t.Context(), paused)
+	_, err = c.Client.Pause(t.Context(), paused)
 	c.Must(err, "pause")
 	c.Watch(paused, func(s *api.JobStatus) bool { return s.Phase == api.Phase_PHASE_PAUSED })
 	c.StopWorker("w1")

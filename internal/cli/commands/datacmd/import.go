@@ -59,7 +59,7 @@ complete.`,
 	flags.StringVar(&f.o.TestSplit, "test-split", "", "folder of the test examples if there are several: test, val or its own name (default test)")
 	flags.BoolVar(&f.o.Nested, "nested", false, "use the upper folders as classes if several contain the same folders")
 	flags.BoolVar(&f.o.RGB, "rgb", false, "convert a folder's grey images to RGB")
-	flags.StringVar((*string)(&f.o.Background), "background", "", "background for transparent pixels: white or black (default white with --keep-aspect)")
+	flags.StringVar((*string)(&f.o.Background), "background", "", "background for transparent pixels: white or black; --keep-aspect takes white without it")
 	flags.BoolVar(&f.o.SkipBroken, "skip-broken", false, "leave out images that cannot be read, and list them")
 	flags.BoolVar(&f.o.Coarse, "coarse", false, "use CIFAR-100's 20 superclasses instead of its 100 classes")
 	progress.Flag(c)
