@@ -39,7 +39,7 @@ func (f *File) fineTune(d Data) {
 	headOnly := slices.Contains(f.Weights.Freeze, nn.Backbone)
 	choose(f, "batch", &f.Batch, max(tuningBatchFor(d), f.givenMicroBatches()))
 	choose(f, "micro_batches", &f.MicroBatches, max(MicroBatchesOf(f.Batch, 4), min(f.Wire.Unit, defaultMicroBatches)))
-	choose(f, "model.init", &f.Init, InitZeroHead)
+	choose(f, "model.init", &f.Init, InitAuto)
 	choose(f, "schedule", &f.Schedule.Type, ScheduleLinear)
 	choose(f, "checkpoint.keep", &f.Checkpoint.Keep, 1)
 	if d.Train > 0 && d.Val == 0 && f.EarlyStop.Patience == 0 { // the test examples would choose

@@ -65,7 +65,7 @@ func TestALearningRateKeepsTheStagesOnlyOfPublishedWeights(t *testing.T) {
 }
 
 func TestAFineTuningFileKeepsItsRecipe(t *testing.T) {
-	for _, choice := range []string{"seed=2", "stages=none", "optimizer=sgd", "optimizer.momentum=0.5", "model.init=auto", "schedule.warmup_steps=3"} {
+	for _, choice := range []string{"seed=2", "stages=none", "optimizer=sgd", "optimizer.momentum=0.5", "model.init=he", "schedule.warmup_steps=3"} {
 		f, d := tuned(t, 500, "model.pretrained=true", choice)
 		f.Weights.Loaded = Loaded{Digest: d.Manifest, Manifest: d.Manifest}
 		again, err := Parse(f.YAML(), "job.yaml")

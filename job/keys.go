@@ -12,7 +12,7 @@ var keys = []key{
 	textKey("name", func(f *File) *string { return &f.Name }, checkName, "name of the job: lower-case letters, digits, dots, dashes and underscores").or("the model's name"),
 	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "a model by name, such as resnet18 or vgg11/4").or("required, or model.layers, or as published weights say"),
 	boolKey("model.auxiliary", func(f *File) *bool { return &f.Auxiliary }, "also train the model's auxiliary classifiers"),
-	textKey("model.init", func(f *File) *string { return &f.Init }, func(f *File) error { return checkInit(f.Init) }, "initial weights; auto is the model's own method, else Xavier's; zero-head also clears the last layer").of(inits...).or(byModel(InitAuto)),
+	textKey("model.init", func(f *File) *string { return &f.Init }, func(f *File) error { return checkInit(f.Init) }, "initial weights; auto is the model's own method, else Xavier's").of(inits...).or(byModel(InitAuto)),
 	customKey("model.layers", "list of layers", nil, setLayers, checkLayers, "the network, layer by layer; the last layer gives one value for each class"),
 	textKey("data.name", func(f *File) *string { return &f.Data.Name }, checkDataName, "a data set by name, such as digits").or("required, or data.dir"),
 	pathKey("data.dir", func(f *File) *string { return &f.Data.Dir }, noCheck, "the folder of the data set's files; searched in the current folder, then beside the job file"),

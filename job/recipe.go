@@ -149,8 +149,8 @@ const (
 var losses = []string{LossAuto, LossCrossEntropy, LossSquaredDistance, LossRBF}
 
 // These are the methods that initialise a network's weights. Biases start at 0.
-// Models whose authors prescribe an initialisation accept only InitAuto,
-// InitBalanced and InitZeroHead.
+// Models whose authors prescribe an initialisation accept only InitAuto and
+// InitBalanced.
 const (
 	InitAuto  = "auto"  // the model's own; Xavier's method for a list of layers
 	InitHe    = "he"    // normal distribution with variance 2 ÷ inputs, for ReLU
@@ -162,12 +162,9 @@ const (
 	// InitIdentity lets the first outputs of each convolution pass its inputs on unchanged. All
 	// other weights are uniform in ±1 ÷ √inputs, as in PyTorch.
 	InitIdentity = "identity"
-	// InitZeroHead is InitAuto, but a fully connected last layer starts at 0. A new head on given
-	// weights then has no random scores to unlearn.
-	InitZeroHead = "zero-head"
 )
 
-var inits = []string{InitAuto, InitHe, InitLeCun, InitBalanced, InitIdentity, InitZeroHead}
+var inits = []string{InitAuto, InitHe, InitLeCun, InitBalanced, InitIdentity}
 
 // These are the limits of a recipe. Other processes send recipes, so values
 // within the limits must neither overflow an int nor make a reader allocate too

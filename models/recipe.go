@@ -15,13 +15,13 @@ import (
 // and its initial weights where the recipe asks for them.
 func Of(r job.Recipe) (Model, error) {
 	m, err := withAuxiliary(r)
-	if err != nil || r.Init == "" || r.Init == job.InitBalanced || r.Init == job.InitZeroHead {
+	if err != nil || r.Init == "" || r.Init == job.InitBalanced {
 		return m, err
 	}
 	return m.withInit(r.Init)
 }
 
-// inits are those that a recipe can name, besides job.InitBalanced and job.InitZeroHead.
+// inits are those that a recipe can name, beside job.InitBalanced.
 var inits = map[string]nn.Init{job.InitHe: nn.He, job.InitLeCun: nn.LeCun, job.InitIdentity: nn.Identity}
 
 // withInit returns the model with other initial weights than Xavier's. It rejects a model
@@ -112,20 +112,10 @@ func Initial(r job.Recipe) (*optim.State, error) {
 	}
 	s := ZerosOf(net, r)
 	net.Init(r.Seed, s.Params)
-	switch r.Init {
-	case job.InitBalanced:
+	if r.Init == job.InitBalanced {
 		balance(net, s.Params)
-	case job.InitZeroHead:
-		zeroHead(net, s.Params)
 	}
 	return s, nil
-}
-
-// zeroHead clears the parameters of the last layer if it is fully connected.
-func zeroHead(net *nn.Net, params []float32) {
-	if last := net.Layers()[len(net.Layers())-1]; last.Linear != nil {
-		clear(params[len(params)-last.Params:])
-	}
 }
 
 // Zeros is a state of a network and an optimizer, all zeros.

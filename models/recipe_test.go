@@ -159,20 +159,3 @@ func TestLoss(t *testing.T) {
 		t.Errorf("loss rbf: error %v, want one that names model and loss", err)
 	}
 }
-
-func TestZeroHeadClearsOnlyALastLinearLayer(t *testing.T) {
-	for model, cleared := range map[string]int{"lenet-relu": 85 * 10, "lenet5": 0} {
-		f := job.Default()
-		f.Model = model
-		r := f.Recipe(job.Data{Classes: 10, Channels: 1, Height: 28, Width: 28})
-		want, errWant := Initial(r)
-		r.Init = job.InitZeroHead
-		got, err := Initial(r)
-		if err != nil || errWant != nil {
-			t.Fatal(err, errWant)
-		}
-		if clear(want.Params[len(want.Params)-cleared:]); !slices.Equal(got.Params, want.Params) {
-			t.Errorf("%s: want its own initial weights, with the last %d cleared", model, cleared)
-		}
-	}
-}

@@ -99,8 +99,8 @@ func TestLoad(t *testing.T) {
 	if j.Start.Manifest.Digest().String() != j.Recipe.Stored().Manifest {
 		t.Error("the deprecated Start does not have the weights")
 	}
-	if other.Recipe.Stored() != j.Recipe.Stored() || !slices.Equal(seeded, params) || other.Recipe.Input.Normalize != job.NormalizeUnit {
-		t.Errorf("another seed must change neither the given weights nor the head of zeros: %s", other.Recipe.Canonical())
+	if other.Recipe.Stored() != j.Recipe.Stored() || slices.Equal(seeded, params) || other.Recipe.Input.Normalize != job.NormalizeUnit {
+		t.Errorf("another seed must change only the head: %s", other.Recipe.Canonical())
 	}
 	s.Tensors[0].Value.Float32s()[0] = 5
 	other, params = loaded(t, string(j.File.YAML()), s)

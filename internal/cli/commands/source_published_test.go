@@ -102,6 +102,8 @@ func TestTrainFromPublishedWeights(t *testing.T) {
 	if r, _ := trained(t, strings.Fields("train --data set --weights net --epochs 1 --freeze backbone --out folder -o json")...); r.Digest != first.Digest {
 		t.Errorf("digest %s from the folder, %s from the repository", r.Digest, first.Digest)
 	}
+	wantAll(t, 0, "train --data set --weights net --resize 40 --epochs 1 --out staged", "new, because the shapes differ")
+	command(t, "job", "verify", "staged")
 	s.Close()
 	t.Setenv("HF_HOME", t.TempDir())
 	if r, _ := trained(t, strings.Fields("train --job first/job.yaml --out again -o json")...); r.Digest != first.Digest {
