@@ -16,7 +16,7 @@ func fineTuningPart() part {
 }
 
 // fineTuning fine-tunes on the photos in both programs, with a new seed in each turn. PyTorch gets
-// one thread, with which it needs the least CPU time.
+// one thread, so that no thread spins while it waits for another.
 func fineTuning(ctx context.Context, m *machine, subject string) ([]row, error) {
 	if m.photos == "" {
 		return nil, errors.New("name the photos with --photos")

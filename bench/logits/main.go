@@ -51,11 +51,11 @@ func run(weights, set string, images []string) error {
 		if err != nil {
 			return err
 		}
-		reduced, err := t.Image(path, inspect.ImageOptions{})
+		predicted, err := t.Image(path, inspect.ImageOptions{})
 		if err != nil {
 			return err
 		}
-		for way, input := range map[string][]float32{"file": whole, "predict": reduced.Input} {
+		for way, input := range map[string][]float32{"file": whole, "predict": predicted.Input} {
 			logits := make([]float32, t.Net.Classes())
 			viewer.Examine(t.Params, input, nil, nil, logits)
 			all[way] = append(all[way], logits)

@@ -88,7 +88,7 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, set *data.Set
 			return r, err
 		}
 	}
-	examples := map[string]data.Split{data.Test: set.Test, data.Val: set.Val, data.Train: set.Train}[f.split]
+	examples := set.Split(f.split)
 	if examples == nil {
 		return r, failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split, or train with --set data.validation=0.1", f.split, set.Manifest.Name)
 	}
