@@ -83,6 +83,7 @@ type SubmitRequest struct {
 	JobFile       []byte                 `protobuf:"bytes,2,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`       // YAML, in the form that job.Parse reads
 	Manifest      []byte                 `protobuf:"bytes,3,opt,name=manifest,proto3" json:"manifest,omitempty"`                    // JSON of data.Manifest; empty for built-in data
 	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                          // the user's name, for fair shares of the workers
+	Copies        *Copies                `protobuf:"bytes,5,opt,name=copies,proto3" json:"copies,omitempty"`                        // in the data set
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -143,6 +144,13 @@ func (x *SubmitRequest) GetOwner() string {
 		return x.Owner
 	}
 	return ""
+}
+
+func (x *SubmitRequest) GetCopies() *Copies {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
 }
 
 type SubmitResponse struct {
@@ -1374,8 +1382,11 @@ type JobStatus struct {
 	Cause              Cause                  `protobuf:"varint,101,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"` // of a job that failed
 	// validation has the last evaluation of validation examples. A job that has them gets its test
 	// figures in its last step, for the state after its last epoch.
-	Validation        *Scores `protobuf:"bytes,130,opt,name=validation,proto3" json:"validation,omitempty"`
-	HasValidationTop5 bool    `protobuf:"varint,131,opt,name=has_validation_top5,json=hasValidationTop5,proto3" json:"has_validation_top5,omitempty"` // false if there are at most 5 classes
+	Validation        *Scores           `protobuf:"bytes,130,opt,name=validation,proto3" json:"validation,omitempty"`
+	HasValidationTop5 bool              `protobuf:"varint,131,opt,name=has_validation_top5,json=hasValidationTop5,proto3" json:"has_validation_top5,omitempty"` // false if there are at most 5 classes
+	TestMeasured      *Measured         `protobuf:"bytes,132,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`
+	ClassNames        map[uint32]string `protobuf:"bytes,133,rep,name=class_names,json=classNames,proto3" json:"class_names,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the classes that the last evaluation's Measured mentions
+	Copies            *Copies           `protobuf:"bytes,134,opt,name=copies,proto3" json:"copies,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1737,6 +1748,27 @@ func (x *JobStatus) GetHasValidationTop5() bool {
 		return x.HasValidationTop5
 	}
 	return false
+}
+
+func (x *JobStatus) GetTestMeasured() *Measured {
+	if x != nil {
+		return x.TestMeasured
+	}
+	return nil
+}
+
+func (x *JobStatus) GetClassNames() map[uint32]string {
+	if x != nil {
+		return x.ClassNames
+	}
+	return nil
+}
+
+func (x *JobStatus) GetCopies() *Copies {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
 }
 
 type MissingShardsRequest struct {
@@ -2883,13 +2915,14 @@ var File_jobs_proto protoreflect.FileDescriptor
 const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\fscores.proto\x1a\vsweep.proto\"{\n" +
+	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\fscores.proto\x1a\vsweep.proto\"\xa6\x01\n" +
 	"\rSubmitRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x19\n" +
 	"\bjob_file\x18\x02 \x01(\fR\ajobFile\x12\x1a\n" +
 	"\bmanifest\x18\x03 \x01(\fR\bmanifest\x12\x14\n" +
-	"\x05owner\x18\x04 \x01(\tR\x05owner\"8\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\x12)\n" +
+	"\x06copies\x18\x05 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\"8\n" +
 	"\x0eSubmitResponse\x12&\n" +
 	"\x03job\x18\x01 \x01(\v2\x14.convoy.v1.JobStatusR\x03job\"\x83\x01\n" +
 	"\vListRequest\x12\x14\n" +
@@ -2979,7 +3012,7 @@ const file_jobs_proto_rawDesc = "" +
 	"up_seconds\x18\b \x01(\x01R\tupSeconds\x12'\n" +
 	"\x0fcompute_seconds\x18\t \x01(\x01R\x0ecomputeSeconds\x12!\n" +
 	"\fwait_seconds\x18\n" +
-	" \x01(\x01R\vwaitSeconds\"\xd2\f\n" +
+	" \x01(\x01R\vwaitSeconds\"\xc0\x0e\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -3034,10 +3067,17 @@ const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"validation\x18\x82\x01 \x01(\v2\x11.convoy.v1.ScoresR\n" +
 	"validation\x12/\n" +
-	"\x13has_validation_top5\x18\x83\x01 \x01(\bR\x11hasValidationTop5\x1a>\n" +
+	"\x13has_validation_top5\x18\x83\x01 \x01(\bR\x11hasValidationTop5\x129\n" +
+	"\rtest_measured\x18\x84\x01 \x01(\v2\x13.convoy.v1.MeasuredR\ftestMeasured\x12F\n" +
+	"\vclass_names\x18\x85\x01 \x03(\v2$.convoy.v1.JobStatus.ClassNamesEntryR\n" +
+	"classNames\x12*\n" +
+	"\x06copies\x18\x86\x01 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"2\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a=\n" +
+	"\x0fClassNamesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"2\n" +
 	"\x14MissingShardsRequest\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\fR\bmanifest\"/\n" +
 	"\x15MissingShardsResponse\x12\x16\n" +
@@ -3188,7 +3228,7 @@ func file_jobs_proto_rawDescGZIP() []byte {
 }
 
 var file_jobs_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_jobs_proto_goTypes = []any{
 	(LogState)(0),                  // 0: convoy.v1.LogState
 	(*SubmitRequest)(nil),          // 1: convoy.v1.SubmitRequest
@@ -3230,116 +3270,123 @@ var file_jobs_proto_goTypes = []any{
 	(*FetchShardResponse)(nil),     // 37: convoy.v1.FetchShardResponse
 	(*StoreManifestRequest)(nil),   // 38: convoy.v1.StoreManifestRequest
 	nil,                            // 39: convoy.v1.JobStatus.WorkersUsedEntry
-	nil,                            // 40: convoy.v1.HeldResponse.StepsEntry
-	(*Ending)(nil),                 // 41: convoy.v1.Ending
-	(Phase)(0),                     // 42: convoy.v1.Phase
-	(*Evaluated)(nil),              // 43: convoy.v1.Evaluated
-	(*Timing)(nil),                 // 44: convoy.v1.Timing
-	(Cause)(0),                     // 45: convoy.v1.Cause
-	(*Scores)(nil),                 // 46: convoy.v1.Scores
-	(*StepRow)(nil),                // 47: convoy.v1.StepRow
-	(*JobLabel)(nil),               // 48: convoy.v1.JobLabel
-	(*SubmitSweepRequest)(nil),     // 49: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 50: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 51: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 52: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 53: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 54: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 55: convoy.v1.ListSweepsResponse
+	nil,                            // 40: convoy.v1.JobStatus.ClassNamesEntry
+	nil,                            // 41: convoy.v1.HeldResponse.StepsEntry
+	(*Copies)(nil),                 // 42: convoy.v1.Copies
+	(*Ending)(nil),                 // 43: convoy.v1.Ending
+	(Phase)(0),                     // 44: convoy.v1.Phase
+	(*Evaluated)(nil),              // 45: convoy.v1.Evaluated
+	(*Timing)(nil),                 // 46: convoy.v1.Timing
+	(Cause)(0),                     // 47: convoy.v1.Cause
+	(*Scores)(nil),                 // 48: convoy.v1.Scores
+	(*Measured)(nil),               // 49: convoy.v1.Measured
+	(*StepRow)(nil),                // 50: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 51: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 52: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 53: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 54: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 55: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 56: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 57: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 58: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
-	20, // 0: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
-	4,  // 1: convoy.v1.ListRequest.query:type_name -> convoy.v1.JobQuery
-	20, // 2: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
-	41, // 3: convoy.v1.LogLine.ending:type_name -> convoy.v1.Ending
-	17, // 4: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
-	19, // 5: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
-	18, // 6: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
-	42, // 7: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
-	39, // 8: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
-	43, // 9: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
-	44, // 10: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
-	45, // 11: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
-	46, // 12: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
-	26, // 13: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	40, // 14: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	0,  // 15: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
-	18, // 16: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
-	47, // 17: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	47, // 18: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	1,  // 19: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	3,  // 20: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	6,  // 21: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	6,  // 22: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	8,  // 23: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	6,  // 24: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	7,  // 25: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	7,  // 26: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	6,  // 27: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	11, // 28: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	12, // 29: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	14, // 30: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	15, // 31: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	16, // 32: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	21, // 33: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	23, // 34: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	48, // 35: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
-	49, // 36: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	50, // 37: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
-	50, // 38: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
-	51, // 39: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	50, // 40: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
-	25, // 41: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	29, // 42: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	31, // 43: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	52, // 44: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	11, // 45: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	6,  // 46: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	28, // 47: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	34, // 48: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	36, // 49: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	38, // 50: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	23, // 51: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	21, // 52: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	2,  // 53: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	5,  // 54: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	20, // 55: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	20, // 56: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	9,  // 57: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	20, // 58: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	20, // 59: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	20, // 60: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	10, // 61: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	53, // 62: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	13, // 63: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	13, // 64: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 65: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 66: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	22, // 67: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	24, // 68: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	20, // 69: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
-	54, // 70: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	54, // 71: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
-	54, // 72: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
-	55, // 73: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	54, // 74: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
-	27, // 75: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	30, // 76: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	32, // 77: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	33, // 78: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	53, // 79: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	9,  // 80: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	10, // 81: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	35, // 82: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	37, // 83: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	24, // 84: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	24, // 85: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	22, // 86: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	53, // [53:87] is the sub-list for method output_type
-	19, // [19:53] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	42, // 0: convoy.v1.SubmitRequest.copies:type_name -> convoy.v1.Copies
+	20, // 1: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
+	4,  // 2: convoy.v1.ListRequest.query:type_name -> convoy.v1.JobQuery
+	20, // 3: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
+	43, // 4: convoy.v1.LogLine.ending:type_name -> convoy.v1.Ending
+	17, // 5: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
+	19, // 6: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
+	18, // 7: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
+	44, // 8: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
+	39, // 9: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
+	45, // 10: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
+	46, // 11: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
+	47, // 12: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
+	48, // 13: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
+	49, // 14: convoy.v1.JobStatus.test_measured:type_name -> convoy.v1.Measured
+	40, // 15: convoy.v1.JobStatus.class_names:type_name -> convoy.v1.JobStatus.ClassNamesEntry
+	42, // 16: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
+	26, // 17: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	41, // 18: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	0,  // 19: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
+	18, // 20: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
+	50, // 21: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	50, // 22: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	1,  // 23: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	3,  // 24: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	6,  // 25: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	6,  // 26: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	8,  // 27: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	6,  // 28: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	7,  // 29: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	7,  // 30: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	6,  // 31: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	11, // 32: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	12, // 33: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	14, // 34: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	15, // 35: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	16, // 36: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	21, // 37: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	23, // 38: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	51, // 39: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	52, // 40: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	53, // 41: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	53, // 42: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	54, // 43: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	53, // 44: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	25, // 45: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	29, // 46: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	31, // 47: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	55, // 48: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	11, // 49: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	6,  // 50: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	28, // 51: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	34, // 52: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	36, // 53: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	38, // 54: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	23, // 55: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	21, // 56: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	2,  // 57: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	5,  // 58: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	20, // 59: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	20, // 60: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	9,  // 61: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	20, // 62: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	20, // 63: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	20, // 64: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	10, // 65: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	56, // 66: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	13, // 67: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	13, // 68: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 69: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 70: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	22, // 71: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	24, // 72: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	20, // 73: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	57, // 74: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	57, // 75: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	57, // 76: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	58, // 77: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	57, // 78: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	27, // 79: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	30, // 80: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	32, // 81: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	33, // 82: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	56, // 83: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	9,  // 84: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	10, // 85: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	35, // 86: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	37, // 87: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	24, // 88: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	24, // 89: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	22, // 90: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	57, // [57:91] is the sub-list for method output_type
+	23, // [23:57] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }
@@ -3358,7 +3405,7 @@ func file_jobs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_jobs_proto_rawDesc), len(file_jobs_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -654,13 +654,14 @@ type JobSubmit struct {
 	WorkersMin      uint32                 `protobuf:"varint,8,opt,name=workers_min,json=workersMin,proto3" json:"workers_min,omitempty"`
 	WorkersMax      uint32                 `protobuf:"varint,9,opt,name=workers_max,json=workersMax,proto3" json:"workers_max,omitempty"`             // 0 means no limit
 	Audit           float32                `protobuf:"fixed32,10,opt,name=audit,proto3" json:"audit,omitempty"`                                       // share of the blocks that a second worker computes too, 0 to 1
-	CheckpointBest  string                 `protobuf:"bytes,11,opt,name=checkpoint_best,json=checkpointBest,proto3" json:"checkpoint_best,omitempty"` // "accuracy" or "loss": what the best checkpoint is chosen by; empty: none is kept
+	CheckpointBest  string                 `protobuf:"bytes,11,opt,name=checkpoint_best,json=checkpointBest,proto3" json:"checkpoint_best,omitempty"` // the metric that chooses the best checkpoint; empty: none is kept
 	Priority        int32                  `protobuf:"zigzag32,12,opt,name=priority,proto3" json:"priority,omitempty"`                                // jobs with a higher one get workers first
 	Owner           string                 `protobuf:"bytes,13,opt,name=owner,proto3" json:"owner,omitempty"`                                         // who submitted it; owners get equal shares of the workers
 	Needs           *Needs                 `protobuf:"bytes,14,opt,name=needs,proto3" json:"needs,omitempty"`                                         // unset in version 1 of the log
 	Sweep           string                 `protobuf:"bytes,15,opt,name=sweep,proto3" json:"sweep,omitempty"`                                         // ID of the sweep whose trial it is, or empty
 	Tags            []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`                                           // of the job file; JobRecord has the current ones
 	Notes           string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
+	Copies          *Copies                `protobuf:"bytes,130,opt,name=copies,proto3" json:"copies,omitempty"` // as the client has counted them
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -812,6 +813,13 @@ func (x *JobSubmit) GetNotes() string {
 		return x.Notes
 	}
 	return ""
+}
+
+func (x *JobSubmit) GetCopies() *Copies {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
 }
 
 // SweepPart has trials [first, first+len(jobs)) of a new sweep. The log collects
@@ -1528,6 +1536,7 @@ type CommittedRow struct {
 	Top5           uint32                 `protobuf:"varint,7,opt,name=top5,proto3" json:"top5,omitempty"`
 	Audited        uint32                 `protobuf:"varint,8,opt,name=audited,proto3" json:"audited,omitempty"`                            // blocks that a second worker computed too, with the same result
 	PublishedUs    uint32                 `protobuf:"varint,9,opt,name=published_us,json=publishedUs,proto3" json:"published_us,omitempty"` // microseconds from the gradient's publication to the entry's proposal; 0 if unknown
+	Measured       *Measured              `protobuf:"bytes,10,opt,name=measured,proto3" json:"measured,omitempty"`                          // of an evaluation
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1623,6 +1632,13 @@ func (x *CommittedRow) GetPublishedUs() uint32 {
 		return x.PublishedUs
 	}
 	return 0
+}
+
+func (x *CommittedRow) GetMeasured() *Measured {
+	if x != nil {
+		return x.Measured
+	}
+	return nil
 }
 
 // Share is one accepted partial: micro-batches [low, high), computed by a
@@ -2883,6 +2899,7 @@ type JobRecord struct {
 	Losses             *JobLosses             `protobuf:"bytes,121,opt,name=losses,proto3" json:"losses,omitempty"`                    // until their step is committed
 	Cause              Cause                  `protobuf:"varint,122,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"`
 	Validation         *Scores                `protobuf:"bytes,130,opt,name=validation,proto3" json:"validation,omitempty"` // in the last committed evaluation of validation examples
+	TestMeasured       *Measured              `protobuf:"bytes,131,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -3197,6 +3214,13 @@ func (x *JobRecord) GetValidation() *Scores {
 	return nil
 }
 
+func (x *JobRecord) GetTestMeasured() *Measured {
+	if x != nil {
+		return x.TestMeasured
+	}
+	return nil
+}
+
 // Standing is what a job's evaluations so far decide.
 type Standing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3266,6 +3290,7 @@ type Evaluated struct {
 	TestLoss      float64                `protobuf:"fixed64,3,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"`             // 0 if the job has validation examples
 	TestAccuracy  float64                `protobuf:"fixed64,4,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"` // 0 to 1; likewise
 	Validation    *Scores                `protobuf:"bytes,5,opt,name=validation,proto3" json:"validation,omitempty"`                           // if it has them
+	TestMeasured  *Measured              `protobuf:"bytes,6,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3335,6 +3360,13 @@ func (x *Evaluated) GetValidation() *Scores {
 	return nil
 }
 
+func (x *Evaluated) GetTestMeasured() *Measured {
+	if x != nil {
+		return x.TestMeasured
+	}
+	return nil
+}
+
 // StepRow closes the gradient of one step. With the row, a replica can apply
 // the gradient element by element.
 type StepRow struct {
@@ -3354,7 +3386,8 @@ type StepRow struct {
 	Workers        []string               `protobuf:"bytes,13,rep,name=workers,proto3" json:"workers,omitempty"`
 	Shares         []*Share               `protobuf:"bytes,14,rep,name=shares,proto3" json:"shares,omitempty"`
 	Top5           uint32                 `protobuf:"varint,15,opt,name=top5,proto3" json:"top5,omitempty"`
-	Audited        uint32                 `protobuf:"varint,16,opt,name=audited,proto3" json:"audited,omitempty"` // blocks that a second worker computed too, with the same result
+	Audited        uint32                 `protobuf:"varint,16,opt,name=audited,proto3" json:"audited,omitempty"`  // blocks that a second worker computed too, with the same result
+	Measured       *Measured              `protobuf:"bytes,17,opt,name=measured,proto3" json:"measured,omitempty"` // of an evaluation
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3501,6 +3534,13 @@ func (x *StepRow) GetAudited() uint32 {
 	return 0
 }
 
+func (x *StepRow) GetMeasured() *Measured {
+	if x != nil {
+		return x.Measured
+	}
+	return nil
+}
+
 // Ack is a receipt. The sender has the gradients of all steps before received,
 // and has applied those before applied.
 type Ack struct {
@@ -3640,6 +3680,7 @@ type LedgerRow struct {
 	PublishedUs    uint32                 `protobuf:"varint,16,opt,name=published_us,json=publishedUs,proto3" json:"published_us,omitempty"` // microseconds from the gradient's publication to unix_nanos; 0 if unknown
 	Validation     bool                   `protobuf:"varint,17,opt,name=validation,proto3" json:"validation,omitempty"`                      // an evaluation of the validation examples, not of the test examples
 	Final          bool                   `protobuf:"varint,18,opt,name=final,proto3" json:"final,omitempty"`                                // the one evaluation of the test examples that follows validated epochs
+	Measured       *Measured              `protobuf:"bytes,19,opt,name=measured,proto3" json:"measured,omitempty"`                           // of an evaluation
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3800,6 +3841,13 @@ func (x *LedgerRow) GetFinal() bool {
 	return false
 }
 
+func (x *LedgerRow) GetMeasured() *Measured {
+	if x != nil {
+		return x.Measured
+	}
+	return nil
+}
+
 var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
@@ -3850,7 +3898,7 @@ const file_log_proto_rawDesc = "" +
 	"\ajob_end\x18x \x01(\v2\x11.convoy.v1.JobEndH\x00R\x06jobEnd\x125\n" +
 	"\n" +
 	"job_losses\x18y \x01(\v2\x14.convoy.v1.JobLossesH\x00R\tjobLossesB\x06\n" +
-	"\x04body\"\xf2\x03\n" +
+	"\x04body\"\x9e\x04\n" +
 	"\tJobSubmit\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x10\n" +
@@ -3872,7 +3920,8 @@ const file_log_proto_rawDesc = "" +
 	"\x05needs\x18\x0e \x01(\v2\x10.convoy.v1.NeedsR\x05needs\x12\x14\n" +
 	"\x05sweep\x18\x0f \x01(\tR\x05sweep\x12\x12\n" +
 	"\x04tags\x18< \x03(\tR\x04tags\x12\x14\n" +
-	"\x05notes\x18= \x01(\tR\x05notes\"\x8d\x01\n" +
+	"\x05notes\x18= \x01(\tR\x05notes\x12*\n" +
+	"\x06copies\x18\x82\x01 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\"\x8d\x01\n" +
 	"\tSweepPart\x12,\n" +
 	"\x05sweep\x18\x01 \x01(\v2\x16.convoy.v1.SweepRecordR\x05sweep\x12(\n" +
 	"\x04jobs\x18\x02 \x03(\v2\x14.convoy.v1.JobSubmitR\x04jobs\x12\x14\n" +
@@ -3928,7 +3977,7 @@ const file_log_proto_rawDesc = "" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12!\n" +
 	"\fchain_before\x18\x03 \x01(\fR\vchainBefore\x12+\n" +
 	"\x04rows\x18\x04 \x03(\v2\x17.convoy.v1.CommittedRowR\x04rows\x12\x18\n" +
-	"\aworkers\x18\x05 \x03(\tR\aworkers\"\xa6\x02\n" +
+	"\aworkers\x18\x05 \x03(\tR\aworkers\"\xd7\x02\n" +
 	"\fCommittedRow\x12'\n" +
 	"\x0fgradient_digest\x18\x01 \x01(\fR\x0egradientDigest\x12\x19\n" +
 	"\bloss_sum\x18\x02 \x01(\x01R\alossSum\x12\x18\n" +
@@ -3938,7 +3987,9 @@ const file_log_proto_rawDesc = "" +
 	"\x06shares\x18\x06 \x03(\v2\x10.convoy.v1.ShareR\x06shares\x12\x12\n" +
 	"\x04top5\x18\a \x01(\rR\x04top5\x12\x18\n" +
 	"\aaudited\x18\b \x01(\rR\aaudited\x12!\n" +
-	"\fpublished_us\x18\t \x01(\rR\vpublishedUs\"E\n" +
+	"\fpublished_us\x18\t \x01(\rR\vpublishedUs\x12/\n" +
+	"\bmeasured\x18\n" +
+	" \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"E\n" +
 	"\x05Share\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\rR\x06worker\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
@@ -4027,7 +4078,7 @@ const file_log_proto_rawDesc = "" +
 	"unreported\x1aN\n" +
 	"\tSetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\x9a\f\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xd5\f\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -4078,14 +4129,15 @@ const file_log_proto_rawDesc = "" +
 	"\x05cause\x18z \x01(\x0e2\x10.convoy.v1.CauseR\x05cause\x122\n" +
 	"\n" +
 	"validation\x18\x82\x01 \x01(\v2\x11.convoy.v1.ScoresR\n" +
-	"validation\x1a>\n" +
+	"validation\x129\n" +
+	"\rtest_measured\x18\x83\x01 \x01(\v2\x13.convoy.v1.MeasuredR\ftestMeasured\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
 	"\bStanding\x12(\n" +
 	"\x04best\x18\x01 \x01(\v2\x14.convoy.v1.EvaluatedR\x04best\x120\n" +
 	"\bimproved\x18\x02 \x01(\v2\x14.convoy.v1.EvaluatedR\bimproved\x12\x1b\n" +
-	"\tstop_step\x18\x03 \x01(\x04R\bstopStep\"\xaa\x01\n" +
+	"\tstop_step\x18\x03 \x01(\x04R\bstopStep\"\xe4\x01\n" +
 	"\tEvaluated\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\rR\x05epoch\x12\x1b\n" +
@@ -4093,7 +4145,8 @@ const file_log_proto_rawDesc = "" +
 	"\rtest_accuracy\x18\x04 \x01(\x01R\ftestAccuracy\x121\n" +
 	"\n" +
 	"validation\x18\x05 \x01(\v2\x11.convoy.v1.ScoresR\n" +
-	"validation\"\xe0\x03\n" +
+	"validation\x128\n" +
+	"\rtest_measured\x18\x06 \x01(\v2\x13.convoy.v1.MeasuredR\ftestMeasured\"\x91\x04\n" +
 	"\aStepRow\x12\x1f\n" +
 	"\vrecipe_hash\x18\x01 \x01(\fR\n" +
 	"recipeHash\x12\x12\n" +
@@ -4114,7 +4167,8 @@ const file_log_proto_rawDesc = "" +
 	"\aworkers\x18\r \x03(\tR\aworkers\x12(\n" +
 	"\x06shares\x18\x0e \x03(\v2\x10.convoy.v1.ShareR\x06shares\x12\x12\n" +
 	"\x04top5\x18\x0f \x01(\rR\x04top5\x12\x18\n" +
-	"\aaudited\x18\x10 \x01(\rR\aaudited\"\xb4\x02\n" +
+	"\aaudited\x18\x10 \x01(\rR\aaudited\x12/\n" +
+	"\bmeasured\x18\x11 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"\xb4\x02\n" +
 	"\x03Ack\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\tR\areplica\x12\x12\n" +
@@ -4126,7 +4180,7 @@ const file_log_proto_rawDesc = "" +
 	"\x11checkpoint_sha256\x18\b \x01(\fR\x10checkpointSha256\x12\x18\n" +
 	"\aproblem\x18\t \x01(\tR\aproblem\x12/\n" +
 	"\x04best\x18\n" +
-	" \x01(\v2\x1b.convoy.v1.CheckpointRecordR\x04best\"\x95\x04\n" +
+	" \x01(\v2\x1b.convoy.v1.CheckpointRecordR\x04best\"\xc6\x04\n" +
 	"\tLedgerRow\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x1e\n" +
 	"\n" +
@@ -4151,7 +4205,8 @@ const file_log_proto_rawDesc = "" +
 	"\n" +
 	"validation\x18\x11 \x01(\bR\n" +
 	"validation\x12\x14\n" +
-	"\x05final\x18\x12 \x01(\bR\x05final*G\n" +
+	"\x05final\x18\x12 \x01(\bR\x05final\x12/\n" +
+	"\bmeasured\x18\x13 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured*G\n" +
 	"\x05Cause\x12\x15\n" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCAUSE_DIVERGED\x10\x01\x12\x13\n" +
@@ -4227,8 +4282,10 @@ var file_log_proto_goTypes = []any{
 	nil,                      // 42: convoy.v1.Control.SetsEntry
 	nil,                      // 43: convoy.v1.JobRecord.WorkersUsedEntry
 	(*SweepCancel)(nil),      // 44: convoy.v1.SweepCancel
-	(*SweepRecord)(nil),      // 45: convoy.v1.SweepRecord
-	(*Scores)(nil),           // 46: convoy.v1.Scores
+	(*Copies)(nil),           // 45: convoy.v1.Copies
+	(*SweepRecord)(nil),      // 46: convoy.v1.SweepRecord
+	(*Measured)(nil),         // 47: convoy.v1.Measured
+	(*Scores)(nil),           // 48: convoy.v1.Scores
 }
 var file_log_proto_depIdxs = []int32{
 	3,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -4259,46 +4316,52 @@ var file_log_proto_depIdxs = []int32{
 	22, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
 	23, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
 	5,  // 27: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	45, // 28: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	3,  // 29: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	9,  // 30: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	9,  // 31: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	15, // 32: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	16, // 33: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	0,  // 34: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
-	1,  // 35: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
-	0,  // 36: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
-	24, // 37: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
-	45, // 38: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	4,  // 39: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	36, // 40: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	42, // 41: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	9,  // 42: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	36, // 43: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	3,  // 44: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	1,  // 45: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	13, // 46: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	17, // 47: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	43, // 48: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	37, // 49: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	38, // 50: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	17, // 51: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	21, // 52: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
-	23, // 53: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
-	0,  // 54: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	46, // 55: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
-	38, // 56: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	38, // 57: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	46, // 58: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	16, // 59: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	17, // 60: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	16, // 61: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	12, // 62: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	45, // 28: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
+	46, // 29: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	3,  // 30: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	9,  // 31: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	9,  // 32: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	15, // 33: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	16, // 34: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	47, // 35: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
+	0,  // 36: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
+	1,  // 37: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
+	0,  // 38: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
+	24, // 39: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
+	46, // 40: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	4,  // 41: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	36, // 42: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	42, // 43: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	9,  // 44: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	36, // 45: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	3,  // 46: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	1,  // 47: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	13, // 48: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	17, // 49: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	43, // 50: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	37, // 51: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	38, // 52: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	17, // 53: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	21, // 54: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	23, // 55: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
+	0,  // 56: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
+	48, // 57: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	47, // 58: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
+	38, // 59: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	38, // 60: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	48, // 61: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	47, // 62: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	16, // 63: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	47, // 64: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	17, // 65: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	16, // 66: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	47, // 67: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	12, // 68: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }

@@ -11,12 +11,13 @@ type Sums interface {
 	GetCorrect() uint32
 	GetTop5() uint32
 	GetExamples() uint32
+	GetMeasured() *Measured
 }
 
 // ScoresOf divides a step's totals by the number of its examples.
 func ScoresOf(r Sums) *Scores {
 	n := float64(max(1, r.GetExamples()))
-	return &Scores{Loss: r.GetLossSum() / n, Accuracy: float64(r.GetCorrect()) / n, Top5: float64(r.GetTop5()) / n}
+	return &Scores{Loss: r.GetLossSum() / n, Accuracy: float64(r.GetCorrect()) / n, Top5: float64(r.GetTop5()) / n, Measured: r.GetMeasured()}
 }
 
 // NewEvaluated describes a state by its validation figures, or by its test figures if those are nil.
@@ -24,19 +25,19 @@ func NewEvaluated(step uint64, epoch uint32, validation, test *Scores) *Evaluate
 	if validation != nil {
 		test = nil
 	}
-	return &Evaluated{Step: step, Epoch: epoch, Validation: validation, TestLoss: test.GetLoss(), TestAccuracy: test.GetAccuracy()}
+	return &Evaluated{Step: step, Epoch: epoch, Validation: validation, TestLoss: test.GetLoss(), TestAccuracy: test.GetAccuracy(), TestMeasured: test.GetMeasured()}
 }
 
 // Deciding returns the figures by which states are compared: the validation's if the job has
 // validation examples, else the test's.
 func (e *Evaluated) Deciding() *Scores {
-	return cmp.Or(e.GetValidation(), &Scores{Loss: e.GetTestLoss(), Accuracy: e.GetTestAccuracy()})
+	return cmp.Or(e.GetValidation(), &Scores{Loss: e.GetTestLoss(), Accuracy: e.GetTestAccuracy(), Measured: e.GetTestMeasured()})
 }
 
 // Deciding returns the figures by which trials are ranked: the validation's if the trial has
 // validation examples, else the test's.
 func (t *Trial) Deciding() *Scores {
-	return cmp.Or(t.GetValidation(), &Scores{Loss: t.GetTestLoss(), Accuracy: t.GetTestAccuracy()})
+	return cmp.Or(t.GetValidation(), &Scores{Loss: t.GetTestLoss(), Accuracy: t.GetTestAccuracy(), Measured: t.GetTestMeasured()})
 }
 
 // Tested reports whether the trial has test figures. With validation examples it gets them only
@@ -50,7 +51,7 @@ func (s *JobStatus) Test() *Scores {
 	if !s.GetHasTest() {
 		return nil
 	}
-	return &Scores{Loss: s.TestLoss, Accuracy: s.TestAccuracy, Top5: s.TestTop5}
+	return &Scores{Loss: s.TestLoss, Accuracy: s.TestAccuracy, Top5: s.TestTop5, Measured: s.TestMeasured}
 }
 
 // BestTest returns the test figures of the best state. With validation examples only the last

@@ -27,6 +27,7 @@ type Scores struct {
 	Loss          float64                `protobuf:"fixed64,1,opt,name=loss,proto3" json:"loss,omitempty"`         // mean over the examples
 	Accuracy      float64                `protobuf:"fixed64,2,opt,name=accuracy,proto3" json:"accuracy,omitempty"` // 0 to 1
 	Top5          float64                `protobuf:"fixed64,3,opt,name=top5,proto3" json:"top5,omitempty"`         // 0 to 1
+	Measured      *Measured              `protobuf:"bytes,4,opt,name=measured,proto3" json:"measured,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -82,15 +83,234 @@ func (x *Scores) GetTop5() float64 {
 	return 0
 }
 
+func (x *Scores) GetMeasured() *Measured {
+	if x != nil {
+		return x.Measured
+	}
+	return nil
+}
+
+// Measured is what an evaluation's answers show besides its sums. It is unset if a process of an
+// earlier release took part in the evaluation.
+type Measured struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Metrics           []*Metric              `protobuf:"bytes,1,rep,name=metrics,proto3" json:"metrics,omitempty"`
+	Commonest         uint32                 `protobuf:"varint,2,opt,name=commonest,proto3" json:"commonest,omitempty"` // the class with the most examples
+	CommonestExamples uint32                 `protobuf:"varint,3,opt,name=commonest_examples,json=commonestExamples,proto3" json:"commonest_examples,omitempty"`
+	Unpredicted       uint32                 `protobuf:"varint,4,opt,name=unpredicted,proto3" json:"unpredicted,omitempty"`                                       // number of classes that have examples but are never predicted
+	SomeUnpredicted   []uint32               `protobuf:"varint,5,rep,packed,name=some_unpredicted,json=someUnpredicted,proto3" json:"some_unpredicted,omitempty"` // the first five of them
+	// With several labels for an example, a class is predicted if its score is greater than its
+	// threshold. Validation examples choose the thresholds, and the final test uses the last ones.
+	Thresholds    []float32 `protobuf:"fixed32,6,rep,packed,name=thresholds,proto3" json:"thresholds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Measured) Reset() {
+	*x = Measured{}
+	mi := &file_scores_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Measured) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Measured) ProtoMessage() {}
+
+func (x *Measured) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Measured.ProtoReflect.Descriptor instead.
+func (*Measured) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Measured) GetMetrics() []*Metric {
+	if x != nil {
+		return x.Metrics
+	}
+	return nil
+}
+
+func (x *Measured) GetCommonest() uint32 {
+	if x != nil {
+		return x.Commonest
+	}
+	return 0
+}
+
+func (x *Measured) GetCommonestExamples() uint32 {
+	if x != nil {
+		return x.CommonestExamples
+	}
+	return 0
+}
+
+func (x *Measured) GetUnpredicted() uint32 {
+	if x != nil {
+		return x.Unpredicted
+	}
+	return 0
+}
+
+func (x *Measured) GetSomeUnpredicted() []uint32 {
+	if x != nil {
+		return x.SomeUnpredicted
+	}
+	return nil
+}
+
+func (x *Measured) GetThresholds() []float32 {
+	if x != nil {
+		return x.Thresholds
+	}
+	return nil
+}
+
+// Metric is a figure with a name, such as balanced_accuracy.
+type Metric struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Value         float64                `protobuf:"fixed64,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Metric) Reset() {
+	*x = Metric{}
+	mi := &file_scores_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Metric) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Metric) ProtoMessage() {}
+
+func (x *Metric) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Metric.ProtoReflect.Descriptor instead.
+func (*Metric) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Metric) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Metric) GetValue() float64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
+// Copies counts examples whose image is also among the training examples.
+type Copies struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Validation    uint32                 `protobuf:"varint,1,opt,name=validation,proto3" json:"validation,omitempty"`
+	Test          uint32                 `protobuf:"varint,2,opt,name=test,proto3" json:"test,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Copies) Reset() {
+	*x = Copies{}
+	mi := &file_scores_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Copies) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Copies) ProtoMessage() {}
+
+func (x *Copies) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Copies.ProtoReflect.Descriptor instead.
+func (*Copies) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Copies) GetValidation() uint32 {
+	if x != nil {
+		return x.Validation
+	}
+	return 0
+}
+
+func (x *Copies) GetTest() uint32 {
+	if x != nil {
+		return x.Test
+	}
+	return 0
+}
+
 var File_scores_proto protoreflect.FileDescriptor
 
 const file_scores_proto_rawDesc = "" +
 	"\n" +
-	"\fscores.proto\x12\tconvoy.v1\"L\n" +
+	"\fscores.proto\x12\tconvoy.v1\"}\n" +
 	"\x06Scores\x12\x12\n" +
 	"\x04loss\x18\x01 \x01(\x01R\x04loss\x12\x1a\n" +
 	"\baccuracy\x18\x02 \x01(\x01R\baccuracy\x12\x12\n" +
-	"\x04top5\x18\x03 \x01(\x01R\x04top5B\x10Z\x0econvoy/api;apib\x06proto3"
+	"\x04top5\x18\x03 \x01(\x01R\x04top5\x12/\n" +
+	"\bmeasured\x18\x04 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"\xf1\x01\n" +
+	"\bMeasured\x12+\n" +
+	"\ametrics\x18\x01 \x03(\v2\x11.convoy.v1.MetricR\ametrics\x12\x1c\n" +
+	"\tcommonest\x18\x02 \x01(\rR\tcommonest\x12-\n" +
+	"\x12commonest_examples\x18\x03 \x01(\rR\x11commonestExamples\x12 \n" +
+	"\vunpredicted\x18\x04 \x01(\rR\vunpredicted\x12)\n" +
+	"\x10some_unpredicted\x18\x05 \x03(\rR\x0fsomeUnpredicted\x12\x1e\n" +
+	"\n" +
+	"thresholds\x18\x06 \x03(\x02R\n" +
+	"thresholds\"2\n" +
+	"\x06Metric\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\"<\n" +
+	"\x06Copies\x12\x1e\n" +
+	"\n" +
+	"validation\x18\x01 \x01(\rR\n" +
+	"validation\x12\x12\n" +
+	"\x04test\x18\x02 \x01(\rR\x04testB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_scores_proto_rawDescOnce sync.Once
@@ -104,16 +324,21 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_scores_proto_goTypes = []any{
-	(*Scores)(nil), // 0: convoy.v1.Scores
+	(*Scores)(nil),   // 0: convoy.v1.Scores
+	(*Measured)(nil), // 1: convoy.v1.Measured
+	(*Metric)(nil),   // 2: convoy.v1.Metric
+	(*Copies)(nil),   // 3: convoy.v1.Copies
 }
 var file_scores_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	1, // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
+	2, // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_scores_proto_init() }
@@ -127,7 +352,7 @@ func file_scores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scores_proto_rawDesc), len(file_scores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   1,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

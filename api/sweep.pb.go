@@ -349,7 +349,8 @@ type Trial struct {
 	Reason       string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"` // why it failed
 	// validation is set if the trial has validation examples, with zeros while epochs is 0. The
 	// test figures are then 0 unless the outcome is FINISHED.
-	Validation    *Scores `protobuf:"bytes,9,opt,name=validation,proto3" json:"validation,omitempty"`
+	Validation    *Scores   `protobuf:"bytes,9,opt,name=validation,proto3" json:"validation,omitempty"`
+	TestMeasured  *Measured `protobuf:"bytes,10,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -443,6 +444,13 @@ func (x *Trial) GetReason() string {
 func (x *Trial) GetValidation() *Scores {
 	if x != nil {
 		return x.Validation
+	}
+	return nil
+}
+
+func (x *Trial) GetTestMeasured() *Measured {
+	if x != nil {
+		return x.TestMeasured
 	}
 	return nil
 }
@@ -873,7 +881,7 @@ const file_sweep_proto_rawDesc = "" +
 	"\tcancelled\x18\n" +
 	" \x01(\bR\tcancelled\x120\n" +
 	"\x14submitted_unix_nanos\x18\v \x01(\x03R\x12submittedUnixNanos\x12(\n" +
-	"\x10ended_unix_nanos\x18\f \x01(\x03R\x0eendedUnixNanos\"\x9c\x02\n" +
+	"\x10ended_unix_nanos\x18\f \x01(\x03R\x0eendedUnixNanos\"\xd6\x02\n" +
 	"\x05Trial\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12,\n" +
@@ -885,7 +893,9 @@ const file_sweep_proto_rawDesc = "" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x121\n" +
 	"\n" +
 	"validation\x18\t \x01(\v2\x11.convoy.v1.ScoresR\n" +
-	"validation\"#\n" +
+	"validation\x128\n" +
+	"\rtest_measured\x18\n" +
+	" \x01(\v2\x13.convoy.v1.MeasuredR\ftestMeasured\"#\n" +
 	"\vSweepCancel\x12\x14\n" +
 	"\x05sweep\x18\x01 \x01(\tR\x05sweep\"\xc2\x01\n" +
 	"\x12SubmitSweepRequest\x12\x1d\n" +
@@ -948,6 +958,7 @@ var file_sweep_proto_goTypes = []any{
 	(*ListSweepsResponse)(nil), // 10: convoy.v1.ListSweepsResponse
 	(*SweepSummary)(nil),       // 11: convoy.v1.SweepSummary
 	(*Scores)(nil),             // 12: convoy.v1.Scores
+	(*Measured)(nil),           // 13: convoy.v1.Measured
 }
 var file_sweep_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.SweepPlan.rungs:type_name -> convoy.v1.Rung
@@ -955,16 +966,17 @@ var file_sweep_proto_depIdxs = []int32{
 	4,  // 2: convoy.v1.SweepRecord.trials:type_name -> convoy.v1.Trial
 	0,  // 3: convoy.v1.Trial.outcome:type_name -> convoy.v1.Outcome
 	12, // 4: convoy.v1.Trial.validation:type_name -> convoy.v1.Scores
-	1,  // 5: convoy.v1.SubmitSweepRequest.plan:type_name -> convoy.v1.SweepPlan
-	7,  // 6: convoy.v1.SubmitSweepRequest.trials:type_name -> convoy.v1.TrialRequest
-	11, // 7: convoy.v1.ListSweepsResponse.sweeps:type_name -> convoy.v1.SweepSummary
-	3,  // 8: convoy.v1.SweepSummary.record:type_name -> convoy.v1.SweepRecord
-	4,  // 9: convoy.v1.SweepSummary.winner:type_name -> convoy.v1.Trial
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	13, // 5: convoy.v1.Trial.test_measured:type_name -> convoy.v1.Measured
+	1,  // 6: convoy.v1.SubmitSweepRequest.plan:type_name -> convoy.v1.SweepPlan
+	7,  // 7: convoy.v1.SubmitSweepRequest.trials:type_name -> convoy.v1.TrialRequest
+	11, // 8: convoy.v1.ListSweepsResponse.sweeps:type_name -> convoy.v1.SweepSummary
+	3,  // 9: convoy.v1.SweepSummary.record:type_name -> convoy.v1.SweepRecord
+	4,  // 10: convoy.v1.SweepSummary.winner:type_name -> convoy.v1.Trial
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_sweep_proto_init() }

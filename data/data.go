@@ -42,6 +42,8 @@ type Set struct {
 	// Notes tells the user what was decided while reading the files, such as
 	// which files were left out. File names in it are quoted for a terminal.
 	Notes []string
+	// Copies counts the validation and test examples that are also training examples.
+	Copies Copies
 
 	testFolder string                    // folder with the test examples, if they came from one
 	names      func() (fileNames, error) // may be nil
@@ -52,6 +54,9 @@ type Set struct {
 	source *fileSource     // nil unless a lazy set reads this machine's files
 	close  func() error    // closes the files that are open; may be nil
 }
+
+// Copies counts examples whose stored image is equal to a training example's.
+type Copies struct{ Val, Test int }
 
 // Split returns the split called Train, Val or Test, or nil if the set does not have it.
 func (s *Set) Split(name string) Split {

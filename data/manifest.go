@@ -63,9 +63,11 @@ type Manifest struct {
 	// ValAside says how the validation split was set aside from the training examples that
 	// were left. It is nil if the set came with one, or has none.
 	ValAside *Aside `json:"val_aside,omitempty"`
-	// Target is the type of what the network learns for each example. "" is one class, and
-	// the only one that this program knows.
-	Target string `json:"target,omitempty"`
+	// Target is "" if an example's label is its class. With job.TargetSeveral, the label is an
+	// index into LabelSets, which lists each combination of classes that occurs. The classes of
+	// a combination ascend, and the combinations are in the order of slices.Compare.
+	Target    string    `json:"target,omitempty"`
+	LabelSets [][]int32 `json:"label_sets,omitempty"`
 	// PixelSums has an entry for each channel.
 	PixelSums []PixelSums `json:"pixel_sums"`
 	Shards    []Shard     `json:"shards"` // in the order of the examples: training, validation, test
@@ -105,6 +107,14 @@ func (m Manifest) Len(split string) int {
 		return m.Val
 	}
 	return m.Test
+}
+
+// ClassesOf returns the classes of an example with this label. Do not change the result.
+func (m Manifest) ClassesOf(label int) []int32 {
+	if m.Target == job.TargetSeveral {
+		return m.LabelSets[label]
+	}
+	return []int32{int32(label)}
 }
 
 // examples returns the number of examples in all splits.
@@ -281,6 +291,6 @@ func validName(name string) bool {
 func (m Manifest) ForRecipe() job.Data {
 	return job.Data{
 		Name: m.Name, Manifest: m.Digest().String(), Train: m.Train, Val: m.Val, Test: m.Test,
-		Classes: m.Classes, Channels: m.Channels, Height: m.Height, Width: m.Width, Photos: m.Photos, ValShare: m.valShare(),
+		Classes: m.Classes, Channels: m.Channels, Height: m.Height, Width: m.Width, Photos: m.Photos, ValShare: m.valShare(), Target: m.Target,
 	}
 }

@@ -53,6 +53,13 @@ type Options struct {
 	Val     job.Validation
 	Shuffle bool // mix the training examples, by Seed, before dividing them into shards
 	Seed    uint64
+	// IgnoreCopies sets examples aside without keeping equal images in one split.
+	IgnoreCopies bool
+	// Whole reads a set only to evaluate a network. If it has no test examples, all its
+	// examples become test examples. One class is then enough.
+	Whole bool
+	// Table says how to read labels from a table or from Parquet files.
+	Table job.Table
 
 	// Scratch is the folder for a temporary file, if a large set's pixels must be
 	// unpacked, parsed or decoded. "" is the system's.
@@ -140,6 +147,7 @@ func (o Options) forReader() formats.Options {
 		Form:   formats.Form{Background: o.background(), RGB: o.RGB, Height: o.Height, Width: o.Width},
 		Format: o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch,
 		Coarse: o.Coarse, SkipBroken: o.SkipBroken, Nested: o.Nested, FitHeight: o.FitHeight, FitWidth: o.FitWidth,
+		Whole: o.Whole, Table: o.Table,
 		NoVal: o.Val == job.ValidationNone, Side: o.side(), KeepAspect: o.KeepAspect, Reduces: o.reduces, Filled: o.Background == "",
 		Begin: func(stage string, total int) func(int) { return begin(o.Progress, Stage(stage), total) },
 		Fits: func(s formats.Set, n int) error {

@@ -37,7 +37,7 @@ func testFrom(m Manifest, folder string) string {
 func (a Aside) divide(s *formats.Set) {
 	train, test := a.choose(s.Train.Labels, s.Classes, Test)
 	if len(test) == 0 {
-		train, test = a.choose(make([]uint16, s.Train.Len()), 1, Test)
+		train, test = a.choose(make([]int32, s.Train.Len()), 1, Test)
 		s.Notes = append(s.Notes, "one image of each class: the accuracy says nothing")
 	}
 	s.Train, s.Test = selected(s.Train, train), selected(s.Train, test)
@@ -46,7 +46,7 @@ func (a Aside) divide(s *formats.Set) {
 // choose returns the indices of both splits, in order. The split gets the part of
 // each class's size, rounded to the nearest integer, but at least one example
 // and never all. The choice depends only on the seed and the class.
-func (a Aside) choose(labels []uint16, classes int, split string) (train, test []int) {
+func (a Aside) choose(labels []int32, classes int, split string) (train, test []int) {
 	draw := uint64(slices.Index([]string{Test, Val}, split))
 	byClass := make([][]int, classes)
 	for i, label := range labels {

@@ -90,7 +90,7 @@ func (s *Set) examplesOf(ctx context.Context, name string, advance func(int)) (e
 	for i := 0; i < split.Len() && ctx.Err() == nil && s.Err() == nil; i++ {
 		var label int
 		buffer, label = read(i, buffer)
-		if e.Labels = append(e.Labels, uint16(label)); s.Manifest.HasPhotos() {
+		if e.Labels = append(e.Labels, int32(label)); s.Manifest.HasPhotos() {
 			e.Sizes = append(e.Sizes, int32(len(buffer)))
 		}
 		advance(1)

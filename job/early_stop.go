@@ -4,12 +4,18 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+
+	"convoy/internal/numeric/measure"
 )
 
 // These are the figures of an evaluation by which epochs are compared.
 const (
-	MetricAccuracy = "accuracy" // top-1
-	MetricLoss     = "loss"
+	MetricAccuracy         = measure.Accuracy // top-1
+	MetricLoss             = measure.Loss
+	MetricBalancedAccuracy = measure.BalancedAccuracy
+	MetricMacroF1          = measure.MacroF1
+	MetricMicroF1          = measure.MicroF1
+	MetricMeanAP           = measure.MeanAP
 )
 
 // BestNone is the Checkpoint.Best of a job that keeps no best checkpoint.

@@ -73,7 +73,18 @@ type Source struct {
 	// pixels; "" is white. Like TestSplit, they are not part of the recipe.
 	Validation Validation
 	Background string
+	// Table says how to read labels that are not the names of folders.
+	Table Table
+	// Copies says whether equal images stay in one split when examples are set aside:
+	// CopiesTogether or CopiesIgnore. "" is CopiesTogether, except in a Recorded file.
+	Copies string
 }
+
+// These are the values of Source.Copies.
+const (
+	CopiesTogether = "together"
+	CopiesIgnore   = "ignore"
+)
 
 // Wire is the format in which gradients travel. It is part of the recipe, since
 // rounding changes the model.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"convoy/digest"
+	"convoy/internal/numeric/measure"
 )
 
 // ArithmeticVersion is the version of everything besides the recipe that
@@ -65,7 +66,18 @@ type Data struct {
 	Photos Reduction `json:"photos,omitzero"`
 	// ValShare is the share that was set aside as the validation split, else 0.
 	ValShare Validation `json:"val_share,omitempty"`
+	// Target is "" if each example has one class, or TargetSeveral.
+	Target string `json:"target,omitempty"`
 }
+
+// TargetSeveral is the Target of examples that have any number of classes.
+const TargetSeveral = "several"
+
+// Several reports whether examples have any number of classes instead of one.
+func (d Data) Several() bool { return d.Target == TargetSeveral }
+
+// Answers returns the layout of an evaluation's answers.
+func (d Data) Answers() measure.Form { return measure.Form{Classes: d.Classes, Several: d.Several()} }
 
 // Canonical returns the JSON that Hash hashes.
 func (r Recipe) Canonical() []byte {

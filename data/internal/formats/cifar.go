@@ -128,7 +128,7 @@ func (f cifarForm) parse(file *io.SectionReader) (Examples, error) {
 	if err := affordExamples(n, labelBytes); err != nil {
 		return Examples{}, err
 	}
-	h := Examples{Labels: make([]uint16, n), Image: rows{from: rest(file, int64(len(f.limits))), width: f.record()}.image}
+	h := Examples{Labels: make([]int32, n), Image: rows{from: rest(file, int64(len(f.limits))), width: f.record()}.image}
 	labels := make([]byte, len(f.limits))
 	for i := range h.Labels {
 		if _, err := file.ReadAt(labels, int64(i)*size); err != nil {
@@ -149,7 +149,7 @@ func (f cifarForm) take(h Examples, i, k, label int) error {
 		return fmt.Errorf("label %d of record %d is %d, want 0 to %d: the file is damaged or of another set, fetch it again", k, i, label, limit-1)
 	}
 	if k == f.label {
-		h.Labels[i] = uint16(label)
+		h.Labels[i] = int32(label)
 	}
 	return nil
 }
@@ -196,7 +196,7 @@ func (f cifarForm) unpickled(file *io.SectionReader, b *bulk) (Examples, error) 
 	if err != nil {
 		return Examples{}, err
 	}
-	h := Examples{Labels: make([]uint16, pixels.Size()/cifarImage), Image: rows{from: pixels, width: cifarImage}.image}
+	h := Examples{Labels: make([]int32, pixels.Size()/cifarImage), Image: rows{from: pixels, width: cifarImage}.image}
 	for k, key := range f.keys {
 		labels, err := pickledLabels(dict, key, h.Len(), b)
 		if err != nil {

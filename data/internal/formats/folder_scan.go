@@ -124,9 +124,9 @@ func (s *scanned) examples(split string, to conversion, b *bulk) (e Examples) {
 		return e
 	}
 	files := s.files[slices.IndexFunc(s.files, func(f file) bool { return f.split == split }):][:n]
-	e.Labels, e.Files = make([]uint16, n), make([]string, n)
+	e.Labels, e.Files = make([]int32, n), make([]string, n)
 	for i, f := range files {
-		e.Labels[i], e.Files[i] = uint16(f.class), filepath.ToSlash(f.path)
+		e.Labels[i], e.Files[i] = int32(f.class), filepath.ToSlash(f.path)
 		if to.side > 0 {
 			e.Sizes = append(e.Sizes, f.kept.size)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
 // A format is one of the forms in which a set's files are distributed.
@@ -66,7 +67,8 @@ type Options struct {
 	Format, TestSplit, Scratch string
 	Coarse, SkipBroken, Nested bool
 	FitHeight, FitWidth        int
-	NoVal                      bool
+	NoVal, Whole               bool
+	Table                      job.Table
 	// A folder's images become photos whose shorter side has at most Side pixels: images of
 	// different sizes with KeepAspect, and n images of one shape if Reduces says so.
 	Side       int
@@ -108,7 +110,7 @@ func (s Shape) String() string {
 
 // Examples is a list of labelled images, whose pixels are read on demand.
 type Examples struct {
-	Labels []uint16
+	Labels []int32
 	// Image writes image i into pixels, channel by channel. It is safe for
 	// concurrent use.
 	Image func(i int, pixels []byte) error
@@ -131,9 +133,10 @@ func (e Examples) Read(i int, pixels []byte) (int, error) {
 type Set struct {
 	Shape
 	Classes     int
-	ClassNames  []string // one for each class, or none
-	Train, Test Examples // Test is empty if the files have no test examples
-	Val         Examples // empty unless the files have validation examples beside the test examples
+	ClassNames  []string  // one for each class, or none
+	LabelSets   [][]int32 // as in data.Manifest; nil if each example has one class
+	Train, Test Examples  // Test is empty if the files have no test examples
+	Val         Examples  // empty unless the files have validation examples beside the test examples
 	// Side is not 0 if the images are photos. Shape has the size that they were reduced for.
 	Side        int
 	Transparent bool     // some images were put on the background

@@ -305,14 +305,14 @@ func readIDXSplit(dir, set string, files []idxFile, train bool, b *bulk) (Exampl
 	if isEMNIST {
 		images, shape, hint = images.transposed(dims[1], dims[2]), Shape{1, dims[2], dims[1]}, ""
 	}
-	labels := make([]uint16, len(numbers))
+	labels := make([]int32, len(numbers))
 	for i, n := range numbers {
 		class := int(n) - e.first
 		if class < 0 || class >= len(e.classes) {
 			return Examples{}, Shape{}, fmt.Errorf("%s: label %d is %d, want %d to %d: the file is damaged or of another set, fetch it again%s",
 				labelsFile, i, n, e.first, e.first+len(e.classes)-1, hint)
 		}
-		labels[i] = uint16(class)
+		labels[i] = int32(class)
 	}
 	return Examples{Labels: labels, Image: images.image}, shape, nil
 }

@@ -117,8 +117,8 @@ func (t *tables) checkVal(numbers []int) {
 }
 
 // examples converts the numbers to classes, and the pixels to the order of a set.
-func (t tabled) examples(class func(int) uint16) Examples {
-	labels := make([]uint16, len(t.numbers))
+func (t tabled) examples(class func(int) int32) Examples {
+	labels := make([]int32, len(t.numbers))
 	for i, n := range t.numbers {
 		labels[i] = class(n)
 	}
@@ -215,9 +215,9 @@ func knownClasses(s Set) []string {
 // Otherwise each number that occurs becomes a class, with the number as its
 // name. Sets of digits like MNIST always get ten classes if more than five
 // digits occur, since a small part of such a set may lack some.
-func numbered(numbers []int, size int) (classes int, names []string, of func(int) uint16, err error) {
+func numbered(numbers []int, size int) (classes int, names []string, of func(int) int32, err error) {
 	last := numbers[len(numbers)-1]
-	same := func(n int) uint16 { return uint16(n) }
+	same := func(n int) int32 { return int32(n) }
 	switch {
 	case len(numbers) > MaxClasses:
 		return 0, nil, nil, fmt.Errorf("its labels have %d values: at most %d classes are read", len(numbers), MaxClasses)
@@ -226,10 +226,10 @@ func numbered(numbers []int, size int) (classes int, names []string, of func(int
 	case size == 28*28 && numbers[0] >= 0 && last <= 9 && len(numbers) > 5:
 		return 10, nil, same, nil
 	}
-	class := map[int]uint16{}
+	class := map[int]int32{}
 	for i, n := range numbers {
-		class[n] = uint16(i)
+		class[n] = int32(i)
 		names = append(names, strconv.Itoa(n))
 	}
-	return len(numbers), names, func(n int) uint16 { return class[n] }, nil
+	return len(numbers), names, func(n int) int32 { return class[n] }, nil
 }

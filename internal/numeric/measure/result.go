@@ -1,0 +1,109 @@
+package measure
+
+import "slices"
+
+// A Class has the figures of one class.
+type Class struct {
+	Examples  int // that have the class
+	Predicted int // examples for which it was predicted
+	Correct   int // examples for which both hold
+	// AveragePrecision is set only with several labels, and if the class has examples.
+	AveragePrecision float64
+}
+
+// F1 returns the harmonic mean of precision and recall, 0 for a class that does not occur.
+func (c Class) F1() float64 { return 2 * float64(c.Correct) / float64(max(1, c.Examples+c.Predicted)) }
+
+// A Result is what an evaluation's answers show.
+type Result struct {
+	Form
+	ByClass []Class
+	// Thresholds has a score for each class if examples have several labels. A class is predicted
+	// if its score is greater.
+	Thresholds []float32
+}
+
+// Of measures answers. Only several labels use thresholds; nil means 0 for all classes, which is a
+// probability of one half.
+func (f Form) Of(answers, thresholds []float32) Result {
+	if f.Several {
+		return f.ofSeveral(answers, func(class int, _ []ranked) float32 {
+			if thresholds == nil {
+				return 0
+			}
+			return thresholds[class]
+		})
+	}
+	r := Result{Form: f, ByClass: make([]Class, f.Classes)}
+	for row := range slices.Chunk(answers, f.Row()) {
+		class, predicted := int(row[0]), int(row[1])
+		r.ByClass[class].Examples++
+		r.ByClass[predicted].Predicted++
+		if class == predicted {
+			r.ByClass[class].Correct++
+		}
+	}
+	return r
+}
+
+// Choosing is Of for validation examples: it chooses the thresholds that give them the best F1.
+func (f Form) Choosing(answers []float32) Result {
+	if !f.Several {
+		return f.Of(answers, nil)
+	}
+	return f.ofSeveral(answers, func(_ int, list []ranked) float32 { return bestThreshold(list) })
+}
+
+// A Value is a metric's value.
+type Value struct {
+	Name  string
+	Value float64
+}
+
+// Values returns the result's metrics in the order of Metrics, without the Summed ones.
+func (r Result) Values() []Value {
+	var recall, precision, f1 mean
+	var all Class
+	for _, c := range r.ByClass {
+		if c.Examples > 0 {
+			recall.add(float64(c.Correct) / float64(c.Examples))
+			precision.add(c.AveragePrecision)
+		}
+		if c.Examples+c.Predicted > 0 {
+			f1.add(c.F1())
+		}
+		all.Examples, all.Predicted, all.Correct = all.Examples+c.Examples, all.Predicted+c.Predicted, all.Correct+c.Correct
+	}
+	if r.Several {
+		return []Value{{MeanAP, precision.value()}, {MicroF1, all.F1()}, {MacroF1, f1.value()}}
+	}
+	return []Value{{BalancedAccuracy, recall.value()}, {MacroF1, f1.value()}}
+}
+
+type mean struct {
+	sum float64
+	n   int
+}
+
+func (m *mean) add(v float64) { m.sum, m.n = m.sum+v, m.n+1 }
+func (m mean) value() float64 { return m.sum / float64(max(1, m.n)) }
+
+// Commonest returns the class with the most examples, the first of equal ones.
+func (r Result) Commonest() (class int) {
+	for i, c := range r.ByClass {
+		if c.Examples > r.ByClass[class].Examples {
+			class = i
+		}
+	}
+	return class
+}
+
+// Unpredicted returns the classes that have examples but are never predicted.
+func (r Result) Unpredicted() (classes []int) {
+	for i, c := range r.ByClass {
+		if c.Examples > 0 && c.Predicted == 0 {
+			classes = append(classes, i)
+		}
+	}
+	return classes
+}
