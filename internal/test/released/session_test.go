@@ -224,9 +224,9 @@ func session(t *testing.T, bin string, format int) map[string]bool {
 		status = ask(t, bin, "coordinator", c.dir, "job", "status", ids[1], "-o", "json", "--addr", c.addr).stdout
 	}
 	use("cluster", "status", "-o", "json") // while everybody has a job
+	use("job", "list", "-o", "json")
 	use("job", "pause", "SECOND", "-o", "json")
 	use("job", "resume", "SECOND", "-o", "json")
-	use("job", "list", "-o", "json")
 	use("job", "status", "FIRST", "-o", "json")
 	use("job", "history", "FIRST", "-o", "json")
 	use("job", "ledger", "FIRST", "-o", "json")
@@ -271,14 +271,20 @@ func session(t *testing.T, bin string, format int) map[string]bool {
 func TestJSONExitCodesAndMetrics(t *testing.T) { each(t, testJSONExitCodesAndMetrics) }
 
 func testJSONExitCodesAndMetrics(t *testing.T, old *release) {
-	before, now := session(t, old.programs, old.format), session(t, binaries.Build(t), old.format)
-	t.Logf("%d fields, metrics and exit codes:\n%s", len(before), strings.Join(slices.Sorted(maps.Keys(before)), "\n"))
+	before := session(t, old.programs, old.format)
 	if len(before) < 200 {
 		t.Errorf("only %d fields, metrics and exit codes were seen", len(before))
 	}
-	for _, what := range slices.Sorted(maps.Keys(before)) {
-		if !now[what] && !occasional.MatchString(what) {
-			t.Errorf("gone: %s", what)
+	gone := slices.DeleteFunc(slices.Sorted(maps.Keys(before)), occasional.MatchString)
+	// Some fields exist only in a phase that a command may just miss, so they get further sessions.
+	for try := 0; try < 3 && len(gone) > 0 && !t.Failed(); try++ {
+		now := session(t, binaries.Build(t), old.format)
+		gone = slices.DeleteFunc(gone, func(what string) bool { return now[what] })
+		if slices.ContainsFunc(gone, func(what string) bool { return strings.Contains(what, ": exit code ") }) {
+			break
 		}
+	}
+	for _, what := range gone {
+		t.Errorf("gone: %s", what)
 	}
 }
