@@ -60,13 +60,17 @@ func OnMeter(meter *progress.Stages) data.ProgressFunc {
 }
 
 // DataFlags name a data set for a trained network.
-type DataFlags struct{ Name, Dir, Background string }
+type DataFlags struct {
+	Name, Dir, Background string
+	Table                 job.Table
+}
 
 // Flags adds the flags to c. unset describes their default.
 func (d *DataFlags) Flags(c *cobra.Command, unset string) {
 	c.Flags().StringVar(&d.Name, "data", "", "data set by name, or its folder (default "+unset+")")
 	c.Flags().StringVar(&d.Dir, "data-dir", "", "folder that holds the data set's files")
 	c.Flags().StringVar(&d.Background, "background", "", "white or black, behind transparent pixels (default white)")
+	TableFlags(c, &d.Table)
 }
 
 // Open opens the data set that the flags name, for a network that was trained by r. It returns
@@ -76,9 +80,12 @@ func (d *DataFlags) Open(c *cobra.Command, r job.Recipe) (*data.Set, error) {
 		return nil, failure.Usagef("--background %q: want %s or %s", b, imagefile.White, imagefile.Black)
 	}
 	if d.Name == "" && d.Dir == "" {
+		if d.Table != (job.Table{}) {
+			return nil, failure.Usagef("--labels and the flags for its columns say how to read a folder: name that with --data")
+		}
 		return nil, nil
 	}
-	return Opener(c, nil).ForRecipe(c.Context(), job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background}, r)
+	return Opener(c, nil).ForRecipe(c.Context(), job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background, Table: d.Table}, r)
 }
 
 // FetchFlags are the flags of `data fetch`.

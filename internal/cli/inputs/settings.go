@@ -31,10 +31,13 @@ type Settings struct {
 }
 
 // DataSettings are the flags that errors about a data set advise.
-var DataSettings = []string{"data", "data-dir", "test-split", "validation", "background", "resize", "fit"}
+var DataSettings = []string{
+	"data", "data-dir", "test-split", "validation", "background", "resize", "fit",
+	"labels", "file-column", "label-column", "split-column", "label-separator",
+}
 
 func settings() []*setting {
-	return []*setting{
+	return append(tableSettings(), []*setting{
 		{flag: "model", key: "model", kind: "name", usage: "network to train (default lenet-relu)"},
 		{flag: "auxiliary", key: "model.auxiliary", kind: "bool", usage: "train the model's auxiliary classifiers too"},
 		{flag: "weights", key: "model.weights", kind: "source", usage: "start from the weights in a .safetensors or .pt file, a folder, a cluster's job, or ORG/NAME on Hugging Face"},
@@ -63,7 +66,9 @@ func settings() []*setting {
 		{flag: "seed", key: "seed", kind: "n", usage: "seed for everything random (default 1)"},
 		{flag: "algorithm", key: "algorithm", kind: "name", usage: "algorithm of convolutions, auto or direct (default auto)"},
 		{flag: "loss", key: "loss", kind: "name", usage: "loss function (default auto, the model's own)"},
-	}
+		{flag: "class-weights", key: "class_weights", kind: "weights", usage: "weights of the classes in the loss: none, balanced, or as in {cat: 5, dog: 1} (default none)"},
+		{flag: "sampling", key: "sampling", kind: "name", usage: "uniform, or balanced to draw each class equally often (default uniform)"},
+	}...)
 }
 
 // Flags adds --set and the named flags, or all if none is named.

@@ -37,6 +37,7 @@ func importCommand() *cobra.Command {
 writes shards and a manifest to a new folder. Name that folder as data.dir of a
 job. The format follows from the files, unless --format names it. A folder of
 images has the form SOURCE/CLASS, or SOURCE/SPLIT/CLASS with train, val and test.
+Labels may also be in a table beside the images, or in Parquet files with them.
 If a set has no test examples, a part of each class is set aside for them. Files
 that are left out are listed on stderr. The new folder appears only once it is
 complete.`,
@@ -62,6 +63,7 @@ complete.`,
 	flags.StringVar((*string)(&f.o.Background), "background", "", "background for transparent pixels: white or black; --keep-aspect takes white without it")
 	flags.BoolVar(&f.o.SkipBroken, "skip-broken", false, "leave out images that cannot be read, and list them")
 	flags.BoolVar(&f.o.Coarse, "coarse", false, "use CIFAR-100's 20 superclasses instead of its 100 classes")
+	inputs.TableFlags(c, &f.o.Table)
 	progress.Flag(c)
 	return c
 }
