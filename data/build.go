@@ -2,7 +2,6 @@ package data
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 
 	"convoy/data/internal/formats"
@@ -25,6 +24,9 @@ func (s source) plan() (Manifest, error) {
 	m := s.about
 	m.Train, m.Val, m.Test = s.splits[Train].Len(), s.files.Val.Len(), s.splits[Test].Len()
 	m.Shards, m.PixelSums = nil, make([]PixelSums, m.Channels)
+	if len(m.LabelSets) > 0 && m.LabelSets[0] == nil { // no class is [] in JSON, never null
+		m.LabelSets = append([][]int32{{}}, m.LabelSets[1:]...)
+	}
 	if err := m.checkShape(); err != nil {
 		return Manifest{}, err
 	}
@@ -94,18 +96,20 @@ func (s source) buildShard(m Manifest, at int, sink func(int, Shard, []byte) err
 func (m *Manifest) divide(target int, files formats.Set) error {
 	// entry is less than the size of any shard's entry in a manifest.
 	const entry = len(`{"sha256":"","bytes":1,"split":"test","first":0,"count":1}`) + 64
-	size := m.ImageBytes()
+	if err := m.checkLabelSetsFit(); err != nil {
+		return err
+	}
 	if target == 0 {
 		target = shardTarget
 	}
 	for ; ; target *= 2 {
-		if n := m.examples() / perShard(size, target); n <= MaxManifestBytes/entry || m.HasPhotos() {
+		if n := m.examples() / m.perShard(target); n <= MaxManifestBytes/entry || m.HasPhotos() {
 			m.Shards = nil
 			for _, split := range splits {
 				if m.HasPhotos() {
-					m.Shards = append(m.Shards, cutPhotos(split, files.Split(split).Sizes, target)...)
+					m.Shards = append(m.Shards, m.cutPhotos(split, files.Split(split).Sizes, target)...)
 				} else {
-					m.Shards = append(m.Shards, cut(split, m.Len(split), size, target)...)
+					m.Shards = append(m.Shards, m.cut(split, target)...)
 				}
 			}
 			// Digests and sums of pixels are still missing.
@@ -115,7 +119,7 @@ func (m *Manifest) divide(target int, files formats.Set) error {
 		}
 		if target >= largestTarget {
 			return fmt.Errorf("%d examples of %d bytes in %d classes are more than a manifest can list, which has at most %d bytes: import a part of them, smaller images, or classes with shorter names",
-				m.examples(), size, m.Classes, MaxManifestBytes)
+				m.examples(), m.ImageBytes(), m.Classes, MaxManifestBytes)
 		}
 	}
 }
@@ -124,16 +128,17 @@ func (m *Manifest) divide(target int, files formats.Set) error {
 // hold it.
 const largestTarget = 4 * shardTarget
 
-// perShard returns how many examples of size bytes fit in a shard of target
-// bytes.
-func perShard(size, target int) int { return max(1, (target-shardHeader)/(size+2)) }
+// perShard returns how many examples fit in a shard of target bytes.
+func (m Manifest) perShard(target int) int {
+	return max(1, (target-shardHeader)/(m.ImageBytes()+m.labelBytes()))
+}
 
-// cut divides a split of n examples of size bytes into shards of target bytes.
-func cut(split string, n, size, target int) (shards []Shard) {
-	per := perShard(size, target)
+// cut divides a split into shards of target bytes.
+func (m Manifest) cut(split string, target int) (shards []Shard) {
+	n, per := m.Len(split), m.perShard(target)
 	for first := 0; first < n; first += per {
 		count := min(per, n-first)
-		shards = append(shards, Shard{Split: split, First: first, Count: count, Bytes: shardBytes(size, count)})
+		shards = append(shards, Shard{Split: split, First: first, Count: count, Bytes: m.shardBytes(count)})
 	}
 	return shards
 }
@@ -145,19 +150,14 @@ func (s source) encodeShard(m Manifest, shard Shard) ([]byte, error) {
 	copy(b, shardHeaderOf(m, shard))
 	p := partOf(b, m, shard)
 	if m.HasPhotos() {
-		p.layPhotos(s.files.Split(shard.Split).Sizes[shard.First:][:shard.Count])
+		p.layPhotos(m, s.files.Split(shard.Split).Sizes[shard.First:][:shard.Count])
 	}
 	for i := range shard.Count {
 		label, err := from.Read(shard.First+i, p.image(i, size))
 		if err != nil {
 			return nil, err
 		}
-		// Labels out of range become maxClasses, which checkLabels then
-		// rejects.
-		if label < 0 || label > maxClasses {
-			label = maxClasses
-		}
-		binary.LittleEndian.PutUint16(p.labels[2*i:], uint16(label))
+		p.setLabel(i, label)
 	}
 	return b, nil
 }
@@ -168,7 +168,7 @@ type splitReader struct{ Split }
 func (s splitReader) Read(i int, pixels []byte) (int, error) { return s.Example(i, pixels), nil }
 
 // Import makes a set from two splits. about holds the name, generator, classes
-// and the images' shape. Import reads every example once and fills in the
+// and the images' shape, and with several labels the Target and LabelSets. Import reads every example once and fills in the
 // counts, shards and sums of pixels.
 func Import(about Manifest, train, test Split) (*Set, error) {
 	return ImportInShards(about, train, test, shardTarget)

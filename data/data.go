@@ -47,6 +47,7 @@ type Set struct {
 
 	testFolder string                    // folder with the test examples, if they came from one
 	names      func() (fileNames, error) // may be nil
+	labels     map[string][]int32        // of each split, if they are known without reading shards
 	// stored reads a shard that is already stored. If it is nil, Shard builds
 	// the shard from the examples.
 	stored func(Shard) ([]byte, error)

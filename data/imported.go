@@ -29,6 +29,9 @@ type Imported struct {
 // the folder to, which must be new or empty. If it fails or ctx ends, it leaves
 // nothing there.
 func ImportFiles(ctx context.Context, name, from, to string, o Options) (done Imported, err error) {
+	if o.Whole {
+		return Imported{}, errors.New("an imported set needs training examples: leave out Options.Whole")
+	}
 	if entries, err := os.ReadDir(to); err == nil && len(entries) > 0 {
 		return Imported{}, fmt.Errorf("%s is not empty: name a folder that is new or empty", to)
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {

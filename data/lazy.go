@@ -105,6 +105,20 @@ func (s *lazySplit) record(i int, buffer []byte) ([]byte, int) {
 	return s.lazy.shards.record(s.lazy.ctx, s.base+k, i-s.shards[k].First, buffer)
 }
 
+func (s *lazySplit) labels(ctx context.Context) ([]int32, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.lazy.ctx, cancel)()
+	labels := make([]int32, 0, s.n)
+	for k := range s.shards {
+		var err error
+		if labels, err = s.lazy.shards.appendLabels(ctx, labels, s.base+k); err != nil {
+			return nil, err
+		}
+	}
+	return labels, nil
+}
+
 // holder returns which of the split's shards has example i.
 func (s *lazySplit) holder(i int) int {
 	return sort.Search(len(s.shards), func(k int) bool { return s.shards[k].First > i }) - 1

@@ -2,6 +2,7 @@ package data
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -71,6 +72,9 @@ type Manifest struct {
 	// PixelSums has an entry for each channel.
 	PixelSums []PixelSums `json:"pixel_sums"`
 	Shards    []Shard     `json:"shards"` // in the order of the examples: training, validation, test
+
+	// whole means that Options.Whole made all examples test examples. No stored manifest has it.
+	whole bool
 }
 
 // Shard is one entry of a manifest: examples [First, First+Count) of a split.
@@ -81,7 +85,7 @@ type Shard struct {
 	First  int    `json:"first"`
 	Count  int    `json:"count"`
 
-	photo int // offset of the photo that a lazy set asks an ExampleSource for, else 0
+	asked int // offset of the example that a lazy set asks an ExampleSource for, else 0
 }
 
 // Digest returns the shard's name in a Store. It panics if the manifest was not
@@ -111,7 +115,7 @@ func (m Manifest) Len(split string) int {
 
 // ClassesOf returns the classes of an example with this label. Do not change the result.
 func (m Manifest) ClassesOf(label int) []int32 {
-	if m.Target == job.TargetSeveral {
+	if m.several() {
 		return m.LabelSets[label]
 	}
 	return []int32{int32(label)}
@@ -199,12 +203,16 @@ func (m Manifest) checkShape() error {
 	if !validName(m.Name) {
 		return fmt.Errorf("manifest: name %q: want 1 to 64 characters of a to z, 0 to 9 and -", m.Name)
 	}
+	leastTrain := 1
+	if m.whole {
+		leastTrain = 0
+	}
 	for _, bound := range []struct {
 		what             string
 		value, low, high int
 	}{
 		{"generator", m.Generator, 0, 1 << 30},
-		{"train", m.Train, 1, maxExamples},
+		{"train", m.Train, leastTrain, maxExamples},
 		{"val", m.Val, 0, maxExamples},
 		{"test", m.Test, 1, maxExamples},
 		{"classes", m.Classes, 1, maxClasses},
@@ -241,14 +249,14 @@ func (m Manifest) checkShape() error {
 // checkKind checks the fields that only some sets have.
 func (m Manifest) checkKind() error {
 	switch {
-	case m.Target != "":
+	case m.Target != "" && !m.several():
 		return fmt.Errorf("targets of the type %.80q, which this program does not know: run the same release everywhere", m.Target)
 	case m.ValAside != nil && m.Val == 0:
 		return errors.New("a validation split was set aside, but has no examples")
 	case m.HasPhotos() && m.Channels != 1 && m.Channels != 3:
 		return fmt.Errorf("photos of %d channels: want 1 or 3", m.Channels)
 	}
-	return m.Photos.Check()
+	return cmp.Or(m.checkLabelSets(), m.Photos.Check())
 }
 
 // checkShard checks s. The shards before it list the examples of its split up
@@ -269,10 +277,10 @@ func (m Manifest) checkShard(s Shard, next int) error {
 	if s.Count < 1 || s.Count > total-s.First {
 		return fmt.Errorf("%d %s examples from %d of %d", s.Count, s.Split, s.First, total)
 	}
-	if least := photosStart(s.Count) + s.Count; m.HasPhotos() && (s.Bytes < least || s.Bytes > MaxShardBytes) {
+	if least := m.photosStart(s.Count) + s.Count; m.HasPhotos() && (s.Bytes < least || s.Bytes > MaxShardBytes) {
 		return fmt.Errorf("%d bytes for %d photos: want %d to %d", s.Bytes, s.Count, least, MaxShardBytes)
 	}
-	if want := shardBytes(m.ImageBytes(), s.Count); !m.HasPhotos() && (s.Bytes != want || want > MaxShardBytes) {
+	if want := m.shardBytes(s.Count); !m.HasPhotos() && (s.Bytes != want || want > MaxShardBytes) {
 		return fmt.Errorf("%d bytes for %d examples: want %d, and at most %d", s.Bytes, s.Count, want, MaxShardBytes)
 	}
 	return nil

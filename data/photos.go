@@ -1,6 +1,7 @@
 package data
 
 import (
+	"context"
 	"fmt"
 	"sync"
 
@@ -42,6 +43,8 @@ type records interface {
 	// record returns example i, in the memory of buffer if that is large enough. It is empty
 	// if a lazy set has ended.
 	record(i int, buffer []byte) (stored []byte, label int)
+	// labels returns all labels, and decodes no image.
+	labels(ctx context.Context) ([]int32, error)
 }
 
 // splitOf returns the split of a set that has these records.

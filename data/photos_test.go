@@ -246,7 +246,7 @@ func FuzzPhotoShard(f *testing.F) {
 	f.Add(whole)
 	f.Add(whole[:len(whole)-1])
 	for i := range s.Count + 1 {
-		for _, at := range []uint32{0, uint32(photosStart(s.Count)) + 1, 1 << 31} {
+		for _, at := range []uint32{0, uint32(set.Manifest.photosStart(s.Count)) + 1, 1 << 31} {
 			b := slices.Clone(whole)
 			binary.LittleEndian.PutUint32(b[photosHeader+offsetBytes*i:], at)
 			f.Add(b)
@@ -259,7 +259,7 @@ func FuzzPhotoShard(f *testing.F) {
 			return
 		}
 		p, err := decodeShard(b, m, s)
-		filled := photosStart(s.Count)
+		filled := m.photosStart(s.Count)
 		for i := 0; i < s.Count && err == nil; i++ {
 			filled += len(p.image(i, 0))
 		}

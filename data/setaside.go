@@ -35,9 +35,9 @@ func testFrom(m Manifest, folder string) string {
 // divide takes a part of every class's training examples as test examples. A set
 // with one image of each class has none to spare, so it counts as one class.
 func (a Aside) divide(s *formats.Set) {
-	train, test := a.choose(s.Train.Labels, s.Classes, Test)
+	train, test := a.choose(s.Train.Labels, s.Classes, s.LabelSets, Test)
 	if len(test) == 0 {
-		train, test = a.choose(make([]int32, s.Train.Len()), 1, Test)
+		train, test = a.choose(make([]int32, s.Train.Len()), 1, nil, Test)
 		s.Notes = append(s.Notes, "one image of each class: the accuracy says nothing")
 	}
 	s.Train, s.Test = selected(s.Train, train), selected(s.Train, test)
@@ -46,22 +46,13 @@ func (a Aside) divide(s *formats.Set) {
 // choose returns the indices of both splits, in order. The split gets the part of
 // each class's size, rounded to the nearest integer, but at least one example
 // and never all. The choice depends only on the seed and the class.
-func (a Aside) choose(labels []int32, classes int, split string) (train, test []int) {
+func (a Aside) choose(labels []int32, classes int, sets [][]int32, split string) (train, test []int) {
 	draw := uint64(slices.Index([]string{Test, Val}, split))
-	byClass := make([][]int, classes)
-	for i, label := range labels {
-		byClass[label] = append(byClass[label], i)
-	}
-	aside := make([]bool, len(labels))
-	for class, members := range byClass {
-		if len(members) < 2 {
-			continue
-		}
-		take := (2*len(members)*a.Of10000 + ValidationUnit) / (2 * ValidationUnit)
-		order := rng.PermutationOf(a.Seed, rng.Validation, uint64(class), draw, len(members))
-		for k := range min(max(take, 1), len(members)-1) {
-			aside[members[order.At(k)]] = true
-		}
+	var aside []bool
+	if sets == nil {
+		aside = a.byClass(labels, classes, draw)
+	} else {
+		aside = a.stratify(newStrata(labels, classes, sets), draw)
 	}
 	for i, taken := range aside {
 		if taken {
@@ -71,6 +62,30 @@ func (a Aside) choose(labels []int32, classes int, split string) (train, test []
 		}
 	}
 	return train, test
+}
+
+// take returns how many of a class's n examples are set aside.
+func (a Aside) take(n int) int {
+	return max(0, min(max((2*n*a.Of10000+ValidationUnit)/(2*ValidationUnit), 1), n-1))
+}
+
+// byClass marks the examples to set aside, if each has one class.
+func (a Aside) byClass(labels []int32, classes int, draw uint64) []bool {
+	byClass := make([][]int, classes)
+	for i, label := range labels {
+		byClass[label] = append(byClass[label], i)
+	}
+	aside := make([]bool, len(labels))
+	for class, members := range byClass {
+		if len(members) < 2 {
+			continue
+		}
+		order := rng.PermutationOf(a.Seed, rng.Validation, uint64(class), draw, len(members))
+		for k := range a.take(len(members)) {
+			aside[members[order.At(k)]] = true
+		}
+	}
+	return aside
 }
 
 // shuffled mixes examples, so that any few shards contain all classes.

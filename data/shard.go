@@ -2,8 +2,10 @@ package data
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 
 	"convoy/digest"
@@ -19,23 +21,28 @@ import (
 //	uint32    channels, height, width
 //	          count × channels × height × width bytes of pixels
 //	          count × uint16 of labels
+//
+// With several labels it begins with "convoyS3", and each label is a uint32.
 const (
-	shardMagic  = "convoyS1"
-	shardHeader = len(shardMagic) + 6*4
+	shardMagic   = "convoyS1"
+	severalMagic = "convoyS3"
+	shardHeader  = len(shardMagic) + 6*4
 	// shardTarget keeps a shard below 4 MiB, gRPC's default limit for a
 	// message.
 	shardTarget = 4_000_000
 )
 
-// shardBytes returns the size of a shard of count images of size bytes each.
-func shardBytes(size, count int) int { return shardHeader + count*(size+2) }
+// shardBytes returns the size of a shard of count images of one size.
+func (m Manifest) shardBytes(count int) int {
+	return shardHeader + count*(m.ImageBytes()+m.labelBytes())
+}
 
 // Offset returns where the pixels of example i begin in the shard's bytes. i
-// counts from the shard's first example. Of a shard of photos, it is known only to
+// counts from the shard's first example. With photos or several labels, it is known only to
 // ExampleSource.ReadExample, for the example that it is asked for.
 func (s Shard) Offset(i int) int64 {
-	if s.photo != 0 {
-		return int64(s.photo)
+	if s.asked != 0 {
+		return int64(s.asked)
 	}
 	size := (s.Bytes-shardHeader)/s.Count - 2
 	return int64(shardHeader + i*size)
@@ -44,7 +51,7 @@ func (s Shard) Offset(i int) int64 {
 // decodeShard checks b against its entry s in manifest m. The part consists of
 // slices of b.
 func decodeShard(b []byte, m Manifest, s Shard) (part, error) {
-	if len(b) != s.Bytes || !m.HasPhotos() && len(b) != shardBytes(m.ImageBytes(), s.Count) {
+	if len(b) != s.Bytes || !m.HasPhotos() && len(b) != m.shardBytes(s.Count) {
 		return part{}, fmt.Errorf("shard %.8s of %q has %d bytes, want %d: fetch it again", s.SHA256, m.Name, len(b), s.Bytes)
 	}
 	if sum := digest.Of(b); sum.String() != s.SHA256 {
@@ -64,8 +71,13 @@ func decodeShard(b []byte, m Manifest, s Shard) (part, error) {
 
 func shardHeaderOf(m Manifest, s Shard) []byte {
 	b, numbers := []byte(shardMagic), []int{slices.Index([]string{Train, Test, Val}, s.Split), s.First, s.Count, m.Channels, m.Height, m.Width}
-	if m.HasPhotos() {
+	switch {
+	case m.HasPhotos() && m.several():
+		b, numbers = []byte(photosMagic), append(numbers, targetSeveral)
+	case m.HasPhotos():
 		b, numbers = []byte(photosMagic), append(numbers, targetClass)
+	case m.several():
+		b = []byte(severalMagic)
 	}
 	for _, v := range numbers {
 		b = binary.LittleEndian.AppendUint32(b, uint32(v))
@@ -76,16 +88,16 @@ func shardHeaderOf(m Manifest, s Shard) []byte {
 // partOf divides the bytes of a shard whose entry was checked.
 func partOf(b []byte, m Manifest, s Shard) part {
 	if m.HasPhotos() {
-		return photoParts(b, s)
+		return photoParts(b, m, s)
 	}
 	end := shardHeader + s.Count*m.ImageBytes()
-	return part{first: s.First, pixels: b[shardHeader:end], labels: b[end:]}
+	return part{first: s.First, pixels: b[shardHeader:end], labels: b[end:], wide: m.several()}
 }
 
 func (p *part) checkLabels(m Manifest, s Shard) error {
 	for i := range s.Count {
-		if label := p.label(i); label >= m.Classes {
-			return fmt.Errorf("%s example %d of %q has label %d: want 0 to %d", s.Split, s.First+i, m.Name, label, m.Classes-1)
+		if label := p.label(i); label < 0 || label >= m.labels() {
+			return fmt.Errorf("%s example %d of %q has label %d: want 0 to %d", s.Split, s.First+i, m.Name, label, m.labels()-1)
 		}
 	}
 	return nil
@@ -140,6 +152,7 @@ type resident struct {
 type part struct {
 	first          int
 	pixels, labels []byte // labels of two bytes each
+	wide           bool   // labels have four bytes
 	offsets        []byte // nil unless it has photos; pixels is then the whole shard
 }
 
@@ -153,6 +166,15 @@ func (r *resident) Example(i int, pixels []byte) int {
 func (r *resident) record(i int, buffer []byte) ([]byte, int) {
 	p := r.partOf(i)
 	return p.record(i-p.first, r.size, buffer)
+}
+
+func (r *resident) labels(context.Context) ([]int32, error) {
+	labels := make([]int32, r.n)
+	for i := range labels {
+		p := r.partOf(i)
+		labels[i] = int32(p.label(i - p.first))
+	}
+	return labels, nil
 }
 
 func (r *resident) prefetch(i int) {
@@ -186,4 +208,18 @@ func (p *part) image(i, size int) []byte {
 	return p.pixels[i*size : (i+1)*size]
 }
 
-func (p *part) label(i int) int { return int(binary.LittleEndian.Uint16(p.labels[2*i:])) }
+func (p *part) label(i int) int {
+	if p.wide {
+		return int(int32(binary.LittleEndian.Uint32(p.labels[4*i:])))
+	}
+	return int(binary.LittleEndian.Uint16(p.labels[2*i:]))
+}
+
+// setLabel stores a label that does not fit as one that checkLabels rejects.
+func (p *part) setLabel(i, label int) {
+	if p.wide {
+		binary.LittleEndian.PutUint32(p.labels[4*i:], uint32(min(uint(label), math.MaxInt32)))
+	} else {
+		binary.LittleEndian.PutUint16(p.labels[2*i:], uint16(min(uint(label), maxClasses)))
+	}
+}

@@ -3,6 +3,7 @@ package data
 import (
 	"context"
 	"hash/maphash"
+	"math/bits"
 	"slices"
 	"sync"
 	"time"
@@ -15,11 +16,12 @@ import (
 // of all examples that were ever loaded. Readers with different contexts can
 // share it.
 type shardCache struct {
-	manifest Manifest
-	source   Source
-	singly   ExampleSource // nil if examples come only from whole shards
-	limit    int64         // for the shards in held
-	seed     maphash.Seed
+	manifest  Manifest
+	source    Source
+	singly    ExampleSource // nil if examples come only from whole shards
+	limit     int64         // for the shards in held
+	seed      maphash.Seed
+	labelBits int // of a mark
 
 	lock    sync.Mutex
 	held    []*heldShard // by shard; nil if it is neither loaded nor being loaded
@@ -38,21 +40,21 @@ type heldShard struct {
 	used  int64 // value of clock at the last use
 }
 
-// A mark has an example's label in its low 16 bits, and 48 bits of a hash of its
-// pixels. The hash has a random seed, so no change of a file can aim at it.
+// A mark has an example's label in its low labelBits, and a hash of its pixels in the other 40 to 48
+// bits. The hash has a random seed, so no change of a file can aim at it.
 type mark uint64
 
 const markBytes = 8
 
 func (c *shardCache) markOf(pixels []byte, label int) mark {
-	return mark(maphash.Bytes(c.seed, pixels)<<16) | mark(label)
+	return mark(maphash.Bytes(c.seed, pixels)<<c.labelBits) | mark(label)
 }
 
-func (m mark) label() int { return int(uint16(m)) }
+func (c *shardCache) labelOf(m mark) int { return int(m & (1<<c.labelBits - 1)) }
 
 func newShardCache(m Manifest, limit int64, source Source) *shardCache {
 	c := &shardCache{
-		manifest: m, source: source, limit: limit, seed: maphash.MakeSeed(),
+		manifest: m, source: source, limit: limit, seed: maphash.MakeSeed(), labelBits: max(16, bits.Len(uint(m.labels()))),
 		held: make([]*heldShard, len(m.Shards)), marks: make([][]mark, len(m.Shards)), offsets: make([][]byte, len(m.Shards)),
 	}
 	if singly, can := source.(ExampleSource); can && m.IndexBytes() <= limit {
@@ -66,11 +68,12 @@ func (c *shardCache) record(ctx context.Context, at, i int, buffer []byte) (stor
 	s, size := c.manifest.Shards[at], c.manifest.ImageBytes()
 	// Evaluations read in order, so they will need the rest of the shard too.
 	if marks, offsets := c.marksIfAbsent(at); marks != nil && (s.Split == Train || i > 0) {
+		s.asked = shardHeader + i*size
 		if offsets != nil {
-			s.photo = offset(offsets, i)
-			size = offset(offsets, i+1) - s.photo
+			s.asked = offset(offsets, i)
+			size = offset(offsets, i+1) - s.asked
 		}
-		buffer, label = resize.Sized(buffer, size), marks[i].label()
+		buffer, label = resize.Sized(buffer, size), c.labelOf(marks[i])
 		if c.singly.ReadExample(ctx, s, i, buffer) == nil && c.markOf(buffer, label) == marks[i] {
 			return buffer, label
 		}
@@ -80,6 +83,24 @@ func (c *shardCache) record(ctx context.Context, at, i int, buffer []byte) (stor
 		return buffer[:0], 0
 	}
 	return p.record(i, size, buffer)
+}
+
+// appendLabels appends the labels of shard at. It loads the shard only if it has no marks.
+func (c *shardCache) appendLabels(ctx context.Context, labels []int32, at int) ([]int32, error) {
+	if marks, _ := c.marksIfAbsent(at); marks != nil {
+		for _, m := range marks {
+			labels = append(labels, int32(c.labelOf(m)))
+		}
+		return labels, nil
+	}
+	p, err := c.whole(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	for i := range c.manifest.Shards[at].Count {
+		labels = append(labels, int32(p.label(i)))
+	}
+	return labels, nil
 }
 
 // marksIfAbsent returns the marks and the offsets of a shard that was loaded and

@@ -17,24 +17,27 @@ import (
 //	uint32    index of the first example in its split
 //	uint32    count
 //	uint32    channels, height, width of the manifest
-//	uint32    type of the targets: 0 is one class
+//	uint32    type of the targets: 0 is one class, 1 is several labels
 //	          (count + 1) × uint32: where each photo begins in the shard, and where the last ends
-//	          the targets, up to the first photo; for one class, count × uint16 of labels
+//	          the targets, up to the first photo: count × uint16 of labels, uint32 with several labels
 //	          the photos, as package photo stores them
 const (
-	photosMagic  = "convoyS2"
-	photosHeader = shardHeader + 4
-	offsetBytes  = 4
-	targetClass  = 0
+	photosMagic   = "convoyS2"
+	photosHeader  = shardHeader + 4
+	offsetBytes   = 4
+	targetClass   = 0
+	targetSeveral = 1
 )
 
 // photosStart returns where the first of count photos begins in their shard.
-func photosStart(count int) int { return photosHeader + offsetBytes*(count+1) + 2*count }
+func (m Manifest) photosStart(count int) int {
+	return photosHeader + offsetBytes*(count+1) + m.labelBytes()*count
+}
 
 // photoParts returns a shard of photos as a part. b must have photosStart bytes or more.
-func photoParts(b []byte, s Shard) part {
+func photoParts(b []byte, m Manifest, s Shard) part {
 	labels := photosHeader + offsetBytes*(s.Count+1)
-	return part{first: s.First, pixels: b, offsets: b[photosHeader:labels], labels: b[labels:photosStart(s.Count)]}
+	return part{first: s.First, pixels: b, offsets: b[photosHeader:labels], labels: b[labels:m.photosStart(s.Count)], wide: m.several()}
 }
 
 // offset returns where photo i begins in its shard.
@@ -44,7 +47,7 @@ func offset(offsets []byte, i int) int {
 
 // checkPhotos checks all that a shard says about its photos before they are decoded.
 func (p *part) checkPhotos(m Manifest, s Shard) error {
-	if offset(p.offsets, 0) != photosStart(s.Count) || offset(p.offsets, s.Count) != len(p.pixels) {
+	if offset(p.offsets, 0) != m.photosStart(s.Count) || offset(p.offsets, s.Count) != len(p.pixels) {
 		return errors.New("its photos do not fill it")
 	}
 	side := m.Photos.Side
@@ -65,11 +68,11 @@ func (p *part) checkPhotos(m Manifest, s Shard) error {
 }
 
 // cutPhotos divides a split of photos of these sizes into shards of target bytes.
-func cutPhotos(split string, sizes []int32, target int) (shards []Shard) {
+func (m Manifest) cutPhotos(split string, sizes []int32, target int) (shards []Shard) {
 	for i, size := range sizes {
-		more := int(size) + photosStart(1) - photosStart(0)
+		more := int(size) + m.photosStart(1) - m.photosStart(0)
 		if i == 0 || shards[len(shards)-1].Bytes+more > target {
-			shards = append(shards, Shard{Split: split, First: i, Bytes: photosStart(0)})
+			shards = append(shards, Shard{Split: split, First: i, Bytes: m.photosStart(0)})
 		}
 		last := &shards[len(shards)-1]
 		last.Count, last.Bytes = last.Count+1, last.Bytes+more
@@ -78,8 +81,8 @@ func cutPhotos(split string, sizes []int32, target int) (shards []Shard) {
 }
 
 // layPhotos writes the offsets of photos of these sizes into an empty shard.
-func (p *part) layPhotos(sizes []int32) {
-	at := uint32(photosStart(len(sizes)))
+func (p *part) layPhotos(m Manifest, sizes []int32) {
+	at := uint32(m.photosStart(len(sizes)))
 	for i, size := range sizes {
 		binary.LittleEndian.PutUint32(p.offsets[offsetBytes*i:], at)
 		at += uint32(size)

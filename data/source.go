@@ -41,6 +41,11 @@ func openSource(ctx context.Context, name, dir string, o Options) (source, error
 	if files.Transparent && about.HasPhotos() {
 		about.Photos.Background = string(o.background())
 	}
+	if o.Whole && files.Test.Len() == 0 {
+		about.whole, files.Train, files.Test = true, formats.Examples{}, files.Train
+		return newSource(about, files, o.Progress), nil
+	}
+	about.whole = o.Whole && files.Train.Len() == 0
 	val := max(int(o.Val), 0)
 	if files.Test.Len() == 0 {
 		about.Validation = &Aside{Of10000: cmp.Or(o.Validation, defaultValidation), Seed: o.Seed}
@@ -93,7 +98,11 @@ func (s source) names() func() (fileNames, error) {
 // describe returns the part of a manifest that is known before the examples are
 // read.
 func describe(s formats.Set) Manifest {
-	return Manifest{Classes: s.Classes, ClassNames: s.ClassNames, Channels: s.Channels, Height: s.Height, Width: s.Width, Photos: job.Reduction{Side: s.Side}}
+	m := Manifest{Classes: s.Classes, ClassNames: s.ClassNames, Channels: s.Channels, Height: s.Height, Width: s.Width, Photos: job.Reduction{Side: s.Side}}
+	if s.LabelSets != nil {
+		m.Target, m.LabelSets = job.TargetSeveral, s.LabelSets
+	}
+	return m
 }
 
 // resident reads the whole set into memory.
@@ -122,6 +131,7 @@ func (s source) large(ctx context.Context, memory int64) (*Set, error) {
 	set, err := openLarge(m, memory, ownFiles{s, m})
 	if err == nil {
 		set.close = s.files.Close
+		set.labels = map[string][]int32{Train: s.files.Train.Labels, Val: s.files.Val.Labels, Test: s.files.Test.Labels}
 	}
 	return set, err
 }

@@ -57,7 +57,7 @@ func setValAside(about *Manifest, s *formats.Set, a Aside) error {
 	if s.Val.Len() > 0 {
 		return errOwnVal
 	}
-	train, val := a.choose(s.Train.Labels, s.Classes, Val)
+	train, val := a.choose(s.Train.Labels, s.Classes, s.LabelSets, Val)
 	if len(val) == 0 {
 		return errors.New("no class has two training examples, so that none can be set aside for validation: add examples, or leave out the validation")
 	}
@@ -72,7 +72,7 @@ func (s *Set) asFiles(ctx context.Context, p Progress) (files formats.Set, err e
 	if m.Val > 0 {
 		return files, errOwnVal
 	}
-	files = formats.Set{Classes: m.Classes, TestFolder: s.testFolder, Notes: s.Notes, Close: s.Close}
+	files = formats.Set{Classes: m.Classes, LabelSets: m.LabelSets, TestFolder: s.testFolder, Notes: s.Notes, Close: s.Close}
 	advance := begin(p, StageLabels, m.Train+m.Test)
 	if files.Train, err = s.examplesOf(ctx, Train, advance); err == nil {
 		files.Test, err = s.examplesOf(ctx, Test, advance)

@@ -66,6 +66,7 @@ func optionsOf(f job.File) data.Options {
 	o := data.Options{
 		TestSplit: f.Data.TestSplit, Val: f.Data.Validation, Background: imagefile.Background(f.Data.Background), Transparent: true,
 		FitHeight: f.Input.Height, FitWidth: f.Input.Width, KeepAspect: f.Input.Fit != "", CropPct: f.Input.CropPct, HugeBytes: hugeBytes,
+		Table: f.Data.Table, IgnoreCopies: f.Data.Copies == job.CopiesIgnore || f.Data.Copies == "" && f.Recorded(),
 	}
 	if f.Recorded() { // its job must get the same examples again; none has run on more bytes
 		o.Val, o.HugeBytes = cmp.Or(o.Val, job.ValidationNone), data.MaxResidentBytes
@@ -97,7 +98,7 @@ func DataKeyOf(f job.File) DataKey { return DataKey{f.Data.Name, f.Data.Dir, opt
 // adoptData stores in f what Opener.Data has decided for a file with the same DataKey.
 func adoptData(f *job.File, opened job.File) {
 	f.Data.Name, f.Data.Dir, f.Data.Validation = opened.Data.Name, opened.Data.Dir, opened.Data.Validation
-	f.Input.Fit = cmp.Or(f.Input.Fit, opened.Input.Fit)
+	f.Data.Table, f.Input.Fit = opened.Data.Table, cmp.Or(f.Input.Fit, opened.Input.Fit)
 }
 
 // find opens the set that f names, and stores its name and folder in f.
@@ -134,6 +135,8 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 		}
 		f.Data.Name = normalName(f.Data.Name)
 	}
+	f.Data.Table.Path = locateTable(f)
+	options.Table = f.Data.Table
 	set, err := data.Stream(ctx, f.Data.Name, dir, options)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -232,6 +235,23 @@ func locate(f *job.File) (string, error) {
 		return "", fmt.Errorf("%w: name the folder that holds the data set's files", err)
 	}
 	return dir, nil
+}
+
+// locateTable returns a path for data.labels that does not depend on the working directory. A table
+// in the set's folder keeps its relative path, so that the folder can move. So does a table that is
+// not on disk: it may be in an archive.
+func locateTable(f *job.File) string {
+	path := f.Data.Table.Path
+	if path == "" || path == job.TableNone {
+		return path
+	}
+	if _, err := os.Stat(filepath.Join(f.Data.Dir, path)); err == nil && filepath.IsLocal(path) {
+		return path
+	}
+	if full, err := findPath(f, path, "data.labels"); err == nil {
+		return full
+	}
+	return path
 }
 
 // findPath finds the path that one of keys gives: relative to the working directory or, if a
