@@ -7,11 +7,12 @@
 package api
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -71,6 +72,138 @@ func (SetKind) EnumDescriptor() ([]byte, []int) {
 	return file_storage_proto_rawDescGZIP(), []int{0}
 }
 
+type NameList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        []byte                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"` // of the set's manifest
+	Packed        []byte                 `protobuf:"bytes,2,opt,name=packed,proto3" json:"packed,omitempty"` // gzip of one line for each example: its path in Go's quotes; at most 16 MiB
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NameList) Reset() {
+	*x = NameList{}
+	mi := &file_storage_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NameList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NameList) ProtoMessage() {}
+
+func (x *NameList) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NameList.ProtoReflect.Descriptor instead.
+func (*NameList) Descriptor() ([]byte, []int) {
+	return file_storage_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *NameList) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *NameList) GetPacked() []byte {
+	if x != nil {
+		return x.Packed
+	}
+	return nil
+}
+
+type PutNamesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutNamesResponse) Reset() {
+	*x = PutNamesResponse{}
+	mi := &file_storage_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutNamesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutNamesResponse) ProtoMessage() {}
+
+func (x *PutNamesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutNamesResponse.ProtoReflect.Descriptor instead.
+func (*PutNamesResponse) Descriptor() ([]byte, []int) {
+	return file_storage_proto_rawDescGZIP(), []int{1}
+}
+
+type FetchNamesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        []byte                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FetchNamesRequest) Reset() {
+	*x = FetchNamesRequest{}
+	mi := &file_storage_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FetchNamesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FetchNamesRequest) ProtoMessage() {}
+
+func (x *FetchNamesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FetchNamesRequest.ProtoReflect.Descriptor instead.
+func (*FetchNamesRequest) Descriptor() ([]byte, []int) {
+	return file_storage_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *FetchNamesRequest) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
 type UsageRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sets          bool                   `protobuf:"varint,1,opt,name=sets,proto3" json:"sets,omitempty"` // list data sets and blobs instead of jobs
@@ -82,7 +215,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_storage_proto_msgTypes[0]
+	mi := &file_storage_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -94,7 +227,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[0]
+	mi := &file_storage_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -107,7 +240,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{0}
+	return file_storage_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *UsageRequest) GetSets() bool {
@@ -145,7 +278,7 @@ type UsageResponse struct {
 
 func (x *UsageResponse) Reset() {
 	*x = UsageResponse{}
-	mi := &file_storage_proto_msgTypes[1]
+	mi := &file_storage_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -157,7 +290,7 @@ func (x *UsageResponse) String() string {
 func (*UsageResponse) ProtoMessage() {}
 
 func (x *UsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[1]
+	mi := &file_storage_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -170,7 +303,7 @@ func (x *UsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageResponse.ProtoReflect.Descriptor instead.
 func (*UsageResponse) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{1}
+	return file_storage_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *UsageResponse) GetJobs() []*JobUsage {
@@ -229,7 +362,7 @@ type JobUsage struct {
 
 func (x *JobUsage) Reset() {
 	*x = JobUsage{}
-	mi := &file_storage_proto_msgTypes[2]
+	mi := &file_storage_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -241,7 +374,7 @@ func (x *JobUsage) String() string {
 func (*JobUsage) ProtoMessage() {}
 
 func (x *JobUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[2]
+	mi := &file_storage_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -254,7 +387,7 @@ func (x *JobUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUsage.ProtoReflect.Descriptor instead.
 func (*JobUsage) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{2}
+	return file_storage_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *JobUsage) GetJob() string {
@@ -316,7 +449,7 @@ type SetUsage struct {
 
 func (x *SetUsage) Reset() {
 	*x = SetUsage{}
-	mi := &file_storage_proto_msgTypes[3]
+	mi := &file_storage_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -328,7 +461,7 @@ func (x *SetUsage) String() string {
 func (*SetUsage) ProtoMessage() {}
 
 func (x *SetUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[3]
+	mi := &file_storage_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -341,7 +474,7 @@ func (x *SetUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUsage.ProtoReflect.Descriptor instead.
 func (*SetUsage) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{3}
+	return file_storage_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SetUsage) GetManifest() string {
@@ -418,7 +551,7 @@ type DeleteJobsRequest struct {
 
 func (x *DeleteJobsRequest) Reset() {
 	*x = DeleteJobsRequest{}
-	mi := &file_storage_proto_msgTypes[4]
+	mi := &file_storage_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -430,7 +563,7 @@ func (x *DeleteJobsRequest) String() string {
 func (*DeleteJobsRequest) ProtoMessage() {}
 
 func (x *DeleteJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[4]
+	mi := &file_storage_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -443,7 +576,7 @@ func (x *DeleteJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{4}
+	return file_storage_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DeleteJobsRequest) GetJobs() []string {
@@ -478,7 +611,7 @@ type DeleteDataRequest struct {
 
 func (x *DeleteDataRequest) Reset() {
 	*x = DeleteDataRequest{}
-	mi := &file_storage_proto_msgTypes[5]
+	mi := &file_storage_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -490,7 +623,7 @@ func (x *DeleteDataRequest) String() string {
 func (*DeleteDataRequest) ProtoMessage() {}
 
 func (x *DeleteDataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[5]
+	mi := &file_storage_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -503,7 +636,7 @@ func (x *DeleteDataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDataRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDataRequest) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{5}
+	return file_storage_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeleteDataRequest) GetSet() string {
@@ -540,7 +673,7 @@ type Deletion struct {
 
 func (x *Deletion) Reset() {
 	*x = Deletion{}
-	mi := &file_storage_proto_msgTypes[6]
+	mi := &file_storage_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -552,7 +685,7 @@ func (x *Deletion) String() string {
 func (*Deletion) ProtoMessage() {}
 
 func (x *Deletion) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[6]
+	mi := &file_storage_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -565,7 +698,7 @@ func (x *Deletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deletion.ProtoReflect.Descriptor instead.
 func (*Deletion) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{6}
+	return file_storage_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Deletion) GetJobs() []*JobUsage {
@@ -606,7 +739,7 @@ type RetainRequest struct {
 
 func (x *RetainRequest) Reset() {
 	*x = RetainRequest{}
-	mi := &file_storage_proto_msgTypes[7]
+	mi := &file_storage_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -618,7 +751,7 @@ func (x *RetainRequest) String() string {
 func (*RetainRequest) ProtoMessage() {}
 
 func (x *RetainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[7]
+	mi := &file_storage_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -631,7 +764,7 @@ func (x *RetainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainRequest.ProtoReflect.Descriptor instead.
 func (*RetainRequest) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{7}
+	return file_storage_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RetainRequest) GetPolicy() *Retention {
@@ -658,7 +791,7 @@ type RetainResponse struct {
 
 func (x *RetainResponse) Reset() {
 	*x = RetainResponse{}
-	mi := &file_storage_proto_msgTypes[8]
+	mi := &file_storage_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +803,7 @@ func (x *RetainResponse) String() string {
 func (*RetainResponse) ProtoMessage() {}
 
 func (x *RetainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[8]
+	mi := &file_storage_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +816,7 @@ func (x *RetainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainResponse.ProtoReflect.Descriptor instead.
 func (*RetainResponse) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{8}
+	return file_storage_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RetainResponse) GetPolicy() *Retention {
@@ -708,7 +841,7 @@ type SpaceRequest struct {
 
 func (x *SpaceRequest) Reset() {
 	*x = SpaceRequest{}
-	mi := &file_storage_proto_msgTypes[9]
+	mi := &file_storage_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -720,7 +853,7 @@ func (x *SpaceRequest) String() string {
 func (*SpaceRequest) ProtoMessage() {}
 
 func (x *SpaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[9]
+	mi := &file_storage_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -733,7 +866,7 @@ func (x *SpaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceRequest.ProtoReflect.Descriptor instead.
 func (*SpaceRequest) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{9}
+	return file_storage_proto_rawDescGZIP(), []int{12}
 }
 
 // DiskSpace describes the disk of a coordinator's data folder, in bytes.
@@ -750,7 +883,7 @@ type DiskSpace struct {
 
 func (x *DiskSpace) Reset() {
 	*x = DiskSpace{}
-	mi := &file_storage_proto_msgTypes[10]
+	mi := &file_storage_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +895,7 @@ func (x *DiskSpace) String() string {
 func (*DiskSpace) ProtoMessage() {}
 
 func (x *DiskSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[10]
+	mi := &file_storage_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +908,7 @@ func (x *DiskSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskSpace.ProtoReflect.Descriptor instead.
 func (*DiskSpace) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{10}
+	return file_storage_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DiskSpace) GetReplica() string {
@@ -822,7 +955,7 @@ type CollectRequest struct {
 
 func (x *CollectRequest) Reset() {
 	*x = CollectRequest{}
-	mi := &file_storage_proto_msgTypes[11]
+	mi := &file_storage_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +967,7 @@ func (x *CollectRequest) String() string {
 func (*CollectRequest) ProtoMessage() {}
 
 func (x *CollectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[11]
+	mi := &file_storage_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +980,7 @@ func (x *CollectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectRequest.ProtoReflect.Descriptor instead.
 func (*CollectRequest) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{11}
+	return file_storage_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CollectRequest) GetManifests() [][]byte {
@@ -865,7 +998,7 @@ type CollectResponse struct {
 
 func (x *CollectResponse) Reset() {
 	*x = CollectResponse{}
-	mi := &file_storage_proto_msgTypes[12]
+	mi := &file_storage_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -877,7 +1010,7 @@ func (x *CollectResponse) String() string {
 func (*CollectResponse) ProtoMessage() {}
 
 func (x *CollectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[12]
+	mi := &file_storage_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -890,14 +1023,20 @@ func (x *CollectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectResponse.ProtoReflect.Descriptor instead.
 func (*CollectResponse) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{12}
+	return file_storage_proto_rawDescGZIP(), []int{15}
 }
 
 var File_storage_proto protoreflect.FileDescriptor
 
 const file_storage_proto_rawDesc = "" +
 	"\n" +
-	"\rstorage.proto\x12\tconvoy.v1\x1a\tlog.proto\"P\n" +
+	"\rstorage.proto\x12\tconvoy.v1\x1a\tlog.proto\":\n" +
+	"\bNameList\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x16\n" +
+	"\x06packed\x18\x02 \x01(\fR\x06packed\"\x12\n" +
+	"\x10PutNamesResponse\"+\n" +
+	"\x11FetchNamesRequest\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\"P\n" +
 	"\fUsageRequest\x12\x12\n" +
 	"\x04sets\x18\x01 \x01(\bR\x04sets\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x14\n" +
@@ -968,7 +1107,13 @@ const file_storage_proto_rawDesc = "" +
 	"\x06Retain\x12\x18.convoy.v1.RetainRequest\x1a\x19.convoy.v1.RetainResponse2\x81\x01\n" +
 	"\x05Disks\x126\n" +
 	"\x05Space\x12\x17.convoy.v1.SpaceRequest\x1a\x14.convoy.v1.DiskSpace\x12@\n" +
-	"\aCollect\x12\x19.convoy.v1.CollectRequest\x1a\x1a.convoy.v1.CollectResponseB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\aCollect\x12\x19.convoy.v1.CollectRequest\x1a\x1a.convoy.v1.CollectResponse2\xca\x01\n" +
+	"\tFileNames\x12<\n" +
+	"\bPutNames\x12\x13.convoy.v1.NameList\x1a\x1b.convoy.v1.PutNamesResponse\x12>\n" +
+	"\n" +
+	"StoreNames\x12\x13.convoy.v1.NameList\x1a\x1b.convoy.v1.PutNamesResponse\x12?\n" +
+	"\n" +
+	"FetchNames\x12\x1c.convoy.v1.FetchNamesRequest\x1a\x13.convoy.v1.NameListB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_storage_proto_rawDescOnce sync.Once
@@ -982,51 +1127,63 @@ func file_storage_proto_rawDescGZIP() []byte {
 	return file_storage_proto_rawDescData
 }
 
-var file_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
-var file_storage_proto_goTypes = []any{
-	(SetKind)(0),              // 0: convoy.v1.SetKind
-	(*UsageRequest)(nil),      // 1: convoy.v1.UsageRequest
-	(*UsageResponse)(nil),     // 2: convoy.v1.UsageResponse
-	(*JobUsage)(nil),          // 3: convoy.v1.JobUsage
-	(*SetUsage)(nil),          // 4: convoy.v1.SetUsage
-	(*DeleteJobsRequest)(nil), // 5: convoy.v1.DeleteJobsRequest
-	(*DeleteDataRequest)(nil), // 6: convoy.v1.DeleteDataRequest
-	(*Deletion)(nil),          // 7: convoy.v1.Deletion
-	(*RetainRequest)(nil),     // 8: convoy.v1.RetainRequest
-	(*RetainResponse)(nil),    // 9: convoy.v1.RetainResponse
-	(*SpaceRequest)(nil),      // 10: convoy.v1.SpaceRequest
-	(*DiskSpace)(nil),         // 11: convoy.v1.DiskSpace
-	(*CollectRequest)(nil),    // 12: convoy.v1.CollectRequest
-	(*CollectResponse)(nil),   // 13: convoy.v1.CollectResponse
-	(Phase)(0),                // 14: convoy.v1.Phase
-	(*Retention)(nil),         // 15: convoy.v1.Retention
-}
+var (
+	file_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+	file_storage_proto_msgTypes  = make([]protoimpl.MessageInfo, 16)
+	file_storage_proto_goTypes   = []any{
+		SetKind(0),                // 0: convoy.v1.SetKind
+		(*NameList)(nil),          // 1: convoy.v1.NameList
+		(*PutNamesResponse)(nil),  // 2: convoy.v1.PutNamesResponse
+		(*FetchNamesRequest)(nil), // 3: convoy.v1.FetchNamesRequest
+		(*UsageRequest)(nil),      // 4: convoy.v1.UsageRequest
+		(*UsageResponse)(nil),     // 5: convoy.v1.UsageResponse
+		(*JobUsage)(nil),          // 6: convoy.v1.JobUsage
+		(*SetUsage)(nil),          // 7: convoy.v1.SetUsage
+		(*DeleteJobsRequest)(nil), // 8: convoy.v1.DeleteJobsRequest
+		(*DeleteDataRequest)(nil), // 9: convoy.v1.DeleteDataRequest
+		(*Deletion)(nil),          // 10: convoy.v1.Deletion
+		(*RetainRequest)(nil),     // 11: convoy.v1.RetainRequest
+		(*RetainResponse)(nil),    // 12: convoy.v1.RetainResponse
+		(*SpaceRequest)(nil),      // 13: convoy.v1.SpaceRequest
+		(*DiskSpace)(nil),         // 14: convoy.v1.DiskSpace
+		(*CollectRequest)(nil),    // 15: convoy.v1.CollectRequest
+		(*CollectResponse)(nil),   // 16: convoy.v1.CollectResponse
+		Phase(0),                  // 17: convoy.v1.Phase
+		(*Retention)(nil),         // 18: convoy.v1.Retention
+	}
+)
+
 var file_storage_proto_depIdxs = []int32{
-	3,  // 0: convoy.v1.UsageResponse.jobs:type_name -> convoy.v1.JobUsage
-	4,  // 1: convoy.v1.UsageResponse.sets:type_name -> convoy.v1.SetUsage
-	11, // 2: convoy.v1.UsageResponse.disks:type_name -> convoy.v1.DiskSpace
-	14, // 3: convoy.v1.JobUsage.phase:type_name -> convoy.v1.Phase
+	6,  // 0: convoy.v1.UsageResponse.jobs:type_name -> convoy.v1.JobUsage
+	7,  // 1: convoy.v1.UsageResponse.sets:type_name -> convoy.v1.SetUsage
+	14, // 2: convoy.v1.UsageResponse.disks:type_name -> convoy.v1.DiskSpace
+	17, // 3: convoy.v1.JobUsage.phase:type_name -> convoy.v1.Phase
 	0,  // 4: convoy.v1.SetUsage.kind:type_name -> convoy.v1.SetKind
-	3,  // 5: convoy.v1.Deletion.jobs:type_name -> convoy.v1.JobUsage
-	4,  // 6: convoy.v1.Deletion.sets:type_name -> convoy.v1.SetUsage
-	15, // 7: convoy.v1.RetainRequest.policy:type_name -> convoy.v1.Retention
-	15, // 8: convoy.v1.RetainResponse.policy:type_name -> convoy.v1.Retention
-	7,  // 9: convoy.v1.RetainResponse.due:type_name -> convoy.v1.Deletion
-	1,  // 10: convoy.v1.Storage.Usage:input_type -> convoy.v1.UsageRequest
-	5,  // 11: convoy.v1.Storage.DeleteJobs:input_type -> convoy.v1.DeleteJobsRequest
-	6,  // 12: convoy.v1.Storage.DeleteData:input_type -> convoy.v1.DeleteDataRequest
-	8,  // 13: convoy.v1.Storage.Retain:input_type -> convoy.v1.RetainRequest
-	10, // 14: convoy.v1.Disks.Space:input_type -> convoy.v1.SpaceRequest
-	12, // 15: convoy.v1.Disks.Collect:input_type -> convoy.v1.CollectRequest
-	2,  // 16: convoy.v1.Storage.Usage:output_type -> convoy.v1.UsageResponse
-	7,  // 17: convoy.v1.Storage.DeleteJobs:output_type -> convoy.v1.Deletion
-	7,  // 18: convoy.v1.Storage.DeleteData:output_type -> convoy.v1.Deletion
-	9,  // 19: convoy.v1.Storage.Retain:output_type -> convoy.v1.RetainResponse
-	11, // 20: convoy.v1.Disks.Space:output_type -> convoy.v1.DiskSpace
-	13, // 21: convoy.v1.Disks.Collect:output_type -> convoy.v1.CollectResponse
-	16, // [16:22] is the sub-list for method output_type
-	10, // [10:16] is the sub-list for method input_type
+	6,  // 5: convoy.v1.Deletion.jobs:type_name -> convoy.v1.JobUsage
+	7,  // 6: convoy.v1.Deletion.sets:type_name -> convoy.v1.SetUsage
+	18, // 7: convoy.v1.RetainRequest.policy:type_name -> convoy.v1.Retention
+	18, // 8: convoy.v1.RetainResponse.policy:type_name -> convoy.v1.Retention
+	10, // 9: convoy.v1.RetainResponse.due:type_name -> convoy.v1.Deletion
+	4,  // 10: convoy.v1.Storage.Usage:input_type -> convoy.v1.UsageRequest
+	8,  // 11: convoy.v1.Storage.DeleteJobs:input_type -> convoy.v1.DeleteJobsRequest
+	9,  // 12: convoy.v1.Storage.DeleteData:input_type -> convoy.v1.DeleteDataRequest
+	11, // 13: convoy.v1.Storage.Retain:input_type -> convoy.v1.RetainRequest
+	13, // 14: convoy.v1.Disks.Space:input_type -> convoy.v1.SpaceRequest
+	15, // 15: convoy.v1.Disks.Collect:input_type -> convoy.v1.CollectRequest
+	1,  // 16: convoy.v1.FileNames.PutNames:input_type -> convoy.v1.NameList
+	1,  // 17: convoy.v1.FileNames.StoreNames:input_type -> convoy.v1.NameList
+	3,  // 18: convoy.v1.FileNames.FetchNames:input_type -> convoy.v1.FetchNamesRequest
+	5,  // 19: convoy.v1.Storage.Usage:output_type -> convoy.v1.UsageResponse
+	10, // 20: convoy.v1.Storage.DeleteJobs:output_type -> convoy.v1.Deletion
+	10, // 21: convoy.v1.Storage.DeleteData:output_type -> convoy.v1.Deletion
+	12, // 22: convoy.v1.Storage.Retain:output_type -> convoy.v1.RetainResponse
+	14, // 23: convoy.v1.Disks.Space:output_type -> convoy.v1.DiskSpace
+	16, // 24: convoy.v1.Disks.Collect:output_type -> convoy.v1.CollectResponse
+	2,  // 25: convoy.v1.FileNames.PutNames:output_type -> convoy.v1.PutNamesResponse
+	2,  // 26: convoy.v1.FileNames.StoreNames:output_type -> convoy.v1.PutNamesResponse
+	1,  // 27: convoy.v1.FileNames.FetchNames:output_type -> convoy.v1.NameList
+	19, // [19:28] is the sub-list for method output_type
+	10, // [10:19] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
 	10, // [10:10] is the sub-list for extension extendee
 	0,  // [0:10] is the sub-list for field type_name
@@ -1044,9 +1201,9 @@ func file_storage_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_storage_proto_rawDesc), len(file_storage_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   16,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_storage_proto_goTypes,
 		DependencyIndexes: file_storage_proto_depIdxs,

@@ -8,6 +8,7 @@ package api
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -118,12 +119,15 @@ type UnimplementedStorageServer struct{}
 func (UnimplementedStorageServer) Usage(context.Context, *UsageRequest) (*UsageResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Usage not implemented")
 }
+
 func (UnimplementedStorageServer) DeleteJobs(context.Context, *DeleteJobsRequest) (*Deletion, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteJobs not implemented")
 }
+
 func (UnimplementedStorageServer) DeleteData(context.Context, *DeleteDataRequest) (*Deletion, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteData not implemented")
 }
+
 func (UnimplementedStorageServer) Retain(context.Context, *RetainRequest) (*RetainResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Retain not implemented")
 }
@@ -316,6 +320,7 @@ type UnimplementedDisksServer struct{}
 func (UnimplementedDisksServer) Space(context.Context, *SpaceRequest) (*DiskSpace, error) {
 	return nil, status.Error(codes.Unimplemented, "method Space not implemented")
 }
+
 func (UnimplementedDisksServer) Collect(context.Context, *CollectRequest) (*CollectResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Collect not implemented")
 }
@@ -390,6 +395,200 @@ var Disks_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Collect",
 			Handler:    _Disks_Collect_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "storage.proto",
+}
+
+const (
+	FileNames_PutNames_FullMethodName   = "/convoy.v1.FileNames/PutNames"
+	FileNames_StoreNames_FullMethodName = "/convoy.v1.FileNames/StoreNames"
+	FileNames_FetchNames_FullMethodName = "/convoy.v1.FileNames/FetchNames"
+)
+
+// FileNamesClient is the client API for FileNames service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// FileNames says which files the examples of a data set came from. The names are not part of the
+// set's digest, and no job needs them.
+type FileNamesClient interface {
+	// PutNames stores or replaces the names of a set that a job was submitted with, on a
+	// majority of the replicas. The others copy them later.
+	PutNames(ctx context.Context, in *NameList, opts ...grpc.CallOption) (*PutNamesResponse, error)
+	// StoreNames stores them on this replica's disk.
+	StoreNames(ctx context.Context, in *NameList, opts ...grpc.CallOption) (*PutNamesResponse, error)
+	// FetchNames returns those on this replica's disk. The error is NOT_FOUND if it has none.
+	FetchNames(ctx context.Context, in *FetchNamesRequest, opts ...grpc.CallOption) (*NameList, error)
+}
+
+type fileNamesClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewFileNamesClient(cc grpc.ClientConnInterface) FileNamesClient {
+	return &fileNamesClient{cc}
+}
+
+func (c *fileNamesClient) PutNames(ctx context.Context, in *NameList, opts ...grpc.CallOption) (*PutNamesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PutNamesResponse)
+	err := c.cc.Invoke(ctx, FileNames_PutNames_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *fileNamesClient) StoreNames(ctx context.Context, in *NameList, opts ...grpc.CallOption) (*PutNamesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PutNamesResponse)
+	err := c.cc.Invoke(ctx, FileNames_StoreNames_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *fileNamesClient) FetchNames(ctx context.Context, in *FetchNamesRequest, opts ...grpc.CallOption) (*NameList, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(NameList)
+	err := c.cc.Invoke(ctx, FileNames_FetchNames_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// FileNamesServer is the server API for FileNames service.
+// All implementations must embed UnimplementedFileNamesServer
+// for forward compatibility.
+//
+// FileNames says which files the examples of a data set came from. The names are not part of the
+// set's digest, and no job needs them.
+type FileNamesServer interface {
+	// PutNames stores or replaces the names of a set that a job was submitted with, on a
+	// majority of the replicas. The others copy them later.
+	PutNames(context.Context, *NameList) (*PutNamesResponse, error)
+	// StoreNames stores them on this replica's disk.
+	StoreNames(context.Context, *NameList) (*PutNamesResponse, error)
+	// FetchNames returns those on this replica's disk. The error is NOT_FOUND if it has none.
+	FetchNames(context.Context, *FetchNamesRequest) (*NameList, error)
+	mustEmbedUnimplementedFileNamesServer()
+}
+
+// UnimplementedFileNamesServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedFileNamesServer struct{}
+
+func (UnimplementedFileNamesServer) PutNames(context.Context, *NameList) (*PutNamesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PutNames not implemented")
+}
+
+func (UnimplementedFileNamesServer) StoreNames(context.Context, *NameList) (*PutNamesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method StoreNames not implemented")
+}
+
+func (UnimplementedFileNamesServer) FetchNames(context.Context, *FetchNamesRequest) (*NameList, error) {
+	return nil, status.Error(codes.Unimplemented, "method FetchNames not implemented")
+}
+func (UnimplementedFileNamesServer) mustEmbedUnimplementedFileNamesServer() {}
+func (UnimplementedFileNamesServer) testEmbeddedByValue()                   {}
+
+// UnsafeFileNamesServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to FileNamesServer will
+// result in compilation errors.
+type UnsafeFileNamesServer interface {
+	mustEmbedUnimplementedFileNamesServer()
+}
+
+func RegisterFileNamesServer(s grpc.ServiceRegistrar, srv FileNamesServer) {
+	// If the following call panics, it indicates UnimplementedFileNamesServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&FileNames_ServiceDesc, srv)
+}
+
+func _FileNames_PutNames_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(NameList)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FileNamesServer).PutNames(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: FileNames_PutNames_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FileNamesServer).PutNames(ctx, req.(*NameList))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _FileNames_StoreNames_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(NameList)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FileNamesServer).StoreNames(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: FileNames_StoreNames_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FileNamesServer).StoreNames(ctx, req.(*NameList))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _FileNames_FetchNames_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FetchNamesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FileNamesServer).FetchNames(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: FileNames_FetchNames_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FileNamesServer).FetchNames(ctx, req.(*FetchNamesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// FileNames_ServiceDesc is the grpc.ServiceDesc for FileNames service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var FileNames_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "convoy.v1.FileNames",
+	HandlerType: (*FileNamesServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "PutNames",
+			Handler:    _FileNames_PutNames_Handler,
+		},
+		{
+			MethodName: "StoreNames",
+			Handler:    _FileNames_StoreNames_Handler,
+		},
+		{
+			MethodName: "FetchNames",
+			Handler:    _FileNames_FetchNames_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

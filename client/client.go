@@ -100,6 +100,7 @@ type replica struct {
 	api.StorageClient
 	api.KeysClient
 	api.ReplicasClient
+	api.FileNamesClient
 }
 
 // Dial returns a client for the coordinators at addresses, a comma-separated list of
@@ -131,7 +132,7 @@ func (c *Client) connect(address string) (replica, error) {
 	}
 	return replica{
 		address, conn, api.NewJobsClient(conn), api.NewExperimentsClient(conn), api.NewOperationsClient(conn),
-		api.NewStorageClient(conn), api.NewKeysClient(conn), api.NewReplicasClient(conn),
+		api.NewStorageClient(conn), api.NewKeysClient(conn), api.NewReplicasClient(conn), api.NewFileNamesClient(conn),
 	}, nil
 }
 

@@ -52,6 +52,9 @@ func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 		return nil, err
 	}
 	response, err := call(ctx, c, ManifestLimit(c.timeout, request.Manifest), replica.Submit, request)
+	if err == nil {
+		c.putNames(ctx, s.Data)
+	}
 	return response.GetJob(), err
 }
 

@@ -68,7 +68,10 @@ func (s Sets) Open(ctx, life context.Context, r job.Recipe) (set *data.Set, lazy
 	// A set that is held in memory gets all its shards during this call, and a lazy one none.
 	source.meter = &meter{Progress{What: "downloading " + m.Title(), Total: m.Bytes()}, s.Progress}
 	defer func() { source.meter = nil }()
-	return data.OpenShards(ctx, life, m, r.Window, s.Memory, source)
+	if set, lazy, err = data.OpenShards(ctx, life, m, r.Window, s.Memory, source); err == nil {
+		set.UseNames(func() ([]byte, error) { return s.fileNames(life, want) })
+	}
+	return set, lazy, err
 }
 
 // Blob opens the weights or the state that a job started from. The blob downloads its shards

@@ -65,7 +65,12 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 		}
 		request.Trials = append(request.Trials, trial)
 	}
-	return call(ctx, c, limit, replica.SubmitSweep, request)
+	if r, err = call(ctx, c, limit, replica.SubmitSweep, request); err == nil {
+		for set := range sent {
+			c.putNames(ctx, set)
+		}
+	}
+	return r, err
 }
 
 // PlanOf returns the plan that a sweep has in a cluster.

@@ -34,7 +34,7 @@ const (
 // If a file has gone meanwhile, it takes the newer state and copies what that adds.
 func (s *jobService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
 	ctx, out := ss.Context(), bufio.NewWriterSize(rpc.Pieces{To: ss}, rpc.PieceBytes)
-	head := backup.Head{Format: backup.Format, Cluster: s.cfg.Cluster, Release: s.cfg.Release, Begun: time.Now().UTC()}
+	head := backup.Head{Format: backup.FormatFor(s.store, s.committedSets()), Cluster: s.cfg.Cluster, Release: s.cfg.Release, Begun: time.Now().UTC()}
 	c := copier{s.Server, backup.NewWriter(out, head)}
 	if err := out.Flush(); err != nil { // the client waits only briefly for the first piece
 		return err

@@ -42,8 +42,8 @@ const retryPause = 50 * time.Millisecond
 //
 // The forwarder may make a call twice, so each must allow that. Submit has a request id. A
 // second Cancel finds the job cancelled, and a second Pause or Resume finds another turn. A
-// second Label, AddReplica or RemoveReplica finds nothing to do. TransferLeader says from whom. A
-// second deletion finds a tombstone. The others only read.
+// second Label, AddReplica or RemoveReplica finds nothing to do, like a second PutNames.
+// TransferLeader says from whom. A second deletion finds a tombstone. The others only read.
 var leaderCalls = map[string]struct{ leaderless, fresh bool }{
 	api.Jobs_Submit_FullMethodName:       {fresh: true},
 	api.Jobs_List_FullMethodName:         {fresh: true},
@@ -68,6 +68,8 @@ var leaderCalls = map[string]struct{ leaderless, fresh bool }{
 	api.Jobs_AddReplica_FullMethodName:     {},
 	api.Jobs_RemoveReplica_FullMethodName:  {},
 	api.Jobs_TransferLeader_FullMethodName: {},
+
+	api.FileNames_PutNames_FullMethodName: {},
 
 	api.Keys_Revoke_FullMethodName: {fresh: true},
 

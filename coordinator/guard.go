@@ -104,8 +104,8 @@ func (s *Server) checkRequest(ctx context.Context, method string, req any) error
 			return mayManage(ctx, "sweep "+req.Sweep, sweep.Owner)
 		}
 		return status.Errorf(codes.NotFound, "there is no sweep %.80q: `job sweep list` shows the sweeps", req.Sweep)
-	case *api.FetchManifestRequest:
-		set := hex.EncodeToString(req.Digest)
+	case interface{ GetDigest() []byte }: // of a set's manifest
+		set := hex.EncodeToString(req.GetDigest())
 		if slices.ContainsFunc(log.Jobs(), func(r *api.JobRecord) bool {
 			return r.Submit.Owner == who.Name && (r.DataSet == set || r.StartSet == set)
 		}) {

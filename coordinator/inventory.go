@@ -42,14 +42,14 @@ func (j storedJob) usage() *api.JobUsage {
 type storedSet struct {
 	*api.SetUsage
 	committed time.Time
-	shards    map[string]int64 // bytes by digest
+	files     map[string]int64 // bytes of its shards, by digest, and of its file names
 }
 
 // inventory is what a cluster stores.
 type inventory struct {
 	jobs     []storedJob // their bytes are 0 until they are measured
 	sets     map[string]storedSet
-	holders  map[string]int // number of sets, by shard
+	holders  map[string]int // number of sets, by file
 	setBytes int64
 	blobs    uint32 // how many of the sets
 }
@@ -61,6 +61,7 @@ func (s *Server) inventory() *inventory {
 		if set.Present && !s.builtin(sum) {
 			m, _ := s.store.Manifest(sum) // one that is still being fetched has no name, kind or bytes
 			v.addSet(sum.String(), set, m)
+			v.addFile(v.sets[sum.String()], "names of "+sum.String(), s.store.NamesBytes(sum))
 		}
 	}
 	for _, set := range v.sets {
@@ -77,7 +78,7 @@ func (s *Server) inventory() *inventory {
 func (v *inventory) addSet(manifest string, set control.Set, m data.Manifest) {
 	stored := storedSet{
 		SetUsage:  &api.SetUsage{Manifest: manifest, Name: m.Name, Deletions: set.Deletions, UsedUnixNanos: max(set.Committed, set.Used)},
-		committed: time.Unix(0, set.Committed), shards: map[string]int64{},
+		committed: time.Unix(0, set.Committed), files: map[string]int64{},
 	}
 	if m.IsBlob() {
 		stored.Kind, v.blobs = api.SetKind_SET_KIND_BLOB, v.blobs+1
@@ -85,15 +86,21 @@ func (v *inventory) addSet(manifest string, set control.Set, m data.Manifest) {
 		stored.Kind = api.SetKind_SET_KIND_DATA
 	}
 	for _, shard := range m.Shards {
-		stored.shards[shard.SHA256] = int64(shard.Bytes)
-	}
-	for shard, n := range stored.shards {
-		stored.Bytes += n
-		if v.holders[shard]++; v.holders[shard] == 1 {
-			v.setBytes += n
-		}
+		v.addFile(stored, shard.SHA256, int64(shard.Bytes))
 	}
 	v.sets[manifest] = stored
+}
+
+// addFile counts one of a set's files, which other sets may have too.
+func (v *inventory) addFile(set storedSet, name string, bytes int64) {
+	if _, counted := set.files[name]; counted {
+		return
+	}
+	set.files[name] = bytes
+	set.Bytes += bytes
+	if v.holders[name]++; v.holders[name] == 1 {
+		v.setBytes += bytes
+	}
 }
 
 func (v *inventory) addJob(r *api.JobRecord, deletable bool) {
@@ -111,8 +118,8 @@ func (v *inventory) addJob(r *api.JobRecord, deletable bool) {
 
 // own returns the bytes that deleting a set frees.
 func (v *inventory) own(set storedSet) (bytes int64) {
-	for shard, n := range set.shards {
-		if v.holders[shard] == 1 {
+	for name, n := range set.files {
+		if v.holders[name] == 1 {
 			bytes += n
 		}
 	}

@@ -151,7 +151,7 @@ func (p *retentionPlan) takeSet(set storedSet) {
 	set.OwnBytes = p.own(set)
 	p.dueSets, p.bytes = append(p.dueSets, set.SetUsage), p.bytes-set.OwnBytes
 	delete(p.sets, set.Manifest)
-	for shard := range set.shards {
-		p.holders[shard]--
+	for name := range set.files {
+		p.holders[name]--
 	}
 }

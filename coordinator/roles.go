@@ -61,6 +61,9 @@ var permits = map[string]permit{
 	api.Storage_DeleteJobs_FullMethodName:       {roles: people, own: true, logged: true},
 	api.Replicas_FetchCheckpoint_FullMethodName: {roles: people, own: true, logged: true},
 
+	api.FileNames_PutNames_FullMethodName:   {roles: people, own: true},
+	api.FileNames_FetchNames_FullMethodName: {roles: people, own: true},
+
 	// Users may see the policy that deletes their jobs, but not change it.
 	api.Storage_Retain_FullMethodName: {roles: people, own: true, logged: true},
 
@@ -80,6 +83,7 @@ var permits = map[string]permit{
 	api.Shards_StoreManifest_FullMethodName: {},
 	api.Shards_StoreShard_FullMethodName:    {},
 	api.Shards_Lacking_FullMethodName:       {},
+	api.FileNames_StoreNames_FullMethodName: {},
 	api.Disks_Space_FullMethodName:          {},
 	api.Disks_Collect_FullMethodName:        {},
 

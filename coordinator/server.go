@@ -134,7 +134,7 @@ func (s *Server) openStore() (err error) {
 	if s.store, err = data.OpenStore(dir); err != nil {
 		return err
 	}
-	s.shards = &shardService{id: s.cfg.ID, store: s.store, missed: s.recheckShards, space: s.cfg.space, committed: s.committedSets, deleted: s.deletedSet}
+	s.shards = &shardService{id: s.cfg.ID, store: s.store, missed: s.recheckShards, space: s.cfg.space, committed: s.committedSets, deleted: s.deletedSet, share: s.shareNames}
 	return s.store.Sweep() // safe because this process has locked the folder
 }
 
@@ -216,6 +216,7 @@ func (s *Server) newGRPC() {
 	api.RegisterStorageServer(s.grpc, &storageService{Server: s})
 	api.RegisterKeysServer(s.grpc, &keyService{Server: s})
 	api.RegisterShardsServer(s.grpc, s.shards)
+	api.RegisterFileNamesServer(s.grpc, s.shards)
 	s.health = health.NewServer()
 	s.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	grpc_health_v1.RegisterHealthServer(s.grpc, s.health)
@@ -259,6 +260,7 @@ func (s *Server) Run(ctx context.Context) error {
 	if !s.cfg.InProcess {
 		group.Go(func() error { s.watchVoters(ctx); return nil })
 		group.Go(func() error { s.watchSpace(ctx); return nil })
+		group.Go(func() error { s.completeNames(ctx); return nil })
 		group.Go(func() error { s.cleanUp(ctx); return nil })
 		group.Go(func() error { s.reportEnds(ctx); return nil })
 	}

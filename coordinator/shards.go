@@ -26,6 +26,7 @@ const maxShard = maxMessage - 64<<10
 type shardService struct {
 	api.UnimplementedShardsServer
 	api.UnimplementedDisksServer
+	api.UnimplementedFileNamesServer
 	id    string
 	store *data.Store
 	// missed is called when a shard or manifest that was asked for is missing or damaged.
@@ -33,6 +34,9 @@ type shardService struct {
 	space     func() *api.DiskSpace
 	committed func() []digest.Sum
 	deleted   func(manifest digest.Sum) bool
+
+	// share stores a list of file names on all coordinators.
+	share func(context.Context, *api.NameList) error
 
 	removing sync.RWMutex // held for reading while a manifest is stored
 }
@@ -169,7 +173,7 @@ type localConn struct {
 }
 
 func (l localConn) Invoke(ctx context.Context, method string, req, reply any, _ ...grpc.CallOption) error {
-	methods := slices.Concat(api.Shards_ServiceDesc.Methods, api.Disks_ServiceDesc.Methods)
+	methods := slices.Concat(api.Shards_ServiceDesc.Methods, api.Disks_ServiceDesc.Methods, api.FileNames_ServiceDesc.Methods)
 	i := slices.IndexFunc(methods, func(m grpc.MethodDesc) bool { return m.MethodName == path.Base(method) })
 	out, err := methods[i].Handler(l.service, ctx, func(in any) error {
 		proto.Merge(in.(proto.Message), req.(proto.Message))
@@ -181,10 +185,11 @@ func (l localConn) Invoke(ctx context.Context, method string, req, reply any, _ 
 	return err
 }
 
-// storeClient reaches a coordinator's shards and its disk.
+// storeClient reaches a coordinator's shards, file names and disk.
 type storeClient struct {
 	api.ShardsClient
 	api.DisksClient
+	api.FileNamesClient
 }
 
 // shardsAt returns the store of a coordinator, which may be this one.
@@ -193,7 +198,7 @@ func (s *Server) shardsAt(m raftnode.Member) (_ storeClient, err error) {
 	if m.ID != s.cfg.ID {
 		conn, err = s.conns.to(m.Address)
 	}
-	return storeClient{api.NewShardsClient(conn), api.NewDisksClient(conn)}, err
+	return storeClient{api.NewShardsClient(conn), api.NewDisksClient(conn), api.NewFileNamesClient(conn)}, err
 }
 
 // invalid is the answer to a request that can never succeed.

@@ -9,11 +9,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
-	"path/filepath"
 	"strconv"
-
-	"convoy/internal/system/platform"
 )
 
 // nameFiles is the folder of a store that says which files a set's examples came from. The names
@@ -25,6 +23,8 @@ const nameFiles = "names"
 // fileNames has the paths of each split's examples. It is nil if they are unknown.
 type fileNames map[string][]string
 
+func (f fileNames) add(split, path string) { f[split] = append(f[split], path) }
+
 // Files returns the path of each example of a split, below the folder that it was read from
 // and with slashes. It returns nil if the paths are unknown, as for examples from a table.
 func (s *Set) Files(split string) ([]string, error) {
@@ -35,26 +35,33 @@ func (s *Set) Files(split string) ([]string, error) {
 	return names[split], err
 }
 
-// PutNames stores the result of a set's Files, if there is one.
-func (s *Store) PutNames(set *Set) error {
+// PackedNames returns the paths of all splits in the form in which they are stored and sent. It
+// returns nil if they are unknown.
+func (s *Set) PackedNames() ([]byte, error) {
 	var text bytes.Buffer
 	packed := gzip.NewWriter(&text)
 	for _, split := range splits {
-		files, err := set.Files(split)
-		if err != nil || len(files) != set.Manifest.Len(split) {
-			return err
+		files, err := s.Files(split)
+		if err != nil || len(files) != s.Manifest.Len(split) {
+			return nil, err
 		}
 		for _, path := range files {
 			if _, err := io.WriteString(packed, strconv.Quote(path)+"\n"); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
-	path := s.path(nameFiles, set.Manifest.Digest())
-	if err := cmp.Or(packed.Close(), os.MkdirAll(filepath.Dir(path), 0o755)); err != nil {
+	err := packed.Close()
+	return text.Bytes(), err
+}
+
+// PutNames stores the result of a set's Files, if there is one.
+func (s *Store) PutNames(set *Set) error {
+	packed, err := set.PackedNames()
+	if err != nil || packed == nil {
 		return err
 	}
-	return platform.WriteFile(path, text.Bytes(), 0o644)
+	return s.PutPackedNames(set.Manifest.Digest(), packed)
 }
 
 // names reads what PutNames has stored.
@@ -66,33 +73,34 @@ func (s *Store) names(m Manifest) (fileNames, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	names, err := readNames(file, m)
-	if err = errors.Join(err, file.Close()); err != nil {
+	names := fileNames{}
+	if err = errors.Join(scanNames(file, m, math.MaxInt64, names.add), file.Close()); err != nil {
 		return nil, fmt.Errorf("the list of file names %s is damaged (%w): remove it, or import the data set again", path, err)
 	}
 	return names, nil
 }
 
-func readNames(file io.Reader, m Manifest) (fileNames, error) {
+// scanNames passes each path of a list to take. It reads at most limit bytes of text.
+func scanNames(file io.Reader, m Manifest, limit int64, take func(split, path string)) error {
 	text, err := gzip.NewReader(file)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	names, lines := fileNames{}, bufio.NewScanner(text)
+	lines := bufio.NewScanner(io.LimitReader(text, limit))
 	for _, split := range splits {
 		for range m.Len(split) {
 			if !lines.Scan() {
-				return nil, cmp.Or(lines.Err(), io.ErrUnexpectedEOF)
+				return cmp.Or(lines.Err(), io.ErrUnexpectedEOF)
 			}
 			path, err := strconv.Unquote(lines.Text())
 			if err != nil {
-				return nil, err
+				return err
 			}
-			names[split] = append(names[split], path)
+			take(split, path)
 		}
 	}
 	if lines.Scan() {
-		return nil, errors.New("it has more names than examples")
+		return errors.New("it has more names than examples")
 	}
-	return names, lines.Err()
+	return lines.Err()
 }

@@ -226,9 +226,9 @@ func (s *Store) Trim(limit int64) error {
 // Sweep removes temporary files that a crash left. No Put may be running in the
 // folder, in this process or another.
 func (s *Store) Sweep() error {
-	for _, kind := range []string{shardFiles, manifestFiles} {
+	for _, kind := range []string{shardFiles, manifestFiles, nameFiles} {
 		entries, err := os.ReadDir(filepath.Join(s.dir, kind))
-		if err != nil {
+		if err != nil && (kind != nameFiles || !errors.Is(err, fs.ErrNotExist)) {
 			return fmt.Errorf("sweep data store: %w", err)
 		}
 		for _, e := range entries {

@@ -87,10 +87,20 @@ func (s *Store) RemoveDeleted(deletions map[digest.Sum]uint64) error {
 	}
 	for _, sum := range dead { // last, so that the next call continues after a crash
 		if err == nil {
-			err = os.RemoveAll(s.path(manifestFiles, sum))
+			err = s.remove(manifestFiles, sum)
 		}
 	}
 	return err
+}
+
+// remove removes a shard, or a manifest after its file names.
+func (s *Store) remove(kind string, sum digest.Sum) error {
+	if kind == manifestFiles {
+		if err := os.RemoveAll(s.path(nameFiles, sum)); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(s.path(kind, sum))
 }
 
 // An upload counts as abandoned once no upload has written a file for uploadSilence, or its
@@ -127,7 +137,7 @@ func (s *Store) RemoveAbandoned(committed []digest.Sum, now time.Time) error {
 	for kind, files := range map[string]map[digest.Sum]fs.FileInfo{manifestFiles: manifests, shardFiles: shards} {
 		for sum, file := range files {
 			if err == nil && !needed[sum] && now.Sub(file.ModTime()) >= age {
-				err = os.RemoveAll(s.path(kind, sum))
+				err = s.remove(kind, sum)
 			}
 		}
 	}

@@ -53,6 +53,19 @@ func ManifestAround(dir string, d job.Data) (*data.Manifest, error) {
 	return m, err
 }
 
+// NamesAround returns the file names of the data set of ManifestAround, for (*data.Set).UseNames.
+func NamesAround(dir string, d job.Data) ([]byte, error) {
+	sum, err := digest.Parse(d.Manifest)
+	if err != nil {
+		return nil, err
+	}
+	store, _, err := storeAround(dir, sum)
+	if store == nil || err != nil {
+		return nil, err
+	}
+	return store.PackedNames(sum)
+}
+
 // ShardAround reads a shard from a run's folder.
 func ShardAround(run string, sha digest.Sum) ([]byte, error) {
 	dir := filepath.Join(run, rundir.Data)

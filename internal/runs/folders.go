@@ -253,3 +253,12 @@ func (f *Folders) Shard(ctx context.Context, sha digest.Sum) (shard []byte, err 
 	}
 	return shard, err
 }
+
+func (f *Folders) FileNames(ctx context.Context, d job.Data) (packed []byte, err error) {
+	for _, r := range f.all(ctx) {
+		if packed, err = inspect.NamesAround(r.home, d); packed != nil {
+			break
+		}
+	}
+	return packed, err
+}

@@ -70,6 +70,7 @@ type Source interface {
 	WriteModel(ctx context.Context, job string, best bool, f *os.File) (*api.JobStatus, error)
 	Manifest(context.Context, job.Data) (data.Manifest, error)
 	Shard(context.Context, digest.Sum) ([]byte, error)
+	FileNames(context.Context, job.Data) ([]byte, error)
 }
 
 // Listed is one of several runs, with the status that it had when it was found.

@@ -5,6 +5,7 @@
 //	jobs/ID/rows-N                         an api.BackupRows: the ledger from step N on
 //	jobs/ID/events.log
 //	data/manifests/SHA, data/shards/SHA
+//	data/names/SHA                         the file names of the set with that manifest
 //	state                                  an api.Control: the state of the log
 //	SHA256SUMS                             of all entries before it, for sha256sum
 //
@@ -22,6 +23,7 @@ import (
 	"io"
 	"path"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -34,7 +36,18 @@ import (
 )
 
 // Format is the version of the file's layout.
-const Format = 1
+const Format = 2
+
+// withoutNames is the version that has no file names.
+const withoutNames = 1
+
+// FormatFor returns the oldest version that can hold the sets, so that most releases can read it.
+func FormatFor(store *data.Store, sets []digest.Sum) int {
+	if slices.ContainsFunc(sets, func(sum digest.Sum) bool { return store.NamesBytes(sum) > 0 }) {
+		return Format
+	}
+	return withoutNames
+}
 
 // Head says where a backup is from.
 type Head struct {
@@ -50,6 +63,7 @@ const (
 	sumsName      = "SHA256SUMS"
 	shardsName    = rundir.Data + "/shards/"
 	manifestsName = rundir.Data + "/manifests/"
+	namesName     = rundir.Data + "/names/"
 	rowsName      = "rows-"
 	sumsLine      = "%x  %s\n"
 )
@@ -84,17 +98,17 @@ func Sets(state *api.Control) (all []digest.Sum) {
 
 // Writer writes a backup. After its first error it writes nothing, and Err returns that error.
 type Writer struct {
-	out   *tar.Writer
-	begun time.Time
-	sums  []byte
-	has   map[string]bool   // by name
-	rows  map[string]uint64 // how many, by job
-	err   error
+	out  *tar.Writer
+	head Head
+	sums []byte
+	has  map[string]bool   // by name
+	rows map[string]uint64 // how many, by job
+	err  error
 }
 
 // NewWriter begins a backup.
 func NewWriter(to io.Writer, head Head) *Writer {
-	w := &Writer{out: tar.NewWriter(to), begun: head.Begun, has: map[string]bool{}, rows: map[string]uint64{}}
+	w := &Writer{out: tar.NewWriter(to), head: head, has: map[string]bool{}, rows: map[string]uint64{}}
 	text, err := json.Marshal(head)
 	w.fail(err)
 	w.addBytes(headName, append(text, '\n'))
@@ -110,7 +124,7 @@ func (w *Writer) add(name string, size int64, from io.Reader) {
 	if w.err != nil || w.has[name] {
 		return
 	}
-	if w.err = w.out.WriteHeader(&tar.Header{Name: name, Size: size, Mode: 0o600, ModTime: w.begun.Truncate(time.Second)}); w.err != nil {
+	if w.err = w.out.WriteHeader(&tar.Header{Name: name, Size: size, Mode: 0o600, ModTime: w.head.Begun.Truncate(time.Second)}); w.err != nil {
 		return
 	}
 	sum := sha256.New()
@@ -172,6 +186,10 @@ func (w *Writer) Set(store *data.Store, sum digest.Sum) error {
 			}
 			w.addBytes(name, b)
 		}
+	}
+	// A set can be used without its file names, so a damaged list does not prevent a backup.
+	if names, _ := store.PackedNames(sum); w.head.Format > withoutNames && m.CheckNames(names) == nil {
+		w.addBytes(namesName+sum.String(), names)
 	}
 	w.addBytes(manifestsName+sum.String(), m.Canonical())
 	return nil

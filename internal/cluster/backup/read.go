@@ -44,7 +44,7 @@ const (
 )
 
 // entryName matches the names between head and checksums. None leaves the folder.
-var entryName = regexp.MustCompile(`^(state|data/(shards|manifests)/[0-9a-f]{64}|jobs/[a-z0-9][a-z0-9._-]{0,80}/(events\.log|rows-\d{1,13}|checkpoints/step-\d{9,13}\.safetensors))$`)
+var entryName = regexp.MustCompile(`^(state|data/(shards|manifests|names)/[0-9a-f]{64}|jobs/[a-z0-9][a-z0-9._-]{0,80}/(events\.log|rows-\d{1,13}|checkpoints/step-\d{9,13}\.safetensors))$`)
 
 // Contents is what a backup has besides files.
 type Contents struct {
@@ -211,6 +211,9 @@ func (r *reader) complete() error {
 	for _, sum := range Sets(r.State) {
 		name := manifestsName + sum.String()
 		needed[name] = sum
+		if names, has := r.files[namesName+sum.String()]; has {
+			needed[namesName+sum.String()] = names
+		}
 		for _, shard := range r.shards[name] {
 			needed[shardsName+shard.SHA256] = shard.Digest()
 		}
