@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"compress/gzip"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -20,9 +19,8 @@ import (
 // decoded first is appended to the bulk: in memory while it is small, and then
 // in a scratch file. Reads may run in parallel, but not during a write.
 type bulk struct {
-	ctx      context.Context // ends writes
-	dir      string          // for the scratch file
-	opened   []*os.File
+	ctx      context.Context                  // ends writes
+	dir      string                           // for the scratch file
 	progress func() (advance func(bytes int)) // begins a stage at the first Write
 
 	scratch *os.File // nil while everything is in tail
@@ -44,23 +42,9 @@ func newBulk(ctx context.Context, o Options) *bulk {
 	return &bulk{ctx: ctx, dir: cmp.Or(o.Scratch, os.TempDir()), progress: progress, most: int(SmallBytes())}
 }
 
-// open returns the content of a file, which stays open until close.
-func (b *bulk) open(path string) (*io.SectionReader, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	b.opened = append(b.opened, f)
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	return io.NewSectionReader(f, 0, info.Size()), nil
-}
-
 func (b *bulk) close() (err error) {
-	for _, f := range b.opened {
-		err = errors.Join(err, f.Close())
+	if b.scratch != nil {
+		err = b.scratch.Close()
 	}
 	*b = bulk{}
 	return err
@@ -118,7 +102,6 @@ func (b *bulk) flush() (err error) {
 		if b.scratch, err = platform.Scratch(b.dir); err != nil {
 			return err
 		}
-		b.opened = append(b.opened, b.scratch)
 	}
 	if _, err := b.scratch.WriteAt(b.tail, b.flushed); err != nil {
 		return err

@@ -96,7 +96,7 @@ func (f cifarForm) set(at place, classes, train []string, test string, b *bulk) 
 	var files []Examples
 	for _, name := range append(train, test) {
 		path := at.join(name + ending)
-		file, err := b.open(path)
+		file, err := at.tree.content(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			return Set{}, fmt.Errorf("%s is missing: put all files of one version of CIFAR into one folder", path)
 		}

@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -43,13 +43,13 @@ func imageTables(at place) []string {
 	if len(names) > most {
 		return nil
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return at.named == "" && !holdsImages(at.join(name)) })
+	return slices.DeleteFunc(names, func(name string) bool { return at.named == "" && !holdsImages(at, name) })
 }
 
 // holdsImages reports whether the columns of a table can hold a square image,
 // with or without a label and a row number.
-func holdsImages(path string) (square bool) {
-	err := withFile(path, func(file *io.SectionReader) error {
+func holdsImages(at place, name string) (square bool) {
+	err := withFile(at, name, func(file *io.SectionReader) error {
 		t, err := openTable(file)
 		for more := 0; err == nil && t.width >= minColumns && more < 3 && !square; more++ {
 			_, square = squareOf(t.width - more)
@@ -84,7 +84,7 @@ func readCSV(ctx context.Context, at place, o request) (Set, error) {
 		if name == "" {
 			continue
 		}
-		read, err := readTable(ctx, at.join(name), o.bulk)
+		read, err := readTable(ctx, at, name, o.bulk)
 		switch {
 		case err != nil:
 			return Set{}, fmt.Errorf("%s: %w", at.join(name), err)
@@ -110,8 +110,8 @@ func readCSV(ctx context.Context, at place, o request) (Set, error) {
 }
 
 // readTable reads a table, whose cells go to b.
-func readTable(ctx context.Context, path string, b *bulk) (tabled, error) {
-	f, err := os.Open(path) // it may be a pipe
+func readTable(ctx context.Context, files fs.FS, name string, b *bulk) (tabled, error) {
+	f, err := files.Open(name) // it may be a pipe
 	if err != nil {
 		return tabled{}, err
 	}

@@ -3,7 +3,6 @@ package formats
 import (
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,15 +12,17 @@ import (
 
 // Detect returns the name of the format that Read would find, or "".
 func Detect(dir, want string) string {
-	_, f, _ := detect(dir, want)
+	files := &tree{}
+	defer func() { _ = files.close() }() // nothing was written
+	_, f, _ := detect(files, dir, want)
 	return f.name
 }
 
 // detect finds a set's files, in dir or in folders inside it, and their format.
 // For a folder of images it returns dir itself, because that reader searches
 // the inner folders with its own rules.
-func detect(dir, want string) (place, format, error) {
-	root, err := placeOf(dir)
+func detect(t *tree, dir, want string) (place, format, error) {
+	root, err := t.placeOf(dir)
 	if err != nil {
 		return place{}, format{}, err
 	}
@@ -80,7 +81,7 @@ func find(at place, list []format, depth int) (found []located) {
 	for _, name := range at.folders {
 		// A folder that cannot be listed is skipped. If nothing else is found, the reader
 		// of folders of images reports why.
-		if inner, err := placeOf(at.join(name)); err == nil {
+		if inner, err := at.inner(name); err == nil {
 			found = append(found, find(inner, list, depth-1)...)
 		}
 	}
@@ -94,7 +95,7 @@ func hasImages(at place, depth int) bool {
 		return false
 	}
 	return slices.ContainsFunc(at.folders, func(name string) bool {
-		inner, err := placeOf(at.join(name))
+		inner, err := at.inner(name)
 		return err == nil && (slices.ContainsFunc(inner.files, imagefile.HasEnding) || hasImages(inner, depth-1))
 	})
 }
@@ -108,8 +109,10 @@ const (
 )
 
 // place is a folder that may hold a set's files, listed once. The list leaves
-// out files that operating systems create.
+// out files that operating systems create. It is an fs.FS of the files below it, whose
+// names need not be UTF-8.
 type place struct {
+	tree           *tree
 	path           string
 	named          string   // the file, if the user named a file instead of its folder, else ""
 	files, folders []string // names, in bytewise order
@@ -117,24 +120,24 @@ type place struct {
 
 // placeOf lists the folder at path. If path is a file, the place holds only
 // that file.
-func placeOf(path string) (place, error) {
-	info, err := os.Stat(path)
+func (t *tree) placeOf(path string) (place, error) {
+	info, err := t.Stat(path)
 	if err != nil {
 		return place{}, fmt.Errorf("%w: name the folder that holds its files", err)
 	}
 	if !info.IsDir() {
 		name := filepath.Base(path)
-		return place{path: filepath.Dir(path), named: name, files: []string{name}}, nil
+		return place{tree: t, path: filepath.Dir(path), named: name, files: []string{name}}, nil
 	}
-	entries, err := os.ReadDir(path)
+	entries, err := t.ReadDir(path)
 	if err != nil {
 		return place{}, err
 	}
-	at := place{path: path}
+	at := place{tree: t, path: path}
 	for _, e := range entries {
 		switch {
 		case leftover(e.Name(), !e.Type().IsRegular()):
-		case isFolder(path, e):
+		case at.isFolder(e):
 			at.folders = append(at.folders, e.Name())
 		default:
 			at.files = append(at.files, e.Name())
@@ -145,12 +148,21 @@ func placeOf(path string) (place, error) {
 
 func (p place) join(name string) string { return filepath.Join(p.path, name) }
 
+// inner lists a folder of the place.
+func (p place) inner(name string) (place, error) { return p.tree.placeOf(p.join(name)) }
+
+func (p place) Open(name string) (fs.File, error) { return p.tree.Open(p.join(name)) }
+
+func (p place) Stat(name string) (fs.FileInfo, error) { return p.tree.Stat(p.join(name)) }
+
+func (p place) ReadDir(name string) ([]fs.DirEntry, error) { return p.tree.ReadDir(p.join(name)) }
+
 // isFolder reports whether e is a folder or a link to one.
-func isFolder(dir string, e fs.DirEntry) bool {
+func (p place) isFolder(e fs.DirEntry) bool {
 	if e.Type().IsRegular() {
 		return false
 	}
-	info, err := os.Stat(filepath.Join(dir, e.Name()))
+	info, err := p.Stat(e.Name())
 	return err == nil && info.IsDir()
 }
 

@@ -15,15 +15,16 @@ import (
 // Folder is the format of folders of images.
 const Folder = "folder"
 
-var folderFormat = format{name: Folder, files: "folders of classes with images", detect: isImages, read: readImages}
+var folderFormat = format{name: Folder, files: "folders of classes with images", detect: isImages, read: readImages, images: true}
 
 // isImages reports whether the folder holds folders, which may be classes.
 func isImages(at place) bool { return len(at.folders) > 0 }
 
 func readImages(ctx context.Context, at place, o request) (set Set, err error) {
-	s, err := findFolder(ctx, at.path, o.Options)
+	s, err := findFolder(ctx, at, o.Options)
 	if err == nil {
-		set, err = s.scan(ctx, o)
+		o.TestSplit = "" // the layout has chosen it
+		set, err = readListed(ctx, s, o)
 	}
 	if kind := boxes(at); err != nil && kind != "" {
 		return Set{}, fmt.Errorf("%s is a set for object detection, with %s's labels: classes are learned from a folder of images for each class", at.path, kind)
@@ -31,47 +32,25 @@ func readImages(ctx context.Context, at place, o request) (set Set, err error) {
 	return set, err
 }
 
-// scanned describes a folder's content.
-type scanned struct {
-	root                  string
-	classes               []string
-	files                 []file // split by split
-	testFolder, valFolder string // "" if there are no such examples
-	notes                 []string
-}
-
-// file is an image file of a set. scan fills in what decoding it shows.
-type file struct {
-	path  string // relative to the root
-	split string
-	class int
-	kept  decoded
-	read
-	err error
-}
-
 // findFolder finds the classes and files in root.
-func findFolder(ctx context.Context, root string, o Options) (*scanned, error) {
+func findFolder(ctx context.Context, root place, o Options) (*listing, error) {
 	top, notes, err := listFolder(ctx, root, o.Begin(StageList, 0))
 	if err != nil {
 		return nil, err
 	}
-	l, err := findLayout(root, top, o)
+	l, err := findLayout(root.path, top, o)
 	if err != nil {
 		return nil, err
 	}
-	s := &scanned{root: root, testFolder: l.testFolder, valFolder: l.valFolder, notes: append(notes, l.notes...)}
+	s := &listing{from: root, root: root.path, testFolder: l.testFolder, valFolder: l.valFolder, notes: append(notes, l.notes...)}
 	var others []string
 	for _, c := range l.train {
 		s.classes = append(s.classes, c.name)
 	}
 	for at, classes := range [][]class{l.train, l.val, l.test} {
 		for i, c := range classes {
-			others = append(others, s.add(l, c, file{split: []string{Train, Val, Test}[at], class: i})...)
+			others = append(others, s.add(l, c, file{split: splitOrder[at], label: i})...)
 		}
-	}
-	if n := len(s.files); n > MaxExamples {
-		return nil, fmt.Errorf("%s holds %d files: at most %d are read", root, n, MaxExamples)
 	}
 	if n := len(others); n > 0 {
 		s.notes = append(s.notes, fmt.Sprintf("left out %s that %s, such as %s", amount(n, "file"), plural(n, "is not an image", "are not images"), others[0]))
@@ -80,7 +59,7 @@ func findFolder(ctx context.Context, root string, o Options) (*scanned, error) {
 }
 
 // add lists the images of a class and returns its files that are not images.
-func (s *scanned) add(l *layout, c class, like file) (others []string) {
+func (s *listing) add(l *layout, c class, like file) (others []string) {
 	var walk func(f *folder)
 	walk = func(f *folder) {
 		for _, name := range f.images {

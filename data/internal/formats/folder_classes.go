@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode/utf8"
 )
 
 // readClasses reads the folders in at as classes.
@@ -13,8 +12,49 @@ func (l *layout) readClasses(at *folder) (err error) {
 	if l.o.TestSplit != "" {
 		return fmt.Errorf("%s has no folder of training examples beside one called %s: leave out the test split", l.full(at), l.o.TestSplit)
 	}
-	l.train, err = l.classesIn(at, 2)
+	l.train, err = l.classesIn(at, l.leastClasses())
 	return err
+}
+
+// leastClasses returns the number of classes that a set needs.
+func (l *layout) leastClasses() int {
+	if l.o.Whole {
+		return 1
+	}
+	return 2
+}
+
+// toEvaluate returns the split to read if a set is only evaluated and at holds nothing but
+// splits. It prefers the chosen split, then test, then val. Otherwise it returns nil.
+func (l *layout) toEvaluate(at *folder) (best *folder) {
+	if !l.o.Whole {
+		return nil
+	}
+	wanted, _ := splitOf(l.o.TestSplit)
+	order, lowest := []string{wanted, Test, Val, Train}, 0
+	inner := l.holding(at)
+	for _, f := range inner {
+		split, rank := splitOf(f.name)
+		if split == "" {
+			return nil
+		}
+		value := 10*slices.Index(order, split) + rank
+		if strings.EqualFold(f.name, l.o.TestSplit) {
+			value = -1
+		}
+		if len(l.holding(f)) > 0 && (best == nil || value < lowest) {
+			best, lowest = f, value
+		}
+	}
+	if best == nil || l.o.TestSplit != "" && lowest >= 10 {
+		return nil
+	}
+	for _, f := range inner {
+		if f != best {
+			l.note("the folder %s is not used, since %s holds the test examples", f.path, best.path)
+		}
+	}
+	return best
 }
 
 // classesIn returns the classes whose folders are in f, in bytewise order of
@@ -36,7 +76,7 @@ func (l *layout) classesIn(f *folder, least int) ([]class, error) {
 		if c.err != nil {
 			return nil, c.err
 		}
-		if len(c.name) > MaxClassName || !utf8.ValidString(c.name) {
+		if !validClass(c.name) {
 			return nil, fmt.Errorf("folder %.80q in %s: a class's name has at most %d bytes of UTF-8: rename the folder", c.name, l.full(f), MaxClassName)
 		}
 		if i, found := at[c.name]; found {

@@ -39,6 +39,10 @@ func findLayout(root string, top *folder, o Options) (*layout, error) {
 		if train != nil {
 			return l, l.readSplits(at, train)
 		}
+		if only := l.toEvaluate(at); only != nil {
+			at, l.o.TestSplit = only, ""
+			continue
+		}
 		inner := l.holding(at)
 		if len(inner) != 1 || len(at.images) > 0 || len(l.holding(inner[0])) == 0 {
 			return l, l.readClasses(at)

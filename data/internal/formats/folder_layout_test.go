@@ -81,7 +81,7 @@ func TestLayouts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.o.Begin = silent
-			s, err := findFolder(t.Context(), emptyTree(t, c.files), c.o)
+			s, err := findFolder(t.Context(), place{tree: &tree{}, path: emptyTree(t, c.files)}, c.o)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -133,7 +133,7 @@ func TestLayoutErrors(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.o.Begin = silent
-			_, err := findFolder(t.Context(), emptyTree(t, c.files), c.o)
+			_, err := findFolder(t.Context(), place{tree: &tree{}, path: emptyTree(t, c.files)}, c.o)
 			datafiles.CheckError(t, err, c.want)
 		})
 	}

@@ -35,7 +35,7 @@ const (
 // lister lists a folder and everything inside it.
 type lister struct {
 	ctx     context.Context
-	root    string
+	root    place
 	folders int
 	files   int
 	notes   []string
@@ -44,7 +44,7 @@ type lister struct {
 
 // listFolder lists the folder root with everything inside it, and notes what it
 // skipped.
-func listFolder(ctx context.Context, root string, advance func(files int)) (*folder, []string, error) {
+func listFolder(ctx context.Context, root place, advance func(files int)) (*folder, []string, error) {
 	l := &lister{ctx: ctx, root: root, advance: advance}
 	f, err := l.list("", nil)
 	if err == nil {
@@ -58,13 +58,12 @@ func listFolder(ctx context.Context, root string, advance func(files int)) (*fol
 func (l *lister) list(path string, above []fs.FileInfo) (*folder, error) {
 	f := &folder{path: path, name: norm.NFC.String(filepath.Base(path))}
 	if l.folders++; l.folders > maxFolders || len(above) > maxDepth {
-		return nil, fmt.Errorf("%s holds more than %d folders, or more than %d in one another: name the folder that holds the classes", l.root, maxFolders, maxDepth)
+		return nil, fmt.Errorf("%s holds more than %d folders, or more than %d in one another: name the folder that holds the classes", l.root.path, maxFolders, maxDepth)
 	}
 	if err := l.ctx.Err(); err != nil {
 		return nil, err
 	}
-	full := filepath.Join(l.root, path)
-	info, err := os.Stat(full)
+	info, err := l.root.Stat(path)
 	if err != nil {
 		f.err = err
 		return f, nil
@@ -73,7 +72,7 @@ func (l *lister) list(path string, above []fs.FileInfo) (*folder, error) {
 		l.note("%s leads back to a folder around it and is not followed", path)
 		return f, nil
 	}
-	entries, err := os.ReadDir(full)
+	entries, err := l.root.ReadDir(path)
 	if err != nil {
 		f.err = err
 		return f, nil
@@ -99,10 +98,9 @@ func (l *lister) list(path string, above []fs.FileInfo) (*folder, error) {
 // entry adds the directory entry e to the folder f.
 func (l *lister) entry(f *folder, e fs.DirEntry, above []fs.FileInfo) error {
 	path := filepath.Join(f.path, e.Name())
-	full := filepath.Join(l.root, path)
 	mode := e.Type()
 	if mode&(fs.ModeSymlink|fs.ModeIrregular) != 0 { // a link, or one of Windows' reparse points
-		info, err := os.Stat(full)
+		info, err := l.root.Stat(path)
 		switch {
 		case err == nil:
 			mode = info.Mode()
@@ -123,7 +121,7 @@ func (l *lister) entry(f *folder, e fs.DirEntry, above []fs.FileInfo) error {
 		f.total += inner.total
 	case !mode.IsRegular():
 		l.note("%s is a pipe, a socket or a device, not a file, and is not used", path)
-	case imagefile.HasEnding(e.Name()) || hasImageContent(full):
+	case imagefile.HasEnding(e.Name()) || hasImageContent(l.root, path):
 		f.images = append(f.images, e.Name())
 	default:
 		f.others = append(f.others, e.Name())
@@ -136,9 +134,9 @@ func (l *lister) note(format string, args ...any) {
 }
 
 // hasImageContent recognises images whose names have no image's ending.
-func hasImageContent(path string) bool {
+func hasImageContent(files fs.FS, name string) bool {
 	head := make([]byte, 12)
-	err := withFile(path, func(file *io.SectionReader) error {
+	err := withFile(files, name, func(file *io.SectionReader) error {
 		head = head[:min(int64(len(head)), file.Size())]
 		_, err := io.ReadFull(file, head)
 		return err

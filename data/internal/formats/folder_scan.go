@@ -44,8 +44,8 @@ func keeper(b *bulk, n int) func(pixels []byte) decoded {
 
 // scan decodes every file on all cores. First it rejects everything that is
 // wrong according to the files' headers.
-func (s *scanned) scan(ctx context.Context, o request) (Set, error) {
-	if err := s.checkAside(); err != nil {
+func (s *listing) scan(ctx context.Context, o request) (Set, error) {
+	if err := s.checkAside(o.Options); err != nil {
 		return Set{}, err
 	}
 	to, err := s.chooseSize(ctx, o.Options)
@@ -53,11 +53,11 @@ func (s *scanned) scan(ctx context.Context, o request) (Set, error) {
 		return Set{}, err
 	}
 	keep := keeper(o.bulk, len(s.files))
-	err = s.eachFile(ctx, o.Begin(StageDecode, len(s.files)), func(f *file, path string) error {
+	err = s.eachFile(ctx, o.Begin(StageDecode, len(s.files)), func(f *file) error {
 		var pixels []byte
-		pixels, f.read, f.err = to.load(path)
+		pixels, f.read, f.err = to.load(s.from, f.path)
 		if errors.As(f.err, &host.Shortage{}) { // the file is not broken, and other machines would not skip it
-			return fmt.Errorf("%s: %w", path, f.err)
+			return fmt.Errorf("%s: %w", filepath.Join(s.root, f.path), f.err)
 		}
 		f.kept = keep(pixels)
 		return nil
@@ -65,7 +65,7 @@ func (s *scanned) scan(ctx context.Context, o request) (Set, error) {
 	if err != nil {
 		return Set{}, err
 	}
-	skipped, err := s.leaveOutBroken(o.SkipBroken)
+	skipped, err := s.leaveOutBroken(o.Options)
 	if err != nil {
 		return Set{}, err
 	}
@@ -85,7 +85,7 @@ func (s *scanned) scan(ctx context.Context, o request) (Set, error) {
 }
 
 // count returns the number of files of which something is true, and the first one's path.
-func (s *scanned) count(is func(f *file) bool) (n int, first string) {
+func (s *listing) count(is func(f *file) bool) (n int, first string) {
 	for i := range s.files {
 		if is(&s.files[i]) {
 			n, first = n+1, cmp.Or(first, s.files[i].path)
@@ -96,7 +96,7 @@ func (s *scanned) count(is func(f *file) bool) (n int, first string) {
 
 // noteTransparent reports whether images have transparent pixels, and says so if nobody has
 // chosen their background.
-func (s *scanned) noteTransparent(o Options) bool {
+func (s *listing) noteTransparent(o Options) bool {
 	n, first := s.count(func(f *file) bool { return f.transparent })
 	if n > 0 && o.Filled {
 		s.notes = append(s.notes, fmt.Sprintf("transparent pixels in %s, such as %s, become white: --background black makes them black", amount(n, "image"), first))
@@ -105,28 +105,28 @@ func (s *scanned) noteTransparent(o Options) bool {
 }
 
 // eachFile calls do for every file, on all cores.
-func (s *scanned) eachFile(ctx context.Context, advance func(files int), do func(f *file, path string) error) error {
+func (s *listing) eachFile(ctx context.Context, advance func(files int), do func(f *file) error) error {
 	return parallel.For(ctx, len(s.files), len(s.files), func(i int) error {
 		defer advance(1)
-		return do(&s.files[i], filepath.Join(s.root, s.files[i].path))
+		return do(&s.files[i])
 	})
 }
 
 // set returns the set without its examples.
-func (s *scanned) set(shape Shape) Set {
-	return Set{Shape: shape, Classes: len(s.classes), ClassNames: s.classes, TestFolder: s.testFolder, Notes: s.notes}
+func (s *listing) set(shape Shape) Set {
+	return Set{Shape: shape, Classes: len(s.classes), ClassNames: s.classes, LabelSets: s.labelSets, TestFolder: s.testFolder, Notes: s.notes}
 }
 
 // examples returns the images of a split, which were decoded once.
-func (s *scanned) examples(split string, to conversion, b *bulk) (e Examples) {
-	n, _ := s.count(func(f *file) bool { return f.split == split })
+func (s *listing) examples(split string, to conversion, b *bulk) (e Examples) {
+	n := s.inSplit(split)
 	if n == 0 {
 		return e
 	}
 	files := s.files[slices.IndexFunc(s.files, func(f file) bool { return f.split == split }):][:n]
 	e.Labels, e.Files = make([]int32, n), make([]string, n)
 	for i, f := range files {
-		e.Labels[i], e.Files[i] = int32(f.class), filepath.ToSlash(f.path)
+		e.Labels[i], e.Files[i] = int32(f.label), filepath.ToSlash(f.path)
 		if to.side > 0 {
 			e.Sizes = append(e.Sizes, f.kept.size)
 		}
@@ -139,15 +139,14 @@ func (s *scanned) examples(split string, to conversion, b *bulk) (e Examples) {
 			}
 			return err
 		}
-		path := filepath.Join(s.root, files[i].path)
-		again, read, err := to.load(path)
+		again, read, err := to.load(s.from, files[i].path)
 		if err == nil && read.shape != files[i].shape {
 			err = fmt.Errorf("is %v and was %v: do not change the files meanwhile", read.shape, files[i].shape)
 		} else if err == nil && len(again) != len(pixels) {
 			err = ErrChanged
 		}
 		if err != nil {
-			return escaped{fmt.Errorf("%s: %w", path, err)}
+			return escaped{fmt.Errorf("%s: %w", filepath.Join(s.root, files[i].path), err)}
 		}
 		copy(pixels, again)
 		return nil
@@ -157,7 +156,7 @@ func (s *scanned) examples(split string, to conversion, b *bulk) (e Examples) {
 
 // mixesGrey converts grey images to RGB if others are in colour. This loses
 // nothing.
-func (s *scanned) mixesGrey() bool {
+func (s *listing) mixesGrey() bool {
 	grey, _ := s.count(func(f *file) bool { return f.shape.Channels == 1 })
 	if grey == 0 || grey == len(s.files) {
 		return false
@@ -170,10 +169,10 @@ func (s *scanned) mixesGrey() bool {
 }
 
 // leaveOutBroken removes the files that could not be read and returns them. It
-// returns an error if skip is false.
-func (s *scanned) leaveOutBroken(skip bool) (skipped []string, err error) {
+// returns an error without SkipBroken.
+func (s *listing) leaveOutBroken(o Options) (skipped []string, err error) {
 	for _, f := range s.files {
-		if errors.Is(f.err, imagefile.ErrTransparent) && !skip {
+		if errors.Is(f.err, imagefile.ErrTransparent) && !o.SkipBroken {
 			n, first := s.count(func(f *file) bool { return errors.Is(f.err, imagefile.ErrTransparent) })
 			return nil, fmt.Errorf("%s in %s %s transparent pixels, such as %s: choose the colour behind them with --background white or --background black",
 				amount(n, "image"), s.root, plural(n, "has", "have"), first)
@@ -186,33 +185,47 @@ func (s *scanned) leaveOutBroken(skip bool) (skipped []string, err error) {
 		return nil, nil
 	case len(skipped) == len(s.files):
 		return nil, fmt.Errorf("%s: no image can be read: %s", s.root, firstOf(skipped))
-	case !skip:
+	case !o.SkipBroken:
 		return nil, fmt.Errorf("%d of %d files in %s cannot be read: %s: repair or remove them, or leave them out with %s, and train on that folder",
 			len(skipped), len(s.files), s.root, firstOf(skipped), importing(s.root, "--skip-broken"))
 	}
-	s.files = slices.DeleteFunc(s.files, func(f file) bool { return f.err != nil })
-	return skipped, cmp.Or(s.checkClasses(), s.checkAside())
+	before := *s
+	s.files = slices.DeleteFunc(slices.Clone(s.files), func(f file) bool { return f.err != nil })
+	return skipped, cmp.Or(s.checkLost(&before, o), s.checkAside(o))
 }
 
-// checkClasses returns an error if a class has no readable training example.
-func (s *scanned) checkClasses() error {
-	if class := slices.Index(s.counts(), 0); class >= 0 {
-		return fmt.Errorf("%s: no training image of class %s can be read: repair them, or remove the class", s.root, s.classes[class])
+// checkLost returns an error if a split, or a class in training, had images before and has none.
+func (s *listing) checkLost(before *listing, o Options) error {
+	had := before.counts()
+	for class, n := range s.counts() {
+		if n == 0 && had[class] > 0 && !o.Whole {
+			return fmt.Errorf("%s: no training image of class %s can be read: repair them, or remove the class", s.root, s.classes[class])
+		}
 	}
 	for _, held := range [][3]string{{Val, "validation", s.valFolder}, {Test, "test", s.testFolder}} {
-		if n, _ := s.count(func(f *file) bool { return f.split == held[0] }); n == 0 && held[2] != "" {
-			return fmt.Errorf("%s: no %s image can be read: repair them, or remove the folder %s", s.root, held[1], held[2])
+		if s.inSplit(held[0]) == 0 && before.inSplit(held[0]) > 0 {
+			what := "them"
+			if held[2] != "" {
+				what = "the folder " + held[2]
+			}
+			return fmt.Errorf("%s: no %s image can be read: repair them, or remove %s", s.root, held[1], what)
 		}
 	}
 	return nil
 }
 
 // counts returns the number of training images in each class.
-func (s *scanned) counts() []int {
+func (s *listing) counts() []int {
 	count := make([]int, len(s.classes))
 	for _, f := range s.files {
-		if f.split == Train {
-			count[f.class]++
+		switch {
+		case f.split != Train:
+		case s.labelSets == nil:
+			count[f.label]++
+		default:
+			for _, class := range s.labelSets[f.label] {
+				count[class]++
+			}
 		}
 	}
 	return count
@@ -220,8 +233,8 @@ func (s *scanned) counts() []int {
 
 // checkAside returns an error if the classes are too small to set test examples
 // aside.
-func (s *scanned) checkAside() error {
-	if s.testFolder != "" {
+func (s *listing) checkAside(o Options) error {
+	if o.Whole || s.inSplit(Test) > 0 {
 		return nil
 	}
 	var single []string
@@ -230,7 +243,7 @@ func (s *scanned) checkAside() error {
 			single = append(single, s.classes[class])
 		}
 	}
-	if len(single) == len(s.classes) {
+	if len(single) >= len(s.files) && s.labelSets == nil || len(s.files) == 1 {
 		return fmt.Errorf("%s has one image of each class, so that none can be set aside for the test: add images, or a folder of test images beside a folder train", s.root)
 	}
 	if len(single) > 0 {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -21,9 +20,9 @@ func (s sized) size() string { return fmt.Sprintf("%d×%d", s.first.shape.Height
 // sizes reads the headers of all files and returns the images' sizes, the most
 // frequent first. It ignores files whose header cannot be read: decoding them
 // reports the error.
-func (s *scanned) sizes(ctx context.Context, o Options) (found []sized, err error) {
-	err = s.eachFile(ctx, o.Begin(StageSizes, len(s.files)), func(f *file, path string) error {
-		if h, err := ImageHeader(path); err == nil {
+func (s *listing) sizes(ctx context.Context, o Options) (found []sized, err error) {
+	err = s.eachFile(ctx, o.Begin(StageSizes, len(s.files)), func(f *file) error {
+		if h, err := imageHeader(s.from, f.path); err == nil {
 			f.shape = Shape{3, h.Height, h.Width} // a header does not tell whether an image is grey
 		}
 		return nil
@@ -45,7 +44,7 @@ func (s *scanned) sizes(ctx context.Context, o Options) (found []sized, err erro
 
 // chooseSize determines how images are converted. It also checks everything about the set that
 // the headers tell.
-func (s *scanned) chooseSize(ctx context.Context, o Options) (to conversion, err error) {
+func (s *listing) chooseSize(ctx context.Context, o Options) (to conversion, err error) {
 	to.Form = o.Form
 	if o.Height != 0 && !o.KeepAspect {
 		return to, o.Fits(s.set(Shape{1, o.Height, o.Width}), len(s.files))
@@ -58,7 +57,7 @@ func (s *scanned) chooseSize(ctx context.Context, o Options) (to conversion, err
 	reduces := func() bool { return o.Reduces(shape, len(s.files)) }
 	to.Height, to.Width = cmp.Or(o.Height, o.FitHeight), cmp.Or(o.Width, o.FitWidth)
 	if one && (shape.Bytes() > MaxImageBytes || reduces()) { // it may be small enough if it is grey
-		if _, read, err := (conversion{Form: Form{Background: o.Background, RGB: o.RGB}}).load(filepath.Join(s.root, found[0].first.path)); err == nil {
+		if _, read, err := (conversion{Form: Form{Background: o.Background, RGB: o.RGB}}).load(s.from, found[0].first.path); err == nil {
 			shape = read.shape
 		}
 	}
@@ -96,7 +95,7 @@ func Distorts(height, width, toHeight, toWidth int) bool {
 const KeepShape = "--fit crop or --fit pad keeps their proportions"
 
 // noteSquashed says how many images have lost their proportions.
-func (s *scanned) noteSquashed(to conversion, o Options) {
+func (s *listing) noteSquashed(to conversion, o Options) {
 	n, _ := s.count(func(f *file) bool { return Distorts(int(f.height), int(f.width), to.Height, to.Width) })
 	if n == 0 || to.side > 0 {
 		return

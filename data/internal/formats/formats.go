@@ -26,6 +26,8 @@ type format struct {
 	// loose means that folders of images may also contain such files, with
 	// features or measurements of the images.
 	loose bool
+	// images means that its examples are image files, which can be converted or left out.
+	images bool
 }
 
 // formats lists the formats in the order in which they are tried. A folder of
@@ -151,41 +153,43 @@ type Set struct {
 // The notes and errors are safe for a terminal. Close the set after use.
 func Read(ctx context.Context, name, dir string, o Options) (Set, error) {
 	o.Begin(StageList, 0)
-	at, f, err := detect(dir, o.Format)
+	files := &tree{}
+	at, f, err := detect(files, dir, o.Format)
 	if err == nil {
-		err = o.suit(f.name, dir)
+		err = o.suit(f, dir)
 	}
 	if err != nil {
-		return Set{}, escaped{err}
+		return Set{}, errors.Join(escaped{err}, files.close())
 	}
 	b := newBulk(ctx, o)
+	closeAll := func() error { return errors.Join(b.close(), files.close()) }
 	s, err := f.read(ctx, at, request{o, name, b})
 	if err = cmp.Or(b.failed, err); err != nil {
-		return Set{}, errors.Join(escaped{err}, b.close())
+		return Set{}, errors.Join(escaped{err}, closeAll())
 	}
 	for _, texts := range [][]string{s.Notes, s.Skipped} {
 		for i := range texts {
 			texts[i] = printable.Text(texts[i])
 		}
 	}
-	s.Close = b.close
+	s.Close = closeAll
 	return s, nil
 }
 
 // suit returns an error if an option does not apply to the format of dir.
-func (o Options) suit(format, dir string) error {
+func (o Options) suit(f format, dir string) error {
 	var why string
 	switch {
-	case (o.Height != 0 || o.SkipBroken || o.RGB) && format != Folder:
+	case (o.Height != 0 || o.SkipBroken || o.RGB) && !f.images:
 		why = "resizing, RGB and leaving out broken files are for folders of images"
-	case o.TestSplit != "" && format != Folder:
+	case o.TestSplit != "" && !f.images:
 		why = "a test split is chosen among folders of images"
-	case o.Coarse && format != CIFAR100:
+	case o.Coarse && f.name != CIFAR100:
 		why = "coarse classes are CIFAR-100's"
 	default:
 		return nil
 	}
-	return fmt.Errorf("%s holds a set of format %s: %s", dir, format, why)
+	return fmt.Errorf("%s holds a set of format %s: %s", dir, f.name, why)
 }
 
 // Split returns the examples of Train, Val or Test.

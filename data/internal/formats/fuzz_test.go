@@ -3,6 +3,7 @@ package formats
 import (
 	"bytes"
 	"io"
+	"os"
 	"strings"
 	"testing"
 
@@ -113,7 +114,7 @@ func FuzzTable(f *testing.F) {
 	f.Add([]byte("1;2;3;4;5\r\n6;7;8;9;0"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		dir := datafiles.Write(t, map[string][]byte{"train.csv": b})
-		read, err := readTable(t.Context(), dir+"/train.csv", testBulk(t))
+		read, err := readTable(t.Context(), os.DirFS(dir), "train.csv", testBulk(t))
 		if n := len(read.numbers); err == nil && n > 0 && (len(read.pixels.order) != read.size || read.pixels.image(n-1, make([]byte, read.size)) != nil) {
 			t.Errorf("the last of %d images of %d is not whole", n, read.size)
 		}

@@ -176,7 +176,7 @@ func idxFileOf(path string) (f idxFile, named, found bool) {
 // into such folders.
 func idxFiles(at place) (files []idxFile) {
 	add := func(path string) {
-		if f, named, found := idxFileOf(path); found && (named || startsAsIDX(path)) {
+		if f, named, found := idxFileOf(path); found && (named || startsAsIDX(at.tree, path)) {
 			files = append(files, f)
 		}
 	}
@@ -187,7 +187,7 @@ func idxFiles(at place) (files []idxFile) {
 		if _, named, _ := idxFileOf(folder); !named {
 			continue
 		}
-		inner, err := placeOf(at.join(folder))
+		inner, err := at.inner(folder)
 		if err != nil {
 			continue // a later error reports the missing file
 		}
@@ -201,9 +201,9 @@ func idxFiles(at place) (files []idxFile) {
 }
 
 // startsAsIDX reports whether the file at path is an IDX file, packed or not.
-func startsAsIDX(path string) bool {
+func startsAsIDX(t *tree, path string) bool {
 	start := make([]byte, 3)
-	err := withFile(path, func(file *io.SectionReader) error {
+	err := withFile(t, path, func(file *io.SectionReader) error {
 		r, err := unpacked(file)
 		if err == nil {
 			_, err = r.Read(start)
@@ -225,18 +225,18 @@ func readIDXSet(_ context.Context, at place, o request) (s Set, err error) {
 	files := idxFiles(at)
 	set, err := chooseIDX(o.name, at.path, files)
 	if err == nil && at.named != "" { // the user named one of the set's files: the others lie next to it
-		at, err = placeOf(at.path)
+		at, err = at.inner(".")
 		files = idxFiles(at)
 	}
 	if err != nil {
 		return Set{}, err
 	}
 	files = slices.DeleteFunc(files, func(f idxFile) bool { return f.set != set })
-	if s.Train, s.Shape, err = readIDXSplit(at.path, set, files, true, o.bulk); err != nil {
+	if s.Train, s.Shape, err = readIDXSplit(at, set, files, true, o.bulk); err != nil {
 		return Set{}, err
 	}
 	var shape Shape
-	if s.Test, shape, err = readIDXSplit(at.path, set, files, false, o.bulk); err != nil {
+	if s.Test, shape, err = readIDXSplit(at, set, files, false, o.bulk); err != nil {
 		return Set{}, err
 	}
 	if shape != s.Shape {
@@ -275,17 +275,17 @@ func chooseIDX(name, dir string, files []idxFile) (string, error) {
 
 // readIDXSplit reads the images and labels of a split. It turns EMNIST's images
 // upright and numbers labels from 0.
-func readIDXSplit(dir, set string, files []idxFile, train bool, b *bulk) (Examples, Shape, error) {
+func readIDXSplit(at place, set string, files []idxFile, train bool, b *bulk) (Examples, Shape, error) {
 	stem := map[bool]string{true: "train", false: "t10k"}[train]
 	if set != "" {
 		stem = set + "-" + map[bool]string{true: "train", false: "test"}[train]
 	}
 	files = slices.DeleteFunc(slices.Clone(files), func(f idxFile) bool { return f.train != train })
-	imagesFile, dims, pixels, err := readIDXOne(dir, stem+"-images-idx3-ubyte", files, idxImages, b)
+	imagesFile, dims, pixels, err := readIDXOne(at, stem+"-images-idx3-ubyte", files, idxImages, b)
 	if err != nil {
 		return Examples{}, Shape{}, err
 	}
-	labelsFile, _, content, err := readIDXOne(dir, stem+"-labels-idx1-ubyte", files, idxLabels, b)
+	labelsFile, _, content, err := readIDXOne(at, stem+"-labels-idx1-ubyte", files, idxLabels, b)
 	if err == nil {
 		err = affordExamples(int(content.Size()), labelBytes)
 	}
@@ -321,13 +321,13 @@ func readIDXSplit(dir, set string, files []idxFile, train bool, b *bulk) (Exampl
 // copies, they must be equal: some people keep MNIST and Fashion-MNIST, whose
 // files have the same names, in one folder. Damaged copies are ignored if one
 // is intact.
-func readIDXOne(dir, name string, files []idxFile, magic uint32, b *bulk) (path string, dims []int, elements *io.SectionReader, err error) {
+func readIDXOne(at place, name string, files []idxFile, magic uint32, b *bulk) (path string, dims []int, elements *io.SectionReader, err error) {
 	var first error
 	for _, f := range files {
 		if f.images != (magic == idxImages) {
 			continue
 		}
-		d, e, err := openIDX(f.path, magic, b)
+		d, e, err := openIDX(at.tree, f.path, magic, b)
 		switch {
 		case err != nil:
 			first = cmp.Or(first, err)
@@ -340,7 +340,7 @@ func readIDXOne(dir, name string, files []idxFile, magic uint32, b *bulk) (path 
 	if path != "" {
 		return path, dims, elements, nil
 	}
-	missing := fmt.Errorf("%s has no %s: put it there, as %s.gz or %s", dir, name, name, strings.Replace(name, "s-idx", "s.idx", 1))
+	missing := fmt.Errorf("%s has no %s: put it there, as %s.gz or %s", at.path, name, name, strings.Replace(name, "s-idx", "s.idx", 1))
 	return "", nil, nil, cmp.Or(first, missing)
 }
 
@@ -352,8 +352,8 @@ func sameContent(a, b *io.SectionReader) bool {
 	return errX == nil && errY == nil && bytes.Equal(x.Sum(nil), y.Sum(nil))
 }
 
-func openIDX(path string, magic uint32, b *bulk) (dims []int, elements *io.SectionReader, err error) {
-	file, err := b.open(path)
+func openIDX(t *tree, path string, magic uint32, b *bulk) (dims []int, elements *io.SectionReader, err error) {
+	file, err := t.content(path)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: check the file's permissions", err)
 	}

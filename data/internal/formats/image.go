@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"io/fs"
 	"math"
 	"slices"
 	"sync"
@@ -31,20 +32,11 @@ var decoding = sync.OnceValues(func() (*semaphore.Weighted, int64) {
 	return semaphore.NewWeighted(bytes), bytes
 })
 
-// withFile calls use with the content of the file at path.
-func withFile(path string, use func(file *io.SectionReader) error) error {
-	var b bulk
-	defer func() { _ = b.close() }() // nothing was written
-	file, err := b.open(path)
-	if err != nil {
-		return err
-	}
-	return use(file)
-}
-
 // ImageHeader reads the header of the image file at path.
-func ImageHeader(path string) (h imagefile.Header, err error) {
-	err = withFile(path, func(file *io.SectionReader) error {
+func ImageHeader(path string) (imagefile.Header, error) { return imageHeader(&tree{}, path) }
+
+func imageHeader(files fs.FS, name string) (h imagefile.Header, err error) {
+	err = withFile(files, name, func(file *io.SectionReader) error {
 		h, err = imagefile.ReadHeader(file, file.Size())
 		return err
 	})
@@ -65,9 +57,9 @@ type read struct {
 	transparent   bool
 }
 
-// load converts the image file at path.
-func (c conversion) load(path string) (b []byte, r read, err error) {
-	err = withFile(path, func(file *io.SectionReader) error {
+// load converts an image file.
+func (c conversion) load(files fs.FS, name string) (b []byte, r read, err error) {
+	err = withFile(files, name, func(file *io.SectionReader) error {
 		if file.Size() > maxImageFile {
 			return fmt.Errorf("more than %d bytes", maxImageFile)
 		}

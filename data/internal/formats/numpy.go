@@ -53,7 +53,7 @@ func isNumpy(at place) bool {
 func readNumpy(_ context.Context, at place, o request) (Set, error) {
 	if at.named != "" && strings.EqualFold(filepath.Ext(at.named), ".npy") { // the other arrays lie next to it
 		var err error
-		if at, err = placeOf(at.path); err != nil {
+		if at, err = at.inner("."); err != nil {
 			return Set{}, err
 		}
 	}
@@ -65,10 +65,10 @@ func readNumpy(_ context.Context, at place, o request) (Set, error) {
 		switch strings.ToLower(filepath.Ext(name)) {
 		case ".npz":
 			where = at.join(name)
-			found, err = readNPZ(where, o.bulk)
+			found, err = readNPZ(at.tree, where, o.bulk)
 		case ".npy":
 			var f *io.SectionReader
-			if f, err = o.bulk.open(at.join(name)); err == nil {
+			if f, err = at.tree.content(at.join(name)); err == nil {
 				var a array
 				a, err = readNPY(f, o.bulk)
 				found = []namedArray{nameArray(name, a)}
@@ -95,12 +95,15 @@ func readNumpy(_ context.Context, at place, o request) (Set, error) {
 }
 
 // readNPZ reads the arrays of an archive.
-func readNPZ(path string, b *bulk) (list []namedArray, err error) {
-	archive, err := zip.OpenReader(path)
+func readNPZ(t *tree, path string, b *bulk) (list []namedArray, err error) {
+	file, err := t.content(path)
+	if err != nil {
+		return nil, err
+	}
+	archive, err := zip.NewReader(file, file.Size())
 	if err != nil {
 		return nil, fmt.Errorf("%w: the file is damaged, fetch it again", err)
 	}
-	defer func() { err = errors.Join(err, archive.Close()) }()
 	for _, f := range archive.File {
 		r, err := f.Open()
 		if err != nil {

@@ -2,7 +2,7 @@ package formats
 
 import (
 	"fmt"
-	"os"
+	"io/fs"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -92,7 +92,7 @@ func notRead(at place) error {
 // withIncomplete returns the files at a place including incomplete downloads, which
 // place leaves out.
 func withIncomplete(at place) []string {
-	entries, err := os.ReadDir(at.path)
+	entries, err := at.ReadDir(".")
 	if err != nil {
 		return at.files
 	}
@@ -114,10 +114,10 @@ func boxes(at place) string {
 			continue
 		}
 		found := ""
-		_ = filepath.WalkDir(at.join(name), func(path string, e os.DirEntry, err error) error {
+		_ = fs.WalkDir(at, name, func(path string, e fs.DirEntry, err error) error {
 			switch {
 			case err != nil || found != "": // ignore what cannot be listed
-				return filepath.SkipAll
+				return fs.SkipAll
 			case name == "annotations" && strings.HasPrefix(e.Name(), "instances_"):
 				found = "COCO"
 			case name == "labels" && filepath.Ext(path) == ".txt":
