@@ -7,11 +7,12 @@
 package api
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -136,6 +137,56 @@ func (x Phase) Number() protoreflect.EnumNumber {
 // Deprecated: Use Phase.Descriptor instead.
 func (Phase) EnumDescriptor() ([]byte, []int) {
 	return file_log_proto_rawDescGZIP(), []int{1}
+}
+
+// Measuring says whether a job's evaluations have Measured. The log decides it at the submission.
+type Measuring int32
+
+const (
+	Measuring_MEASURING_NEVER    Measuring = 0 // the log had version 1 or 2, so a replica might not know Measured
+	Measuring_MEASURING_OPTIONAL Measuring = 1 // unless a worker of an earlier release computes a part of the evaluation
+	Measuring_MEASURING_REQUIRED Measuring = 2 // the job's results depend on it, so such workers do not get the job
+)
+
+// Enum value maps for Measuring.
+var (
+	Measuring_name = map[int32]string{
+		0: "MEASURING_NEVER",
+		1: "MEASURING_OPTIONAL",
+		2: "MEASURING_REQUIRED",
+	}
+	Measuring_value = map[string]int32{
+		"MEASURING_NEVER":    0,
+		"MEASURING_OPTIONAL": 1,
+		"MEASURING_REQUIRED": 2,
+	}
+)
+
+func (x Measuring) Enum() *Measuring {
+	p := new(Measuring)
+	*p = x
+	return p
+}
+
+func (x Measuring) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Measuring) Descriptor() protoreflect.EnumDescriptor {
+	return file_log_proto_enumTypes[2].Descriptor()
+}
+
+func (Measuring) Type() protoreflect.EnumType {
+	return &file_log_proto_enumTypes[2]
+}
+
+func (x Measuring) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Measuring.Descriptor instead.
+func (Measuring) EnumDescriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{2}
 }
 
 // Entry is an entry of the Raft log: a decision, chains and digests, less than
@@ -2900,8 +2951,12 @@ type JobRecord struct {
 	Cause              Cause                  `protobuf:"varint,122,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"`
 	Validation         *Scores                `protobuf:"bytes,130,opt,name=validation,proto3" json:"validation,omitempty"` // in the last committed evaluation of validation examples
 	TestMeasured       *Measured              `protobuf:"bytes,131,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	Measuring          Measuring              `protobuf:"varint,132,opt,name=measuring,proto3,enum=convoy.v1.Measuring" json:"measuring,omitempty"`
+	// The thresholds of the last committed validation, until the job has ended. No Measured in a
+	// record has any.
+	Thresholds    []float32 `protobuf:"fixed32,133,rep,packed,name=thresholds,proto3" json:"thresholds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobRecord) Reset() {
@@ -3217,6 +3272,20 @@ func (x *JobRecord) GetValidation() *Scores {
 func (x *JobRecord) GetTestMeasured() *Measured {
 	if x != nil {
 		return x.TestMeasured
+	}
+	return nil
+}
+
+func (x *JobRecord) GetMeasuring() Measuring {
+	if x != nil {
+		return x.Measuring
+	}
+	return Measuring_MEASURING_NEVER
+}
+
+func (x *JobRecord) GetThresholds() []float32 {
+	if x != nil {
+		return x.Thresholds
 	}
 	return nil
 }
@@ -4078,7 +4147,7 @@ const file_log_proto_rawDesc = "" +
 	"unreported\x1aN\n" +
 	"\tSetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xd5\f\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xab\r\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -4130,7 +4199,11 @@ const file_log_proto_rawDesc = "" +
 	"\n" +
 	"validation\x18\x82\x01 \x01(\v2\x11.convoy.v1.ScoresR\n" +
 	"validation\x129\n" +
-	"\rtest_measured\x18\x83\x01 \x01(\v2\x13.convoy.v1.MeasuredR\ftestMeasured\x1a>\n" +
+	"\rtest_measured\x18\x83\x01 \x01(\v2\x13.convoy.v1.MeasuredR\ftestMeasured\x123\n" +
+	"\tmeasuring\x18\x84\x01 \x01(\x0e2\x14.convoy.v1.MeasuringR\tmeasuring\x12\x1f\n" +
+	"\n" +
+	"thresholds\x18\x85\x01 \x03(\x02R\n" +
+	"thresholds\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
@@ -4220,7 +4293,11 @@ const file_log_proto_rawDesc = "" +
 	"\x0fPHASE_CANCELLED\x10\x05\x12\x11\n" +
 	"\rPHASE_SUSPECT\x10\x06\x12\x11\n" +
 	"\rPHASE_PAUSING\x10\a\x12\x10\n" +
-	"\fPHASE_PAUSED\x10\bB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\fPHASE_PAUSED\x10\b*P\n" +
+	"\tMeasuring\x12\x13\n" +
+	"\x0fMEASURING_NEVER\x10\x00\x12\x16\n" +
+	"\x12MEASURING_OPTIONAL\x10\x01\x12\x16\n" +
+	"\x12MEASURING_REQUIRED\x10\x02B\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_log_proto_rawDescOnce sync.Once
@@ -4234,134 +4311,139 @@ func file_log_proto_rawDescGZIP() []byte {
 	return file_log_proto_rawDescData
 }
 
-var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
-var file_log_proto_goTypes = []any{
-	(Cause)(0),               // 0: convoy.v1.Cause
-	(Phase)(0),               // 1: convoy.v1.Phase
-	(*Entry)(nil),            // 2: convoy.v1.Entry
-	(*JobSubmit)(nil),        // 3: convoy.v1.JobSubmit
-	(*SweepPart)(nil),        // 4: convoy.v1.SweepPart
-	(*Needs)(nil),            // 5: convoy.v1.Needs
-	(*JobAdmit)(nil),         // 6: convoy.v1.JobAdmit
-	(*JobYield)(nil),         // 7: convoy.v1.JobYield
-	(*JobDelete)(nil),        // 8: convoy.v1.JobDelete
-	(*Retention)(nil),        // 9: convoy.v1.Retention
-	(*DataCommit)(nil),       // 10: convoy.v1.DataCommit
-	(*DataDelete)(nil),       // 11: convoy.v1.DataDelete
-	(*DataRecord)(nil),       // 12: convoy.v1.DataRecord
-	(*JobStart)(nil),         // 13: convoy.v1.JobStart
-	(*StepCommit)(nil),       // 14: convoy.v1.StepCommit
-	(*CommittedRow)(nil),     // 15: convoy.v1.CommittedRow
-	(*Share)(nil),            // 16: convoy.v1.Share
-	(*CheckpointRecord)(nil), // 17: convoy.v1.CheckpointRecord
-	(*JobCancel)(nil),        // 18: convoy.v1.JobCancel
-	(*JobFinished)(nil),      // 19: convoy.v1.JobFinished
-	(*JobFailed)(nil),        // 20: convoy.v1.JobFailed
-	(*Ending)(nil),           // 21: convoy.v1.Ending
-	(*JobEnd)(nil),           // 22: convoy.v1.JobEnd
-	(*JobLosses)(nil),        // 23: convoy.v1.JobLosses
-	(*Loss)(nil),             // 24: convoy.v1.Loss
-	(*JobLabel)(nil),         // 25: convoy.v1.JobLabel
-	(*JobSuspect)(nil),       // 26: convoy.v1.JobSuspect
-	(*JobPause)(nil),         // 27: convoy.v1.JobPause
-	(*JobPaused)(nil),        // 28: convoy.v1.JobPaused
-	(*JobResume)(nil),        // 29: convoy.v1.JobResume
-	(*ClusterBegin)(nil),     // 30: convoy.v1.ClusterBegin
-	(*KeysRevoke)(nil),       // 31: convoy.v1.KeysRevoke
-	(*WebhookSwitch)(nil),    // 32: convoy.v1.WebhookSwitch
-	(*WebhookDone)(nil),      // 33: convoy.v1.WebhookDone
-	(*ClusterUpgrade)(nil),   // 34: convoy.v1.ClusterUpgrade
-	(*Control)(nil),          // 35: convoy.v1.Control
-	(*JobRecord)(nil),        // 36: convoy.v1.JobRecord
-	(*Standing)(nil),         // 37: convoy.v1.Standing
-	(*Evaluated)(nil),        // 38: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 39: convoy.v1.StepRow
-	(*Ack)(nil),              // 40: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 41: convoy.v1.LedgerRow
-	nil,                      // 42: convoy.v1.Control.SetsEntry
-	nil,                      // 43: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),      // 44: convoy.v1.SweepCancel
-	(*Copies)(nil),           // 45: convoy.v1.Copies
-	(*SweepRecord)(nil),      // 46: convoy.v1.SweepRecord
-	(*Measured)(nil),         // 47: convoy.v1.Measured
-	(*Scores)(nil),           // 48: convoy.v1.Scores
-}
+var (
+	file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+	file_log_proto_msgTypes  = make([]protoimpl.MessageInfo, 42)
+	file_log_proto_goTypes   = []any{
+		Cause(0),                 // 0: convoy.v1.Cause
+		Phase(0),                 // 1: convoy.v1.Phase
+		Measuring(0),             // 2: convoy.v1.Measuring
+		(*Entry)(nil),            // 3: convoy.v1.Entry
+		(*JobSubmit)(nil),        // 4: convoy.v1.JobSubmit
+		(*SweepPart)(nil),        // 5: convoy.v1.SweepPart
+		(*Needs)(nil),            // 6: convoy.v1.Needs
+		(*JobAdmit)(nil),         // 7: convoy.v1.JobAdmit
+		(*JobYield)(nil),         // 8: convoy.v1.JobYield
+		(*JobDelete)(nil),        // 9: convoy.v1.JobDelete
+		(*Retention)(nil),        // 10: convoy.v1.Retention
+		(*DataCommit)(nil),       // 11: convoy.v1.DataCommit
+		(*DataDelete)(nil),       // 12: convoy.v1.DataDelete
+		(*DataRecord)(nil),       // 13: convoy.v1.DataRecord
+		(*JobStart)(nil),         // 14: convoy.v1.JobStart
+		(*StepCommit)(nil),       // 15: convoy.v1.StepCommit
+		(*CommittedRow)(nil),     // 16: convoy.v1.CommittedRow
+		(*Share)(nil),            // 17: convoy.v1.Share
+		(*CheckpointRecord)(nil), // 18: convoy.v1.CheckpointRecord
+		(*JobCancel)(nil),        // 19: convoy.v1.JobCancel
+		(*JobFinished)(nil),      // 20: convoy.v1.JobFinished
+		(*JobFailed)(nil),        // 21: convoy.v1.JobFailed
+		(*Ending)(nil),           // 22: convoy.v1.Ending
+		(*JobEnd)(nil),           // 23: convoy.v1.JobEnd
+		(*JobLosses)(nil),        // 24: convoy.v1.JobLosses
+		(*Loss)(nil),             // 25: convoy.v1.Loss
+		(*JobLabel)(nil),         // 26: convoy.v1.JobLabel
+		(*JobSuspect)(nil),       // 27: convoy.v1.JobSuspect
+		(*JobPause)(nil),         // 28: convoy.v1.JobPause
+		(*JobPaused)(nil),        // 29: convoy.v1.JobPaused
+		(*JobResume)(nil),        // 30: convoy.v1.JobResume
+		(*ClusterBegin)(nil),     // 31: convoy.v1.ClusterBegin
+		(*KeysRevoke)(nil),       // 32: convoy.v1.KeysRevoke
+		(*WebhookSwitch)(nil),    // 33: convoy.v1.WebhookSwitch
+		(*WebhookDone)(nil),      // 34: convoy.v1.WebhookDone
+		(*ClusterUpgrade)(nil),   // 35: convoy.v1.ClusterUpgrade
+		(*Control)(nil),          // 36: convoy.v1.Control
+		(*JobRecord)(nil),        // 37: convoy.v1.JobRecord
+		(*Standing)(nil),         // 38: convoy.v1.Standing
+		(*Evaluated)(nil),        // 39: convoy.v1.Evaluated
+		(*StepRow)(nil),          // 40: convoy.v1.StepRow
+		(*Ack)(nil),              // 41: convoy.v1.Ack
+		(*LedgerRow)(nil),        // 42: convoy.v1.LedgerRow
+		nil,                      // 43: convoy.v1.Control.SetsEntry
+		nil,                      // 44: convoy.v1.JobRecord.WorkersUsedEntry
+		(*SweepCancel)(nil),      // 45: convoy.v1.SweepCancel
+		(*Copies)(nil),           // 46: convoy.v1.Copies
+		(*SweepRecord)(nil),      // 47: convoy.v1.SweepRecord
+		(*Measured)(nil),         // 48: convoy.v1.Measured
+		(*Scores)(nil),           // 49: convoy.v1.Scores
+	}
+)
+
 var file_log_proto_depIdxs = []int32{
-	3,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
-	10, // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
-	13, // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
-	14, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
-	17, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
-	18, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
-	19, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
-	20, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	27, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	28, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	29, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	26, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	30, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	34, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
-	6,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
-	7,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
-	4,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	44, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
-	8,  // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	31, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
-	25, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
-	11, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
-	9,  // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	32, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
-	33, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
-	22, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
-	23, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
-	5,  // 27: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	45, // 28: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
-	46, // 29: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	3,  // 30: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	9,  // 31: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	9,  // 32: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	15, // 33: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	16, // 34: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	47, // 35: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
+	4,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
+	11, // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
+	14, // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
+	15, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
+	18, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
+	19, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
+	20, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
+	21, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
+	28, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	29, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	30, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	27, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	31, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	35, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	7,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
+	8,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
+	5,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
+	45, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	9,  // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
+	32, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
+	26, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	12, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
+	10, // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
+	33, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
+	34, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
+	23, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
+	24, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
+	6,  // 27: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	46, // 28: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
+	47, // 29: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	4,  // 30: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	10, // 31: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	10, // 32: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	16, // 33: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	17, // 34: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	48, // 35: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
 	0,  // 36: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
 	1,  // 37: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
 	0,  // 38: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
-	24, // 39: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
-	46, // 40: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	4,  // 41: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	36, // 42: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	42, // 43: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	9,  // 44: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	36, // 45: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	3,  // 46: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	25, // 39: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
+	47, // 40: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	5,  // 41: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	37, // 42: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	43, // 43: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	10, // 44: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	37, // 45: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	4,  // 46: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
 	1,  // 47: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	13, // 48: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	17, // 49: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	43, // 50: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	37, // 51: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	38, // 52: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	17, // 53: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	21, // 54: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
-	23, // 55: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
+	14, // 48: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	18, // 49: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	44, // 50: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	38, // 51: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	39, // 52: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	18, // 53: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	22, // 54: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	24, // 55: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
 	0,  // 56: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	48, // 57: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
-	47, // 58: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
-	38, // 59: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	38, // 60: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	48, // 61: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	47, // 62: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
-	16, // 63: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	47, // 64: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
-	17, // 65: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	16, // 66: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	47, // 67: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
-	12, // 68: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	69, // [69:69] is the sub-list for method output_type
-	69, // [69:69] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	49, // 57: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	48, // 58: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
+	2,  // 59: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
+	39, // 60: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	39, // 61: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	49, // 62: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	48, // 63: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	17, // 64: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	48, // 65: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	18, // 66: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	17, // 67: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	48, // 68: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	13, // 69: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -4406,7 +4488,7 @@ func file_log_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,

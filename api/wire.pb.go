@@ -7,11 +7,12 @@
 package api
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -388,6 +389,7 @@ type Hello struct {
 	Address           string                 `protobuf:"bytes,16,opt,name=address,proto3" json:"address,omitempty"`                                // host:port at which it accepts direct connections, empty if it does not
 	Unreached         []string               `protobuf:"bytes,17,rep,name=unreached,proto3" json:"unreached,omitempty"`                            // inboxes of some peers of its Exchange to which it has no connection
 	Panicked          bool                   `protobuf:"varint,18,opt,name=panicked,proto3" json:"panicked,omitempty"`                             // the problem is that the job's computation has panicked repeatedly
+	Answers           bool                   `protobuf:"varint,19,opt,name=answers,proto3" json:"answers,omitempty"`                               // it sends answers if a plan asks for them; earlier releases do not
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -548,6 +550,13 @@ func (x *Hello) GetPanicked() bool {
 	return false
 }
 
+func (x *Hello) GetAnswers() bool {
+	if x != nil {
+		return x.Answers
+	}
+	return false
+}
+
 // Plan is valid until a plan with a higher term or version replaces it, even
 // one of another job.
 type Plan struct {
@@ -560,6 +569,7 @@ type Plan struct {
 	Step          uint64                 `protobuf:"varint,6,opt,name=step,proto3" json:"step,omitempty"`              // the first step of the plan; the gradients before it are published or will be
 	Incarnation   string                 `protobuf:"bytes,7,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // incarnation of the worker that the plan is for, since another process may have its name
 	Exchange      *Exchange              `protobuf:"bytes,8,opt,name=exchange,proto3" json:"exchange,omitempty"`       // unset if the leader adds all sums
+	Answers       bool                   `protobuf:"varint,9,opt,name=answers,proto3" json:"answers,omitempty"`        // the partials of evaluations should have answers; the same in all plans of a job
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -648,6 +658,13 @@ func (x *Plan) GetExchange() *Exchange {
 		return x.Exchange
 	}
 	return nil
+}
+
+func (x *Plan) GetAnswers() bool {
+	if x != nil {
+		return x.Answers
+	}
+	return false
 }
 
 // Exchange spreads the sums of training steps over the workers. The sums of a
@@ -1020,13 +1037,14 @@ type Partial struct {
 	Low           uint32                 `protobuf:"varint,4,opt,name=low,proto3" json:"low,omitempty"`
 	High          uint32                 `protobuf:"varint,5,opt,name=high,proto3" json:"high,omitempty"`
 	Chunk         uint32                 `protobuf:"varint,6,opt,name=chunk,proto3" json:"chunk,omitempty"`
-	Chunks        uint32                 `protobuf:"varint,7,opt,name=chunks,proto3" json:"chunks,omitempty"` // 1 for an evaluation, whose only chunk is empty
+	Chunks        uint32                 `protobuf:"varint,7,opt,name=chunks,proto3" json:"chunks,omitempty"` // 1 for an evaluation without answers, whose only chunk is empty
 	LossSum       float64                `protobuf:"fixed64,8,opt,name=loss_sum,json=lossSum,proto3" json:"loss_sum,omitempty"`
 	Correct       uint32                 `protobuf:"varint,9,opt,name=correct,proto3" json:"correct,omitempty"`
 	Examples      uint32                 `protobuf:"varint,10,opt,name=examples,proto3" json:"examples,omitempty"`
 	Top5          uint32                 `protobuf:"varint,11,opt,name=top5,proto3" json:"top5,omitempty"`                                     // examples for which fewer than 5 logits exceed the label's
 	ComputeNanos  uint64                 `protobuf:"varint,12,opt,name=compute_nanos,json=computeNanos,proto3" json:"compute_nanos,omitempty"` // time that the worker has computed in this step; 0 if unknown
 	Digest        []byte                 `protobuf:"bytes,13,opt,name=digest,proto3" json:"digest,omitempty"`                                  // of the node, in place of its floats if owners add them
+	Answers       bool                   `protobuf:"varint,14,opt,name=answers,proto3" json:"answers,omitempty"`                               // the floats are the answers of an evaluation (measure.Form), and never rounded
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1150,6 +1168,13 @@ func (x *Partial) GetDigest() []byte {
 		return x.Digest
 	}
 	return nil
+}
+
+func (x *Partial) GetAnswers() bool {
+	if x != nil {
+		return x.Answers
+	}
+	return false
 }
 
 // Probe asks the leader whether chunks of a node were lost. It travels behind
@@ -1597,7 +1622,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04body\"5\n" +
 	"\x05Exact\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\x02R\x06values\"\xf2\x03\n" +
+	"\x06values\x18\x02 \x03(\x02R\x06values\"\x8c\x04\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12-\n" +
 	"\x12arithmetic_version\x18\x02 \x01(\rR\x11arithmeticVersion\x12\x18\n" +
@@ -1617,7 +1642,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x06widest\x18\x0f \x01(\rR\x06widest\x12\x18\n" +
 	"\aaddress\x18\x10 \x01(\tR\aaddress\x12\x1c\n" +
 	"\tunreached\x18\x11 \x03(\tR\tunreached\x12\x1a\n" +
-	"\bpanicked\x18\x12 \x01(\bR\bpanicked\"\xe6\x01\n" +
+	"\bpanicked\x18\x12 \x01(\bR\bpanicked\x12\x18\n" +
+	"\aanswers\x18\x13 \x01(\bR\aanswers\"\x80\x02\n" +
 	"\x04Plan\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x10\n" +
@@ -1627,7 +1653,8 @@ const file_wire_proto_rawDesc = "" +
 	"recipeHash\x12\x12\n" +
 	"\x04step\x18\x06 \x01(\x04R\x04step\x12 \n" +
 	"\vincarnation\x18\a \x01(\tR\vincarnation\x12/\n" +
-	"\bexchange\x18\b \x01(\v2\x13.convoy.v1.ExchangeR\bexchange\"\xad\x01\n" +
+	"\bexchange\x18\b \x01(\v2\x13.convoy.v1.ExchangeR\bexchange\x12\x18\n" +
+	"\aanswers\x18\t \x01(\bR\aanswers\"\xad\x01\n" +
 	"\bExchange\x12)\n" +
 	"\aworkers\x18\x01 \x03(\v2\x0f.convoy.v1.PeerR\aworkers\x12\x1a\n" +
 	"\breplicas\x18\x02 \x03(\tR\breplicas\x12\x16\n" +
@@ -1654,7 +1681,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
 	"\x04high\x18\x03 \x01(\rR\x04high\x12\x12\n" +
-	"\x04copy\x18\x04 \x01(\bR\x04copy\"\xca\x02\n" +
+	"\x04copy\x18\x04 \x01(\bR\x04copy\"\xe4\x02\n" +
 	"\aPartial\x12\x1f\n" +
 	"\vrecipe_hash\x18\x01 \x01(\fR\n" +
 	"recipeHash\x12\x12\n" +
@@ -1670,7 +1697,8 @@ const file_wire_proto_rawDesc = "" +
 	" \x01(\rR\bexamples\x12\x12\n" +
 	"\x04top5\x18\v \x01(\rR\x04top5\x12#\n" +
 	"\rcompute_nanos\x18\f \x01(\x04R\fcomputeNanos\x12\x16\n" +
-	"\x06digest\x18\r \x01(\fR\x06digest\"o\n" +
+	"\x06digest\x18\r \x01(\fR\x06digest\x12\x18\n" +
+	"\aanswers\x18\x0e \x01(\bR\aanswers\"o\n" +
 	"\x05Probe\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
@@ -1720,27 +1748,30 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
-var file_wire_proto_goTypes = []any{
-	(*Envelope)(nil),    // 0: convoy.v1.Envelope
-	(*Exact)(nil),       // 1: convoy.v1.Exact
-	(*Hello)(nil),       // 2: convoy.v1.Hello
-	(*Plan)(nil),        // 3: convoy.v1.Plan
-	(*Exchange)(nil),    // 4: convoy.v1.Exchange
-	(*Peer)(nil),        // 5: convoy.v1.Peer
-	(*Addend)(nil),      // 6: convoy.v1.Addend
-	(*Part)(nil),        // 7: convoy.v1.Part
-	(*Want)(nil),        // 8: convoy.v1.Want
-	(*Partial)(nil),     // 9: convoy.v1.Partial
-	(*Probe)(nil),       // 10: convoy.v1.Probe
-	(*Gradient)(nil),    // 11: convoy.v1.Gradient
-	(*Head)(nil),        // 12: convoy.v1.Head
-	(*Quarantined)(nil), // 13: convoy.v1.Quarantined
-	(*Credit)(nil),      // 14: convoy.v1.Credit
-	(*StepRow)(nil),     // 15: convoy.v1.StepRow
-	(*Ack)(nil),         // 16: convoy.v1.Ack
-	(*Share)(nil),       // 17: convoy.v1.Share
-}
+var (
+	file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+	file_wire_proto_goTypes  = []any{
+		(*Envelope)(nil),    // 0: convoy.v1.Envelope
+		(*Exact)(nil),       // 1: convoy.v1.Exact
+		(*Hello)(nil),       // 2: convoy.v1.Hello
+		(*Plan)(nil),        // 3: convoy.v1.Plan
+		(*Exchange)(nil),    // 4: convoy.v1.Exchange
+		(*Peer)(nil),        // 5: convoy.v1.Peer
+		(*Addend)(nil),      // 6: convoy.v1.Addend
+		(*Part)(nil),        // 7: convoy.v1.Part
+		(*Want)(nil),        // 8: convoy.v1.Want
+		(*Partial)(nil),     // 9: convoy.v1.Partial
+		(*Probe)(nil),       // 10: convoy.v1.Probe
+		(*Gradient)(nil),    // 11: convoy.v1.Gradient
+		(*Head)(nil),        // 12: convoy.v1.Head
+		(*Quarantined)(nil), // 13: convoy.v1.Quarantined
+		(*Credit)(nil),      // 14: convoy.v1.Credit
+		(*StepRow)(nil),     // 15: convoy.v1.StepRow
+		(*Ack)(nil),         // 16: convoy.v1.Ack
+		(*Share)(nil),       // 17: convoy.v1.Share
+	}
+)
+
 var file_wire_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.Envelope.hello:type_name -> convoy.v1.Hello
 	3,  // 1: convoy.v1.Envelope.plan:type_name -> convoy.v1.Plan
