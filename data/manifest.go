@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"unicode/utf8"
 
 	"convoy/data/imagefile"
@@ -119,6 +120,18 @@ func (m Manifest) ClassesOf(label int) []int32 {
 		return m.LabelSets[label]
 	}
 	return []int32{int32(label)}
+}
+
+// NamesOfClasses returns a name for each class: its number if the set has no names.
+func (m Manifest) NamesOfClasses() []string {
+	if len(m.ClassNames) == m.Classes {
+		return m.ClassNames
+	}
+	names := make([]string, m.Classes)
+	for class := range names {
+		names[class] = strconv.Itoa(class)
+	}
+	return names
 }
 
 // examples returns the number of examples in all splits.

@@ -40,7 +40,7 @@ func (p *Preparation) Mix(s Split, order *Order, epoch, first int, images []floa
 		}
 		w := p.take()
 		w.partner.index[0], w.partner.input = order.At(partner), floats.Grown(w.partner.input, size)
-		p.Train(s, epoch, w.partner.index[:], w.partner.input, w.partner.label[:])
+		p.Train(s, order.Round(epoch, partner), w.partner.index[:], w.partner.input, w.partner.label[:])
 		m.apply(own, w.partner.input, p.toHeight, p.toWidth)
 		labels[k], second[k] = m.labels(labels[k], w.partner.label[0])
 		p.give(w)

@@ -14,9 +14,13 @@ import (
 // With a window of K shards, the shards are permuted and divided into windows
 // of K. Then the examples are permuted within each window. So a worker needs
 // only K shards at a time, or 2K if a batch crosses from one window to the
-// next. Without a window, all examples are permuted together.
+// next. Without a window, all examples are permuted together. The order of a
+// Balance repeats some examples and leaves out others.
 type Order struct {
 	whole rng.Permutation // used without a window
+
+	balance *Balance // if not nil, whole permutes its draws instead of the examples
+	drawn   int      // in earlier epochs
 
 	window int
 	shards []Shard           // shards of the training examples, in this epoch's order
@@ -57,6 +61,10 @@ func NewOrder(m Manifest, window int, seed uint64, epoch int) Order {
 
 // At returns the example at a position, from 0.
 func (o *Order) At(position int) int {
+	if o.balance != nil {
+		example, _ := o.balance.draw(o.drawn + o.whole.At(position))
+		return example
+	}
 	if o.window == 0 {
 		return o.whole.At(position)
 	}
@@ -65,6 +73,17 @@ func (o *Order) At(position int) int {
 	position = o.starts[low] + o.within[w].At(position-o.starts[low])
 	j := low + o.holder(o.starts[low:high], position)
 	return o.shards[j].First + position - o.starts[j]
+}
+
+// Round returns what Preparation.Train takes as the epoch for the example at a position of this
+// epoch's order. It is epoch itself, unless the order repeats examples: each repeat then gets other
+// random changes.
+func (o *Order) Round(epoch, position int) int {
+	if o.balance == nil {
+		return epoch
+	}
+	_, round := o.balance.draw(o.drawn + o.whole.At(position))
+	return round
 }
 
 // Windows returns the number of windows in an epoch: 1 if all examples are

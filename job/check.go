@@ -56,8 +56,10 @@ func (f File) Check() error {
 // returns the key that is wrong.
 func (f File) checkTraining() (key string, err error) {
 	switch {
-	case f.LabelSmoothing != 0 && f.Loss != LossAuto && f.Loss != LossCrossEntropy:
+	case f.LabelSmoothing != 0 && f.Loss != LossAuto && f.Loss != LossCrossEntropy && f.Loss != LossBinary:
 		return "label_smoothing", fmt.Errorf("label_smoothing is for loss %s, not %s: change the loss or leave it out", LossCrossEntropy, f.Loss)
+	case f.Sampling == SamplingBalanced && f.Data.Window != 0:
+		return "sampling", errors.New("sampling balanced draws from all examples, but data.window holds only some: take class_weights balanced instead, or leave out the window")
 	case f.Evaluation == Evaluation{Views: ViewsLast}:
 		return "evaluation.views", errors.New("evaluation.views last needs views: give evaluation.flip or evaluation.shift, or leave it out")
 	}
@@ -70,13 +72,19 @@ func (f File) checkTraining() (key string, err error) {
 // checkTraining checks the same keys of a recipe, which may come from another process.
 func (r Recipe) checkTraining() error {
 	f := FileOf(r)
-	for _, prefix := range []string{"label_smoothing", "evaluation.", "early_stop.", "optimizer.", "average."} {
+	for _, prefix := range []string{"label_smoothing", "class_weights", "sampling", "evaluation.", "early_stop.", "optimizer.", "average."} {
 		if err := f.checkKeys(prefix); err != nil {
 			return err
 		}
 	}
 	if every := r.Optimizer.Average.Every; every > r.trainingSteps() {
 		return fmt.Errorf("average.every %d of %d training steps: the average would never change: give fewer", every, r.trainingSteps())
+	}
+	if r.Sampling == SamplingUniform {
+		return errors.New("sampling uniform: a recipe leaves it out")
+	}
+	if _, err := f.fitsLabels(r.Data); err != nil {
+		return err
 	}
 	_, err := f.checkTraining()
 	return err

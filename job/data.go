@@ -110,4 +110,8 @@ func (d Source) writeChoices(line func(string, ...any)) {
 	if d.Background != "" {
 		line("  background: %s", d.Background)
 	}
+	d.Table.write(line)
+	if d.Copies != "" {
+		line("  copies: %s", d.Copies)
+	}
 }

@@ -114,7 +114,8 @@ func (f *File) chooseDefaults(d Data) {
 // ApplyDefaults adapts the settings to a data set, which Parse did not know yet. If
 // the file gives no learning rate, ApplyDefaults chooses the optimizer, schedule and
 // batch size with which the network learns this set. Values that the file gives
-// stay. A file written by File.YAML gives all of them.
+// stay. A file written by File.YAML gives all of them. ApplyDefaults also chooses
+// the metric that compares epochs.
 func (f *File) ApplyDefaults(d Data) {
 	switch {
 	case f.fineTunes():
@@ -122,6 +123,7 @@ func (f *File) ApplyDefaults(d Data) {
 	case f.defaultLR:
 		f.fromScratch(d)
 	}
+	f.chooseMetric(d)
 }
 
 // fromScratch applies the network's defaults to the keys that the file does not give.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"convoy/internal/numeric/measure"
 )
@@ -25,14 +26,14 @@ const BestNone = "none"
 // evaluation improves if it beats the last one that did by more than MinDelta. The job's first
 // one always does. The zero value never ends a job.
 type EarlyStop struct {
-	Metric   string  `json:"metric"` // a job file may leave out MetricAccuracy
+	Metric   string  `json:"metric"` // a job file may leave it out
 	Patience int     `json:"patience"`
 	MinDelta float32 `json:"min_delta"`
 }
 
-func (e EarlyStop) canonical() EarlyStop {
+func (e EarlyStop) canonical(metric string) EarlyStop {
 	if e.Patience > 0 {
-		e.Metric = cmp.Or(e.Metric, MetricAccuracy)
+		e.Metric = cmp.Or(e.Metric, metric)
 	}
 	return e
 }
@@ -60,7 +61,8 @@ func (e EarlyStop) write(line func(string, ...any)) {
 	}
 }
 
-// BestBy returns the metric that chooses the best checkpoint, or "" if the job keeps none.
+// BestBy returns the metric that chooses the best checkpoint, or "" if the job keeps none. The
+// default depends on the data set, so call ApplyDefaults first.
 func (f File) BestBy() string {
 	if f.Checkpoint.Best == BestNone {
 		return ""
@@ -69,15 +71,15 @@ func (f File) BestBy() string {
 }
 
 func checkStopMetric(f *File) error {
-	if m := f.EarlyStop.Metric; m != "" && m != MetricAccuracy && m != MetricLoss {
-		return fmt.Errorf("early_stop.metric %q: want %s or %s, both of the epochs' evaluations", clip(m), MetricAccuracy, MetricLoss)
+	if m := f.EarlyStop.Metric; m != "" && !slices.Contains(measure.Names(), m) {
+		return fmt.Errorf("early_stop.metric %q: want %s, all of the epochs' evaluations", clip(m), alternatives(measure.Names()))
 	}
 	return nil
 }
 
 func checkBest(f *File) error {
-	if m := f.Checkpoint.Best; m != "" && m != MetricAccuracy && m != MetricLoss && m != BestNone {
-		return fmt.Errorf("checkpoint.best %q: want %s or %s, both of the epochs' evaluations, or %s", clip(m), MetricAccuracy, MetricLoss, BestNone)
+	if m := f.Checkpoint.Best; m != "" && m != BestNone && !slices.Contains(measure.Names(), m) {
+		return fmt.Errorf("checkpoint.best %q: want %s, all of the epochs' evaluations, or %s", clip(m), alternatives(measure.Names()), BestNone)
 	}
 	return nil
 }

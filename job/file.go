@@ -34,8 +34,10 @@ type File struct {
 	Wire         Wire      // default fp32
 	// LabelSmoothing is the share of the target that cross-entropy spreads over all classes.
 	LabelSmoothing float32
-	Evaluation     Evaluation // default: one view
-	EarlyStop      EarlyStop  // default: never
+	ClassWeights   ClassWeights // default: none
+	Sampling       string       // SamplingUniform or SamplingBalanced; "" is uniform
+	Evaluation     Evaluation   // default: one view
+	EarlyStop      EarlyStop    // default: never
 	// SimulateComputeMS makes workers sleep for this many milliseconds instead
 	// of computing their part of a step. Their gradients are zeros. It serves
 	// to measure clusters.
@@ -186,7 +188,7 @@ func (f *File) override(path, value string) error {
 		f.setShort(short, value)
 		return short.check(f)
 	}
-	if k != nil && k.text != nil {
+	if k != nil && k.text != nil && !(k.lists && strings.HasPrefix(value, "[")) {
 		k.setText(f, value)
 		return k.check(f)
 	}
@@ -266,7 +268,8 @@ func (f File) Recipe(d Data) Recipe {
 		Model: f.Model, Auxiliary: f.Auxiliary, Layers: f.Layers, Init: f.init(), Weights: f.Weights, Data: d, Window: f.Data.Window, Input: f.Input.canonical(), Augment: f.Augment,
 		Epochs: f.Epochs, Batch: f.Batch, MicroBatches: f.MicroBatches, Seed: f.Seed, Algorithm: f.Algorithm, Loss: f.Loss,
 		LastBatch:      f.LastBatch,
-		LabelSmoothing: f.LabelSmoothing, Evaluation: f.Evaluation.canonical(), EarlyStop: f.EarlyStop.canonical(),
+		LabelSmoothing: f.LabelSmoothing, Evaluation: f.Evaluation.canonical(), EarlyStop: f.EarlyStop.canonical(f.leadingMetric(d)),
+		ClassWeights: f.ClassWeights, Sampling: f.sampling(),
 		Optimizer: f.Optimizer.canonical(), Schedule: f.Schedule, Stages: f.Stages, Wire: f.Wire.Format, WireUnit: f.Wire.unit(), SimulateComputeMS: f.SimulateComputeMS, ArithmeticVersion: ArithmeticVersion,
 	}
 }

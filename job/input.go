@@ -107,6 +107,9 @@ func (f File) Fits(d Data) error {
 	if err == nil {
 		key, err = f.Evaluation.fits(f.Input.Size(d))
 	}
+	if err == nil {
+		key, err = f.fitsLabels(d)
+	}
 	if err != nil {
 		return f.Errorf(key, "%w", err)
 	}

@@ -15,6 +15,7 @@ type key struct {
 	get   func(f *File) any     // the value; nil for a list
 	set   func(f *File, n ast.Node) error
 	check func(f *File) error // checks the key's own range; errors have no position
+	lists bool                // a text key that also takes a list in brackets
 
 	kind, meaning string // see Key
 	initial       string // describes the default if the value in Default would mislead

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"convoy/internal/numeric/measure"
 )
 
 // keys lists all keys of a job file. A row has the path, the field, the valid values and the
@@ -20,6 +22,12 @@ var keys = []key{
 	textKey("data.test_split", func(f *File) *string { return &f.Data.TestSplit }, checkTestSplit, "which part of a folder has the test examples: test, val or a subfolder's name").or("test"),
 	customKey("data.validation", "a share, auto or none", func(f *File) any { return f.Data.Validation.String() }, setValidation, checkValidation, "sets this share of each class aside as the validation split; auto takes the set's own, if it has one"),
 	textKey("data.background", func(f *File) *string { return &f.Data.Background }, checkBackground, "the colour behind transparent pixels of a folder's images").of(backgrounds[1:]...).or("white"),
+	pathKey("data.labels", func(f *File) *string { return &f.Data.Table.Path }, noCheck, "the table with the images' labels; none takes the folders' names").or("found beside the images"),
+	columnKey("data.file_column", func(f *File) *string { return &f.Data.Table.FileColumn }, "the table's column of images").or("as found"),
+	columnsKey("data.label_column", func(f *File) *string { return &f.Data.Table.LabelColumn }, "its column of labels, or one for each class").or("as found"),
+	columnKey("data.split_column", func(f *File) *string { return &f.Data.Table.SplitColumn }, "its column of splits").or("as found"),
+	textKey("data.label_separator", func(f *File) *string { return &f.Data.Table.Separator }, checkSeparator, "between several labels in a cell: a sign, space or none").or("as found"),
+	wordKey("data.copies", func(f *File) *string { return &f.Data.Copies }, []string{CopiesTogether, CopiesIgnore}, "whether equal images stay in one split").or(CopiesTogether),
 	customKey("input.resize", "a side, or HEIGHTxWIDTH", func(f *File) any { return f.Input.resize() }, setResize, checkResize, "resizes images to this many pixels; 0 keeps their size"),
 	wholeKey("input.pad", func(f *File) *int { return &f.Input.Pad }, 0, maxPad, "black pixels on every side of the resized image"),
 	textKey("input.normalize", func(f *File) *string { return &f.Input.Normalize }, func(f *File) error { return checkNormalize(f.Input.Normalize) }, "how pixels become floats: the model's own way, ÷ 255, by the mean and deviation of the data set or of ImageNet, by input.mean and input.std, or from input.low to input.high").of(normalizations...).or(byModel(NormalizeAuto)),
@@ -53,12 +61,14 @@ var keys = []key{
 	textKey("algorithm", func(f *File) *string { return &f.Algorithm }, func(f *File) error { return checkAlgorithm(f.Algorithm) }, "for convolutions: the fastest for each shape, or the sums of the definition").of(AlgorithmAuto, AlgorithmDirect),
 	textKey("loss", func(f *File) *string { return &f.Loss }, func(f *File) error { return checkLoss(f.Loss) }, "what training minimises; auto is the model's own").of(losses...),
 	floatKey("label_smoothing", func(f *File) *float32 { return &f.LabelSmoothing }, fraction, "share of the target that cross-entropy spreads over all classes"),
+	customKey("class_weights", "none, balanced or a mapping", func(f *File) any { return f.ClassWeights.String() }, setClassWeights, checkClassWeights, "weights in training's loss, such as {cat: 10}"),
+	wordKey("sampling", func(f *File) *string { return &f.Sampling }, []string{SamplingUniform, SamplingBalanced}, "balanced draws all classes equally often"),
 	boolKey("evaluation.flip", func(f *File) *bool { return &f.Evaluation.Flip }, "averages the outputs with those of each view's mirror image"),
 	wholeKey("evaluation.shift", func(f *File) *int { return &f.Evaluation.Shift }, 0, maxPad, "adds two views, moved up and down the diagonal by this many pixels"),
 	textKey("evaluation.views", func(f *File) *string { return &f.Evaluation.Views }, checkViews, "which epochs' evaluations use the views; last excludes early_stop").of(ViewsAlways, ViewsLast),
 	wholeKey("early_stop.patience", func(f *File) *int { return &f.EarlyStop.Patience }, 0, maxCount, "finishes after this many epochs in a row without an improvement; 0 never does"),
 	floatKey("early_stop.min_delta", func(f *File) *float32 { return &f.EarlyStop.MinDelta }, notNegative, "an improvement must be larger than this; for accuracy, 0.01 is one percentage point"),
-	textKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, checkStopMetric, "what must improve on the validation examples, or else the test examples").of(MetricAccuracy, MetricLoss),
+	textKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, checkStopMetric, "what must improve on the validation examples, or else the test examples").of(measure.Names()...).or(leading),
 	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "the update rule, as in PyTorch").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW).or("sgd; adamw with weights"), // optim.Check knows the types
 	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "learning rate; giving it turns off the model's other defaults, but not those for published weights").or("the model's; 0.001 for Adam and AdamW"),
 	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "SGD: share of the velocity that each step keeps").or(byModel("0")),
@@ -94,7 +104,7 @@ var keys = []key{
 	wholeKey("workers.max", func(f *File) *int { return &f.Workers.Max }, 0, maxWorkers, "workers to use at most; 0 is any number"),
 	wholeKey("checkpoint.every", func(f *File) *int { return &f.Checkpoint.Every }, 0, maxCount, "training steps between checkpoints; 0 is the end of each epoch"),
 	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16, "checkpoints to keep, besides the best one"),
-	textKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, checkBest, "what chooses the best checkpoint").of(MetricAccuracy, MetricLoss, BestNone).or("early_stop.metric"),
+	textKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, checkBest, "what chooses the best checkpoint").of(append(measure.Names(), BestNone)...).or("early_stop.metric"),
 	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100, "jobs with a higher one get workers first"),
 	floatKey("audit", func(f *File) *float32 { return &f.Audit }, bounds{func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1"}, "share of the blocks that a second worker computes too"),
 	customKey("tags", "list of words", nil, setTags, func(f *File) error { return Labels{Tags: f.Labels.Tags}.Check() }, "words to find the job by"),
@@ -113,6 +123,9 @@ var keys = []key{
 	textKey("model.loaded.manifest", func(f *File) *string { return &f.Weights.Loaded.Manifest }, noCheck, "written on submission: the digest of their manifest"),
 	textKey("model.loaded.for", func(f *File) *string { return &f.Weights.Loaded.For }, noCheck, "written on submission: a checksum of the settings that they were loaded for"),
 }
+
+// leading describes File.leadingMetric.
+const leading = "accuracy, unless classes are balanced or labels several"
 
 // byModel describes a default that the model chooses unless the job gives a learning rate.
 func byModel(otherwise string) string {

@@ -27,11 +27,17 @@ var dashes = strings.NewReplacer("−", "-", "–", "-")
 // scalar returns the text of a single value without its quotes, or "" for other
 // nodes.
 func scalar(n ast.Node) string {
+	text, _ := textIn(n)
+	return strings.TrimSpace(text)
+}
+
+// textIn returns a text, a number or a truth value as it is written.
+func textIn(n ast.Node) (text string, ok bool) {
 	switch n.(type) {
 	case *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode, *ast.StringNode:
-		return strings.TrimSpace(n.GetToken().Value)
+		return n.GetToken().Value, true
 	}
-	return ""
+	return "", false
 }
 
 // notNumber returns the error for a value that is not a number. If it

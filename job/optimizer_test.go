@@ -92,7 +92,7 @@ func TestTrainingErrors(t *testing.T) {
 		"label_smoothing: 0.1\nloss: rbf":         "is for loss cross-entropy",
 		"schedule: {warmup_from: 0}":              "needs a warm-up",
 		"early_stop: {metric: loss}":              "needs a patience",
-		"early_stop: {metric: val_loss}":          "want accuracy or loss",
+		"early_stop: {metric: val_loss}":          "want accuracy, loss, balanced_accuracy",
 		"early_stop: {patience: 1, min_delta: 1}": "one percentage point",
 		airbench + "early_stop: {patience: 1}":    "may not reach",
 		"checkpoint: {best: top5}":                "or none",

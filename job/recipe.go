@@ -21,33 +21,35 @@ const ArithmeticVersion = 5
 // training run: the same recipe gives the same bits on every machine. Settings
 // that it leaves out (name, workers, checkpoints) cannot change the model.
 type Recipe struct {
-	Model             string     `json:"model"`
-	Auxiliary         bool       `json:"auxiliary"`        // also train the model's auxiliary classifiers
-	Layers            []Layer    `json:"layers,omitempty"` // the network if Model is Listed
-	Init              string     `json:"init,omitempty"`   // initial weights; "" means the model's own method
-	Weights           Weights    `json:"weights,omitzero"`
-	Data              Data       `json:"data"`
-	Window            int        `json:"window"` // number of shards within which examples are mixed; 0 mixes all examples
-	Input             Input      `json:"input"`
-	Augment           Augment    `json:"augment"`
-	Epochs            int        `json:"epochs"`
-	Batch             int        `json:"batch"`
-	MicroBatches      int        `json:"micro_batches"`
-	LastBatch                    // drop_last and share_last
-	Seed              uint64     `json:"seed"`
-	Algorithm         string     `json:"algorithm"` // for convolutions: "auto" or "direct"
-	Loss              string     `json:"loss"`      // "auto" means the model's own
-	LabelSmoothing    float32    `json:"label_smoothing,omitempty"`
-	Evaluation        Evaluation `json:"evaluation,omitzero"`
-	EarlyStop         EarlyStop  `json:"early_stop,omitzero"`
-	Optimizer         Optimizer  `json:"optimizer"`
-	Schedule          Schedule   `json:"schedule"`
-	Stages            []Stage    `json:"stages,omitempty"`
-	Wire              string     `json:"wire"`                          // format of the gradients on the wire: "fp32" or "bf16"
-	WireUnit          int        `json:"wire_unit,omitempty"`           // micro-batches in the smallest sum that travels as bf16
-	Factors           string     `json:"factors,omitempty"`             // which layers send factors: "" or FactorsByLink
-	SimulateComputeMS int        `json:"simulate_compute_ms,omitempty"` // sleep this long instead of computing a part of a step
-	ArithmeticVersion int        `json:"arithmetic_version"`
+	Model             string       `json:"model"`
+	Auxiliary         bool         `json:"auxiliary"`        // also train the model's auxiliary classifiers
+	Layers            []Layer      `json:"layers,omitempty"` // the network if Model is Listed
+	Init              string       `json:"init,omitempty"`   // initial weights; "" means the model's own method
+	Weights           Weights      `json:"weights,omitzero"`
+	Data              Data         `json:"data"`
+	Window            int          `json:"window"` // number of shards within which examples are mixed; 0 mixes all examples
+	Input             Input        `json:"input"`
+	Augment           Augment      `json:"augment"`
+	Epochs            int          `json:"epochs"`
+	Batch             int          `json:"batch"`
+	MicroBatches      int          `json:"micro_batches"`
+	LastBatch                      // drop_last and share_last
+	Seed              uint64       `json:"seed"`
+	Algorithm         string       `json:"algorithm"` // for convolutions: "auto" or "direct"
+	Loss              string       `json:"loss"`      // "auto" means the model's own
+	LabelSmoothing    float32      `json:"label_smoothing,omitempty"`
+	ClassWeights      ClassWeights `json:"class_weights,omitzero"`
+	Sampling          string       `json:"sampling,omitempty"` // "" or SamplingBalanced
+	Evaluation        Evaluation   `json:"evaluation,omitzero"`
+	EarlyStop         EarlyStop    `json:"early_stop,omitzero"`
+	Optimizer         Optimizer    `json:"optimizer"`
+	Schedule          Schedule     `json:"schedule"`
+	Stages            []Stage      `json:"stages,omitempty"`
+	Wire              string       `json:"wire"`                          // format of the gradients on the wire: "fp32" or "bf16"
+	WireUnit          int          `json:"wire_unit,omitempty"`           // micro-batches in the smallest sum that travels as bf16
+	Factors           string       `json:"factors,omitempty"`             // which layers send factors: "" or FactorsByLink
+	SimulateComputeMS int          `json:"simulate_compute_ms,omitempty"` // sleep this long instead of computing a part of a step
+	ArithmeticVersion int          `json:"arithmetic_version"`
 }
 
 // Data identifies a data set by its content.
@@ -152,13 +154,14 @@ const (
 
 // These are the loss functions. A model rejects those that do not suit it.
 const (
-	LossAuto            = "auto"             // the model's own
-	LossCrossEntropy    = "cross-entropy"    // cross-entropy of the outputs' softmax
-	LossSquaredDistance = "squared-distance" // squared distance from the outputs, or from what an RBF layer measures, to the target
-	LossRBF             = "rbf"              // an RBF layer's penalty for the right class against those of all others
+	LossAuto            = "auto"                 // the model's own
+	LossCrossEntropy    = "cross-entropy"        // cross-entropy of the outputs' softmax
+	LossSquaredDistance = "squared-distance"     // squared distance from the outputs, or from what an RBF layer measures, to the target
+	LossRBF             = "rbf"                  // an RBF layer's penalty for the right class against those of all others
+	LossBinary          = "binary-cross-entropy" // of each output's sigmoid; the only loss for several labels
 )
 
-var losses = []string{LossAuto, LossCrossEntropy, LossSquaredDistance, LossRBF}
+var losses = []string{LossAuto, LossCrossEntropy, LossSquaredDistance, LossRBF, LossBinary}
 
 // These are the methods that initialise a network's weights. Biases start at 0.
 // Models whose authors prescribe an initialisation accept only InitAuto and
@@ -264,6 +267,9 @@ func (d Data) check() error {
 	}
 	if d.Classes < 2 || d.Classes > maxClasses {
 		return fmt.Errorf("data set %s has %d classes: want 2 to %d", d.Name, d.Classes, maxClasses)
+	}
+	if d.Target != "" && !d.Several() {
+		return fmt.Errorf("data set %s has the target %q, this program knows %q: run the same release everywhere", d.Name, clip(d.Target), TargetSeveral)
 	}
 	if d.Channels < 1 || d.Height < 1 || d.Width < 1 ||
 		d.Channels > maxPixels || d.Height > maxPixels/d.Channels || d.Width > maxPixels/d.Channels/d.Height {

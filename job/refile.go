@@ -16,6 +16,6 @@ func FileOf(r Recipe) File {
 	f.Wire, f.SimulateComputeMS = Wire{Format: r.Wire, Unit: r.WireUnit}, r.SimulateComputeMS
 	f.LabelSmoothing, f.Evaluation, f.EarlyStop = r.LabelSmoothing, r.Evaluation, r.EarlyStop
 	f.Data.Validation, f.Data.Background = r.Data.ValShare, r.Data.Photos.Background
-	f.LastBatch = r.LastBatch
+	f.LastBatch, f.ClassWeights, f.Sampling = r.LastBatch, r.ClassWeights, r.Sampling
 	return f
 }

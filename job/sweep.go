@@ -18,10 +18,12 @@ const maxSweepBytes = 8 << 20
 // Sweep is a set of jobs that differ in some keys, and the rule by which they are compared.
 type Sweep struct {
 	Name   string
-	Metric string   // MetricAccuracy or MetricLoss
+	Metric string   // such as MetricAccuracy; see ChooseMetric
 	Keys   []string // that vary
 	Rungs  []Rung   // of successive halving; none if all trials run to their end
 	Trials []Trial
+
+	defaultMetric bool // the file names none
 }
 
 // Rung says that after Epochs epochs only the best Keep trials continue.
@@ -92,7 +94,7 @@ func (s *search) expand(base File) (Sweep, error) {
 	if err != nil {
 		return Sweep{}, err
 	}
-	sweep := Sweep{Metric: s.metric}
+	sweep := Sweep{Metric: s.metric, defaultMetric: s.at["metric"].node == nil}
 	for _, p := range s.parameters {
 		sweep.Keys = append(sweep.Keys, p.path)
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"convoy/internal/numeric/measure"
 )
 
 const (
@@ -93,7 +95,7 @@ type option struct {
 func (s *search) options() []option {
 	return []option{
 		wordOption("method", &s.method, "grid, or random with sweep.trials", "grid runs all combinations and random draws some; halving does either, and stops the worse trials early", methodGrid, methodRandom, methodHalving),
-		wordOption("metric", &s.metric, s.metric, "what compares the trials, on the test examples", MetricAccuracy, MetricLoss),
+		wordOption("metric", &s.metric, "as for early_stop.metric", "what compares the trials, on the validation examples, or else the test examples", measure.Names()...),
 		wholeOption("trials", &s.trials, 1, MaxTrials, "all combinations", "number of random draws; no combination is drawn twice"),
 		optionOf(Key{"seed", wholeKind(0, maxCount), fmt.Sprint(s.seed), "seed of the draws; more trials with the same seed begin with the same ones"}, &s.seed, seedOf),
 		wholeOption("factor", &s.factor, 2, MaxTrials, fmt.Sprint(s.factor), "halving keeps one in N trials, and trains them N times as long"),

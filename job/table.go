@@ -1,5 +1,12 @@
 package job
 
+import (
+	"fmt"
+	"strings"
+
+	"github.com/goccy/go-yaml/ast"
+)
+
 // Table says how to read labels from a table or from Parquet files. What is empty follows from the
 // files.
 type Table struct {
@@ -19,3 +26,68 @@ const (
 	SeparatorSpace = "space"
 	SeparatorNone  = "none" // a cell is one label
 )
+
+// maxSeparator is the length of Table.Separator in bytes at most.
+const maxSeparator = 16
+
+// columnKey is a key that names a column by its heading or its number.
+func columnKey(path string, field func(*File) *string, meaning string) key {
+	k := textKey(path, field, func(f *File) error {
+		if s := *field(f); len(s) > maxPath || !printable(s) {
+			return fmt.Errorf("%s %q: want a column's heading or number, in at most %d bytes", path, clip(s), maxPath)
+		}
+		return nil
+	}, meaning)
+	k.kind, k.set = "heading or number", func(f *File, n ast.Node) (err error) {
+		*field(f), err = columnIn(path, n)
+		return err
+	}
+	return k
+}
+
+// columnsKey is a columnKey that also takes a list.
+func columnsKey(path string, field func(*File) *string, meaning string) key {
+	k := columnKey(path, field, meaning)
+	one := k.set
+	k.kind, k.lists, k.set = "heading, number or list", true, func(f *File, n ast.Node) (err error) {
+		list, ok := n.(*ast.SequenceNode)
+		if !ok || len(list.Values) == 0 {
+			return one(f, n)
+		}
+		names := make([]string, len(list.Values))
+		for i, n := range list.Values {
+			if names[i], err = columnIn(path, n); err != nil {
+				return err
+			}
+		}
+		*field(f) = strings.Join(names, ",")
+		return nil
+	}
+	return k
+}
+
+func columnIn(path string, n ast.Node) (string, error) {
+	name, ok := textIn(n)
+	if !ok {
+		return "", fmt.Errorf("%s: want a column's heading, or its number from 1", describe(path, n))
+	}
+	return name, nil
+}
+
+func checkSeparator(f *File) error {
+	if s := f.Data.Table.Separator; len(s) > maxSeparator || !printable(strings.ReplaceAll(s, "\t", "")) {
+		return fmt.Errorf("data.label_separator %q: want the sign between two labels such as \"|\", or %s or %s", clip(s), SeparatorSpace, SeparatorNone)
+	}
+	return nil
+}
+
+func (t Table) write(line func(string, ...any)) {
+	if t.Path != "" {
+		line("  labels: %s", uncounted(quotedPath(t.Path), 0))
+	}
+	for _, k := range [][2]string{{"file_column", t.FileColumn}, {"label_column", t.LabelColumn}, {"split_column", t.SplitColumn}, {"label_separator", t.Separator}} {
+		if k[1] != "" {
+			line("  %s: %s", k[0], uncounted(quoted(k[1]), 0))
+		}
+	}
+}

@@ -43,6 +43,7 @@ var words = map[string]string{
 	"betas": "optimizer.beta1", "adambeta1": "optimizer.beta1", "adambeta2": "optimizer.beta2", "eps": "optimizer.epsilon", "adamepsilon": "optimizer.epsilon",
 	"ema": "average.decay", "emadecay": "average.decay", "modelema": "average.decay", "smoothing": "label_smoothing", "labelsmoothingfactor": "label_smoothing",
 	"earlystopping": "early_stop.patience", "earlystoppingpatience": "early_stop.patience", "savebestonly": "checkpoint.best", "metricforbestmodel": "checkpoint.best",
+	"classweight": "class_weights", "posweight": "class_weights", "sampler": "sampling", "oversample": "sampling", "oversampling": "sampling",
 	"tta": "evaluation.flip", "randomerasing": "augment.cutout",
 	"randomresizedcrop": "augment.resized_crop", "randomrotation": "augment.rotate", "rotationrange": "augment.rotate", "degrees": "augment.rotate",
 	"trivialaugment": "augment.trivial", "trivialaugmentwide": "augment.trivial", "autoaugment": "augment.trivial", "randaugment": "augment.trivial",

@@ -29,6 +29,7 @@ func (f File) YAML() []byte {
 	if f.LabelSmoothing != 0 {
 		line("label_smoothing: %s", short(f.LabelSmoothing))
 	}
+	f.writeBalance(line)
 	f.Evaluation.write(line)
 	f.EarlyStop.write(line)
 	f.Optimizer.write(line)

@@ -39,7 +39,7 @@ func SmoothedCrossEntropy(smoothing float32) func(p *Pool, classes int, logits [
 // long as x.
 type exampleLoss func(x []float32, label int, scratch []float64, gx []float32) (loss float64)
 
-// losses runs j, of which the caller has set f and least, on all examples. The
+// losses runs j, of which the caller has set f and least, or binary, on all examples. The
 // predicted class is that of the greatest output, or of the least, and the
 // first of equal ones.
 func (p *Pool) losses(op string, j lossJob, classes int, x []float32, labels []int32, losses []float64, gx []float32) (hits Hits) {
@@ -52,9 +52,13 @@ func (p *Pool) losses(op string, j lossJob, classes int, x []float32, labels []i
 	if gx != nil {
 		length(op, "gx", len(gx), len(x))
 	}
+	limit := classes
+	if j.binary.Sets != nil {
+		limit = len(j.binary.Sets)
+	}
 	for i, l := range labels {
-		if l < 0 || int(l) >= classes {
-			panic(fmt.Sprintf("kernels: %s: label %d of example %d is not below %d", op, l, i, classes))
+		if l < 0 || int(l) >= limit {
+			panic(fmt.Sprintf("kernels: %s: label %d of example %d is not below %d", op, l, i, limit))
 		}
 	}
 	p.reserve(2 * classes)
@@ -76,8 +80,9 @@ const lossOutputs = 512
 
 // lossJob is the job of the losses.
 type lossJob struct {
-	f     exampleLoss
-	least bool // the predicted class has the least output
+	f      exampleLoss
+	least  bool          // the predicted class has the least output
+	binary BinaryTargets // takes the place of f if that is nil
 
 	p       *Pool
 	classes int
@@ -93,11 +98,15 @@ func (j *lossJob) do(thread, task int) {
 	var hits Hits
 	for i := task * j.batch; i < min((task+1)*j.batch, len(j.labels)); i++ {
 		x, label := plane(j.x, i, j.classes), int(j.labels[i])
-		hits.count(x, label, j.least)
 		var gx []float32
 		if j.gx != nil {
 			gx = plane(j.gx, i, j.classes)
 		}
+		if j.f == nil {
+			j.losses[i] = j.binary.loss(x, label, gx, &hits)
+			continue
+		}
+		hits.count(x, label, j.least)
 		j.losses[i] = j.f(x, label, scratch, gx)
 	}
 	j.hits[task] = hits

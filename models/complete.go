@@ -24,9 +24,7 @@ func Complete(r job.Recipe, params []float32) error {
 		open = append(open, t)
 		return true
 	})
-	if balanced {
-		balance(net, initial)
-	}
+	adjust(net, r, initial)
 	for _, t := range open {
 		for i := t.Offset; i < t.Offset+t.Len; i++ {
 			if math.IsNaN(float64(params[i])) {

@@ -71,6 +71,9 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 	if err == nil {
 		err = checkStages(net, r.Stages)
 	}
+	if err == nil && d.Several() {
+		err = canDeny(net)
+	}
 	if err == nil && r.Init == job.InitBalanced {
 		err = canBalance(net)
 	}
@@ -90,6 +93,9 @@ func OptionsOf(r job.Recipe) nn.Options {
 }
 
 func lossOf(r job.Recipe) nn.Loss {
+	if r.Data.Several() {
+		return nn.BinaryCrossEntropy{Smoothing: r.LabelSmoothing}
+	}
 	if r.LabelSmoothing != 0 {
 		return nn.CrossEntropy{Smoothing: r.LabelSmoothing}
 	}
@@ -112,10 +118,18 @@ func Initial(r job.Recipe) (*optim.State, error) {
 	}
 	s := ZerosOf(net, r)
 	net.Init(r.Seed, s.Params)
-	if r.Init == job.InitBalanced {
-		balance(net, s.Params)
-	}
+	adjust(net, r, s.Params)
 	return s, nil
+}
+
+// adjust changes a network's own initial parameters to those of a recipe.
+func adjust(net *nn.Net, r job.Recipe, params []float32) {
+	if r.Init == job.InitBalanced {
+		balance(net, params)
+	}
+	if r.Data.Several() {
+		expectFewLabels(net, params)
+	}
 }
 
 // Zeros is a state of a network and an optimizer, all zeros.

@@ -50,8 +50,9 @@ func (s sizes) need() Need {
 	n := Need{
 		// The state, a copy that is being written or sent, and part of the next copy. A
 		// gradient that arrives, one that is applied, and one that is kept for others. The
-		// copies of a shard that is uploaded.
-		Coordinator: ProcessBytes + s.state*9/4 + 3*s.gradient + 5*s.shard(),
+		// copies of a shard that is uploaded. An evaluation's answers: in partials, joined, and
+		// repeated by a second worker.
+		Coordinator: ProcessBytes + s.state*9/4 + 3*s.gradient + 5*s.shard() + 3*s.answers(),
 		FirstWorker: int64(nodes-1) * s.partial,
 		// Each cut between two shares makes up to one more node on each level. A worker may also
 		// repeat a node of another, and fetch a shard.
@@ -60,8 +61,23 @@ func (s sizes) need() Need {
 		Company:    s.company(),
 	}
 	n.Data, n.Set = s.data()
-	n.Worker = ProcessBytes + s.least + n.Company + n.Data
+	n.Worker = ProcessBytes + s.least + n.Company + n.Data + 2*s.answers() + s.balance()
 	return n
+}
+
+// answers is the size of the largest evaluation's answers. A worker also holds them as messages.
+func (s sizes) answers() int64 {
+	d := s.recipe.Data
+	return floatBytes * int64(d.Answers().Row()) * int64(max(d.Val, d.Test))
+}
+
+// balance is about what a worker needs for the labels of all training examples, and for the lists of
+// each class's examples.
+func (s sizes) balance() int64 {
+	if s.recipe.Sampling == "" && s.recipe.ClassWeights.IsZero() {
+		return 0
+	}
+	return 16 * int64(s.recipe.Data.Train)
 }
 
 // backlog is the size of the states that wait while a checkpoint is written: up to two, since no

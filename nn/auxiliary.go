@@ -87,7 +87,7 @@ func (a *auxiliary) backward(r *run, x, _, gy, gx kernels.Maps, _ bool) {
 	y, g := r.maps(&a.y, end), r.maps(&a.gy, end)
 	a.chain.forward(r, x, y)
 	a.losses = floats.Grown(a.losses, r.n)
-	r.mixing.loss(a.lossOf, r.pool, end.C, y.V, r.labels, a.losses, g.V)
+	r.loss(a.lossOf, end.C, y.V, r.labels, a.losses, g.V)
 	for i := range g.V {
 		g.V[i] *= a.weight
 	}

@@ -84,8 +84,20 @@ func (v *Viewer) evaluate(b Batch, losses []float64) (hits kernels.Hits) {
 	size := v.size()
 	for low := 0; low < len(b.Labels); low += p.piece {
 		high := min(low+p.piece, len(b.Labels))
-		_, h := v.forward(b.Images[low*size:high*size], b.Labels[low:high], losses[low:high])
+		outputs, h := v.forward(b.Images[low*size:high*size], b.Labels[low:high], losses[low:high])
 		hits.Add(h)
+		p.report(b, low, outputs)
 	}
 	return hits
+}
+
+// report calls b.Scored with the outputs of b's examples from first on, which it may change.
+func (p *Pass) report(b Batch, first int, outputs []float32) {
+	if b.Scored == nil {
+		return
+	}
+	p.toScores(outputs)
+	for i, classes := 0, p.net.Classes(); i*classes < len(outputs); i++ {
+		b.Scored(b.First+first+i, outputs[i*classes:][:classes])
+	}
 }

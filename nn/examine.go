@@ -11,7 +11,8 @@ import (
 // the class's output, or minus the output if outputs are penalties. The greatest score
 // is the answer, the first one if several are equal. The softmax of the scores gives
 // the classes' probabilities (for penalties, those of equation 9 in LeCun et al., 1998,
-// without the class of rubbish). For scores only, labels and losses are nil.
+// without the class of rubbish). With BinaryCrossEntropy, each score's sigmoid does. For
+// scores only, labels and losses are nil.
 func (p *Pass) Examine(params, images []float32, labels []int32, losses []float64, scores []float32) {
 	p.Viewer(Views{}).Examine(params, images, labels, losses, scores)
 }
@@ -35,9 +36,14 @@ func (v *Viewer) Examine(params, images []float32, labels []int32, losses []floa
 		copy(scores[low*classes:], outputs)
 	}
 	p.run.params = nil
+	p.toScores(scores)
+}
+
+// toScores turns outputs into scores.
+func (p *Pass) toScores(outputs []float32) {
 	if p.op.last().traits().penalties {
-		for i := range scores {
-			scores[i] = -scores[i]
+		for i := range outputs {
+			outputs[i] = -outputs[i]
 		}
 	}
 }

@@ -17,8 +17,8 @@ type Loss interface {
 	String() string
 }
 
-// A lossFunc is a kernel such as kernels.SoftmaxCrossEntropy.
-type lossFunc func(p *kernels.Pool, classes int, y []float32, labels []int32, losses []float64, gy []float32) kernels.Hits
+// A lossFunc is like kernels.SoftmaxCrossEntropy, with what the labels stand for.
+type lossFunc func(p *kernels.Pool, classes int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits
 
 // bindLoss binds l, or the default for a network that ends in end if l is nil.
 func bindLoss(l Loss, end operator) (Loss, lossFunc, error) {
@@ -46,15 +46,23 @@ type CrossEntropy struct {
 func (CrossEntropy) String() string { return "cross-entropy" }
 
 func (l CrossEntropy) bind(end operator) (lossFunc, error) {
+	if err := checkSmoothing(l.Smoothing); err != nil {
+		return nil, err
+	}
 	switch penalties := end.traits().penalties; {
-	case !(l.Smoothing >= 0 && l.Smoothing < 1):
-		return nil, fmt.Errorf("label smoothing %v: want 0 to below 1", l.Smoothing)
 	case l.Smoothing > 0 && penalties:
 		return nil, errors.New("the network ends in an RBF layer, whose outputs are penalties: leave out label_smoothing")
 	case l.Smoothing > 0:
-		return kernels.SmoothedCrossEntropy(l.Smoothing), nil
+		return oneClass(kernels.SmoothedCrossEntropy(l.Smoothing)), nil
 	case penalties:
 		return nil, fmt.Errorf("the network ends in an RBF layer, whose outputs are penalties: choose %s or %s", Discriminative{}, SquaredDistance{})
 	}
-	return kernels.SoftmaxCrossEntropy, nil
+	return oneClass(kernels.SoftmaxCrossEntropy), nil
+}
+
+func checkSmoothing(share float32) error {
+	if !(share >= 0 && share < 1) {
+		return fmt.Errorf("label smoothing %v: want 0 to below 1", share)
+	}
+	return nil
 }

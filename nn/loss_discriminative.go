@@ -19,5 +19,5 @@ func (Discriminative) bind(end operator) (lossFunc, error) {
 	if !end.traits().penalties {
 		return nil, errors.New("it compares the penalties of an RBF layer, which the network does not end in: choose cross-entropy or squared-distance")
 	}
-	return kernels.DiscriminativePenalty, nil
+	return oneClass(kernels.DiscriminativePenalty), nil
 }

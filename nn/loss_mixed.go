@@ -10,7 +10,7 @@ import (
 //
 //	(1 − Weight)·loss(first label) + Weight·loss(Label)
 //
-// For CrossEntropy that is the cross-entropy with the mixed target. Only the first label counts as
+// For CrossEntropy and BinaryCrossEntropy that is the cross-entropy with the mixed target. Only the first label counts as
 // a correct answer.
 type SecondLabel struct {
 	Label  int32
@@ -26,8 +26,9 @@ type mixing struct {
 }
 
 // loss calls f, and adds the share of the second labels to losses and gy. gy must not be y.
-func (m *mixing) loss(f lossFunc, pool *kernels.Pool, classes int, y []float32, labels []int32, losses []float64, gy []float32) kernels.Hits {
-	hits := f(pool, classes, y, labels, losses, gy)
+func (r *run) loss(f lossFunc, classes int, y []float32, labels []int32, losses []float64, gy []float32) kernels.Hits {
+	m, t := &r.mixing, r.targets()
+	hits := f(r.pool, classes, y, labels, t, losses, gy)
 	if m.second == nil {
 		return hits
 	}
@@ -35,7 +36,7 @@ func (m *mixing) loss(f lossFunc, pool *kernels.Pool, classes int, y []float32, 
 	for i, s := range m.second {
 		m.labels[i] = s.Label
 	}
-	f(pool, classes, y, m.labels, m.losses, m.gy)
+	f(r.pool, classes, y, m.labels, t, m.losses, m.gy)
 	for i, s := range m.second {
 		w := float64(s.Weight)
 		losses[i] = float64((1-w)*losses[i]) + float64(w*m.losses[i])

@@ -13,7 +13,7 @@ func (SquaredDistance) String() string { return "squared-distance" }
 
 func (SquaredDistance) bind(end operator) (lossFunc, error) {
 	if end.traits().penalties {
-		return kernels.RightPenalty, nil
+		return oneClass(kernels.RightPenalty), nil
 	}
-	return kernels.SquaredDistance, nil
+	return oneClass(kernels.SquaredDistance), nil
 }

@@ -59,14 +59,14 @@ func checkLossGradient(t *testing.T, f lossFunc) {
 		labels[i] = int32(i % classes)
 	}
 	objective := func() (sum float64) {
-		f(p, classes, y, labels, losses, nil)
+		f(p, classes, y, labels, Targets{}, losses, nil)
 		for _, l := range losses {
 			sum += l
 		}
 		return sum
 	}
 	gy := make([]float32, n*classes)
-	f(p, classes, y, labels, losses, gy)
+	f(p, classes, y, labels, Targets{}, losses, gy)
 	compare(t, "outputs", gy, y, objective)
 }
 
@@ -94,7 +94,7 @@ func TestLossValues(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := make([]float64, 1)
-		hits := net.lossOf(pool(t, 1), len(y), y, []int32{c.label}, got, nil)
+		hits := net.lossOf(pool(t, 1), len(y), y, []int32{c.label}, Targets{}, got, nil)
 		if math.Abs(got[0]-c.want) > 1e-12 || (hits.Top1 == 1) != c.answer {
 			t.Errorf("%s of label %d is %v, hits %+v; want %v, %v", c.loss, c.label, got[0], hits, c.want, c.answer)
 		}

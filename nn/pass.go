@@ -12,7 +12,7 @@ import (
 // Batch has the examples of one node of the tree of micro-batches.
 type Batch struct {
 	Images []float32 // [N][C][H][W]
-	Labels []int32   // [N], from 0 to Classes−1
+	Labels []int32   // [N], from 0 to Classes−1, or indices into Targets.Sets
 	// Second is nil, or has the second label of each mixed example. Evaluations ignore it.
 	Second []SecondLabel
 	// Cuts divides the examples into the node's micro-batches: micro-batch m has examples
@@ -31,6 +31,10 @@ type Batch struct {
 	// Final is called during the backward pass: the gradient is final from element from
 	// on. It is not called with 0, since Gradient returns then. May be nil.
 	Final func(from int)
+	// Scored is called during an evaluation with the scores of the example at each position of the
+	// step's whole batch, as Examine gives them. They are valid during the call. Several goroutines
+	// call it. May be nil.
+	Scored func(position int, scores []float32)
 }
 
 // AtOnce is how many examples one call of Ready asks for.
@@ -94,6 +98,7 @@ type run struct {
 	observe     func(layer string, s Shape, y kernels.Maps) // sees every output, or nil
 	done        <-chan struct{}                             // see AbandonWhen
 
+	given     *Targets // shared with the split's passes
 	mixing    mixing
 	packers   []packer
 	gradients [][2][]float32 // by depth of the chain and side
@@ -169,7 +174,7 @@ func (n *Net) NewPass(pool *kernels.Pool) *Pass {
 	piece := max(1, min(evaluationPiece, evaluationBytes/max(1, activations)))
 	return &Pass{
 		net: n, op: op, piece: piece, front: &front{}, packed: make([]packing, op.packersBefore(op.cut(false))),
-		run: run{pool: pool, packers: b.packers, gradients: make([][2][]float32, len(b.sides))},
+		run: run{pool: pool, given: &Targets{}, packers: b.packers, gradients: make([][2][]float32, len(b.sides))},
 	}
 }
 
@@ -238,7 +243,7 @@ func (p *Pass) forward(images []float32, labels []int32, losses []float64, gy []
 	r.n = len(labels)
 	y := r.maps(&p.logits, p.net.out)
 	p.op.forward(r, p.input(images), y)
-	return r.mixing.loss(p.net.lossOf, r.pool, p.net.Classes(), y.V, labels, losses, gy)
+	return r.loss(p.net.lossOf, p.net.Classes(), y.V, labels, losses, gy)
 }
 
 // input turns what p takes into maps.

@@ -50,7 +50,7 @@ func (p *Pass) parts() *split {
 		p.split = newSplit(p.net, p.run.pool.Threads())
 		for _, part := range p.split.passes {
 			part.AbandonWhen(p.run.done)
-			part.front = p.front
+			part.front, part.run.given = p.front, p.run.given
 		}
 	}
 	return p.split
@@ -193,6 +193,7 @@ func (s *split) evaluatePieces(thread int) {
 			b.Ready(b.First+low, b.First+high)
 		}
 		s.hits[thread].Add(p.forward(b.Images[low*size:high*size], b.Labels[low:high], s.losses[low:high], nil))
+		p.report(b, low, p.logits[:(high-low)*p.net.Classes()])
 	}
 }
 

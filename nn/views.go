@@ -117,5 +117,5 @@ func (v *Viewer) forward(images []float32, labels []int32, losses []float64) ([]
 			v.mean[i] += float32(w.weight * p.logits[i])
 		}
 	}
-	return v.mean, p.net.lossOf(p.run.pool, classes, v.mean, labels, losses, nil)
+	return v.mean, p.run.loss(p.net.lossOf, classes, v.mean, labels, losses, nil)
 }

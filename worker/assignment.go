@@ -43,8 +43,8 @@ type assignment struct {
 }
 
 // assign binds a job's network and data to a pool.
-func (w *Worker) assign(j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*assignment, error) {
-	c, err := compute.New(j, net, set, lazy, pool)
+func (w *Worker) assign(ctx context.Context, j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*assignment, error) {
+	c, err := compute.New(ctx, j, net, set, lazy, pool)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (w *Worker) prepare(ctx context.Context, id string) (*assignment, error) {
 	}
 	pool, leave := w.poolOf(id, budget.Threads)
 	free = func() { leave(); w.turn.end() }
-	a, err := w.assign(state.NewJob(id, recipe), net, set, lazy, pool)
+	a, err := w.assign(ctx, state.NewJob(id, recipe), net, set, lazy, pool)
 	if err != nil {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ func TestJobsTakeTurns(t *testing.T) {
 			t.Fatal(err)
 		}
 		about := data.Manifest{Train: 37, Channels: 1, Height: 1, Width: 1}
-		a, err := w.assign(j, net, &data.Set{Manifest: about, Train: slow(37), Test: slow(3)}, nil, w.pool)
+		a, err := w.assign(t.Context(), j, net, &data.Set{Manifest: about, Train: slow(37), Test: slow(3)}, nil, w.pool)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 
 	"convoy/checkpoint"
 	"convoy/data"
@@ -89,16 +88,7 @@ func (t *Trained) Manifest() *data.Manifest { return t.manifest }
 func (t *Trained) ClassNames() []string { return slices.Clone(t.names) }
 
 // ClassNamesOf returns a name for each class of a data set.
-func ClassNamesOf(m data.Manifest) []string {
-	if len(m.ClassNames) == m.Classes {
-		return slices.Clone(m.ClassNames)
-	}
-	names := make([]string, m.Classes)
-	for i := range names {
-		names[i] = strconv.Itoa(i)
-	}
-	return names
-}
+func ClassNamesOf(m data.Manifest) []string { return slices.Clone(m.NamesOfClasses()) }
 
 // checkpointOf finds the file to read: run itself if it is a file, the model of a finished run,
 // or the newest checkpoint of the job in the folder.

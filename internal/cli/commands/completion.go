@@ -53,7 +53,7 @@ var flagKinds = map[string]string{
 
 	"data import format":  anyOf(data.Formats()...),
 	"model export format": anyOf(weights.ONNX, weights.Safetensors),
-	"train loss":          anyOf(job.LossAuto, job.LossCrossEntropy, job.LossSquaredDistance, job.LossRBF),
+	"train loss":          anyOf(job.LossAuto, job.LossCrossEntropy, job.LossSquaredDistance, job.LossRBF, job.LossBinary),
 }
 
 // argumentKinds has the words of usage lines that do not tell their kind.

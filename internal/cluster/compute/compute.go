@@ -10,6 +10,8 @@
 package compute
 
 import (
+	"context"
+
 	"convoy/data"
 	"convoy/digest"
 	"convoy/gradient"
@@ -31,6 +33,10 @@ type Computer struct {
 	feed *feed
 	cuts []int
 
+	targets nn.Targets
+	answers answers
+	scored  func(example int, scores []float32) // answers.put
+
 	// With stages, form and pass are those of the stage of the plan's step.
 	stages []stage
 	stage  int
@@ -51,8 +57,9 @@ type Computer struct {
 // calls of Node and Rest. net is the recipe's network. lazy is the lazy set
 // behind set, or nil if the whole set is in memory. The Computer prefetches the
 // shards that lazy needs next. After the context of a lazy set has ended,
-// results are invalid.
-func New(j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*Computer, error) {
+// results are invalid. With class weights or balanced sampling, New reads the
+// labels of all training examples, until ctx ends.
+func New(ctx context.Context, j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*Computer, error) {
 	in, err := models.InputOf(j.Recipe)
 	if err != nil {
 		return nil, err
@@ -63,6 +70,9 @@ func New(j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernel
 	}
 	c := assemble(j, net, set, inputs, pool)
 	c.feed.job, c.feed.lazy = j.ID, lazy
+	if err := c.prepareClasses(ctx); err != nil {
+		return nil, err
+	}
 	if err := c.prepareStages(net, in); err != nil {
 		return nil, err
 	}
@@ -70,7 +80,9 @@ func New(j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernel
 }
 
 func assemble(j *state.Job, net *nn.Net, set *data.Set, inputs *data.Preparation, pool *kernels.Pool) *Computer {
-	return &Computer{job: j, form: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), feed: newFeed(j.Recipe, set, inputs, pool)}
+	c := &Computer{job: j, form: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), feed: newFeed(j.Recipe, set, inputs, pool)}
+	c.answers, c.scored = answers{form: j.Recipe.Data.Answers(), manifest: &set.Manifest}, c.answers.put
+	return c
 }
 
 // AbandonWhen makes Node return after the current layer once done is closed, with an invalid
@@ -121,9 +133,12 @@ func (c *Computer) Params(s *optim.State, t int) []float32 {
 
 // Node computes the plan's next node. It writes the sum of its examples'
 // gradients to grad, in the job's form and without dividing it. grad must have
-// length GradientLen; an evaluation does not use it. If final is not nil, Node
-// calls it during the computation with the index from which on grad is final.
-// If the recipe rounds sums, that happens during the node's last unit.
+// length GradientLen. If final is not nil, Node calls it during the computation
+// with the index from which on grad is final. If the recipe rounds sums, that
+// happens during the node's last unit.
+//
+// An evaluation writes its answers to grad, which is empty or has length
+// AnswersLen. It does not call final.
 func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
 	c.pass.StartAt(c.feed.cutAt(t))
 	switch {
@@ -131,7 +146,7 @@ func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, fi
 		return c.simulated(t, n, grad)
 	case c.job.Sequence.At(t).Evaluation:
 		failpoint.PassIn(c.job.ID, failpoint.Evaluate)
-		return digest.Sums(c.evaluate(params, t, n))
+		return digest.Sums(c.evaluate(params, t, n, grad))
 	}
 	failpoint.PassIn(c.job.ID, failpoint.Compute)
 	if c.job.Recipe.Rounds() {
@@ -179,14 +194,18 @@ func (c *Computer) next(b *nn.Batch) {
 }
 
 // evaluate evaluates node n, which must be the plan's next node, block by
-// block.
-func (c *Computer) evaluate(params []float32, t int, n tree.Node) nn.Sums {
+// block. It writes the answers to rows, unless that is empty.
+func (c *Computer) evaluate(params []float32, t int, n tree.Node, rows []float32) nn.Sums {
+	defer func() { c.answers.rows = nil }()
 	cuts := c.cutsOf(t, n)
 	return c.pass.Viewer(c.job.Recipe.Views(t)).EvaluateBlocks(params, cuts, func(yield func(nn.Batch) bool) {
 		for left := cuts[len(cuts)-1]; left > 0; {
 			var b nn.Batch
 			c.next(&b)
 			c.toFeatures(params, &b)
+			if len(rows) > 0 {
+				c.answers.rows, c.answers.labels, b.Scored = rows[len(rows)-left*c.answers.form.Row():], b.Labels, c.scored
+			}
 			left -= len(b.Labels)
 			if !yield(b) {
 				return

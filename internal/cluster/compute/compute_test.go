@@ -245,7 +245,7 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 	about := data.Manifest{Train: 37, Test: 3, Channels: 1, Height: 1, Width: 1}
 	pool := kernels.NewPool(2)
 	defer pool.Close()
-	c, err := New(j, net, &data.Set{Manifest: about, Train: indexed(37), Test: indexed(3)}, nil, pool)
+	c, err := New(t.Context(), j, net, &data.Set{Manifest: about, Train: indexed(37), Test: indexed(3)}, nil, pool)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -282,7 +282,7 @@ func TestNewRefuses(t *testing.T) {
 	j := testJob()
 	j.Recipe.Input.Normalize = job.NormalizeSet
 	black := data.Manifest{Name: "black", Train: 37, Channels: 1, Height: 1, Width: 1, PixelSums: make([]data.PixelSums, 1)}
-	if _, err := New(j, nil, &data.Set{Manifest: black}, nil, nil); err == nil || !strings.Contains(err.Error(), "black") {
+	if _, err := New(t.Context(), j, nil, &data.Set{Manifest: black}, nil, nil); err == nil || !strings.Contains(err.Error(), "black") {
 		t.Errorf("%v, want why the set cannot be normalised", err)
 	}
 }

@@ -60,7 +60,7 @@ func newFrozenJob(t *testing.T, r job.Recipe, setUp func(*Computer)) *frozenJob 
 	net.Init(1, f.params)
 	set := &data.Set{Manifest: data.Manifest{Train: frozenTrain, Test: frozenTest, Channels: 3, Height: 6, Width: 6}, Train: f.train, Test: f.test}
 	for i := range f.computers {
-		c, err := New(f.job, net, set, nil, kernels.NewPool(1))
+		c, err := New(t.Context(), f.job, net, set, nil, kernels.NewPool(1))
 		if err != nil {
 			t.Fatal(err)
 		}

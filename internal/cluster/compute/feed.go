@@ -236,9 +236,14 @@ func (f *feed) fill(p *prepared, low, high int) {
 	}
 	size := f.inputs.Len()
 	indices, images, labels := p.indices[low:high], p.images[low*size:high*size], p.labels[low:high]
-	if p.step.Evaluation {
+	switch {
+	case p.step.Evaluation:
 		f.inputs.Evaluate(f.evaluated(p.step), indices, images, labels)
-	} else {
+	case f.order.balance != nil:
+		for k := range indices {
+			f.inputsAt(p.block.step).Train(f.set.Train, p.roundAt(p.place(low+k)), indices[k:k+1], images[k*size:][:size], labels[k:k+1])
+		}
+	default:
 		f.inputsAt(p.block.step).Train(f.set.Train, p.step.Epoch, indices, images, labels)
 	}
 	if len(p.second) > 0 {
@@ -262,11 +267,15 @@ func (p *prepared) indexAt(place int) int {
 	return p.order.At(p.first + place)
 }
 
+// roundAt returns what selects the random changes of the training example at a place of the block.
+func (p *prepared) roundAt(place int) int { return p.order.Round(p.step.Epoch, p.first+place) }
+
 // order caches the data set's order for the epoch that was requested last.
 type order struct {
 	manifest *data.Manifest
 	seed     uint64
-	window   int // shards
+	window   int           // shards
+	balance  *data.Balance // nil unless sampling is balanced
 	epoch    int
 	now      data.Order
 }
@@ -276,7 +285,11 @@ func newOrder(r job.Recipe, m *data.Manifest) order {
 }
 
 func (o *order) of(epoch int) data.Order {
-	if o.epoch != epoch {
+	switch {
+	case o.epoch == epoch:
+	case o.balance != nil:
+		o.epoch, o.now = epoch, o.balance.Order(epoch)
+	default:
 		o.epoch, o.now = epoch, data.NewOrder(*o.manifest, o.window, o.seed, epoch)
 	}
 	return o.now

@@ -28,7 +28,7 @@ func TestMixedNodesAddUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		set := &data.Set{Manifest: data.Manifest{Channels: 1, Height: 2, Width: 3, Train: 2 * batch}, Train: noisy(2 * batch), Test: noisy(3)}
-		c, err := New(state.NewJob("toy", r), net, set, nil, pool)
+		c, err := New(t.Context(), state.NewJob("toy", r), net, set, nil, pool)
 		if err != nil {
 			t.Fatal(err)
 		}

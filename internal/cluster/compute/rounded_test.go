@@ -58,7 +58,7 @@ func TestRounded(t *testing.T) {
 		}
 		net.Init(1, params)
 		compute := func(j *state.Job, step int, n tree.Node, early bool) ([]float32, digest.Sums) {
-			c, err := New(j, net, set, nil, pool)
+			c, err := New(t.Context(), j, net, set, nil, pool)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -132,7 +132,7 @@ func TestSimulated(t *testing.T) {
 		t.Fatal(err)
 	}
 	set := &data.Set{Manifest: data.Manifest{Channels: 1, Height: 2, Width: 3, Train: 23}, Train: noisy(23), Test: noisy(3)}
-	c, err := New(j, net, set, nil, pool)
+	c, err := New(t.Context(), j, net, set, nil, pool)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,6 +49,7 @@ func (c *Computer) enter(t int) {
 	}
 	c.stage, c.form, c.pass = i, c.stages[i].form, c.stages[i].net.NewPass(c.feed.pool)
 	c.pass.AbandonWhen(c.done)
+	c.pass.SetTargets(c.targets)
 	c.pass.HoldFrozen()
 	if s := c.feed.store; s != nil {
 		s.empty(func(sh *shelf) bool { return sh.Last < i })

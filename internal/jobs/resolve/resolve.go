@@ -35,6 +35,9 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {
 		return f, r, err
 	}
+	if err := f.ClassWeights.CheckNames(m.NamesOfClasses()); err != nil {
+		return f, r, f.Errorf("class_weights", "%w", err)
+	}
 	if err := optim.Check(r.Optimizer); err != nil {
 		return f, r, f.Errorf("optimizer.type", "%w", err)
 	}

@@ -110,6 +110,7 @@ func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
 			opened.Name = "sweep"
 		}
 	}
+	var sets []job.Data
 	for i, t := range opened.Trials {
 		j, err := c.job(ctx, t.File, givens[i])
 		if err = cmp.Or(err, ctx.Err()); err != nil {
@@ -117,6 +118,10 @@ func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
 		}
 		c.notes(j.File.Warnings(0)...)
 		opened.Trials[i].File, opened.Jobs = j.File, append(opened.Jobs, j)
+		sets = append(sets, j.Recipe.Data)
+	}
+	if err := opened.ChooseMetric(sets); err != nil {
+		return Sweep{}, c.abandon(ctx, failure.Usage(err))
 	}
 	return opened, nil
 }

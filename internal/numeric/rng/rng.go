@@ -38,6 +38,8 @@ const (
 
 	Box  Purpose = 12 // of a resized crop; i: epoch, j: example
 	Pair Purpose = 13 // of mixed examples; i: epoch, j: pair
+
+	Balance Purpose = 14 // the order of each class's examples in balanced sampling
 )
 
 // MaxWords is how many words a Stream has.

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"context"
 	"slices"
 
 	"convoy/api"
@@ -42,12 +43,12 @@ func afford(r job.Recipe) error {
 	return host.Afford("computing a whole batch", bytes, "")
 }
 
-func newMachine(j *state.Job, from begin, chain digest.Sum, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*machine, error) {
+func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*machine, error) {
 	net, err := models.ForRecipe(j.Recipe)
 	if err != nil {
 		return nil, err
 	}
-	computer, err := compute.New(j, net, set, lazy, pool)
+	computer, err := compute.New(ctx, j, net, set, lazy, pool)
 	if err != nil {
 		return nil, err
 	}

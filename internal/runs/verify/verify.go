@@ -262,7 +262,7 @@ func (r Run) replay(ctx context.Context, rec *record, from begin, report *Report
 			lazy.Wait()
 		}
 	}()
-	m, err := newMachine(state.NewJob("", r.Recipe), from, rec.chain(from.step), set, lazy, o.Pool)
+	m, err := newMachine(ctx, state.NewJob("", r.Recipe), from, rec.chain(from.step), set, lazy, o.Pool)
 	if err != nil {
 		return err
 	}

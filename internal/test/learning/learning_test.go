@@ -135,7 +135,7 @@ func trained(t *testing.T, f job.File, set *data.Set) (accuracy float64) {
 	pool := kernels.NewPool(1) // threads that wait for each other waste a busy core
 	defer pool.Close()
 	j := state.NewJob("test", recipe)
-	computer, err := compute.New(j, net, set, nil, pool)
+	computer, err := compute.New(t.Context(), j, net, set, nil, pool)
 	if err != nil {
 		t.Fatal(err)
 	}

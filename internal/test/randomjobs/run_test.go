@@ -2,6 +2,7 @@ package randomjobs
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -66,12 +67,12 @@ func (s *sample) run(net *nn.Net, dir string) error {
 // the pool's threads.
 func (s *sample) train(keeper *state.Keeper, net *nn.Net, pool *kernels.Pool) error {
 	j := keeper.Job()
-	alone, err := compute.New(j, net, s.set, nil, kernels.NewPool(1))
+	alone, err := compute.New(context.Background(), j, net, s.set, nil, kernels.NewPool(1))
 	if err != nil {
 		return err
 	}
 	defer alone.Stop()
-	shared, err := compute.New(j, net, s.set, nil, pool)
+	shared, err := compute.New(context.Background(), j, net, s.set, nil, pool)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,28 @@
+package compute
+
+import (
+	"context"
+	"fmt"
+
+	"convoy/data"
+	"convoy/job"
+)
+
+// prepareClasses prepares the recipe's balanced sampling and class weights. Only those need the
+// labels of all training examples.
+func (c *Computer) prepareClasses(ctx context.Context) error {
+	r, set := c.job.Recipe, c.feed.set
+	c.targets.Sets = set.Manifest.LabelSets
+	if balanced := r.Sampling == job.SamplingBalanced; (balanced || !r.ClassWeights.IsZero()) && r.Simulated() == 0 {
+		labels, err := set.Labels(ctx, data.Train)
+		if err != nil {
+			return fmt.Errorf("count the examples of each class: %w", err)
+		}
+		if balanced {
+			c.feed.order.balance = data.NewBalance(set.Manifest, labels, r.Seed)
+		}
+		c.targets.Weights = data.ClassWeights(set.Manifest, labels, r.ClassWeights, c.feed.order.balance)
+	}
+	c.pass.SetTargets(c.targets)
+	return nil
+}
