@@ -1,6 +1,10 @@
 package api
 
-import "convoy/internal/numeric/measure"
+import (
+	"cmp"
+
+	"convoy/internal/numeric/measure"
+)
 
 // mostUnpredicted is the length of Measured.SomeUnpredicted at most.
 const mostUnpredicted = 5
@@ -12,6 +16,11 @@ func NewMeasured(r measure.Result) *Measured {
 		Commonest: uint32(commonest), CommonestExamples: uint32(r.ByClass[commonest].Examples),
 		Unpredicted: uint32(len(unpredicted)), Thresholds: r.Thresholds,
 	}
+	for _, c := range r.ByClass {
+		if n := uint32(c.Examples); n > 0 {
+			m.Occurring, m.Labels, m.RarestExamples = m.Occurring+1, m.Labels+n, min(n, cmp.Or(m.RarestExamples, n))
+		}
+	}
 	for _, v := range r.Values() {
 		m.Metrics = append(m.Metrics, &Metric{Name: v.Name, Value: v.Value})
 	}
@@ -19,6 +28,25 @@ func NewMeasured(r measure.Result) *Measured {
 		m.SomeUnpredicted = append(m.SomeUnpredicted, uint32(class))
 	}
 	return m
+}
+
+// Unequal reports whether a class has at least twice the examples of another one. m may be nil.
+func (m *Measured) Unequal() bool {
+	return m.GetOccurring() > 1 && m.CommonestExamples >= 2*m.RarestExamples
+}
+
+// Several reports whether the evaluated examples have several labels each. s may be nil.
+func (s *Scores) Several() bool {
+	_, measured := s.Metric(measure.MeanAP)
+	return measured
+}
+
+// Leading returns the name of the metric that stands for the evaluation where only one is shown.
+func (s *Scores) Leading() string {
+	if s.Several() {
+		return measure.MeanAP
+	}
+	return measure.Accuracy
 }
 
 // Metric returns the metric with a name, such as "loss" or "macro_f1". ok is false if the evaluation

@@ -46,6 +46,14 @@ func (t *Trial) Tested() bool {
 	return t.GetEpochs() > 0 && (t.GetValidation() == nil || t.GetOutcome() == Outcome_OUTCOME_FINISHED)
 }
 
+// Test returns the trial's test figures, or nil unless it is Tested.
+func (t *Trial) Test() *Scores {
+	if !t.Tested() {
+		return nil
+	}
+	return &Scores{Loss: t.TestLoss, Accuracy: t.TestAccuracy, Measured: t.TestMeasured}
+}
+
 // Test returns the job's last test figures, or nil.
 func (s *JobStatus) Test() *Scores {
 	if !s.GetHasTest() {

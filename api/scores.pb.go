@@ -7,11 +7,12 @@
 package api
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -101,9 +102,12 @@ type Measured struct {
 	SomeUnpredicted   []uint32               `protobuf:"varint,5,rep,packed,name=some_unpredicted,json=someUnpredicted,proto3" json:"some_unpredicted,omitempty"` // the first five of them
 	// With several labels for an example, a class is predicted if its score is greater than its
 	// threshold. Validation examples choose the thresholds, and the final test uses the last ones.
-	Thresholds    []float32 `protobuf:"fixed32,6,rep,packed,name=thresholds,proto3" json:"thresholds,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Thresholds     []float32 `protobuf:"fixed32,6,rep,packed,name=thresholds,proto3" json:"thresholds,omitempty"`
+	Occurring      uint32    `protobuf:"varint,7,opt,name=occurring,proto3" json:"occurring,omitempty"`                                 // number of classes that have examples
+	Labels         uint32    `protobuf:"varint,8,opt,name=labels,proto3" json:"labels,omitempty"`                                       // sum of their examples
+	RarestExamples uint32    `protobuf:"varint,9,opt,name=rarest_examples,json=rarestExamples,proto3" json:"rarest_examples,omitempty"` // of the one that has the fewest
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Measured) Reset() {
@@ -176,6 +180,27 @@ func (x *Measured) GetThresholds() []float32 {
 		return x.Thresholds
 	}
 	return nil
+}
+
+func (x *Measured) GetOccurring() uint32 {
+	if x != nil {
+		return x.Occurring
+	}
+	return 0
+}
+
+func (x *Measured) GetLabels() uint32 {
+	if x != nil {
+		return x.Labels
+	}
+	return 0
+}
+
+func (x *Measured) GetRarestExamples() uint32 {
+	if x != nil {
+		return x.RarestExamples
+	}
+	return 0
 }
 
 // Metric is a figure with a name, such as balanced_accuracy.
@@ -293,7 +318,7 @@ const file_scores_proto_rawDesc = "" +
 	"\x04loss\x18\x01 \x01(\x01R\x04loss\x12\x1a\n" +
 	"\baccuracy\x18\x02 \x01(\x01R\baccuracy\x12\x12\n" +
 	"\x04top5\x18\x03 \x01(\x01R\x04top5\x12/\n" +
-	"\bmeasured\x18\x04 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"\xf1\x01\n" +
+	"\bmeasured\x18\x04 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"\xd0\x02\n" +
 	"\bMeasured\x12+\n" +
 	"\ametrics\x18\x01 \x03(\v2\x11.convoy.v1.MetricR\ametrics\x12\x1c\n" +
 	"\tcommonest\x18\x02 \x01(\rR\tcommonest\x12-\n" +
@@ -302,7 +327,10 @@ const file_scores_proto_rawDesc = "" +
 	"\x10some_unpredicted\x18\x05 \x03(\rR\x0fsomeUnpredicted\x12\x1e\n" +
 	"\n" +
 	"thresholds\x18\x06 \x03(\x02R\n" +
-	"thresholds\"2\n" +
+	"thresholds\x12\x1c\n" +
+	"\toccurring\x18\a \x01(\rR\toccurring\x12\x16\n" +
+	"\x06labels\x18\b \x01(\rR\x06labels\x12'\n" +
+	"\x0frarest_examples\x18\t \x01(\rR\x0erarestExamples\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value\"<\n" +
@@ -324,13 +352,16 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
-var file_scores_proto_goTypes = []any{
-	(*Scores)(nil),   // 0: convoy.v1.Scores
-	(*Measured)(nil), // 1: convoy.v1.Measured
-	(*Metric)(nil),   // 2: convoy.v1.Metric
-	(*Copies)(nil),   // 3: convoy.v1.Copies
-}
+var (
+	file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+	file_scores_proto_goTypes  = []any{
+		(*Scores)(nil),   // 0: convoy.v1.Scores
+		(*Measured)(nil), // 1: convoy.v1.Measured
+		(*Metric)(nil),   // 2: convoy.v1.Metric
+		(*Copies)(nil),   // 3: convoy.v1.Copies
+	}
+)
+
 var file_scores_proto_depIdxs = []int32{
 	1, // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
 	2, // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric

@@ -7,11 +7,12 @@
 package api
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -581,6 +582,7 @@ type TrialRequest struct {
 	JobFile       []byte                 `protobuf:"bytes,1,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`
 	Values        []string               `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`      // see Trial
 	Manifest      uint32                 `protobuf:"varint,3,opt,name=manifest,proto3" json:"manifest,omitempty"` // index into SubmitSweepRequest.manifests
+	Copies        *Copies                `protobuf:"bytes,4,opt,name=copies,proto3" json:"copies,omitempty"`      // as in SubmitRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -634,6 +636,13 @@ func (x *TrialRequest) GetManifest() uint32 {
 		return x.Manifest
 	}
 	return 0
+}
+
+func (x *TrialRequest) GetCopies() *Copies {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
 }
 
 // SweepRequest names a sweep by its ID, or by a name or the beginning of an ID
@@ -904,11 +913,12 @@ const file_sweep_proto_rawDesc = "" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12(\n" +
 	"\x04plan\x18\x03 \x01(\v2\x14.convoy.v1.SweepPlanR\x04plan\x12/\n" +
 	"\x06trials\x18\x04 \x03(\v2\x17.convoy.v1.TrialRequestR\x06trials\x12\x1c\n" +
-	"\tmanifests\x18\x05 \x03(\fR\tmanifests\"]\n" +
+	"\tmanifests\x18\x05 \x03(\fR\tmanifests\"\x88\x01\n" +
 	"\fTrialRequest\x12\x19\n" +
 	"\bjob_file\x18\x01 \x01(\fR\ajobFile\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x1a\n" +
-	"\bmanifest\x18\x03 \x01(\rR\bmanifest\">\n" +
+	"\bmanifest\x18\x03 \x01(\rR\bmanifest\x12)\n" +
+	"\x06copies\x18\x04 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\">\n" +
 	"\fSweepRequest\x12\x14\n" +
 	"\x05sweep\x18\x01 \x01(\tR\x05sweep\x12\x18\n" +
 	"\apatient\x18\x02 \x01(\bR\apatient\"+\n" +
@@ -942,24 +952,28 @@ func file_sweep_proto_rawDescGZIP() []byte {
 	return file_sweep_proto_rawDescData
 }
 
-var file_sweep_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_sweep_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
-var file_sweep_proto_goTypes = []any{
-	(Outcome)(0),               // 0: convoy.v1.Outcome
-	(*SweepPlan)(nil),          // 1: convoy.v1.SweepPlan
-	(*Rung)(nil),               // 2: convoy.v1.Rung
-	(*SweepRecord)(nil),        // 3: convoy.v1.SweepRecord
-	(*Trial)(nil),              // 4: convoy.v1.Trial
-	(*SweepCancel)(nil),        // 5: convoy.v1.SweepCancel
-	(*SubmitSweepRequest)(nil), // 6: convoy.v1.SubmitSweepRequest
-	(*TrialRequest)(nil),       // 7: convoy.v1.TrialRequest
-	(*SweepRequest)(nil),       // 8: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),  // 9: convoy.v1.ListSweepsRequest
-	(*ListSweepsResponse)(nil), // 10: convoy.v1.ListSweepsResponse
-	(*SweepSummary)(nil),       // 11: convoy.v1.SweepSummary
-	(*Scores)(nil),             // 12: convoy.v1.Scores
-	(*Measured)(nil),           // 13: convoy.v1.Measured
-}
+var (
+	file_sweep_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+	file_sweep_proto_msgTypes  = make([]protoimpl.MessageInfo, 11)
+	file_sweep_proto_goTypes   = []any{
+		Outcome(0),                 // 0: convoy.v1.Outcome
+		(*SweepPlan)(nil),          // 1: convoy.v1.SweepPlan
+		(*Rung)(nil),               // 2: convoy.v1.Rung
+		(*SweepRecord)(nil),        // 3: convoy.v1.SweepRecord
+		(*Trial)(nil),              // 4: convoy.v1.Trial
+		(*SweepCancel)(nil),        // 5: convoy.v1.SweepCancel
+		(*SubmitSweepRequest)(nil), // 6: convoy.v1.SubmitSweepRequest
+		(*TrialRequest)(nil),       // 7: convoy.v1.TrialRequest
+		(*SweepRequest)(nil),       // 8: convoy.v1.SweepRequest
+		(*ListSweepsRequest)(nil),  // 9: convoy.v1.ListSweepsRequest
+		(*ListSweepsResponse)(nil), // 10: convoy.v1.ListSweepsResponse
+		(*SweepSummary)(nil),       // 11: convoy.v1.SweepSummary
+		(*Scores)(nil),             // 12: convoy.v1.Scores
+		(*Measured)(nil),           // 13: convoy.v1.Measured
+		(*Copies)(nil),             // 14: convoy.v1.Copies
+	}
+)
+
 var file_sweep_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.SweepPlan.rungs:type_name -> convoy.v1.Rung
 	1,  // 1: convoy.v1.SweepRecord.plan:type_name -> convoy.v1.SweepPlan
@@ -969,14 +983,15 @@ var file_sweep_proto_depIdxs = []int32{
 	13, // 5: convoy.v1.Trial.test_measured:type_name -> convoy.v1.Measured
 	1,  // 6: convoy.v1.SubmitSweepRequest.plan:type_name -> convoy.v1.SweepPlan
 	7,  // 7: convoy.v1.SubmitSweepRequest.trials:type_name -> convoy.v1.TrialRequest
-	11, // 8: convoy.v1.ListSweepsResponse.sweeps:type_name -> convoy.v1.SweepSummary
-	3,  // 9: convoy.v1.SweepSummary.record:type_name -> convoy.v1.SweepRecord
-	4,  // 10: convoy.v1.SweepSummary.winner:type_name -> convoy.v1.Trial
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	14, // 8: convoy.v1.TrialRequest.copies:type_name -> convoy.v1.Copies
+	11, // 9: convoy.v1.ListSweepsResponse.sweeps:type_name -> convoy.v1.SweepSummary
+	3,  // 10: convoy.v1.SweepSummary.record:type_name -> convoy.v1.SweepRecord
+	4,  // 11: convoy.v1.SweepSummary.winner:type_name -> convoy.v1.Trial
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_sweep_proto_init() }

@@ -1,23 +1,283 @@
 package runs
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
 	"convoy/api"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
-// A Caution says why a result may mislead. This file decides on them for runs, jobs, sweeps and the
-// page.
+// A Caution says why a result may mislead. This file decides on them for runs, jobs, sweeps,
+// evaluations and the page.
 type Caution struct {
 	Kind   string   `json:"kind"`
-	Chosen []string `json:"chosen,omitempty"` // for ChosenByTest
-	Text   string   `json:"text"`             // cause and remedy, for people
+	Jobs   []string `json:"cautioned_jobs,omitempty"` // if several jobs are compared; the other fields are the first one's
+	Chosen []string `json:"chosen,omitempty"`         // for ChosenByTest
+	// Commonest and its share of the examples are for NoBetterThanCommonest with one class for each example.
+	Commonest      string  `json:"commonest_class,omitempty"`
+	CommonestShare float64 `json:"commonest_share,omitempty"`
+	// These are for NeverPredicted, and for NoBetterThanCommonest, which includes it.
+	Unpredicted      []string `json:"unpredicted_classes,omitempty"` // the first five
+	UnpredictedCount int      `json:"unpredicted_count,omitempty"`
+	// These are for FewExamples. There is no interval with several labels.
+	Examples int       `json:"examples,omitempty"`
+	Interval []float64 `json:"accuracy_interval,omitempty"`
+	// These are for Copies.
+	ValidationCopies int `json:"validation_copies,omitempty"`
+	TestCopies       int `json:"test_copies,omitempty"`
+
+	Text string `json:"text"` // cause and remedy, for people
 }
 
-// ChosenByTest is the kind of a caution for figures of examples that have chosen what they measure.
-const ChosenByTest = "chosen_by_test"
+// These are the kinds of cautions.
+const (
+	NoBetterThanCommonest = "no_better_than_commonest" // the same answer for all examples would do as well
+	NeverPredicted        = "never_predicted"          // a class has examples, but is never the answer
+	FewExamples           = "few_examples"             // the figures depend much on chance
+	Copies                = "copies"                   // evaluated examples are also training examples
+	ChosenByTest          = "chosen_by_test"           // the examples have chosen what they measure
+)
+
+// Evaluated is one evaluation of a network.
+type Evaluated struct {
+	Scores   *api.Scores
+	Examples int
+	Split    string                 // for people, such as "test"; it may be empty
+	Recipe   job.Recipe             // of the network's training; it decides the remedies
+	Name     func(class int) string // "" if a class has only its number
+}
+
+// CautionsFor returns the cautions of an evaluation.
+func CautionsFor(e Evaluated) []Caution {
+	if e.Scores == nil || e.Examples == 0 {
+		return nil
+	}
+	return append(e.answers(), e.fewExamples()...)
+}
+
+// CautionsOf returns the cautions of those jobs that have ended, each kind once.
+func CautionsOf(jobs ...*api.JobStatus) (all []Caution) {
+	var chosen []string
+	for _, s := range jobs {
+		chosen = append(chosen, chosenIn(s)...)
+		for _, c := range ofLastEvaluation(s) {
+			if len(jobs) > 1 {
+				c.Jobs = []string{s.Job}
+			}
+			if i := slices.IndexFunc(all, func(first Caution) bool { return first.Kind == c.Kind }); i >= 0 {
+				all[i].Jobs = append(all[i].Jobs, s.Job)
+			} else {
+				all = append(all, c)
+			}
+		}
+	}
+	for i, c := range all {
+		if n := len(c.Jobs); n > 0 {
+			all[i].Text = printable.Text(c.Jobs[0]) + text.If(n > 1, fmt.Sprintf(" (and likewise %d more)", n-1)) + ": " + c.Text
+		}
+	}
+	slices.Sort(chosen)
+	return append(all, chosenByTest(slices.Compact(chosen)...)...)
+}
+
+// SweepCautions returns the cautions of a sweep, with those of its winner, which may be nil.
+func SweepCautions(r *api.SweepRecord, winner *api.JobStatus) []Caution {
+	all := ofLastEvaluation(winner)
+	byTest := func(t *api.Trial) bool { return t.Tested() && t.Validation == nil }
+	if (r.GetWinner() > 0 || r.GetDecided() > 0) && slices.ContainsFunc(r.GetTrials(), byTest) {
+		return append(all, chosenByTest(chosenTrials)...)
+	}
+	return all
+}
+
+// Remarks returns the paragraphs that end a result: the advice, which may be empty, and the
+// cautions. Each begins with an empty line. The advice for a network that did not learn takes the
+// place of the caution that says so, because its remedy follows from the whole training.
+func Remarks(advice string, cautions []Caution) string {
+	var all strings.Builder
+	if advice != "" {
+		all.WriteString("\n" + advice + "\n")
+	}
+	for _, c := range cautions {
+		if advice == "" || c.Kind != NoBetterThanCommonest {
+			all.WriteString("\n" + c.Text + "\n")
+		}
+	}
+	return all.String()
+}
+
+// ofLastEvaluation returns the cautions of the figures with which a job has ended.
+func ofLastEvaluation(s *api.JobStatus) []Caution {
+	e := Evaluated{Name: func(class int) string { return s.ClassNames[uint32(class)] }}
+	if !s.GetPhase().Ended() || json.Unmarshal([]byte(s.Recipe), &e.Recipe) != nil || e.Recipe.Simulated() > 0 {
+		return nil
+	}
+	if e.Scores, e.Split, e.Examples = s.Test(), "test", e.Recipe.Data.Test; e.Scores == nil {
+		e.Scores, e.Split, e.Examples = s.Validation, "validation", e.Recipe.Data.Val
+	}
+	if e.Scores == nil {
+		return nil
+	}
+	return append(CautionsFor(e), copies(s.Copies, e.Recipe.Data)...)
+}
+
+// A normal variable exceeds its mean by oneSided standard deviations in 5 % of all cases, and differs
+// from it by twoSided ones as often.
+const oneSided, twoSided = 1.645, 1.96
+
+// answers cautions against a network that one answer would match, or that leaves out classes. The
+// two have one remedy, so they are one caution.
+func (e Evaluated) answers() []Caution {
+	m := e.Scores.Measured
+	if m.GetLabels() == 0 {
+		return nil
+	}
+	c := Caution{Kind: NoBetterThanCommonest, UnpredictedCount: int(m.Unpredicted)}
+	for _, class := range m.SomeUnpredicted {
+		c.Unpredicted = append(c.Unpredicted, e.name(class))
+	}
+	if e.Scores.Several() {
+		c.Text = e.likeEqualScores()
+	} else if c.Text = e.likeCommonest(); c.Text != "" {
+		c.Commonest, c.CommonestShare = e.name(m.Commonest), e.share(m.CommonestExamples)
+	}
+	switch {
+	case c.Text == "" && m.Unpredicted == 0:
+		return nil
+	case c.Text == "":
+		c.Kind, c.Text = NeverPredicted, "The network never predicts "+classList(c)+". "
+	case m.Unpredicted > 0:
+		c.Text += "The network never predicts " + classList(c) + ". "
+	}
+	c.Text += e.remedy()
+	return []Caution{c}
+}
+
+// likeCommonest returns a sentence unless the accuracy is significantly above the commonest class's
+// share.
+func (e Evaluated) likeCommonest() string {
+	m, accuracy := e.Scores.Measured, e.Scores.Accuracy
+	share := e.share(m.CommonestExamples)
+	if m.Occurring < 2 || accuracy == 1 || accuracy > share+e.luck(share) {
+		return ""
+	}
+	return fmt.Sprintf("The %s is %s than always answering %.40q, which gives %s. ",
+		e.of("accuracy"), notBetter(accuracy, share), e.name(m.Commonest), text.Percent(share))
+}
+
+// likeEqualScores is likeCommonest for several labels. If all examples get the same score, a class's
+// average precision is its share. Random scores give about ln(n)/n more.
+func (e Evaluated) likeEqualScores() string {
+	m, n := e.Scores.Measured, float64(e.Examples)
+	share := e.share(m.Labels) / float64(m.Occurring)
+	precision, _ := e.Scores.Metric(measure.MeanAP)
+	if precision == 1 || precision > share+(1-share)*math.Log(n)/n+e.luck(share) {
+		return ""
+	}
+	return fmt.Sprintf("The %s is %s than giving all examples the same answer, which gives %s. ",
+		e.of("mAP"), notBetter(precision, share), text.Percent(share))
+}
+
+// luck returns by how much chance may raise a share of the examples.
+func (e Evaluated) luck(share float64) float64 {
+	return oneSided * math.Sqrt(share*(1-share)/float64(e.Examples))
+}
+
+func notBetter(figure, than float64) string {
+	if figure > than {
+		return "not clearly better"
+	}
+	return "no better"
+}
+
+// remedy says how a network comes to tell all its classes apart.
+func (e Evaluated) remedy() string {
+	m, r := e.Scores.Measured, e.Recipe
+	balanced, _ := e.Scores.Metric(measure.BalancedAccuracy)
+	chance := 1 / float64(m.Occurring)
+	switch {
+	case m.Unequal() && r.ClassWeights.IsZero() && r.Sampling == "":
+		return "The classes are unequal: train with --sampling balanced or --class-weights balanced."
+	case m.Unequal() && m.Unpredicted == 0 && balanced > chance:
+		return fmt.Sprintf("Judge by the balanced accuracy, where that answer gives %s.", text.Percent(chance))
+	case r.Stored() == job.Start{} && r.Data.Channels == 3:
+		return "Train for more --epochs, with --pretrained, or on more examples."
+	}
+	return "Train for more --epochs, or on more examples."
+}
+
+// An accuracy is uncertain if its interval reaches further than this on each side. With several
+// labels, figures are uncertain if a class has fewer examples.
+const widestMargin, fewestOfClass = 0.03, 30
+
+func (e Evaluated) fewExamples() []Caution {
+	c := Caution{Kind: FewExamples, Examples: e.Examples}
+	low, high := wilson(e.Scores.Accuracy, e.Examples)
+	switch rarest := e.Scores.Measured.GetRarestExamples(); {
+	case e.Scores.Several() && rarest < fewestOfClass:
+		c.Text = fmt.Sprintf("The rarest class has only %d of the %d %s, so mAP and F1 are uncertain. Evaluate more examples of it.", rarest, e.Examples, e.of("examples"))
+	case !e.Scores.Several() && high-low > 2*widestMargin:
+		c.Interval = []float64{low, high}
+		c.Text = fmt.Sprintf("With only %d %s, the true accuracy may be %.1f to %.1f %% (95 %% confidence). More of them narrow this.",
+			e.Examples, e.of("example"+text.If(e.Examples > 1, "s")), 100*low, 100*high)
+	default:
+		return nil
+	}
+	return []Caution{c}
+}
+
+// wilson returns the 95 % confidence interval of a share of n examples (Wilson, 1927).
+func wilson(share float64, n int) (low, high float64) {
+	k := twoSided * twoSided / float64(n)
+	middle, margin := (share+k/2)/(1+k), math.Sqrt(float64(k*share*(1-share))+k*k/4)/(1+k)
+	return max(0, middle-margin), min(1, middle+margin)
+}
+
+func (e Evaluated) share(examples uint32) float64 { return float64(examples) / float64(e.Examples) }
+
+// of puts the split before a noun.
+func (e Evaluated) of(noun string) string { return strings.TrimSpace(e.Split + " " + noun) }
+
+func (e Evaluated) name(class uint32) string { return cmp.Or(e.Name(int(class)), fmt.Sprint(class)) }
+
+// classList writes the classes that are never predicted: "ant", "bee" or 3 other classes.
+func classList(c Caution) string {
+	var items []string
+	for _, name := range c.Unpredicted {
+		items = append(items, fmt.Sprintf("%.40q", name))
+	}
+	if more := c.UnpredictedCount - len(items); more > 0 {
+		items = append(items, fmt.Sprintf("%d other class%s", more, text.If(more > 1, "es")))
+	}
+	last := len(items) - 1
+	return strings.Join(items[:last], ", ") + text.If(last > 0, " or ") + items[last]
+}
+
+// copies cautions if at least one in a hundred of a split's examples is a training example too. Fewer
+// cannot change a figure by a point, and published sets have some.
+func copies(counted *api.Copies, d job.Data) []Caution {
+	c := Caution{Kind: Copies, ValidationCopies: int(counted.GetValidation()), TestCopies: int(counted.GetTest())}
+	var parts []string
+	add := func(n, of int, split string) {
+		if n > 0 && 100*n >= of {
+			parts = append(parts, fmt.Sprintf("%d of the %d %s examples", n, of, split))
+		}
+	}
+	add(c.ValidationCopies, d.Val, "validation")
+	if add(c.TestCopies, d.Test, "test"); len(parts) == 0 {
+		return nil
+	}
+	c.Text = fmt.Sprintf("The training examples include copies of %s, so the figures are optimistic. Find them with `coordinator data check`.", strings.Join(parts, " and "))
+	return []Caution{c}
+}
 
 // These are what test examples can choose.
 const (
@@ -27,16 +287,6 @@ const (
 )
 
 var chosenWords = map[string]string{chosenBest: "the best epoch", chosenStop: "when to stop", chosenTrials: "among the sweep's trials"}
-
-// CautionsOf returns the cautions of those jobs that have ended, each kind once.
-func CautionsOf(jobs ...*api.JobStatus) []Caution {
-	var chosen []string
-	for _, s := range jobs {
-		chosen = append(chosen, chosenIn(s)...)
-	}
-	slices.Sort(chosen)
-	return chosenByTest(slices.Compact(chosen)...)
-}
 
 // chosenIn returns what a job's test examples chose. A best epoch that is the last one does not
 // count: it would be reported anyway.
@@ -55,16 +305,6 @@ func chosenIn(s *api.JobStatus) (chosen []string) {
 	return chosen
 }
 
-// SweepCautions returns the cautions of a sweep. winner may be nil. It stands for the trials if the
-// record is a summary's, which has none.
-func SweepCautions(r *api.SweepRecord, winner *api.Trial) []Caution {
-	byTest := func(t *api.Trial) bool { return t.Tested() && t.Validation == nil }
-	if (r.GetWinner() > 0 || r.GetDecided() > 0) && (byTest(winner) || slices.ContainsFunc(r.GetTrials(), byTest)) {
-		return chosenByTest(chosenTrials)
-	}
-	return nil
-}
-
 func chosenByTest(chosen ...string) []Caution {
 	if len(chosen) == 0 {
 		return nil
@@ -80,17 +320,4 @@ func chosenByTest(chosen ...string) []Caution {
 	return []Caution{{Kind: ChosenByTest, Chosen: chosen, Text: fmt.Sprintf(
 		"The test examples chose %s, so %s optimistic. Let other examples choose: --set data.validation=0.1",
 		strings.Join(words, " and "), figures)}}
-}
-
-// Remarks returns the paragraphs that end a result: the advice, which may be empty, and the
-// cautions. Each begins with an empty line.
-func Remarks(advice string, cautions []Caution) string {
-	var all strings.Builder
-	if advice != "" {
-		all.WriteString("\n" + advice + "\n")
-	}
-	for _, c := range cautions {
-		all.WriteString("\n" + c.Text + "\n")
-	}
-	return all.String()
 }

@@ -24,6 +24,7 @@ type EpochJSON struct {
 	TestLoss     *float64 `json:"test_loss"`     // see Test
 	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1
 	TestTop5     *float64 `json:"test_top5"`     // 0 to 1; null with 5 classes or fewer
+	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
 	Seconds      float64  `json:"seconds"`
 }
 
@@ -52,6 +53,7 @@ func (h History) JSON() []EpochJSON {
 			Epoch: e.Epoch, LearningRate: e.LearningRate, TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy,
 			ValidationJSON: validationOf(e.Validation, withTop5), Seconds: e.Took.Round(time.Millisecond).Seconds(),
 		}
+		list[i].TestMetrics = MetricsOf(e.Test)
 		list[i].TestLoss, list[i].TestAccuracy, list[i].TestTop5 = fieldsOf(e.Test, withTop5)
 	}
 	return list

@@ -20,6 +20,7 @@ type BestJSON struct {
 	ValidationJSON
 	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1; null if validation chose an epoch before the last
 	TestLoss     *float64 `json:"test_loss"`
+	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
 	SHA256       string   `json:"checkpoint_sha256,omitempty"`
 	File         string   `json:"model_file,omitempty"` // in the folder of a run
 }
@@ -32,6 +33,7 @@ func BestOf(s *api.JobStatus) *BestJSON {
 	}
 	j := &BestJSON{Epoch: b.Epoch, Step: b.Step, ValidationJSON: validationOf(b.Validation, s.HasValidationTop5), SHA256: s.BestSha256}
 	j.TestLoss, j.TestAccuracy, _ = fieldsOf(s.BestTest(), false)
+	j.TestMetrics = MetricsOf(s.BestTest())
 	return j
 }
 
@@ -40,7 +42,7 @@ func (b *BestJSON) evaluated() *api.Evaluated {
 	if b == nil {
 		return nil
 	}
-	return api.NewEvaluated(b.Step, b.Epoch, b.Validation(), scoresOf(b.TestLoss, b.TestAccuracy, nil))
+	return api.NewEvaluated(b.Step, b.Epoch, b.Validation(), scoresOf(b.TestLoss, b.TestAccuracy, nil, b.TestMetrics))
 }
 
 func (b *BestJSON) String() string {
@@ -68,7 +70,8 @@ type Result struct {
 	TestAccuracy    float64           `json:"test_accuracy"` // of the last state, 0 to 1
 	TestLoss        float64           `json:"test_loss"`
 	TestTop5        *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
-	Digest          string            `json:"digest"`    // of the last state
+	TestMetrics     Metrics           `json:"test_metrics,omitempty"`
+	Digest          string            `json:"digest"` // of the last state
 	ModelFile       string            `json:"model_file"`
 	Best            *BestJSON         `json:"best,omitempty"`
 	StoppedEarly    bool              `json:"stopped_early,omitempty"`

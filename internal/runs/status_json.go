@@ -30,6 +30,7 @@ type StatusJSON struct {
 	TestAccuracy     *float64          `json:"test_accuracy"` // 0 to 1
 	TestLoss         *float64          `json:"test_loss"`
 	TestTop5         *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
+	TestMetrics      Metrics           `json:"test_metrics,omitempty"`
 	ImagesPerSecond  float64           `json:"images_per_second"`
 	Digest           string            `json:"digest,omitempty"`
 	DigestStep       uint64            `json:"digest_step"`
@@ -70,7 +71,7 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
 		Best: BestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
 		Owner: s.GetOwner(), Priority: s.GetPriority(), Sweep: s.GetSweep(), Tags: s.GetTags(), Notes: s.GetNotes(),
-		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5()), Cautions: CautionsOf(s),
+		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5()), TestMetrics: MetricsOf(s.Test()), Cautions: CautionsOf(s),
 	}
 	var recipe struct{ Model string }
 	if json.Unmarshal([]byte(s.GetRecipe()), &recipe) == nil {

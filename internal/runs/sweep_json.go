@@ -31,6 +31,7 @@ type TrialJSON struct {
 	ValidationJSON
 	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1; null unless the trial was tested
 	TestLoss     *float64 `json:"test_loss"`
+	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
 	Digest       string   `json:"digest"`
 	Reason       string   `json:"reason,omitempty"`
 }
@@ -61,7 +62,7 @@ func TrialOf(number int, keys []string, t *api.Trial) TrialJSON {
 		j.ValidationJSON = validationOf(t.Validation, false)
 	}
 	if t.Tested() {
-		j.TestAccuracy, j.TestLoss = &t.TestAccuracy, &t.TestLoss
+		j.TestAccuracy, j.TestLoss, j.TestMetrics = &t.TestAccuracy, &t.TestLoss, MetricsOf(t.Test())
 	}
 	return j
 }

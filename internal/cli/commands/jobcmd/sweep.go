@@ -270,7 +270,7 @@ func sweepSummaries(sweeps []*api.SweepSummary) []SweepSummaryJSON {
 		all[i] = SweepSummaryJSON{runs.SweepOf(r), r.GetOwner(), s.GetTrials(), s.GetEndedTrials(), text.Instant(r.GetSubmittedUnixNanos())}
 		if s.GetWinner() != nil {
 			winner := runs.TrialOf(int(r.GetWinner()), all[i].Keys, s.GetWinner())
-			all[i].Winner, all[i].Cautions = &winner, runs.SweepCautions(r, s.GetWinner())
+			all[i].Winner, all[i].Cautions = &winner, runs.SweepCautions(&api.SweepRecord{Winner: 1, Trials: []*api.Trial{s.Winner}}, nil)
 		}
 	}
 	return all
