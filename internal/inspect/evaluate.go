@@ -6,18 +6,26 @@ import (
 	"fmt"
 	"slices"
 
+	"convoy/api"
 	"convoy/data"
+	"convoy/internal/numeric/measure"
 	"convoy/kernels"
 	"convoy/nn"
 )
 
-// Evaluation has the results of a network on the examples of a split.
+// Evaluation has the results of a network on the examples of a split. Its classes are the network's.
 type Evaluation struct {
-	Examples  int
-	LossSum   float64 // the same bits as in the ledger
-	Correct   int     // examples whose label has the highest score (the first of equal ones)
-	Top5      int     // examples in which fewer than five scores are higher than the label's
-	Confusion Confusion
+	Examples int
+	LossSum  float64 // the same bits as in the ledger
+	// Correct counts the examples whose label has the highest score (the first of equal ones). With
+	// several labels it counts those without any mistake at a probability of 0.5.
+	Correct   int
+	Top5      int // examples in which fewer than five scores are higher than the label's
+	Result    measure.Result
+	Confusion Confusion // nil with several labels
+	Mistakes  []Mistake // the most confident first
+	LeftOut   int       // examples of classes that the network does not know
+	Notes     []string  // for the user, such as how the classes were matched
 }
 
 // Loss returns the mean over the examples.
@@ -26,63 +34,93 @@ func (e Evaluation) Loss() float64 { return e.LossSum / float64(e.Examples) }
 // Accuracy returns the share of correct examples.
 func (e Evaluation) Accuracy() float64 { return float64(e.Correct) / float64(e.Examples) }
 
+// Figures returns the evaluation as a job's record has it.
+func (e Evaluation) Figures() *api.Scores {
+	return &api.Scores{Loss: e.Loss(), Accuracy: e.Accuracy(), Top5: float64(e.Top5) / float64(e.Examples), Measured: api.NewMeasured(e.Result)}
+}
+
 // TopN is the number of highest scores that count for Top5.
 const TopN = 5
 
-// Evaluate evaluates all examples of a set's split, like the evaluation after an epoch: loss and
-// counts are the same to the bit, with any number of threads. The network must accept the
-// data set. progress may be nil.
-func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Set, split data.Split, progress func(done, total int)) (Evaluation, error) {
-	if err := t.Accepts(set.Manifest); err != nil {
+// EvalOptions say what Evaluate does.
+type EvalOptions struct {
+	Split    string                // data.Train, data.Val, data.Test or All; "" is data.Test
+	Most     int                   // examples, which are spread evenly over the split; 0 takes all
+	Mistakes int                   // how many to keep
+	Progress func(done, total int) // may be nil
+
+	choose bool // take the thresholds that are best for these examples, instead of the network's
+}
+
+// Evaluate evaluates the examples of a set's split, like the evaluation after an epoch: loss, counts
+// and metrics are the same to the bit, with any number of threads. Another set than the network's own
+// may have any size of images, in grey or colour, and its classes are matched by name.
+func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Set, o EvalOptions) (Evaluation, error) {
+	m := set.Manifest
+	labels, err := t.labelling(m)
+	if err = cmp.Or(t.converts(m), err); err != nil {
 		return Evaluation{}, err
 	}
-	inputs, err := t.preparation()
+	examples, err := selectionOf(set, cmp.Or(o.Split, data.Test), o.Most)
 	if err != nil {
 		return Evaluation{}, err
 	}
-	n, size, classes := split.Len(), t.Net.Input().Len(), t.Net.Classes()
-	if err := t.Afford("the evaluation", 8*int64(n), "take fewer examples"); err != nil {
+	count := &tally{form: t.Recipe.Data.Answers(), labelling: labels, examples: examples, worst: ranking{most: o.Mistakes}}
+	if err := t.Afford("the evaluation", count.bytes(), "take fewer examples"); err != nil {
 		return Evaluation{}, err
 	}
-	e := Evaluation{Examples: n, Confusion: make(Confusion, classes)}
-	losses := make([]float64, n)
+	if err := t.examine(ctx, pool, count, o.Progress); err != nil {
+		return Evaluation{}, err
+	}
+	e := count.finish(t.thresholds, o.choose)
+	e.LossSum, e.Notes = nn.SumLosses(count.losses, cuts(e.Examples, t.Recipe.MicroBatches)), t.matchNotes(m, labels.match, e.LeftOut)
+	if e.Examples == 0 {
+		return Evaluation{}, fmt.Errorf("no image of %s is left to evaluate: %s; it knows %s", m.Name, e.Notes[0], listed(quoted(t.names)))
+	}
+	if err := nameFiles(set, e.Mistakes); err != nil { // the figures do not depend on them
+		e.Notes = append(e.Notes, "the mistakes are shown without their files: "+err.Error())
+	}
+	return e, nil
+}
+
+// examine passes the examples through the network, block by block, and counts its answers.
+func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, count *tally, progress func(done, total int)) error {
+	inputs, err := t.preparation()
+	if err != nil {
+		return err
+	}
+	n, size, classes := count.examples.n, t.Net.Input().Len(), t.Net.Classes()
 	block := t.perPass(n)
-	labels, images, scores := make([]int32, block), make([]float32, block*size), make([]float32, block*classes)
-	pass := t.viewer(pool)
+	labels, images := make([]int32, block), make([]float32, block*size)
+	losses, scores := make([]float64, block), make([]float32, block*classes)
+	pass := t.viewer(pool, count.sets)
 	for low := 0; low < n; low += block {
 		if err := ctx.Err(); err != nil {
-			return Evaluation{}, fmt.Errorf("evaluate: %w", err)
+			return fmt.Errorf("evaluate: %w", err)
 		}
 		if progress != nil {
 			progress(low, n)
 		}
-		count := min(block, n-low)
-		prepare(pool, inputs, photosOf(split, set.Manifest), low, images[:count*size], labels[:count])
-		if err := set.Err(); err != nil {
-			return Evaluation{}, err
+		read := labels[:min(block, n-low)]
+		t.prepare(pool, inputs, count.examples, low, images, read)
+		if err := count.examples.set.Err(); err != nil {
+			return err
 		}
-		pass.Examine(t.Params, images[:count*size], labels[:count], losses[low:low+count], scores[:count*classes])
-		for i, label := range labels[:count] {
-			e.count(scores[i*classes:(i+1)*classes], int(label))
+		var known []int // the examples of classes that the network has move to the front
+		for i, label := range read {
+			if own := count.labels[label]; own != unknown {
+				copy(images[len(known)*size:], images[i*size:][:size])
+				labels[len(known)], known = own, append(known, low+i)
+			}
+		}
+		if k := len(known); k > 0 {
+			pass.Examine(t.Params, images[:k*size], labels[:k], losses[:k], scores[:k*classes])
+		}
+		for k, i := range known {
+			count.add(i, labels[k], losses[k], scores[k*classes:][:classes])
 		}
 	}
-	e.LossSum = nn.SumLosses(losses, cuts(n, t.Recipe.MicroBatches))
-	return e, nil
-}
-
-// prepare writes the network's input for examples low to low+len(labels) of a split to
-// images, and their labels to labels.
-func prepare(pool *kernels.Pool, p *data.Preparation, split data.Split, low int, images []float32, labels []int32) {
-	const perTask = 16
-	n, size := len(labels), p.Len()
-	pool.Run((n+perTask-1)/perTask, func(task int) {
-		first, last := task*perTask, min((task+1)*perTask, n)
-		indices := make([]int, last-first)
-		for i := range indices {
-			indices[i] = low + first + i
-		}
-		p.Evaluate(split, indices, images[first*size:last*size], labels[first:last])
-	})
+	return nil
 }
 
 // cuts returns the boundaries of an evaluation's micro-batches (see job.Sequence).
@@ -94,104 +132,71 @@ func cuts(n, microBatches int) []int {
 	return list
 }
 
-// count adds the scores of one example.
-func (e *Evaluation) count(scores []float32, label int) {
-	greatest, greater := 0, 0
-	for i, v := range scores {
-		if v > scores[greatest] {
-			greatest = i
+// A tally collects the network's answers.
+type tally struct {
+	labelling
+	form     measure.Form
+	examples selection
+
+	losses        []float64
+	answers       []float32 // in form
+	seen          []seen    // only with several labels, whose mistakes depend on the thresholds
+	correct, top5 int
+	worst         ranking
+}
+
+// seen is an example of the selection with its label.
+type seen struct{ example, label int32 }
+
+// bytes returns the memory that the tally needs at most. Its lists grow, so each counts twice.
+func (c *tally) bytes() int64 { return 2 * int64(c.examples.n) * int64(16+floatBytes*c.form.Row()) }
+
+// add counts example i of the selection.
+func (c *tally) add(i int, label int32, loss float64, scores []float32) {
+	classes, at := c.sets[label], len(c.answers)
+	c.losses, c.answers = append(c.losses, loss), append(c.answers, make([]float32, c.form.Row())...)
+	c.form.Put(c.answers[at:], classes, scores)
+	if c.form.Several {
+		c.seen = append(c.seen, seen{int32(i), label})
+		if len(wrongLabels(classes, scores, nil)) == 0 {
+			c.correct, c.top5 = c.correct+1, c.top5+1
 		}
+		return
+	}
+	greater := 0
+	for _, v := range scores {
 		if v > scores[label] {
 			greater++
 		}
 	}
-	e.Confusion.add(label, greatest)
-	if greatest == label {
-		e.Correct++
-	}
 	if greater < TopN {
-		e.Top5++
+		c.top5++
+	}
+	if measure.Greatest(scores) == int(label) {
+		c.correct++
+	} else {
+		c.worst.add(c.examples.place(i), wrongClass(classes, scores))
 	}
 }
 
-// Confusion counts examples by class, and then by the predicted class. Its rows are sparse,
-// because a matrix of 65,535 classes would have 34 GB.
-type Confusion []map[int]int
-
-func (c Confusion) add(class, predicted int) {
-	if c[class] == nil {
-		c[class] = map[int]int{}
+// finish returns the evaluation, without its loss and notes.
+func (c *tally) finish(thresholds []float32, choose bool) Evaluation {
+	e := Evaluation{Examples: len(c.losses), LeftOut: c.examples.n - len(c.losses), Correct: c.correct, Top5: c.top5}
+	if choose {
+		e.Result = c.form.Choosing(c.answers)
+	} else {
+		e.Result = c.form.Of(c.answers, thresholds)
 	}
-	c[class][predicted]++
-}
-
-// Matrix returns all counts. A row or column stands for group classes that follow each other.
-func (c Confusion) Matrix(group int) [][]int {
-	matrix := make([][]int, (len(c)+group-1)/group)
-	for i := range matrix {
-		matrix[i] = make([]int, len(matrix))
+	for k, s := range c.seen {
+		scores := c.answers[k*c.form.Row():][:c.form.Classes]
+		c.worst.add(c.examples.place(int(s.example)), wrongLabels(c.sets[s.label], scores, e.Result.Thresholds)...)
 	}
-	for class, row := range c {
-		for predicted, n := range row {
-			matrix[class/group][predicted/group] += n
+	if !c.form.Several {
+		e.Confusion = make(Confusion, c.form.Classes)
+		for row := range slices.Chunk(c.answers, c.form.Row()) {
+			e.Confusion.add(int(row[0]), int(row[1]))
 		}
 	}
-	return matrix
-}
-
-// ClassScore has the counts of one class.
-type ClassScore struct {
-	Class     int
-	Examples  int // of the class
-	Predicted int // examples for which the class was predicted
-	Correct   int
-
-	Precision *float64 // nil if the class was never predicted
-	Recall    *float64 // nil if the class has no examples
-}
-
-func share(n, of int) *float64 {
-	if of == 0 {
-		return nil
-	}
-	return new(float64(n) / float64(of))
-}
-
-// Scores returns the counts of all classes.
-func (e Evaluation) Scores() []ClassScore {
-	scores := make([]ClassScore, len(e.Confusion))
-	for i, row := range e.Confusion {
-		for j, n := range row {
-			scores[i].Examples += n
-			scores[j].Predicted += n
-		}
-		scores[i].Class, scores[i].Correct = i, row[i]
-	}
-	for i, s := range scores {
-		scores[i].Precision, scores[i].Recall = share(s.Correct, s.Predicted), share(s.Correct, s.Examples)
-	}
-	return scores
-}
-
-// Worst returns the scores of the n classes with the lowest recall, the lowest first.
-func (e Evaluation) Worst(n int) []ClassScore {
-	scores, perfect := e.Scores(), new(1.0)
-	slices.SortStableFunc(scores, func(a, b ClassScore) int { return cmp.Compare(*cmp.Or(a.Recall, perfect), *cmp.Or(b.Recall, perfect)) })
-	return scores[:min(n, len(scores))]
-}
-
-// A Mistake counts the examples of a class for which another class was predicted.
-type Mistake struct{ Class, Predicted, Examples int }
-
-// Mistakes returns the n most frequent mistakes, the most frequent first.
-func (c Confusion) Mistakes(n int) (list []Mistake) {
-	for class, row := range c {
-		for predicted, examples := range row {
-			if class != predicted && examples > 0 {
-				list = append(list, Mistake{class, predicted, examples})
-			}
-		}
-	}
-	slices.SortFunc(list, func(a, b Mistake) int { return cmp.Or(b.Examples-a.Examples, a.Class-b.Class, a.Predicted-b.Predicted) })
-	return list[:min(n, len(list))]
+	e.Mistakes = c.worst.first()
+	return e
 }

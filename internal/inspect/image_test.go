@@ -77,7 +77,7 @@ func TestInputOfTheRecipe(t *testing.T) {
 	file := save(t, "a.png", 50, 40, func(x, y int) color.Color { return color.NRGBA{uint8(5 * x), uint8(6 * y), 7, 255} })
 	for _, ask := range []func() error{
 		func() error { _, err := tr.Image(file, ImageOptions{}); return err },
-		func() error { _, err := tr.Evaluate(t.Context(), pool(t, 1), set, set.Test, nil); return err },
+		func() error { _, err := tr.Evaluate(t.Context(), pool(t, 1), set, EvalOptions{}); return err },
 	} {
 		if err := ask(); err == nil || !strings.Contains(err.Error(), "normalised by the mean and deviation of data set colours") || !strings.Contains(err.Error(), "name it with --data") {
 			t.Errorf("without the set: %v", err)
@@ -88,7 +88,7 @@ func TestInputOfTheRecipe(t *testing.T) {
 	}
 	b := batchOf(t, tr, set, 20)
 	want := tr.Net.NewPass(pool(t, 1)).Evaluate(tr.Params, b)
-	if e, err := tr.Evaluate(t.Context(), pool(t, 2), set, set.Test, nil); err != nil || e.LossSum != want.Loss || e.Correct != want.Correct {
+	if e, err := tr.Evaluate(t.Context(), pool(t, 2), set, EvalOptions{}); err != nil || e.LossSum != want.Loss || e.Correct != want.Correct {
 		t.Errorf("%+v, %v; training has %+v", e, err, want)
 	}
 	pixels := make([]byte, 3*32*32)

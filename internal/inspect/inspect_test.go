@@ -5,7 +5,6 @@ import (
 	"image/color"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -82,7 +81,7 @@ func pool(t *testing.T, threads int) *kernels.Pool {
 	return p
 }
 
-// batchOf is the first n test examples as a worker prepares them.
+// batchOf is n test examples, evenly spread, as a worker prepares them.
 func batchOf(t *testing.T, tr *Trained, set *data.Set, n int) nn.Batch {
 	t.Helper()
 	in, err := models.InputOf(tr.Recipe)
@@ -95,20 +94,12 @@ func batchOf(t *testing.T, tr *Trained, set *data.Set, n int) nn.Batch {
 	}
 	indices := make([]int, n)
 	for i := range indices {
-		indices[i] = i
+		indices[i] = i * set.Test.Len() / n
 	}
 	b := nn.Batch{Images: make([]float32, n*p.Len()), Labels: make([]int32, n), Cuts: cuts(n, tr.Recipe.MicroBatches)}
 	p.Evaluate(set.Test, indices, b.Images, b.Labels)
 	return b
 }
-
-// first is the beginning of another split.
-type first struct {
-	data.Split
-	n int
-}
-
-func (f first) Len() int { return f.n }
 
 // TestEvaluateIsTrainings: loss and counts have the bits of nn's evaluation of
 // the same examples, whatever the number of goroutines.
@@ -119,7 +110,7 @@ func TestEvaluateIsTrainings(t *testing.T) {
 	b := batchOf(t, tr, set, n)
 	want := tr.Net.NewPass(pool(t, 1)).Evaluate(tr.Params, b)
 	for _, threads := range []int{1, 3} {
-		e, err := tr.Evaluate(t.Context(), pool(t, threads), set, first{set.Test, n}, nil)
+		e, err := tr.Evaluate(t.Context(), pool(t, threads), set, EvalOptions{Most: n})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -151,7 +142,7 @@ func TestPenalties(t *testing.T) {
 	tr := mustOpen(t, write(t, "lenet5", set.Manifest))
 	b := batchOf(t, tr, set, 20)
 	want := tr.Net.NewPass(pool(t, 1)).Evaluate(tr.Params, b)
-	e, err := tr.Evaluate(t.Context(), pool(t, 1), set, set.Test, nil)
+	e, err := tr.Evaluate(t.Context(), pool(t, 1), set, EvalOptions{})
 	if err != nil || e.LossSum != want.Loss || e.Correct != want.Correct || e.Top5 != want.Top5 {
 		t.Errorf("%+v, %v; training has %+v", e, err, want)
 	}
@@ -165,47 +156,6 @@ func TestPenalties(t *testing.T) {
 	}
 	if got, least := tr.Predict(pool(t, 1), []*Image{p}, 1)[0][0].Class, slices.Index(v, slices.Min(v)); got != least {
 		t.Errorf("class %d is predicted, the least penalty of %v is that of %d", got, v, least)
-	}
-}
-
-func TestCount(t *testing.T) {
-	e := Evaluation{Confusion: make(Confusion, 7)}
-	for _, c := range []struct {
-		scores []float32
-		label  int
-	}{
-		{[]float32{1, 3, 3, 0, 0, 0, 0}, 1}, // the first of equals answers
-		{[]float32{1, 3, 3, 0, 0, 0, 0}, 2},
-		{[]float32{1, 3, 3, 2, 5, 0, 0}, 0}, // four are greater
-		{[]float32{1, 3, 3, 2, 5, 2, 0}, 0}, // five are
-	} {
-		e.count(c.scores, c.label)
-	}
-	if e.Correct != 1 || e.Top5 != 3 || e.Confusion[1][1] != 1 || e.Confusion[2][1] != 1 || e.Confusion[0][4] != 2 {
-		t.Errorf("%+v", e)
-	}
-	if got := fmt.Sprint(e.Confusion.Matrix(3)); got != "[[2 2 0] [0 0 0] [0 0 0]]" {
-		t.Errorf("in groups of three classes: %s", got)
-	}
-	scores := e.Scores()
-	if s := scores[1]; !reflect.DeepEqual(s, ClassScore{Class: 1, Examples: 1, Predicted: 2, Correct: 1, Precision: new(0.5), Recall: new(1.0)}) {
-		t.Errorf("class 1 has %+v", s)
-	}
-	if scores[6].Recall != nil {
-		t.Error("a class without examples has a recall")
-	}
-}
-
-func TestAccepts(t *testing.T) {
-	tr := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))
-	_, err := tr.Evaluate(t.Context(), pool(t, 1), colourful(t), colours(3), nil)
-	if err == nil || !strings.Contains(err.Error(), "data set colours has images of 3×32×32, the network was trained on 1×28×28") {
-		t.Errorf("%v", err)
-	}
-	other := data.Digits().Manifest
-	other.Classes = 26
-	if err := tr.Accepts(other); err == nil || !strings.Contains(err.Error(), "26 classes, the network 10") {
-		t.Errorf("%v", err)
 	}
 }
 

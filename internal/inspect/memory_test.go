@@ -17,12 +17,12 @@ func TestLittleMemory(t *testing.T) {
 	}
 	path := write(t, "lenet5", set.Manifest)
 	tr := mustOpen(t, path)
-	want, err := tr.Evaluate(t.Context(), pool(t, 1), set, set.Test, nil)
+	want, err := tr.Evaluate(t.Context(), pool(t, 1), set, EvalOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	tr.footprint.example = host.Memory() / 6
-	if got, err := tr.Evaluate(t.Context(), pool(t, 1), set, set.Test, nil); err != nil || tr.perPass(20) != 1 || got.LossSum != want.LossSum {
+	if got, err := tr.Evaluate(t.Context(), pool(t, 1), set, EvalOptions{}); err != nil || tr.perPass(20) != 1 || got.LossSum != want.LossSum {
 		t.Errorf("%d in a pass: loss %v, want %v; %v", tr.perPass(20), got.LossSum, want.LossSum, err)
 	}
 	defer func(before func() int64) { host.Memory = before }(host.Memory)

@@ -63,7 +63,7 @@ func TestFitTakesSetsOfOtherSizes(t *testing.T) {
 	set, m := colourful(t), colourful(t).Manifest
 	var sums [2]float64
 	for i := range sums {
-		e, err := mustOpen(t, write(t, "lenet-relu", m, "input.resize=28", "input.fit=crop")).Evaluate(t.Context(), pool(t, 1), set, set.Test, nil)
+		e, err := mustOpen(t, write(t, "lenet-relu", m, "input.resize=28", "input.fit=crop")).Evaluate(t.Context(), pool(t, 1), set, EvalOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/internal/numeric/fmath"
+	"convoy/internal/numeric/measure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
 	"convoy/kernels"
@@ -21,25 +22,39 @@ type Prediction struct {
 	Class       int
 	Name        string
 	Probability float64
+	Label       bool // with several labels: the probability is above the class's threshold
 }
 
 // Predict returns the n most probable classes of each image, the most probable first and of equals
-// the first class: the softmax of the scores (see nn.Pass.Examine). It computes all images in one pass.
+// the first class: the softmax of the scores (see nn.Pass.Examine). With several labels it is their
+// sigmoid, and the list also has all further labels. Predict computes all images in one pass.
 func (t *Trained) Predict(pool *kernels.Pool, images []*Image, n int) (all [][]Prediction) {
 	inputs, scores := make([]float32, 0, len(images)*t.Net.Input().Len()), make([]float32, len(images)*t.Net.Classes())
 	for _, p := range images {
 		inputs = append(inputs, p.Input...)
 	}
-	t.viewer(pool).Examine(t.Params, inputs, nil, nil, scores)
+	t.viewer(pool, [][]int32{{}}).Examine(t.Params, inputs, nil, nil, scores)
 	for row := range slices.Chunk(scores, t.Net.Classes()) {
-		list := make([]Prediction, len(row))
-		for c, p := range softmax(row) {
-			list[c] = Prediction{c, t.names[c], p}
-		}
-		slices.SortStableFunc(list, func(a, b Prediction) int { return cmp.Compare(b.Probability, a.Probability) })
-		all = append(all, slices.Clone(list[:min(n, len(list))])) // the rest can be freed
+		all = append(all, t.predictions(row, n))
 	}
 	return all
+}
+
+func (t *Trained) predictions(scores []float32, n int) (shown []Prediction) {
+	list := make([]Prediction, len(scores))
+	for c, p := range softmax(scores) {
+		list[c] = Prediction{Class: c, Name: t.names[c], Probability: p}
+		if t.Several() {
+			list[c].Probability, list[c].Label = measure.Probability(scores[c]), scores[c] > t.threshold(c)
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Prediction) int { return cmp.Compare(b.Probability, a.Probability) })
+	for i, p := range list {
+		if i < n || p.Label {
+			shown = append(shown, p)
+		}
+	}
+	return shown
 }
 
 // Classified is an image file with its TopN most probable classes.

@@ -24,8 +24,9 @@ const (
 
 // Example is a test example as its data set stores it.
 type Example struct {
-	Index, Class int
-	photo        data.Photo
+	Index   int
+	Classes []int32 // one, unless examples have several labels
+	photo   data.Photo
 }
 
 // ChooseExamples returns test examples from all over a set, always the same ones. It calls get for
@@ -46,7 +47,7 @@ func ChooseExamples(ctx context.Context, m data.Manifest, get func(context.Conte
 		n := min(s.Count, (MaxSamples-len(examples))/(used-k))
 		for i := range n {
 			e := Example{Index: s.First + i*s.Count/n}
-			e.Class = photosOf(set.Test, m).Photo(e.Index, &e.photo)
+			e.Classes = m.ClassesOf(Place{data.Test, e.Index}.read(set, &e.photo))
 			examples = append(examples, e)
 		}
 	}
@@ -57,8 +58,8 @@ func ChooseExamples(ctx context.Context, m data.Manifest, get func(context.Conte
 type Sample struct {
 	Image  image.Image
 	Input  *Image
-	Truth  string // the name of its class
-	Answer Prediction
+	Truth  string     // the names of its classes
+	Answer Prediction // with several labels, Name lists them, and Probability is that of the least probable
 	Right  bool
 }
 
@@ -78,19 +79,36 @@ func (t *Trained) Samples(pool *kernels.Pool, examples []Example) ([]Sample, err
 		}
 		for i, answers := range t.Predict(pool, inputs, 1) {
 			e := some[i]
-			samples = append(samples, Sample{t.imageOf(e), inputs[i], t.names[e.Class], answers[0], answers[0].Class == e.Class})
+			answer, classes := t.answerOf(answers)
+			samples = append(samples, Sample{imageOf(e.photo, sampleSide), inputs[i], t.Names(e.Classes), answer, slices.Equal(classes, e.Classes)})
 		}
 	}
 	return samples, nil
 }
 
-// imageOf draws three channels in colour, and otherwise the first one in grey.
-func (t *Trained) imageOf(e Example) image.Image {
-	d := e.photo
-	side := max(d.Height, d.Width, sampleSide)
-	h, w := max(1, d.Height*sampleSide/side), max(1, d.Width*sampleSide/side)
+// answerOf sums up an image's predictions, and returns the predicted classes in ascending order.
+func (t *Trained) answerOf(list []Prediction) (answer Prediction, classes []int32) {
+	if answer = list[0]; !t.Several() {
+		return answer, []int32{int32(answer.Class)}
+	}
+	answer.Probability = 1 - answer.Probability // without a label
+	for _, p := range list {
+		if p.Label {
+			answer, classes = p, append(classes, int32(p.Class))
+		}
+	}
+	slices.Sort(classes)
+	answer.Name = t.Names(classes)
+	return answer, classes
+}
+
+// imageOf draws three channels in colour, and otherwise the first one in grey. It reduces a photo
+// whose longer side is more than most pixels.
+func imageOf(p data.Photo, most int) image.Image {
+	side := max(p.Height, p.Width, most)
+	h, w := max(1, p.Height*most/side), max(1, p.Width*most/side)
 	var values []float32
-	for _, v := range data.Resize(d.Pixels, t.Recipe.Data.Channels, d.Height, d.Width, h, w) {
+	for _, v := range data.Resize(p.Pixels, len(p.Pixels)/(p.Height*p.Width), p.Height, p.Width, h, w) {
 		values = append(values, float32(v))
 	}
 	return picture.Map(values, h, w, 0, 255)

@@ -33,7 +33,7 @@ func TestExamplesComeFromFewShardsAllOverTheSet(t *testing.T) {
 	})
 	var classes [4]int
 	for _, e := range examples {
-		classes[e.Class]++
+		classes[int(e.Classes[0])]++
 	}
 	if err != nil || fetched != 4 || classes != [4]int{4, 4, 4, 4} {
 		t.Errorf("classes %v from %d of %d shards: %v", classes, fetched, len(shards), err)

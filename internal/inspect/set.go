@@ -65,7 +65,7 @@ func (t *Trained) findData() error {
 	return t.SetShards(*m, func(sha digest.Sum) ([]byte, error) {
 		shard, err := store.Get(sha)
 		return shard, failure.Usage(err)
-	})
+	}, func() ([]byte, error) { return store.PackedNames(sum) })
 }
 
 // Set returns the data set that the network was trained on. It may read its shards only when they
@@ -78,11 +78,13 @@ func (t *Trained) Set() (*data.Set, error) {
 }
 
 // SetShards is SetData for a set whose shards get reads. It is called only for those that are used.
-func (t *Trained) SetShards(m data.Manifest, get func(digest.Sum) ([]byte, error)) error {
+// names is for data.Set.UseNames.
+func (t *Trained) SetShards(m data.Manifest, get func(digest.Sum) ([]byte, error), names func() ([]byte, error)) error {
 	set, err := lazily(m, m.Needs(max(1, runtime.GOMAXPROCS(0)/2)), get) // a shard for each thread, and some to spare
 	if err != nil {
 		return err
 	}
+	set.UseNames(names)
 	return t.SetData(set)
 }
 
@@ -125,31 +127,26 @@ func (s oneSize) Photo(i int, p *data.Photo) (label int) {
 	return s.Example(i, p.Pixels)
 }
 
-// Accepts returns an error if the network cannot classify a data set's examples. With input.fit
-// they may have any size.
-func (t *Trained) Accepts(m data.Manifest) error {
-	d := t.Recipe.Data
-	if m.Channels != d.Channels || t.Recipe.Input.Fit == "" && (m.Height != d.Height || m.Width != d.Width) {
-		return fmt.Errorf("data set %s has images of %d×%d×%d, the network was trained on %d×%d×%d: name a set of the same shape",
-			m.Name, m.Channels, m.Height, m.Width, d.Channels, d.Height, d.Width)
-	}
-	if m.Classes != d.Classes {
-		return fmt.Errorf("data set %s has %d classes, the network %d: name a set of the same classes", m.Name, m.Classes, d.Classes)
-	}
-	return nil
+// TrainedOn reports whether m describes the data set that the network was trained on.
+func (t *Trained) TrainedOn(m data.Manifest) bool {
+	return m.Digest().String() == t.Recipe.Data.Manifest
 }
 
-// SetManifest names the classes as in a data set, which the network must accept. A checkpoint outside
-// its run's folder needs the manifest of the set that it was trained on; SetManifest provides it if
-// m is that set.
+// SetManifest tells the network about a data set. A checkpoint outside its run's folder needs the
+// manifest of the set that it was trained on; SetManifest provides it if m is that set. Another set
+// only names classes whose names are not known, in its order.
 func (t *Trained) SetManifest(m data.Manifest) error {
-	if err := t.Accepts(m); err != nil {
+	if t.TrainedOn(m) {
+		t.manifest, t.names = &m, ClassNamesOf(m)
+		return nil
+	}
+	found, err := t.match(m)
+	if t.manifest == nil && err != nil {
 		return err
 	}
-	if m.Digest().String() == t.Recipe.Data.Manifest {
-		t.manifest = &m
+	if found.byPosition && named(m) {
+		t.names = ClassNamesOf(m)
 	}
-	t.names = ClassNamesOf(m)
 	return nil
 }
 
@@ -158,7 +155,7 @@ func (t *Trained) SetData(set *data.Set) error {
 	if err := t.SetManifest(set.Manifest); err != nil {
 		return err
 	}
-	if t.manifest != nil && t.manifest.Digest() == set.Manifest.Digest() {
+	if t.TrainedOn(set.Manifest) {
 		t.examples = set
 	}
 	return nil

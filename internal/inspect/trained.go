@@ -12,7 +12,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"convoy/checkpoint"
 	"convoy/data"
@@ -37,9 +36,9 @@ type Trained struct {
 	Net    *nn.Net
 	Params []float32 // as Net wants them; their average if the job keeps one
 
+	outputs
 	footprint footprint
 	manifest  *data.Manifest // of the data that it was trained on, nil if it was not found
-	names     []string       // of the classes
 	examples  *data.Set      // that data set, or nil
 	form      *figure.Form   // of the examples' figures, nil until it is needed
 }
@@ -75,20 +74,18 @@ func Open(run string) (*Trained, error) {
 	return t, nil
 }
 
-// viewer computes with the views that an evaluation of the state has.
-func (t *Trained) viewer(pool *kernels.Pool) *nn.Viewer {
-	return t.Net.NewPass(pool).Viewer(t.Recipe.Views(t.Step))
+// viewer computes with the views that an evaluation of the state has. With several labels, sets has
+// the classes of each label.
+func (t *Trained) viewer(pool *kernels.Pool, sets [][]int32) *nn.Viewer {
+	pass := t.Net.NewPass(pool)
+	if t.Several() {
+		pass.SetTargets(nn.Targets{Sets: sets})
+	}
+	return pass.Viewer(t.Recipe.Views(t.Step))
 }
 
 // Manifest describes the data that the network was trained on. It is nil if that was not found.
 func (t *Trained) Manifest() *data.Manifest { return t.manifest }
-
-// ClassNames returns a name for each class, from the data set that the network was trained on
-// or that was passed to SetManifest. Classes without names have their numbers.
-func (t *Trained) ClassNames() []string { return slices.Clone(t.names) }
-
-// ClassNamesOf returns a name for each class of a data set.
-func ClassNamesOf(m data.Manifest) []string { return slices.Clone(m.NamesOfClasses()) }
 
 // checkpointOf finds the file to read: run itself if it is a file, the model of a finished run,
 // or the newest checkpoint of the job in the folder.

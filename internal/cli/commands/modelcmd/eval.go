@@ -88,15 +88,14 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, set *data.Set
 			return r, err
 		}
 	}
-	examples := set.Split(f.split)
-	if examples == nil {
+	if set.Split(f.split) == nil {
 		return r, failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split, or train with --set data.validation=0.1", f.split, set.Manifest.Name)
 	}
 	meter := progress.Start(c, "evaluating", "examples")
 	defer meter.Close()
 	r = evaluated{network: t, data: set.Manifest, split: f.split, names: t.ClassNames()}
 	err = cli.WithPool(f.threads, func(pool *kernels.Pool) (err error) {
-		r.Evaluation, err = t.Evaluate(c.Context(), pool, set, examples, meter.Count)
+		r.Evaluation, err = t.Evaluate(c.Context(), pool, set, inspect.EvalOptions{Split: f.split, Progress: meter.Count})
 		return err
 	})
 	return r, err
@@ -249,7 +248,7 @@ func (r evaluated) matrixRows() [][]string {
 
 func (r evaluated) mistakeRows() [][]string {
 	rows := [][]string{{"CLASS", "PREDICTED", "EXAMPLES"}}
-	for _, m := range r.Confusion.Mistakes(printedWorst) {
+	for _, m := range r.Confusion.Frequent(printedWorst) {
 		rows = append(rows, []string{r.names[m.Class], r.names[m.Predicted], strconv.Itoa(m.Examples)})
 	}
 	return rows

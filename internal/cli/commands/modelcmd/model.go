@@ -92,7 +92,8 @@ func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspe
 		if downloaded && t.Manifest() == nil {
 			m, err := cluster.Manifest(c.Context(), t.Recipe.Data)
 			if err == nil {
-				err = t.SetShards(m, func(sha digest.Sum) ([]byte, error) { return cluster.Shard(c.Context(), sha) })
+				err = t.SetShards(m, func(sha digest.Sum) ([]byte, error) { return cluster.Shard(c.Context(), sha) },
+					func() ([]byte, error) { return cluster.FileNames(c.Context(), t.Recipe.Data) })
 			}
 			if err != nil && set == nil {
 				return fmt.Errorf("data set %s of job %s: %w; or name the set with --data", t.Recipe.Data.Name, run.ID(), err)

@@ -123,7 +123,7 @@ func printPredictions(w io.Writer, o cli.Output, list []inspect.Classified) erro
 		for i, p := range list {
 			all[i] = PredictionJSON{Image: p.Path, Height: p.Height, Width: p.Width, Turned: p.Turned, Background: p.Background, Inverted: p.Inverted}
 			for _, c := range p.Predictions {
-				all[i].Predictions = append(all[i].Predictions, classJSON(c))
+				all[i].Predictions = append(all[i].Predictions, classJSON{c.Class, c.Name, c.Probability})
 			}
 			if at := p.Figure; !at.Empty() {
 				all[i].Figure = &boxJSON{at.Min.X, at.Min.Y, at.Dx(), at.Dy()}

@@ -1,0 +1,181 @@
+package inspect
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/text/cases"
+	"golang.org/x/text/unicode/norm"
+
+	"convoy/data"
+	"convoy/internal/text/suggest"
+	"convoy/job"
+)
+
+// unknown stands for a class or a label of a data set that the network does not have.
+const unknown = -1
+
+// A match says which of the network's classes the classes of a data set are.
+type match struct {
+	classes []int32 // for each class of the set; may be unknown
+	// byPosition is true if only one side has names, or if the network's are not known.
+	byPosition bool
+}
+
+// match finds a data set's classes among the network's: by name, unless there are none to compare.
+func (t *Trained) match(m data.Manifest) (match, error) {
+	n := t.Recipe.Data.Classes
+	inOrder := match{classes: make([]int32, m.Classes), byPosition: !t.TrainedOn(m)}
+	for i := range inOrder.classes {
+		inOrder.classes[i] = int32(i)
+	}
+	if t.TrainedOn(m) {
+		return inOrder, nil
+	}
+	if t.manifest == nil {
+		if m.Classes == n || !named(m) && m.Classes < n {
+			return inOrder, nil
+		}
+		return match{}, fmt.Errorf("data set %s has %d classes, the network %d, whose names are not known outside its run's folder: name the run or the job, or a set of the same classes",
+			m.Name, m.Classes, n)
+	}
+	own, theirs := ClassNamesOf(*t.manifest), ClassNamesOf(m)
+	found := match{classes: byName(own, theirs)}
+	switch {
+	case !named(m) && !numbers(own) && m.Classes <= n, !named(*t.manifest) && !found.some() && m.Classes == n:
+		return inOrder, nil
+	case !found.some():
+		return match{}, fmt.Errorf("data set %s has none of the network's classes. It has %s, and the network has %s: give its classes the network's names",
+			m.Name, listed(withHints(theirs, own)), listed(quoted(own)))
+	}
+	return found, nil
+}
+
+func (m match) some() bool {
+	return slices.ContainsFunc(m.classes, func(c int32) bool { return c != unknown })
+}
+
+func named(m data.Manifest) bool { return len(m.ClassNames) == m.Classes }
+
+func numbers(names []string) bool {
+	return !slices.ContainsFunc(names, func(name string) bool { return strings.Trim(name, "0123456789") != "" })
+}
+
+// byName returns the index in own of each of theirs. An equal name wins. Otherwise letter case,
+// Unicode composition and a number's leading zeros may differ, if only one of own fits.
+func byName(own, theirs []string) []int32 {
+	classes := slices.Repeat([]int32{unknown}, len(theirs))
+	for _, spell := range []func(string) string{strings.Clone, norm.NFC.String, folded} {
+		index := map[string]int32{}
+		for i, name := range own {
+			key := spell(name)
+			if _, twice := index[key]; twice {
+				index[key] = unknown
+			} else {
+				index[key] = int32(i)
+			}
+		}
+		for i, name := range theirs {
+			if class, ok := index[spell(name)]; ok && classes[i] == unknown {
+				classes[i] = class
+			}
+		}
+	}
+	return classes
+}
+
+func folded(name string) string {
+	if n, err := strconv.ParseUint(name, 10, 64); err == nil {
+		return strconv.FormatUint(n, 10)
+	}
+	return norm.NFC.String(cases.Fold().String(norm.NFD.String(name)))
+}
+
+// mostListed is the number of classes that a message names.
+const mostListed = 10
+
+func listed(names []string) string {
+	if more := len(names) - mostListed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:mostListed], ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
+
+func quoted(names []string) (list []string) {
+	for _, name := range names {
+		list = append(list, strconv.Quote(name))
+	}
+	return list
+}
+
+// withHints quotes names, and adds the most similar of own to those that are listed.
+func withHints(names, own []string) []string {
+	list := quoted(names)
+	for i, name := range names[:min(len(names), mostListed)] {
+		if near := suggest.Closest(name, own); near != "" && !numbers([]string{name}) {
+			list[i] += fmt.Sprintf(" (did you mean %q?)", near)
+		}
+	}
+	return list
+}
+
+// labelling translates the labels of a data set for the network.
+type labelling struct {
+	match
+	labels []int32   // for each label of the set: an index into sets, or unknown
+	sets   [][]int32 // the network's classes for each of its labels
+}
+
+func (t *Trained) labelling(m data.Manifest) (l labelling, err error) {
+	several := m.Target == job.TargetSeveral
+	if several && !t.Several() {
+		return l, fmt.Errorf("data set %s has several labels for an image, but the network chooses one class: name a set with one label for each image", m.Name)
+	}
+	if l.match, err = t.match(m); err != nil {
+		return l, err
+	}
+	if !several {
+		l.labels = l.classes
+		for class := range t.Recipe.Data.Classes {
+			l.sets = append(l.sets, []int32{int32(class)})
+		}
+		return l, nil
+	}
+	for label, theirs := range m.LabelSets {
+		own := []int32{}
+		for _, class := range theirs {
+			if l.classes[class] != unknown {
+				own = append(own, l.classes[class])
+			}
+		}
+		slices.Sort(own)
+		l.labels, l.sets = append(l.labels, int32(label)), append(l.sets, slices.Compact(own))
+	}
+	return l, nil
+}
+
+// matchNotes tells the user how the classes of m were matched. left examples were left out.
+func (t *Trained) matchNotes(m data.Manifest, found match, left int) (notes []string) {
+	var strangers []string
+	for i, name := range ClassNamesOf(m) {
+		if found.classes[i] == unknown {
+			strangers = append(strangers, name)
+		}
+	}
+	switch list := listed(withHints(strangers, t.names)); {
+	case found.byPosition && !named(m):
+		notes = append(notes, fmt.Sprintf("the classes of %s have no names, so they are matched by their numbers", m.Name))
+	case found.byPosition:
+		notes = append(notes, fmt.Sprintf("the names of the network's classes are not known, so the classes of %s are matched by position: check that their order is that of training", m.Name))
+	case left > 0:
+		notes = append(notes, fmt.Sprintf("left out %d of the images, because the network does not know their classes: %s", left, list))
+	case len(strangers) > 0 && m.Target == job.TargetSeveral:
+		notes = append(notes, "left out the labels that the network does not know: "+list)
+	}
+	if t.Several() && m.Target != job.TargetSeveral {
+		notes = append(notes, fmt.Sprintf("%s has one label for each image, so any other label that the network finds counts as wrong", m.Name))
+	}
+	return notes
+}

@@ -1,0 +1,92 @@
+package inspect
+
+import (
+	"fmt"
+
+	"convoy/data"
+	"convoy/job"
+	"convoy/kernels"
+)
+
+// All stands for the training, validation and test examples of a set together.
+const All = "all"
+
+// A Place says where an example is in its data set.
+type Place struct {
+	Split string
+	Index int // in the split, from 0
+}
+
+// selection is the examples of a set that an evaluation takes.
+type selection struct {
+	set    *data.Set
+	splits []string
+	n, all int // n are spread evenly over all of the splits
+}
+
+func selectionOf(set *data.Set, split string, most int) (selection, error) {
+	s := selection{set: set, splits: []string{split}}
+	if split == All {
+		s.splits = []string{data.Train, data.Val, data.Test}
+	}
+	for _, name := range s.splits {
+		s.all += set.Manifest.Len(name)
+	}
+	if s.n = s.all; most > 0 {
+		s.n = min(most, s.all)
+	}
+	if s.n == 0 {
+		return s, fmt.Errorf("data set %s has no %s examples: choose another split", set.Manifest.Name, split)
+	}
+	return s, nil
+}
+
+func (s selection) place(i int) Place {
+	p := Place{Index: int(int64(i) * int64(s.all) / int64(s.n))}
+	for _, p.Split = range s.splits {
+		n := s.set.Manifest.Len(p.Split)
+		if p.Index < n {
+			break
+		}
+		p.Index -= n
+	}
+	return p
+}
+
+// read decodes an example of a set into photo, and returns its label.
+func (p Place) read(set *data.Set, photo *data.Photo) (label int) {
+	return photosOf(set.Split(p.Split), set.Manifest).Photo(p.Index, photo)
+}
+
+// converts returns an error if the images of a data set cannot become the network's input.
+func (t *Trained) converts(m data.Manifest) error {
+	if d := t.Recipe.Data; m.Channels != d.Channels && m.Channels*d.Channels != 3 {
+		return fmt.Errorf("data set %s has images of %d channels, the network was trained on %d: name a set with as many", m.Name, m.Channels, d.Channels)
+	}
+	return nil
+}
+
+// converted gives an example of the set m the channels of the network's examples, and their size if
+// the preparation does not fit it.
+func (t *Trained) converted(p data.Photo, m *data.Manifest) data.Photo {
+	d := t.Recipe.Data
+	p.Pixels = inChannels(p.Pixels, m.Channels, d.Channels)
+	if t.Recipe.Input.Fit == "" && d.Photos == (job.Reduction{}) && (m.Height != d.Height || m.Width != d.Width) {
+		return data.Photo{Pixels: data.Resize(p.Pixels, d.Channels, p.Height, p.Width, d.Height, d.Width), Height: d.Height, Width: d.Width}
+	}
+	return p
+}
+
+// prepare writes the network's input for examples low to low+len(labels) of a selection to
+// images, and their labels in the set to labels.
+func (t *Trained) prepare(pool *kernels.Pool, p *data.Preparation, s selection, low int, images []float32, labels []int32) {
+	const perTask = 16
+	n, size := len(labels), p.Len()
+	pool.Run((n+perTask-1)/perTask, func(task int) {
+		var photo data.Photo
+		for i := task * perTask; i < min((task+1)*perTask, n); i++ {
+			labels[i] = int32(s.place(low+i).read(s.set, &photo))
+			p.Photo(t.converted(photo, &s.set.Manifest), images[i*size:][:size])
+		}
+	})
+}

@@ -1,0 +1,98 @@
+package inspect
+
+import (
+	"cmp"
+	"image"
+	"slices"
+
+	"convoy/data"
+	"convoy/internal/numeric/measure"
+)
+
+// A Mistake is an example whose label contradicts the network. If the network is confident, the
+// label is often the one that is wrong.
+type Mistake struct {
+	Place
+	File   string  // "" if it is not known; see data.Set.Files
+	Labels []int32 // the example's classes: one, unless examples have several labels
+	// Class is the predicted class, which the example does not have. If Missed is true, it is one of
+	// several labels that the example has, and that was not predicted.
+	Class            int
+	Missed           bool
+	Probability      float64 // of Class
+	LabelProbability float64 // of the example's class; 0 with several labels
+
+	confidence float64
+}
+
+// wrongClass describes an example whose class does not have the greatest score. Its confidence is
+// the normalised margin of Northcutt, Jiang and Chuang, "Confident learning", 2021. Unlike the loss,
+// that is low for an image that looks like none of the classes.
+func wrongClass(labels []int32, scores []float32) Mistake {
+	p, class := softmax(scores), measure.Greatest(scores)
+	return Mistake{Labels: labels, Class: class, Probability: p[class], LabelProbability: p[labels[0]], confidence: p[class] - p[labels[0]]}
+}
+
+// wrongLabels returns the wrong and the missed labels of an example with several. The confidence is
+// the distance of a score from its threshold, so that rare classes with low thresholds count alike.
+func wrongLabels(labels []int32, scores, thresholds []float32) (list []Mistake) {
+	for class, score := range scores {
+		above := float64(score) - float64(outputs{thresholds: thresholds}.threshold(class))
+		if _, has := slices.BinarySearch(labels, int32(class)); has != (above > 0) {
+			list = append(list, Mistake{Labels: labels, Class: class, Missed: has, Probability: measure.Probability(score), confidence: max(above, -above)})
+		}
+	}
+	return list
+}
+
+// A ranking keeps the most confident mistakes, and of equal ones the first.
+type ranking struct {
+	most int
+	list []Mistake
+}
+
+func (r *ranking) add(at Place, mistakes ...Mistake) {
+	for _, m := range mistakes {
+		m.Place = at
+		if r.list = append(r.list, m); len(r.list)/2 >= r.most {
+			r.list = r.first()
+		}
+	}
+}
+
+func (r *ranking) first() []Mistake {
+	slices.SortStableFunc(r.list, func(a, b Mistake) int { return cmp.Compare(b.confidence, a.confidence) })
+	return r.list[:min(r.most, len(r.list))]
+}
+
+// nameFiles sets the File of mistakes in a set.
+func nameFiles(set *data.Set, mistakes []Mistake) error {
+	for i, m := range mistakes {
+		files, err := set.Files(m.Split)
+		if err != nil {
+			return err
+		}
+		if m.Index < len(files) {
+			mistakes[i].File = files[m.Index]
+		}
+	}
+	return nil
+}
+
+// Pictures returns the images of mistakes in the set that was evaluated, reduced to at most side
+// pixels. It reads them in the set's order, so that a lazy set fetches each shard once.
+func Pictures(set *data.Set, mistakes []Mistake, side int) ([]image.Image, error) {
+	images, order := make([]image.Image, len(mistakes)), make([]int, len(mistakes))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int {
+		return cmp.Or(cmp.Compare(mistakes[a].Split, mistakes[b].Split), mistakes[a].Index-mistakes[b].Index)
+	})
+	var photo data.Photo
+	for _, i := range order {
+		mistakes[i].read(set, &photo)
+		images[i] = imageOf(photo, side)
+	}
+	return images, set.Err()
+}

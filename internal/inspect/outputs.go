@@ -1,0 +1,100 @@
+package inspect
+
+import (
+	"bytes"
+	"context"
+	"iter"
+	"slices"
+	"strings"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/kernels"
+)
+
+// outputs says what a network's outputs mean. A checkpoint has none of it.
+type outputs struct {
+	names      []string  // of the classes
+	thresholds []float32 // see measure.Result; nil if they are not known
+}
+
+// ClassNames returns a name for each class, from the data set that the network was trained on
+// (see SetManifest). Classes without names have their numbers.
+func (t *Trained) ClassNames() []string { return slices.Clone(t.names) }
+
+// ClassNamesOf returns a name for each class of a data set.
+func ClassNamesOf(m data.Manifest) []string { return slices.Clone(m.NamesOfClasses()) }
+
+// Several reports whether the network gives an image any number of labels, instead of one class.
+func (t *Trained) Several() bool { return t.Recipe.Data.Several() }
+
+// SetThresholds sets the score above which each class is predicted, with several labels. It ignores
+// a list of another length, such as none.
+func (t *Trained) SetThresholds(scores []float32) {
+	if len(scores) == len(t.names) {
+		t.thresholds = scores
+	}
+}
+
+// Thresholds returns what was set or found, or nil. Do not change the result.
+func (t *Trained) Thresholds() []float32 { return t.thresholds }
+
+// Rows returns the rows of a job's ledger from a step on.
+type Rows func(ctx context.Context, from uint64) iter.Seq2[*api.LedgerRow, error]
+
+// ReadThresholds takes the thresholds that the validation of this very state has recorded. A state in
+// the middle of an epoch has none.
+func (t *Trained) ReadThresholds(ctx context.Context, rows Rows) error {
+	if !t.Several() || t.Recipe.Data.Val == 0 {
+		return nil
+	}
+	for row, err := range rows(ctx, uint64(max(0, t.Step-1))) {
+		if err != nil {
+			return err
+		}
+		if row.Validation && bytes.Equal(row.StateDigest, t.Digest[:]) {
+			t.SetThresholds(row.Measured.GetThresholds())
+		}
+		if t.thresholds != nil || row.Step >= uint64(t.Step) {
+			break
+		}
+	}
+	return nil
+}
+
+// ChooseThresholds evaluates the validation examples to choose the thresholds, unless they are known.
+// If it has no such examples, it returns a note for the user. progress may be nil.
+func (t *Trained) ChooseThresholds(ctx context.Context, pool *kernels.Pool, progress func(done, total int)) (note string, _ error) {
+	const half = "all thresholds are 50 %, because "
+	switch {
+	case !t.Several() || t.thresholds != nil:
+		return "", nil
+	case t.Recipe.Data.Val == 0:
+		return half + "the job had no validation examples to choose them: train with --set data.validation=0.1", nil
+	case t.examples == nil:
+		return half + "the checkpoint is outside its run's folder: name the run or the job, or its data set with --data", nil
+	}
+	e, err := t.Evaluate(ctx, pool, t.examples, EvalOptions{Split: data.Val, Progress: progress, choose: true})
+	t.SetThresholds(e.Result.Thresholds)
+	return "", err
+}
+
+// threshold returns the score above which a class is predicted. The default is a probability of 0.5.
+func (o outputs) threshold(class int) float32 {
+	if o.thresholds == nil {
+		return 0
+	}
+	return o.thresholds[class]
+}
+
+// Names lists classes for people.
+func (t *Trained) Names(classes []int32) string {
+	if len(classes) == 0 {
+		return "no label"
+	}
+	names := make([]string, len(classes))
+	for i, class := range classes {
+		names[i] = t.names[class]
+	}
+	return strings.Join(names, ", ")
+}
