@@ -188,7 +188,7 @@ func (i Input) resize() string {
 // checkImages checks the input and augmentation of a recipe, which may come
 // from another process.
 func (r Recipe) checkImages() error {
-	f := File{Input: r.Input, Augment: r.Augment, Evaluation: r.Evaluation}
+	f := File{Input: r.Input, Augment: r.Augment, Evaluation: r.Evaluation, Loss: r.Loss}
 	for _, k := range keys {
 		if strings.HasPrefix(k.path, "input.") || strings.HasPrefix(k.path, "augment.") {
 			if err := k.check(&f); err != nil {
