@@ -124,7 +124,7 @@ func TestScoredGetsTheScoresOfExamine(t *testing.T) {
 }
 
 func TestSeveralLabelsRejectPenalties(t *testing.T) {
-	_, err := Build(Chain{Flatten{}, RBF{Out: 3, Codes: codes(3, 4)}}, Shape{1, 2, 2}, Options{Loss: BinaryCrossEntropy{}})
+	_, err := Build(Chain{Flatten{}, RBF{Out: 3, Codes: codes(3, 4), Trainable: true}}, Shape{1, 2, 2}, Options{Loss: BinaryCrossEntropy{}})
 	if err == nil || !strings.Contains(err.Error(), "ends in a linear layer") {
 		t.Error(err)
 	}

@@ -139,6 +139,7 @@ var settings = []choice{
 		"augment: {resized_crop: 0.001, rotate: 180}", "augment: {resized_crop: 1, trivial: true, shift: 1}", "augment: {trivial: true, mixup: 0.001}",
 		"augment: {cutmix: 100, rotate: 5}", "augment: {mixup: 0.8, cutmix: 1, flip: true}",
 	}},
+	{4, []string{"class_weights: balanced", "sampling: balanced", "sampling: balanced\nclass_weights: {0: 20}"}},
 	{4, []string{"drop_last: true", "share_last: true", "share_last: false", "drop_last: true\nshare_last: true"}},
 	{4, []string{"evaluation: {flip: true}", "evaluation: {shift: 1}", "evaluation: {flip: true, shift: 3, views: last}"}},
 	{4, []string{
