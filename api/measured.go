@@ -2,6 +2,11 @@ package api
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"convoy/internal/numeric/measure"
 )
@@ -47,6 +52,53 @@ func (s *Scores) Leading() string {
 		return measure.MeanAP
 	}
 	return measure.Accuracy
+}
+
+// Check returns an error unless NewMeasured can have made m of an evaluation with this form and
+// number of examples. A nil m is valid.
+func (m *Measured) Check(form measure.Form, examples int) error {
+	if m == nil {
+		return nil
+	}
+	classes, thresholds := uint32(form.Classes), 0
+	if form.Several {
+		thresholds = form.Classes
+	}
+	fits := func(got *Metric, want measure.Value) bool {
+		return got.GetName() == want.Name && got.Value >= 0 && got.Value <= 1
+	}
+	switch {
+	case !slices.EqualFunc(m.Metrics, measure.Result{Form: form}.Values(), fits):
+		return errors.New("the metrics are not those of the job, or not between 0 and 1")
+	case m.Unpredicted > classes || len(m.SomeUnpredicted) != int(min(m.Unpredicted, mostUnpredicted)):
+		return fmt.Errorf("%d of %d classes are never predicted, and %d of them are named", m.Unpredicted, classes, len(m.SomeUnpredicted))
+	case slices.Max(m.Classes()) >= classes || int64(m.CommonestExamples) > int64(examples):
+		return fmt.Errorf("classes %v are named and the first has %d examples, of %d classes and %d examples", m.Classes(), m.CommonestExamples, classes, examples)
+	case m.Occurring > classes || m.RarestExamples > m.CommonestExamples:
+		return fmt.Errorf("%d of %d classes occur, with %d to %d examples", m.Occurring, classes, m.RarestExamples, m.CommonestExamples)
+	case len(m.Thresholds) != thresholds || slices.ContainsFunc(m.Thresholds, func(v float32) bool { return v-v != 0 }):
+		return fmt.Errorf("%d thresholds: want %d finite ones", len(m.Thresholds), thresholds)
+	}
+	return nil
+}
+
+// Classes returns the classes that m mentions, the commonest first.
+func (m *Measured) Classes() []uint32 {
+	if m == nil {
+		return nil
+	}
+	return append([]uint32{m.Commonest}, m.SomeUnpredicted...)
+}
+
+// SummaryOf is ScoresOf without the thresholds, whose number grows with the classes. Records and
+// statuses keep that, so that snapshots and lists stay small.
+func SummaryOf(r Sums) *Scores {
+	s := ScoresOf(r)
+	if len(s.Measured.GetThresholds()) > 0 {
+		s.Measured = proto.CloneOf(s.Measured)
+		s.Measured.Thresholds = nil
+	}
+	return s
 }
 
 // Metric returns the metric with a name, such as "loss" or "macro_f1". ok is false if the evaluation

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc/codes"
@@ -12,6 +13,7 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/numeric/measure"
 	"convoy/internal/text/printable"
 	"convoy/job"
 )
@@ -50,8 +52,8 @@ func checkSweep(req *api.SubmitSweepRequest) error {
 	if name := plan.GetName(); name == "" || len(name) > maxOwner || !printable.Is(name) {
 		return fmt.Errorf("the sweep's name %.80q: want 1 to %d bytes of printable text", name, maxOwner)
 	}
-	if m := plan.GetMetric(); m != job.MetricAccuracy && m != job.MetricLoss {
-		return fmt.Errorf("the sweep's metric %.80q: want %s or %s", m, job.MetricAccuracy, job.MetricLoss)
+	if _, known := measure.Find(plan.GetMetric()); !known {
+		return fmt.Errorf("the sweep's metric %.80q: want one of %s", plan.GetMetric(), strings.Join(measure.Names(), ", "))
 	}
 	for i, r := range plan.Rungs {
 		if r.GetKeep() == 0 || r.GetEpochs() == 0 || i > 0 && r.Epochs <= plan.Rungs[i-1].Epochs {
@@ -122,6 +124,9 @@ func (s *jobService) checkTrials(ctx context.Context, id string, req *api.Submit
 		}
 		if file, t.recipe, err = resolveJob(file, t.manifest); err != nil {
 			return t, err
+		}
+		if err := t.recipe.Data.CheckMetric(req.Plan.Metric); err != nil {
+			return t, fmt.Errorf("the sweep's metric %w", err)
 		}
 		entry, err := s.submitEntry(ctx, "", req.Owner, file, t.recipe)
 		if err != nil {

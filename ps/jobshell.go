@@ -266,6 +266,8 @@ func (s *jobShell) carryOut(a protocol.Action, decided time.Time) {
 			got, err := state.FetchState(ctx, c, s.id(), blank)
 			return protocol.FetchedState{Copy: got, Err: err}
 		}, func(err error) protocol.Event { return protocol.FetchedState{Err: err} })
+	case protocol.Measure:
+		s.task(func() { s.post(a.Run()) })
 	case protocol.CopyState:
 		s.task(func() { a.State.State() })
 	case protocol.WriteCheckpoint:

@@ -73,12 +73,8 @@ func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 	if !l.IsLeader() {
 		return raftnode.ErrNotLeader
 	}
-	// A member of an earlier release skips the steps of a recipe that it cannot read.
-	newRecipe := e.GetJobSubmit() != nil && l.control.Mixed() && len(l.members.others()) > 0
-	if control.NeedsUpgrade(e) || newRecipe {
-		if err := l.awaitUpgrade(ctx); err != nil {
-			return err
-		}
+	if err := l.awaitVersion(ctx, e); err != nil {
+		return err
 	}
 	if e.UnixNanos == 0 {
 		e.UnixNanos = time.Now().UnixNano()

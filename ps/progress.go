@@ -95,7 +95,7 @@ func (p *progress) addTo(j *api.JobStatus) {
 		j.HasTrainLoss, j.TrainLoss = true, f.TrainLoss
 	}
 	if t := f.Test; t != nil {
-		j.HasTest, j.TestLoss, j.TestAccuracy, j.TestTop5 = true, t.Loss, t.Accuracy, t.Top5
+		j.HasTest, j.TestLoss, j.TestAccuracy, j.TestTop5, j.TestMeasured = true, t.Loss, t.Accuracy, t.Top5, t.Measured
 	}
 	j.Validation = cmp.Or(f.Validation, j.Validation)
 	if !f.Digest.IsZero() && uint64(f.DigestStep) >= j.DigestStep {

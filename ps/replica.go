@@ -180,6 +180,7 @@ func (r *Replica) assemble() {
 	}, r.control, r.leadership, r.node.Replays)
 	r.clusterStatus = &clusterStatus{
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.members, leadership: r.leadership, fleet: r.fleet, jobs: r.jobs,
+		names: &classNames{dir: filepath.Join(cfg.Dir, rundir.Data)},
 	}
 	r.clusterStatus.activity.Store(&activity{})
 	r.arrival = &arrival{

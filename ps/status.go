@@ -30,6 +30,7 @@ type clusterStatus struct {
 	leadership *leadership
 	fleet      *fleet
 	jobs       *jobs
+	names      *classNames
 
 	activity atomic.Pointer[activity] // as the loop published it last
 }
@@ -53,6 +54,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		Step: record.Committed, Committed: record.Committed,
 		HasTrainLoss: record.HasTrainLoss, TrainLoss: record.TrainLoss,
 		HasTest: record.HasTest, TestLoss: record.TestLoss, TestAccuracy: record.TestAccuracy, TestTop5: record.TestTop5, Validation: record.Validation,
+		TestMeasured: record.TestMeasured, Copies: record.Submit.Copies,
 		WorkersUsed: maps.Clone(record.WorkersUsed), DigestStep: record.LastDigestStep,
 		SubmittedUnixNanos: record.SubmittedUnixNanos, StartedUnixNanos: record.StartedUnixNanos, EndedUnixNanos: record.EndedUnixNanos,
 		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hexOf(record.Checkpoint.GetSha256()),
@@ -86,7 +88,9 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	if !record.Phase.Ended() {
 		j.Place = uint32(slices.Index(s.activity.Load().line, j.Job) + 1)
 	}
-	j.HasTestTop5, j.HasValidationTop5 = j.HasTest && recipe.Data.Classes > 5, j.Validation != nil && recipe.Data.Classes > 5
+	top5 := recipe.Data.Classes > 5 && !recipe.Data.Several()
+	j.HasTestTop5, j.HasValidationTop5 = j.HasTest && top5, j.Validation != nil && top5
+	j.ClassNames = s.names.of(recipe.Data, append(j.Validation.GetMeasured().Classes(), j.TestMeasured.Classes()...))
 	if j.Step > 0 {
 		j.Epoch = uint32(seq.At(int(j.Step)-1).Epoch) + 1
 	}

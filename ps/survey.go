@@ -72,12 +72,29 @@ func (j *jobs) setRoom(others map[string]int64) {
 	}
 }
 
-// awaitUpgrade returns nil once the log has left version 1.
-func (l *leadership) awaitUpgrade(ctx context.Context) error {
+// awaitVersion returns nil once the log has the version that an entry needs.
+func (l *leadership) awaitVersion(ctx context.Context, e *api.Entry) error {
+	submits, alone := e.GetJobSubmit() != nil || e.GetSweepPart() != nil, len(l.members.others()) == 0
+	switch {
+	case l.control.Newest():
+	case control.NeedsMeasured(e):
+		return l.awaitUpgrade(ctx, l.control.Newest)
+	case submits && (alone || l.control.UID() == ""):
+		_ = l.awaitUpgrade(ctx, l.control.Newest) // it is about to come; without it the job only lacks metrics
+	}
+	// A member of an earlier release skips the steps of a recipe that it cannot read.
+	if newRecipe := e.GetJobSubmit() != nil && l.control.Mixed() && !alone; newRecipe || control.NeedsUpgrade(e) {
+		return l.awaitUpgrade(ctx, l.control.Upgraded)
+	}
+	return nil
+}
+
+// awaitUpgrade returns nil once upgraded is true.
+func (l *leadership) awaitUpgrade(ctx context.Context, upgraded func() bool) error {
 	limit := time.After(upgradeLimit)
 	for {
 		changed := l.notifier.Changed()
-		if l.control.Upgraded() {
+		if upgraded() {
 			return nil
 		}
 		select {

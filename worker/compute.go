@@ -110,7 +110,11 @@ func (a *assignment) compute(ctx context.Context, c Compute, post func(Event)) {
 			return
 		}
 		done := Computed{Step: c.Step, Node: n}
-		if length := a.computer.GradientLen(c.Step, n); length > 0 {
+		length := a.computer.GradientLen(c.Step, n)
+		if c.Answers {
+			length = a.computer.AnswersLen(c.Step, n)
+		}
+		if length > 0 {
 			done.Buffer = floats.GetBuffer(length)
 			done.Data = done.Buffer.Floats
 		}
@@ -123,10 +127,10 @@ func (a *assignment) compute(ctx context.Context, c Compute, post func(Event)) {
 }
 
 // early returns a function that posts a result whenever more of its chunks are final, so
-// that they are sent while backward continues. It is nil for a single chunk.
+// that they are sent while backward continues. It is nil for a single chunk, and for answers.
 func early(ctx context.Context, c Compute, part Computed, post func(Event)) func(from int) {
 	chunks := state.Chunks(len(part.Data), c.ChunkFloats)
-	if chunks < 2 {
+	if chunks < 2 || c.Answers {
 		return nil
 	}
 	last := chunks - 1 // chunk that is not final

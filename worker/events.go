@@ -105,8 +105,9 @@ type (
 		Stop        int // see job.Sequence
 		Nodes       []tree.Node
 		State       *optim.State
-		ChunkFloats int // of a chunk: whole chunks are worth a Computed
-		Differed    int // how many earlier states differed from the leader's
+		ChunkFloats int  // of a chunk: whole chunks are worth a Computed
+		Differed    int  // how many earlier states differed from the leader's
+		Answers     bool // the step is an evaluation, and its results have the answers as Data
 	}
 	// Locate asks any replica who leads.
 	Locate struct{ Job string }

@@ -67,7 +67,7 @@ func (m *Machine) planned(term uint64, jobID string, p *api.Plan) error {
 	}
 	m.heardAt = m.out.Now
 	m.out.Term = term
-	m.plan = plan{p.Version, p.Leader, int(p.Low), int(p.High), int(p.Step), p.Exchange}
+	m.plan = plan{p.Version, p.Leader, int(p.Low), int(p.High), int(p.Step), p.Exchange, p.Answers}
 	if now := peers(m.cfg.Cluster, p.Exchange); !slices.Equal(now, m.peers) {
 		if m.keeper != nil && len(now) < len(m.peers) {
 			m.missing.Broken(m.keeper.Step())

@@ -109,6 +109,7 @@ type plan struct {
 	low, high int    // micro-batches
 	step      int    // the first one: the gradients before it have been sent
 	exchange  *api.Exchange
+	answers   bool // evaluations send them
 }
 
 // NewMachine returns a worker without a job.
@@ -183,7 +184,7 @@ func (m *Machine) hello(leaving bool) {
 		Incarnation: m.cfg.Incarnation, ArithmeticVersion: job.ArithmeticVersion, Threads: uint32(m.cfg.Threads),
 		Plan: m.plan.version, Leaving: leaving, Problem: m.problem, Panicked: m.ofPanic && m.problem != "", Warning: m.warning,
 		UpNanos: uint64(m.out.Now), ComputeNanos: uint64(spent), Memory: m.cfg.Memory,
-		Received: m.bytesIn + m.links.Received, Widest: uint32(m.widest),
+		Received: m.bytesIn + m.links.Received, Widest: uint32(m.widest), Answers: true,
 		Address: m.cfg.Address, Unreached: m.links.Unreached[:min(len(m.links.Unreached), wire.MaxUnreached)],
 	}
 	if m.keeper != nil {
@@ -272,6 +273,7 @@ func (m *Machine) compute() {
 	}
 	m.computing, m.computeBegun = nodes, m.out.Now
 	c := Compute{Step: t, Stop: seq.Stop, Nodes: nodes, State: m.keeper.State(), ChunkFloats: m.cfg.ChunkFloats, Differed: m.differs}
+	c.Answers = m.plan.answers && seq.At(t).Evaluation
 	if m.refetch {
 		c.Differed-- // it still has the last of them
 	}

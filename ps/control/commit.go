@@ -7,6 +7,7 @@ import (
 	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/cluster/ledger"
+	"convoy/internal/cluster/state"
 	"convoy/job"
 )
 
@@ -23,6 +24,11 @@ func (c *FSM) commit(s *api.StepCommit, now int64) []*api.LedgerRow {
 	seq := Sequence(r, recipe.Sequence())
 	if int(s.First)+len(s.Rows) > seq.Len() || slices.ContainsFunc(s.Rows, malformed) {
 		return nil
+	}
+	for i, row := range s.Rows {
+		if state.CheckMeasured(recipe.Data.Answers(), seq.At(int(s.First)+i), row.Measured) != nil {
+			return nil
+		}
 	}
 	r.RecordChain = ledger.RecordChain(r.RecordChain, s, now)
 	rows := ledger.FromCommit(seq, s, now, r.RecordChain)
@@ -50,20 +56,19 @@ func malformed(r *api.CommittedRow) bool {
 
 // row updates the record's figures with those of a committed step.
 func (c *FSM) row(r *api.JobRecord, row *api.LedgerRow) {
-	mean := row.LossSum / float64(row.Examples)
 	if len(row.StateDigest) > 0 {
 		r.LastDigest, r.LastDigestStep = row.StateDigest, row.Step
 	}
 	if row.Validation {
-		r.Validation = api.ScoresOf(row)
+		r.Validation, r.Thresholds = api.SummaryOf(row), row.Measured.GetThresholds()
 		return
 	}
 	if row.Evaluation {
-		r.HasTest, r.TestLoss = true, mean
-		r.TestAccuracy, r.TestTop5 = float64(row.Correct)/float64(row.Examples), float64(row.Top5)/float64(row.Examples)
+		test := api.SummaryOf(row)
+		r.HasTest, r.TestLoss, r.TestAccuracy, r.TestTop5, r.TestMeasured = true, test.Loss, test.Accuracy, test.Top5, test.Measured
 		return
 	}
-	r.HasTrainLoss, r.TrainLoss = true, mean
+	r.HasTrainLoss, r.TrainLoss = true, ledger.MeanLoss(row)
 	if r.WorkersUsed == nil {
 		r.WorkersUsed = map[string]uint64{}
 	}

@@ -15,7 +15,7 @@ func (c *FSM) end(id string, e *api.Ending, now int64) {
 	}
 	e = cmp.Or(r.Ending, e)
 	deactivate(r, e.Phase)
-	r.Reason, r.Cause, r.EndedUnixNanos, r.Ending, r.Losses = e.Reason, e.Cause, now, nil, nil
+	r.Reason, r.Cause, r.EndedUnixNanos, r.Ending, r.Losses, r.Thresholds = e.Reason, e.Cause, now, nil, nil, nil
 	c.jobs.put(r)
 	c.queueReport(r)
 }

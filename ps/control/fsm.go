@@ -142,7 +142,7 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 	case *api.Entry_Retention:
 		c.state.Retention = b.Retention
 	case *api.Entry_JobSubmit:
-		c.submit(b.JobSubmit, e.UnixNanos)
+		c.submit(b.JobSubmit, nil, e.UnixNanos)
 	case *api.Entry_SweepPart:
 		c.collect(b.SweepPart, e.UnixNanos)
 	case *api.Entry_SweepCancel:

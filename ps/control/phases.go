@@ -25,10 +25,14 @@ func (c *FSM) running(id string) *api.JobRecord {
 	return c.jobs.draft(id)
 }
 
-func (c *FSM) submit(s *api.JobSubmit, now int64) {
+// submit adds a job. sweep is the plan of its sweep, or nil.
+func (c *FSM) submit(s *api.JobSubmit, sweep *api.SweepPlan, now int64) {
 	if c.acceptable(s) {
 		c.state.Submitted++
-		c.jobs.put(&api.JobRecord{Submit: s, Number: c.state.Submitted, Phase: api.Phase_PHASE_QUEUED, SubmittedUnixNanos: now, Tags: s.Tags, Notes: s.Notes})
+		c.jobs.put(&api.JobRecord{
+			Submit: s, Number: c.state.Submitted, Phase: api.Phase_PHASE_QUEUED, SubmittedUnixNanos: now, Tags: s.Tags, Notes: s.Notes,
+			Measuring: c.measuring(s, sweep),
+		})
 	}
 }
 

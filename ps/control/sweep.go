@@ -55,7 +55,7 @@ func note(t *api.Trial, r *api.JobRecord) {
 		t.Reason = r.Reason
 	case api.Outcome_OUTCOME_WAITING, api.Outcome_OUTCOME_FINISHED:
 		t.Epochs, t.TestLoss, t.TestAccuracy, t.Digest = uint32(int(r.Committed)/sequenceOf(r).PerEpoch()), r.TestLoss, r.TestAccuracy, r.LastDigest
-		t.Validation = r.Validation
+		t.Validation, t.TestMeasured = r.Validation, r.TestMeasured
 	}
 }
 
@@ -101,10 +101,7 @@ func having(s *api.SweepRecord, o api.Outcome) []*api.Trial {
 func ranked(s *api.SweepRecord, o api.Outcome) []*api.Trial {
 	trials := having(s, o)
 	slices.SortStableFunc(trials, func(a, b *api.Trial) int {
-		if s.Plan.GetMetric() == job.MetricLoss {
-			return cmp.Compare(a.Deciding().Loss, b.Deciding().Loss)
-		}
-		return cmp.Compare(b.Deciding().Accuracy, a.Deciding().Accuracy)
+		return cmp.Compare(b.Deciding().Gain(a.Deciding(), s.Plan.GetMetric()), 0)
 	})
 	return trials
 }

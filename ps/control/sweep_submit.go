@@ -53,7 +53,7 @@ func (c *FSM) beginSweep(parts []*api.SweepPart, now int64) {
 	}
 	for i, j := range jobs {
 		j.Sweep = s.Sweep
-		c.submit(j, now)
+		c.submit(j, s.Plan, now)
 		c.release(s, s.Trials[i])
 		if sequenceOf(c.jobs.find(j.Job)).Val > 0 {
 			s.Trials[i].Validation = &api.Scores{}

@@ -23,6 +23,8 @@ type collection struct {
 	form      *gradient.Form
 	unit      int  // micro-batches of the smallest node that is accepted
 	round     bool // sums are rounded to bfloat16
+	answerRow int  // floats of an example's answer; 0 unless the step is an evaluation that is measured
+	needed    bool // a result without answers is of no use
 	allReduce bool // workers add the floats, and only their digests are here
 	stalled   bool // their exchange has, at least once
 	nodes     map[tree.Node]*node
@@ -72,12 +74,20 @@ func (c *collection) root() tree.Node { return tree.Node{Low: 0, High: c.seq.Mic
 
 func (c *collection) examples(n tree.Node) int { return state.Examples(c.seq, c.step, n.Low, n.High) }
 
-// floats is the length of a node's vector, 0 in an evaluation or an all-reduce.
+// floats is the length of a node's gradient, 0 in an evaluation or an all-reduce.
 func (c *collection) floats(n tree.Node) int {
 	if c.allReduce || c.seq.At(c.step).Evaluation {
 		return 0
 	}
 	return c.form.Len(c.examples(n))
+}
+
+// length is the number of floats in all chunks of a partial.
+func (c *collection) length(n tree.Node, p *api.Partial) int {
+	if p.Answers {
+		return c.answerRow * c.examples(n)
+	}
+	return c.floats(n)
 }
 
 // add takes one chunk of a result; the caller has checked its recipe, step and chain. It
@@ -96,7 +106,11 @@ func (c *collection) add(now time.Duration, worker string, p *api.Partial, data 
 		return 0, false, fmt.Errorf("%v is less than the %d micro-batches of a unit", n, c.unit)
 	case c.examples(n) == 0 || p.Chunk == 0 && (int(p.Examples) != c.examples(n) || p.Correct > p.Top5 || p.Top5 > p.Examples):
 		return 0, false, fmt.Errorf("node %v has %d examples, not %d with %d correct and %d within the top 5", n, c.examples(n), p.Examples, p.Correct, p.Top5)
-	case p.Chunks < 1 || int64(p.Chunks) > int64(max(c.floats(n), 1)):
+	case p.Answers && c.answerRow == 0:
+		return 0, false, fmt.Errorf("node %v has answers, which step %d does not need", n, c.step)
+	case !p.Answers && c.needed:
+		return 0, false, fmt.Errorf("node %v has no answers", n)
+	case p.Chunks < 1 || int64(p.Chunks) > int64(max(c.length(n, p), 1)):
 		return 0, false, fmt.Errorf("node %v comes in %d chunks", n, p.Chunks)
 	case !c.needs(key) && !c.rules.countTwice:
 		return int(p.Chunks), false, nil
@@ -105,7 +119,7 @@ func (c *collection) add(now time.Duration, worker string, p *api.Partial, data 
 	if in == nil || in.Chunks() != int(p.Chunks) {
 		in = &incoming{Assembly: state.NewAssembly(int(p.Chunks))}
 	}
-	if fresh, err = in.Add(c.floats(n), int(p.Chunks), int(p.Chunk), data); err != nil {
+	if fresh, err = in.Add(c.length(n, p), int(p.Chunks), int(p.Chunk), data); err != nil {
 		return 0, false, fmt.Errorf("node %v: %w", n, err)
 	}
 	c.parts[key] = in

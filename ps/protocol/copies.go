@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"convoy/digest"
 	"convoy/internal/numeric/tree"
 )
 
@@ -12,7 +13,7 @@ import (
 func (c *collection) want(worker string, n tree.Node) { c.wanted[part{worker, n}] = true }
 
 // votes groups the workers that have sent n by their results. Workers are in order, and so
-// are groups by their first worker.
+// are groups by their first worker. If one has sent no answers, only the sums are compared.
 func (c *collection) votes(n tree.Node) (groups [][]string) {
 	found := map[string]*node{}
 	if first := c.nodes[n]; first != nil {
@@ -23,8 +24,12 @@ func (c *collection) votes(n tree.Node) (groups [][]string) {
 			found[p.worker] = copied
 		}
 	}
+	content := (*node).digest
+	if c.answerRow > 0 && !c.rules.allAnswer && slices.ContainsFunc(slices.Collect(maps.Values(found)), lacksAnswers) {
+		content = func(n *node) digest.Gradient { return digest.OfGradient(nil, n.sums) }
+	}
 	for id := range sorted(found) {
-		i := slices.IndexFunc(groups, func(g []string) bool { return found[g[0]].digest() == found[id].digest() })
+		i := slices.IndexFunc(groups, func(g []string) bool { return content(found[g[0]]) == content(found[id]) })
 		if i < 0 {
 			groups = append(groups, []string{id})
 		} else {

@@ -273,15 +273,19 @@ func (x *crosscheck) decide(c *check, groups [][]string, most []string) {
 
 // wrongByRecord finds which of two workers is wrong if the step was committed before its
 // state was lost: without that one's result, the step gives what the log has. It returns ""
-// if the log does not tell.
-func (x *crosscheck) wrongByRecord(n tree.Node, groups [][]string) string {
+// if the log does not tell: its chain does not cover answers.
+func (x *crosscheck) wrongByRecord(n tree.Node, groups [][]string) (wrong string) {
 	agreed := func(n tree.Node) bool { c := x.find(n); return c != nil && c.agreed }
 	for _, group := range groups {
-		if root := x.collect.without(group[0], n, agreed); root != nil && x.verdicts.recorded(root) {
-			return group[0]
+		if root := x.collect.without(group[0], n, agreed); root == nil || !x.verdicts.recorded(root) {
+			continue
 		}
+		if wrong != "" {
+			return ""
+		}
+		wrong = group[0]
 	}
-	return ""
+	return wrong
 }
 
 // doubt has other workers compute the whole step, whose outcome cannot be taken as it is. It

@@ -27,7 +27,7 @@ func (d *Dispatcher) describe(records map[string]*api.JobRecord) allocator.Clust
 		r := records[id]
 		j := demand(r, d.cfg.Machine(id))
 		j.Turn, j.Memory = d.queue.turn(r), int64(control.Memory(r, uint64(d.room)))
-		j.Unable = d.unable(id)
+		j.Unable = d.unable(r)
 		c.Jobs = append(c.Jobs, j)
 	}
 	return c

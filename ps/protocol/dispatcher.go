@@ -148,9 +148,13 @@ func (d *Dispatcher) Line() []string { return d.decision.Line }
 // Waits says why jobs have no workers. It leaves out those far back in the queue.
 func (d *Dispatcher) Waits() map[string]string {
 	waits := maps.Clone(d.decision.Waits)
-	for job := range d.refusals {
-		if ids := d.refusals.of(job, d.out.Now); waits[job] != "" && len(ids) > 0 {
-			waits[job] += fmt.Sprintf("; %s cannot work on it: %s", ids[0], d.refusals[job][ids[0]].problem)
+	for job, why := range waits {
+		switch refusing, old := d.refusals.of(job, d.out.Now), d.tooOld(d.cfg.Log.Job(job)); {
+		case why == "":
+		case len(refusing) > 0:
+			waits[job] += fmt.Sprintf("; %s cannot work on it: %s", refusing[0], d.refusals[job][refusing[0]].problem)
+		case len(old) > 0:
+			waits[job] += fmt.Sprintf("; %s cannot work on it: %s", old[0], upgradeWorker)
 		}
 	}
 	return waits

@@ -11,7 +11,7 @@ import (
 
 // What a Machine is told.
 type (
-	// Event is one of the types below.
+	// Event is one of the types below, or Measured.
 	Event = any
 	// Tick passes the time, and has the bytes that direct connections have brought so far.
 	Tick struct{ Received uint64 }
@@ -69,8 +69,8 @@ func Receipt(a *api.Ack) Received {
 
 // What a Machine asks for.
 type (
-	// Action is one of the types below, or a bus.Refused: the message received, or the
-	// gradient that it completed, was of no use.
+	// Action is one of the types below, a Measure, or a bus.Refused: the message received, or
+	// the gradient that it completed, was of no use.
 	Action = any
 	// Send publishes a message.
 	Send = wire.Send

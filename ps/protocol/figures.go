@@ -28,7 +28,7 @@ func (m *Machine) noteFigures(r *api.StepRow) {
 	if r == nil || r.Examples == 0 {
 		return
 	}
-	step, scores := m.sequence().At(int(r.Step)), api.ScoresOf(r)
+	step, scores := m.sequence().At(int(r.Step)), api.SummaryOf(r)
 	f.Epoch = step.Epoch + 1
 	split, accuracy, loss := "test", zap.Float64("test_accuracy", scores.Accuracy), zap.Float64("test_loss", scores.Loss)
 	switch {

@@ -41,6 +41,7 @@ type leader struct {
 	watch    stopwatch
 
 	ready     *state.Gradient // of the step being collected, to be published
+	measuring measuring       // of ready
 	allReduce bool            // workers have sent the floats of ready
 	addedBy   string          // what the log last said of the sums
 	pending   *state.Gradient // published, to be applied here
@@ -58,7 +59,7 @@ func newLeader(m *Machine) *leader {
 	}
 	l.schedule = scheduler{
 		out: &m.out, job: m.job, submit: m.record.Submit, workers: m.workers, quarantine: m.cfg.Quarantined,
-		live: &l.live, versions: m.cfg.Plans, lastSent: l.fan.lastSent,
+		live: &l.live, versions: m.cfg.Plans, lastSent: l.fan.lastSent, measuring: m.record.Measuring,
 		reassigned: map[string]string{}, waited: map[string]time.Duration{}, reserve: newReserve(m.job.Recipe, m.record.Submit),
 	}
 	l.owners, l.addedBy = owners{m: m, schedule: &l.schedule, receipts: &l.receipts}, addedByLeader
@@ -158,12 +159,15 @@ func (l *leader) step() {
 	if l.ready == nil && l.log.ending == nil {
 		l.checks.advance()
 	}
-	if l.ready == nil && l.collect.complete(l.collect.root()) && l.checks.settled() {
+	if l.ready == nil && l.log.ending == nil && l.collect.complete(l.collect.root()) && l.checks.settled() {
 		l.finish()
 	}
-	if l.ready == nil {
+	switch {
+	case l.ready == nil:
 		l.publishPart()
-	} else if l.mayPublish() {
+	case l.measuring.row != nil:
+		l.measure()
+	case l.mayPublish():
 		l.publish()
 	}
 }
@@ -174,6 +178,7 @@ func (l *leader) begin() {
 	l.collect = newCollection(l.m.sequence(), k.Step(), k.Form())
 	l.collect.rules, l.collect.allReduce = l.m.cfg.rules, l.allReduces()
 	l.dropParts()
+	l.expectAnswers()
 	l.collect.unit, l.collect.round = l.m.job.Recipe.Unit(), l.m.job.Recipe.Rounds()
 	if before != nil {
 		l.collect.speed = before.speed
@@ -217,21 +222,17 @@ func (l *leader) finish() {
 	l.schedule.finished()
 	l.timeReady()
 	l.ready, l.allReduce = g, l.collect.allReduce
+	l.takeAnswers(row, total)
 }
 
 // add returns the mean of the results, or nil if it is not finite.
 func (l *leader) add(total *node) *state.Gradient {
-	k := l.m.keeper
-	switch g, finite := mean(k, total); {
-	case finite:
-		return g
-	case l.checks.doubt(false):
-		l.m.out.Note(logs.Event("a step is not finite", zap.Int("step", k.Step())),
-			"step %d: the gradient or the loss is not finite: other workers compute it too", k.Step())
-	default:
-		l.log.fail(api.Cause_CAUSE_DIVERGED, "diverged at step %d: the gradient or the loss is not finite; lower the learning rate and submit again", k.Step())
+	g, finite := mean(l.m.keeper, total)
+	if !finite {
+		l.notFinite()
+		return nil
 	}
-	return nil
+	return g
 }
 
 // inLog is c(t+1) by the log, for a step that was committed before its state was lost.
@@ -327,7 +328,7 @@ func (l *leader) refuse(worker string, p *api.Partial, data []float32) error {
 		return bus.OtherRecipe
 	case l.collect == nil || l.pending != nil || l.collect.step != k.Step() || p.Step != uint64(k.Step()):
 		return bus.OtherStep
-	case l.collect.seq.Stop > 0 && len(data)+len(p.Digest) > 0: // of the training step that the test replaces
+	case l.collect.seq.Stop > 0 && !p.Answers && len(data)+len(p.Digest) > 0: // of the training step that the test replaces
 		return bus.OtherStep
 	case !bytes.Equal(p.Chain, chain[:]) && !l.m.cfg.rules.anyChain:
 		return bus.OtherChain
@@ -387,30 +388,4 @@ func (l *leader) sendHead() {
 		Plan: l.schedule.plan.version, Committed: l.m.record.Committed, Quarantined: l.m.cfg.Quarantined.list(l.m.workers),
 		StopStep: uint64(l.m.sequence().Stop),
 	}}})
-}
-
-// waiting says what holds up the job, "" while it goes on.
-func (l *leader) waiting() string {
-	const long = time.Second
-	if l.m.keeper == nil {
-		return "preparing the first state"
-	}
-	t := l.m.keeper.Step()
-	switch {
-	case !l.adoption.done:
-		return "asking the other coordinators what they hold"
-	case l.resting():
-		return l.log.waitingToRest(l.m.keeper, l.m.record)
-	case (!l.m.goesOn() || l.ready != nil && l.m.awaitsModel()) && l.m.out.Now-l.movedAt >= long:
-		return "waiting for a majority of the coordinators to write the last checkpoint"
-	case l.schedule.plan.waiting != "" && l.m.out.Now-l.schedule.plan.lacking >= long: // workers fall silent for a moment on busy machines
-		return l.schedule.plan.waiting
-	case l.ready == nil:
-		return l.checks.waiting()
-	case l.m.out.Now-max(l.movedAt, l.schedule.plan.at) < long:
-		return ""
-	case l.receipts.held(t) < t:
-		return "waiting for coordinators to hold the last gradient: " + strings.Join(l.receipts.lacking(t), ", ")
-	}
-	return "waiting for the Raft log to commit"
 }

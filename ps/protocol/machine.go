@@ -160,6 +160,10 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		m.held(ev.Response)
 	case FetchedGradient, FetchedState:
 		m.fetched(ev)
+	case Measured:
+		if m.lead != nil {
+			m.lead.measured(ev)
+		}
 	case CheckpointWritten:
 		m.saves.written(ev)
 		m.acknowledge()

@@ -11,7 +11,7 @@ import (
 // two halves. Such a sum is only computed when it is written somewhere, and only the part
 // that is asked for.
 type node struct {
-	data   []float32 // nil for an evaluation and for a sum of two halves; read only
+	data   []float32 // a gradient, or an evaluation's answers, if any; nil for a sum of two halves; read only
 	halves [2]*node  // nil unless it is a sum
 	form   *gradient.Form
 	round  bool // the sum is rounded to bfloat16
@@ -28,6 +28,14 @@ func (n *node) digest() digest.Gradient {
 		n.sum, n.hashed = digest.OfGradient(n.data, n.sums), true
 	}
 	return n.sum
+}
+
+// results returns the results that make up n, in the order of their examples.
+func (n *node) results() []*node {
+	if n.halves[0] == nil {
+		return []*node{n}
+	}
+	return append(n.halves[0].results(), n.halves[1].results()...)
 }
 
 // write writes the elements from first on to dst: first the sums, then the rows of the left

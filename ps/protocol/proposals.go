@@ -220,7 +220,7 @@ func newCommit(id string, rows []*api.StepRow) *api.StepCommit {
 		}
 		row := &api.CommittedRow{
 			GradientDigest: r.GradientDigest, LossSum: r.LossSum,
-			Correct: r.Correct, Top5: r.Top5, Examples: r.Examples, StateDigest: r.StateDigest, Audited: r.Audited,
+			Correct: r.Correct, Top5: r.Top5, Examples: r.Examples, StateDigest: r.StateDigest, Audited: r.Audited, Measured: r.Measured,
 		}
 		if !equalShares(shares, before) {
 			row.Shares, before = shares, shares

@@ -87,7 +87,19 @@ func (d *Dispatcher) panicked(job string) (workers []string) {
 	return workers
 }
 
-// unable returns the workers that a job does not claim: those that refuse it or have panicked.
-func (d *Dispatcher) unable(job string) []string {
-	return append(d.refusals.of(job, d.out.Now), d.panicked(job)...)
+// tooOld returns the workers whose release cannot compute the metrics that a job needs, in order.
+func (d *Dispatcher) tooOld(r *api.JobRecord) (workers []string) {
+	for id, w := range d.workers {
+		if w.tooOld(r.GetMeasuring()) {
+			workers = append(workers, id)
+		}
+	}
+	slices.Sort(workers)
+	return workers
+}
+
+// unable returns the workers that a job does not claim: those that refuse it, have panicked or are
+// too old.
+func (d *Dispatcher) unable(r *api.JobRecord) []string {
+	return slices.Concat(d.refusals.of(r.Submit.Job, d.out.Now), d.panicked(r.Submit.Job), d.tooOld(r))
 }

@@ -52,6 +52,9 @@ type rules struct {
 	noOffline       bool // a leader without NATS takes its workers for lost
 	noBackOff       bool // a job tries a worker that cannot join it equally often for ever
 
+	allAnswer    bool // a result without answers differs from one with them
+	noThresholds bool // the final test is measured before the last validation is committed
+
 	foundByMajority bool // a majority of empty folders founds a cluster
 	foundAtOnce     bool // an empty folder founds a cluster, and so votes, whatever the others have
 

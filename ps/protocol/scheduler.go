@@ -28,6 +28,7 @@ type scheduler struct {
 	out        *wire.Outbox
 	job        *state.Job
 	submit     *api.JobSubmit // its limits on workers
+	measuring  api.Measuring
 	workers    Workers
 	quarantine Quarantine
 	live       *liveness
@@ -73,7 +74,7 @@ func (s *scheduler) isHealthy(id string) bool {
 		return false
 	}
 	_, quarantined := s.quarantine.Has(id, w)
-	return w.Job == s.job.ID && w.Hello.Ready && w.Unfit() == "" && !quarantined
+	return w.Job == s.job.ID && w.Hello.Ready && w.Unfit() == "" && !w.tooOld(s.measuring) && !quarantined
 }
 
 // healthy are those workers, in order.
@@ -127,10 +128,13 @@ func (s *scheduler) replan(step, committed int) {
 func (s *scheduler) unable() string {
 	for id := range sorted(s.workers) {
 		why, is := s.quarantine.Has(id, s.workers[id])
-		if is {
+		switch w := s.workers[id]; {
+		case is:
 			why = "quarantined: " + why
-		} else {
-			why = s.workers[id].Unfit()
+		case w.tooOld(s.measuring):
+			why = upgradeWorker
+		default:
+			why = w.Unfit()
 		}
 		if why != "" {
 			return fmt.Sprintf("; %s cannot work on it: %s", id, why)
@@ -283,7 +287,7 @@ func (s *scheduler) greet(id string, step int) {
 
 func (s *scheduler) sendPlan(id string, step int) {
 	p := &api.Plan{
-		Version: s.version, Leader: s.out.From, Exchange: s.plan.exchange,
+		Version: s.version, Leader: s.out.From, Exchange: s.plan.exchange, Answers: s.measuring != api.Measuring_MEASURING_NEVER,
 		RecipeHash: s.job.Hash[:], Step: uint64(max(s.plan.step, step)),
 	}
 	if w := s.workers[id]; w != nil {

@@ -134,7 +134,7 @@ type traffic struct {
 func (v *traffic) see(p *process, action any) {
 	switch a := action.(type) {
 	case Send:
-		if partial := a.Message.GetPartial(); partial != nil {
+		if partial := a.Message.GetPartial(); partial != nil && !partial.Answers {
 			v.toLeader += len(a.Message.Data)
 			v.result(p, partial.Step, a.Message)
 		}

@@ -98,6 +98,7 @@ func (v *invariants) recorded(r *simShell, rows []*api.LedgerRow) {
 			v.sim.violated("I7: step %d is committed as validation %v and final test %v", t, row.Validation, row.Final)
 		}
 		v.shares(r, t, row)
+		v.measured(r, row)
 	}
 	v.servedJob(r.job)
 }

@@ -39,6 +39,7 @@ const (
 type scenario struct {
 	replicas, workers, microBatches, chunk int
 	validates                              bool // the jobs have validation examples
+	several                                bool // labels for an example, in the first job
 	staged                                 bool
 	stopsEarly                             bool
 	diskTime                               time.Duration // that a checkpoint takes longer
@@ -94,6 +95,12 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	}
 	for i := range pick(p.workers, 1, 2, 3, 4) {
 		sim.workers = append(sim.workers, newSimWorker(sim, fmt.Sprintf("w%d", i+1)))
+	}
+	switch random := !p.calm && p.script == nil; {
+	case p.several || random && seed%5 < 2:
+		toyjob.SeveralLabels(&sim.recipe)
+	case random && seed%5 == 2:
+		sim.workers[0].earlier = true
 	}
 	if !p.calm && p.audit == 0 && sim.chance(0.2) {
 		p.audit = 0.3

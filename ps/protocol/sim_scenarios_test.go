@@ -34,6 +34,15 @@ var scenarios = map[string]scenario{
 		replicas: 3, chunk: 7, calm: true, script: orphanGradient,
 		demand: nothingRedone,
 	},
+	"leader dies at the final test of a job with several labels that stops early": {
+		replicas: 3, calm: true, validates: true, several: true, stopsEarly: true, script: dieAtTest,
+	},
+	"workers of two releases audit each other": {
+		replicas: 1, workers: 2, calm: true, together: true, audit: 1, script: secondIsEarlier,
+	},
+	"a job with several labels waits until its worker is upgraded": {
+		replicas: 1, workers: 1, calm: true, several: true, script: onlyEarlierAtFirst,
+	},
 	"a replica that lags wins the election": {
 		replicas: 3, chunk: toyjob.Floats, workers: 2, calm: true, script: laggard,
 	},

@@ -192,6 +192,8 @@ func (r *simShell) carryOut(a Action) {
 		r.fetchGradient(a)
 	case FetchState:
 		r.fetchState(a)
+	case Measure:
+		r.answer(sim.between(0, 30*time.Millisecond), func() { r.step(a.Run()) })
 	case CopyState: // WriteCheckpoint copies it
 	case WriteCheckpoint:
 		sim.invariants.checkpoint(r, a.Step)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
@@ -15,9 +16,10 @@ import (
 
 // truth is state t as one process without faults computes it.
 type truth struct {
-	chain  digest.Sum
-	digest digest.Sum
-	first  []byte // see beginning
+	chain    digest.Sum
+	digest   digest.Sum
+	first    []byte        // see beginning
+	measured *api.Measured // of the step before
 }
 
 // beginning returns the bytes of a state without the layer of toyjob.Wide.
@@ -47,7 +49,8 @@ func computeTruth(r job.Recipe, stop int) []truth {
 	j := state.NewJob(toyjob.ID, r)
 	s := toyjob.Initial(j)
 	k := state.NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
-	all := []truth{{k.Chain(), k.State().Digest(), beginning(k.State())}}
+	all := []truth{{k.Chain(), k.State().Digest(), beginning(k.State()), nil}}
+	var thresholds []float32
 	for t := range j.StoppedAt(stop).Sequence.Len() {
 		k.StopAt(stop)
 		data, sums := toyjob.Partial(j.StoppedAt(stop), t, tree.Node{Low: 0, High: r.MicroBatches}, k.State().Params)
@@ -59,8 +62,18 @@ func computeTruth(r job.Recipe, stop int) []truth {
 		if r.Rounds() {
 			floats.RoundBF16(data)
 		}
+		var measured *api.Measured
+		if step, form := k.Job().Sequence.At(t), r.Data.Answers(); step.Evaluation {
+			answers := toyjob.Answers(k.Job(), t, tree.Node{Low: 0, High: r.MicroBatches}, k.State().Params)
+			result := form.Of(answers, thresholds)
+			if step.Validation {
+				result = form.Choosing(answers)
+				thresholds = result.Thresholds
+			}
+			measured = api.NewMeasured(result)
+		}
 		k.Apply(&state.Gradient{Row: k.NewRow(data, sums), Data: data})
-		all = append(all, truth{k.Chain(), k.State().Digest(), beginning(k.State())})
+		all = append(all, truth{k.Chain(), k.State().Digest(), beginning(k.State()), measured})
 	}
 	return all
 }

@@ -33,6 +33,7 @@ type simWorker struct {
 	errors      int        // number of those
 	addsWrongly bool       // as an owner
 	hangs       bool       // its next gradient is wrong, and the last element takes a second
+	earlier     bool       // its release knows no answers
 	bane        *bane      // what a job does to it, or nil
 }
 
@@ -106,6 +107,9 @@ func (k *simWorker) carryOut(a worker.Action) {
 	sim := k.sim
 	switch a := a.(type) {
 	case worker.Send:
+		if h := a.Message.GetHello(); h != nil && k.earlier {
+			h.Answers = false
+		}
 		if k.gate.Out(k.clock(), a.Message) {
 			k.publish(a.Subject, a.Message)
 		}
@@ -227,11 +231,17 @@ func (k *simWorker) compute(c worker.Compute, i int) {
 	j := k.computes
 	k.later(time.Duration(max(k.slow, 1))*k.sim.between(time.Millisecond, 40*time.Millisecond), func() {
 		data, sums := toyjob.Partial(j.StoppedAt(c.Stop), c.Step, c.Nodes[i], c.State.Params)
-		if k.errorRate > 0 && k.sim.chance(k.errorRate) {
-			k.errors++
-			flipBit(data, &sums, k.errors)
+		if c.Answers && !k.earlier {
+			data = toyjob.Answers(j.StoppedAt(c.Stop), c.Step, c.Nodes[i], c.State.Params)
 		}
-		if k.hangs && len(data) > 0 {
+		if k.errorRate > 0 && k.sim.chance(k.errorRate) {
+			if k.errors++; c.Answers && k.errors%2 == 0 {
+				flipBit(nil, &sums, k.errors)
+			} else {
+				flipBit(data, &sums, k.errors)
+			}
+		}
+		if k.hangs && len(data) > 0 && !c.Answers {
 			k.hangs = false
 			data[toyjob.Floats-2] = 1
 			part := worker.Computed{Step: c.Step, Node: c.Nodes[i], Data: data, From: 1}

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"strings"
 	"time"
 
 	"convoy/internal/cluster/state"
@@ -63,4 +64,30 @@ func (m *Machine) Scaling() string {
 		return ""
 	}
 	return m.lead.schedule.reserve.sizing.String()
+}
+
+// waiting says what holds up the job, "" while it goes on.
+func (l *leader) waiting() string {
+	const long = time.Second
+	if l.m.keeper == nil {
+		return "preparing the first state"
+	}
+	t := l.m.keeper.Step()
+	switch {
+	case !l.adoption.done:
+		return "asking the other coordinators what they hold"
+	case l.resting():
+		return l.log.waitingToRest(l.m.keeper, l.m.record)
+	case (!l.m.goesOn() || l.ready != nil && l.m.awaitsModel()) && l.m.out.Now-l.movedAt >= long:
+		return "waiting for a majority of the coordinators to write the last checkpoint"
+	case l.schedule.plan.waiting != "" && l.m.out.Now-l.schedule.plan.lacking >= long: // workers fall silent for a moment on busy machines
+		return l.schedule.plan.waiting
+	case l.ready == nil:
+		return l.checks.waiting()
+	case l.m.out.Now-max(l.movedAt, l.schedule.plan.at) < long || l.measuring.row != nil:
+		return ""
+	case l.receipts.held(t) < t:
+		return "waiting for coordinators to hold the last gradient: " + strings.Join(l.receipts.lacking(t), ", ")
+	}
+	return "waiting for the Raft log to commit"
 }

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"convoy/api"
 	"convoy/internal/system/logs"
 )
 
@@ -23,6 +24,17 @@ func (l *leader) quarantined(id, reason string) {
 func (l *leader) suspect(evidence string) {
 	l.log.suspect(l.collect.step, fmt.Sprintf("suspect at step %d: %s. Test the memory and processors of these machines, leave out the faulty one and submit the job again; "+
 		"`coordinator job model %s` has the last checkpoint before that step", l.collect.step, evidence, l.m.job.ID))
+}
+
+// notFinite has other workers compute the step too. If they have done so, it ends the job.
+func (l *leader) notFinite() {
+	t := l.collect.step
+	if l.checks.doubt(false) {
+		l.m.out.Note(logs.Event("a step is not finite", zap.Int("step", t)),
+			"step %d: the gradient or the loss is not finite: other workers compute it too", t)
+		return
+	}
+	l.log.fail(api.Cause_CAUSE_DIVERGED, "diverged at step %d: the gradient or the loss is not finite; lower the learning rate and submit again", t)
 }
 
 // recorded reports whether a sum of the whole step gives the chain that the log has.

@@ -124,7 +124,7 @@ func (d *Dispatcher) suited(r *api.JobRecord) (ids []string) {
 
 // anyAble reports whether a worker is heard that may be able to compute a job's step.
 func (d *Dispatcher) anyAble(r *api.JobRecord) bool {
-	unable := d.unable(r.Submit.Job)
+	unable := d.unable(r)
 	return slices.ContainsFunc(d.suited(r), func(id string) bool { return !d.silent(id, replaceAfter) && !slices.Contains(unable, id) })
 }
 

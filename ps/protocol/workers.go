@@ -46,6 +46,14 @@ func (w *Worker) Unfit() string {
 	return w.Hello.Problem
 }
 
+// upgradeWorker is the problem of a worker that is tooOld.
+const upgradeWorker = "it has an earlier release, which cannot compute the job's metrics: upgrade it"
+
+// tooOld reports whether a job needs answers, and the worker's release sends none.
+func (w *Worker) tooOld(how api.Measuring) bool {
+	return how == api.Measuring_MEASURING_REQUIRED && !w.Hello.Answers
+}
+
 // fits reports whether the worker has the memory to compute a node as a whole.
 func (w *Worker) fits(n tree.Node) bool {
 	return w.Hello.Widest == 0 || n.High-n.Low <= int(w.Hello.Widest)

@@ -11,8 +11,8 @@ import (
 	"convoy/internal/cluster/failpoint"
 )
 
-// maxEntryBytes limits an entry. A job file is the longest part of one.
-const maxEntryBytes = 256 << 10
+// maxEntryBytes limits an entry. The longest has a row with a threshold for each of 2¹⁶ classes.
+const maxEntryBytes = 320 << 10
 
 // Propose appends a command to the log and returns once it is applied here.
 func (n *Node) Propose(ctx context.Context, command []byte) error {

@@ -106,7 +106,7 @@ func (o *Outbox) SendFloats(subject string, e *api.Envelope, first int, data []f
 // Message completes a message and retains its buffer.
 func (o *Outbox) Message(e *api.Envelope, first int, data []float32, buffer *floats.Buffer) bus.Message {
 	e.Job, e.From, e.Term = o.Job, o.From, o.Term
-	e.Bf16 = len(data) > 0 && o.rounded != nil
+	e.Bf16 = len(data) > 0 && o.rounded != nil && !e.GetPartial().GetAnswers()
 	if end := first + len(data); e.Bf16 {
 		form := o.rounded.At(int(max(e.GetGradient().GetStep(), e.GetPartial().GetStep(), e.GetAddend().GetStep(), e.GetPart().GetStep())))
 		for s := form.Statistic(first, end); s.First < end; s = form.Statistic(s.End, end) {

@@ -34,7 +34,7 @@ func FromCommit(seq job.Sequence, c *api.StepCommit, unixNanos int64, recordChai
 			Step: c.First + uint64(i), Evaluation: step.Evaluation, Validation: step.Validation, Final: step.Final, Epoch: uint32(step.Epoch) + 1,
 			Chain: bytes.Clone(chain[:]), GradientDigest: r.GradientDigest,
 			LossSum: r.LossSum, Correct: r.Correct, Top5: r.Top5, Examples: r.Examples, StateDigest: r.StateDigest, Audited: r.Audited,
-			Workers: workers, Shares: shares, UnixNanos: unixNanos, PublishedUs: r.PublishedUs, RecordChain: recordChain,
+			Workers: workers, Shares: shares, UnixNanos: unixNanos, PublishedUs: r.PublishedUs, RecordChain: recordChain, Measured: r.Measured,
 		}
 	}
 	return rows
@@ -66,8 +66,8 @@ func nameOf(table []string, worker uint32) string {
 
 // RecordChain returns the head of the record chain after an entry. It is the SHA-256 of the
 // previous head (nil before the first entry), the proposer's clock, and the entry's steps,
-// sums, digests, times, audits and shares with the names of the workers. It does not cover
-// the job's ID, so it can be recomputed from the rows.
+// sums, metrics, digests, times, audits and shares with the names of the workers. It does not
+// cover the job's ID, so it can be recomputed from the rows.
 func RecordChain(prev []byte, entry *api.StepCommit, unixNanos int64) []byte {
 	r := newRecord(prev, entry.First, entry.ChainBefore, unixNanos)
 	var shares []*api.Share
@@ -103,6 +103,7 @@ type figures interface {
 	GetStateDigest() []byte
 	GetAudited() uint32
 	GetPublishedUs() uint32
+	GetMeasured() *api.Measured
 }
 
 func (r *record) add(row figures, workers []string, shares []*api.Share) {
@@ -120,6 +121,27 @@ func (r *record) add(row figures, workers []string, shares []*api.Share) {
 	}
 	r.named("audited", row.GetAudited())
 	r.named("published", row.GetPublishedUs())
+	if m := row.GetMeasured(); m != nil {
+		r.measured(m)
+	}
+}
+
+// measured adds m field by field, because protobuf has no canonical bytes.
+func (r *record) measured(m *api.Measured) {
+	r.bytes([]byte("measured"))
+	r.uint(uint64(len(m.Metrics)))
+	for _, metric := range m.Metrics {
+		r.bytes([]byte(metric.GetName()))
+		r.uint(math.Float64bits(metric.GetValue()))
+	}
+	counts := []uint32{m.Commonest, m.CommonestExamples, m.RarestExamples, m.Occurring, m.Labels, m.Unpredicted, uint32(len(m.SomeUnpredicted))}
+	for _, n := range append(counts, m.SomeUnpredicted...) {
+		r.uint(uint64(n))
+	}
+	r.uint(uint64(len(m.Thresholds)))
+	for _, threshold := range m.Thresholds {
+		r.uint(uint64(math.Float32bits(threshold)))
+	}
 }
 
 // named adds a figure that most rows, or those of older releases, do not have.

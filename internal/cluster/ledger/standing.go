@@ -19,10 +19,10 @@ func After(s *api.Standing, row Row, recipe *job.Recipe, bestBy string) *api.Sta
 		return s
 	}
 	now := &api.Evaluated{Step: row.GetStep() + 1, Epoch: uint32(step.Epoch) + 1}
-	if scores := api.ScoresOf(row); step.Validation {
+	if scores := api.SummaryOf(row); step.Validation {
 		now.Validation = scores
 	} else {
-		now.TestLoss, now.TestAccuracy = scores.Loss, scores.Accuracy
+		now.TestLoss, now.TestAccuracy, now.TestMeasured = scores.Loss, scores.Accuracy, scores.Measured
 	}
 	next := &api.Standing{Best: s.GetBest(), Improved: s.GetImproved()}
 	if bestBy != "" && Beats(now, next.Best, bestBy, 0) {
@@ -43,11 +43,5 @@ func After(s *api.Standing, row Row, recipe *job.Recipe, bestBy string) *api.Sta
 // is rounded like the margin, so that one of exactly 0.01 is not more than 0.01. It decides the
 // best checkpoint and early stopping, so all replicas must agree on it.
 func Beats(a, b *api.Evaluated, metric string, margin float32) bool {
-	switch {
-	case b == nil:
-		return true
-	case metric == job.MetricLoss:
-		return float32(b.Deciding().Loss-a.Deciding().Loss) > margin
-	}
-	return float32(a.Deciding().Accuracy-b.Deciding().Accuracy) > margin
+	return b == nil || float32(a.Deciding().Gain(b.Deciding(), metric)) > margin
 }

@@ -287,7 +287,7 @@ func (k *Keeper) checkRow(r *api.StepRow, clip float32, floats int) error {
 			return fmt.Errorf("its row gives micro-batches [%d,%d) to worker %d of %d", s.Low, s.High, s.Worker, len(r.Workers))
 		}
 	}
-	return nil
+	return CheckMeasured(k.job.Recipe.Data.Answers(), k.job.Sequence.At(k.step), r.Measured)
 }
 
 // Apply takes state t to t+1 by a gradient that Next returned or the caller made.

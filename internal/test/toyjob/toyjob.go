@@ -124,6 +124,26 @@ func Partial(j *state.Job, t int, n tree.Node, params []float32) (data []float32
 	return data, sums
 }
 
+// Answers returns the answers for the examples of n in the evaluation at step t. With several labels
+// all examples have class 0, whose best threshold is another one in each epoch.
+func Answers(j *state.Job, t int, n tree.Node, params []float32) []float32 {
+	form := j.Recipe.Data.Answers()
+	first, _ := j.Sequence.Positions(t, n.Low)
+	answers := make([]float32, form.Row()*state.Examples(j.Sequence, t, n.Low, n.High))
+	for i := range len(answers) / form.Row() {
+		position := first + i
+		classes := []int32{int32(position % 2)}
+		if form.Several {
+			classes = []int32{0, 1}[:1+position%2]
+		}
+		form.Put(answers[i*form.Row():], classes, []float32{params[position] - float32((position+t)%3), -1 / float32(1+position)})
+	}
+	return answers
+}
+
+// SeveralLabels makes a recipe one whose examples have several labels.
+func SeveralLabels(r *job.Recipe) { r.Data.Target, r.Loss = job.TargetSeveral, job.LossBinary }
+
 // roundedSum is tree.Sum, with each sum of a unit or more rounded for the wire.
 func roundedSum(unit int, n tree.Node, dst []float32, scratch [][]float32, leaf func(int, []float32) bool) bool {
 	if n.High-n.Low == unit {

@@ -1,0 +1,33 @@
+package state
+
+import (
+	"errors"
+
+	"convoy/api"
+	"convoy/internal/numeric/measure"
+	"convoy/job"
+)
+
+// Measure returns what the answers of an evaluation show, or nil if they are not valid. thresholds
+// are those of the last validation, which only the final test uses. With several labels it sorts the
+// examples for each class, which can take seconds.
+func Measure(form measure.Form, step job.Step, answers, thresholds []float32) *api.Measured {
+	switch {
+	case !form.Valid(answers):
+		return nil
+	case step.Validation:
+		return api.NewMeasured(form.Choosing(answers))
+	case step.Final:
+		return api.NewMeasured(form.Of(answers, thresholds))
+	}
+	return api.NewMeasured(form.Of(answers, nil))
+}
+
+// CheckMeasured returns an error unless m, which may be nil, can be that of a step. No digest of a
+// gradient covers it.
+func CheckMeasured(form measure.Form, step job.Step, m *api.Measured) error {
+	if m != nil && !step.Evaluation {
+		return errors.New("a training step has metrics")
+	}
+	return m.Check(form, step.Examples)
+}

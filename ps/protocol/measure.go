@@ -1,0 +1,96 @@
+package protocol
+
+import (
+	"slices"
+
+	"convoy/api"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/measure"
+	"convoy/job"
+)
+
+// Metrics such as mean average precision are not sums. So the partials of an evaluation have the
+// answer for each example, and the leader measures them all. That can take seconds, so it runs beside
+// the loop, and the row waits for it. Neither the row's digest nor the result chain covers answers.
+
+// Measure is an action: call Run beside the loop, and give its result to the machine.
+type Measure struct {
+	row        *api.StepRow // only names the request
+	form       measure.Form
+	step       job.Step
+	answers    [][]float32 // in the order of the examples
+	buffers    []*floats.Buffer
+	thresholds []float32
+}
+
+// Measured answers Measure.
+type Measured struct {
+	row    *api.StepRow
+	result *api.Measured // nil if the answers are not valid
+}
+
+// Run measures the answers and releases them.
+func (m Measure) Run() Measured {
+	answers := slices.Concat(m.answers...)
+	for _, b := range m.buffers {
+		b.Release()
+	}
+	return Measured{m.row, state.Measure(m.form, m.step, answers, m.thresholds)}
+}
+
+// measuring is a row that is ready but for its Measured. The zero value is none.
+type measuring struct {
+	row     *api.StepRow
+	results []*node // nil once Measure is under way
+}
+
+// lacksAnswers reports whether a result of an evaluation is that of an earlier release.
+func lacksAnswers(result *node) bool { return len(result.data) == 0 }
+
+// expectAnswers tells the collection of a new step what its partials must have.
+func (l *leader) expectAnswers() {
+	l.measuring = measuring{}
+	if c, how := l.collect, l.m.record.Measuring; how != api.Measuring_MEASURING_NEVER && c.seq.At(c.step).Evaluation {
+		c.answerRow, c.needed = l.m.job.Recipe.Data.Answers().Row(), how == api.Measuring_MEASURING_REQUIRED
+	}
+}
+
+// takeAnswers has the row of a total wait for its Measured, if all results have answers.
+func (l *leader) takeAnswers(row *api.StepRow, total *node) {
+	if l.collect.answerRow == 0 {
+		return
+	}
+	if results := total.results(); !slices.ContainsFunc(results, lacksAnswers) {
+		l.measuring = measuring{row, results}
+	}
+}
+
+// measure asks for the Measured that the ready row lacks. The final test waits until the log has the
+// last validation's thresholds, since a leader with a fetched state may not have that row.
+func (l *leader) measure() {
+	r, t := l.m.record, l.collect.step
+	step := l.collect.seq.At(t)
+	if l.measuring.results == nil || step.Final && r.Committed < uint64(t) && !l.m.cfg.rules.noThresholds {
+		return
+	}
+	m := Measure{row: l.measuring.row, form: l.m.job.Recipe.Data.Answers(), step: step, thresholds: r.Thresholds}
+	for _, n := range l.measuring.results {
+		n.buffer.Retain()
+		m.answers, m.buffers = append(m.answers, n.data), append(m.buffers, n.buffer)
+	}
+	l.measuring.results = nil
+	l.m.out.Do(m)
+}
+
+// measured completes the ready row. Answers that are not valid count like a loss that is not finite.
+func (l *leader) measured(ev Measured) {
+	if ev.row != l.measuring.row {
+		return
+	}
+	l.measuring = measuring{}
+	if ev.row.Measured = ev.result; ev.result == nil {
+		l.ready = nil
+		l.notFinite()
+	}
+}
