@@ -168,6 +168,7 @@ func compare(a, b *api.LedgerRow) []Field {
 	count("correct", a.GetCorrect(), b.GetCorrect())
 	count("top5", a.GetTop5(), b.GetTop5())
 	count("examples", a.GetExamples(), b.GetExamples())
+	fields = append(fields, compareMeasured(a.GetMeasured(), b.GetMeasured())...)
 	digests(resultChain, a.GetChain(), b.GetChain())
 	count("epoch", a.GetEpoch(), b.GetEpoch())
 	flag := func(name string, a, b bool) { add(a == b, Field{name, strconv.FormatBool(a), strconv.FormatBool(b)}) }

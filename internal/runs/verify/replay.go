@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -62,20 +63,28 @@ func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum,
 }
 
 // compute computes the next step and returns its row. The job stops early at state stop, unless
-// that is 0.
-func (m *machine) compute(stop int) *api.StepRow {
+// that is 0. An evaluation gets its Measured if measured is true, a final test with the thresholds.
+func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.StepRow {
 	t := m.keeper.Step()
 	if m.keeper.StopAt(stop) {
 		m.computer.StopAt(stop)
 	}
 	m.computer.Plan(t, []tree.Node{m.root})
-	length := m.keeper.GradientLen(t)
+	j, length := m.keeper.Job(), m.keeper.GradientLen(t)
 	m.grad = slices.Grow(m.grad[:0], length)[:length]
-	sums := m.computer.Node(m.computer.Params(m.keeper.State(), t), t, m.root, m.grad, nil)
-	if length == 0 {
-		return m.keeper.NewRow(nil, sums)
+	out := m.grad
+	if length == 0 && measured {
+		out = make([]float32, m.computer.AnswersLen(t, m.root))
 	}
-	row, _ := m.keeper.Mean(m.grad, nil, sums) // records only have finite gradients
+	sums := m.computer.Node(m.computer.Params(m.keeper.State(), t), t, m.root, out, nil)
+	if length > 0 {
+		row, _ := m.keeper.Mean(m.grad, nil, sums) // records only have finite gradients
+		return row
+	}
+	row := m.keeper.NewRow(nil, sums)
+	if measured { // answers that are not valid give an empty Measured, which differs from any record
+		row.Measured = cmp.Or(state.Measure(j.Recipe.Data.Answers(), j.Sequence.At(t), out, thresholds), &api.Measured{})
+	}
 	return row
 }
 
@@ -90,6 +99,6 @@ func ledgerRow(r *api.StepRow, step job.Step) *api.LedgerRow {
 	return &api.LedgerRow{
 		Step: r.Step, Evaluation: step.Evaluation, Validation: step.Validation, Final: step.Final, Epoch: uint32(step.Epoch) + 1,
 		Chain: r.ChainNext, GradientDigest: r.GradientDigest, StateDigest: r.StateDigest,
-		LossSum: r.LossSum, Correct: r.Correct, Top5: r.Top5, Examples: r.Examples,
+		LossSum: r.LossSum, Correct: r.Correct, Top5: r.Top5, Examples: r.Examples, Measured: r.Measured,
 	}
 }

@@ -44,7 +44,7 @@ func through(t testing.TB, r job.Recipe, s *data.Set, from *optim.State) (*optim
 	defer m.computer.Stop()
 	var rows []*api.StepRow
 	for range j.Sequence.Len() {
-		rows = append(rows, m.compute(0))
+		rows = append(rows, m.compute(0, false, nil))
 		m.apply(rows[len(rows)-1])
 	}
 	return m.keeper.State(), rows

@@ -135,10 +135,11 @@ func (r Run) initial(ctx context.Context) (*optim.State, error) {
 
 // record is the part of the ledger whose chains link.
 type record struct {
-	chain0   digest.Sum
-	rows     []*api.LedgerRow
-	standing *api.Standing // after the rows; it says where the job must stop early
-	broken   *Difference   // the first row that does not link
+	chain0     digest.Sum
+	rows       []*api.LedgerRow
+	standing   *api.Standing // after the rows; it says where the job must stop early
+	thresholds []float32     // of the last validation, if it has one for each class
+	broken     *Difference   // the first row that does not link
 }
 
 // chain is c(t).
@@ -176,10 +177,13 @@ func (r Run) record(initial digest.Sum) (*record, error) {
 			return nil, fmt.Errorf("the ledger has step %d of a job of %d steps: it is of another recipe", row.GetStep(), steps)
 		}
 		rec.standing = ledger.After(rec.standing, row, &r.Recipe, "")
+		if chosen := row.Measured.GetThresholds(); row.Validation && len(chosen) == r.Recipe.Data.Classes {
+			rec.thresholds = chosen
+		}
 		rec.rows = append(rec.rows, &api.LedgerRow{ // without workers and times, to save memory
 			Step: row.Step, Evaluation: row.Evaluation, Validation: row.Validation, Final: row.Final, Epoch: row.Epoch, Chain: row.Chain,
 			GradientDigest: row.GradientDigest, StateDigest: row.StateDigest,
-			LossSum: row.LossSum, Correct: row.Correct, Top5: row.Top5, Examples: row.Examples,
+			LossSum: row.LossSum, Correct: row.Correct, Top5: row.Top5, Examples: row.Examples, Measured: row.Measured,
 		})
 	}
 	return rec, nil
@@ -268,7 +272,7 @@ func (r Run) replay(ctx context.Context, rec *record, from begin, report *Report
 	}
 	defer m.computer.Stop() // before the data's life ends
 	for t := from.step; t < report.To; t++ {
-		row := m.compute(int(rec.standing.GetStopStep()))
+		row := m.compute(int(rec.standing.GetStopStep()), rec.rows[t].Measured != nil, rec.thresholds)
 		if err := cmp.Or(context.Cause(life), set.Err()); err != nil { // the lazy set failed, so its examples are invalid
 			return fmt.Errorf("step %d: %w", t, err)
 		}

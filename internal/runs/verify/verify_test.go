@@ -98,10 +98,14 @@ func trainedFrom(t testing.TB, s *data.Set, r job.Recipe, initial *optim.State, 
 	}
 	defer m.computer.Stop()
 	var head []byte
+	var thresholds []float32
 	entry := &api.StepCommit{}
 	for step := range j.Sequence.Len() {
-		row := m.compute(0)
+		row := m.compute(0, true, thresholds)
 		forge(row)
+		if row.Measured != nil {
+			thresholds = row.Measured.Thresholds
+		}
 		next := digest.Next(m.keeper.Chain(), digest.Gradient(row.GradientDigest))
 		row.ChainNext = next[:]
 		if len(entry.Rows) == 0 {
@@ -109,7 +113,7 @@ func trainedFrom(t testing.TB, s *data.Set, r job.Recipe, initial *optim.State, 
 		}
 		entry.Rows = append(entry.Rows, &api.CommittedRow{
 			GradientDigest: row.GradientDigest, StateDigest: row.StateDigest, LossSum: row.LossSum,
-			Correct: row.Correct, Top5: row.Top5, Examples: row.Examples, Shares: []*api.Share{{High: 4}},
+			Correct: row.Correct, Top5: row.Top5, Examples: row.Examples, Shares: []*api.Share{{High: 4}}, Measured: row.Measured,
 		})
 		if len(entry.Rows) == 5 || step+1 == j.Sequence.Len() {
 			head = ledger.RecordChain(head, entry, int64(1e9*step))
@@ -204,6 +208,7 @@ func TestForged(t *testing.T) {
 		"a loss":               {9, func(r *api.StepRow) { r.LossSum++ }, "loss_sum"},
 		"a state":              {16, func(r *api.StepRow) { r.StateDigest = bytes.Repeat([]byte{7}, 32) }, "state_digest"},
 		"an evaluation's":      {15, func(r *api.StepRow) { r.Correct++ }, "correct"},
+		"a metric":             {15, func(r *api.StepRow) { r.Measured.Metrics[1].Value += 0.01 }, "metrics.macro_f1"},
 		"among the five":       {23, func(r *api.StepRow) { r.Top5-- }, "top5"},
 		"how many there were":  {6, func(r *api.StepRow) { r.Examples++ }, "examples"},
 		"several, and a state": {5, func(r *api.StepRow) { r.StateDigest, r.Correct, r.LossSum = make([]byte, 32), 9, 1 }, "state_digest loss_sum correct"},

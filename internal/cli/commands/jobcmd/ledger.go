@@ -15,6 +15,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
 	"convoy/internal/formats/jsonout"
+	"convoy/internal/numeric/measure"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
@@ -75,11 +76,11 @@ func ledgerCommand(r *remote.Flags) *cobra.Command {
 		Long: `Prints the ledger of a cluster's job or of a run's folder. Each committed step
 has a row with its loss, chain and time, and with the micro-batches that each
 worker computed. "Audited" blocks were also computed by a second worker, with
-the same result. SECONDS is the time when the step's gradient was sent, since
-the job's start or, for a folder, since its first step. TOOK is the time since
-the previous step. If no leader saw the gradient being sent, both use the time
-of the record, which covers about a tenth of a second. -o json prints one JSON
-object on each line.`,
+the same result. The row of an evaluation ends with its metrics. SECONDS is the
+time when the step's gradient was sent, since the job's start or, for a folder,
+since its first step. TOOK is the time since the previous step. If no leader saw
+the gradient being sent, both use the time of the record, which covers about a
+tenth of a second. -o json prints one JSON object on each line.`,
 		Example: `  coordinator job ledger lenet-relu-k3v9qa --from 700
   coordinator job ledger runs/lenet-relu-1 --steps 100:110 -o json`,
 		Args: cli.One(remote.ARun),
@@ -169,6 +170,37 @@ type RowJSON struct {
 	Took           *float64    `json:"took" common:"step_seconds"`       // seconds since the previous step
 	Audited        uint32      `json:"audited,omitempty"`                // blocks that a second worker also computed
 	RecordChain    string      `json:"record_chain"`
+	measuredJSON
+}
+
+// measuredJSON is what the answers of an evaluation show. Rows of earlier releases lack it.
+type measuredJSON struct {
+	Metrics           map[string]float64 `json:"metrics,omitempty"` // by name, besides loss and accuracy
+	Commonest         *uint32            `json:"commonest_index,omitempty"`
+	CommonestExamples uint32             `json:"commonest_examples,omitempty"`
+	RarestExamples    uint32             `json:"rarest_examples,omitempty"`
+	Occurring         uint32             `json:"occurring_count,omitempty"`
+	Labels            uint32             `json:"label_count,omitempty"`
+	Unpredicted       uint32             `json:"unpredicted_count,omitempty"` // number of classes that have examples but are never predicted
+	FirstUnpredicted  []uint32           `json:"unpredicted_indices,omitempty"`
+	Thresholds        []float64          `json:"thresholds,omitempty"` // probabilities
+}
+
+func measuredOf(m *api.Measured) measuredJSON {
+	if m == nil {
+		return measuredJSON{}
+	}
+	j := measuredJSON{
+		Metrics: map[string]float64{}, Commonest: &m.Commonest, CommonestExamples: m.CommonestExamples,
+		RarestExamples: m.RarestExamples, Occurring: m.Occurring, Labels: m.Labels, Unpredicted: m.Unpredicted, FirstUnpredicted: m.SomeUnpredicted,
+	}
+	for _, metric := range m.Metrics {
+		j.Metrics[metric.Name] = metric.Value
+	}
+	for _, score := range m.Thresholds {
+		j.Thresholds = append(j.Thresholds, measure.Probability(score))
+	}
+	return j
 }
 
 // shareJSON is one partial: micro-batches [low, high) by a worker.
@@ -185,7 +217,7 @@ func rowOf(r timedRow) RowJSON {
 		StateDigest: hex.EncodeToString(r.GetStateDigest()),
 		LossSum:     r.GetLossSum(), Correct: r.GetCorrect(), Top5: r.GetTop5(), Examples: r.GetExamples(),
 		Time: text.Instant(r.GetUnixNanos()), Seconds: r.since, Took: r.took,
-		Audited: r.GetAudited(), RecordChain: hex.EncodeToString(r.GetRecordChain()),
+		Audited: r.GetAudited(), RecordChain: hex.EncodeToString(r.GetRecordChain()), measuredJSON: measuredOf(r.GetMeasured()),
 	}
 	if r.GetPublishedUs() > 0 {
 		j.Published = text.Instant(r.DoneUnixNanos())
@@ -247,8 +279,14 @@ func ledgerCells(r RowJSON) []string {
 	if r.Audited > 0 {
 		who = append(who, fmt.Sprintf("%d audited", r.Audited))
 	}
+	var metrics []string
+	for _, m := range measure.Metrics {
+		if value, ok := r.Metrics[m.Name]; ok {
+			metrics = append(metrics, m.Words+" "+text.Percent(value))
+		}
+	}
 	return []string{
 		step, fmt.Sprint(r.Epoch), mean, fmt.Sprint(r.Examples), text.Short(r.Chain), text.Short(r.StateDigest),
-		fmt.Sprintf("%.3f", r.Seconds), took, strings.Join(who, ", "),
+		fmt.Sprintf("%.3f", r.Seconds), took, strings.Join(who, ", ") + text.If(metrics != nil, "; "+strings.Join(metrics, ", ")),
 	}
 }

@@ -1,0 +1,56 @@
+package verify
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"convoy/api"
+	"convoy/internal/numeric/measure"
+)
+
+// compareMeasured returns the differences between a and b, none if an earlier release has left one
+// of them out. Of the thresholds it returns only the first that differs.
+func compareMeasured(a, b *api.Measured) (fields []Field) {
+	if a == nil || b == nil {
+		return nil
+	}
+	add := func(name string, of func(*api.Measured) string) {
+		if x, y := of(a), of(b); x != y {
+			fields = append(fields, Field{name, x, y})
+		}
+	}
+	for _, name := range slices.DeleteFunc(measure.Names(), measure.Summed) {
+		add("metrics."+name, func(m *api.Measured) string {
+			if value, ok := (&api.Scores{Measured: m}).Metric(name); ok {
+				return float(value)
+			}
+			return ""
+		})
+	}
+	count := func(name string, of func(*api.Measured) uint32) {
+		add(name, func(m *api.Measured) string { return fmt.Sprint(of(m)) })
+	}
+	count("commonest_index", (*api.Measured).GetCommonest)
+	count("commonest_examples", (*api.Measured).GetCommonestExamples)
+	count("rarest_examples", (*api.Measured).GetRarestExamples)
+	count("occurring_count", (*api.Measured).GetOccurring)
+	count("label_count", (*api.Measured).GetLabels)
+	count("unpredicted_count", (*api.Measured).GetUnpredicted)
+	add("unpredicted_indices", func(m *api.Measured) string { return fmt.Sprint(m.SomeUnpredicted) })
+	x, y := a.Thresholds, b.Thresholds
+	for i := range max(len(x), len(y)) {
+		if i >= min(len(x), len(y)) || math.Float32bits(x[i]) != math.Float32bits(y[i]) {
+			return append(fields, Field{fmt.Sprintf("thresholds[%d]", i), probability(x, i), probability(y, i)})
+		}
+	}
+	return fields
+}
+
+// probability returns the threshold of a class as the ledger shows it, "" if there is none.
+func probability(thresholds []float32, class int) string {
+	if class >= len(thresholds) {
+		return ""
+	}
+	return float(measure.Probability(thresholds[class]))
+}
