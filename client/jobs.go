@@ -38,7 +38,7 @@ func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 }
 
 func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, error) {
-	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner}
+	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner, Copies: copiesIn(s.Data)}
 	var err error
 	if s.Held != nil {
 		request.Manifest = s.Held.Canonical()
@@ -56,6 +56,14 @@ func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 		c.putNames(ctx, s.Data)
 	}
 	return response.GetJob(), err
+}
+
+// copiesIn returns nil for a set without copies, and for nil.
+func copiesIn(set *data.Set) *api.Copies {
+	if set == nil || set.Copies == (data.Copies{}) {
+		return nil
+	}
+	return &api.Copies{Validation: uint32(set.Copies.Val), Test: uint32(set.Copies.Test)}
 }
 
 // Status returns a job's status.

@@ -55,7 +55,7 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 	if err != nil {
 		return nil, invalid(err)
 	}
-	entry, err := s.submitEntry(ctx, req.GetRequestId(), req.GetOwner(), file, recipe)
+	entry, err := s.submitEntry(ctx, req.GetRequestId(), req.GetOwner(), file, recipe, req.GetCopies())
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,10 @@ func manifestOf(file job.File, given []byte) (data.Manifest, error) {
 }
 
 // submitEntry returns the log entry that submits a job, without its needs: see room.admit.
-func (s *Server) submitEntry(ctx context.Context, requestID, owner string, file job.File, recipe job.Recipe) (*api.Entry, error) {
+func (s *Server) submitEntry(ctx context.Context, requestID, owner string, file job.File, recipe job.Recipe, copies *api.Copies) (*api.Entry, error) {
+	if d := recipe.Data; int64(copies.GetValidation()) > int64(d.Val) || int64(copies.GetTest()) > int64(d.Test) {
+		return nil, status.Errorf(codes.InvalidArgument, "%d validation and %d test examples are copies, of %d and %d: count them in the job's data set", copies.GetValidation(), copies.GetTest(), d.Val, d.Test)
+	}
 	if file.Priority > 0 && caller(ctx).Role == keys.User {
 		return nil, status.Errorf(codes.PermissionDenied, "priority %d would take workers from other users: give 0 or less, or ask an admin to submit the job", file.Priority)
 	}
@@ -139,7 +142,7 @@ func (s *Server) submitEntry(ctx context.Context, requestID, owner string, file 
 		Recipe: recipe.Canonical(), JobFile: file.YAML(),
 		CheckpointEvery: uint64(file.Checkpoint.Every), CheckpointKeep: uint32(file.Checkpoint.Keep), CheckpointBest: file.BestBy(),
 		WorkersMin: uint32(file.Workers.Min), WorkersMax: uint32(file.Workers.Max), Audit: file.Audit,
-		Priority: int32(file.Priority), Owner: owner, Tags: file.Labels.Tags, Notes: file.Labels.Notes,
+		Priority: int32(file.Priority), Owner: owner, Tags: file.Labels.Tags, Notes: file.Labels.Notes, Copies: copies,
 	}}}
 	if n := proto.Size(entry); n > maxEntry {
 		return nil, status.Errorf(codes.InvalidArgument, "the job takes %d bytes of the log, at most %d: shorten model.layers", n, maxEntry)

@@ -26,12 +26,14 @@ type (
 	// the same for every run of the job, TestAccuracy (0 to 1), TestLoss, TrainLoss, Epochs, Steps,
 	// ModelFile, Best, History, Cautions and Advice, which is empty unless the network did not learn.
 	// The test figures are those of the last state, which is in ModelFile. ValidationAccuracy and
-	// ValidationLoss are nil without validation examples.
+	// ValidationLoss are nil without validation examples. TestMetrics and ValidationMetrics have
+	// the other metrics by name, such as job.MetricMacroF1. With several labels, Thresholds has the
+	// probability above which each class is predicted.
 	Summary = runs.Result
 	// Epoch is an element of a Summary's History. It has Epoch (from 1), LearningRate, TrainLoss,
 	// TrainAccuracy, Seconds, and pointers to the figures of its evaluation: ValidationLoss,
-	// ValidationAccuracy and ValidationTop5, or TestLoss, TestAccuracy and TestTop5. With validation
-	// examples, only the last epoch has test figures.
+	// ValidationAccuracy and ValidationTop5, or TestLoss, TestAccuracy and TestTop5. It has metrics
+	// like a Summary. With validation examples, only the last epoch has test figures.
 	Epoch = runs.EpochJSON
 	// Best is a Summary's best epoch. It has Epoch, Step, the same figures as an Epoch, and the File and
 	// SHA256 of its checkpoint.
@@ -60,6 +62,10 @@ func (r *run) result(c localCluster, dir string, s *api.JobStatus, speed float64
 		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: speed,
 		TrainLoss: s.GetTrainLoss(), TestAccuracy: s.GetTestAccuracy(), TestLoss: s.GetTestLoss(), Digest: s.GetDigest(),
 		Best: runs.BestOf(s), StoppedEarly: s.GetStoppedEarly(), Reason: s.GetReason(), History: h.JSON(),
+		Thresholds: h.Thresholds(s.GetEpoch()), Cautions: runs.CautionsOf(s),
+	}
+	if res.Best != nil {
+		res.Best.Thresholds = h.Thresholds(res.Best.Epoch)
 	}
 	res.Locate(dir)
 	if s.GetHasTestTop5() {
@@ -68,6 +74,14 @@ func (r *run) result(c localCluster, dir string, s *api.JobStatus, speed float64
 	res.Complete(s.GetSweep())
 	res.Advice = h.Advice(againCommand(dir))
 	return &Result{Summary: res, Dir: dir}, nil
+}
+
+// write stores the result of the job with a status. That makes the run a finished one.
+func (res *Result) write(s *api.JobStatus) error {
+	if err := runs.WriteMeasured(res.Dir, s); err != nil {
+		return err
+	}
+	return runs.WriteJSONFile(filepath.Join(res.Dir, rundir.Result), res.Summary)
 }
 
 // storedResult returns the result of the run, nil if it has not finished.

@@ -114,7 +114,7 @@ func (r *run) follow(ctx context.Context, c localCluster) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return result, runs.WriteJSONFile(filepath.Join(r.Dir, rundir.Result), result.Summary)
+	return result, result.write(last)
 }
 
 // begin resumes the folder's job, or submits it if the folder has none yet. A folder has one

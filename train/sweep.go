@@ -26,6 +26,8 @@ type SweepResult struct {
 	Record *api.SweepRecord // the trials' settings and results, and the winner's number
 	// ModelFile and JobFile are the winner's, or empty.
 	ModelFile, JobFile string
+	// Cautions say why the winner's figures may mislead.
+	Cautions []Caution
 }
 
 // Sweep trains the trials of a sweep in a new folder. Make the sweep with [job.ParseSweep]. If it
@@ -125,12 +127,13 @@ func (s *sweepRun) train(ctx context.Context) (*SweepResult, error) {
 	var trials []endedTrial
 	err = s.withCluster(ctx, files, s.plan.Need, func(ctx context.Context, c localCluster) (err error) {
 		if result.Record, err = s.follow(ctx, c, planned); err == nil {
+			result.Cautions = runs.SweepCautions(result.Record, runs.WinnerOf(c.life, c.Client, result.Record))
 			trials, err = s.results(c, result.Record)
 		}
 		return err
 	})
 	if err == nil {
-		err = s.writeResults(result.Record, trials) // the ledgers are complete and closed
+		err = s.writeResults(result, trials) // the ledgers are complete and closed
 	}
 	if err != nil {
 		return nil, err

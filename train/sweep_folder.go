@@ -44,7 +44,8 @@ func (s *sweepRun) results(c localCluster, r *api.SweepRecord) (all []endedTrial
 
 // writeResults writes the trials' folders and the winner's files. The table comes last, so
 // that --resume completes a folder without one.
-func (s *sweepRun) writeResults(r *api.SweepRecord, trials []endedTrial) error {
+func (s *sweepRun) writeResults(result *SweepResult, trials []endedTrial) error {
+	r := result.Record
 	for i, t := range trials {
 		err := t.write(rundir.Job(s.Dir, t.status.GetJob()))
 		if err == nil && i+1 == int(r.GetWinner()) {
@@ -56,7 +57,7 @@ func (s *sweepRun) writeResults(r *api.SweepRecord, trials []endedTrial) error {
 			return err
 		}
 	}
-	return runs.WriteJSONFile(filepath.Join(s.Dir, rundir.Table), runs.SweepOf(r))
+	return runs.WriteJSONFile(filepath.Join(s.Dir, rundir.Table), runs.SweepOf(r, result.Cautions))
 }
 
 // write makes a folder that other commands read like that of a run. from is the job's folder in
@@ -82,5 +83,5 @@ func (t endedTrial) write(from string) error {
 			return err
 		}
 	}
-	return runs.WriteJSONFile(filepath.Join(t.dir, rundir.Result), t.result.Summary)
+	return t.result.write(t.status)
 }

@@ -100,14 +100,15 @@ func SweepCautions(r *api.SweepRecord, winner *api.JobStatus) []Caution {
 
 // Remarks returns the paragraphs that end a result: the advice, which may be empty, and the
 // cautions. Each begins with an empty line. The advice for a network that did not learn takes the
-// place of the caution that says so, because its remedy follows from the whole training.
+// place of the caution that says so, because its remedy follows from the whole training. But it
+// knows nothing of unequal classes.
 func Remarks(advice string, cautions []Caution) string {
 	var all strings.Builder
 	if advice != "" {
 		all.WriteString("\n" + advice + "\n")
 	}
 	for _, c := range cautions {
-		if advice == "" || c.Kind != NoBetterThanCommonest {
+		if advice == "" || c.Kind != NoBetterThanCommonest || strings.HasSuffix(c.Text, balanceClasses) {
 			all.WriteString("\n" + c.Text + "\n")
 		}
 	}
@@ -198,6 +199,8 @@ func notBetter(figure, than float64) string {
 	return "no better"
 }
 
+const balanceClasses = "The classes are unequal: train with --sampling balanced or --class-weights balanced."
+
 // remedy says how a network comes to tell all its classes apart.
 func (e Evaluated) remedy() string {
 	m, r := e.Scores.Measured, e.Recipe
@@ -205,7 +208,7 @@ func (e Evaluated) remedy() string {
 	chance := 1 / float64(m.Occurring)
 	switch {
 	case m.Unequal() && r.ClassWeights.IsZero() && r.Sampling == "":
-		return "The classes are unequal: train with --sampling balanced or --class-weights balanced."
+		return balanceClasses
 	case m.Unequal() && m.Unpredicted == 0 && balanced > chance:
 		return fmt.Sprintf("Judge by the balanced accuracy, where that answer gives %s.", text.Percent(chance))
 	case r.Stored() == job.Start{} && r.Data.Channels == 3:
@@ -222,7 +225,7 @@ func (e Evaluated) fewExamples() []Caution {
 	c := Caution{Kind: FewExamples, Examples: e.Examples}
 	low, high := wilson(e.Scores.Accuracy, e.Examples)
 	switch rarest := e.Scores.Measured.GetRarestExamples(); {
-	case e.Scores.Several() && rarest < fewestOfClass:
+	case e.Scores.Several() && rarest > 0 && rarest < fewestOfClass:
 		c.Text = fmt.Sprintf("The rarest class has only %d of the %d %s, so mAP and F1 are uncertain. Evaluate more examples of it.", rarest, e.Examples, e.of("examples"))
 	case !e.Scores.Several() && high-low > 2*widestMargin:
 		c.Interval = []float64{low, high}

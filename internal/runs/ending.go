@@ -37,6 +37,16 @@ func SweepEnding(r *api.SweepRecord) error {
 	return nil
 }
 
+// WinnerOf returns the status of a trial that has won, for SweepCautions. It is nil if there is no
+// winner, or if its job cannot be read: the sweep's table outlasts it.
+func WinnerOf(ctx context.Context, from Source, r *api.SweepRecord) *api.JobStatus {
+	if r.GetWinner() == 0 {
+		return nil
+	}
+	s, _ := from.Status(ctx, r.Trials[r.Winner-1].Job)
+	return s
+}
+
 // AwaitPause waits until a job has left the phase PAUSING, and returns its status.
 func AwaitPause(ctx context.Context, cl *client.Client, job string) (*api.JobStatus, error) {
 	var last *api.JobStatus

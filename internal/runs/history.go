@@ -46,6 +46,17 @@ func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h His
 // Advice says what to do if the network did not learn. again trains the job again.
 func (h History) Advice(again string) string { return advice.Of(h.epochs, h.recipe, again) }
 
+// Thresholds returns the probabilities above which the state after an epoch predicts each of several
+// labels. There are none with one class for each example.
+func (h History) Thresholds(epoch uint32) []float64 {
+	for _, e := range h.epochs {
+		if e.Epoch == int(epoch) {
+			return Probabilities(e.Deciding().GetMeasured().GetThresholds())
+		}
+	}
+	return nil
+}
+
 func (h History) JSON() []EpochJSON {
 	list, withTop5 := make([]EpochJSON, len(h.epochs)), h.recipe.Data.Classes > 5
 	for i, e := range h.epochs {
@@ -72,6 +83,15 @@ func Best(s *api.JobStatus, epochs []EpochJSON, metric string) (best *api.Evalua
 	return best
 }
 
+// DecidingMetrics returns the metrics by which a job file chooses the best epoch and when to stop.
+func DecidingMetrics(jobFile string) []string {
+	f, err := job.Parse([]byte(jobFile), rundir.JobFile)
+	if err != nil {
+		return nil
+	}
+	return []string{f.BestBy(), f.EarlyStop.Metric}
+}
+
 // Seconds returns the time of all epochs.
 func Seconds(epochs []EpochJSON) (sum float64) {
 	for _, e := range epochs {
@@ -80,18 +100,24 @@ func Seconds(epochs []EpochJSON) (sum float64) {
 	return sum
 }
 
-// Advice says what to do if a job has finished and its network did not learn. If the ledger cannot
-// be read, there is none: the status is worth showing without it.
-func Advice(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) string {
+// Reviewed is StatusOf with what only the ledger of a finished job shows: the advice and the
+// thresholds. If the ledger cannot be read, the status is worth showing without them.
+func Reviewed(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) StatusJSON {
+	j := StatusOf(s)
 	if s.Phase != api.Phase_PHASE_FINISHED {
-		return ""
+		return j
 	}
 	h, err := HistoryFrom(s, rows)
 	if err != nil {
-		return ""
+		return j
 	}
+	again := platform.Coordinator("job", "submit", "JOB.yaml")
 	if MadeByTrain(s.Job) {
-		return h.Advice(platform.Coordinator("train", "--job", filepath.Join(s.Job, rundir.JobFile)))
+		again = platform.Coordinator("train", "--job", filepath.Join(s.Job, rundir.JobFile))
 	}
-	return h.Advice(platform.Coordinator("job", "submit", "JOB.yaml"))
+	j.Advice, j.Thresholds = h.Advice(again), h.Thresholds(s.Epoch)
+	if j.Best != nil {
+		j.Best.Thresholds = h.Thresholds(j.Best.Epoch)
+	}
+	return j
 }

@@ -18,11 +18,12 @@ type BestJSON struct {
 	Epoch uint32 `json:"epoch"`
 	Step  uint64 `json:"step"`
 	ValidationJSON
-	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1; null if validation chose an epoch before the last
-	TestLoss     *float64 `json:"test_loss"`
-	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
-	SHA256       string   `json:"checkpoint_sha256,omitempty"`
-	File         string   `json:"model_file,omitempty"` // in the folder of a run
+	TestAccuracy *float64  `json:"test_accuracy"` // 0 to 1; null if validation chose an epoch before the last
+	TestLoss     *float64  `json:"test_loss"`
+	TestMetrics  Metrics   `json:"test_metrics,omitempty"`
+	Thresholds   []float64 `json:"thresholds,omitempty"` // of several labels, as probabilities
+	SHA256       string    `json:"checkpoint_sha256,omitempty"`
+	File         string    `json:"model_file,omitempty"` // in the folder of a run
 }
 
 // BestOf returns nil for a job without a best checkpoint.
@@ -45,12 +46,13 @@ func (b *BestJSON) evaluated() *api.Evaluated {
 	return api.NewEvaluated(b.Step, b.Epoch, b.Validation(), scoresOf(b.TestLoss, b.TestAccuracy, nil, b.TestMetrics))
 }
 
-func (b *BestJSON) String() string {
+// Describe returns the epoch and its figures for people. deciding is as in text.Shown.
+func (b *BestJSON) Describe(deciding []string) string {
 	if b == nil {
 		return ""
 	}
 	split, by := api.SplitOf(b.Validation()), b.evaluated().Deciding()
-	return fmt.Sprintf("epoch %d, %s accuracy %s, %s loss %s", b.Epoch, split, text.Percent(by.Accuracy), split, text.Loss(by.Loss))
+	return fmt.Sprintf("epoch %d, %s %s, %s loss %s", b.Epoch, split, text.Listed(text.Figures(by, deciding...), ", "), split, text.Loss(by.Loss))
 }
 
 // Result is what `train -o json` prints.
@@ -71,7 +73,8 @@ type Result struct {
 	TestLoss        float64           `json:"test_loss"`
 	TestTop5        *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
 	TestMetrics     Metrics           `json:"test_metrics,omitempty"`
-	Digest          string            `json:"digest"` // of the last state
+	Thresholds      []float64         `json:"thresholds,omitempty"` // of several labels, as probabilities
+	Digest          string            `json:"digest"`               // of the last state
 	ModelFile       string            `json:"model_file"`
 	Best            *BestJSON         `json:"best,omitempty"`
 	StoppedEarly    bool              `json:"stopped_early,omitempty"`
@@ -90,7 +93,7 @@ func (res *Result) Complete(sweep string) {
 	}
 	if n := len(res.History); n > 0 {
 		last := res.History[n-1]
-		res.ValidationJSON, s.Validation = last.ValidationJSON, last.Validation()
+		res.ValidationJSON, res.TestMetrics, s.Validation = last.ValidationJSON, last.TestMetrics, last.Validation()
 		if last.Test() == nil {
 			res.TestAccuracy, res.TestLoss = math.NaN(), math.NaN()
 		}
@@ -98,6 +101,14 @@ func (res *Result) Complete(sweep string) {
 	if len(res.Cautions) == 0 {
 		res.Cautions = CautionsOf(s)
 	}
+}
+
+// Test returns the test figures of the last state, or nil if it was not tested.
+func (res *Result) Test() *api.Scores {
+	if math.IsNaN(res.TestAccuracy) {
+		return nil
+	}
+	return scoresOf(&res.TestLoss, &res.TestAccuracy, res.TestTop5, res.TestMetrics)
 }
 
 // Locate sets the paths of the models in a run's folder.

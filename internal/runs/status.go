@@ -29,8 +29,9 @@ const restFactor = 20
 
 // A reading describes a folder like a cluster's job whose ID is the folder's path.
 type reading struct {
-	status *api.JobStatus
-	epochs []EpochJSON
+	status   *api.JobStatus
+	epochs   []EpochJSON
+	measured *api.JobStatus // see WriteMeasured; it may be nil
 
 	stamp   stamp
 	expires time.Time
@@ -91,6 +92,7 @@ func (o *reading) fill(r *folder) error {
 		s.Phase, s.Reason = api.Phase_PHASE_PAUSED, fmt.Sprintf("interrupted: continue with `%s`", platform.Coordinator("train", "--resume", r.home))
 	}
 	o.readEvents(r)
+	o.measured = r.storedMeasured()
 	if err = o.readResult(r.dir); errors.Is(err, fs.ErrNotExist) || !IsFolder(r.dir) {
 		err = o.readLedger(r, file)
 	} else if err == nil && len(o.epochs) == 0 && o.stamp.ledger > 0 { // the result is an earlier release's
@@ -103,7 +105,12 @@ func (o *reading) fill(r *folder) error {
 		s.Validation, s.HasValidationTop5, s.HasTestTop5 = last.Validation(), last.ValidationTop5 != nil, last.TestTop5 != nil
 		if test := last.Test(); test != nil {
 			s.HasTest, s.TestAccuracy, s.TestLoss, s.TestTop5 = true, test.Accuracy, test.Loss, test.Top5
+			s.TestMeasured = cmp.Or(o.measured.GetTestMeasured(), test.Measured)
 		}
+		if v := s.Validation; v != nil {
+			v.Measured = cmp.Or(o.measured.GetValidation().GetMeasured(), v.Measured)
+		}
+		s.ClassNames, s.Copies = o.measured.GetClassNames(), o.measured.GetCopies()
 	}
 	if s.Best == nil && s.JobFile != "" && file.BestBy() != "" {
 		s.Best = Best(s, o.epochs, file.BestBy())
@@ -214,6 +221,9 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 		s.Steps, s.TrainingStepsTotal = s.Step, uint64(seq.TrainingBefore(seq.Len()))
 	}
 	o.epochs, s.TrainingSteps = h.JSON(), uint64(seq.TrainingBefore(int(s.Step)))
+	if n := len(h.epochs); n > 0 && o.measured == nil {
+		o.measured = r.measuredIn(h.epochs[n-1], s.Phase.Ended())
+	}
 	if rung := r.rung(o.epochs); s.Phase == api.Phase_PHASE_RUNNING && rung > 0 && s.Step == uint64(rung*seq.PerEpoch()) && s.Step < s.Steps {
 		s.Phase, s.Reason = api.Phase_PHASE_QUEUED, "waiting for the other trials of its sweep"
 	}

@@ -31,6 +31,7 @@ type StatusJSON struct {
 	TestLoss         *float64          `json:"test_loss"`
 	TestTop5         *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
 	TestMetrics      Metrics           `json:"test_metrics,omitempty"`
+	Thresholds       []float64         `json:"thresholds,omitempty"` // of several labels, as probabilities
 	ImagesPerSecond  float64           `json:"images_per_second"`
 	Digest           string            `json:"digest,omitempty"`
 	DigestStep       uint64            `json:"digest_step"`

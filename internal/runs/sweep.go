@@ -148,6 +148,7 @@ func readTable(r *api.SweepRecord) error {
 		t.Epochs, t.Reason, t.Validation = row.Epochs, row.Reason, cmp.Or(row.Validation(), t.Validation)
 		if row.TestAccuracy != nil && row.TestLoss != nil {
 			t.TestAccuracy, t.TestLoss = *row.TestAccuracy, *row.TestLoss
+			t.TestMeasured = row.TestMetrics.measured()
 		}
 		if table.Winner != nil && table.Winner.Trial == i+1 {
 			r.Winner = uint32(i + 1)
@@ -179,6 +180,7 @@ func (r *folder) fillTrial(t *api.Trial) error {
 	if i := slices.IndexFunc(now.epochs, func(e EpochJSON) bool { return e.Epoch == epoch }); i >= 0 {
 		e := now.epochs[i]
 		t.Epochs, t.Validation, t.TestAccuracy, t.TestLoss = uint32(epoch), e.Validation(), e.Test().GetAccuracy(), e.Test().GetLoss()
+		t.TestMeasured = e.Test().GetMeasured()
 	}
 	return nil
 }

@@ -36,12 +36,12 @@ type TrialJSON struct {
 	Reason       string   `json:"reason,omitempty"`
 }
 
-// SweepOf converts a sweep's record.
-func SweepOf(r *api.SweepRecord) SweepJSON {
+// SweepOf converts a sweep's record. Its cautions are those of SweepCautions.
+func SweepOf(r *api.SweepRecord, cautions []Caution) SweepJSON {
 	plan := r.GetPlan()
 	s := SweepJSON{
 		Sweep: r.GetSweep(), Name: plan.GetName(), Phase: text.SweepPhase(r),
-		Metric: plan.GetMetric(), Keys: plan.GetKeys(), Rungs: plan.GetRungs(), Cautions: SweepCautions(r, nil),
+		Metric: plan.GetMetric(), Keys: plan.GetKeys(), Rungs: plan.GetRungs(), Cautions: cautions,
 	}
 	for i, t := range r.GetTrials() {
 		trial := TrialOf(i+1, s.Keys, t)

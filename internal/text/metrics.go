@@ -1,8 +1,10 @@
 package text
 
 import (
+	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"convoy/api"
 	"convoy/internal/numeric/measure"
@@ -46,10 +48,42 @@ func Shown(deciding []string, all ...*api.Scores) (metrics []string) {
 			metrics = append(metrics, m.Name)
 		}
 	}
-	if len(metrics) == 0 {
-		return []string{measure.Accuracy}
+	switch {
+	case len(metrics) > 0:
+		return metrics
+	case slices.Contains(deciding, measure.MeanAP): // nothing is evaluated yet
+		return []string{measure.MeanAP}
 	}
-	return metrics
+	return []string{measure.Accuracy}
+}
+
+// Heading returns a metric's heading in a table.
+func Heading(metric string) string {
+	return strings.ToUpper(strings.TrimSuffix(Words(metric), " accuracy"))
+}
+
+// Leading returns the words for the leading metrics of some evaluations, such as "accuracy or mAP".
+func Leading(all ...*api.Scores) string {
+	var words []string
+	for _, s := range all {
+		if s != nil {
+			words = append(words, Words(s.Leading()))
+		}
+	}
+	slices.Sort(words)
+	return cmp.Or(strings.Join(slices.Compact(words), " or "), measure.Accuracy)
+}
+
+// Results returns the words and values of an evaluation's loss, of some metrics and, beside
+// accuracy, of top-5 accuracy. Values that s lacks are empty.
+func Results(s *api.Scores, metrics []string, hasTop5 bool) (figures [][2]string) {
+	for _, metric := range append([]string{measure.Loss}, metrics...) {
+		figures = append(figures, [2]string{Words(metric), Metric(s, metric)})
+	}
+	if !slices.Contains(metrics, measure.MeanAP) {
+		figures = append(figures, [2]string{"top-5", If(hasTop5, Percent(s.GetTop5()))})
+	}
+	return figures
 }
 
 // Figures returns the words and the value of each metric that is Shown of an evaluation, and none
@@ -64,10 +98,11 @@ func Figures(s *api.Scores, deciding ...string) (figures [][2]string) {
 	return figures
 }
 
-// Listed writes figures in a row, with a separator between them: "mAP 91.20 %, micro F1 85.03 %".
+// Listed writes the figures that have a value in a row, with a separator between them:
+// "mAP 91.20 %, micro F1 85.03 %".
 func Listed(figures [][2]string, separator string) (list string) {
-	for i, f := range figures {
-		list += If(i > 0, separator) + f[0] + " " + f[1]
+	for _, f := range figures {
+		list += If(f[1] != "", If(list != "", separator)+f[0]+" "+f[1])
 	}
 	return list
 }

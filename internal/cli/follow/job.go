@@ -14,6 +14,7 @@ import (
 	"convoy/internal/cli/progress"
 	"convoy/internal/runs"
 	"convoy/internal/text"
+	"convoy/job"
 )
 
 // Job passes a job's statuses to p until the job ends, and returns the last one.
@@ -26,22 +27,41 @@ func Job(ctx context.Context, cl runs.Source, job string, p progress.Progress) (
 	return last, errors.Join(err, p.Close())
 }
 
-// PrintHistory prints a table of epochs, with the evaluations by which they are compared.
-func PrintHistory(w io.Writer, history []runs.EpochJSON) error {
-	heading := []string{"EPOCH", "LR", "TRAIN LOSS", "TRAIN ACCURACY", "TEST LOSS", "TOP-1", "TOP-5", "SECONDS"}
-	rows := [][]string{heading}
-	for _, e := range history {
-		by := e.Deciding()
-		if e.Validation() != nil {
-			heading[4] = "VAL LOSS"
-		}
-		five := text.If(cmp.Or(e.ValidationTop5, e.TestTop5) != nil, text.Percent(by.Top5))
-		rows = append(rows, []string{
-			fmt.Sprint(e.Epoch), fmt.Sprintf("%.4g", e.LearningRate),
-			text.Loss(e.TrainLoss), text.Percent(e.TrainAccuracy),
-			text.Loss(by.Loss), text.Percent(by.Accuracy), five, fmt.Sprintf("%.1f", e.Seconds),
-		})
+// PrintHistory prints a table of epochs, with the evaluations by which they are compared. deciding
+// is as in text.Shown.
+func PrintHistory(w io.Writer, history []runs.EpochJSON, deciding ...string) error {
+	var last runs.EpochJSON
+	if len(history) > 0 {
+		last = history[len(history)-1]
 	}
+	rows := make([][]string, 1+len(history))
+	add := func(heading string, cell func(runs.EpochJSON) string) {
+		rows[0] = append(rows[0], heading)
+		for i, e := range history {
+			rows[1+i] = append(rows[1+i], cell(e))
+		}
+	}
+	evaluated := func(heading, metric string) {
+		add(heading, func(e runs.EpochJSON) string { return text.Metric(e.Deciding(), metric) })
+	}
+	top5 := func(e runs.EpochJSON) string {
+		return text.If(cmp.Or(e.ValidationTop5, e.TestTop5) != nil, text.Percent(e.Deciding().Top5))
+	}
+	metrics, several := text.Shown(deciding, last.Deciding()), last.Deciding().Several()
+	add("EPOCH", func(e runs.EpochJSON) string { return fmt.Sprint(e.Epoch) })
+	add("LR", func(e runs.EpochJSON) string { return fmt.Sprintf("%.4g", e.LearningRate) })
+	add("TRAIN LOSS", func(e runs.EpochJSON) string { return text.Loss(e.TrainLoss) })
+	if !several {
+		add("TRAIN ACCURACY", func(e runs.EpochJSON) string { return text.Percent(e.TrainAccuracy) })
+	}
+	evaluated(cmp.Or(text.If(last.Validation() != nil, "VAL"), "TEST")+" LOSS", job.MetricLoss)
+	for _, metric := range metrics {
+		evaluated(cmp.Or(text.If(metric == job.MetricAccuracy && !several, "TOP-1"), text.Heading(metric)), metric)
+	}
+	if len(metrics) == 1 || top5(last) != "" {
+		add("TOP-5", top5)
+	}
+	add("SECONDS", func(e runs.EpochJSON) string { return fmt.Sprintf("%.1f", e.Seconds) })
 	return cli.Table(w, rows)
 }
 

@@ -13,11 +13,12 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
 // PlanText says what a sweep does. split names the examples that rank its trials.
 func PlanText(plan *api.SweepPlan, trials int, split string) string {
-	line := fmt.Sprintf("%d trials by %s %s", trials, split, plan.GetMetric())
+	line := fmt.Sprintf("%d trials by %s %s", trials, split, text.Words(plan.GetMetric()))
 	for _, r := range plan.GetRungs() {
 		line += fmt.Sprintf(", the best %d after epoch %d", r.GetKeep(), r.GetEpochs())
 	}
@@ -65,35 +66,41 @@ func (t *TrialTable) Print(w io.Writer, below ...[]string) error {
 	return out.Err
 }
 
-// TrialFigures returns a trial's test accuracy and loss, or empty texts.
-func TrialFigures(t *api.Trial) (accuracy, loss string) {
-	if !t.Tested() {
-		return "", ""
-	}
-	return text.Percent(t.GetTestAccuracy()), text.Loss(t.GetTestLoss())
-}
-
 // figureColumns returns the headings of a sweep's figures, and a function for a trial's cells.
 func figureColumns(r *api.SweepRecord) (headings []string, cells func(*api.Trial) []string) {
-	if r.Split() == api.SplitOf(nil) {
-		return []string{"ACCURACY", "LOSS"}, func(t *api.Trial) []string {
-			accuracy, loss := TrialFigures(t)
-			return []string{accuracy, loss}
+	validates := r.Split() != api.SplitOf(nil)
+	ranking := func(t *api.Trial) *api.Scores {
+		if !validates {
+			return t.Test()
+		} else if t.Epochs == 0 {
+			return nil
 		}
+		return t.Validation
 	}
-	return []string{"VAL ACCURACY", "VAL LOSS", "TEST ACCURACY"}, func(t *api.Trial) []string {
-		tested, _ := TrialFigures(t)
-		if t.Validation == nil || t.Epochs == 0 {
-			return []string{"", "", tested}
+	var all []*api.Scores
+	for _, t := range r.GetTrials() {
+		all = append(all, ranking(t))
+	}
+	metrics := append(text.Shown([]string{r.GetPlan().GetMetric()}, all...), job.MetricLoss)
+	for _, metric := range metrics {
+		headings = append(headings, text.If(validates, "VAL ")+text.Heading(metric))
+	}
+	tested := metrics[max(0, slices.Index(metrics[:len(metrics)-1], r.GetPlan().GetMetric()))]
+	if validates {
+		headings = append(headings, "TEST "+text.Heading(tested))
+	}
+	return headings, func(t *api.Trial) (row []string) {
+		for _, metric := range metrics {
+			row = append(row, text.Metric(ranking(t), metric))
 		}
-		return []string{text.Percent(t.Validation.Accuracy), text.Loss(t.Validation.Loss), tested}
+		return append(row, text.Metric(t.Test(), tested))[:len(headings)]
 	}
 }
 
-// PrintSweep prints a sweep's table and winner. The text ends with more.
-func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, more ...[]string) error {
+// PrintSweep prints a sweep's table, winner and cautions. The text below the table ends with more.
+func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, cautions []runs.Caution, more ...[]string) error {
 	if o == cli.JSON {
-		return cli.WriteJSON(w, runs.SweepOf(r))
+		return cli.WriteJSON(w, runs.SweepOf(r, cautions))
 	}
 	headings, figures := figureColumns(r)
 	all := NewTrialTable(r.GetPlan().GetKeys(), slices.Concat([]string{"EPOCHS"}, headings, []string{"DIGEST", "OUTCOME"})...)
@@ -103,7 +110,7 @@ func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, more ...[]string)
 		outcome, sum := text.Outcome(t), hex.EncodeToString(t.GetDigest())
 		if i+1 == int(r.GetWinner()) {
 			outcome = "winner"
-			summary = append(summary, []string{"winner", fmt.Sprintf("trial %d by %s %s, job %s", i+1, r.Split(), r.GetPlan().GetMetric(), printable.Text(t.GetJob()))}, []string{"digest", sum})
+			summary = append(summary, []string{"winner", fmt.Sprintf("trial %d by %s %s, job %s", i+1, r.Split(), text.Words(r.GetPlan().GetMetric()), printable.Text(t.GetJob()))}, []string{"digest", sum})
 		}
 		if t.GetReason() != "" {
 			failures = append(failures, []string{fmt.Sprint("trial ", i+1), printable.Text(t.GetReason())})
@@ -111,7 +118,7 @@ func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, more ...[]string)
 		all.Add(i+1, t.GetValues(), slices.Concat([]string{fmt.Sprint(t.GetEpochs())}, figures(t), []string{text.Short(sum), outcome})...)
 	}
 	out := cli.Printer{To: w, Err: all.Print(w, slices.Concat(failures, summary, more)...)}
-	out.Printf("%s", runs.Remarks("", runs.SweepCautions(r, nil)))
+	out.Printf("%s", runs.Remarks("", cautions))
 	return out.Err
 }
 
@@ -120,9 +127,9 @@ func SweepLine(r *api.SweepRecord) string {
 	return fmt.Sprintf("sweep %s: %s", r.GetSweep(), PlanText(r.GetPlan(), len(r.GetTrials()), r.Split()))
 }
 
-// TrialLine reports a trial's newest result.
-func TrialLine(number, trials int, t *api.Trial) string {
+// TrialLine reports the newest result of a sweep's trial.
+func TrialLine(r *api.SweepRecord, number int, t *api.Trial) string {
 	by, split := t.Deciding(), text.If(t.GetValidation() != nil, "validation ")
-	figures := fmt.Sprintf("epoch %d  %saccuracy %s  loss %s", t.GetEpochs(), split, text.Percent(by.Accuracy), text.Loss(by.Loss))
-	return fmt.Sprintf("trial %d/%d  %s", number, trials, cmp.Or(printable.Text(t.GetReason()), figures))
+	figures := fmt.Sprintf("epoch %d  %s%s  loss %s", t.GetEpochs(), split, text.Listed(text.Figures(by, r.GetPlan().GetMetric()), "  "), text.Loss(by.Loss))
+	return fmt.Sprintf("trial %d/%d  %s", number, len(r.GetTrials()), cmp.Or(printable.Text(t.GetReason()), figures))
 }

@@ -105,8 +105,7 @@ type EndJSON struct {
 func postEnd(ctx context.Context, to *webhook.Sender, s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error], retries webhook.Retries) error {
 	// Two runs of `train` with one recipe have the same job ID, so the time counts too.
 	id := fmt.Sprintf("evt_%.32s", digest.Of(fmt.Appendln(nil, s.GetJob(), s.GetEndedUnixNanos())))
-	end := EndJSON{ID: id, Event: "job." + s.GetPhase().Name(), Text: endText(s), Job: runs.StatusOf(s)}
-	end.Job.Advice = runs.Advice(s, rows)
+	end := EndJSON{ID: id, Event: "job." + s.GetPhase().Name(), Text: endText(s), Job: runs.Reviewed(s, rows)}
 	var body bytes.Buffer
 	if err := cli.WriteJSON(&body, end); err != nil {
 		return err
@@ -114,14 +113,18 @@ func postEnd(ctx context.Context, to *webhook.Sender, s *api.JobStatus, rows ite
 	return to.Send(ctx, id, body.Bytes(), retries)
 }
 
-// endText is the line that a chat shows.
+// endText is what a chat shows: a line for the job, and one for each caution.
 func endText(s *api.JobStatus) string {
 	literal := func(words string) string { return webhook.Literal(fmt.Sprintf("%.500s", printable.Text(words))) }
 	line := "Job " + literal(s.GetJob())
 	line += text.If(s.GetOwner() != "", " of "+literal(s.GetOwner()))
 	line += fmt.Sprintf(": %s at step %d of %d", s.GetPhase().Name(), s.GetStep(), s.GetSteps())
-	line += text.If(s.GetValidation() != nil, ", validation accuracy "+text.ValidationAccuracy(s))
-	line += text.If(s.GetHasTest(), ", test accuracy "+text.Percent(s.GetTestAccuracy()))
+	deciding := runs.DecidingMetrics(s.GetJobFile())
+	line += text.If(s.GetValidation() != nil, ", validation "+text.Listed(text.Figures(s.GetValidation(), deciding...), ", "))
+	line += text.If(s.GetHasTest(), ", test "+text.Listed(text.Figures(s.Test(), deciding...), ", "))
 	line += text.If(s.GetReason() != "", ": "+literal(s.GetReason()))
+	for _, c := range runs.CautionsOf(s) {
+		line += "\n" + literal(c.Text)
+	}
 	return line
 }

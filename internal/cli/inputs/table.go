@@ -30,6 +30,16 @@ func TableFlags(c *cobra.Command, t *job.Table) {
 	}
 }
 
+// TableArguments returns the flags and values that give t.
+func TableArguments(t job.Table) (args []string) {
+	for _, f := range tableFlags(&t) {
+		if *f.value != "" {
+			args = append(args, "--"+f.flag, *f.value)
+		}
+	}
+	return args
+}
+
 // tableSettings returns the same flags for a command that has one.
 func tableSettings() (list []*setting) {
 	for _, f := range tableFlags(&job.Table{}) {

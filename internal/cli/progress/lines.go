@@ -7,6 +7,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/jobs/pace"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -18,11 +19,12 @@ const lineInterval = 2 * time.Second
 // lines prints one plain line an interval, and one at the first loss, at each new
 // accuracy, at each new reason to wait, and at the end.
 type lines struct {
-	w     io.Writer
-	now   func() time.Time
-	pace  pace.Pace
-	last  time.Time // of the last line
-	shown *api.JobStatus
+	w       io.Writer
+	now     func() time.Time
+	pace    pace.Pace
+	last    time.Time // of the last line
+	shown   *api.JobStatus
+	results results
 }
 
 func (l *lines) Show(s *api.JobStatus) error {
@@ -32,9 +34,9 @@ func (l *lines) Show(s *api.JobStatus) error {
 		return nil
 	}
 	out := line(s, l.pace.Left(s))
-	for _, results := range []func(*api.JobStatus) string{validationLine, testLine} {
-		if now := results(s); now != "" && now != results(l.shown) {
-			out += "\n" + now
+	for _, test := range []bool{false, true} {
+		if now := text.Listed(l.results.of(s, test), "  "); now != "" && now != text.Listed(l.results.of(l.shown, test), "  ") {
+			out += "\n  " + now
 		}
 	}
 	l.last, l.shown = now, s
@@ -51,11 +53,15 @@ func (l *lines) due(now time.Time, s *api.JobStatus) bool {
 		return true
 	case s.GetHasTrainLoss() && !before.GetHasTrainLoss():
 		return true
-	case s.GetHasTest() && (!before.GetHasTest() || s.GetTestAccuracy() != before.GetTestAccuracy()),
-		s.GetValidation() != nil && text.ValidationAccuracy(s) != text.ValidationAccuracy(before):
+	case isNew(s.Test(), before.Test()), isNew(s.GetValidation(), before.GetValidation()):
 		return true
 	}
 	return now.Sub(l.last) >= lineInterval && s.GetStep() != before.GetStep()
+}
+
+// isNew reports whether an evaluation differs from the one before in its leading metric.
+func isNew(s, before *api.Scores) bool {
+	return s != nil && (before == nil || s.Gain(before, s.Leading()) != 0)
 }
 
 func (l *lines) Close() error { return nil }
@@ -82,16 +88,23 @@ func line(s *api.JobStatus, left time.Duration) string {
 	return out
 }
 
-func testLine(s *api.JobStatus) string {
-	return resultsLine("test", text.TestLoss(s), text.Accuracy(s), text.Top5(s))
+// results writes a job's last evaluations. It reads the job file once.
+type results struct {
+	jobFile  string
+	deciding []string
 }
 
-func validationLine(s *api.JobStatus) string {
-	loss, accuracy, top5 := text.Validation(s)
-	return resultsLine("validation", loss, accuracy, top5)
-}
-
-// resultsLine writes the results of the last evaluation of a split, "" if there is none.
-func resultsLine(split, loss, accuracy, top5 string) string {
-	return text.If(loss != "", "  "+split+" loss "+loss+"  accuracy "+accuracy+text.If(top5 != "", "  top-5 "+top5))
+// of returns the figures of the last evaluation of the test examples, or else of the validation
+// examples. The first one's words begin with the split.
+func (r *results) of(s *api.JobStatus, test bool) [][2]string {
+	if s.GetJobFile() != r.jobFile {
+		r.jobFile, r.deciding = s.GetJobFile(), runs.DecidingMetrics(s.GetJobFile())
+	}
+	split, scores, hasTop5 := "validation", s.GetValidation(), s.GetHasValidationTop5()
+	if test {
+		split, scores, hasTop5 = "test", s.Test(), s.GetHasTestTop5()
+	}
+	figures := text.Results(scores, text.Shown(r.deciding, scores), hasTop5)
+	figures[0][0] = split + " " + figures[0][0]
+	return figures
 }

@@ -70,10 +70,11 @@ func (l *live) Close() error {
 
 // view turns statuses into text for a terminal.
 type view struct {
-	colors bool // whether it may use 256 of them
-	pace   pace.Pace
-	status *api.JobStatus
-	shown  string
+	colors  bool // whether it may use 256 of them
+	pace    pace.Pace
+	status  *api.JobStatus
+	shown   string
+	results results
 }
 
 func (v *view) see(now time.Time, s *api.JobStatus) {
@@ -127,13 +128,8 @@ func (v *view) lines(width int) [][]span {
 	}
 	const speedWidth = len("  images/s 123456  left 10h00m")
 	speed := facts("  ", [][2]string{{"images/s", text.Rate(s.GetImagesPerSecond())}, {"left", leftText(v.pace.Left(s))}})
-	split, loss, accuracy, top5 := "test", text.TestLoss(s), text.Accuracy(s), text.Top5(s)
-	if s.Validation != nil && !s.HasTest {
-		split = "validation"
-		loss, accuracy, top5 = text.Validation(s)
-	}
 	lines = append(lines, append(v.bar(min(width-2-speedWidth, 60)), speed...),
-		facts("", [][2]string{{"loss", text.TrainLoss(s)}, {split + " loss", loss}, {"accuracy", accuracy}, {"top-5", top5}}))
+		facts("", append([][2]string{{"loss", text.TrainLoss(s)}}, v.results.of(s, s.Validation == nil || s.HasTest)...)))
 	if s.GetReason() != "" {
 		for _, line := range layout.Wrap(printable.Text(s.GetReason()), width) {
 			lines = append(lines, []span{{plain, line}})

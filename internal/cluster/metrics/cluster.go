@@ -48,6 +48,8 @@ var (
 	jobTestAccuracy = describe("job_test_accuracy", "Accuracy of the last evaluation of the test examples, 0 to 1.", jobLabel)
 	jobValLoss      = describe("job_validation_loss", "Loss of the last evaluation of the validation examples.", jobLabel)
 	jobValAccuracy  = describe("job_validation_accuracy", "Accuracy of the last evaluation of the validation examples, 0 to 1.", jobLabel)
+	jobTestMetric   = describe("job_test_metric", "Further metrics of the last evaluation of the test examples, 0 to 1.", jobLabel, "metric")
+	jobValMetric    = describe("job_validation_metric", "Further metrics of the last evaluation of the validation examples, 0 to 1.", jobLabel, "metric")
 	jobSpeed        = describe("job_images_per_second", "Training examples a second, over the last seconds.", jobLabel)
 	jobWorkers      = describe("job_workers", "Workers in the job's plan.", jobLabel)
 	jobDisplaced    = describe("job_displaced", "1 while other jobs have the workers that the job needs.", jobLabel)
@@ -97,6 +99,12 @@ func (j Job) show(out gauges) {
 	if v := j.Validation; v != nil {
 		out.set(jobValLoss, v.Loss, j.Job)
 		out.set(jobValAccuracy, v.Accuracy, j.Job)
+	}
+	for _, m := range j.TestMeasured.GetMetrics() {
+		out.set(jobTestMetric, m.Value, j.Job, m.Name)
+	}
+	for _, m := range j.Validation.GetMeasured().GetMetrics() {
+		out.set(jobValMetric, m.Value, j.Job, m.Name)
 	}
 	if !j.Phase.Running() { // its mean speed would count in the cluster's sum
 		return

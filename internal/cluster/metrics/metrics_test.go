@@ -23,7 +23,8 @@ func TestPagesShowWhatTheDocsList(t *testing.T) {
 	replica, worker := NewReplica(), NewWorker()
 	replica.Refused("/a/method", "malformed")
 	replica.Disk(func() *api.DiskSpace { return &api.DiskSpace{} })
-	running := &api.JobStatus{Job: "a", Phase: api.Phase_PHASE_RUNNING, HasTrainLoss: true, HasTest: true, Validation: &api.Scores{}}
+	measured := &api.Measured{Metrics: []*api.Metric{{Name: "macro_f1"}}}
+	running := &api.JobStatus{Job: "a", Phase: api.Phase_PHASE_RUNNING, HasTrainLoss: true, HasTest: true, TestMeasured: measured, Validation: &api.Scores{Measured: measured}}
 	replica.Cluster(func() *Cluster { return &Cluster{Jobs: []Job{{JobStatus: running}}, Webhook: true} })
 	text, err := os.ReadFile("../../../docs/reference/metrics.md")
 	if err != nil {

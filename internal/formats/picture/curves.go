@@ -12,8 +12,8 @@ type Run struct {
 
 // Curves draws the training losses and the accuracies of runs side by side, and encodes the
 // picture in one of Formats. Each loss is a pale band around its moving average. split names
-// the examples that were evaluated.
-func Curves(runs []Run, split, format string) ([]byte, error) {
+// the examples that were evaluated, and metric what stands for their accuracy.
+func Curves(runs []Run, split, metric, format string) ([]byte, error) {
 	names := []string{"run"}
 	var losses, accuracies []Curve
 	for _, r := range runs {
@@ -29,7 +29,7 @@ func Curves(runs []Run, split, format string) ([]byte, error) {
 		losses, accuracies = append(losses, loss.Curve(false, DefaultSmoothing)), append(accuracies, accuracy)
 	}
 	return drawSheet(format, legend{names},
-		panelOf("training loss", "training step", losses, Automatic), panelOf(split+" accuracy, %", "epoch", accuracies, Linear))
+		panelOf("training loss", "training step", losses, Automatic), panelOf(split+" "+metric+", %", "epoch", accuracies, Linear))
 }
 
 // Compared is one run of a comparison.
@@ -47,8 +47,8 @@ type Epoch struct {
 
 // Comparison draws the curves of runs above a table, and encodes the picture in one of Formats.
 // Each column is a heading and a cell for each run. The curves go by epoch, because steps of
-// different batch sizes do not compare. split names the examples that were evaluated.
-func Comparison(runs []Compared, columns [][]string, split, format string) ([]byte, error) {
+// different batch sizes do not compare. split and metric are as in Curves.
+func Comparison(runs []Compared, columns [][]string, split, metric, format string) ([]byte, error) {
 	if most := len(colours) * len(dashes); len(runs) > most {
 		return nil, fmt.Errorf("%d runs cannot be told apart in one picture: name at most %d", len(runs), most)
 	}
@@ -71,7 +71,7 @@ func Comparison(runs []Compared, columns [][]string, split, format string) ([]by
 	return drawSheet(format, append(legend{names}, columns...),
 		byEpoch("training loss", Automatic, func(e Epoch) float64 { return e.TrainLoss }),
 		byEpoch(split+" loss", Automatic, func(e Epoch) float64 { return e.Loss }),
-		byEpoch(split+" accuracy, %", Linear, func(e Epoch) float64 { return 100 * e.Accuracy }))
+		byEpoch(split+" "+metric+", %", Linear, func(e Epoch) float64 { return 100 * e.Accuracy }))
 }
 
 func panelOf(title, xLabel string, curves []Curve, scale Scale) panel {

@@ -103,10 +103,16 @@ func stepEvent(r *job.Recipe, recent []*api.LedgerRow) []byte {
 	if row.Evaluation {
 		split, done = row.Split()+"/", int(row.Step) // after an early stop, the recipe has a training step here
 	}
-	values := [][]byte{scalar(split+"loss", row.LossSum/examples), scalar(split+"accuracy", float64(row.Correct)/examples)}
+	values := [][]byte{scalar(split+"loss", row.LossSum/examples)}
+	if !r.Data.Several() {
+		values = append(values, scalar(split+"accuracy", float64(row.Correct)/examples))
+	}
+	for _, m := range row.Measured.GetMetrics() {
+		values = append(values, scalar(split+m.Name, m.Value))
+	}
 	if row.Evaluation {
 		values = append(values, scalar("epoch", float64(row.Epoch)))
-		if r.Data.Classes > 5 {
+		if r.Data.Classes > 5 && !r.Data.Several() {
 			values = append(values, scalar(split+"top5", float64(row.Top5)/examples))
 		}
 	} else {

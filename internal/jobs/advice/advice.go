@@ -16,25 +16,30 @@ import (
 )
 
 // Of returns at most two sentences for a finished job. It returns "" if the network learned,
-// or if there are too few examples to tell. again is the shell command that trains the
+// or if there are too few examples to tell. Several labels have no accuracy to judge by, so only
+// the cautions of package runs apply to them. again is the shell command that trains the
 // recipe's resolved job file again, such as
 // `coordinator train --job runs/lenet-1/job.yaml`.
 func Of(history []ledger.Epoch, r job.Recipe, again string) string {
-	if len(history) == 0 || r.Simulated() > 0 {
+	if len(history) == 0 || r.Simulated() > 0 || r.Data.Several() {
 		return ""
 	}
 	first, last := history[0], history[len(history)-1]
 	split := api.SplitOf(last.Validation)
 	by := fmt.Sprintf("%s of the %s examples are right, guessing gives %s", text.Percent(last.Deciding().Accuracy), split, text.Percent(guess(r.Data)))
+	sane := first.Deciding().Loss
+	if r.ClassWeights.IsZero() { // else even the best constant answer may have a greater loss than guessing
+		sane = cmp.Or(guessingLoss(r), sane)
+	}
 	switch {
-	case guesses(last, r.Data) && last.Deciding().Loss > 1.2*cmp.Or(guessingLoss(r), first.Deciding().Loss):
+	case guesses(last, r.Data) && last.Deciding().Loss > 1.2*sane:
 		return fmt.Sprintf("The training diverged: the loss is %.3g, and %s. %s", last.Deciding().Loss, by, Diverged(r, again))
 	case lags(last, r):
 		return fmt.Sprintf("The average of the weights is still close to the initial ones: %s, and training reached %s. Let it follow faster at first: %s",
 			by, text.Percent(last.TrainAccuracy), with(again, "average.ramp=3"))
 	case guesses(last, r.Data):
 		return fmt.Sprintf("The network has learned next to nothing: %s. %s", by, remedy(r, again))
-	case stuck(history, r.Data):
+	case stuck(history, r.Data) && !last.Deciding().Measured.Unequal(): // else a caution has the remedy
 		return fmt.Sprintf("The loss stays at %.3g, and the network seems to give every image the same answer. %s", last.TrainLoss, remedy(r, again))
 	case memorised(last, r.Data):
 		return fmt.Sprintf("The network knows its training examples (%s are right) but not the %s examples (%s). %s",
@@ -59,6 +64,13 @@ func evaluated(d job.Data) int { return cmp.Or(d.Val, d.Test) }
 
 func guess(d job.Data) float64 { return 1 / float64(d.Classes) }
 
+// right returns an epoch's accuracy, or its balanced accuracy if that is greater: a job that favours
+// rare classes gives up accuracy on purpose.
+func right(e ledger.Epoch) float64 {
+	balanced, _ := e.Deciding().Metric(job.MetricBalancedAccuracy)
+	return max(balanced, e.Deciding().Accuracy)
+}
+
 // guesses reports whether a network is no better than guessing, on the training and on the
 // test examples. It returns false if there are too few examples to detect a network that
 // gets one in five of the others right.
@@ -67,7 +79,7 @@ func guesses(e ledger.Epoch, d job.Data) bool {
 	noise := func(examples int) float64 { return deviations * math.Sqrt(p*(1-p)/float64(examples)) }
 	uneven := min(p/5, 0.03) // what one answer for all gains if classes differ in size, as in MNIST
 	return noise(evaluated(d)+d.Train) < (1-p)/5 &&
-		e.Deciding().Accuracy <= p+max(noise(evaluated(d)), uneven) && e.TrainAccuracy <= p+max(noise(d.Train), uneven)
+		right(e) <= p+max(noise(evaluated(d)), uneven) && e.TrainAccuracy <= p+max(noise(d.Train), uneven)
 }
 
 // guessingLoss returns the loss of a network that finds all classes equally likely, or 0 if
@@ -101,7 +113,7 @@ func memorised(e ledger.Epoch, d job.Data) bool {
 	// Add two right and two wrong answers, which gives a share of few examples a fair
 	// deviation, even if it is 0 or 1 (Agresti and Coull, 1998).
 	n := float64(evaluated(d)) + 4
-	share := (e.Deciding().Accuracy*float64(evaluated(d)) + 2) / n
+	share := (right(e)*float64(evaluated(d)) + 2) / n
 	noise := deviations * math.Sqrt(share*(1-share)/n)
 	learned := e.TrainAccuracy - guess(d)
 	return e.TrainAccuracy > 0.5 && learned > 0.2 && share+noise < guess(d)+learned/2

@@ -133,6 +133,30 @@ func TestAdvice(t *testing.T) {
 	}
 }
 
+// TestAdviceLeavesToCautions: these runs look as if they guessed or were stuck, by their accuracy.
+func TestAdviceLeavesToCautions(t *testing.T) {
+	several := manyDigits
+	several.Target = job.TargetSeveral
+	favouring := &api.Measured{Metrics: []*api.Metric{{Name: job.MetricBalancedAccuracy, Value: 0.8}}}
+	for name, c := range map[string]struct {
+		data     job.Data
+		accuracy float64
+		measured *api.Measured
+	}{
+		"several labels":        {several, 0.05, nil},
+		"rare classes favoured": {manyDigits, 0.09, favouring},
+		"unequal classes":       {twoClasses, 0.9, &api.Measured{Occurring: 2, CommonestExamples: 90, RarestExamples: 10}},
+	} {
+		history := epochsOfRun([4]float64{0.5, c.accuracy, 0.4, c.accuracy}, [4]float64{0.5, c.accuracy, 0.4, c.accuracy})
+		if history[1].Test.Measured = c.measured; c.measured == favouring {
+			history[1].TrainLoss = 0.3
+		}
+		if got := Of(history, recipeOf(t, c.data), "again"); got != "" {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
 // TestAdviceWorks: the commands' settings are ones that the job file takes.
 func TestAdviceWorks(t *testing.T) {
 	dead := epochsOfRun([4]float64{2.31, 0.1, 2.303, 0.1})

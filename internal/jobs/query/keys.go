@@ -12,6 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
+	"convoy/internal/numeric/measure"
 	"convoy/internal/text/suggest"
 	"convoy/job"
 )
@@ -81,7 +82,7 @@ func recordOf(s *api.JobStatus, number uint64) *api.JobRecord {
 	return &api.JobRecord{
 		Submit: &api.JobSubmit{Job: s.Job, Name: s.Name, Owner: s.Owner, Sweep: s.Sweep, JobFile: []byte(s.JobFile), Recipe: []byte(s.Recipe)},
 		Number: number, Phase: s.Phase, Tags: s.Tags, Notes: s.Notes, Committed: s.Step, LastDigest: sum, Best: s.Best, Validation: s.Validation,
-		HasTrainLoss: s.HasTrainLoss, TrainLoss: s.TrainLoss, HasTest: s.HasTest, TestLoss: s.TestLoss, TestAccuracy: s.TestAccuracy,
+		HasTrainLoss: s.HasTrainLoss, TrainLoss: s.TrainLoss, HasTest: s.HasTest, TestLoss: s.TestLoss, TestAccuracy: s.TestAccuracy, TestMeasured: s.TestMeasured,
 		SubmittedUnixNanos: s.SubmittedUnixNanos, StartedUnixNanos: s.StartedUnixNanos, EndedUnixNanos: s.EndedUnixNanos,
 	}
 }
@@ -96,7 +97,7 @@ type Key struct {
 const submitted = "submitted"
 
 // results lists the keys that are not settings.
-var results = []Key{
+var results = slices.Concat([]Key{
 	{"job", words, func(j subject) value { return text(j.Submit.Job) }},
 	{"name", words, func(j subject) value { return text(j.Submit.Name) }},
 	{"owner", words, func(j subject) value { return text(j.Submit.Owner) }},
@@ -136,6 +137,17 @@ var results = []Key{
 		}
 		return text(digest.Of(j.Submit.Recipe).String())
 	}},
+}, metricKeys())
+
+// metricKeys returns the keys of the metrics beyond loss and accuracy, named like those of accuracy.
+func metricKeys() (keys []Key) {
+	for _, name := range slices.DeleteFunc(measure.Names(), measure.Summed) {
+		keys = append(keys,
+			Key{name, share, func(j subject) value { return numeric((&api.Scores{Measured: j.TestMeasured}).Metric(name)) }},
+			Key{"validation_" + name, share, func(j subject) value { return numeric(j.Validation.Metric(name)) }},
+			Key{"best_" + name, share, func(j subject) value { return numeric(j.Best.Deciding().Metric(name)) }})
+	}
+	return keys
 }
 
 func accuracyOf(s *api.Scores) value { return numeric(s.GetAccuracy(), s != nil) }
@@ -143,10 +155,15 @@ func accuracyOf(s *api.Scores) value { return numeric(s.GetAccuracy(), s != nil)
 func lossOf(s *api.Scores) value { return numeric(s.GetLoss(), s != nil) }
 
 // aliases has other names of results, mostly those in a status as JSON.
-var aliases = map[string]string{
-	"id": "job", "tags": "tag", "test_accuracy": "accuracy", "test_top5": "top5",
-	"val_accuracy": "validation_accuracy", "val_loss": "validation_loss", "best.epoch": "best_epoch",
-}
+var aliases = func() map[string]string {
+	all := map[string]string{"id": "job", "tags": "tag", "test_top5": "top5", "best.epoch": "best_epoch"}
+	for _, name := range measure.Names() {
+		if all["val_"+name] = "validation_" + name; name != measure.Loss {
+			all["test_"+name] = name
+		}
+	}
+	return all
+}()
 
 // Lookup returns the key with a name. A setting's last part is enough if no other has it: lr.
 func Lookup(name string) (Key, error) {

@@ -41,6 +41,8 @@ func TestSelect(t *testing.T) {
 	b := statusWith(t, "b", "optimizer.lr=1e-5", "batch=64", "optimizer=adam", "tags=keeper", "seed=9007199254740992")
 	c := statusWith(t, "c", "optimizer.lr=0.123456789", "batch=128", "notes=Too High")
 	a.HasTest, a.TestAccuracy, a.SubmittedUnixNanos = true, 0.9907, now.Add(-72*time.Hour).UnixNano()
+	a.TestMeasured = &api.Measured{Metrics: []*api.Metric{{Name: "balanced_accuracy", Value: 0.5}}}
+	b.Validation = &api.Scores{Measured: &api.Measured{Metrics: []*api.Metric{{Name: "macro_f1", Value: 0.75}}}}
 	b.Phase = api.Phase_PHASE_FAILED
 	c.HasTest, c.StartedUnixNanos, c.EndedUnixNanos = true, 1e9, 91e9
 	for source, want := range map[string]string{
@@ -49,6 +51,7 @@ func TestSelect(t *testing.T) {
 		"seed=9007199254740993": "a", "batch!=64|128": "a", "phase=failed|queued": "b", "notes~high": "c",
 		"tag=keep": "a", "tag!=keep": "bc", "tag=": "c", "tag=*": "ab",
 		"accuracy<0.5": "c", "accuracy=99.07%": "a", "accuracy=": "b", "accuracy!=": "ac",
+		"test_balanced_accuracy=50%": "a", "macro_f1!=": "", "best_macro_f1!=": "", "/-val_macro_f1": "bac",
 		"age>2d": "a", "submitted>=2026-03-10": "bc", "duration<2m": "c",
 		"/batch": "bca", "/accuracy": "cab", "/-accuracy": "acb", "/-submitted": "cba", "/optimizer -lr": "bca", "/age": "bca",
 	} {

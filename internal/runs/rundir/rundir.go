@@ -17,6 +17,7 @@
 //	data/                        the data sets, in a data.Store
 //	jobs/ID/ledger               the record of the job's steps
 //	jobs/ID/events.log           what `job logs` prints
+//	jobs/ID/measured.json        what the cautions of a finished run follow from
 //	jobs/ID/checkpoints/         step-000000120.safetensors and so on
 //
 // The folder of a sweep has job.yaml and model.safetensors of its winner, and also:
@@ -62,6 +63,7 @@ const (
 const (
 	ledger      = "ledger"
 	events      = "events.log"
+	measured    = "measured.json"
 	checkpoints = "checkpoints"
 )
 
@@ -103,6 +105,9 @@ func Ledger(job string) string { return filepath.Join(job, ledger) }
 
 // Events returns the path of a job's event log.
 func Events(job string) string { return filepath.Join(job, events) }
+
+// Measured returns the path of what a finished run's last evaluations have measured.
+func Measured(job string) string { return filepath.Join(job, measured) }
 
 // Checkpoints returns the folder of a job's checkpoints.
 func Checkpoints(job string) string { return filepath.Join(job, checkpoints) }

@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
 // A column is a heading followed by a cell for each job.
@@ -36,28 +38,36 @@ func (c column) abridged(width int) column {
 
 func tagsOf(s *api.JobStatus) string { return strings.Join(s.GetTags(), ",") }
 
+func leadingValue(s *api.Scores) string { return text.Metric(s, s.Leading()) }
+
 // printJobs prints a table of at least one job. Behind the usual columns come the named keys
 // and, if automatic, what differs between the jobs.
 func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, automatic bool) error {
 	w := c.OutOrStdout()
-	rows := [][]string{{"JOB", "PHASE", "EPOCH", "STEP", "LOSS", "ACCURACY", "SUBMITTED"}}
+	var tests, validations []*api.Scores
 	for _, s := range jobs {
+		tests, validations = append(tests, s.Test()), append(validations, s.Validation)
+	}
+	leading := text.Leading(slices.Concat(tests, validations)...)
+	heading, key := strings.ToUpper(leading), cmp.Or(text.If(leading == text.Words(job.MetricMeanAP), job.MetricMeanAP), leading)
+	rows := [][]string{{"JOB", "PHASE", "EPOCH", "STEP", "LOSS", heading, "SUBMITTED"}}
+	for i, s := range jobs {
 		rows = append(rows, []string{
 			printable.Text(s.GetJob()), text.Phase(s.GetPhase()), text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()),
-			text.TrainLoss(s), text.Accuracy(s), cli.TimeCell(w, s.GetSubmittedUnixNanos()),
+			text.TrainLoss(s), leadingValue(tests[i]), cli.TimeCell(w, s.GetSubmittedUnixNanos()),
 		})
 	}
-	shown := []string{"job", "phase", "epoch", "step", "train_loss", "accuracy", "submitted", "tag"}
+	shown := []string{"job", "phase", "epoch", "step", "train_loss", key, "submitted", "tag"}
 	add := func(more column) {
 		shown = append(shown, more[0])
 		for i, cell := range more {
 			rows[i] = append(rows[i], cell)
 		}
 	}
-	if validated := columnOf("validation_accuracy", jobs, text.ValidationAccuracy); validated.hasOther("") {
-		rows[0][slices.Index(rows[0], "ACCURACY")] = "TEST ACCURACY"
+	if validated := columnOf("validation_"+key, validations, leadingValue); validated.hasOther("") {
+		rows[0][slices.Index(rows[0], heading)] = "TEST " + heading
 		add(validated)
-		rows[0][len(rows[0])-1] = "VAL ACCURACY"
+		rows[0][len(rows[0])-1] = "VAL " + heading
 	}
 	for _, k := range named {
 		if !slices.Contains(shown, k.Name) {

@@ -101,8 +101,8 @@ func readComparison(c *cobra.Command, r *remote.Flags, names []string) (jobs com
 	}
 	sets := map[string]bool{}
 	for _, o := range jobs {
-		if o.Status.Best == nil { // it keeps no best checkpoint
-			o.Status.Best = runs.Best(o.Status, o.Epochs, job.MetricAccuracy)
+		if o.Status.Best == nil && len(o.Epochs) > 0 { // it keeps no best checkpoint
+			o.Status.Best = runs.Best(o.Status, o.Epochs, o.Last().Deciding().Leading())
 		}
 		if recipe, err := job.ParseRecipe([]byte(o.Status.Recipe)); err == nil {
 			sets[recipe.Data.Manifest] = true
@@ -135,17 +135,39 @@ func (jobs comparison) result(heading string, cell func(compared) string) column
 // headline returns the results that both the table and the picture have.
 func (jobs comparison) headline() []column {
 	split := text.If(jobs.split() != api.SplitOf(nil), jobs.split()+" ")
-	columns := []column{
-		jobs.result("best epoch", func(o compared) string { return fmt.Sprint(o.Status.Best.Epoch) }),
-		jobs.result("best "+split+"accuracy", func(o compared) string { return text.Percent(o.Status.Best.Deciding().Accuracy) }),
-		jobs.result("its "+jobs.split()+" loss", func(o compared) string { return text.Loss(o.Status.Best.Deciding().Loss) }),
-		jobs.result("last epoch", func(o compared) string { return text.Of(uint32(o.Last().Epoch), o.Status.Epochs) }),
-		jobs.result("last "+split+"accuracy", func(o compared) string { return text.Percent(o.Last().Deciding().Accuracy) }),
+	var deciding []string
+	for _, o := range jobs {
+		deciding = append(deciding, runs.DecidingMetrics(o.Status.JobFile)...)
 	}
+	each := func(prefix string, of func(compared) *api.Scores) (columns []column) {
+		for _, metric := range text.Shown(deciding, jobs.lastScores()...) {
+			columns = append(columns, jobs.result(prefix+text.Words(metric), func(o compared) string { return text.Metric(of(o), metric) }))
+		}
+		return columns
+	}
+	best := func(o compared) *api.Scores { return o.Status.Best.Deciding() }
+	columns := slices.Concat(
+		[]column{jobs.result("best epoch", func(o compared) string { return fmt.Sprint(o.Status.Best.Epoch) })},
+		each("best "+split, best),
+		[]column{
+			jobs.result("its "+jobs.split()+" loss", func(o compared) string { return text.Loss(best(o).Loss) }),
+			jobs.result("last epoch", func(o compared) string { return text.Of(uint32(o.Last().Epoch), o.Status.Epochs) }),
+		},
+		each("last "+split, func(o compared) *api.Scores { return o.Last().Deciding() }))
 	if split != "" {
-		columns = append(columns, columnOf("last test accuracy", jobs.statuses(), text.Accuracy))
+		columns = append(columns, each("last test ", func(o compared) *api.Scores { return o.Status.Test() })...)
 	}
 	return columns
+}
+
+// lastScores returns the figures of the jobs' last epochs.
+func (jobs comparison) lastScores() (all []*api.Scores) {
+	for _, o := range jobs {
+		if len(o.Epochs) > 0 {
+			all = append(all, o.Last().Deciding())
+		}
+	}
+	return all
 }
 
 // split names the examples by which the jobs compare their epochs.
@@ -181,14 +203,15 @@ func (jobs comparison) draw(c *cobra.Command, file *outfile.PictureFile) error {
 	for i, o := range jobs {
 		runs[i] = picture.Compared{Name: names[i+1], Best: int(o.Status.Best.GetEpoch())}
 		for _, e := range o.Epochs {
-			runs[i].Epochs = append(runs[i].Epochs, picture.Epoch{Number: e.Epoch, TrainLoss: e.TrainLoss, Loss: e.Deciding().Loss, Accuracy: e.Deciding().Accuracy})
+			leading, _ := e.Deciding().Metric(e.Deciding().Leading())
+			runs[i].Epochs = append(runs[i].Epochs, picture.Epoch{Number: e.Epoch, TrainLoss: e.TrainLoss, Loss: e.Deciding().Loss, Accuracy: leading})
 		}
 	}
 	var columns [][]string
 	for _, more := range append(jobs.headline(), jobs.settings(drawnWidth)...) {
 		columns = append(columns, more)
 	}
-	content, err := picture.Comparison(runs, columns, jobs.split(), file.Format)
+	content, err := picture.Comparison(runs, columns, jobs.split(), text.Leading(jobs.lastScores()...), file.Format)
 	if err != nil {
 		return failure.Usage(err)
 	}

@@ -20,9 +20,9 @@ func historyCommand(r *remote.Flags) *cobra.Command {
 		Long: `Prints a line for each finished epoch: its learning rate, its mean loss and
 accuracy on the training examples, each measured before the step's update, and
 then loss, top-1 and top-5 accuracy on the validation examples, or else on the
-test examples. There is no top-5 accuracy with five classes or fewer. The time
-excludes the first step and interruptions. RUN is the folder of a run, which may
-still be training.`,
+test examples. There is no top-5 accuracy with five classes or fewer. Several
+labels have mAP and F1 instead of accuracies. The time excludes the first step
+and interruptions. RUN is the folder of a run, which may still be training.`,
 		Example: "  coordinator job history lenet-relu-k3v9qa\n  coordinator job history runs/lenet-relu-1 -o json",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -31,18 +31,21 @@ still be training.`,
 				if err != nil {
 					return err
 				}
-				return o.Show(c, epochs, func(w io.Writer) error { return printHistory(w, epochs) })
+				return o.Show(c, epochs, func(w io.Writer) error {
+					s, _ := run.Status(c.Context()) // the ledger may be whole although the job file is not
+					return printHistory(w, epochs, runs.DecidingMetrics(s.GetJobFile()))
+				})
 			})
 		},
 	})
 }
 
 // printHistory prints the epochs, and below them a final test.
-func printHistory(w io.Writer, epochs []runs.EpochJSON) error {
-	out := cli.Printer{To: w, Err: follow.PrintHistory(w, epochs)}
+func printHistory(w io.Writer, epochs []runs.EpochJSON, deciding []string) error {
+	out := cli.Printer{To: w, Err: follow.PrintHistory(w, epochs, deciding...)}
 	if n := len(epochs); n > 0 && epochs[n-1].Validation() != nil {
 		if test := epochs[n-1].Test(); test != nil {
-			out.Printf("\nafter epoch %d: test loss %s, test accuracy %s\n", epochs[n-1].Epoch, text.Loss(test.Loss), text.Percent(test.Accuracy))
+			out.Printf("\nafter epoch %d: test loss %s, test %s\n", epochs[n-1].Epoch, text.Loss(test.Loss), text.Listed(text.Figures(test, deciding...), ", "))
 		}
 	}
 	return out.Err

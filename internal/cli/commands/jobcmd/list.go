@@ -46,7 +46,9 @@ as optimizer.lr, or one of: job, owner, sweep, tag, phase, step, epoch, accuracy
 top5, train_loss, test_loss, validation_accuracy, validation_loss, best_accuracy,
 best_loss, best_epoch, submitted, started, ended, age, duration,
 images_per_second, digest, recipe_hash. accuracy and top5 are the test's. The
-best epoch's figures are the validation's, or else the test's.`,
+best epoch's figures are the validation's, or else the test's. Like accuracy,
+with validation_ and best_ too, are balanced_accuracy, macro_f1, micro_f1 and
+mean_average_precision.`,
 		Example: `  coordinator job list --addr 10.0.0.5:7070
   coordinator job list --where "optimizer.lr>=0.05" --sort -accuracy --limit 10
   coordinator job list runs --tag baseline --where "age<7d"`,

@@ -26,9 +26,9 @@ func plotCommand(r *remote.Flags) *cobra.Command {
 		Use:   "plot JOB|SWEEP|RUN...",
 		Short: "Draw the curves of one or more runs",
 		Long: `Draws the training loss by step and the accuracy by epoch: of the validation
-examples, or else of the test examples. Several runs share one picture. RUN is
-the folder of a run, which may still be training; JOB is the id of a cluster's
-job. The file name ends in .svg or .png.`,
+examples, or else of the test examples. Several labels have mAP instead. Several
+runs share one picture. RUN is the folder of a run, which may still be training;
+JOB is the id of a cluster's job. The file name ends in .svg or .png.`,
 		Example: `  coordinator job plot runs/lenet-relu-1 -o curves.svg
   coordinator job plot runs/lenet-1 runs/lenet-relu-1 -o both.png
   coordinator job plot lenet-relu-k3v9qa --addr 10.0.0.5:7070 -o job.png`,
@@ -42,27 +42,28 @@ job. The file name ends in .svg or .png.`,
 				return err
 			}
 			var drawn []picture.Run
+			var evaluated []*api.Scores
 			err = r.WithFinder(c, func(f *runs.Finder) error {
 				for _, name := range args {
-					curves, err := curvesOf(c.Context(), f, name)
+					curves, last, err := curvesOf(c.Context(), f, name)
 					if err != nil {
 						return err
 					}
-					drawn = append(drawn, curves)
+					drawn, evaluated = append(drawn, curves), append(evaluated, last)
 				}
 				return nil
 			})
 			if err != nil {
 				return err
 			}
-			content, err := picture.Curves(drawn, splitOf(drawn), file.Format)
+			content, err := picture.Curves(drawn, splitOf(drawn), text.Leading(evaluated...), file.Format)
 			if err != nil {
 				return err
 			}
 			if err := file.Write(content); err != nil {
 				return err
 			}
-			return printCurves(c, out, drawn)
+			return printCurves(c, out, drawn, text.Leading(evaluated...))
 		},
 	}
 	out.Flag(c, "file to draw into, SVG or PNG")
@@ -70,32 +71,35 @@ job. The file name ends in .svg or .png.`,
 	return c
 }
 
-// curvesOf returns a run's training loss by step and its accuracy by epoch.
-func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.Run, err error) {
+// curvesOf returns a run's training loss by step, its leading metric by epoch, and the last
+// epoch's figures.
+func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.Run, last *api.Scores, err error) {
 	run, err := f.Run(ctx, name)
 	if err != nil {
-		return curves, err
+		return curves, nil, err
 	}
 	curves.Name = filepath.Base(run.ID())
 	var tally ledger.Tally
 	for row, err := range run.Rows(ctx, 0) {
 		if err != nil {
-			return curves, err
+			return curves, nil, err
 		}
 		if row.GetExamples() == 0 {
-			return curves, failure.Usagef("the ledger's row of step %d has no examples: see `%s`", row.GetStep(), platform.Coordinator("job", "ledger", platform.Operand(name)))
+			return curves, nil, failure.Usagef("the ledger's row of step %d has no examples: see `%s`", row.GetStep(), platform.Coordinator("job", "ledger", platform.Operand(name)))
 		}
 		if e, ended := tally.Add(row); ended {
-			curves.Accuracy = append(curves.Accuracy, picture.Point{X: float64(e.Epoch), Y: e.Deciding().Accuracy})
+			last = e.Deciding()
+			leading, _ := last.Metric(last.Leading())
+			curves.Accuracy = append(curves.Accuracy, picture.Point{X: float64(e.Epoch), Y: leading})
 			curves.Validated = e.Validation != nil
 		} else if !row.GetEvaluation() {
 			curves.Loss = append(curves.Loss, picture.Point{X: float64(tally.TrainingSteps), Y: ledger.MeanLoss(row)})
 		}
 	}
 	if len(curves.Loss) == 0 {
-		return curves, fmt.Errorf("%s has no training steps yet: wait until its first ones are committed", platform.Quote(name))
+		return curves, nil, fmt.Errorf("%s has no training steps yet: wait until its first ones are committed", platform.Quote(name))
 	}
-	return curves, nil
+	return curves, last, nil
 }
 
 func splitOf(drawn []picture.Run) string {
@@ -103,13 +107,13 @@ func splitOf(drawn []picture.Run) string {
 }
 
 // printCurves prints what was drawn.
-func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run) error {
+func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run, metric string) error {
 	if out.Output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), cli.FileJSON{File: out.Path})
 	}
-	rows := [][]string{{"RUN", "STEPS", "LOSS", "EPOCHS", "ACCURACY"}}
+	rows := [][]string{{"RUN", "STEPS", "LOSS", "EPOCHS", strings.ToUpper(metric)}}
 	if split := splitOf(drawn); split != api.SplitOf(nil) {
-		rows[0][4] = strings.ToUpper(split) + " ACCURACY"
+		rows[0][4] = strings.ToUpper(split + " " + metric)
 	}
 	for _, r := range drawn {
 		last, accuracy := r.Loss[len(r.Loss)-1], ""

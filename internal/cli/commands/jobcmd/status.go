@@ -55,14 +55,12 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 }
 
 func showStatus(c *cobra.Command, from runs.Source, o cli.Output, s *api.JobStatus, about runs.DataJSON) error {
-	w, advice := c.OutOrStdout(), runs.Advice(s, from.Rows(c.Context(), s.GetJob(), 0))
-	if o == cli.JSON {
-		j := runs.StatusOf(s)
-		j.DataJSON, j.Advice = about, advice
+	w, j := c.OutOrStdout(), runs.Reviewed(s, from.Rows(c.Context(), s.GetJob(), 0))
+	if j.DataJSON = about; o == cli.JSON {
 		return cli.WriteJSON(w, j)
 	}
 	out := cli.Printer{To: w, Err: printStatus(w, s, about)}
-	out.Printf("%s", runs.Remarks(advice, runs.CautionsOf(s)))
+	out.Printf("%s", runs.Remarks(j.Advice, j.Cautions))
 	return out.Err
 }
 
@@ -80,14 +78,9 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 		{"committed", fmt.Sprint(s.GetCommitted())},
 		{"loss", text.TrainLoss(s)}, // of the last step; an epoch's mean is its train loss
 	}
-	if loss, accuracy, top5 := text.Validation(s); loss != "" {
-		rows = append(rows, []string{"validation loss", loss}, []string{"validation accuracy", accuracy}, []string{"validation top-5", top5})
-	}
-	which := text.If(s.GetHasTest() && s.GetPhase() == api.Phase_PHASE_FINISHED, follow.OfLastState(s.GetEpoch(), runs.BestOf(s), s.GetValidation() != nil))
+	deciding := runs.DecidingMetrics(s.GetJobFile())
+	rows = append(rows, evaluationRows(s, deciding)...)
 	rows = append(rows, [][]string{
-		{"test loss", text.TestLoss(s)},
-		{"test accuracy", text.Accuracy(s) + which},
-		{"test top-5", text.Top5(s)},
 		{"images/s", text.Rate(s.GetImagesPerSecond())},
 		{"workers", workers(s)},
 		{"digest", text.At(s.GetDigest(), s.GetDigestStep())},
@@ -98,7 +91,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 		{"ended", text.Local(s.GetEndedUnixNanos())},
 	}...)
 	for _, row := range [][]string{
-		{"best", runs.BestOf(s).String()},
+		{"best", runs.BestOf(s).Describe(deciding)},
 		{"sums", s.GetSums()},
 		{"scaling", s.GetScaling()},
 		{"owner", s.GetOwner()},
@@ -111,6 +104,24 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 		}
 	}
 	return layout.Pairs(w, append(rows, notesRows(s.GetNotes())...))
+}
+
+// evaluationRows returns the figures of a job's last evaluations.
+func evaluationRows(s *api.JobStatus, deciding []string) (rows [][]string) {
+	validation, metrics := s.GetValidation(), text.Shown(deciding, s.GetValidation(), s.Test())
+	if validation != nil {
+		for _, f := range text.Results(validation, metrics, s.HasValidationTop5) {
+			rows = append(rows, []string{"validation " + f[0], f[1]})
+		}
+	}
+	test := text.Results(s.Test(), metrics, s.GetHasTestTop5())
+	if s.GetHasTest() && s.GetPhase() == api.Phase_PHASE_FINISHED {
+		test[1][1] += follow.OfLastState(s.GetEpoch(), runs.BestOf(s), validation != nil) // after the loss
+	}
+	for _, f := range test {
+		rows = append(rows, []string{"test " + f[0], f[1]})
+	}
+	return rows
 }
 
 // workers returns how many workers compute, or took part in a job that has ended, and what

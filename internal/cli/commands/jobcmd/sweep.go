@@ -24,6 +24,7 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
 func jobSweepCommand(r *remote.Flags) *cobra.Command {
@@ -73,7 +74,7 @@ func (f *submitFlags) submitSweep(c *cobra.Command, cl *client.Client, sweep sou
 	case f.watching:
 		return watchSweep(c, cl, s, f.output, &f.reporters)
 	case f.output == cli.JSON:
-		return follow.PrintSweep(c.OutOrStdout(), f.output, s)
+		return printSweep(c, cl, f.output, s)
 	}
 	if _, err := fmt.Fprintln(c.OutOrStdout(), s.GetSweep()); err != nil {
 		return err
@@ -140,7 +141,11 @@ func sweepStatusCommand(r *remote.Flags) *cobra.Command {
 		Long:  "Shows the settings and the result of each trial. RUN is the folder of a sweep.",
 	}
 	o.Flag(c)
-	return sweepReader(c, r, func(_ runs.Source, s *api.SweepRecord) error { return follow.PrintSweep(c.OutOrStdout(), o, s) })
+	return sweepReader(c, r, func(from runs.Source, s *api.SweepRecord) error { return printSweep(c, from, o, s) })
+}
+
+func printSweep(c *cobra.Command, from runs.Source, o cli.Output, s *api.SweepRecord) error {
+	return follow.PrintSweep(c.OutOrStdout(), o, s, runs.SweepCautions(s, runs.WinnerOf(c.Context(), from, s)))
 }
 
 func sweepWatchCommand(r *remote.Flags) *cobra.Command {
@@ -170,7 +175,7 @@ func sweepCancelCommand(r *remote.Flags) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return follow.PrintSweep(c.OutOrStdout(), o, s)
+				return printSweep(c, cl, o, s)
 			})
 		},
 	})
@@ -187,10 +192,10 @@ func watchSweep(c *cobra.Command, from runs.Source, s *api.SweepRecord, o cli.Ou
 		}
 	}
 	defer x.FollowTrials(c.Context(), from, s)()
-	trials := len(s.GetTrials())
+	first := s
 	s, err := runs.WatchTrials(c.Context(), from, s, func(number int, t *api.Trial) {
 		if !progress.Off(c) {
-			_, _ = fmt.Fprintln(c.ErrOrStderr(), follow.TrialLine(number, trials, t)) // the table follows in any case
+			_, _ = fmt.Fprintln(c.ErrOrStderr(), follow.TrialLine(first, number, t)) // the table follows in any case
 		}
 	}, nil)
 	if errors.Is(err, context.Canceled) {
@@ -199,7 +204,7 @@ func watchSweep(c *cobra.Command, from runs.Source, s *api.SweepRecord, o cli.Ou
 	if err != nil {
 		return err
 	}
-	return errors.Join(follow.PrintSweep(c.OutOrStdout(), o, s), runs.SweepEnding(s))
+	return errors.Join(printSweep(c, from, o, s), runs.SweepEnding(s))
 }
 
 func jobSweepListCommand(r *remote.Flags) *cobra.Command {
@@ -218,7 +223,9 @@ func jobSweepListCommand(r *remote.Flags) *cobra.Command {
 			switch {
 			case err != nil:
 			case o == cli.JSON:
-				err = cli.WriteJSON(c.OutOrStdout(), sweepSummaries(sweeps))
+				err = r.WithFinder(c, func(f *runs.Finder) error {
+					return cli.WriteJSON(c.OutOrStdout(), sweepSummaries(c.Context(), f, sweeps))
+				})
 			case len(sweeps) > 0:
 				err = printSweeps(c.OutOrStdout(), sweeps)
 			case len(names) > 0:
@@ -263,27 +270,34 @@ type SweepSummaryJSON struct {
 	Submitted   string `json:"submitted"`
 }
 
-func sweepSummaries(sweeps []*api.SweepSummary) []SweepSummaryJSON {
+func sweepSummaries(ctx context.Context, f *runs.Finder, sweeps []*api.SweepSummary) []SweepSummaryJSON {
 	all := make([]SweepSummaryJSON, len(sweeps))
 	for i, s := range sweeps {
 		r := s.GetRecord()
-		all[i] = SweepSummaryJSON{runs.SweepOf(r), r.GetOwner(), s.GetTrials(), s.GetEndedTrials(), text.Instant(r.GetSubmittedUnixNanos())}
+		all[i] = SweepSummaryJSON{runs.SweepOf(r, runs.SweepCautions(r, nil)), r.GetOwner(), s.GetTrials(), s.GetEndedTrials(), text.Instant(r.GetSubmittedUnixNanos())}
 		if s.GetWinner() != nil {
 			winner := runs.TrialOf(int(r.GetWinner()), all[i].Keys, s.GetWinner())
-			all[i].Winner, all[i].Cautions = &winner, runs.SweepCautions(&api.SweepRecord{Winner: 1, Trials: []*api.Trial{s.Winner}}, nil)
+			var status *api.JobStatus // nil if the job is deleted
+			if run, err := f.Run(ctx, winner.Job); err == nil {
+				status, _ = run.Status(ctx)
+			}
+			all[i].Winner, all[i].Cautions = &winner, runs.SweepCautions(&api.SweepRecord{Winner: 1, Trials: []*api.Trial{s.Winner}}, status)
 		}
 	}
 	return all
 }
 
 func printSweeps(w io.Writer, sweeps []*api.SweepSummary) error {
-	rows := [][]string{{"SWEEP", "OWNER", "PHASE", "ENDED", "WINNER", "ACCURACY", "LOSS", "SUBMITTED"}}
+	var tests []*api.Scores
 	for _, s := range sweeps {
-		r := s.GetRecord()
-		accuracy, loss := follow.TrialFigures(s.GetWinner())
+		tests = append(tests, s.GetWinner().Test())
+	}
+	rows := [][]string{{"SWEEP", "OWNER", "PHASE", "ENDED", "WINNER", strings.ToUpper(text.Leading(tests...)), "LOSS", "SUBMITTED"}}
+	for i, s := range sweeps {
+		r, test := s.GetRecord(), tests[i]
 		rows = append(rows, []string{
 			printable.Text(r.GetSweep()), printable.Text(r.GetOwner()), text.SweepPhase(r), text.Of(s.GetEndedTrials(), s.GetTrials()),
-			printable.Text(s.GetWinner().GetJob()), accuracy, loss, cli.TimeCell(w, r.GetSubmittedUnixNanos()),
+			printable.Text(s.GetWinner().GetJob()), leadingValue(test), text.Metric(test, job.MetricLoss), cli.TimeCell(w, r.GetSubmittedUnixNanos()),
 		})
 	}
 	return (&layout.Table{Optional: []string{"SUBMITTED", "LOSS", "WINNER", "OWNER"}}).Print(w, rows)

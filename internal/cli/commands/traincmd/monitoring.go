@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/api"
 	"convoy/client"
 	"convoy/coordinator"
 	"convoy/internal/cli"
@@ -26,10 +27,10 @@ type monitoring struct {
 	security  cli.Security
 	reporters follow.Reporters
 
-	c      *cobra.Command
-	meter  *progress.Stages
-	steps  progress.Progress
-	trials int
+	c     *cobra.Command
+	meter *progress.Stages
+	steps progress.Progress
+	sweep *api.SweepRecord // as it was at its start
 	// These are set while the cluster runs.
 	ctx    context.Context
 	client *client.Client
@@ -115,10 +116,10 @@ func (m *monitoring) show(event train.Event) {
 	case train.SweepStarted:
 		m.print("folder %s, --workers %d --threads %d\n%s\n", printable.Text(e.Dir), e.Workers, e.Threads, follow.SweepLine(e.Record))
 		m.reporters.Within(e.Dir)
-		m.trials, m.finish = len(e.Record.GetTrials()), m.reporters.FollowTrials(m.ctx, m.client, e.Record)
+		m.sweep, m.finish = e.Record, m.reporters.FollowTrials(m.ctx, m.client, e.Record)
 	case train.TrialEvaluated:
 		if !quiet {
-			m.print("%s\n", follow.TrialLine(e.Number, m.trials, e.Trial))
+			m.print("%s\n", follow.TrialLine(m.sweep, e.Number, e.Trial))
 		}
 	}
 }

@@ -2,13 +2,16 @@ package traincmd
 
 import (
 	"cmp"
-	"io"
-	"math"
+	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/spf13/cobra"
+
+	"convoy/api"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/jobs/advice"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
@@ -21,24 +24,28 @@ import (
 	"convoy/train"
 )
 
-func printResult(w io.Writer, o cli.Output, res *train.Result) error {
+func printResult(c *cobra.Command, o cli.Output, res *train.Result) error {
+	w := c.OutOrStdout()
 	if o == cli.JSON {
+		noteCautions(c, res.Cautions)
 		return cli.WriteJSON(w, res.Summary)
 	}
-	out := cli.Printer{To: w, Err: follow.PrintHistory(w, res.History)}
+	jobFile, _ := os.ReadFile(filepath.Join(res.Dir, rundir.JobFile)) // without it, fewer metrics are shown
+	deciding := runs.DecidingMetrics(string(jobFile))
+	out := cli.Printer{To: w, Err: follow.PrintHistory(w, res.History, deciding...)}
 	out.Printf("\n")
 	trainLoss := res.TrainLoss
 	if n := len(res.History); n > 0 {
 		trainLoss = res.History[n-1].TrainLoss // as in the table above
 	}
-	rows := slices.Concat([][]string{{"data", res.DataJSON.String()}}, accuracyRows(res), [][]string{
+	rows := slices.Concat([][]string{{"data", res.DataJSON.String()}}, metricRows(res, deciding), [][]string{
 		{"train loss", text.Loss(trainLoss)},
 		{"images/s", text.Rate(res.ImagesPerSecond)},
 		{"digest", res.Digest},
 		{"model", layout.Whole(res.ModelFile)},
 	})
 	if b := res.Best; b != nil && b.Epoch != res.Epochs {
-		rows = append(rows, []string{"best", printable.Text(b.File) + ": " + b.String()})
+		rows = append(rows, []string{"best", printable.Text(b.File) + ": " + b.Describe(deciding)})
 	}
 	if res.Reason != "" {
 		rows = append(rows, []string{"finished", res.Reason})
@@ -49,14 +56,25 @@ func printResult(w io.Writer, o cli.Output, res *train.Result) error {
 	return out.Err
 }
 
-func accuracyRows(res *train.Result) (rows [][]string) {
-	v := res.Validation()
-	if v != nil {
-		rows = append(rows, []string{"validation accuracy", text.Percent(v.Accuracy)})
+// noteCautions tells the person whose JSON goes to a file or a program.
+func noteCautions(c *cobra.Command, cautions []runs.Caution) {
+	for _, caution := range cautions {
+		cli.Note(c, caution.Text)
 	}
-	if !math.IsNaN(res.TestAccuracy) {
-		rows = append(rows, []string{"test accuracy", text.Percent(res.TestAccuracy) + follow.OfLastState(res.Epochs, res.Best, v != nil)})
+}
+
+func metricRows(res *train.Result, deciding []string) (rows [][]string) {
+	v, test := res.Validation(), res.Test()
+	metrics := text.Shown(deciding, v, test)
+	add := func(split string, s *api.Scores, remark string) {
+		for i, metric := range metrics {
+			if s != nil {
+				rows = append(rows, []string{split + " " + text.Words(metric), text.Metric(s, metric) + text.If(i == 0, remark)})
+			}
+		}
 	}
+	add("validation", v, "")
+	add("test", test, follow.OfLastState(res.Epochs, res.Best, v != nil))
 	return rows
 }
 
@@ -70,7 +88,7 @@ func printNextSteps(out *cli.Printer, dir string, recipe []byte) {
 	f, errFile := source.ReadJobFile(path, nil)
 	r, errRecipe := job.ParseRecipe(recipe)
 	if errFile == nil && errRecipe == nil && advice.PhotosFromScratch(f, r.Data) {
-		step("start from pretrained weights, usually far more accurate", "train", "--data", cmp.Or(f.Data.Dir, f.Data.Name), "--pretrained")
+		step("start from pretrained weights, usually far more accurate", slices.Concat([]string{"train", "--data", cmp.Or(f.Data.Dir, f.Data.Name)}, labelFlags(f), []string{"--pretrained"})...)
 	}
 	step("evaluate each class", "model", "eval", dir)
 	step("classify your own image", "model", "predict", dir, "IMAGE")
@@ -78,9 +96,25 @@ func printNextSteps(out *cli.Printer, dir string, recipe []byte) {
 	step("two workers, the same digest", "train", "--job", path, "--workers", "2")
 }
 
-func printSweep(w io.Writer, o cli.Output, res *train.SweepResult) error {
-	if res.ModelFile == "" {
-		return follow.PrintSweep(w, o, res.Record)
+// labelFlags returns the flags with which another job reads and weighs the labels as f does.
+func labelFlags(f job.File) []string {
+	flags := inputs.TableArguments(f.Data.Table)
+	if !f.ClassWeights.IsZero() {
+		flags = append(flags, "--class-weights", f.ClassWeights.String())
 	}
-	return follow.PrintSweep(w, o, res.Record, []string{"model", layout.Whole(res.ModelFile)}, []string{"job file", layout.Whole(res.JobFile)})
+	if f.Sampling == job.SamplingBalanced {
+		flags = append(flags, "--sampling", f.Sampling)
+	}
+	return flags
+}
+
+func printSweep(c *cobra.Command, o cli.Output, res *train.SweepResult) error {
+	w := c.OutOrStdout()
+	if o == cli.JSON {
+		noteCautions(c, res.Cautions)
+	}
+	if res.ModelFile == "" {
+		return follow.PrintSweep(w, o, res.Record, res.Cautions)
+	}
+	return follow.PrintSweep(w, o, res.Record, res.Cautions, []string{"model", layout.Whole(res.ModelFile)}, []string{"job file", layout.Whole(res.JobFile)})
 }

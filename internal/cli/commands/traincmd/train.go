@@ -120,7 +120,7 @@ func (f *trainFlags) run(c *cobra.Command) error {
 		if result == nil {
 			return err
 		}
-		return errors.Join(printSweep(c.OutOrStdout(), f.output, result), err)
+		return errors.Join(printSweep(c, f.output, result), err)
 	}
 	result, err := f.trainJob(c.Context(), o)
 	if err != nil {
@@ -130,7 +130,7 @@ func (f *trainFlags) run(c *cobra.Command) error {
 		f.monitor.print("the run in %s has already finished\n", platform.Quote(result.Dir))
 		f.monitor.reporters.ReportFolder(c.Context(), result.Dir)
 	}
-	return printResult(c.OutOrStdout(), f.output, result)
+	return printResult(c, f.output, result)
 }
 
 func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Result, error) {
