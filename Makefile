@@ -199,6 +199,7 @@ interop: build ## weights and exported models against PyTorch, timm and onnxrunt
 	bench/torch/install.sh
 	bench/torch/python bench/torch/interop.py --coordinator "$(CURDIR)/bin/coordinator"
 	bench/torch/python bench/torch/interop_published.py
+	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestConverter ./data/internal/formats
 
 .PHONY: images
 images: ## the images convoy-coordinator and convoy-worker

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"convoy/data/internal/archive"
 	"convoy/data/internal/formats"
 )
 
@@ -28,7 +29,7 @@ func FolderName(dir string) (string, error) {
 }
 
 // DefaultName returns the name of the set in dir if the user gives none:
-// cifar10, cifar100 or the folder's name.
+// cifar10, cifar100 or the name of the folder, or of the file without its ending.
 func DefaultName(dir, format string) string {
 	if found := formats.Detect(dir, format); found == FormatCIFAR10 || found == FormatCIFAR100 {
 		return found
@@ -37,7 +38,10 @@ func DefaultName(dir, format string) string {
 		dir = full
 	}
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() { // mnist.npz becomes mnist
-		dir = strings.TrimSuffix(dir, filepath.Ext(dir))
+		stem, isArchive := archive.Stem(dir)
+		if dir = stem; !isArchive {
+			dir = strings.TrimSuffix(dir, filepath.Ext(dir))
+		}
 	}
 	return nameOf(filepath.Base(dir))
 }

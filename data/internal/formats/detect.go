@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"context"
 	"fmt"
 	"io/fs"
 	"path/filepath"
@@ -12,16 +13,19 @@ import (
 
 // Detect returns the name of the format that Read would find, or "".
 func Detect(dir, want string) string {
-	files := &tree{}
+	files := newTree(nil)
 	defer func() { _ = files.close() }() // nothing was written
-	_, f, _ := detect(files, dir, want)
+	_, f, _ := detect(context.Background(), files, dir, want)
 	return f.name
 }
 
 // detect finds a set's files, in dir or in folders inside it, and their format.
 // For a folder of images it returns dir itself, because that reader searches
 // the inner folders with its own rules.
-func detect(t *tree, dir, want string) (place, format, error) {
+func detect(ctx context.Context, t *tree, dir, want string) (place, format, error) {
+	if err := t.openArchives(ctx, dir); err != nil {
+		return place{}, format{}, err
+	}
 	root, err := t.placeOf(dir)
 	if err != nil {
 		return place{}, format{}, err
@@ -48,7 +52,7 @@ func detect(t *tree, dir, want string) (place, format, error) {
 	case root.named == "" && isImages(root):
 		return root, folderFormat, nil
 	}
-	if err := notRead(root); err != nil {
+	if err := notRead(root, 0); err != nil {
 		return place{}, format{}, err
 	}
 	if root.named == "" && slices.ContainsFunc(root.files, imagefile.HasEnding) { // the reader of folders reports that the folders of classes are missing

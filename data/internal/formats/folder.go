@@ -1,9 +1,13 @@
 package formats
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
+
+	"convoy/data/imagefile"
 )
 
 // A folder of images is ROOT/SPLIT/CLASS/FILE with train, val and test, or
@@ -28,6 +32,9 @@ func readImages(ctx context.Context, at place, o request) (set Set, err error) {
 	}
 	if kind := boxes(at); err != nil && kind != "" {
 		return Set{}, fmt.Errorf("%s is a set for object detection, with %s's labels: classes are learned from a folder of images for each class", at.path, kind)
+	}
+	if err != nil && !hasImages(at, maxWrappers) && !slices.ContainsFunc(at.files, imagefile.HasEnding) {
+		err = cmp.Or(notRead(at, maxWrappers), err)
 	}
 	return set, err
 }

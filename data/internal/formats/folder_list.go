@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -68,7 +67,7 @@ func (l *lister) list(path string, above []fs.FileInfo) (*folder, error) {
 		f.err = err
 		return f, nil
 	}
-	if slices.ContainsFunc(above, func(a fs.FileInfo) bool { return os.SameFile(a, info) }) {
+	if slices.ContainsFunc(above, func(a fs.FileInfo) bool { return sameFile(a, info) }) {
 		l.note("%s leads back to a folder around it and is not followed", path)
 		return f, nil
 	}

@@ -149,23 +149,26 @@ type Set struct {
 	Close func() error
 }
 
-// Read reads the set called name from dir, which may also be one of its files.
+// Read reads the set called name from dir, which may also be an archive or one of its files.
 // The notes and errors are safe for a terminal. Close the set after use.
 func Read(ctx context.Context, name, dir string, o Options) (Set, error) {
 	o.Begin(StageList, 0)
-	files := &tree{}
-	at, f, err := detect(files, dir, o.Format)
+	files := newTree(newBulk(ctx, o))
+	at, f, err := detect(ctx, files, dir, o.Format)
 	if err == nil {
 		err = o.suit(f, dir)
 	}
 	if err != nil {
-		return Set{}, errors.Join(escaped{err}, files.close())
+		return Set{}, errors.Join(escaped{files.explain(err)}, files.close())
 	}
 	b := newBulk(ctx, o)
 	closeAll := func() error { return errors.Join(b.close(), files.close()) }
 	s, err := f.read(ctx, at, request{o, name, b})
 	if err = cmp.Or(b.failed, err); err != nil {
-		return Set{}, errors.Join(escaped{err}, closeAll())
+		return Set{}, errors.Join(escaped{files.explain(err)}, closeAll())
+	}
+	if s.Notes = append(files.notes, s.Notes...); f.images {
+		s.Notes = append(s.Notes, unopened(at)...)
 	}
 	for _, texts := range [][]string{s.Notes, s.Skipped} {
 		for i := range texts {

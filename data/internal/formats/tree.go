@@ -6,24 +6,110 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/archive"
 )
 
-// tree gives the readers their files. It is an fs.FS, except that its names are paths of the
-// operating system, as messages show them, and need not be UTF-8.
+// tree gives the readers their files: those on the disk, and those in the archives that it has
+// opened. It is an fs.FS, except that its names are paths of the operating system, as messages
+// show them, and need not be UTF-8.
 type tree struct {
+	opener archive.Opener
+	mounts map[string]*mount // by the clean path at which they are shown
+	notes  []string
 	opened []io.Closer
 }
 
-func (t *tree) Open(path string) (fs.File, error) { return os.Open(path) }
+// newTree returns a tree that unpacks into b what it must. Without b it only lists archives.
+func newTree(b *bulk) *tree {
+	t := &tree{mounts: map[string]*mount{}}
+	if b != nil {
+		s := &spool{bulk: b}
+		t.opener.Spool, t.opened = s, []io.Closer{s}
+	}
+	return t
+}
 
-func (t *tree) Stat(path string) (fs.FileInfo, error) { return os.Stat(path) }
+// resolve returns the archive that holds a path, and its name there. It returns nil for a path
+// on the disk.
+func (t *tree) resolve(path string) (m *mount, name string) {
+	if len(t.mounts) == 0 {
+		return nil, ""
+	}
+	path = filepath.Clean(path)
+	for dir := path; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if m := t.mounts[dir]; m != nil {
+			return m, m.top + filepath.ToSlash(path[len(dir):])
+		}
+	}
+	return nil, ""
+}
 
-func (t *tree) ReadDir(path string) ([]fs.DirEntry, error) { return os.ReadDir(path) }
+func (t *tree) Open(path string) (fs.File, error) {
+	if m, name := t.resolve(path); m != nil {
+		return m.Open(name)
+	}
+	return os.Open(path)
+}
+
+func (t *tree) Stat(path string) (fs.FileInfo, error) {
+	if m, name := t.resolve(path); m != nil {
+		return m.Stat(name)
+	}
+	return os.Stat(path)
+}
+
+func (t *tree) ReadDir(path string) (entries []fs.DirEntry, err error) {
+	if m, name := t.resolve(path); m != nil {
+		entries, err = m.ReadDir(name)
+	} else {
+		entries, err = os.ReadDir(path)
+	}
+	if len(t.mounts) == 0 {
+		return entries, err
+	}
+	for i, e := range entries {
+		stem, is := archive.Stem(e.Name())
+		if !is {
+			continue
+		}
+		file := filepath.Join(path, e.Name())
+		for _, name := range []string{stem, e.Name()} {
+			if m := t.mounts[filepath.Join(path, name)]; m != nil && m.file == file {
+				entries[i] = mounted{e, name}
+			}
+		}
+	}
+	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+	return entries, err
+}
+
+// mounted is the entry of an opened archive. It is listed as a link, so Stat tells what it is.
+type mounted struct {
+	fs.DirEntry
+	name string
+}
+
+func (m mounted) Name() string      { return m.name }
+func (m mounted) Type() fs.FileMode { return fs.ModeSymlink }
+
+// sameFile reports whether two results of Stat describe one file.
+func sameFile(a, b fs.FileInfo) bool { return os.SameFile(a, b) || archive.SameFile(a, b) }
 
 // content returns the content of a file, to be read in any order and by several goroutines,
 // until close.
 func (t *tree) content(path string) (*io.SectionReader, error) {
-	f, err := t.Open(path)
+	if m, name := t.resolve(path); m != nil {
+		file, err := m.Content(name)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		return file, nil
+	}
+	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,8 @@
 package formats
 
 import (
+	"cmp"
+	_ "embed"
 	"fmt"
 	"io/fs"
 	"path/filepath"
@@ -11,70 +13,51 @@ import (
 	"convoy/internal/system/platform"
 )
 
-// unread describes a form of data sets that Convoy does not read: a pattern for
-// the files' names, and the command that converts them. FILE stands for the
-// file's path, quoted for a shell.
-type unread struct {
-	name   string
-	files  *regexp.Regexp // matches names in lower case
-	remedy string
-}
+// Converter is a Python program that converts the unreadSets without a remedy of their own.
+//
+//go:embed convert.py
+var Converter string
 
-// python returns a remedy with a Python command and the packages that it needs.
-// If program starts with FILE, it finds the file's path in sys.argv.
-func python(packages, program string) string {
-	program, takesFile := strings.CutPrefix(program, "FILE; ")
-	command := "python3 -c \"" + program + "\""
-	if takesFile {
-		command += " FILE"
-	}
-	return "convert it with `pip install " + packages + "` and `" + command + "`, which writes what can be read here"
+// unread describes a form of data sets that Convoy does not read.
+type unread struct {
+	name  string
+	files *regexp.Regexp // matches names in lower case
+	// remedy is "" if Converter reads the files. FILE stands for the file's path, quoted for a shell.
+	remedy string
 }
 
 // More specific names come first.
 var unreadSets = []unread{
-	{"an archive", regexp.MustCompile(`\.(tar|tar\.\w+|tgz|tbz2?|txz)$`), "unpack it with `tar -xf FILE` and name the folder that comes out"},
-	{"an archive", regexp.MustCompile(`\.zip$`), "unpack it with `python3 -m zipfile -e FILE unpacked` or a double click, and name the folder that comes out"},
-	{"an archive", regexp.MustCompile(`\.(rar|7z)$`), "unpack it with `7z x FILE` and name the folder that comes out"},
+	{"an archive", regexp.MustCompile(`\.tar\.(z|lz|lz4|lzma|lzo|br)$`), "unpack it with `tar -xf FILE` and name the folder that comes out"},
+	{"an archive", regexp.MustCompile(`\.(rar|7z|(zip|7z)\.001)$`), "unpack it with `7z x FILE` and name the folder that comes out"},
 	{"an incomplete download", regexp.MustCompile(`\.(part|partial|crdownload|download)$`), "let the browser finish it, or download it again"},
-	{
-		"SVHN in MATLAB's format", regexp.MustCompile(`^(train|test|extra)_32x32\.mat$`),
-		python("numpy scipy", "import numpy as n, scipy.io as s; a, b = s.loadmat('train_32x32.mat'), s.loadmat('test_32x32.mat'); n.savez('svhn.npz', x_train=a['X'].transpose(3, 0, 1, 2), y_train=a['y'] % 10, x_test=b['X'].transpose(3, 0, 1, 2), y_test=b['y'] % 10)"),
-	},
-	{
-		"a MATLAB file", regexp.MustCompile(`\.mat$`),
-		python("numpy scipy", "FILE; import sys, numpy as n, scipy.io as s; n.savez('set.npz', **{k: v for k, v in s.loadmat(sys.argv[1]).items() if k[0] != '_'})"),
-	},
-	{
-		"a Parquet file, as Hugging Face has them", regexp.MustCompile(`\.parquet$`),
-		python("pandas pyarrow", "import glob, os, pandas as p; s = '-.'; [(os.makedirs(d, exist_ok=True), open(f'{d}/{f}-{i}.png', 'wb').write(x['bytes'])) for f in glob.glob('*.parquet') for t in [p.read_parquet(f)] for i, (x, c) in enumerate(zip(t.iloc[:, 0], t.iloc[:, 1])) for d in [f'set/{f[:5].strip(s)}/{c}']]"),
-	},
-	{
-		"TensorFlow's TFRecord", regexp.MustCompile(`\.tfrecords?(-\d+-of-\d+)?$`),
-		python("tfrecord", "FILE; import os, sys; from tfrecord.reader import tfrecord_loader as r; [(os.makedirs(d, exist_ok=True), open(f'{d}/{i}.png', 'wb').write(x['image'])) for i, x in enumerate(r(sys.argv[1], None)) for d in ['set/%d' % x['label'][0]]]"),
-	},
-	{
-		"HDF5", regexp.MustCompile(`\.(h5|hdf5)$`),
-		python("numpy h5py", "FILE; import sys, h5py, numpy as n; f = h5py.File(sys.argv[1]); n.savez('set.npz', **{k: f[k][()] for k in f})"),
-	},
-	{
-		"an LMDB database", regexp.MustCompile(`^data\.mdb$`),
-		python("lmdb", "import lmdb, os; os.mkdir('pictures'); [open(f'pictures/{i}.jpg', 'wb').write(v) for i, (k, v) in enumerate(lmdb.open('.', readonly=True, lock=False).begin().cursor())]") + " once each class has a folder",
-	},
-	{
-		"STL-10's binary version", regexp.MustCompile(`^(train|test|unlabeled)_[xy]\.bin$`),
-		python("numpy", "import numpy as n; f = lambda s: n.fromfile(s, 'u1'); x = lambda s: f(s).reshape(-1, 3, 96, 96).transpose(0, 1, 3, 2); n.savez('stl10.npz', x_train=x('train_X.bin'), y_train=f('train_y.bin') - 1, x_test=x('test_X.bin'), y_test=f('test_y.bin') - 1)"),
-	},
-	{
-		"a PyTorch file", regexp.MustCompile(`\.(pt|pth)$`),
-		python("numpy torch", "FILE; import sys, numpy as n, torch; x, y = torch.load(sys.argv[1])[:2]; n.savez('set.npz', x_train=x, y_train=y)"),
-	},
-	{"a pickle, which may run programs when it is read", regexp.MustCompile(`\.(pkl|pickle)$`), "save its arrays as x_train, y_train, x_test and y_test with numpy.savez"},
+	{"SVHN in MATLAB's format", regexp.MustCompile(`^(train|test|extra)_32x32\.mat$`), ""},
+	{"a MATLAB file", regexp.MustCompile(`\.mat$`), ""},
+	{"TensorFlow's TFRecord", regexp.MustCompile(`\.tfrec(ords?)?(-\d+-of-\d+)?(\.gz)?$`), ""},
+	{"HDF5", regexp.MustCompile(`\.(h5|hdf5)$`), ""},
+	{"an LMDB database", regexp.MustCompile(`^data\.mdb$`), ""},
+	{"STL-10's binary version", regexp.MustCompile(`^(train|test|unlabeled)_[xy]\.bin$`), ""},
+	{"a PyTorch file", regexp.MustCompile(`\.(pt|pth)$`), ""},
+	{"a pickle", regexp.MustCompile(`\.(pkl|pickle)(\.gz)?$`), ""},
 }
 
-// notRead returns an error for the first file at a place that belongs to one of
-// the unreadSets, with the remedy, or nil.
-func notRead(at place) error {
+// notRead returns an error with the remedy if a file at root, or in its folders down to the
+// given depth, belongs to one of the unreadSets. Otherwise it returns nil.
+func notRead(root place, depth int) error {
+	path, u := findUnread(root, depth)
+	if path == "" {
+		return nil
+	}
+	remedy := strings.ReplaceAll(u.remedy, "FILE", platform.Quote(path))
+	if m, _ := root.tree.resolve(path); m != nil {
+		return fmt.Errorf("%s holds %s, which is %s: unpack the archive, and name the folder that comes out", m.file, filepath.Base(path), u.name)
+	} else if remedy == "" {
+		remedy = converting(root.join(root.named))
+	}
+	return fmt.Errorf("%s is %s: %s", path, u.name, remedy)
+}
+
+func findUnread(at place, depth int) (path string, u unread) {
 	files := at.files
 	if at.named == "" {
 		files = withIncomplete(at)
@@ -82,11 +65,34 @@ func notRead(at place) error {
 	for _, u := range unreadSets {
 		for _, name := range files {
 			if u.files.MatchString(strings.ToLower(name)) {
-				return fmt.Errorf("%s is %s: %s", at.join(name), u.name, strings.ReplaceAll(u.remedy, "FILE", platform.Quote(at.join(name))))
+				return at.join(name), u
 			}
 		}
 	}
-	return nil
+	if depth == 0 {
+		return "", unread{}
+	}
+	for _, name := range at.folders[:min(len(at.folders), maxWrapped)] {
+		if inner, err := at.inner(name); err == nil {
+			if path, u = findUnread(inner, depth-1); path != "" {
+				break
+			}
+		}
+	}
+	return path, u
+}
+
+// converting returns the remedy that runs Converter on a folder or a file. It writes to the
+// working directory, since the source's may be read-only.
+func converting(source string) string {
+	name := filepath.Base(source)
+	if full, err := filepath.Abs(source); err == nil {
+		name = filepath.Base(full)
+	}
+	name, _, _ = strings.Cut(strings.TrimLeft(name, `./\`), ".")
+	out := cmp.Or(name, "set") + "-converted"
+	return fmt.Sprintf("convert the set with `%s | python3 - %s`, and name the folder %s",
+		platform.AsCalled("data", "converter"), platform.Command(platform.Operand(source), platform.Operand(out)), out)
 }
 
 // withIncomplete returns the files at a place including incomplete downloads, which

@@ -6,19 +6,19 @@ import (
 
 	"convoy/data"
 	"convoy/data/internal/formats"
+	"convoy/internal/system/platform"
 	"convoy/internal/test/datafiles"
 )
 
 // TestNotRead: sets in other forms are named, with what to do.
 func TestNotRead(t *testing.T) {
+	const converter = "coordinator data converter | python3 - "
 	for name, want := range map[string][]string{
-		"my [old] images.zip":    {"/my [old] images.zip' unpacked`"},
-		"cifar-10-python.tar.gz": {"an archive", "`tar -xf "}, "x.tgz": {"tar -xf"}, "x.tar.xz": {"tar -xf"},
-		"archive.zip": {"an archive", "zipfile -e "}, "a.rar": {"7z x "}, "a.7z": {"7z x "},
-		"train_32x32.mat": {"SVHN", "loadmat", "svhn.npz"}, "digits.mat": {"MATLAB", "loadmat(sys.argv[1])"},
-		"train-00000-of-00001.parquet": {"Parquet", "read_parquet"}, "mnist-train.tfrecord-00000-of-00001": {"TFRecord"},
-		"train.h5": {"HDF5", "h5py"}, "data.mdb": {"LMDB"}, "train_X.bin": {"STL-10"}, "training.pt": {"PyTorch", "torch.load(sys.argv[1])"},
-		"mnist.pkl": {"pickle", "savez"}, "train.csv.crdownload": {"an incomplete download"},
+		"my [old] images.7z": {"an archive", "/my [old] images.7z'`"}, "x.tar.lz": {"`tar -xf "}, "a.rar": {"7z x "},
+		"train_32x32.mat": {"SVHN", converter}, "digits.mat": {"MATLAB", converter},
+		"mnist-train.tfrecord-00000-of-00001": {"TFRecord", converter}, "train.h5": {"HDF5", converter},
+		"data.mdb": {"LMDB", converter}, "train_X.bin": {"STL-10", converter}, "training.pt": {"PyTorch", converter},
+		"mnist.pkl.gz": {"pickle", converter}, "train.csv.crdownload": {"an incomplete download"},
 	} {
 		dir := datafiles.Write(t, map[string][]byte{name: {0}, "README.md": nil})
 		for _, path := range []string{dir, filepath.Join(dir, name)} {
@@ -26,6 +26,13 @@ func TestNotRead(t *testing.T) {
 			datafiles.CheckError(t, err, append(want, name))
 		}
 	}
+}
+
+// TestNotReadBelow: the remedy converts the whole folder, also if each split has its own.
+func TestNotReadBelow(t *testing.T) {
+	dir := filepath.Join(datafiles.Write(t, map[string][]byte{"my set/train/data.mdb": {0}, "my set/val/data.mdb": {0}}), "my set")
+	_, err := data.Open("mine", dir)
+	datafiles.CheckError(t, err, []string{"LMDB", "python3 - " + platform.Command(dir, "my set-converted") + "`"})
 }
 
 // TestBoxes: sets for object detection have no classes to learn.

@@ -60,7 +60,6 @@ var flagKinds = map[string]string{
 var argumentKinds = map[string]string{
 	"cluster remove ID":          "COORDINATOR",
 	"cluster transfer-leader ID": "COORDINATOR",
-	"data import SOURCE":         "DIR",
 	"data sample SET":            "DATA|FOLDER",
 	"job diff A":                 "JOB|SWEEP|RUN",
 	"job diff B":                 "JOB|SWEEP|RUN",

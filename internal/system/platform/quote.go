@@ -83,8 +83,20 @@ func special(r rune) bool {
 func Coordinator(words ...string) string {
 	program := "coordinator"
 	path, err := os.Executable()
-	if err == nil && strings.Contains(path, string(filepath.Separator)+"go-build") {
-		program = "go run ./cmd/coordinator" // where go run builds
+	if err == nil && strings.Contains(path, goBuild) {
+		program = "go run ./cmd/coordinator"
 	}
 	return program + " " + Command(words...)
 }
+
+// AsCalled is like Coordinator, but keeps the path by which the user called the program. So the
+// command also works if the program is not in PATH.
+func AsCalled(words ...string) string {
+	if called := os.Args[0]; strings.Contains(filepath.Base(called), "coordinator") && !strings.Contains(called, goBuild) {
+		return Command(called) + " " + Command(words...)
+	}
+	return Coordinator(words...)
+}
+
+// goBuild is part of the paths where go run builds.
+const goBuild = string(filepath.Separator) + "go-build"

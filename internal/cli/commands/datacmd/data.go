@@ -26,7 +26,7 @@ func Command() *cobra.Command {
 		`Training can read a data set from its own files. Importing the set decodes and
 checks all images once, and writes shards that are named by their SHA-256. The
 digest of the set's manifest is part of a job's recipe.`,
-		importCommand(), fetchCommand(), verifyCommand(), sampleCommand(), storage.DataListCommand(), deleteCommand())
+		importCommand(), fetchCommand(), converterCommand(), verifyCommand(), sampleCommand(), storage.DataListCommand(), deleteCommand())
 }
 
 // ImportedJSON describes an imported set.

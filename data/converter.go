@@ -1,0 +1,6 @@
+package data
+
+import "convoy/data/internal/formats"
+
+// Converter returns a Python program that converts sets in other formats to one of Formats.
+func Converter() string { return formats.Converter }

@@ -1,0 +1,185 @@
+package formats_test
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bytes"
+	"errors"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/data"
+	"convoy/data/internal/formats"
+	"convoy/internal/test/datafiles"
+)
+
+type fileMap = map[string][]byte
+
+// backwards returns the names in an order that no reader may keep.
+func backwards(files fileMap) []string {
+	names := slices.Sorted(maps.Keys(files))
+	slices.Reverse(names)
+	return names
+}
+
+func zipWith(t *testing.T, method uint16, files fileMap) []byte {
+	t.Helper()
+	var b bytes.Buffer
+	w := zip.NewWriter(&b)
+	for _, name := range backwards(files) {
+		f, err := w.CreateHeader(&zip.FileHeader{Name: name, Method: method})
+		if err == nil {
+			_, err = f.Write(files[name])
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func asZIP(t *testing.T, files fileMap) []byte { return zipWith(t, zip.Deflate, files) }
+
+func asTar(t *testing.T, files fileMap, links ...*tar.Header) []byte {
+	t.Helper()
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	var err error
+	for _, name := range backwards(files) {
+		err = errors.Join(err, w.WriteHeader(&tar.Header{Name: name, Size: int64(len(files[name]))}))
+		_, failed := io.Copy(w, bytes.NewReader(files[name]))
+		err = errors.Join(err, failed)
+	}
+	for _, h := range links {
+		err = errors.Join(err, w.WriteHeader(h))
+	}
+	if err := errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+// moved returns the files whose names begin with from, with to in its place.
+func moved(files fileMap, from, to string) fileMap {
+	renamed := fileMap{}
+	for name, b := range files {
+		if rest, found := strings.CutPrefix(name, from); found {
+			renamed[to+rest] = b
+		}
+	}
+	return renamed
+}
+
+func mustOpen(t *testing.T, path string, o data.Options) *data.Set {
+	t.Helper()
+	set, err := data.OpenWith(t.Context(), "some", path, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return set
+}
+
+// TestArchivesGiveOneDigest: each format is the same set in a folder, a ZIP and a tar.
+func TestArchivesGiveOneDigest(t *testing.T) {
+	replace(t, &formats.SmallBytes, 1000) // so that the scratch file is used
+	for name, files := range map[string]fileMap{
+		"images": datafiles.TwoClasses(t), "idx": formats.TinyIDX(), "cifar": datafiles.TinyCIFAR10(),
+		"csv": {"train.csv": []byte(formats.TableOf([]int{0, 1, 0, 1}, formats.LabelFirst))},
+		"npz": {"set.npz": asZIP(t, fileMap{
+			"x.npy": formats.NPY("|u1", false, datafiles.Noise(16), 4, 2, 2), "y.npy": formats.NPY("|u1", false, []byte{0, 1, 0, 1}, 4),
+		})},
+	} {
+		want := mustOpen(t, datafiles.Write(t, files), data.Options{}).Manifest.Digest()
+		plain := asTar(t, moved(files, "", "./set/"))
+		for file, b := range (fileMap{"a.zip": asZIP(t, files), "b.ZIP": zipWith(t, zip.Store, files), "c.tar": plain, "d.tar.gz": datafiles.Gzip(t, plain)}) {
+			dir := datafiles.Write(t, fileMap{file: b})
+			for _, path := range []string{dir, filepath.Join(dir, file)} {
+				if got := mustOpen(t, path, data.Options{}).Manifest.Digest(); got != want {
+					t.Errorf("%s in %s: another set", name, path)
+				}
+			}
+		}
+	}
+}
+
+func TestArchivesAsFolders(t *testing.T) {
+	files := datafiles.TwoClasses(t)
+	want := mustOpen(t, datafiles.Write(t, files), data.Options{})
+	splits := fileMap{"train.zip": asZIP(t, moved(files, "train/", "train/")), "test.tgz": datafiles.Gzip(t, asTar(t, moved(files, "test/", "")))}
+	splits["preview.png"] = files["test/cat/a.png"]
+	with := func(more fileMap) fileMap {
+		maps.Copy(more, files)
+		return more
+	}
+	for name, c := range map[string]struct {
+		files fileMap
+		note  string
+	}{
+		"one for each split": {files: splits},
+		"in another":         {files: fileMap{"all.zip": asZIP(t, splits), "docs/readme.txt": nil}},
+		"packed on a Mac":    {files: fileMap{"a.zip": asZIP(t, with(fileMap{"__MACOSX/train/cat/._a.png": {0}, "train/cat/._a.png": {0}}))}},
+		"already unpacked":   {with(fileMap{"more.zip": []byte("broken")}), "more.zip is not used"},
+		"a link back":        {fileMap{"a.tar": asTar(t, files, &tar.Header{Typeflag: tar.TypeSymlink, Name: "train/cat/up", Linkname: ".."})}, "leads back"},
+	} {
+		got := mustOpen(t, datafiles.Write(t, c.files), data.Options{})
+		if got.Manifest.Digest() != want.Manifest.Digest() || !strings.Contains(strings.Join(got.Notes, "\n"), c.note) {
+			t.Errorf("%s: another set, or notes %q", name, got.Notes)
+		}
+	}
+	if names, err := mustOpen(t, datafiles.Write(t, splits), data.Options{}).Files(data.Train); err != nil || names[0] != "train/cat/B.PNG" {
+		t.Errorf("files %q, %v", names, err)
+	}
+}
+
+func TestArchiveErrors(t *testing.T) {
+	files := datafiles.TwoClasses(t)
+	whole, changed := asZIP(t, files), zipWith(t, zip.Store, files)
+	changed[bytes.Index(changed, files["train/dog/a.png"])+len(files["train/dog/a.png"])-1]++
+	in := func(b []byte) []byte { return asZIP(t, fileMap{"inner.zip": b}) }
+	for want, files := range map[string]fileMap{
+		"a.zip: is cut off":                        {"a.zip": whole[:len(whole)/2]},
+		"a.png (is damaged (zip: checksum error)":  {"a.zip": changed},
+		"may both be meant":                        {"a.zip": whole, "a.tar": asTar(t, files)},
+		"lies in 2 archives":                       {"a.zip": in(in(whole))},
+		"which is HDF5: unpack the archive":        {"a.zip": asZIP(t, fileMap{"set/train.h5": {0}})},
+		"a.zip, unpack it first":                   {"a.zip": asZIP(t, fileMap{"train/1.png": files["test/cat/a.png"], "test/1.png": files["test/cat/a.png"]})},
+		"a link leads out of the archive: pack th": {"a.tar": asTar(t, files, &tar.Header{Typeflag: tar.TypeSymlink, Name: "train/cat/c.png", Linkname: "../../../c.png"})},
+	} {
+		_, err := data.Open("some", datafiles.Write(t, files))
+		datafiles.CheckError(t, err, []string{want})
+	}
+}
+
+func TestNameOfArchive(t *testing.T) {
+	dir := datafiles.Write(t, fileMap{"My Pets.TAR.GZ": {0}, "cifar-10-binary.tar.gz": datafiles.Gzip(t, asTar(t, moved(datafiles.TinyCIFAR10(), "", "batches/")))})
+	for file, want := range map[string]string{"My Pets.TAR.GZ": "my-pets", "cifar-10-binary.tar.gz": "cifar10"} {
+		if got := data.DefaultName(filepath.Join(dir, file), data.FormatAuto); got != want {
+			t.Errorf("%s is called %s, want %s", file, got, want)
+		}
+	}
+}
+
+// TestWhole: a set that is only evaluated needs neither two classes nor training examples.
+func TestWhole(t *testing.T) {
+	for want, names := range map[string][]string{
+		"cat/1.png":      {"cat/1.png"},
+		"val/cat/1.png":  {"val/cat/1.png", "test/2.png"},
+		"test/dog/2.png": {"val/cat/1.png", "val/dog/1.png", "test/dog/2.png"},
+	} {
+		files := fileMap{}
+		for _, name := range names {
+			files[name] = datafiles.Grey(t, 2, 3, 1)
+		}
+		got, err := mustOpen(t, datafiles.Write(t, files), data.Options{Whole: true}).Files(data.Test)
+		if err != nil || !slices.Equal(got, []string{want}) {
+			t.Errorf("%q: test files %q, %v", names, got, err)
+		}
+	}
+}

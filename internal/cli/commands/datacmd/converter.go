@@ -1,0 +1,38 @@
+package datacmd
+
+import (
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"convoy/data"
+	"convoy/internal/cli"
+)
+
+// ConverterJSON holds the program of `data converter`.
+type ConverterJSON struct {
+	Python string `json:"python"`
+}
+
+func converterCommand() *cobra.Command {
+	var o cli.Output
+	c := &cobra.Command{
+		Use:   "converter",
+		Short: "Print a Python program that converts other formats",
+		Long: `Prints a Python program that converts MATLAB, HDF5, PyTorch, pickle, STL-10,
+TFRecord and LMDB files. Give it a folder and a new one. It converts all files,
+keeps the splits apart, lists what it leaves out, and names the packages that it
+lacks. Then train on the new folder.`,
+		Example: "  coordinator data converter | python3 - svhn svhn-converted",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if o == cli.JSON {
+				return cli.WriteJSON(c.OutOrStdout(), ConverterJSON{data.Converter()})
+			}
+			_, err := io.WriteString(c.OutOrStdout(), data.Converter())
+			return err
+		},
+	}
+	o.Flag(c)
+	return c
+}
