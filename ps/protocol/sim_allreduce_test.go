@@ -51,6 +51,9 @@ var linkScenarios = map[string]scenario{
 			sim.lastAt[rows] = sim.now + 200*time.Millisecond
 		})
 	}, func(sim *simulation) string { return sim.traffic.stalled }),
+	"addends arrive under the next plan": {
+		replicas: 3, workers: 4, microBatches: 8, chunk: 1, calm: true, together: true, adders: workersAdd, script: delayAddends,
+	},
 	"an owner adds wrongly in a job with audits": {
 		replicas: 3, workers: 4, calm: true, adders: workersAdd, audit: 1,
 		script: func(sim *simulation) { sim.occurred, sim.workers[0].addsWrongly = 1, true },
@@ -60,9 +63,11 @@ var linkScenarios = map[string]scenario{
 }
 
 var linkMutations = map[string]mutation{
-	"owners add from left to right":     {"", func(p *scenario) { p.adders, p.workerRules.AddInTurn = workersAdd, true }, "I2: "},
-	"owners add rounded sums exactly":   {"", func(p *scenario) { p.adders, p.workerRules.NoRounding = workersAdd, true }, "I2: "},
-	"addends of earlier plans accepted": {"", func(p *scenario) { p.adders, p.workerRules.AnyPlan = workersAdd, true }, "I2: "},
+	"owners add from left to right":   {"", func(p *scenario) { p.adders, p.workerRules.AddInTurn = workersAdd, true }, "I2: "},
+	"owners add rounded sums exactly": {"", func(p *scenario) { p.adders, p.workerRules.NoRounding = workersAdd, true }, "I2: "},
+	"addends of earlier plans accepted": {
+		"addends arrive under the next plan", func(p *scenario) { p.workerRules.AnyPlan = true }, "I2: ",
+	},
 	"early addends dropped": {
 		"addends overtake the row before them", func(p *scenario) { p.workerRules.DropAddends = true }, "stalled: ",
 	},
@@ -89,6 +94,20 @@ var linkMutations = map[string]mutation{
 // withAllReduce is a scenario in which four workers add the sums from the start.
 func withAllReduce(script func(*simulation), demand func(*simulation) string) scenario {
 	return scenario{replicas: 3, workers: 4, microBatches: 8, chunk: 7, calm: true, together: true, adders: workersAdd, script: script, demand: demand}
+}
+
+// delayAddends holds up what the third worker sends to the first, while the second one leaves. Its
+// node is split, so under the next plan the third worker's source is another node.
+func delayAddends(sim *simulation) {
+	step, third := 1+int(sim.trainingStep()), &sim.workers[2].process
+	sim.inject = func(p *process, a any) bool {
+		if s, ok := a.(worker.SendDirect); ok && p == third && s.Message.GetAddend() != nil && s.Step >= step {
+			sim.occurred, sim.inject = 1, nil
+			sim.lastAt[route{from: third, to: &sim.workers[0].process}] = sim.now + 200*time.Millisecond
+			sim.after(0, func() { sim.workers[1].leave(3 * time.Second) })
+		}
+		return false
+	}
 }
 
 // atPart causes a fault once, just before an owner sends a mean.

@@ -83,12 +83,12 @@ var mutations = map[string]mutation{
 		func(p *scenario) { p.rules.hastyTest = true }, "I6: ",
 	},
 	"the test measured before the last validation is committed": {
-		"leader dies at the final test of a job with several labels that stops early",
+		"the log lags in a job with several labels",
 		func(p *scenario) { p.rules.noThresholds = true }, "I7: ",
 	},
 	"answers compared with a result that has none": {
 		"workers of two releases audit each other",
-		func(p *scenario) { p.rules.allAnswer = true }, "I6: ",
+		func(p *scenario) { p.rules.allAnswer = true }, "I7: ",
 	},
 	"the best state replaced on its way to the disk": {
 		"disks are slower than epochs, and the leader dies",

@@ -37,6 +37,9 @@ var scenarios = map[string]scenario{
 	"leader dies at the final test of a job with several labels that stops early": {
 		replicas: 3, calm: true, validates: true, several: true, stopsEarly: true, script: dieAtTest,
 	},
+	"the log lags in a job with several labels": {
+		replicas: 1, calm: true, validates: true, several: true, script: func(sim *simulation) { sim.occurred, sim.replicas[0].lag = 1, 200*time.Millisecond },
+	},
 	"workers of two releases audit each other": {
 		replicas: 1, workers: 2, calm: true, together: true, audit: 1, script: secondIsEarlier,
 	},
