@@ -216,6 +216,9 @@ func testRollingUpgrade(t *testing.T, old *release) {
 			t.Fatalf("a job that c cannot run: %+v", s)
 		}
 	} else { // a cluster of both releases takes jobs and cancels them, and all agree on that
+		if s := ask(t, now, "coordinator", r.dir, append(adam, "--set", "checkpoint.best=macro_f1", "--addr", r.addr["a"])...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
+			t.Fatalf("a job whose best epoch c cannot choose: %+v", s)
+		}
 		cancelled := r.command(now, append(adam, "--set", "name=cancelled")...)
 		r.await("a step of another job", func() bool { return r.job(cancelled).Committed > 0 })
 		r.command(now, "job", "cancel", cancelled)
@@ -244,6 +247,7 @@ func testRollingUpgrade(t *testing.T, old *release) {
 	}
 	one, other := r.command(now, adam...), r.command(now, adam...)
 	r.await("two jobs side by side", func() bool { return r.job(one).Committed > 0 && r.job(other).Committed > 0 })
+	r.await("the metrics of a new job", func() bool { return r.job(one).TestMeasured != nil })
 	r.command(now, "job", "delete", queued, "--yes")
 	for id := range r.addr {
 		r.await("the deletion on "+id, func() bool {
