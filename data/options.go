@@ -76,6 +76,8 @@ const (
 	FormatCIFAR100 = formats.CIFAR100 // likewise
 	FormatNumpy    = formats.Numpy    // .npz or .npy files
 	FormatCSV      = formats.CSV      // tables with an image in each row
+	FormatParquet  = formats.Parquet  // as Hugging Face stores images
+	FormatTable    = formats.Table    // images with a table of their labels
 	FormatFolder   = formats.Folder   // a folder of images for each class
 )
 

@@ -93,9 +93,7 @@ func archivesIn(at place, depth int) (paths []string) {
 
 // holdsSet reports whether a set may be read at a place without its archives.
 func holdsSet(ctx context.Context, at place) bool {
-	list := slices.DeleteFunc(slices.Clone(formats), func(f format) bool {
-		return f.name == Folder
-	})
+	list := slices.DeleteFunc(slices.Clone(formats), func(f format) bool { return f.images })
 	if len(find(at, list, maxWrappers)) > 0 {
 		return true
 	}

@@ -18,10 +18,6 @@ import (
 // searched. Narrower tables hold measurements.
 const minColumns = 25
 
-// sniffed is the number of bytes that are read to recognise a file: more than
-// one row.
-const sniffed = 1 << 16
-
 func isTable(name string) bool {
 	name = strings.TrimSuffix(strings.ToLower(name), ".gz")
 	return slices.Contains([]string{".csv", ".tsv", ".txt"}, filepath.Ext(name))
@@ -38,25 +34,34 @@ func isCSV(at place) bool { return len(imageTables(at)) > 0 }
 // imageTables returns the tables whose first row is long enough for an image.
 // It accepts a table that the user named: reading it reports what is wrong.
 func imageTables(at place) []string {
-	const most = 32 // a folder with more has one table for each image
 	names := slices.DeleteFunc(slices.Clone(at.files), func(name string) bool { return !isTable(name) })
-	if len(names) > most {
+	if len(names) > maxTables {
 		return nil
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return at.named == "" && !holdsImages(at, name) })
+	return slices.DeleteFunc(names, func(name string) bool {
+		if at.named != "" && !besideImages(at) { // it may be a pipe, which can be read only once
+			return false
+		}
+		square, numbers := holdsImages(at, name)
+		return !square || !numbers && besideImages(at) // then it has their labels
+	})
 }
 
+// maxTables is the number of tables in a folder. A folder with more has one for each image.
+const maxTables = 32
+
 // holdsImages reports whether the columns of a table can hold a square image,
-// with or without a label and a row number.
-func holdsImages(at place, name string) (square bool) {
+// with or without a label and a row number, and whether its first row has only numbers.
+func holdsImages(at place, name string) (square, numbers bool) {
 	err := withFile(at, name, func(file *io.SectionReader) error {
 		t, err := openTable(file)
 		for more := 0; err == nil && t.width >= minColumns && more < 3 && !square; more++ {
 			_, square = squareOf(t.width - more)
+			numbers = !slices.ContainsFunc(t.first, func(cell string) bool { _, whole := number(cell, t.comma); return !whole })
 		}
 		return err
 	})
-	return err == nil && square
+	return err == nil && square, numbers
 }
 
 // readCSV reads the tables of a set. Their names say which is for training,

@@ -14,9 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
+	"convoy/data/internal/sheet"
 	"convoy/internal/system/host"
 )
 
@@ -43,25 +41,12 @@ func openTable(r io.Reader) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	buffered := bufio.NewReaderSize(r, sniffed)
-	start, err := buffered.Peek(4)
-	if err != nil && err != io.EOF {
-		return nil, err
-	}
-	plain := unicode.UTF8.NewDecoder()
-	if len(start) == 4 && (start[1] == 0 && start[3] == 0 || start[0] == 0 && start[2] == 0) { // UTF-16 without a byte-order mark
-		order := unicode.LittleEndian
-		if start[0] == 0 {
-			order = unicode.BigEndian
-		}
-		plain = unicode.UTF16(order, unicode.IgnoreBOM).NewDecoder()
-	}
-	text := bufio.NewReaderSize(transform.NewReader(buffered, unicode.BOMOverride(plain)), sniffed)
-	if start, err = text.Peek(sniffed); err != nil && err != io.EOF {
+	text, start, err := sheet.Decode(r)
+	if err != nil {
 		return nil, err
 	}
 	if !bytes.ContainsRune(start, '\n') && bytes.ContainsRune(start, '\r') { // rows of old Macs
-		text = bufio.NewReaderSize(lineFeeds{text}, sniffed)
+		text = bufio.NewReaderSize(lineFeeds{text}, sheet.Sniffed)
 	}
 	t := &table{comma: ','}
 	for _, c := range "\t;|," {

@@ -34,7 +34,7 @@ func detect(ctx context.Context, t *tree, dir, want string) (place, format, erro
 	if want != "" && want != Auto {
 		list = slices.DeleteFunc(list, func(f format) bool { return f.name != want })
 	}
-	found := find(root, slices.DeleteFunc(slices.Clone(list), func(f format) bool { return f.name == Folder }), maxWrappers)
+	found := find(root, slices.DeleteFunc(slices.Clone(list), func(f format) bool { return f.images }), maxWrappers)
 	if slices.ContainsFunc(found, func(l located) bool { return l.format.loose && l.format.name != want }) && hasImages(root, maxWrappers) {
 		found = slices.DeleteFunc(found, func(l located) bool { return l.format.loose })
 	}
@@ -51,6 +51,10 @@ func detect(ctx context.Context, t *tree, dir, want string) (place, format, erro
 		return root, list[0], nil
 	case root.named == "" && isImages(root):
 		return root, folderFormat, nil
+	case parquetFormat.detect(root) && (root.named != "" || !besideImages(root)):
+		return root, parquetFormat, nil
+	case tableFormat.detect(root):
+		return root, tableFormat, nil
 	}
 	if err := notRead(root, 0); err != nil {
 		return place{}, format{}, err

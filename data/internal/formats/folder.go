@@ -3,6 +3,7 @@ package formats
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -24,32 +25,65 @@ var folderFormat = format{name: Folder, files: "folders of classes with images",
 // isImages reports whether the folder holds folders, which may be classes.
 func isImages(at place) bool { return len(at.folders) > 0 }
 
-func readImages(ctx context.Context, at place, o request) (set Set, err error) {
-	s, err := findFolder(ctx, at, o.Options)
-	if err == nil {
-		o.TestSplit = "" // the layout has chosen it
-		set, err = readListed(ctx, s, o)
+// readImages reads folders of classes. If the folders are not classes, a table may have the labels.
+func readImages(ctx context.Context, at place, o request) (Set, error) {
+	l := &labelled{at: at, o: o}
+	if o.asksForTable() {
+		return l.read(ctx)
 	}
-	if kind := boxes(at); err != nil && kind != "" {
-		return Set{}, fmt.Errorf("%s is a set for object detection, with %s's labels: classes are learned from a folder of images for each class", at.path, kind)
+	if err := l.list(ctx); err != nil {
+		return Set{}, err
 	}
-	if err != nil && !hasImages(at, maxWrappers) && !slices.ContainsFunc(at.files, imagefile.HasEnding) {
-		err = cmp.Or(notRead(at, maxWrappers), err)
+	var tables []string
+	if !o.asksForFolders() {
+		tables = tablesIn(l.top, tableDepth)
 	}
-	return set, err
+	var unlabelled noTables
+	if len(tables) > 0 && !namesClasses(l.top, o.Options) {
+		if set, err := l.read(ctx); !errors.As(err, &unlabelled) {
+			return set, err
+		}
+	}
+	s, err := findFolder(at, l.top, tables, o.Options)
+	if err != nil {
+		if unlabelled.error != nil {
+			err = fmt.Errorf("%w. Without a table: %w", unlabelled, err)
+		}
+		return Set{}, explainFolder(at, err)
+	}
+	s.notes, o.TestSplit = append(l.notes, s.notes...), "" // the layout has chosen it
+	set, err := readListed(ctx, s, o)
+	if err != nil {
+		return Set{}, explainFolder(at, err)
+	}
+	return set, nil
 }
 
-// findFolder finds the classes and files in root.
-func findFolder(ctx context.Context, root place, o Options) (*listing, error) {
-	top, notes, err := listFolder(ctx, root, o.Begin(StageList, 0))
-	if err != nil {
-		return nil, err
+// namesClasses reports whether the folders in top are the classes of a set to train on.
+func namesClasses(top *folder, o Options) bool {
+	o.Whole = false // which takes any folder of images for a class
+	_, err := findLayout("", top, o)
+	return err == nil
+}
+
+// explainFolder replaces an error if the folder holds a set of another kind.
+func explainFolder(at place, err error) error {
+	if kind := boxes(at); kind != "" {
+		return fmt.Errorf("%s is a set for object detection, with %s's labels: classes are learned from a folder of images for each class", at.path, kind)
 	}
+	if !hasImages(at, maxWrappers) && !slices.ContainsFunc(at.files, imagefile.HasEnding) {
+		return cmp.Or(notRead(at, maxWrappers), err)
+	}
+	return err
+}
+
+// findFolder finds the classes and files in root, which top lists. It notes the tables beside them.
+func findFolder(root place, top *folder, tables []string, o Options) (*listing, error) {
 	l, err := findLayout(root.path, top, o)
 	if err != nil {
 		return nil, err
 	}
-	s := &listing{from: root, root: root.path, testFolder: l.testFolder, valFolder: l.valFolder, notes: append(notes, l.notes...)}
+	s := &listing{from: root, root: root.path, testFolder: l.testFolder, valFolder: l.valFolder, notes: l.notes}
 	var others []string
 	for _, c := range l.train {
 		s.classes = append(s.classes, c.name)
@@ -62,6 +96,7 @@ func findFolder(ctx context.Context, root place, o Options) (*listing, error) {
 	if n := len(others); n > 0 {
 		s.notes = append(s.notes, fmt.Sprintf("left out %s that %s, such as %s", amount(n, "file"), plural(n, "is not an image", "are not images"), others[0]))
 	}
+	s.noteTables(tables, others)
 	return s, nil
 }
 

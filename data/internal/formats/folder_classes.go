@@ -148,8 +148,8 @@ func (l *layout) checkFolders(f *folder, inner []*folder) error {
 func (l *layout) table(f *folder) string {
 	for _, name := range f.others {
 		switch strings.ToLower(filepath.Ext(name)) {
-		case ".csv", ".tsv", ".txt", ".json", ".xlsx":
-			return fmt.Sprintf(" (labels in files such as %s are not read)", name)
+		case ".txt", ".json":
+			return fmt.Sprintf(" (if %s has the labels, name it with --labels)", filepath.Join(f.path, name))
 		}
 	}
 	return ""

@@ -29,6 +29,15 @@ func emptyTree(t testing.TB, paths string) (dir string) {
 	return dir
 }
 
+func layoutOf(t *testing.T, paths string, o Options) (*listing, error) {
+	root := place{tree: &tree{}, path: emptyTree(t, paths)}
+	top, _, err := listFolder(t.Context(), root, func(int) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return findFolder(root, top, nil, o)
+}
+
 // TestLayouts reads folders as people download and unpack them. The answer has the
 // classes, the number of training images, and the folder and number of test images.
 func TestLayouts(t *testing.T) {
@@ -80,8 +89,7 @@ func TestLayouts(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c.o.Begin = silent
-			s, err := findFolder(t.Context(), place{tree: &tree{}, path: emptyTree(t, c.files)}, c.o)
+			s, err := layoutOf(t, c.files, c.o)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -116,7 +124,7 @@ func TestLayoutErrors(t *testing.T) {
 		want  []string
 	}{
 		"images and masks":    {files: "images/1.png masks/1.png", want: []string{"images in images, which is not the name of a class", "a folder of its own"}},
-		"images and a table":  {files: "images/1.png images/labels.csv", want: []string{"images in images, which is not the name", "labels.csv are not read"}},
+		"images and a table":  {files: "images/1.png images/answers.txt", want: []string{"images in images, which is not the name", "answers.txt has the labels, name it with --labels"}},
 		"flat splits":         {files: "Train/1.png Test/1.png", want: []string{"images in Test, Train, which is not the name", "a folder of its own"}},
 		"one class":           {files: "train/cat/1.png test/cat/1.png", want: []string{"only one class, cat"}},
 		"one with images":     {files: "cat/1.png dog/notes.txt", want: []string{"only one class, cat, and no images in dog"}},
@@ -132,8 +140,7 @@ func TestLayoutErrors(t *testing.T) {
 		"classes differ":      {files: "train/a/1.png train/b/1.png test/a/1.png test/c/1.png", want: []string{"only the training examples have b; only test has c"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c.o.Begin = silent
-			_, err := findFolder(t.Context(), place{tree: &tree{}, path: emptyTree(t, c.files)}, c.o)
+			_, err := layoutOf(t, c.files, c.o)
 			datafiles.CheckError(t, err, c.want)
 		})
 	}

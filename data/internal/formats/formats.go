@@ -32,7 +32,7 @@ type format struct {
 
 // formats lists the formats in the order in which they are tried. A folder of
 // images can hold any file, so it comes last.
-var formats = []format{idxFormat, cifar10Format, cifar100Format, numpyFormat, csvFormat, folderFormat}
+var formats = []format{idxFormat, cifar10Format, cifar100Format, numpyFormat, csvFormat, parquetFormat, tableFormat, folderFormat}
 
 // Auto detects the format.
 const Auto = "auto"
@@ -187,6 +187,12 @@ func (o Options) suit(f format, dir string) error {
 		why = "resizing, RGB and leaving out broken files are for folders of images"
 	case o.TestSplit != "" && !f.images:
 		why = "a test split is chosen among folders of images"
+	case o.asksForTable() && !f.images:
+		why = "--labels and the flags for its columns are for image files and Parquet"
+	case o.asksForTable() && o.Format == Folder:
+		why = "--labels and the flags for its columns are for the format " + Table
+	case o.Table.Path == job.TableNone && o.Table != job.Table{Path: job.TableNone}:
+		why = "--labels none reads no table: leave out the flags for its columns"
 	case o.Coarse && f.name != CIFAR100:
 		why = "coarse classes are CIFAR-100's"
 	default:

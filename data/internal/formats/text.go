@@ -1,12 +1,11 @@
 package formats
 
 import (
-	"fmt"
 	"path/filepath"
 	"strconv"
-	"strings"
 
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )
 
@@ -25,13 +24,7 @@ func importing(root, flag string) string {
 }
 
 // firstOf joins the first few elements of a list.
-func firstOf(list []string) string {
-	const few = 5
-	if len(list) <= few {
-		return strings.Join(list, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(list[:few], ", "), len(list)-few)
-}
+func firstOf(list []string) string { return text.First(list, 5) }
 
 // amount returns a number with its noun, in the plural unless n is 1.
 func amount(n int, noun string) string { return strconv.Itoa(n) + " " + plural(n, noun, noun+"s") }

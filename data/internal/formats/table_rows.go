@@ -1,0 +1,223 @@
+package formats
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/labels"
+)
+
+// listing joins the tables' rows with the images. With SkipBroken it also lists the missing files.
+func (l *labelled) listing(ctx context.Context) (s *listing, missing []string, err error) {
+	if err := l.checkParquet(); err != nil {
+		return nil, nil, err
+	}
+	var rows []labels.Row
+	var tables []labels.Table
+	for i, t := range l.tables {
+		if err := cmp.Or(ctx.Err(), affordExamples(len(rows)+len(t.Lines), 2*fileBytes)); err != nil {
+			return nil, nil, err
+		}
+		if rows, err = l.appendRows(rows, i); err != nil {
+			return nil, nil, err
+		}
+		tables = append(tables, t.Table)
+	}
+	l.splitByFolders(rows)
+	found, err := labels.Read(tables, slices.Clone(rows), l.o.Table.Separator)
+	if err != nil {
+		return nil, nil, err
+	}
+	if missing, err = l.missing(found); err != nil {
+		return nil, nil, err
+	}
+	s = &listing{from: l.at, root: l.at.path, classes: found.Classes, labelSets: found.Sets}
+	s.notes = slices.Concat(l.notes, []string{l.origin()}, l.unused, found.Notes, l.withoutRow(rows))
+	for _, e := range found.Examples {
+		t, f := l.tables[e.Table], file{split: splitOrder[e.Split], label: e.Label}
+		if t.content == nil {
+			f.path = l.index.images[e.Image].path
+		}
+		s.files = append(s.files, f)
+	}
+	if err := l.checkSplits(s); err != nil {
+		return nil, nil, err
+	}
+	if l.tables[0].content != nil {
+		err = l.spoolImages(ctx, s, found.Examples)
+	}
+	return s, missing, err
+}
+
+// appendRows appends the rows of table i, with their images and splits. A row whose split is not
+// known yet gets noSplit.
+func (l *labelled) appendRows(rows []labels.Row, i int) ([]labels.Row, error) {
+	t := l.tables[i]
+	splitOfRow, err := t.rowSplits()
+	if err != nil {
+		return nil, err
+	}
+	claims := map[int]claim{}
+	for at := range t.Lines {
+		split := splitOfRow(at)
+		row := labels.Row{Table: i, Index: at, Image: len(rows), Split: slices.Index(splitOrder, split)}
+		if t.content == nil {
+			if row.Image, err = l.imageOf(t, at, split, claims); err != nil {
+				return nil, err
+			}
+		}
+		rows = append(rows, row)
+	}
+	return rows, nil
+}
+
+const noSplit = -1
+
+// claim is a row that names an image with a folder.
+type claim struct {
+	row       int
+	shortened bool
+}
+
+// imageOf returns the image of a row, or labels.Missing.
+func (l *labelled) imageOf(t *labelTable, row int, split string, claims map[int]claim) (int, error) {
+	name := tidy(t.Files.Cell(row))
+	found, shortened := l.index.find(name, t, split)
+	if len(found) == 0 {
+		return labels.Missing, nil
+	}
+	if len(found) > 1 {
+		var paths []string
+		for _, i := range found {
+			paths = append(paths, l.index.images[i].path)
+		}
+		return 0, fmt.Errorf("%s names %.80q, which may be %s: write the whole path in the table, or remove the other files", t.Place(row), t.Files.Cell(row), firstOf(paths))
+	}
+	if !strings.Contains(name, "/") {
+		return found[0], nil
+	}
+	before, claimed := claims[found[0]]
+	if other := tidy(t.Files.Cell(before.row)); claimed && (shortened || before.shortened) && !strings.EqualFold(path.Dir(other), path.Dir(name)) {
+		return 0, fmt.Errorf("%s names %.80q and row %d names %.80q, and only %s is here: add the missing folder, or correct the paths",
+			t.Place(row), name, t.Lines[before.row], other, l.index.images[found[0]].path)
+	}
+	claims[found[0]] = claim{row, shortened}
+	return found[0], nil
+}
+
+// splitByFolders gives the rows without a split that of their image's folder, if some of these are for
+// training. Otherwise a folder called test may be a class.
+func (l *labelled) splitByFolders(rows []labels.Row) {
+	inFolder := func(r labels.Row) string {
+		if r.Split != noSplit || r.Image == labels.Missing || l.tables[r.Table].content != nil || l.o.Table.SplitColumn != "" {
+			return ""
+		}
+		return l.index.images[r.Image].split
+	}
+	trains := slices.ContainsFunc(rows, func(r labels.Row) bool { return inFolder(r) == Train })
+	for i, r := range rows {
+		if trains && inFolder(r) != "" {
+			rows[i].Split = slices.Index(splitOrder, inFolder(r))
+		}
+		rows[i].Split = max(rows[i].Split, 0)
+	}
+}
+
+// missing lists the rows whose file does not exist. It returns an error without SkipBroken.
+func (l *labelled) missing(found labels.Set) (list []string, err error) {
+	for _, r := range found.Missing {
+		t := l.tables[r.Table]
+		list = append(list, fmt.Sprintf("%.200s (%s: there is no such image)", cmp.Or(t.Files.Cell(r.Index), `""`), t.Place(r.Index)))
+	}
+	n := len(list)
+	if n == 0 || l.o.SkipBroken && len(found.Examples) > 0 {
+		return list, nil
+	}
+	for i, r := range found.Missing[:min(n, 5)] {
+		list[i] = fmt.Sprintf("%.80q in %s", l.tables[r.Table].Files.Cell(r.Index), l.tables[r.Table].Place(r.Index))
+	}
+	remedy := "add the files, correct the rows, or leave them out with " + importing(l.at.join(l.at.named), "--skip-broken") + ", and train on that folder"
+	if len(found.Examples) == 0 {
+		remedy = "name the folder that holds the images, and the table with --labels"
+		if len(l.index.images) > 0 {
+			remedy = fmt.Sprintf("the images here have names such as %s: correct the table, or choose another column with --file-column", l.index.images[0].path)
+		}
+	}
+	return nil, fmt.Errorf("%d of %d rows name an image that is missing in %s: %s: %s", n, n+len(found.Examples), l.at.path, firstOf(list), remedy)
+}
+
+// origin says where the labels come from.
+func (l *labelled) origin() string {
+	var paths []string
+	for _, t := range l.tables {
+		paths = append(paths, t.path)
+	}
+	t := l.tables[0]
+	columns := fmt.Sprintf("images in the column %s, labels in %s", t.Files, t.Labels)
+	if t.splits != nil {
+		columns += fmt.Sprintf(", splits in %s", t.splits)
+	}
+	var others []string
+	for _, c := range t.Columns {
+		if cells, _ := c.Size(); cells > 0 && c != t.Files && c != t.splits && !slices.Contains(t.Labels, c) {
+			others = append(others, c.String())
+		}
+	}
+	if len(others) > 0 {
+		columns += "; not used: " + firstOf(others)
+	}
+	return fmt.Sprintf("read %s: %s", firstOf(paths), columns)
+}
+
+// withoutRow returns a note about the images that no table names.
+func (l *labelled) withoutRow(rows []labels.Row) (notes []string) {
+	if l.tables[0].content != nil {
+		return l.missingShards()
+	}
+	named, n := make([]bool, len(l.index.images)), len(l.index.images)
+	for _, r := range rows {
+		if r.Image != labels.Missing && !named[r.Image] {
+			named[r.Image], n = true, n-1
+		}
+	}
+	if n == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s without a row %s not used, such as %s", amount(n, "image"), plural(n, "is", "are"), l.index.images[slices.Index(named, false)].path)}
+}
+
+// checkSplits returns an error if the network would be tested on a class that it cannot learn. A set
+// with a single split is read whatever that is called, unless a table may have had the others.
+func (l *labelled) checkSplits(s *listing) error {
+	if l.o.Whole || len(s.files) == 0 {
+		return nil
+	}
+	if only := s.files[0].split; only != Train && s.inSplit(only) == len(s.files) && (len(l.unused) == 0 || l.isNamed(l.tables[0].path)) {
+		for i := range s.files {
+			s.files[i].split = Train
+		}
+		s.notes = append(s.notes, fmt.Sprintf("the only split, %s, is read as the training examples", only))
+	}
+	if s.inSplit(Train) == 0 {
+		return fmt.Errorf("%s has no training examples with labels: %s", s.root, cmp.Or(firstOf(l.unused), "call their split train"))
+	}
+	var unseen []string
+	for class, n := range s.counts() {
+		if n == 0 {
+			unseen = append(unseen, s.classes[class])
+		}
+	}
+	switch {
+	case len(unseen) == 0:
+	case s.labelSets == nil:
+		return fmt.Errorf("in %s, only validation or test rows have the %s %s: write a class's name alike in all rows, or remove these rows",
+			s.root, plural(len(unseen), "class", "classes"), firstOf(unseen))
+	default: // rare labels are usual here, and their images have others
+		s.notes = append(s.notes, fmt.Sprintf("no training image has %s: the network cannot learn that", firstOf(unseen)))
+	}
+	return nil
+}

@@ -1,0 +1,118 @@
+package labels
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/job"
+)
+
+// separator stands between the labels in a cell. It is a value of --label-separator.
+type separator string
+
+// split returns the labels in a cell.
+func (s separator) split(cell string) (parts []string) {
+	switch s {
+	case job.SeparatorNone:
+		return []string{cell}
+	case job.SeparatorSpace:
+		return strings.Fields(cell)
+	}
+	for part := range strings.SplitSeq(plainNumber(cell), string(s)) {
+		if part = strings.TrimSpace(part); part != "" {
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+// flag returns the flag that chooses s, for any shell.
+func (s separator) flag() string {
+	if s == job.SeparatorSpace || s == job.SeparatorNone {
+		return "--label-separator " + string(s)
+	}
+	return fmt.Sprintf("--label-separator %q", string(s))
+}
+
+// findSeparator decides whether distinct cells hold several labels, as "clear primary" does, or one,
+// as "golden retriever" does. The note says what it has decided.
+func findSeparator(cells []string) (s separator, note string, err error) {
+	for _, s := range []separator{"|", ";", ",", job.SeparatorSpace} {
+		e := s.weigh(cells)
+		switch {
+		case e.joined == 0:
+		case e.several(s):
+			return s, fmt.Sprintf("cells such as %.60q are read as several labels, since their parts recur: %s reads each as one class", e.example, separator(job.SeparatorNone).flag()), nil
+		case !e.one(s):
+			return "", "", fmt.Errorf("%.60q may be one class or several labels: give %s for one, or %s for several", e.example, separator(job.SeparatorNone).flag(), s.flag())
+		case note == "":
+			note = fmt.Sprintf("cells such as %.60q are read as one class: %s reads them as several labels", e.example, s.flag())
+		}
+	}
+	return job.SeparatorNone, note, nil
+}
+
+// evidence describes the distinct cells that a separator would divide.
+type evidence struct {
+	cells, parts int // all different ones
+	joined       int // cells with several parts
+	recurring    int // joined cells whose parts all occur in other cells too
+	extending    int // joined cells that are another cell with one more part
+	numbers      int // joined cells of numbers
+	example      string
+}
+
+func (s separator) weigh(cells []string) (e evidence) {
+	const most = 64 // parts of a cell that are compared
+	sets, occurs := map[string][]string{}, map[string]int{}
+	for _, cell := range cells {
+		parts := s.split(Fold(cell))
+		slices.Sort(parts)
+		parts = slices.Compact(parts)
+		key := strings.Join(parts, "\x00")
+		if sets[key] != nil || len(parts) == 0 {
+			continue
+		}
+		if sets[key] = parts; len(parts) > 1 && e.example == "" {
+			e.example = cell
+		}
+		for _, part := range parts {
+			occurs[part]++
+		}
+	}
+	e.cells, e.parts = len(sets), len(occurs)
+	for _, parts := range sets {
+		if len(parts) < 2 {
+			continue
+		}
+		e.joined++
+		if !slices.ContainsFunc(parts, func(part string) bool { return occurs[part] < 2 }) {
+			e.recurring++
+		}
+		if !slices.ContainsFunc(parts, func(part string) bool { return strings.Trim(part, "0123456789") != "" }) {
+			e.numbers++
+		}
+		for i := 0; i < len(parts) && len(parts) <= most; i++ {
+			if sets[strings.Join(slices.Concat(parts[:i], parts[i+1:]), "\x00")] != nil {
+				e.extending++
+				break
+			}
+		}
+	}
+	return e
+}
+
+// several reports whether the parts are clearly labels. Words need more than to recur, because
+// they also do in "ace of spades" and "two of hearts".
+func (e evidence) several(s separator) bool {
+	if s != job.SeparatorSpace {
+		return 2*e.recurring >= e.joined && (s != "," || e.numbers == 0 || e.extending > 0) // 0,5 may be a half
+	}
+	return e.numbers == e.joined || e.joined >= 3 && e.cells > e.parts && 4*e.recurring >= 3*e.joined && 3*e.extending >= e.joined
+}
+
+// one reports whether the cells are clearly names. These have spaces and commas, but rarely the others.
+func (e evidence) one(s separator) bool {
+	return (s == job.SeparatorSpace || s == ",") && e.numbers < e.joined && 3*e.recurring < e.joined && 2*e.extending < e.joined
+}

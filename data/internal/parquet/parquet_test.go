@@ -1,0 +1,120 @@
+package parquet
+
+import (
+	"bytes"
+	"encoding/binary"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/internal/test/datafiles"
+	"convoy/internal/test/skip"
+)
+
+func fixture(t testing.TB, name string) []byte {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join("testdata", name+".parquet"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// readAll returns each column as its heading and cells, and the number of images.
+func readAll(t testing.TB, b []byte) (columns []string, images int, err error) {
+	content := io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b)))
+	table, found, err := Read(t.Context(), content)
+	if err != nil {
+		return nil, 0, err
+	}
+	for _, c := range table.Columns {
+		cells := []string{c.Heading + ":"}
+		for row := range table.Lines {
+			cells = append(cells, c.Cell(row))
+		}
+		columns = append(columns, strings.TrimSpace(strings.Join(cells, " ")))
+	}
+	for _, c := range found {
+		err = Images(t.Context(), content, c, func(_ int, image []byte) error {
+			if bytes.HasPrefix(image, []byte("\x89PNG")) {
+				images++
+			}
+			return nil
+		})
+	}
+	return columns, images, err
+}
+
+var codecs = []string{"none", "snappy", "gzip", "zstd", "brotli", "lz4"}
+
+func TestRead(t *testing.T) {
+	type result struct {
+		columns []string
+		images  int
+	}
+	cases := map[string]result{
+		"first":   {[]string{`label: ["dog"] ["cat"] ["dog"] ["cat"]`, "image: 0.png 1.png 2.png 3.png"}, 4},
+		"hidden":  {[]string{"label: null null null null", "image: 8.png 9.png 10.png 11.png"}, 4},
+		"several": {[]string{`labels: ["dog","cat"] [] null ["tench, Tinca"] ["cat"]`, "image: 0.png 1.png 2.png 3.png 4.png"}, 5},
+	}
+	for _, codec := range codecs {
+		cases[codec] = result{[]string{"jpg:", "kind:" + strings.Repeat(" dog cat", 4), "embedding:"}, 8}
+	}
+	for name, want := range cases {
+		columns, images, err := readAll(t, fixture(t, name))
+		if err != nil || !slices.Equal(columns, want.columns) || images != want.images {
+			t.Errorf("%s: %q, %d images, %v; want %v", name, columns, images, err, want)
+		}
+	}
+}
+
+func TestNotWhole(t *testing.T) {
+	whole := fixture(t, "first")
+	list := []byte("\x15\x02\x19\xfc\xff\xff\xff\xff\x07") // a schema of 2³¹ elements
+	for want, b := range map[string][]byte{
+		"git lfs pull":       []byte("version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 12345\n"),
+		"not a Parquet file": nil,
+		"is cut off":         whole[:len(whole)-1],
+		"is encrypted":       []byte("PARE"),
+		"footer claims":      []byte("PAR1\xff\xff\xff\x7fPAR1"),
+		"is damaged":         slices.Concat([]byte(magic), list, binary.LittleEndian.AppendUint32(nil, uint32(len(list))), []byte(magic)),
+	} {
+		_, _, err := readAll(t, b)
+		datafiles.CheckError(t, err, []string{want})
+	}
+}
+
+// checkSmall reads any bytes, and fails if that takes much memory.
+func checkSmall(t *testing.T, b []byte) {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, _, err := readAll(t, b)
+	runtime.ReadMemStats(&after)
+	if n := after.TotalAlloc - before.TotalAlloc; n > 128<<20 {
+		t.Errorf("%d bytes were allocated for a file of %d: %v", n, len(b), err)
+	}
+}
+
+// TestDamage writes the largest numbers over every place of a file.
+func TestDamage(t *testing.T) {
+	skip.Long(t)
+	for _, codec := range []string{"none", "snappy", "zstd", "lz4"} {
+		whole := fixture(t, codec)
+		for at := range whole {
+			b := slices.Clone(whole)
+			copy(b[at:], "\xfe\xff\xff\xff\x07")
+			checkSmall(t, b)
+		}
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	for _, name := range append([]string{"first", "several", "paths"}, codecs...) {
+		f.Add(fixture(f, name))
+	}
+	f.Fuzz(checkSmall)
+}

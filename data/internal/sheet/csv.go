@@ -1,0 +1,223 @@
+package sheet
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Hints help to find the separator and the header.
+type Hints struct {
+	IsEntry   func(cell string) bool // it names something that a row of this table may be about
+	IsHeading func(cell string) bool // it is a usual heading
+}
+
+// Read reads a table of CSV, of JSON Lines, or a JSON list of objects. The content decides.
+// Its errors continue the file's name.
+func Read(ctx context.Context, r io.Reader, h Hints) (*Table, error) {
+	text, start, err := Decode(r)
+	switch {
+	case err != nil:
+		return nil, err
+	case jsonStart.Match(start):
+		return readJSON(ctx, text, bytes.TrimSpace(start)[0] == '[')
+	case bytes.HasPrefix(start, []byte("PK\x03\x04")) || bytes.HasPrefix(start, []byte("\xd0\xcf\x11\xe0")):
+		return nil, ErrWorkbook
+	case bytes.IndexByte(start, 0) >= 0:
+		return nil, errors.New("is not text: save the table as CSV in UTF-8")
+	}
+	return readCSV(ctx, &rowReader{text: text, comma: h.separator(start)}, h)
+}
+
+// ErrWorkbook is the error for a spreadsheet's own format.
+var ErrWorkbook = errors.New("is a spreadsheet's workbook: save its sheet as CSV in the same folder")
+
+var (
+	jsonStart = regexp.MustCompile(`^\s*(\[\s*)?\{\s*["'}]`)
+	// sepLine is Excel's way to name the separator.
+	sepLine = regexp.MustCompile(`^"?(?i:sep)=([\t ,;|])"?[\r\n]`)
+)
+
+// sampled is the number of rows that decide about the separator and the header.
+const sampled = 64
+
+// sample reads the first rows.
+func (r *rowReader) sample() (rows []row, err error) {
+	for len(rows) < sampled {
+		next, err := r.next()
+		if err == io.EOF {
+			break
+		} else if err != nil {
+			return rows, err
+		}
+		rows = append(rows, next)
+	}
+	return rows, nil
+}
+
+// separator returns the character that gives most rows an entry and one width. Counting characters
+// would not do, because a cell may have others between its labels.
+func (h Hints) separator(start []byte) (comma byte) {
+	if m := sepLine.FindSubmatch(start); m != nil {
+		return m[1][0]
+	}
+	best := -1
+	for _, c := range []byte(",\t;| ") {
+		rows, _ := (&rowReader{text: bufio.NewReader(bytes.NewReader(start)), comma: c}).sample() // the start may end in a quote
+		entries, widths, usual := 0, map[int]int{}, 0
+		for _, r := range rows {
+			if len(r.cells) < 2 {
+				continue
+			}
+			widths[len(r.cells)]++
+			usual = max(usual, widths[len(r.cells)])
+			if slices.ContainsFunc(r.cells, h.IsEntry) {
+				entries++
+			}
+			entries += min(h.headings(r), 2)
+		}
+		if score := 2*entries + usual; score > best {
+			comma, best = c, score
+		}
+	}
+	return comma
+}
+
+// headings returns the number of usual headings in a row. A colon ends a part of a title.
+func (h Hints) headings(r row) (n int) {
+	for _, cell := range r.cells {
+		if h.IsHeading(cell) && !strings.HasSuffix(cell, ":") {
+			n++
+		}
+	}
+	return n
+}
+
+func readCSV(ctx context.Context, r *rowReader, h Hints) (*Table, error) {
+	rows, err := r.sample()
+	if err != nil {
+		return nil, err
+	}
+	t := &Table{}
+	header, rows := h.divide(rows)
+	if len(rows) > 0 && header.cells != nil && lacksFirst(header, rows, h) {
+		header.cells = slices.Insert(header.cells, 0, "")
+	}
+	for _, heading := range header.cells {
+		if _, err := t.AddColumn(heading); err != nil {
+			return nil, err
+		}
+	}
+	for {
+		for _, next := range rows {
+			if err := t.addCells(next, header, r.comma); err != nil {
+				return nil, err
+			}
+		}
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if rows, err = r.sample(); err != nil {
+			return nil, err
+		} else if len(rows) == 0 {
+			return t, nil
+		}
+	}
+}
+
+// addCells appends a row, unless it repeats the header as in joined files, or is a comment.
+func (t *Table) addCells(r, header row, comma byte) error {
+	cells := r.cells[:r.width()]
+	if slices.Equal(cells, header.cells[:header.width()]) || strings.HasPrefix(cells[0], "# ") {
+		return nil
+	}
+	if header.cells != nil && len(cells) > len(header.cells) {
+		return fmt.Errorf("row %d has %d cells and the header has %d: put quotes around a cell that contains %q", r.line, len(cells), len(header.cells), comma)
+	}
+	for len(t.Columns) < len(cells) {
+		if _, err := t.AddColumn(""); err != nil {
+			return err
+		}
+	}
+	at, err := t.AddRow(r.line)
+	for i := 0; i < len(cells) && err == nil; i++ {
+		err = t.Columns[i].Set(at, cells[i])
+	}
+	return err
+}
+
+// divide finds the header among the first rows, and drops titles. The header has no cells if there
+// is none.
+func (h Hints) divide(rows []row) (header row, rest []row) {
+	const titles = 16 // at most
+	entry := slices.IndexFunc(rows, func(r row) bool {
+		return r.filled() > 1 && slices.ContainsFunc(r.cells, func(cell string) bool { return h.IsEntry(cell) && !h.IsHeading(cell) })
+	})
+	if entry < 0 { // the first row that is wider than a title may be the header
+		entry = min(len(rows), 1+max(0, slices.IndexFunc(rows, func(r row) bool { return r.filled() > 1 })))
+	}
+	at, most := -1, 0
+	for i, r := range rows[:min(titles, len(rows))] {
+		n := h.headings(r)
+		if n > most && r.filled() >= min(2, rows[min(i+1, len(rows)-1)].filled()) && (i < entry || n > 1 && !recurs(r, rows[i+1:])) {
+			at, most = i, n
+		}
+	}
+	for i := min(entry, len(rows)-1); at < 0 && i >= 0; i-- {
+		r := rows[i]
+		if h.numbersColumns(r, rows[i+1:]) || i < entry && r.filled() > 1 && !isNumber(r.cells[0]) && !recurs(r, rows[i+1:]) {
+			at = i
+		}
+	}
+	if at >= 0 {
+		return rows[at], rows[at+1:]
+	}
+	for ; entry > 0 && rows[0].filled() < 2; entry-- {
+		rows = rows[1:]
+	}
+	return row{}, rows
+}
+
+// recurs reports whether a cell of a row occurs again in its column, as labels do and headings do not.
+// A repeated header does not count.
+func recurs(r row, below []row) bool {
+	return slices.ContainsFunc(below, func(b row) bool {
+		for i, cell := range r.cells[:min(len(r.cells), len(b.cells))] {
+			if cell != "" && cell == b.cells[i] && !isNumber(cell) {
+				return !slices.Equal(r.cells, b.cells)
+			}
+		}
+		return false
+	})
+}
+
+// numbersColumns reports whether a row is 0, 1, …, which pandas writes for columns without names.
+func (h Hints) numbersColumns(r row, below []row) bool {
+	cells := r.cells
+	if cells[0] == "" {
+		cells = cells[1:]
+	}
+	for i, cell := range cells {
+		if cell != strconv.Itoa(i) {
+			return false
+		}
+	}
+	return len(cells) > 1 && (r.cells[0] == "" || !h.IsEntry("0") || slices.ContainsFunc(below, func(b row) bool { return b.cells[0] == "0" }))
+}
+
+// lacksFirst reports whether the header leaves out the first column, as R and CelebA do.
+func lacksFirst(header row, rows []row, h Hints) bool {
+	return header.width() > 1 && !h.IsHeading(header.cells[0]) && !slices.ContainsFunc(rows, func(r row) bool { return r.width() != header.width()+1 })
+}
+
+func isNumber(cell string) bool {
+	_, err := strconv.ParseFloat(cell, 64)
+	return err == nil
+}

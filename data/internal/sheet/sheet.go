@@ -1,0 +1,203 @@
+// Package sheet reads tables of text as people and programs save them: CSV with any usual separator
+// and encoding, and JSON Lines. It does not know what the columns mean.
+//
+// A column stores each distinct text once, so a table of a million rows needs a few bytes a cell.
+package sheet
+
+import (
+	"encoding/json"
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
+
+	"convoy/internal/system/host"
+	"convoy/internal/text"
+)
+
+// These are the limits of a table.
+const (
+	MaxColumns = 1 << 17
+	maxRow     = 16 << 20 // bytes
+)
+
+// Table is a list of columns of one length.
+type Table struct {
+	Columns []*Column
+	Lines   []int32 // the number by which a message names each row
+	bytes   int64   // about the memory that the columns need
+}
+
+// Column is a column of text. A list is in JSON's notation.
+type Column struct {
+	Number  int    // from 1
+	Heading string // "" if it has none
+	// Named means that the file declares the cells to be lists of classes, with exact names.
+	Named  bool
+	Values []string // the distinct cells; the first is ""
+	Counts []int    // how many cells have each value
+	Cells  []int32  // for each row, an index into Values
+
+	table *Table
+	index map[string]int32
+}
+
+// Null is the text of a cell without a value, in formats that tell it from an empty one.
+const Null = "null"
+
+// IsNull reports whether a cell says that it has no value, as programs write that.
+func IsNull(cell string) bool {
+	return slices.Contains([]string{Null, "NULL", "NaN", "nan", "NA", "<NA>", "N/A", "n/a", "#N/A", `\N`, "?"}, cell)
+}
+
+// List returns the cell that lists these texts.
+func List(items []string) string {
+	b, _ := json.Marshal(append([]string{}, items...)) // any text can be written
+	return string(b)
+}
+
+// AddColumn appends a column whose cells are empty.
+func (t *Table) AddColumn(heading string) (*Column, error) {
+	if len(t.Columns) == MaxColumns {
+		return nil, fmt.Errorf("has more than %d columns: want a row for each image", MaxColumns)
+	}
+	n := len(t.Lines)
+	if err := t.afford(4 * int64(n)); err != nil {
+		return nil, err
+	}
+	c := &Column{
+		Number: len(t.Columns) + 1, Heading: heading, Values: []string{""}, Counts: []int{n}, Cells: make([]int32, n),
+		table: t, index: map[string]int32{"": 0},
+	}
+	t.Columns = append(t.Columns, c)
+	return c, nil
+}
+
+// AddRow appends a row whose cells are empty, and returns its index.
+func (t *Table) AddRow(line int) (int, error) {
+	t.Lines = append(t.Lines, int32(line))
+	for _, c := range t.Columns {
+		c.Cells = append(c.Cells, 0)
+		c.Counts[0]++
+	}
+	return len(t.Lines) - 1, t.afford(8 * int64(1+len(t.Columns)))
+}
+
+// afford counts memory, and returns an error if the table has outgrown the machine.
+func (t *Table) afford(bytes int64) error {
+	const step = 1 << 20
+	before := t.bytes
+	if t.bytes += bytes; t.bytes/step == before/step {
+		return nil
+	}
+	return host.Afford("this table", t.bytes, "remove the columns that hold neither files nor labels")
+}
+
+// Set changes a cell. It removes the space around the text, and composes its letters.
+func (c *Column) Set(row int, cell string) error {
+	const entry = 96 // bytes of a value besides its text
+	cell = Clean(cell)
+	at, known := c.index[cell]
+	if !known {
+		at = int32(len(c.Values))
+		c.index[cell], c.Values, c.Counts = at, append(c.Values, cell), append(c.Counts, 0)
+		if err := c.table.afford(entry + int64(len(cell))); err != nil {
+			return err
+		}
+	}
+	c.Counts[c.Cells[row]]--
+	c.Counts[at]++
+	c.Cells[row] = at
+	return nil
+}
+
+// Clean removes the visible and invisible space around a text, and composes its letters.
+func Clean(cell string) string {
+	return norm.NFC.String(strings.TrimFunc(cell, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' }))
+}
+
+// Cell returns the text in a row.
+func (c *Column) Cell(row int) string { return c.Values[c.Cells[row]] }
+
+// Filled yields the distinct cells that are neither empty nor null, and how often each occurs.
+func (c *Column) Filled() iter.Seq2[string, int] {
+	return func(yield func(string, int) bool) {
+		for i, v := range c.Values {
+			if i > 0 && c.Counts[i] > 0 && !IsNull(v) && !yield(v, c.Counts[i]) {
+				return
+			}
+		}
+	}
+}
+
+// Count returns the number of filled cells of which something is true.
+func (c *Column) Count(is func(cell string) bool) (cells int) {
+	for v, n := range c.Filled() {
+		if is(v) {
+			cells += n
+		}
+	}
+	return cells
+}
+
+// Size returns the number of filled cells, and of different ones.
+func (c *Column) Size() (cells, distinct int) {
+	for _, n := range c.Filled() {
+		cells, distinct = cells+n, distinct+1
+	}
+	return cells, distinct
+}
+
+// String returns the name by which a flag chooses the column.
+func (c *Column) String() string {
+	if c.Heading == "" {
+		return strconv.Itoa(c.Number)
+	}
+	return fmt.Sprintf("%.60s", c.Heading)
+}
+
+// Key returns the letters of a heading in lower case, so that File Name and file_name are equal.
+func Key(heading string) string {
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsLetter(r) {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, heading)
+}
+
+// Find returns the column with a heading, in any letter case, or else with a number from 1.
+func (t *Table) Find(name string) (*Column, error) {
+	name = Clean(name)
+	for _, equal := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold} {
+		found := slices.DeleteFunc(slices.Clone(t.Columns), func(c *Column) bool { return name == "" || !equal(c.Heading, name) })
+		if len(found) > 1 {
+			return nil, fmt.Errorf("the columns %d and %d are both called %q: name one by its number", found[0].Number, found[1].Number, name)
+		} else if len(found) == 1 {
+			return found[0], nil
+		}
+	}
+	if n, err := strconv.Atoi(name); err == nil && n >= 1 && n <= len(t.Columns) {
+		return t.Columns[n-1], nil
+	}
+	return nil, fmt.Errorf("there is no column %q: the columns are %s", name, Describe(t.Columns))
+}
+
+// Describe lists columns for a message, each with one of its cells.
+func Describe(columns []*Column) string {
+	const most = 12
+	var names []string
+	for _, c := range columns {
+		name := c.String()
+		for v := range c.Filled() {
+			name += fmt.Sprintf(" (%.30q)", v)
+			break
+		}
+		names = append(names, name)
+	}
+	return text.First(names, most)
+}
