@@ -78,6 +78,7 @@ func (s source) buildShard(m Manifest, at int, sink func(int, Shard, []byte) err
 	if err := p.checkLabels(m, *shard); err != nil {
 		return nil, err
 	}
+	s.census.add(m, *shard, p)
 	shard.SHA256 = digest.Of(b).String()
 	if shard.Split == Train {
 		sums = make([]PixelSums, m.Channels)

@@ -42,9 +42,13 @@ type Set struct {
 	// Notes tells the user what was decided while reading the files, such as
 	// which files were left out. File names in it are quoted for a terminal.
 	Notes []string
-	// Copies counts the validation and test examples that are also training examples.
+	// Copies counts the validation and test examples that are also training examples. It is
+	// zero for sets that are not read whole when they are opened.
 	Copies Copies
+	// Regrouped reports that the splits differ from those with Options.IgnoreCopies.
+	Regrouped bool
 
+	copyNotes  []string                  // those of Notes that another split outdates
 	testFolder string                    // folder with the test examples, if they came from one
 	names      func() (fileNames, error) // may be nil
 	labels     map[string][]int32        // of each split, if they are known without reading shards
@@ -55,9 +59,6 @@ type Set struct {
 	source *fileSource     // nil unless a lazy set reads this machine's files
 	close  func() error    // closes the files that are open; may be nil
 }
-
-// Copies counts examples whose stored image is equal to a training example's.
-type Copies struct{ Val, Test int }
 
 // Split returns the split called Train, Val or Test, or nil if the set does not have it.
 func (s *Set) Split(name string) Split {

@@ -51,7 +51,9 @@ func ImportFiles(ctx context.Context, name, from, to string, o Options) (done Im
 	if err = errors.Join(err, s.files.Close()); err != nil {
 		return Imported{}, fmt.Errorf("data set %q: %w", name, err)
 	}
-	return Imported{m, s.files.Skipped, s.files.Notes, testFrom(m, s.files.TestFolder)}, stage.finish()
+	set := &Set{Manifest: m}
+	s.explain(set)
+	return Imported{m, s.files.Skipped, set.Notes, set.TestFrom()}, stage.finish()
 }
 
 // write writes the set to dir, as a Store.
@@ -134,19 +136,27 @@ func openImported(ctx context.Context, name, dir string, memory int64, p Progres
 	if m.Name != name {
 		return nil, fmt.Errorf("%s holds data set %q, not %q: give it by that name", dir, m.Name, name)
 	}
-	set, err := importedFiles{dir, m}.open(ctx, memory, p)
-	if err == nil {
-		set.names = sync.OnceValues(func() (fileNames, error) { return (&Store{dir}).names(m) })
+	var c *census
+	if m.Bytes() <= MaxResidentBytes {
+		c = newCensus(m.examples())
 	}
-	return set, err
+	set, err := importedFiles{dir, m}.open(ctx, memory, c, p)
+	if err != nil {
+		return nil, err
+	}
+	set.names = sync.OnceValues(func() (fileNames, error) { return (&Store{dir}).names(m) })
+	if c != nil {
+		set.noteCopies(c)
+	}
+	return set, nil
 }
 
-func (f importedFiles) open(ctx context.Context, memory int64, p Progress) (_ *Set, err error) {
+func (f importedFiles) open(ctx context.Context, memory int64, c *census, p Progress) (_ *Set, err error) {
 	dir, m := f.dir, f.manifest
 	switch {
 	case m.Bytes() <= memory:
 		advance := begin(p, StageCheck, len(m.Shards))
-		set, err := FromShards(m, func(sha digest.Sum) ([]byte, error) {
+		set, err := fromShards(m, c, func(sha digest.Sum) ([]byte, error) {
 			defer advance(1)
 			return importedShard(dir, sha)
 		})
@@ -155,7 +165,10 @@ func (f importedFiles) open(ctx context.Context, memory int64, p Progress) (_ *S
 		advance := begin(p, StageCheck, len(m.Shards))
 		err = eachShard(ctx, m, func(at int) error {
 			defer advance(1)
-			_, err := f.shard(m.Shards[at])
+			b, err := f.shard(m.Shards[at])
+			if err == nil {
+				c.add(m, m.Shards[at], partOf(b, m, m.Shards[at]))
+			}
 			return err
 		})
 	default: // checking would take minutes, so shards are checked when they are read

@@ -18,15 +18,22 @@ const (
 	StageSizes  Stage = formats.StageSizes
 	StageDecode Stage = formats.StageDecode
 	StageLabels Stage = "reading labels"
+	StageCopies Stage = "looking for copies"
 	StageShard  Stage = "making shards"
 	StageCheck  Stage = "checking shards"
+
+	StageThumbnails Stage = "making thumbnails" // these two are Examine's
+	StageCompare    Stage = "comparing images"
 
 	StageDownload Stage = "downloading weights" // before a job's set is opened
 )
 
 // Unit returns the noun, in the plural, that the stage counts.
 func (s Stage) Unit() string {
-	return cmp.Or(map[Stage]string{StageUnpack: "bytes", StageDownload: "bytes", StageLabels: "examples", StageShard: "examples", StageCheck: "shards"}[s], "files")
+	return cmp.Or(map[Stage]string{
+		StageUnpack: "bytes", StageDownload: "bytes", StageLabels: "examples", StageCopies: "examples",
+		StageShard: "examples", StageCheck: "shards", StageThumbnails: "examples", StageCompare: "rounds",
+	}[s], "files")
 }
 
 // Progress receives the progress of opening, importing or verifying a set.

@@ -1,10 +1,15 @@
 package data
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/zeebo/xxh3"
+
 	"convoy/data/internal/formats"
+	"convoy/data/internal/similar"
 	"convoy/internal/numeric/rng"
 	"convoy/internal/text/printable"
 )
@@ -32,36 +37,126 @@ func testFrom(m Manifest, folder string) string {
 	return "the set's own"
 }
 
-// divide takes a part of every class's training examples as test examples. A set
-// with one image of each class has none to spare, so it counts as one class.
-func (a Aside) divide(s *formats.Set) {
-	train, test := a.choose(s.Train.Labels, s.Classes, s.LabelSets, Test)
-	if len(test) == 0 {
-		train, test = a.choose(make([]int32, s.Train.Len()), 1, nil, Test)
-		s.Notes = append(s.Notes, "one image of each class: the accuracy says nothing")
-	}
-	s.Train, s.Test = selected(s.Train, train), selected(s.Train, test)
+// A divider sets examples aside from the training examples of files.
+type divider struct {
+	about Manifest
+	files formats.Set
+	o     Options // for IgnoreCopies and Progress
+	// hashes has those of the training images, once they are known.
+	hashes    []xxh3.Uint128
+	regrouped bool // equal images have changed a choice
 }
 
-// choose returns the indices of both splits, in order. The split gets the part of
-// each class's size, rounded to the nearest integer, but at least one example
-// and never all. The choice depends only on the seed and the class.
-func (a Aside) choose(labels []int32, classes int, sets [][]int32, split string) (train, test []int) {
-	draw := uint64(slices.Index([]string{Test, Val}, split))
-	var aside []bool
-	if sets == nil {
-		aside = a.byClass(labels, classes, draw)
-	} else {
-		aside = a.stratify(newStrata(labels, classes, sets), draw)
+// source returns the set as it is divided.
+func (d *divider) source() source {
+	s := newSource(d.about, d.files, d.o.Progress)
+	s.regrouped = d.regrouped
+	return s
+}
+
+// setTestAside takes a part of every class's training examples as test examples. A set
+// with one image of each class has none to spare, so it counts as one class.
+func (d *divider) setTestAside(ctx context.Context, a Aside) (err error) {
+	s, files := d.strata(), &d.files
+	aside := a.choose(s, Test)
+	if !slices.Contains(aside, true) {
+		s = newStrata(make([]int32, files.Train.Len()), 1, nil)
+		aside = a.choose(s, Test)
+		files.Notes = append(files.Notes, "one image of each class: the accuracy says nothing")
 	}
-	for i, taken := range aside {
-		if taken {
-			test = append(test, i)
-		} else {
-			train = append(train, i)
+	d.about.Validation = &a
+	files.Test, err = d.take(ctx, a, s, aside, Test)
+	return err
+}
+
+var errOwnVal = errors.New("it already has a validation split: leave out the share to set aside")
+
+// setValAside takes a part of every class's training examples as the validation split.
+func (d *divider) setValAside(ctx context.Context, a Aside) (err error) {
+	if d.files.Val.Len() > 0 {
+		return errOwnVal
+	}
+	s := d.strata()
+	aside := a.choose(s, Val)
+	if !slices.Contains(aside, true) {
+		return errors.New("no class has two training examples, so that none can be set aside for validation: add examples, or leave out the validation")
+	}
+	d.about.ValAside = &a
+	d.files.Val, err = d.take(ctx, a, s, aside, Val)
+	return err
+}
+
+func (d *divider) strata() strata {
+	return newStrata(d.files.Train.Labels, d.files.Classes, d.files.LabelSets)
+}
+
+// take removes the marked examples from the training examples and returns them. It keeps equal
+// images together.
+func (d *divider) take(ctx context.Context, a Aside, s strata, aside []bool, split string) (e formats.Examples, err error) {
+	if !d.o.IgnoreCopies {
+		if err := d.hash(ctx); err != nil {
+			return e, err
+		}
+		if a.regroup(aside, s, similar.FirstEqual(d.hashes), drawOf(split)) {
+			if d.regrouped = true; !slices.Contains(aside, true) {
+				return e, fmt.Errorf("the training images of each class are copies of one image, so that none can be set aside as %s images: add different images", splitNouns[split])
+			}
 		}
 	}
-	return train, test
+	var kept, taken []int
+	for i := range aside {
+		if aside[i] {
+			taken = append(taken, i)
+		} else {
+			kept = append(kept, i)
+		}
+	}
+	e = selected(d.files.Train, taken)
+	d.keep(kept)
+	return e, nil
+}
+
+// keep leaves the training examples at indices, in that order.
+func (d *divider) keep(indices []int) {
+	d.files.Train, d.hashes = selected(d.files.Train, indices), pick(d.hashes, indices)
+}
+
+func (d *divider) hash(ctx context.Context) error {
+	if d.hashes != nil {
+		return nil
+	}
+	e := d.files.Train
+	d.hashes = make([]xxh3.Uint128, e.Len())
+	return eachImage(ctx, e, d.about.ImageBytes(), begin(d.o.Progress, StageCopies, e.Len()), func(i int, stored []byte) error {
+		d.hashes[i] = xxh3.Hash128(stored)
+		return nil
+	})
+}
+
+// shuffle mixes the training examples, so that any few shards contain all classes.
+func (d *divider) shuffle(seed uint64) {
+	n := d.files.Train.Len()
+	if n == 0 {
+		return
+	}
+	indices, order := make([]int, n), rng.PermutationOf(seed, rng.Mix, 0, 0, n)
+	for i := range indices {
+		indices[i] = order.At(i)
+	}
+	d.keep(indices)
+}
+
+// drawOf tells the random numbers of the two splits apart.
+func drawOf(split string) uint64 { return uint64(slices.Index([]string{Test, Val}, split)) }
+
+// choose marks the examples of a split. The split gets the part of
+// each class's size, rounded to the nearest integer, but at least one example
+// and never all.
+func (a Aside) choose(s strata, split string) []bool {
+	if s.several {
+		return a.stratify(s, drawOf(split))
+	}
+	return a.byClass(s, drawOf(split))
 }
 
 // take returns how many of a class's n examples are set aside.
@@ -69,13 +164,14 @@ func (a Aside) take(n int) int {
 	return max(0, min(max((2*n*a.Of10000+ValidationUnit)/(2*ValidationUnit), 1), n-1))
 }
 
-// byClass marks the examples to set aside, if each has one class.
-func (a Aside) byClass(labels []int32, classes int, draw uint64) []bool {
-	byClass := make([][]int, classes)
-	for i, label := range labels {
+// byClass marks the examples to set aside, if each has one class. The choice depends only on the
+// seed and the class.
+func (a Aside) byClass(s strata, draw uint64) []bool {
+	byClass := make([][]int, len(s.sizes))
+	for i, label := range s.labels {
 		byClass[label] = append(byClass[label], i)
 	}
-	aside := make([]bool, len(labels))
+	aside := make([]bool, len(s.labels))
 	for class, members := range byClass {
 		if len(members) < 2 {
 			continue
@@ -86,18 +182,6 @@ func (a Aside) byClass(labels []int32, classes int, draw uint64) []bool {
 		}
 	}
 	return aside
-}
-
-// shuffled mixes examples, so that any few shards contain all classes.
-func shuffled(e formats.Examples, seed uint64) formats.Examples {
-	if e.Len() == 0 {
-		return e
-	}
-	indices, order := make([]int, e.Len()), rng.PermutationOf(seed, rng.Mix, 0, 0, e.Len())
-	for i := range indices {
-		indices[i] = order.At(i)
-	}
-	return selected(e, indices)
 }
 
 // selected returns the examples at indices, in that order.

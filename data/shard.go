@@ -112,6 +112,11 @@ const MaxResidentBytes = 8 << 30
 // manifest's order. It checks all shards and holds them in memory, so reading
 // an example cannot fail. The set owns the bytes that get returns.
 func FromShards(m Manifest, get func(sha digest.Sum) ([]byte, error)) (*Set, error) {
+	return fromShards(m, nil, get)
+}
+
+// fromShards also adds the shards to c.
+func fromShards(m Manifest, c *census, get func(sha digest.Sum) ([]byte, error)) (*Set, error) {
 	if err := m.Check(); err != nil {
 		return nil, err
 	}
@@ -132,6 +137,7 @@ func FromShards(m Manifest, get func(sha digest.Sum) ([]byte, error)) (*Set, err
 		if err != nil {
 			return nil, err
 		}
+		c.add(m, s, p)
 		split := held[s.Split]
 		split.parts, split.n = append(split.parts, p), split.n+s.Count
 	}

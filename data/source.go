@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"convoy/data/internal/formats"
@@ -15,11 +16,13 @@ import (
 // source is a data set from which shards are made. about holds its name,
 // generator, classes and the shape of its images.
 type source struct {
-	about    Manifest
-	splits   map[string]examples
-	shard    int         // maximum bytes of a shard, unless one example has more; 0 means shardTarget
-	progress Progress    // of build; may be nil
-	files    formats.Set // empty unless the set comes from files
+	about     Manifest
+	splits    map[string]examples
+	shard     int         // maximum bytes of a shard, unless one example has more; 0 means shardTarget
+	progress  Progress    // of build; may be nil
+	files     formats.Set // empty unless the set comes from files
+	census    *census     // that build fills; may be nil
+	regrouped bool        // see Set
 }
 
 // openSource finds the set called name in dir. After it succeeds, close the
@@ -41,31 +44,42 @@ func openSource(ctx context.Context, name, dir string, o Options) (source, error
 	if files.Transparent && about.HasPhotos() {
 		about.Photos.Background = string(o.background())
 	}
-	if o.Whole && files.Test.Len() == 0 {
-		about.whole, files.Train, files.Test = true, formats.Examples{}, files.Train
-		return newSource(about, files, o.Progress), nil
+	d := divider{about: about, files: files, o: o}
+	if err := d.divide(ctx); err != nil {
+		return source{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), files.Close())
 	}
-	about.whole = o.Whole && files.Train.Len() == 0
+	return d.source(), nil
+}
+
+// divide makes the splits that the options ask for.
+func (d *divider) divide(ctx context.Context) error {
+	o, files := d.o, &d.files
+	if o.Whole && files.Test.Len() == 0 {
+		files.Train, files.Test = formats.Examples{}, files.Train
+	}
+	if d.about.whole = o.Whole && files.Train.Len() == 0; d.about.whole {
+		return nil
+	}
 	val := max(int(o.Val), 0)
-	if files.Test.Len() == 0 {
-		about.Validation = &Aside{Of10000: cmp.Or(o.Validation, defaultValidation), Seed: o.Seed}
-		about.Validation.divide(&files)
-	} else {
+	if files.Test.Len() > 0 {
 		val = cmp.Or(val, o.Validation)
+	} else if err := d.setTestAside(ctx, Aside{Of10000: cmp.Or(o.Validation, defaultValidation), Seed: o.Seed}); err != nil {
+		return err
 	}
 	if o.Shuffle {
-		files.Train = shuffled(files.Train, o.Seed)
+		d.shuffle(o.Seed)
 	}
-	if val > 0 {
-		if err := setValAside(&about, &files, Aside{Of10000: val, Seed: o.Seed}); err != nil {
-			return source{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), files.Close())
-		}
+	if val == 0 {
+		return nil
 	}
-	return newSource(about, files, o.Progress), nil
+	return d.setValAside(ctx, Aside{Of10000: val, Seed: o.Seed})
 }
 
 func newSource(about Manifest, files formats.Set, p Progress) source {
-	return source{about: about, splits: map[string]examples{Train: files.Train, Val: files.Val, Test: files.Test}, progress: p, files: files}
+	return source{
+		about: about, splits: map[string]examples{Train: files.Train, Val: files.Val, Test: files.Test}, progress: p, files: files,
+		census: newCensus(files.Train.Len() + files.Val.Len() + files.Test.Len()),
+	}
 }
 
 // open returns the set, in memory if it has at most memory bytes. It closes the source's
@@ -85,8 +99,14 @@ func (s source) open(ctx context.Context, memory int64) (set *Set, err error) {
 	if err != nil {
 		return nil, err
 	}
-	set.Notes, set.testFolder, set.names = s.files.Notes, s.files.TestFolder, s.names()
+	s.explain(set)
 	return set, nil
+}
+
+// explain gives a set that was built from s all that its manifest does not say.
+func (s source) explain(set *Set) {
+	set.Notes, set.testFolder, set.names, set.Regrouped = slices.Clip(s.files.Notes), s.files.TestFolder, s.names(), s.regrouped
+	set.noteCopies(s.census)
 }
 
 // names returns a function that gives the names of the files, and holds nothing else of them.
@@ -128,6 +148,7 @@ func (s source) large(ctx context.Context, memory int64) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.census = nil // the set need not hold it
 	set, err := openLarge(m, memory, ownFiles{s, m})
 	if err == nil {
 		set.close = s.files.Close

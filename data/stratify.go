@@ -11,14 +11,18 @@ import (
 // strata are the groups of examples that each give a share to a split: the classes, and as the last
 // one the examples without a class.
 type strata struct {
-	labels []int32
-	sets   [][]int32 // the strata of each label
-	sizes  []int
+	labels  []int32
+	sets    [][]int32 // the strata of each label
+	sizes   []int
+	several bool
 }
 
-// newStrata takes the sets of formats.Set.LabelSets.
+// newStrata takes sets as in formats.Set.LabelSets.
 func newStrata(labels []int32, classes int, sets [][]int32) strata {
-	s := strata{labels, slices.Clone(sets), make([]int, classes+1)}
+	s := strata{labels, slices.Clone(sets), make([]int, classes+1), sets != nil}
+	for class := 0; !s.several && class < classes; class++ {
+		s.sets = append(s.sets, []int32{int32(class)})
+	}
 	for label, set := range s.sets {
 		if len(set) == 0 {
 			s.sets[label] = []int32{int32(classes)}

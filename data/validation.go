@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/zeebo/xxh3"
+
 	"convoy/data/internal/formats"
 	"convoy/job"
 )
@@ -17,29 +19,33 @@ const DigitsWithVal = builtin + "-val"
 // WithValidation returns the set with the validation split that v asks for, which may be s
 // itself. The result is as from Stream, and replaces s: close only the result. p may be nil.
 func (s *Set) WithValidation(ctx context.Context, v job.Validation, p Progress) (*Set, error) {
-	switch m := s.Manifest; {
+	return s.Divided(ctx, Options{Val: v, Progress: p})
+}
+
+// Divided is WithValidation for the Val, IgnoreCopies and Progress of o.
+func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
+	switch m, v := s.Manifest, o.Val; {
 	case v == job.ValidationNone && m.ValAside != nil:
 		return nil, fmt.Errorf("%s has a validation split that was set aside at its import: leave out the validation, or import it again", m.Title())
 	case v == job.ValidationNone && m.Val > 0:
 		without := *s
-		without.Val, without.Manifest.Val = nil, 0
+		without.Val, without.Manifest.Val, without.Copies.Val = nil, 0, 0
 		without.Manifest.Shards = slices.DeleteFunc(slices.Clone(m.Shards), func(s Shard) bool { return s.Split == Val })
 		return &without, nil
 	case v <= 0 || v == m.valShare():
 		return s, nil
 	}
-	files, err := s.asFiles(ctx, p)
-	about := s.Manifest
+	d, err := s.divider(ctx, o)
 	if err == nil {
-		err = setValAside(&about, &files, Aside{Of10000: int(v)})
+		err = d.setValAside(ctx, Aside{Of10000: int(o.Val)})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", about.Title(), err)
+		return nil, fmt.Errorf("%s: %w", s.Manifest.Title(), err)
 	}
-	if about.Builtin() {
-		about.Name, about.Generator = DigitsWithVal, 0
+	if d.about.Builtin() {
+		d.about.Name, d.about.Generator = DigitsWithVal, 0
 	}
-	return newSource(about, files, p).open(ctx, formats.SmallBytes())
+	return d.source().open(ctx, formats.SmallBytes())
 }
 
 // valShare returns the share of the training examples that was set aside for validation, or 0.
@@ -50,37 +56,40 @@ func (m Manifest) valShare() job.Validation {
 	return job.Validation(m.ValAside.Of10000)
 }
 
-var errOwnVal = errors.New("it already has a validation split: leave out the share to set aside")
-
-// setValAside takes a part of every class's training examples as the validation split.
-func setValAside(about *Manifest, s *formats.Set, a Aside) error {
-	if s.Val.Len() > 0 {
-		return errOwnVal
-	}
-	train, val := a.choose(s.Train.Labels, s.Classes, s.LabelSets, Val)
-	if len(val) == 0 {
-		return errors.New("no class has two training examples, so that none can be set aside for validation: add examples, or leave out the validation")
-	}
-	about.ValAside, s.Train, s.Val = &a, selected(s.Train, train), selected(s.Train, val)
-	return nil
-}
-
-// asFiles reads the labels of a set without a validation split, so that its examples can be
+// divider reads the labels of a set without a validation split, so that its examples can be
 // divided like those of files.
-func (s *Set) asFiles(ctx context.Context, p Progress) (files formats.Set, err error) {
+func (s *Set) divider(ctx context.Context, o Options) (d divider, err error) {
 	m := s.Manifest
 	if m.Val > 0 {
-		return files, errOwnVal
+		return d, errOwnVal
 	}
-	files = formats.Set{Classes: m.Classes, LabelSets: m.LabelSets, TestFolder: s.testFolder, Notes: s.Notes, Close: s.Close}
-	advance := begin(p, StageLabels, m.Train+m.Test)
-	if files.Train, err = s.examplesOf(ctx, Train, advance); err == nil {
-		files.Test, err = s.examplesOf(ctx, Test, advance)
+	d = divider{about: m, o: o, regrouped: s.Regrouped}
+	advance := begin(o.Progress, StageLabels, m.examples())
+	d.files, err = s.asFiles(ctx, func(split string, stored []byte) {
+		if advance(1); split == Train {
+			d.hashes = append(d.hashes, xxh3.Hash128(stored))
+		}
+	})
+	return d, err
+}
+
+// asFiles returns the set as a reader of files would. It passes each stored image to see.
+func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)) (files formats.Set, err error) {
+	m := s.Manifest
+	files = formats.Set{
+		Shape: formats.Shape{Channels: m.Channels, Height: m.Height, Width: m.Width}, Side: m.Photos.Side,
+		Classes: m.Classes, ClassNames: m.ClassNames, LabelSets: m.LabelSets, TestFolder: s.testFolder, Close: s.Close,
+		Notes: slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return slices.Contains(s.copyNotes, note) }),
+	}
+	for k, e := range []*formats.Examples{&files.Train, &files.Val, &files.Test} {
+		if err == nil && m.Len(splits[k]) > 0 {
+			*e, err = s.examplesOf(ctx, splits[k], see)
+		}
 	}
 	return files, err
 }
 
-func (s *Set) examplesOf(ctx context.Context, name string, advance func(int)) (e formats.Examples, err error) {
+func (s *Set) examplesOf(ctx context.Context, name string, see func(split string, stored []byte)) (e formats.Examples, err error) {
 	split, size := s.Split(name), s.Manifest.ImageBytes()
 	read := func(i int, buffer []byte) ([]byte, int) { return buffer, split.Example(i, buffer) }
 	if photos, ok := split.(photoSplit); ok {
@@ -93,7 +102,7 @@ func (s *Set) examplesOf(ctx context.Context, name string, advance func(int)) (e
 		if e.Labels = append(e.Labels, int32(label)); s.Manifest.HasPhotos() {
 			e.Sizes = append(e.Sizes, int32(len(buffer)))
 		}
-		advance(1)
+		see(name, buffer)
 	}
 	e.Image = func(i int, pixels []byte) error {
 		read(i, pixels)

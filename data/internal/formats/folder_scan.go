@@ -65,6 +65,7 @@ func (s *listing) scan(ctx context.Context, o request) (Set, error) {
 	if err != nil {
 		return Set{}, err
 	}
+	o.SkipBroken = o.SkipBroken || o.Summary != nil
 	skipped, err := s.leaveOutBroken(o.Options)
 	if err != nil {
 		return Set{}, err
@@ -79,7 +80,7 @@ func (s *listing) scan(ctx context.Context, o request) (Set, error) {
 	s.noteSquashed(to, o.Options)
 	transparent := s.noteTransparent(o.Options)
 	set := s.set(first.shape)
-	set.Skipped, set.Side, set.Transparent = skipped, to.side, transparent
+	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
 	set.Train, set.Val, set.Test = s.examples(Train, to, o.bulk), s.examples(Val, to, o.bulk), s.examples(Test, to, o.bulk)
 	return set, nil
 }

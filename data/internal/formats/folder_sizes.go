@@ -45,7 +45,9 @@ func (s *listing) sizes(ctx context.Context, o Options) (found []sized, err erro
 // chooseSize determines how images are converted. It also checks everything about the set that
 // the headers tell.
 func (s *listing) chooseSize(ctx context.Context, o Options) (to conversion, err error) {
-	to.Form = o.Form
+	if to.Form, to.summary = o.Form, o.Summary; o.Summary != nil {
+		return to, nil
+	}
 	if o.Height != 0 && !o.KeepAspect {
 		return to, o.Fits(s.set(Shape{1, o.Height, o.Width}), len(s.files))
 	}

@@ -12,6 +12,7 @@ import (
 	"fmt"
 
 	"convoy/data/imagefile"
+	"convoy/data/internal/resize"
 	"convoy/internal/text/printable"
 	"convoy/job"
 )
@@ -76,6 +77,9 @@ type Options struct {
 	Side       int
 	KeepAspect bool
 	Reduces    func(s Shape, n int) bool
+	// Summary, if not nil, replaces the pixels of each image file by bytes of one length. Files
+	// may then have any size, and those that cannot be read are skipped.
+	Summary func(m resize.Planes) []byte
 	// Filled means that nobody has chosen the Background.
 	Filled bool
 	// Begin reports the start of a stage with total units, or 0 if that is
@@ -141,6 +145,7 @@ type Set struct {
 	Val         Examples  // empty unless the files have validation examples beside the test examples
 	// Side is not 0 if the images are photos. Shape has the size that they were reduced for.
 	Side        int
+	Summarised  bool     // the images are the results of Options.Summary
 	Transparent bool     // some images were put on the background
 	TestFolder  string   // the folder with the test examples, if they came from one
 	Skipped     []string // files that could not be read, with the reasons

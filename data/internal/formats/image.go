@@ -47,7 +47,8 @@ func imageHeader(files fs.FS, name string) (h imagefile.Header, err error) {
 // input of the form's size.
 type conversion struct {
 	Form
-	side int
+	side    int
+	summary func(resize.Planes) []byte // see Options
 }
 
 // read is what decoding shows of a file.
@@ -98,6 +99,10 @@ func (c conversion) convert(file io.ReaderAt, size int64) (b []byte, r read, err
 		b, r, err = c.photo(content, h)
 	} else {
 		b, r, err = c.pixels(content)
+	}
+	if err == nil && c.summary != nil {
+		b = c.summary(resize.Planes{Pixels: b, Channels: r.shape.Channels, Height: r.shape.Height, Width: r.shape.Width})
+		r.shape = Shape{1, 1, len(b)}
 	}
 	r.height, r.width = int32(h.Height), int32(h.Width)
 	return b, r, err

@@ -55,8 +55,6 @@ func (s *listing) checkLimits(o Options) error {
 		return fmt.Errorf("%s holds %d files: at most %d are read", s.root, len(s.files), MaxExamples)
 	case len(s.classes) > MaxClasses:
 		return fmt.Errorf("%s holds %d classes: at most %d are read", s.root, len(s.classes), MaxClasses)
-	case len(s.labelSets) > MaxClasses:
-		return fmt.Errorf("%s holds %d combinations of labels: at most %d are read", s.root, len(s.labelSets), MaxClasses)
 	case len(s.classes) == 1 && s.labelSets == nil && !o.Whole:
 		return fmt.Errorf("%s holds only one class, %s: a network needs at least two to tell apart", s.root, s.classes[0])
 	}

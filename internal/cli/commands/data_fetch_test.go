@@ -19,6 +19,7 @@ import (
 	"convoy/internal/cli/commands/traincmd"
 	"convoy/internal/cli/inputs"
 	"convoy/internal/jobs/source"
+	"convoy/job"
 )
 
 // published puts a set of one small file in the place of the real ones.
@@ -119,7 +120,7 @@ func TestOfferFetch(t *testing.T) {
 	c := traincmd.Command()
 	c.SetContext(t.Context())
 	c.SetIn(strings.NewReader("y\n"))
-	if _, err := inputs.Opener(c, nil).Named(t.Context(), "fashion-mnist", ""); err == nil || !strings.Contains(err.Error(), `data set "fashion-mnist" is not here: fetch it with `+"`coordinator data fetch fashion-mnist`") {
+	if _, err := inputs.Opener(c, nil).Named(t.Context(), job.Source{Name: "fashion-mnist"}); err == nil || !strings.Contains(err.Error(), `data set "fashion-mnist" is not here: fetch it with `+"`coordinator data fetch fashion-mnist`") {
 		t.Errorf("error %v", err)
 	}
 	for answer, want := range map[string]bool{"\n": true, "y\n": true, "YES\r\n": true, "n\n": false, "what?\n": false, "": false} {

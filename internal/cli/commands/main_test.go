@@ -15,6 +15,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
 
+	"convoy/digest"
 	"convoy/internal/cli"
 	"convoy/internal/formats/picture"
 	"convoy/internal/test/binaries"
@@ -108,6 +109,7 @@ func pictures(ts *testscript.TestScript, _ bool, args []string) {
 		for at := range img.Pix {
 			img.Pix[at] = byte(i*at + len(dir))
 		}
+		copy(img.Pix, digest.Of([]byte(args[0])).String()[:8]) // no folder has copies of another's
 		b, err := picture.PNG(img)
 		ts.Check(err)
 		ts.Check(os.WriteFile(filepath.Join(dir, fmt.Sprintf("%d.png", i)), b, 0o644))
@@ -129,6 +131,7 @@ func writeIDX(dir string, train, test int) error {
 			for x := range 28 {
 				image[(2*class+i%3)*28+x] = byte(200 + i%50)
 			}
+			image[len(image)-1] = byte(len(prefix)) // no test image is a copy of a training image
 			images = append(images, image...)
 			labels = append(labels, byte(class))
 		}

@@ -43,7 +43,7 @@ var outputs = map[string]any{
 	"cluster-add cluster-remove cluster-status cluster-transfer-leader": clustercmd.ClusterJSON{},
 	"cluster-backup cluster-restore":                                    clustercmd.BackupJSON{}, "cluster-recover": clustercmd.RecoveryJSON{}, "cluster-retention": clustercmd.RetentionJSON{},
 	"data-delete job-delete": storage.DeletionJSON{}, "data-list job-usage": storage.UsageJSON{},
-	"data-converter": datacmd.ConverterJSON{}, "data-fetch": datacmd.FetchJSON{}, "data-import data-verify": datacmd.ImportedJSON{}, "data-sample": datacmd.SampleJSON{},
+	"data-check": datacmd.CheckedJSON{}, "data-converter": datacmd.ConverterJSON{}, "data-fetch": datacmd.FetchJSON{}, "data-import data-verify": datacmd.ImportedJSON{}, "data-sample": datacmd.SampleJSON{},
 	"doctor": doctorcmd.DoctorJSON{}, "error": cli.Failure{}, "healthcheck": servecmd.HealthJSON{}, "version": cli.Build{},
 	"job-cancel job-pause job-resume job-status job-submit job-watch": runs.StatusJSON{}, "job-submit-dry-run": jobcmd.DryRunJSON{},
 	"job-compare": []jobcmd.ComparedJSON{}, "job-diff": jobcmd.DiffJSON{}, "job-history": []runs.EpochJSON{}, "job-ledger": jobcmd.RowJSON{},

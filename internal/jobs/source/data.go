@@ -26,7 +26,49 @@ import (
 // given, the set is named after it. If only a name is given, it may be a folder's path.
 // A large set is not in memory: check its Err after reading examples.
 func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
-	return o.dataWith(ctx, f, optionsOf(*f))
+	set, err := o.dataWith(ctx, f, optionsOf(*f))
+	if err != nil || !needsValidation(*f, set.Manifest) {
+		return set, err
+	}
+	f.Data.Validation = thresholdShare
+	if set, err = o.divided(ctx, f, set, optionsOf(*f).IgnoreCopies); err == nil {
+		set.Notes = append(set.Notes, fmt.Sprintf("%d training images are set aside for validation, where each class's threshold is chosen: --validation none trains on all", set.Manifest.Val))
+	}
+	return set, err
+}
+
+// With several labels, a job sets thresholdShare of leastForThresholds or more training examples aside.
+const (
+	thresholdShare     = job.ValidationUnit / 10
+	leastForThresholds = 100
+)
+
+// needsValidation reports whether a job gets a validation split that it did not ask for. A set that
+// only the cluster has stays as it is.
+func needsValidation(f job.File, m data.Manifest) bool {
+	return m.Target == job.TargetSeveral && m.Val == 0 && m.Train >= leastForThresholds && f.Data.Validation == 0 && f.Data.Dir != "" && !f.Recorded()
+}
+
+// divided gives a set the validation split that f asks for, and stores in f how to get the same splits
+// again. The result replaces found.
+func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignoreCopies bool) (*data.Set, error) {
+	options := data.Options{Val: f.Data.Validation, IgnoreCopies: ignoreCopies}
+	if o.Progress != nil {
+		options.Progress = o.Progress
+		defer o.Progress("", 0, 0)
+	}
+	set, err := found.Divided(ctx, options)
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(f.Errorf("data.validation", "%w", err), found.Close())))
+	}
+	m := set.Manifest
+	if f.Data.Name = m.Name; m.Val > 0 {
+		f.Data.Validation = cmp.Or(m.ForRecipe().ValShare, job.ValidationAuto)
+	}
+	if set.Regrouped {
+		f.Data.Copies = job.CopiesTogether
+	}
+	return set, nil
 }
 
 func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options) (*data.Set, error) {
@@ -42,15 +84,11 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 	if err != nil {
 		return nil, err
 	}
-	set, err := found.WithValidation(ctx, f.Data.Validation, options.Progress)
+	set, err := o.divided(ctx, f, found, options.IgnoreCopies)
 	if err != nil {
-		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(f.Errorf("data.validation", "%w", err), found.Close())))
+		return nil, err
 	}
-	m := set.Manifest
-	if f.Data.Name = m.Name; m.Val > 0 {
-		f.Data.Validation = cmp.Or(m.ForRecipe().ValShare, job.ValidationAuto)
-	}
-	if note := sizeNote(f.Input, m); note != "" {
+	if note := sizeNote(f.Input, set.Manifest); note != "" {
 		noted := *set // the built-in set is shared
 		noted.Notes = append(slices.Clip(set.Notes), note)
 		set = &noted
@@ -98,7 +136,8 @@ func DataKeyOf(f job.File) DataKey { return DataKey{f.Data.Name, f.Data.Dir, opt
 // adoptData stores in f what Opener.Data has decided for a file with the same DataKey.
 func adoptData(f *job.File, opened job.File) {
 	f.Data.Name, f.Data.Dir, f.Data.Validation = opened.Data.Name, opened.Data.Dir, opened.Data.Validation
-	f.Data.Table, f.Input.Fit = opened.Data.Table, cmp.Or(f.Input.Fit, opened.Input.Fit)
+	f.Data.Table, f.Data.Copies = opened.Data.Table, cmp.Or(f.Data.Copies, opened.Data.Copies)
+	f.Input.Fit = cmp.Or(f.Input.Fit, opened.Input.Fit)
 }
 
 // find opens the set that f names, and stores its name and folder in f.

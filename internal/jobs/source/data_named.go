@@ -10,21 +10,21 @@ import (
 )
 
 // Named opens a data set by its name, its folder or both, without a job file.
-func (o Opener) Named(ctx context.Context, name, dir string) (*data.Set, error) {
+func (o Opener) Named(ctx context.Context, from job.Source) (*data.Set, error) {
 	f := job.Default()
-	f.Data = job.Source{Name: name, Dir: dir}
-	return o.Data(ctx, &f)
+	f.Data = from
+	return o.dataWith(ctx, &f, optionsOf(f))
 }
 
 // Shown is Named for looking at a set: photos of different sizes are reduced for side × side pixels.
-func (o Opener) Shown(ctx context.Context, name string, side int) (*data.Set, error) {
-	set, err := o.Named(ctx, name, "")
+func (o Opener) Shown(ctx context.Context, from job.Source, side int) (*data.Set, error) {
+	set, err := o.Named(ctx, from)
 	if !errors.Is(err, data.ErrSizes) {
 		return set, err
 	}
 	f := job.Default()
-	f.Data.Name, f.Input.Height, f.Input.Width, f.Input.Fit = name, side, side, job.FitCrop
-	return o.Data(ctx, &f)
+	f.Data, f.Input.Height, f.Input.Width, f.Input.Fit = from, side, side, job.FitCrop
+	return o.dataWith(ctx, &f, optionsOf(f))
 }
 
 // ForRecipe opens a data set for a network that was trained by r. It converts a folder's images as

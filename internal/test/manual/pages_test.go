@@ -104,7 +104,7 @@ func sandbox(t *testing.T) place {
 	}
 	for class, shade := range map[string]color.Gray{"cat": {60}, "dog": {190}} {
 		for i := range 30 {
-			draw(t, filepath.Join(p.dir, "pets", class, fmt.Sprintf("%d.png", i)), 40, func(x, y int) bool { return x/20 == i%2 && y/20 == i/15 }, shade)
+			draw(t, filepath.Join(p.dir, "pets", class, fmt.Sprintf("%d.png", i)), 40, func(x, y int) bool { return (x/20 == i%2 && y/20 == i/15) != (x == i && y == 0) }, shade)
 		}
 	}
 	draw(t, filepath.Join(p.dir, "seven.png"), 28, func(x, y int) bool {

@@ -2,6 +2,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
 // Command returns `coordinator data`.
@@ -26,7 +28,7 @@ func Command() *cobra.Command {
 		`Training can read a data set from its own files. Importing the set decodes and
 checks all images once, and writes shards that are named by their SHA-256. The
 digest of the set's manifest is part of a job's recipe.`,
-		importCommand(), fetchCommand(), converterCommand(), verifyCommand(), sampleCommand(), storage.DataListCommand(), deleteCommand())
+		importCommand(), fetchCommand(), converterCommand(), checkCommand(), verifyCommand(), sampleCommand(), storage.DataListCommand(), deleteCommand())
 }
 
 // ImportedJSON describes an imported set.
@@ -40,6 +42,7 @@ type ImportedJSON struct {
 	Shards      int       `json:"shard_count"`
 	Bytes       int64     `json:"bytes"`
 	ShorterSide int       `json:"shorter_side,omitempty"` // of the largest photos, if they keep their proportions
+	Several     bool      `json:"several_labels,omitempty"`
 	Folder      string    `json:"folder"`
 	Problems    []string  `json:"problems"` // files that were left out, or damaged shards
 }
@@ -48,7 +51,7 @@ func importedOf(m data.Manifest, testFrom, folder string, problems []string) Imp
 	j := ImportedJSON{
 		DataJSON: runs.AboutRecipe(m.ForRecipe()), Manifest: m.Digest().String(), ClassNames: m.ClassNames,
 		Input: [3]int{m.Channels, m.Height, m.Width}, Shards: len(m.Shards), Bytes: m.Bytes(), Folder: folder, Problems: problems,
-		ShorterSide: m.Photos.Side,
+		ShorterSide: m.Photos.Side, Several: m.Target == job.TargetSeveral,
 	}
 	j.TestSource = testFrom
 	j.Mean, j.Deviation = m.Moments()
@@ -94,11 +97,15 @@ func imagesOf(m data.Manifest) string {
 
 // classesOf returns the number of classes and the names of the first ones.
 func classesOf(w io.Writer, m data.Manifest) string {
+	count := strconv.Itoa(m.Classes) + text.If(m.Target == job.TargetSeveral, ", several for an image")
 	if len(m.ClassNames) == 0 {
-		return strconv.Itoa(m.Classes)
+		return count
 	}
-	return fmt.Sprintf("%d: %s", m.Classes, printable.Text(few(text.Abridged(m.ClassNames, cli.CellRoom(w)))))
+	return fmt.Sprintf("%s: %s", count, printable.Text(few(text.Abridged(m.ClassNames, cli.CellRoom(w)))))
 }
+
+// labelText names the classes of an example.
+func labelText(classes []string) string { return cmp.Or(strings.Join(classes, ", "), "no class") }
 
 // few joins the first names of a list.
 func few(names []string) string {

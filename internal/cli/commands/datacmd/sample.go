@@ -7,7 +7,6 @@ import (
 	"image/color"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"convoy/internal/cli/progress"
@@ -36,6 +35,7 @@ type sampleFlags struct {
 	out     cli.Destination
 	augment string // job file
 	seed    uint64
+	table   job.Table
 }
 
 // SampleJSON is what `data sample -o json` prints.
@@ -77,7 +77,7 @@ examples came from image files, it lists those.`,
 			if err != nil {
 				return err
 			}
-			set, err := inputs.Opener(c, nil).Shown(c.Context(), args[0], sampleSide)
+			set, err := inputs.Opener(c, nil).Shown(c.Context(), job.Source{Name: args[0], Table: f.table}, sampleSide)
 			if err != nil {
 				return err
 			}
@@ -106,6 +106,7 @@ examples came from image files, it lists those.`,
 	c.Flags().StringVar(&f.split, "split", data.Train, "train, val or test")
 	c.Flags().Uint64Var(&f.seed, "seed", 1, "seed that chooses them")
 	c.Flags().StringVar(&f.augment, "augment", "", "job file whose augmentation to apply, as in its first epoch")
+	inputs.TableFlags(c, &f.table)
 	f.out.Flag(c, "file to draw into, PNG")
 	outfile.Flag(c)
 	progress.Flag(c)
@@ -153,15 +154,15 @@ func (f sampleFlags) grid(set *data.Set) (g picture.Grid, files []string, err er
 		Lines: []string{fmt.Sprintf("%d of %d %s examples, %d×%d×%d, chosen by seed %d", n, from.Len(), f.split, m.Channels, m.Height, m.Width, f.seed)},
 	}
 	order := data.NewOrder(data.Manifest{Train: from.Len()}, 0, f.seed, 0)
-	pixels := make([]byte, m.ImageBytes())
+	pixels, classNames := make([]byte, m.ImageBytes()), m.NamesOfClasses()
 	for k := range n {
 		var names []string
-		for _, class := range readExample(p, from, &order, k, pixels) {
-			name := strconv.Itoa(int(class))
-			if len(m.ClassNames) > 0 {
-				name = m.ClassNames[class]
+		for _, label := range readExample(p, from, &order, k, pixels) {
+			var classes []string
+			for _, class := range m.ClassesOf(int(label)) {
+				classes = append(classes, classNames[class])
 			}
-			names = append(names, name)
+			names = append(names, labelText(classes))
 		}
 		g.Tiles = append(g.Tiles, picture.Tile{Image: tile(pixels, m), Label: strings.Join(names, " + ")})
 		if all != nil {
@@ -198,23 +199,23 @@ func (f sampleFlags) preparation(m data.Manifest) (*data.Preparation, error) {
 const visibleShare = 0.02
 
 // readExample reads the example at a position of order, as p prepares it in the first epoch unless p is
-// nil. A mixed example has two classes.
-func readExample(p *data.Preparation, from data.Split, order *data.Order, position int, pixels []byte) (classes []int32) {
+// nil. A mixed example has two labels.
+func readExample(p *data.Preparation, from data.Split, order *data.Order, position int, pixels []byte) (labels []int32) {
 	if p == nil {
 		return []int32{int32(from.Example(order.At(position), pixels))}
 	}
-	values, classes, second := make([]float32, p.Len()), make([]int32, 1), make([]nn.SecondLabel, 1)
-	p.Train(from, 0, []int{order.At(position)}, values, classes)
+	values, labels, second := make([]float32, p.Len()), make([]int32, 1), make([]nn.SecondLabel, 1)
+	p.Train(from, 0, []int{order.At(position)}, values, labels)
 	if p.Mixes() {
-		p.Mix(from, order, 0, position, values, classes, second)
+		p.Mix(from, order, 0, position, values, labels, second)
 	}
 	for k, v := range values {
 		pixels[k] = byte(float32(v*255) + 0.5)
 	}
-	if second[0].Weight >= visibleShare && second[0].Label != classes[0] {
-		classes = append(classes, second[0].Label)
+	if second[0].Weight >= visibleShare && second[0].Label != labels[0] {
+		labels = append(labels, second[0].Label)
 	}
-	return classes
+	return labels
 }
 
 // tile converts an example to an image.

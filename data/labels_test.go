@@ -1,0 +1,126 @@
+package data
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"convoy/data/internal/formats"
+	"convoy/digest"
+	"convoy/internal/test/datafiles"
+	"convoy/job"
+)
+
+// lastLabels is a split of one-pixel images whose labels count down from the last of labels.
+type lastLabels struct{ n, labels int }
+
+func (s lastLabels) Len() int { return s.n }
+
+func (s lastLabels) Example(i int, pixels []byte) int {
+	pixels[0] = byte(i)
+	return s.labels - 1 - i
+}
+
+func TestMoreCombinationsThanTwoBytesHold(t *testing.T) {
+	about := Manifest{Name: "x", Classes: 400, Channels: 1, Height: 1, Width: 1, Target: job.TargetSeveral, LabelSets: [][]int32{nil}}
+	for a := int32(0); len(about.LabelSets) < 1<<16; a++ {
+		for b := a + 1; b < 400; b++ {
+			about.LabelSets = append(about.LabelSets, []int32{a, b})
+		}
+	}
+	n := len(about.LabelSets)
+	set, err := ImportInShards(about, lastLabels{40, n}, lastLabels{5, n}, 80)
+	if err != nil {
+		t.Fatal(err)
+	}
+	source := &files{shelf: &shelf{shards: map[digest.Sum][]byte{}}, store: openStore(t)}
+	for shard, b := range shardsOfSet(t, set) {
+		source.shards[shard.Digest()] = b
+	}
+	lazy, err := Lazily(t.Context(), set.Manifest, set.Manifest.IndexBytes()+80, source)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range []*Set{set, lazy.Set(), lazy.Set()} {
+		if labels, err := s.Labels(t.Context(), Train); err != nil || len(labels) != 40 || labels[0] != int32(n-1) || labels[39] != int32(n-40) {
+			t.Fatalf("labels %v, %v: want 40 from %d down", labels, err, n-1)
+		}
+	}
+	datafiles.SameExamples(t, set.Train, lazy.Set().Train, 1)
+	if gets, shards := source.gets.Load(), len(set.Manifest.Shards)-1; int(gets) != shards || source.reads.Load() == 0 {
+		t.Errorf("%d loads of %d shards, %d single reads", gets, shards, source.reads.Load())
+	}
+}
+
+func TestPhotosWithSeveralLabels(t *testing.T) {
+	files, err := formats.Read(t.Context(), "album", datafiles.Write(t, album(t)), albumOptions.forReader())
+	if err != nil {
+		t.Fatal(err)
+	}
+	files.LabelSets, files.Val = [][]int32{{}, {0, 1}}, formats.Examples{}
+	about := describe(files)
+	about.Name = "album"
+	set, err := newSource(about, files, nil).open(t.Context(), 1<<20)
+	if err == nil {
+		set, err = set.WithValidation(t.Context(), 1_000, nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := ParseManifest(set.Manifest.Canonical())
+	labels, _ := set.Labels(t.Context(), Val)
+	if err != nil || !slices.Equal(labels, []int32{0, 1}) || len(m.ClassesOf(set.Val.(Photos).Photo(1, &Photo{}))) != 2 {
+		t.Errorf("validation labels %v, %v", labels, err)
+	}
+}
+
+func TestLabelSetsAreChecked(t *testing.T) {
+	for _, sets := range [][][]int32{nil, {{1}, {0}}, {{0}, {0}}, {{1, 0}}, {{2}}, {{-1}}, {nil}} {
+		m := small()
+		m.Target, m.LabelSets = job.TargetSeveral, sets
+		datafiles.CheckError(t, m.Check(), []string{"combination"})
+	}
+}
+
+func TestWhole(t *testing.T) {
+	set, err := OpenWith(context.Background(), "x", manyFiles(t), Options{Whole: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if files, _ := set.Files(Test); set.Train.Len() != 0 || set.Test.Len() != 26 || len(files) != 26 {
+		t.Errorf("%d training and %d test examples", set.Train.Len(), set.Test.Len())
+	}
+	_, err = ParseManifest(set.Manifest.Canonical())
+	datafiles.CheckError(t, err, []string{"train is 0"})
+}
+
+func TestStratify(t *testing.T) {
+	const classes, n = 60, 3_000
+	random, labels, sets := rand.New(rand.NewPCG(1, 2)), make([]int32, n), make([][]int32, n)
+	for i := range labels {
+		labels[i] = int32(i)
+		for class := range int32(classes) {
+			if random.IntN(int(2+class*class/2)) == 0 {
+				sets[i] = append(sets[i], class)
+			}
+		}
+	}
+	s, taken, all := newStrata(labels, classes, sets), make([]int, classes+1), 0
+	for i, aside := range (Aside{Of10000: 1_000}).choose(s, Val) {
+		if aside {
+			all++
+			for _, c := range s.of(i) {
+				taken[c]++
+			}
+		}
+	}
+	for class, size := range s.sizes {
+		if off := 10*taken[class] - size; size > 1 && (taken[class] == 0 || taken[class] == size || max(off, -off) > 10+size/10) {
+			t.Errorf("class %d has %d of %d examples aside", class, taken[class], size)
+		}
+	}
+	if all < 270 || all > 330 {
+		t.Errorf("%d of %d examples are aside, want about a tenth", all, n)
+	}
+}
