@@ -443,6 +443,7 @@ type SetUsage struct {
 	Deletions     uint64                 `protobuf:"varint,7,opt,name=deletions,proto3" json:"deletions,omitempty"`               // see DataRecord
 	UsedUnixNanos int64                  `protobuf:"varint,8,opt,name=used_unix_nanos,json=usedUnixNanos,proto3" json:"used_unix_nanos,omitempty"`
 	Kind          SetKind                `protobuf:"varint,9,opt,name=kind,proto3,enum=convoy.v1.SetKind" json:"kind,omitempty"`
+	SeveralLabels bool                   `protobuf:"varint,10,opt,name=several_labels,json=severalLabels,proto3" json:"several_labels,omitempty"` // for an image
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -538,6 +539,13 @@ func (x *SetUsage) GetKind() SetKind {
 		return x.Kind
 	}
 	return SetKind_SET_KIND_UNSPECIFIED
+}
+
+func (x *SetUsage) GetSeveralLabels() bool {
+	if x != nil {
+		return x.SeveralLabels
+	}
+	return false
 }
 
 type DeleteJobsRequest struct {
@@ -1054,7 +1062,7 @@ const file_storage_proto_rawDesc = "" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12(\n" +
 	"\x10ended_unix_nanos\x18\x04 \x01(\x03R\x0eendedUnixNanos\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x12\n" +
-	"\x04blob\x18\x06 \x01(\tR\x04blob\"\x8c\x02\n" +
+	"\x04blob\x18\x06 \x01(\tR\x04blob\"\xb3\x02\n" +
 	"\bSetUsage\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\tR\bmanifest\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1064,7 +1072,9 @@ const file_storage_proto_rawDesc = "" +
 	"\tneeded_by\x18\x06 \x01(\tR\bneededBy\x12\x1c\n" +
 	"\tdeletions\x18\a \x01(\x04R\tdeletions\x12&\n" +
 	"\x0fused_unix_nanos\x18\b \x01(\x03R\rusedUnixNanos\x12&\n" +
-	"\x04kind\x18\t \x01(\x0e2\x12.convoy.v1.SetKindR\x04kind\"g\n" +
+	"\x04kind\x18\t \x01(\x0e2\x12.convoy.v1.SetKindR\x04kind\x12%\n" +
+	"\x0eseveral_labels\x18\n" +
+	" \x01(\bR\rseveralLabels\"g\n" +
 	"\x11DeleteJobsRequest\x12\x12\n" +
 	"\x04jobs\x18\x01 \x03(\tR\x04jobs\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12%\n" +

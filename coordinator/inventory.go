@@ -15,6 +15,7 @@ import (
 	"convoy/data"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
+	"convoy/job"
 	"convoy/ps/control"
 )
 
@@ -83,7 +84,7 @@ func (v *inventory) addSet(manifest string, set control.Set, m data.Manifest) {
 	if m.IsBlob() {
 		stored.Kind, v.blobs = api.SetKind_SET_KIND_BLOB, v.blobs+1
 	} else if m.Name != "" {
-		stored.Kind = api.SetKind_SET_KIND_DATA
+		stored.Kind, stored.SeveralLabels = api.SetKind_SET_KIND_DATA, m.Target == job.TargetSeveral
 	}
 	for _, shard := range m.Shards {
 		v.addFile(stored, shard.SHA256, int64(shard.Bytes))

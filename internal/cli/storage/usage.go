@@ -115,7 +115,7 @@ func printStored(w io.Writer, jobs []*api.JobUsage, sets []*api.SetUsage) error 
 	for _, s := range sets {
 		name := text.If(!s.IsBlob(), s.Name)
 		setRows = append(setRows, []string{
-			name, text.Short(s.Manifest), kinds[s.Kind], host.Bytes(s.Bytes), host.Bytes(s.OwnBytes), fmt.Sprint(s.Jobs), cli.TimeCell(w, s.UsedUnixNanos), s.NeededBy,
+			name, text.Short(s.Manifest), kinds[s.Kind] + text.If(s.SeveralLabels, ", several labels"), host.Bytes(s.Bytes), host.Bytes(s.OwnBytes), fmt.Sprint(s.Jobs), cli.TimeCell(w, s.UsedUnixNanos), s.NeededBy,
 		})
 	}
 	for _, rows := range [][][]string{jobRows, setRows} {
@@ -152,6 +152,7 @@ type setUsageJSON struct {
 	Jobs     uint32 `json:"job_count"`
 	Used     string `json:"used,omitempty"`
 	NeededBy string `json:"needed_by,omitempty"`
+	Several  bool   `json:"several_labels,omitempty"`
 }
 
 func storedOf(jobs []*api.JobUsage, sets []*api.SetUsage, bytes int64) storedJSON {
@@ -160,7 +161,7 @@ func storedOf(jobs []*api.JobUsage, sets []*api.SetUsage, bytes int64) storedJSO
 		all.Jobs[i] = jobUsageJSON{j.Job, j.Bytes, text.Phase(j.Phase), j.Owner, text.Instant(j.EndedUnixNanos), j.Blob}
 	}
 	for i, s := range sets {
-		all.Sets[i] = setUsageJSON{s.Name, kinds[s.Kind], s.Manifest, s.Bytes, s.OwnBytes, s.Jobs, text.Instant(s.UsedUnixNanos), s.NeededBy}
+		all.Sets[i] = setUsageJSON{s.Name, kinds[s.Kind], s.Manifest, s.Bytes, s.OwnBytes, s.Jobs, text.Instant(s.UsedUnixNanos), s.NeededBy, s.SeveralLabels}
 	}
 	return all
 }
