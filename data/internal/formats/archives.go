@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"convoy/data/internal/archive"
+	"convoy/data/internal/parquet"
 )
 
 // An archive that the user names is read as a folder. If a folder holds no set, each archive
@@ -38,6 +39,9 @@ func (t *tree) openArchives(ctx context.Context, path string) error {
 	}
 	for {
 		root, err := t.placeOf(path)
+		if err == nil && namesLabels(ctx, root) {
+			root, err = root.inner(".") // a named table's images lie beside it
+		}
 		if err != nil || root.named != "" || hasImages(root, maxWrappers) {
 			return err
 		}
@@ -65,9 +69,11 @@ func (t *tree) openArchives(ctx context.Context, path string) error {
 
 // isArchive reports whether path is a file with the ending of an archive.
 func (t *tree) isArchive(path string) bool {
-	if _, is := archive.Stem(filepath.Base(path)); !is {
-		return false
-	}
+	_, is := archive.Stem(filepath.Base(path))
+	return is && t.isFile(path)
+}
+
+func (t *tree) isFile(path string) bool {
 	info, err := t.Stat(path)
 	return err == nil && info.Mode().IsRegular()
 }
@@ -98,7 +104,32 @@ func holdsSet(ctx context.Context, at place) bool {
 		return true
 	}
 	top, _, err := listFolder(ctx, at, func(int) {})
-	return err != nil || top.total > min(len(top.images), maxPreviews) // the reader reports the error
+	if err != nil || top.total > min(len(top.images), maxPreviews) {
+		return true // the reader reports the error
+	}
+	return slices.ContainsFunc(tablesIn(top, tableDepth), func(path string) bool { return parquetWithImages(ctx, at, path) })
+}
+
+// namesLabels reports whether the user has named a table that does not hold its images.
+func namesLabels(ctx context.Context, at place) bool {
+	if !mayHoldLabels(at.named) || !at.tree.isFile(at.join(at.named)) { // a pipe can be read only once
+		return false
+	}
+	square, numbers := holdsImages(at, at.named)
+	return !(square && numbers) && !parquetWithImages(ctx, at, at.named)
+}
+
+// parquetWithImages reports whether a file is Parquet and holds images, not only their labels.
+func parquetWithImages(ctx context.Context, at place, name string) bool {
+	if !isParquet(name) {
+		return false
+	}
+	content, err := at.tree.content(at.join(name))
+	if err != nil {
+		return false // the reader reports it
+	}
+	_, images, err := parquet.Read(ctx, content)
+	return err == nil && len(images) > 0
 }
 
 // pathFor returns where an archive is shown: under its name without the ending, if that is free.

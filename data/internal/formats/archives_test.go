@@ -17,16 +17,14 @@ import (
 	"convoy/internal/test/datafiles"
 )
 
-type fileMap = map[string][]byte
-
 // backwards returns the names in an order that no reader may keep.
-func backwards(files fileMap) []string {
+func backwards(files petFiles) []string {
 	names := slices.Sorted(maps.Keys(files))
 	slices.Reverse(names)
 	return names
 }
 
-func zipWith(t *testing.T, method uint16, files fileMap) []byte {
+func zipWith(t *testing.T, method uint16, files petFiles) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)
@@ -45,9 +43,9 @@ func zipWith(t *testing.T, method uint16, files fileMap) []byte {
 	return b.Bytes()
 }
 
-func asZIP(t *testing.T, files fileMap) []byte { return zipWith(t, zip.Deflate, files) }
+func asZIP(t *testing.T, files petFiles) []byte { return zipWith(t, zip.Deflate, files) }
 
-func asTar(t *testing.T, files fileMap, links ...*tar.Header) []byte {
+func asTar(t *testing.T, files petFiles, links ...*tar.Header) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
@@ -67,8 +65,8 @@ func asTar(t *testing.T, files fileMap, links ...*tar.Header) []byte {
 }
 
 // moved returns the files whose names begin with from, with to in its place.
-func moved(files fileMap, from, to string) fileMap {
-	renamed := fileMap{}
+func moved(files petFiles, from, to string) petFiles {
+	renamed := petFiles{}
 	for name, b := range files {
 		if rest, found := strings.CutPrefix(name, from); found {
 			renamed[to+rest] = b
@@ -89,17 +87,17 @@ func mustOpen(t *testing.T, path string, o data.Options) *data.Set {
 // TestArchivesGiveOneDigest: each format is the same set in a folder, a ZIP and a tar.
 func TestArchivesGiveOneDigest(t *testing.T) {
 	replace(t, &formats.SmallBytes, 1000) // so that the scratch file is used
-	for name, files := range map[string]fileMap{
+	for name, files := range map[string]petFiles{
 		"images": datafiles.TwoClasses(t), "idx": formats.TinyIDX(), "cifar": datafiles.TinyCIFAR10(),
 		"csv": {"train.csv": []byte(formats.TableOf([]int{0, 1, 0, 1}, formats.LabelFirst))},
-		"npz": {"set.npz": asZIP(t, fileMap{
+		"npz": {"set.npz": asZIP(t, petFiles{
 			"x.npy": formats.NPY("|u1", false, datafiles.Noise(16), 4, 2, 2), "y.npy": formats.NPY("|u1", false, []byte{0, 1, 0, 1}, 4),
 		})},
 	} {
 		want := mustOpen(t, datafiles.Write(t, files), data.Options{}).Manifest.Digest()
 		plain := asTar(t, moved(files, "", "./set/"))
-		for file, b := range (fileMap{"a.zip": asZIP(t, files), "b.ZIP": zipWith(t, zip.Store, files), "c.tar": plain, "d.tar.gz": datafiles.Gzip(t, plain)}) {
-			dir := datafiles.Write(t, fileMap{file: b})
+		for file, b := range (petFiles{"a.zip": asZIP(t, files), "b.ZIP": zipWith(t, zip.Store, files), "c.tar": plain, "d.tar.gz": datafiles.Gzip(t, plain)}) {
+			dir := datafiles.Write(t, petFiles{file: b})
 			for _, path := range []string{dir, filepath.Join(dir, file)} {
 				if got := mustOpen(t, path, data.Options{}).Manifest.Digest(); got != want {
 					t.Errorf("%s in %s: another set", name, path)
@@ -112,21 +110,21 @@ func TestArchivesGiveOneDigest(t *testing.T) {
 func TestArchivesAsFolders(t *testing.T) {
 	files := datafiles.TwoClasses(t)
 	want := mustOpen(t, datafiles.Write(t, files), data.Options{})
-	splits := fileMap{"train.zip": asZIP(t, moved(files, "train/", "train/")), "test.tgz": datafiles.Gzip(t, asTar(t, moved(files, "test/", "")))}
+	splits := petFiles{"train.zip": asZIP(t, moved(files, "train/", "train/")), "test.tgz": datafiles.Gzip(t, asTar(t, moved(files, "test/", "")))}
 	splits["preview.png"] = files["test/cat/a.png"]
-	with := func(more fileMap) fileMap {
+	with := func(more petFiles) petFiles {
 		maps.Copy(more, files)
 		return more
 	}
 	for name, c := range map[string]struct {
-		files fileMap
+		files petFiles
 		note  string
 	}{
 		"one for each split": {files: splits},
-		"in another":         {files: fileMap{"all.zip": asZIP(t, splits), "docs/readme.txt": nil}},
-		"packed on a Mac":    {files: fileMap{"a.zip": asZIP(t, with(fileMap{"__MACOSX/train/cat/._a.png": {0}, "train/cat/._a.png": {0}}))}},
-		"already unpacked":   {with(fileMap{"more.zip": []byte("broken")}), "more.zip is not used"},
-		"a link back":        {fileMap{"a.tar": asTar(t, files, &tar.Header{Typeflag: tar.TypeSymlink, Name: "train/cat/up", Linkname: ".."})}, "leads back"},
+		"in another":         {files: petFiles{"all.zip": asZIP(t, splits), "docs/readme.txt": nil}},
+		"packed on a Mac":    {files: petFiles{"a.zip": asZIP(t, with(petFiles{"__MACOSX/train/cat/._a.png": {0}, "train/cat/._a.png": {0}}))}},
+		"already unpacked":   {with(petFiles{"more.zip": []byte("broken")}), "more.zip is not used"},
+		"a link back":        {petFiles{"a.tar": asTar(t, files, &tar.Header{Typeflag: tar.TypeSymlink, Name: "train/cat/up", Linkname: ".."})}, "leads back"},
 	} {
 		got := mustOpen(t, datafiles.Write(t, c.files), data.Options{})
 		if got.Manifest.Digest() != want.Manifest.Digest() || !strings.Contains(strings.Join(got.Notes, "\n"), c.note) {
@@ -138,18 +136,40 @@ func TestArchivesAsFolders(t *testing.T) {
 	}
 }
 
+func TestTablesInArchives(t *testing.T) {
+	rows := func(first, end int) []byte { return petRows("id,breed", "{n},{pet}", first, end) }
+	images := pets(t, "{split}/{n}.png", 12, nil)
+	kaggle := petFiles{
+		"train.zip": asZIP(t, moved(images, "train/", "train/")), "test.zip": asZIP(t, moved(images, "test/", "")),
+		"train.csv.zip": asZIP(t, petFiles{"train.csv": rows(0, 8)}), "test.csv": rows(8, 12),
+	}
+	hub := petFiles{"data/train.parquet": parquetFile(t, "zstd"), "data/test.parquet": parquetFile(t, "test")}
+	unpacked := maps.Clone(hub)
+	unpacked["download.zip"] = asZIP(t, hub)
+	named := petFiles{"images.zip": asZIP(t, images), "all.csv": petRows("file,label,split", "{split}/{n}.png,{pet},{split}", 0, 12)}
+	sameAsFolders(t, "{split}/{pet}/{nn}.png", 12, map[string]petCase{
+		"Kaggle":               {files: kaggle},
+		"Kaggle's download":    {files: petFiles{"pets.zip": asZIP(t, kaggle)}, named: "pets.zip"},
+		"a named table":        {files: named, named: "all.csv"},
+		"a table in a tar":     {files: petFiles{"pets.tar": asTar(t, pets(t, "{split}/{n}.png", 12, petFiles{"all.csv": named["all.csv"]}))}},
+		"Parquet in a ZIP":     {files: petFiles{"pets.zip": asZIP(t, hub)}, named: "pets.zip"},
+		"Parquet in a tar":     {files: petFiles{"pets.tgz": datafiles.Gzip(t, asTar(t, hub))}},
+		"Parquet and its copy": {files: unpacked, says: []string{"download.zip is not used"}},
+	})
+}
+
 func TestArchiveErrors(t *testing.T) {
 	files := datafiles.TwoClasses(t)
 	whole, changed := asZIP(t, files), zipWith(t, zip.Store, files)
 	changed[bytes.Index(changed, files["train/dog/a.png"])+len(files["train/dog/a.png"])-1]++
-	in := func(b []byte) []byte { return asZIP(t, fileMap{"inner.zip": b}) }
-	for want, files := range map[string]fileMap{
+	in := func(b []byte) []byte { return asZIP(t, petFiles{"inner.zip": b}) }
+	for want, files := range map[string]petFiles{
 		"a.zip: is cut off":                        {"a.zip": whole[:len(whole)/2]},
 		"a.png (is damaged (zip: checksum error)":  {"a.zip": changed},
 		"may both be meant":                        {"a.zip": whole, "a.tar": asTar(t, files)},
 		"lies in 2 archives":                       {"a.zip": in(in(whole))},
-		"which is HDF5: unpack the archive":        {"a.zip": asZIP(t, fileMap{"set/train.h5": {0}})},
-		"a.zip, unpack it first":                   {"a.zip": asZIP(t, fileMap{"train/1.png": files["test/cat/a.png"], "test/1.png": files["test/cat/a.png"]})},
+		"which is HDF5: unpack the archive":        {"a.zip": asZIP(t, petFiles{"set/train.h5": {0}})},
+		"a.zip, unpack it first":                   {"a.zip": asZIP(t, petFiles{"train/1.png": files["test/cat/a.png"], "test/1.png": files["test/cat/a.png"]})},
 		"a link leads out of the archive: pack th": {"a.tar": asTar(t, files, &tar.Header{Typeflag: tar.TypeSymlink, Name: "train/cat/c.png", Linkname: "../../../c.png"})},
 	} {
 		_, err := data.Open("some", datafiles.Write(t, files))
@@ -158,7 +178,7 @@ func TestArchiveErrors(t *testing.T) {
 }
 
 func TestNameOfArchive(t *testing.T) {
-	dir := datafiles.Write(t, fileMap{"My Pets.TAR.GZ": {0}, "cifar-10-binary.tar.gz": datafiles.Gzip(t, asTar(t, moved(datafiles.TinyCIFAR10(), "", "batches/")))})
+	dir := datafiles.Write(t, petFiles{"My Pets.TAR.GZ": {0}, "cifar-10-binary.tar.gz": datafiles.Gzip(t, asTar(t, moved(datafiles.TinyCIFAR10(), "", "batches/")))})
 	for file, want := range map[string]string{"My Pets.TAR.GZ": "my-pets", "cifar-10-binary.tar.gz": "cifar10"} {
 		if got := data.DefaultName(filepath.Join(dir, file), data.FormatAuto); got != want {
 			t.Errorf("%s is called %s, want %s", file, got, want)
@@ -173,7 +193,7 @@ func TestWhole(t *testing.T) {
 		"val/cat/1.png":  {"val/cat/1.png", "test/2.png"},
 		"test/dog/2.png": {"val/cat/1.png", "val/dog/1.png", "test/dog/2.png"},
 	} {
-		files := fileMap{}
+		files := petFiles{}
 		for _, name := range names {
 			files[name] = datafiles.Grey(t, 2, 3, 1)
 		}
