@@ -134,6 +134,9 @@ func TestOldRecordsAreLeftAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 		if e.GetJobSubmit() != nil {
+			for changed := r.Changed(); !r.control.Job(toyjob.ID).Active; changed = r.Changed() {
+				<-changed // an admission without a majority would hold up the restart
+			}
 			if err := r.node.Snapshot(); err != nil {
 				t.Fatal(err)
 			}
