@@ -175,32 +175,26 @@ type RowJSON struct {
 
 // measuredJSON is what the answers of an evaluation show. Rows of earlier releases lack it.
 type measuredJSON struct {
-	Metrics           map[string]float64 `json:"metrics,omitempty"` // by name, besides loss and accuracy
-	Commonest         *uint32            `json:"commonest_index,omitempty"`
-	CommonestExamples uint32             `json:"commonest_examples,omitempty"`
-	RarestExamples    uint32             `json:"rarest_examples,omitempty"`
-	Occurring         uint32             `json:"occurring_count,omitempty"`
-	Labels            uint32             `json:"label_count,omitempty"`
-	Unpredicted       uint32             `json:"unpredicted_count,omitempty"` // number of classes that have examples but are never predicted
-	FirstUnpredicted  []uint32           `json:"unpredicted_indices,omitempty"`
-	Thresholds        []float64          `json:"thresholds,omitempty"` // probabilities
+	Metrics           runs.Metrics `json:"metrics,omitempty"` // by name, besides loss and accuracy
+	Commonest         *uint32      `json:"commonest_index,omitempty"`
+	CommonestExamples uint32       `json:"commonest_examples,omitempty"`
+	RarestExamples    uint32       `json:"rarest_examples,omitempty"`
+	Occurring         uint32       `json:"occurring_count,omitempty"`
+	Labels            uint32       `json:"label_count,omitempty"`
+	Unpredicted       uint32       `json:"unpredicted_count,omitempty"` // number of classes that have examples but are never predicted
+	FirstUnpredicted  []uint32     `json:"unpredicted_indices,omitempty"`
+	Thresholds        []float64    `json:"thresholds,omitempty"` // probabilities
 }
 
 func measuredOf(m *api.Measured) measuredJSON {
 	if m == nil {
 		return measuredJSON{}
 	}
-	j := measuredJSON{
-		Metrics: map[string]float64{}, Commonest: &m.Commonest, CommonestExamples: m.CommonestExamples,
+	return measuredJSON{
+		Metrics: runs.MetricsOf(&api.Scores{Measured: m}), Thresholds: runs.Probabilities(m.Thresholds),
+		Commonest: &m.Commonest, CommonestExamples: m.CommonestExamples,
 		RarestExamples: m.RarestExamples, Occurring: m.Occurring, Labels: m.Labels, Unpredicted: m.Unpredicted, FirstUnpredicted: m.SomeUnpredicted,
 	}
-	for _, metric := range m.Metrics {
-		j.Metrics[metric.Name] = metric.Value
-	}
-	for _, score := range m.Thresholds {
-		j.Thresholds = append(j.Thresholds, measure.Probability(score))
-	}
-	return j
 }
 
 // shareJSON is one partial: micro-batches [low, high) by a worker.
