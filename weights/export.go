@@ -3,8 +3,10 @@ package weights
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -14,7 +16,9 @@ import (
 	"convoy/data"
 	"convoy/internal/formats/onnx"
 	"convoy/internal/inspect"
+	"convoy/internal/numeric/measure"
 	"convoy/job"
+	"convoy/kernels"
 )
 
 // The formats of Export.
@@ -31,9 +35,25 @@ const exportCopies = 3
 // and notes for the user. m describes the data that it was trained on; nil takes that from the
 // run's folder.
 func Export(path, format string, m *data.Manifest) (file []byte, notes []string, err error) {
+	return ExportWith(context.Background(), path, format, ExportOptions{Manifest: m})
+}
+
+// ExportOptions have what a checkpoint does not know about its network.
+type ExportOptions struct {
+	// Manifest describes the data that it was trained on; nil takes that from the run's folder.
+	Manifest *data.Manifest
+	// Thresholds are for several labels: the logit above which each class is predicted, as in the
+	// ledger. If they are nil, the validation examples in the run's folder choose them again.
+	Thresholds []float32
+}
+
+// ExportWith is Export with options.
+func ExportWith(ctx context.Context, path, format string, o ExportOptions) (file []byte, notes []string, err error) {
+	m := o.Manifest
 	t, err := inspect.Open(path)
 	if err == nil && m != nil {
 		err = t.SetManifest(*m)
+		notes = append(notes, t.NamingNote(*m))
 	}
 	if err != nil {
 		return nil, nil, err
@@ -51,6 +71,13 @@ func Export(path, format string, m *data.Manifest) (file []byte, notes []string,
 		delete(values, classesKey)
 		notes = append(notes, "the file has no names of classes, because the checkpoint is outside its run's folder: name the data set with --data")
 	}
+	if t.Several() {
+		out, note, err := outputOf(ctx, t, o.Thresholds)
+		if err != nil {
+			return nil, nil, err
+		}
+		values[outputKey], notes = out, append(notes, note)
+	}
 	if e := t.Recipe.Evaluation; e.Flip || e.Shift > 0 {
 		notes = append(notes, "the exported network sees each image once, without evaluation.flip and evaluation.shift")
 	}
@@ -63,7 +90,29 @@ func Export(path, format string, m *data.Manifest) (file []byte, notes []string,
 		meta[key] = string(text)
 	}
 	file, err = p.encode(format, meta)
-	return file, notes, err
+	return file, slices.DeleteFunc(notes, func(note string) bool { return note == "" }), err
+}
+
+// output says how to read the logits of a network with several labels: each has its own sigmoid, and
+// a class is predicted if the result is greater than its threshold.
+type output struct {
+	Activation  string    `json:"activation"`
+	Independent bool      `json:"independent"`
+	Thresholds  []float64 `json:"thresholds"`
+	Logits      []float32 `json:"logit_thresholds"` // the same before the sigmoid, without rounding
+}
+
+func outputOf(ctx context.Context, t *inspect.Trained, thresholds []float32) (out output, note string, err error) {
+	pool := kernels.NewPool(runtime.GOMAXPROCS(0))
+	defer pool.Close()
+	t.SetThresholds(thresholds)
+	note, err = t.ChooseThresholds(ctx, pool, nil)
+	out = output{Activation: "sigmoid", Independent: true, Logits: make([]float32, t.Net.Classes())}
+	copy(out.Logits, t.Thresholds())
+	for _, logit := range out.Logits {
+		out.Thresholds = append(out.Thresholds, measure.Probability(logit))
+	}
+	return out, note, err
 }
 
 func (p predictor) encode(format string, meta map[string]string) ([]byte, error) {

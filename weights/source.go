@@ -41,6 +41,7 @@ const (
 	recipeKey  = "recipe"
 	classesKey = "classes"
 	inputKey   = "input"
+	outputKey  = "output"
 )
 
 // Open reads the weights of a run's folder, a checkpoint, any other safetensors file, or a

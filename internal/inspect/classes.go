@@ -156,7 +156,7 @@ func (t *Trained) labelling(m data.Manifest) (l labelling, err error) {
 	return l, nil
 }
 
-// matchNotes tells the user how the classes of m were matched. left examples were left out.
+// matchNotes tells the user how m was matched with the network. left examples were left out.
 func (t *Trained) matchNotes(m data.Manifest, found match, left int) (notes []string) {
 	var strangers []string
 	for i, name := range ClassNamesOf(m) {
@@ -173,6 +173,9 @@ func (t *Trained) matchNotes(m data.Manifest, found match, left int) (notes []st
 		notes = append(notes, fmt.Sprintf("left out %d of the images, because the network does not know their classes: %s", left, list))
 	case len(strangers) > 0 && m.Target == job.TargetSeveral:
 		notes = append(notes, "left out the labels that the network does not know: "+list)
+	}
+	if m.Train == 0 && m.Name == t.Recipe.Data.Name {
+		notes = append(notes, fmt.Sprintf("%s has the name of the network's data set, but other images or labels, so all of its images are evaluated: any that the network was trained on make the figures too good", m.Name))
 	}
 	if t.Several() && m.Target != job.TargetSeveral {
 		notes = append(notes, fmt.Sprintf("%s has one label for each image, so any other label that the network finds counts as wrong", m.Name))

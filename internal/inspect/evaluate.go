@@ -9,6 +9,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/system/failure"
 	"convoy/kernels"
 	"convoy/nn"
 )
@@ -59,11 +60,11 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Se
 	m := set.Manifest
 	labels, err := t.labelling(m)
 	if err = cmp.Or(t.converts(m), err); err != nil {
-		return Evaluation{}, err
+		return Evaluation{}, failure.Usage(err)
 	}
 	examples, err := selectionOf(set, cmp.Or(o.Split, data.Test), o.Most)
 	if err != nil {
-		return Evaluation{}, err
+		return Evaluation{}, failure.Usage(err)
 	}
 	count := &tally{form: t.Recipe.Data.Answers(), labelling: labels, examples: examples, worst: ranking{most: o.Mistakes}}
 	if err := t.Afford("the evaluation", count.bytes(), "take fewer examples"); err != nil {
@@ -75,7 +76,7 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Se
 	e := count.finish(t.thresholds, o.choose)
 	e.LossSum, e.Notes = nn.SumLosses(count.losses, cuts(e.Examples, t.Recipe.MicroBatches)), t.matchNotes(m, labels.match, e.LeftOut)
 	if e.Examples == 0 {
-		return Evaluation{}, fmt.Errorf("no image of %s is left to evaluate: %s; it knows %s", m.Name, e.Notes[0], listed(quoted(t.names)))
+		return Evaluation{}, failure.Usagef("no image of %s is left to evaluate: %s; it knows %s", m.Name, e.Notes[0], listed(quoted(t.names)))
 	}
 	if err := nameFiles(set, e.Mistakes); err != nil { // the figures do not depend on them
 		e.Notes = append(e.Notes, "the mistakes are shown without their files: "+err.Error())

@@ -22,7 +22,9 @@ type Prediction struct {
 	Class       int
 	Name        string
 	Probability float64
-	Label       bool // with several labels: the probability is above the class's threshold
+	// With several labels, a class is a Label of the image if its probability is above Threshold.
+	Label     bool
+	Threshold float64
 }
 
 // Predict returns the n most probable classes of each image, the most probable first and of equals
@@ -46,6 +48,7 @@ func (t *Trained) predictions(scores []float32, n int) (shown []Prediction) {
 		list[c] = Prediction{Class: c, Name: t.names[c], Probability: p}
 		if t.Several() {
 			list[c].Probability, list[c].Label = measure.Probability(scores[c]), scores[c] > t.threshold(c)
+			list[c].Threshold = measure.Probability(t.threshold(c))
 		}
 	}
 	slices.SortStableFunc(list, func(a, b Prediction) int { return cmp.Compare(b.Probability, a.Probability) })

@@ -127,27 +127,43 @@ func (s oneSize) Photo(i int, p *data.Photo) (label int) {
 	return s.Example(i, p.Pixels)
 }
 
-// TrainedOn reports whether m describes the data set that the network was trained on.
-func (t *Trained) TrainedOn(m data.Manifest) bool {
-	return m.Digest().String() == t.Recipe.Data.Manifest
+// SameSet reports whether m describes a recipe's data set. Its folder may have been renamed.
+func SameSet(m data.Manifest, d job.Data) bool {
+	m.Name = d.Name
+	return m.Digest().String() == d.Manifest
 }
+
+// TrainedOn reports whether m describes the data set that the network was trained on.
+func (t *Trained) TrainedOn(m data.Manifest) bool { return SameSet(m, t.Recipe.Data) }
 
 // SetManifest tells the network about a data set. A checkpoint outside its run's folder needs the
 // manifest of the set that it was trained on; SetManifest provides it if m is that set. Another set
-// only names classes whose names are not known, in its order.
+// only names the classes of such a checkpoint, in its order.
 func (t *Trained) SetManifest(m data.Manifest) error {
 	if t.TrainedOn(m) {
 		t.manifest, t.names = &m, ClassNamesOf(m)
 		return nil
 	}
-	found, err := t.match(m)
-	if t.manifest == nil && err != nil {
-		return err
+	if t.manifest != nil {
+		return nil
 	}
-	if found.byPosition && named(m) {
+	_, err := t.match(m)
+	if err == nil && named(m) {
 		t.names = ClassNamesOf(m)
 	}
-	return nil
+	return err
+}
+
+// NamingNote tells the user what SetManifest did with a set that is not the network's own.
+func (t *Trained) NamingNote(m data.Manifest) string {
+	if t.TrainedOn(m) {
+		return ""
+	}
+	other := fmt.Sprintf("%s is not the data set that the network was trained on", m.Name)
+	if t.manifest == nil && named(m) {
+		return other + ", whose names of classes are not known, so its names are taken by position: check that their order is that of training"
+	}
+	return other + ", so it does not name the classes"
 }
 
 // SetData is SetManifest for an open data set. Its examples then show which form images should have.

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"convoy/data"
+	"convoy/internal/inspect"
 	"convoy/job"
 )
 
@@ -28,8 +29,34 @@ func (o Opener) Shown(ctx context.Context, from job.Source, side int) (*data.Set
 }
 
 // ForRecipe opens a data set for a network that was trained by r. It converts a folder's images as
-// that job did, and the job's own set gets the same splits.
+// that job did. The job's own set gets the same splits. Nothing is set aside from another set: if
+// it has no test examples, all its examples are test examples.
 func (o Opener) ForRecipe(ctx context.Context, from job.Source, r job.Recipe) (*data.Set, error) {
+	f, was := fileFor(from, r), r.Data
+	set, err := o.toEvaluate(ctx, f, true)
+	if err != nil || inspect.SameSet(set.Manifest, was) {
+		return set, err
+	}
+	m := set.Manifest
+	if n := was.Train + was.Val + was.Test; m.Classes == was.Classes && (m.Train+m.Val+m.Test == n || m.Train+m.Test == n) {
+		if own := o.dividedLike(ctx, f, was); own != nil {
+			return own, set.Close()
+		}
+	}
+	if err = ctx.Err(); err == nil && was.ValShare > 0 && m.Val == 0 && m.Train == was.Train+was.Val {
+		var divided *data.Set
+		if divided, err = set.WithValidation(ctx, was.ValShare, nil); err == nil {
+			return divided, nil
+		}
+	}
+	if err != nil {
+		return nil, errors.Join(err, set.Close())
+	}
+	return set, nil
+}
+
+// fileFor returns a job file that converts the images of a source like the job of r.
+func fileFor(from job.Source, r job.Recipe) job.File {
 	f, was := job.Default(), r.Data
 	f.Data, f.Input = from, r.Input
 	f.Data.Background = cmp.Or(from.Background, was.Photos.Background)
@@ -40,23 +67,31 @@ func (o Opener) ForRecipe(ctx context.Context, from job.Source, r job.Recipe) (*
 	if photos || f.Input.Fit == "" || f.Input.Height == 0 {
 		f.Input.Height, f.Input.Width = was.Height, was.Width
 	}
+	return f
+}
+
+func (o Opener) toEvaluate(ctx context.Context, f job.File, whole bool) (*data.Set, error) {
 	options := optionsOf(f)
-	options.HugeBytes = 0
-	set, err := o.dataWith(ctx, &f, options)
-	if err != nil {
-		return nil, err
+	options.HugeBytes, options.Whole = 0, whole
+	return o.dataWith(ctx, &f, options)
+}
+
+// dividedLike divides the set of f into splits as a job does, and returns it if it is the set was.
+// A recipe does not say whether copies were kept together, so it tries both ways. A set that cannot
+// be divided like that is another one.
+func (o Opener) dividedLike(ctx context.Context, f job.File, was job.Data) *data.Set {
+	if f.Data.Validation = was.ValShare; was.Val == 0 {
+		f.Data.Validation = job.ValidationNone
 	}
-	switch m := set.Manifest; {
-	case was.ValShare > 0 && m.Val == 0 && m.Train == was.Train+was.Val:
-		divided, err := set.WithValidation(ctx, was.ValShare, nil)
+	for _, f.Data.Copies = range []string{job.CopiesTogether, job.CopiesIgnore} {
+		set, err := o.toEvaluate(ctx, f, false)
 		if err != nil {
-			return nil, errors.Join(err, set.Close())
+			continue
 		}
-		return divided, nil
-	case was.Val == 0 && m.ValAside == nil:
-		if without, err := set.WithValidation(ctx, job.ValidationNone, nil); err == nil && without.Manifest.Digest().String() == was.Manifest {
-			return without, nil
+		if inspect.SameSet(set.Manifest, was) {
+			return set
 		}
+		_ = set.Close() // it was only read
 	}
-	return set, nil
+	return nil
 }

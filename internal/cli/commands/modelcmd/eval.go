@@ -2,8 +2,8 @@ package modelcmd
 
 import (
 	"fmt"
-	"io"
-	"strconv"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,63 +11,52 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/cli/progress"
+	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
 	"convoy/internal/runs"
+	"convoy/internal/runs/owned"
 	"convoy/internal/system/failure"
-	"convoy/internal/text"
-	"convoy/internal/text/layout"
-	"convoy/internal/text/printable"
 	"convoy/kernels"
 )
 
 // evalFlags are the flags of `model eval`.
 type evalFlags struct {
 	networkFlags
-	split, confusion string
-	threads          int
-	output           cli.Output
+	split, confusion, album string
+	mistakes, threads       int
+	output                  cli.Output
 }
+
+// mostInAlbum is the largest number of mistakes in a picture.
+const mostInAlbum = 1000
 
 func evalCommand() *cobra.Command {
 	var f evalFlags
 	c := &cobra.Command{
 		Use:   "eval RUN|JOB|FILE",
 		Short: "Evaluate a trained network on a data set",
-		Long: `Computes loss and accuracy of a trained network on a data set's test examples,
-precision and recall of each class, and the confusion matrix. Loss and counts
-equal, to the bit, what the run recorded at the end of that epoch. With more
-than 20 classes the text shows only the worst ones; -o json has all. For a
-cluster's job the command downloads the examples that it evaluates.` + networkHelp,
+		Long: `Computes the loss and the metrics of a trained network on a data set's test
+examples, precision and recall of each class, the confusion matrix, and the most
+confident mistakes. Those often have wrong labels, also with --split train. The
+figures equal, to the bit, what the run recorded at the end of that epoch. With
+more than 20 classes the text shows only the worst ones; -o json has all. For a
+cluster's job the command downloads the examples that it evaluates.
+
+--data takes other images, of any size. If they have no test split, all of them
+are evaluated. Their classes are matched with the network's by name.` + networkHelp,
 		Example: `  coordinator model eval runs/lenet-relu-1
   coordinator model eval runs/lenet-relu-1 --confusion confusion.png
+  coordinator model eval runs/pets --data new-photos
+  coordinator model eval runs/pets --split all --mistakes 30 --mistakes-picture mistakes.png
   coordinator model eval lenet-relu-k3v9qa --best --addr 10.0.0.5:7070
   coordinator model eval model.safetensors --data mnist --data-dir ~/mnist -o json`,
 		Args: cli.One(aNetwork),
-		RunE: func(c *cobra.Command, args []string) error {
-			if f.split != data.Test && f.split != data.Val && f.split != data.Train {
-				return failure.Usagef("--split %s: want %s, %s or %s", f.split, data.Test, data.Val, data.Train)
-			}
-			file, err := outfile.ClaimPicture(c, f.confusion, outfile.OnlyPNG, args[0], f.data.Name, f.data.Dir)
-			if err != nil {
-				return err
-			}
-			return f.withNetwork(c, args[0], func(t *inspect.Trained, set *data.Set) error {
-				r, err := f.evaluate(c, t, set)
-				if err == nil && file != nil {
-					err = drawInto(file, r.Picture(fmt.Sprintf("%s on %s, %s", t.Recipe.Model, r.data.Name, r.split), r.names).Draw)
-				}
-				switch {
-				case err != nil:
-					return err
-				case f.output == cli.JSON:
-					return cli.WriteJSON(c.OutOrStdout(), r.json())
-				}
-				return r.print(c.OutOrStdout())
-			})
-		},
+		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
 	}
-	c.Flags().StringVar(&f.split, "split", data.Test, "examples to evaluate: test, val or train")
+	c.Flags().StringVar(&f.split, "split", data.Test, "examples to evaluate: test, val, train or all")
 	c.Flags().StringVar(&f.confusion, "confusion", "", "PNG file for the confusion matrix")
+	c.Flags().IntVar(&f.mistakes, "mistakes", 10, "number of the most confident mistakes to show")
+	c.Flags().StringVar(&f.album, "mistakes-picture", "", "PNG file for the images of those mistakes")
 	c.Flags().IntVar(&f.threads, "threads", 0, "threads (default: one for each core)")
 	f.flags(c)
 	outfile.Flag(c)
@@ -75,181 +64,160 @@ cluster's job the command downloads the examples that it evaluates.` + networkHe
 	return c
 }
 
-// evaluate uses the set that the network was trained on if set is nil.
-func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, set *data.Set) (r evaluated, err error) {
-	if set == nil {
-		if set, err = t.Set(); err != nil {
-			return r, failure.Usage(err)
+func (f *evalFlags) check() error {
+	switch {
+	case !slices.Contains([]string{data.Test, data.Val, data.Train, inspect.All}, f.split):
+		return failure.Usagef("--split %s: want %s, %s, %s or %s", f.split, data.Test, data.Val, data.Train, inspect.All)
+	case f.mistakes < 0:
+		return failure.Usagef("--mistakes %d: want 0 or more", f.mistakes)
+	case f.album != "" && (f.mistakes == 0 || f.mistakes > mostInAlbum):
+		return failure.Usagef("--mistakes %d: want 1 to %d for --mistakes-picture", f.mistakes, mostInAlbum)
+	case f.album != "" && f.confusion != "" && samePlace(f.album, f.confusion):
+		return failure.Usagef("--confusion and --mistakes-picture name the same file: name two")
+	}
+	return nil
+}
+
+func samePlace(a, b string) bool {
+	first, err := owned.Resolve(a)
+	second, _ := owned.Resolve(b) // claiming the files says what is wrong with them
+	return err == nil && first == second
+}
+
+func (f *evalFlags) run(c *cobra.Command, name string) error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	confusion, err := outfile.ClaimPicture(c, f.confusion, outfile.OnlyPNG, name, f.data.Name, f.data.Dir)
+	if err != nil {
+		return err
+	}
+	album, err := outfile.ClaimPicture(c, f.album, outfile.OnlyPNG, name, f.data.Name, f.data.Dir)
+	if err != nil {
+		return err
+	}
+	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) (err error) {
+		if s.set == nil {
+			if s.set, err = t.Set(); err != nil {
+				return failure.Usage(err)
+			}
 		}
-	}
-	if n := int64(t.Net.Classes()); f.output == cli.JSON {
-		const perCell = 40 // bytes: the number, and its text with and without indentation
-		if err := t.Afford(fmt.Sprintf("the confusion matrix of %d classes in JSON", n), perCell*n*n, "leave out -o json"); err != nil {
-			return r, err
+		r, err := f.evaluate(c, t, s)
+		if err == nil && confusion != nil {
+			err = drawInto(confusion, r.Picture(r.title(), r.names).Draw)
 		}
+		if err == nil && album != nil {
+			err = r.drawMistakes(album, s.set)
+		}
+		switch {
+		case err != nil:
+			return err
+		case f.output == cli.JSON:
+			return cli.WriteJSON(c.OutOrStdout(), r.json())
+		}
+		return r.print(c.OutOrStdout())
+	})
+}
+
+// suits returns an error if the flags ask for what the network or the set does not have.
+func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
+	const perCell = 40 // bytes: the number, and its text with and without indentation
+	switch n := int64(t.Net.Classes()); {
+	case f.split == data.Val && m.Val == 0 && t.TrainedOn(m):
+		return failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split, or train with --set data.validation=0.1", f.split, m.Name)
+	case f.split == data.Val && m.Val == 0:
+		return failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split", f.split, m.Name)
+	case t.Several() && f.confusion != "":
+		return failure.Usagef("--confusion: an image may have several labels, so no class is taken for one other: leave it out, and see the mistakes with --mistakes-picture")
+	case !t.Several() && f.output == cli.JSON:
+		return t.Afford(fmt.Sprintf("the confusion matrix of %d classes in JSON", n), perCell*n*n, "leave out -o json")
 	}
-	if set.Split(f.split) == nil {
-		return r, failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split, or train with --set data.validation=0.1", f.split, set.Manifest.Name)
+	return nil
+}
+
+func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r evaluated, err error) {
+	r = evaluated{network: t, data: s.set.Manifest, split: f.split, names: t.ClassNames()}
+	if err := f.suits(t, r.data); err != nil {
+		return r, err
 	}
-	meter := progress.Start(c, "evaluating", "examples")
-	defer meter.Close()
-	r = evaluated{network: t, data: set.Manifest, split: f.split, names: t.ClassNames()}
+	if r.split == data.Train && r.data.Train == 0 { // a folder without splits
+		r.split = inspect.All
+	}
+	var thresholds string
 	err = cli.WithPool(f.threads, func(pool *kernels.Pool) (err error) {
-		r.Evaluation, err = t.Evaluate(c.Context(), pool, set, inspect.EvalOptions{Split: f.split, Progress: meter.Count})
+		if thresholds, err = s.findThresholds(c, t, pool); err != nil {
+			return err
+		}
+		meter := progress.Start(c, "evaluating", "examples")
+		defer meter.Close()
+		r.Evaluation, err = t.Evaluate(c.Context(), pool, s.set, inspect.EvalOptions{Split: r.split, Mistakes: f.mistakes, Progress: meter.Count})
 		return err
 	})
-	return r, err
+	if err != nil {
+		return r, err
+	}
+	own := t.TrainedOn(r.data)
+	switch {
+	case !own:
+		note(c, s.set.Notes...)
+	case r.split == inspect.All:
+		note(c, "the network was trained on most of these examples, so the figures are better than those for new images")
+	case r.split == data.Test && (f.data.Name != "" || f.data.Dir != ""):
+		note(c, r.data.Name+" is the data set that the network was trained on, so only the job's test examples count: --split all takes all")
+	}
+	note(c, append(r.Notes, thresholds)...)
+	r.cautions = runs.CautionsFor(runs.Evaluated{
+		Scores: r.Figures(), Examples: r.Examples, Split: strings.TrimSpace(r.kind()), Recipe: t.Recipe,
+		Name: func(class int) string { return r.names[class] },
+	})
+	if own && (r.split == data.Test || r.split == data.Val) {
+		r.cautions = append(r.cautions, s.copies(c)...)
+	}
+	return r, nil
+}
+
+// copies returns the run's caution that examples are also training examples, if it has one.
+func (s subject) copies(c *cobra.Command) []runs.Caution {
+	status, err := s.run.Status(c.Context())
+	if err != nil { // a checkpoint outside its run
+		return nil
+	}
+	return slices.DeleteFunc(runs.CautionsOf(status), func(c runs.Caution) bool { return c.Kind != runs.Copies })
 }
 
 // evaluated is the result of `model eval`.
 type evaluated struct {
 	inspect.Evaluation
-	network *inspect.Trained
-	data    data.Manifest
-	split   string
-	names   []string // of the classes
+	network  *inspect.Trained
+	data     data.Manifest
+	split    string
+	names    []string // of the network's classes
+	cautions []runs.Caution
 }
 
-// EvaluationJSON is what `model eval -o json` prints.
-type EvaluationJSON struct {
-	Model        string   `json:"model"`
-	Checkpoint   string   `json:"checkpoint" common:"model_file"`
-	Step         int      `json:"step"`
-	Digest       string   `json:"digest"` // of the state
-	Data         string   `json:"data"`
-	Manifest     string   `json:"manifest"`
-	Split        string   `json:"split"`
-	Examples     int      `json:"examples"`
-	Loss         float64  `json:"loss" deprecated:"test_loss or train_loss"` // mean of the examples
-	LossSum      float64  `json:"loss_sum"`
-	Correct      int      `json:"correct"`
-	Accuracy     float64  `json:"accuracy" deprecated:"test_accuracy or train_accuracy"` // 0 to 1
-	Top5         float64  `json:"top5_accuracy" deprecated:"test_top5 or train_top5"`
-	TestLoss     *float64 `json:"test_loss,omitempty"`
-	TestAccuracy *float64 `json:"test_accuracy,omitempty"`
-	TestTop5     *float64 `json:"test_top5,omitempty"`
-	runs.ValidationJSON
-	TrainLoss     *float64    `json:"train_loss,omitempty"`
-	TrainAccuracy *float64    `json:"train_accuracy,omitempty"`
-	TrainTop5     *float64    `json:"train_top5,omitempty"`
-	Classes       []scoreJSON `json:"classes" common:"class_scores"`
-	Confusion     [][]int     `json:"confusion"` // [class][class predicted]
+// whole reports whether the split has all examples of the set.
+func (r evaluated) whole() bool {
+	return r.split == inspect.All || r.data.Train+r.data.Val == 0
 }
 
-type scoreJSON struct {
-	Class     int      `json:"class"`
-	Name      string   `json:"name"`
-	Examples  int      `json:"examples"`
-	Predicted int      `json:"predicted"`
-	Correct   int      `json:"correct"`
-	Precision *float64 `json:"precision"` // null if the class was never predicted
-	Recall    *float64 `json:"recall"`    // null if the class has no examples
+func (r evaluated) hasTop5() bool { return len(r.names) > inspect.TopN && !r.Result.Several }
+
+func (r evaluated) title() string {
+	title := fmt.Sprintf("%s on %s", r.network.Recipe.Model, r.data.Name)
+	if r.whole() {
+		return title
+	}
+	return title + ", " + r.split
 }
 
-func (r evaluated) top5() float64 { return float64(r.Top5) / float64(r.Examples) }
-
-func (r evaluated) json() EvaluationJSON {
-	j := EvaluationJSON{
-		Model: r.network.Recipe.Model, Checkpoint: r.network.File, Step: r.network.Step, Digest: r.network.Digest.String(),
-		Data: r.data.Name, Manifest: r.data.Digest().String(), Split: r.split,
-		Examples: r.Examples, Loss: r.Loss(), LossSum: r.LossSum, Correct: r.Correct,
-		Accuracy: r.Accuracy(), Top5: r.top5(), Confusion: r.Confusion.Matrix(1),
+func (r evaluated) drawMistakes(file *outfile.PictureFile, set *data.Set) error {
+	images, err := inspect.Pictures(set, r.Mistakes, picture.AlbumSide)
+	if err != nil {
+		return err
 	}
-	var top5 *float64
-	if len(r.names) > inspect.TopN {
-		top5 = &j.Top5
+	album := r.album()
+	for i, img := range images {
+		album.Photos[i].Image = img
 	}
-	switch r.split {
-	case data.Test:
-		j.TestLoss, j.TestAccuracy, j.TestTop5 = &j.Loss, &j.Accuracy, top5
-	case data.Val:
-		j.ValidationLoss, j.ValidationAccuracy, j.ValidationTop5 = &j.Loss, &j.Accuracy, top5
-	default:
-		j.TrainLoss, j.TrainAccuracy, j.TrainTop5 = &j.Loss, &j.Accuracy, top5
-	}
-	for i, s := range r.Scores() {
-		j.Classes = append(j.Classes, scoreJSON{i, r.names[i], s.Examples, s.Predicted, s.Correct, s.Precision, s.Recall})
-	}
-	return j
-}
-
-// With up to printedClasses classes the whole matrix is printed, otherwise the worst ones.
-const (
-	printedClasses = 20
-	printedWorst   = 10
-)
-
-func (r evaluated) print(w io.Writer) error {
-	names := make([]string, len(r.names))
-	for i, name := range r.names {
-		names[i] = printable.Text(name)
-	}
-	r.names = text.Abridged(names, cli.CellRoom(w))
-	rows := [][]string{
-		{"model", fmt.Sprintf("%s, state %d of %s", r.network.Recipe.Model, r.network.Step, r.network.File)},
-		{"data", fmt.Sprintf("%s, %d %s examples", r.data.Name, r.Examples, r.split)},
-		{"loss", text.Loss(r.Loss())},
-		{"accuracy", text.Percent(r.Accuracy())},
-	}
-	if len(r.names) > inspect.TopN {
-		rows = append(rows, []string{"top-5", text.Percent(r.top5())})
-	}
-	out := cli.Printer{To: w}
-	out.Pairs(rows)
-	if len(r.names) <= printedClasses {
-		out.Printf("\n")
-		out.Table(layout.Table{}, r.classRows(r.Scores()))
-		out.Printf("\nrows are the classes, columns the predictions\n")
-		out.Table(layout.Table{Right: true}, r.matrixRows())
-		return out.Err
-	}
-	out.Printf("\nthe %d of %d classes with the lowest recall\n", printedWorst, len(r.names))
-	out.Table(layout.Table{}, r.classRows(r.Worst(printedWorst)))
-	out.Printf("\nthe most frequent confusions\n")
-	out.Table(layout.Table{}, r.mistakeRows())
-	return out.Err
-}
-
-func (r evaluated) classRows(scores []inspect.ClassScore) [][]string {
-	rows := [][]string{{"CLASS", "EXAMPLES", "PRECISION", "RECALL"}}
-	for _, s := range scores {
-		rows = append(rows, []string{r.names[s.Class], strconv.Itoa(s.Examples), percentCell(s.Precision), percentCell(s.Recall)})
-	}
-	return rows
-}
-
-func percentCell(share *float64) string {
-	if share == nil {
-		return ""
-	}
-	return text.Percent(*share)
-}
-
-// matrixRows returns the confusion matrix.
-func (r evaluated) matrixRows() [][]string {
-	rows := [][]string{{""}}
-	for i, counts := range r.Confusion.Matrix(1) {
-		rows[0] = append(rows[0], fmt.Sprintf("%2d", i))
-		row := []string{strconv.Itoa(i)}
-		if r.names[i] != row[0] {
-			row[0] += " " + r.names[i]
-		}
-		for _, n := range counts {
-			cell := strconv.Itoa(n)
-			if n == 0 {
-				cell = "·"
-			}
-			row = append(row, cell)
-		}
-		rows = append(rows, row)
-	}
-	return rows
-}
-
-func (r evaluated) mistakeRows() [][]string {
-	rows := [][]string{{"CLASS", "PREDICTED", "EXAMPLES"}}
-	for _, m := range r.Confusion.Frequent(printedWorst) {
-		rows = append(rows, []string{r.names[m.Class], r.names[m.Predicted], strconv.Itoa(m.Examples)})
-	}
-	return rows
+	return drawInto(file, album.Draw)
 }

@@ -10,16 +10,31 @@ import (
 
 	"convoy/data"
 	"convoy/internal/inspect"
+	"convoy/internal/numeric/measure"
 	"convoy/internal/text/layout"
 )
+
+func resultOf(c inspect.Confusion) measure.Result {
+	r := measure.Result{Form: measure.Form{Classes: len(c)}, ByClass: make([]measure.Class, len(c))}
+	for class, row := range c {
+		r.ByClass[class].Correct = row[class]
+		for predicted, n := range row {
+			r.ByClass[class].Examples += n
+			r.ByClass[predicted].Predicted += n
+		}
+	}
+	return r
+}
 
 func TestEvaluationsFit(t *testing.T) {
 	for _, classes := range []int{printedClasses, 1000} {
 		r := evaluated{network: &inspect.Trained{}}
+		r.Mistakes = []inspect.Mistake{{File: strings.Repeat("柴犬/dog", 5), Labels: []int32{0}, Class: 1}}
 		for i := range classes {
 			r.names = append(r.names, fmt.Sprint(i, strings.Repeat("柴犬 dog", 30)))
 			r.Confusion = append(r.Confusion, maps.Collect(slices.All(slices.Repeat([]int{12345}, classes))))
 		}
+		r.Result = resultOf(r.Confusion)
 		var out strings.Builder
 		if err := r.print(layout.Screen{Stream: &out, Width: layout.Standard, Notes: &out}); err != nil {
 			t.Fatal(err)
@@ -36,18 +51,24 @@ func TestEvaluationsFit(t *testing.T) {
 func TestPrintedEvaluation(t *testing.T) {
 	e := inspect.Evaluation{Examples: 10, LossSum: 5, Correct: 7, Top5: 10, Confusion: inspect.Confusion{{0: 4, 2: 1}, {0: 1, 1: 3, 2: 1}, nil}}
 	r := evaluated{
-		network: &inspect.Trained{File: "model.safetensors", Step: 12}, data: data.Manifest{Name: "pets"}, split: "test",
+		network: &inspect.Trained{File: "model.safetensors", Step: 12}, data: data.Manifest{Name: "pets", Train: 90}, split: "test",
 		Evaluation: e, names: []string{"cat", "dog", "2"},
 	}
-	r.network.Recipe.Model = "lenet"
+	r.network.Recipe.Model, r.Result = "lenet", resultOf(r.Confusion)
+	r.Mistakes = []inspect.Mistake{
+		{File: "dog/\x1b.png", Labels: []int32{1}, Class: 0, Probability: 0.99},
+		{Place: inspect.Place{Split: "test", Index: 7}, Labels: []int32{0}, Class: 2, Probability: 0.5},
+	}
 	var out bytes.Buffer
 	if err := r.print(&out); err != nil {
 		t.Fatal(err)
 	}
-	const want = `model     lenet, state 12 of model.safetensors
-data      pets, 10 test examples
-loss      0.5000
-accuracy  70.00 %
+	const want = `model              lenet, state 12 of model.safetensors
+data               pets, 10 test examples
+loss               0.5000
+accuracy           70.00 %
+balanced accuracy  70.00 %
+macro F1           51.67 %
 
 CLASS  EXAMPLES  PRECISION  RECALL
 cat    5         80.00 %    80.00 %
@@ -59,6 +80,11 @@ rows are the classes, columns the predictions
 0 cat   4   ·   1
 1 dog   1   3   1
 2       ·   ·   ·
+
+the most confident mistakes; check whether their labels are right
+EXAMPLE         CLASS  PREDICTED  PROBABILITY
+dog/\x1b.png    dog    cat        99.00 %
+test example 7  cat    2          50.00 %
 `
 	if out.String() != want {
 		t.Errorf("printed\n%s\nwant\n%s", out.String(), want)
@@ -70,6 +96,7 @@ rows are the classes, columns the predictions
 		r.Confusion[i] = map[int]int{i: 20 + i}
 	}
 	r.Confusion[3][4], r.Confusion[7][9] = 2, 5
+	r.Result = resultOf(r.Confusion)
 	out.Reset()
 	if err := r.print(&out); err != nil {
 		t.Fatal(err)

@@ -8,13 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
+	"convoy/kernels"
 	"convoy/weights"
 )
 
@@ -33,7 +32,8 @@ func exportCommand() *cobra.Command {
 		Long: `Writes a trained network for other programs. An ONNX file has the whole network,
 for batches of any size. A safetensors file has the state_dict that PyTorch
 expects. The metadata of both has the names of the classes, and says how to
-prepare an image. The file appears only once it is complete.` + networkHelp,
+prepare an image. With several labels it also has their thresholds. The file
+appears only once it is complete.` + networkHelp,
 		Example: `  coordinator model export runs/resnet18-1 -o pets.onnx
   coordinator model export resnet18-k3v9qa --format safetensors -o pets.safetensors`,
 		Args: cli.One(aNetwork),
@@ -54,16 +54,37 @@ func (f *exportFlags) run(c *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	return f.withCheckpoint(c, name, func(run runs.Run, path string, set *data.Set) error {
-		if set != nil {
-			return f.write(c, file, path, &set.Manifest)
-		}
-		m, err := run.Manifest(c.Context())
+	return f.withCheckpoint(c, name, func(s subject) error {
+		o, err := s.exportOptions(c)
 		if err != nil {
 			return err
 		}
-		return f.write(c, file, path, m)
+		return f.write(c, file, s.path, o)
 	})
+}
+
+// exportOptions finds what the checkpoint does not know. The network's own data set goes before the
+// one that the flags name, which may be another.
+func (s subject) exportOptions(c *cobra.Command) (o weights.ExportOptions, err error) {
+	if s.set == nil && !s.several { // the network need not be read twice
+		o.Manifest, err = s.run.Manifest(c.Context())
+		return o, err
+	}
+	t, err := s.open(c)
+	if err != nil {
+		return o, err
+	}
+	if o.Manifest = t.Manifest(); o.Manifest != nil {
+		s.noteNames(c, t)
+	} else if s.set != nil {
+		o.Manifest = &s.set.Manifest
+	}
+	err = cli.WithPool(0, func(pool *kernels.Pool) error {
+		_, err := s.findThresholds(c, t, pool) // the export has the note too
+		return err
+	})
+	o.Thresholds = t.Thresholds()
+	return o, err
 }
 
 // check checks the flags and settles the format.
@@ -82,8 +103,8 @@ func (f *exportFlags) check() error {
 	return nil
 }
 
-func (f *exportFlags) write(c *cobra.Command, file *outfile.File, path string, m *data.Manifest) error {
-	content, notes, err := weights.Export(path, f.format, m)
+func (f *exportFlags) write(c *cobra.Command, file *outfile.File, path string, o weights.ExportOptions) error {
+	content, notes, err := weights.ExportWith(c.Context(), path, f.format, o)
 	if err != nil {
 		return failure.Usage(err)
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/data"
 	"convoy/data/imagefile"
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
@@ -45,7 +44,7 @@ first convolution instead, which needs no image.` + networkHelp,
 			if err != nil {
 				return err
 			}
-			return f.withNetwork(c, args[0], func(t *inspect.Trained, _ *data.Set) error { return f.draw(c, file, t, args[1:]) })
+			return f.withNetwork(c, args[0], func(t *inspect.Trained, _ subject) error { return f.draw(c, file, t, args[1:]) })
 		},
 	}
 	c.Flags().StringVar(&f.layer, "layer", "", "layer to draw")

@@ -2,6 +2,7 @@
 package modelcmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -20,6 +21,8 @@ import (
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/printable"
+	"convoy/kernels"
 )
 
 // DefaultClasses is the number of classes that a model is shown with.
@@ -58,9 +61,16 @@ func (f *networkFlags) flags(c *cobra.Command) {
 	progress.Flag(c)
 }
 
-// withCheckpoint calls do with the run that a name means, the path of its checkpoint, and the
-// data set that the flags name, which may be nil.
-func (f *networkFlags) withCheckpoint(c *cobra.Command, name string, do func(run runs.Run, path string, set *data.Set) error) error {
+// A subject is what the arguments and flags of a command name.
+type subject struct {
+	run     runs.Run
+	path    string    // of its checkpoint
+	several bool      // the network gives an image several labels
+	set     *data.Set // nil unless the flags name one
+}
+
+// withCheckpoint calls do with what a name and the flags mean.
+func (f *networkFlags) withCheckpoint(c *cobra.Command, name string, do func(subject) error) error {
 	return f.cluster.WithRun(c, name, func(run runs.Run) error {
 		path, err := run.Model(c.Context(), f.best)
 		if err != nil {
@@ -71,43 +81,82 @@ func (f *networkFlags) withCheckpoint(c *cobra.Command, name string, do func(run
 		if err != nil {
 			return err
 		}
-		return do(run, path, set)
+		return do(subject{run, path, about.Recipe.Data.Several(), set})
 	})
 }
 
-// withNetwork is withCheckpoint for the opened network. A cluster supplies its job's data set.
-func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspect.Trained, *data.Set) error) error {
+// withNetwork is withCheckpoint for the opened network.
+func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspect.Trained, subject) error) error {
 	found := false
-	err := f.withCheckpoint(c, name, func(run runs.Run, path string, set *data.Set) error {
+	err := f.withCheckpoint(c, name, func(s subject) error {
 		found = true
-		t, err := inspect.Open(path)
+		t, err := s.open(c)
 		if err != nil {
-			return failure.Usage(err)
+			return err
 		}
-		cluster, downloaded := run.Source().(*client.Client)
-		if downloaded {
-			t.File = run.ID()
-			_ = os.Remove(path) // in case a signal ends the process; otherwise WithRun removes it
+		if t.File != s.path {
+			_ = os.Remove(s.path) // a download, in case a signal ends the process; otherwise WithRun removes it
 		}
-		if downloaded && t.Manifest() == nil {
-			m, err := cluster.Manifest(c.Context(), t.Recipe.Data)
-			if err == nil {
-				err = t.SetShards(m, func(sha digest.Sum) ([]byte, error) { return cluster.Shard(c.Context(), sha) },
-					func() ([]byte, error) { return cluster.FileNames(c.Context(), t.Recipe.Data) })
-			}
-			if err != nil && set == nil {
-				return fmt.Errorf("data set %s of job %s: %w; or name the set with --data", t.Recipe.Data.Name, run.ID(), err)
-			}
-		}
-		if set != nil {
-			if err := t.SetData(set); err != nil {
-				return failure.Usage(err)
-			}
-		}
-		return do(t, set)
+		return do(t, s)
 	})
 	if !found && errors.As(err, new(*client.UnreachableError)) && !c.Flags().Changed("addr") { // most likely a mistyped path
 		return failure.Usagef("%s is not a file or folder, and %w", platform.Quote(name), err)
 	}
 	return err
+}
+
+// open reads the network. A cluster supplies its job's data set.
+func (s subject) open(c *cobra.Command) (*inspect.Trained, error) {
+	ctx := c.Context()
+	t, err := inspect.Open(s.path)
+	if err != nil {
+		return nil, failure.Usage(err)
+	}
+	cluster, downloaded := s.run.Source().(*client.Client)
+	if downloaded {
+		t.File = s.run.ID()
+	}
+	if downloaded && t.Manifest() == nil {
+		m, err := cluster.Manifest(ctx, t.Recipe.Data)
+		if err == nil {
+			err = t.SetShards(m, func(sha digest.Sum) ([]byte, error) { return cluster.Shard(ctx, sha) },
+				func() ([]byte, error) { return cluster.FileNames(ctx, t.Recipe.Data) })
+		}
+		if err != nil && s.set == nil {
+			return nil, fmt.Errorf("data set %s of job %s: %w; or name the set with --data", t.Recipe.Data.Name, s.run.ID(), err)
+		}
+	}
+	if s.set != nil {
+		err = failure.Usage(t.SetData(s.set))
+	}
+	return t, err
+}
+
+// noteNames says what a command that evaluates nothing took from the set that the flags name.
+func (s subject) noteNames(c *cobra.Command, t *inspect.Trained) {
+	if s.set != nil {
+		note(c, t.NamingNote(s.set.Manifest))
+	}
+}
+
+// findThresholds gives a network with several labels the thresholds of its state. If it has none,
+// it returns a note.
+func (s subject) findThresholds(c *cobra.Command, t *inspect.Trained, pool *kernels.Pool) (string, error) {
+	if !t.Several() {
+		return "", nil
+	}
+	_ = t.ReadThresholds(c.Context(), s.run.Rows) // without a ledger, the validation examples give the same ones
+	meter := progress.Start(c, "choosing thresholds", "examples")
+	defer meter.Close()
+	why, err := t.ChooseThresholds(c.Context(), pool, meter.Count)
+	return why, cmp.Or(c.Context().Err(), err)
+}
+
+// note prints those notes that are not empty.
+func note(c *cobra.Command, notes ...string) {
+	for _, n := range notes {
+		if n != "" {
+			cli.Note(c, printable.Text(n))
+		}
+	}
 }

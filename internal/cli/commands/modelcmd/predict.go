@@ -8,12 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/data"
 	"convoy/data/imagefile"
 	"convoy/internal/cli"
 	"convoy/internal/cli/progress"
 	"convoy/internal/inspect"
 	"convoy/internal/system/failure"
+	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/kernels"
 )
@@ -34,15 +34,24 @@ command finds the figure in the image, cuts it out and centres it in the same
 way. The line above the classes says so. --as-is uses the whole image instead;
 --invert then exchanges light and dark.
 
-The names of the classes come from the data set. For a checkpoint outside its
-run's folder, name the set with --data.` + networkHelp,
+A network with several labels gives each class a probability of its own. All
+classes above their thresholds are shown, and marked as the image's labels.
+
+The names of the classes come from the data set of the training. For a
+checkpoint outside its run's folder, name that set with --data.` + networkHelp,
 		Example: `  coordinator model predict runs/lenet-relu-1 seven.png
   coordinator model predict runs/lenet-relu-1 scan.tif photo.jpg -o json`,
 		Args: cli.AtLeast(2, "a run's folder, a checkpoint or a cluster's job, and the images"),
 		RunE: func(c *cobra.Command, args []string) error {
 			f.Background = imagefile.Background(n.data.Background)
-			return n.withNetwork(c, args[0], func(t *inspect.Trained, _ *data.Set) error {
+			return n.withNetwork(c, args[0], func(t *inspect.Trained, s subject) error {
+				s.noteNames(c, t)
 				return cli.WithPool(0, func(pool *kernels.Pool) error {
+					why, err := s.findThresholds(c, t, pool)
+					if err != nil {
+						return err
+					}
+					note(c, why)
 					meter := progress.Start(c, "classifying", "images")
 					list, unread := t.Classify(c.Context(), pool, args[1:], f.ImageOptions, meter.Count)
 					meter.Close()
@@ -50,7 +59,7 @@ run's folder, name the set with --data.` + networkHelp,
 						return cmp.Or(c.Context().Err(), failure.Usage(unread))
 					}
 					f.warn(c, t, list...)
-					return cmp.Or(printPredictions(c.OutOrStdout(), o, list), failure.Usage(unread))
+					return cmp.Or(printPredictions(c.OutOrStdout(), o, list, t.Several()), failure.Usage(unread))
 				})
 			})
 		},
@@ -96,6 +105,8 @@ type PredictionJSON struct {
 	Height      int         `json:"height"` // of the file, in pixels
 	Width       int         `json:"width"`
 	Predictions []classJSON `json:"predictions"` // the most probable first
+	// Labels is only for several labels: the classes above their thresholds.
+	Labels []string `json:"labels,omitzero"`
 	// Changes to the image; empty if there were none.
 	Turned     bool     `json:"turned,omitempty"`     // upright, as the camera recorded
 	Background string   `json:"background,omitempty"` // behind transparent pixels
@@ -112,32 +123,50 @@ type boxJSON struct {
 }
 
 type classJSON struct {
-	Class       int     `json:"class"`
-	Name        string  `json:"name"`
-	Probability float64 `json:"probability"`
+	Class       int      `json:"class"`
+	Name        string   `json:"name"`
+	Probability float64  `json:"probability"`
+	Threshold   *float64 `json:"threshold,omitempty"` // with several labels
 }
 
-func printPredictions(w io.Writer, o cli.Output, list []inspect.Classified) error {
+func predictionOf(p inspect.Classified, several bool) PredictionJSON {
+	j := PredictionJSON{Image: p.Path, Height: p.Height, Width: p.Width, Turned: p.Turned, Background: p.Background, Inverted: p.Inverted}
+	if several {
+		j.Labels = []string{}
+	}
+	for _, c := range p.Predictions {
+		class := classJSON{Class: c.Class, Name: c.Name, Probability: c.Probability}
+		if several {
+			class.Threshold = &c.Threshold
+		}
+		if j.Predictions = append(j.Predictions, class); c.Label {
+			j.Labels = append(j.Labels, c.Name)
+		}
+	}
+	if at := p.Figure; !at.Empty() {
+		j.Figure = &boxJSON{at.Min.X, at.Min.Y, at.Dx(), at.Dy()}
+	}
+	return j
+}
+
+func printPredictions(w io.Writer, o cli.Output, list []inspect.Classified, several bool) error {
 	if o == cli.JSON {
 		all := make([]PredictionJSON, len(list))
 		for i, p := range list {
-			all[i] = PredictionJSON{Image: p.Path, Height: p.Height, Width: p.Width, Turned: p.Turned, Background: p.Background, Inverted: p.Inverted}
-			for _, c := range p.Predictions {
-				all[i].Predictions = append(all[i].Predictions, classJSON{c.Class, c.Name, c.Probability})
-			}
-			if at := p.Figure; !at.Empty() {
-				all[i].Figure = &boxJSON{at.Min.X, at.Min.Y, at.Dx(), at.Dy()}
-			}
+			all[i] = predictionOf(p, several)
 		}
 		return cli.WriteJSON(w, all)
 	}
 	out := cli.Printer{To: w}
 	for _, p := range list {
 		lines := strings.TrimSuffix(fmt.Sprintf("%s, %d×%d: %s", printable.Text(p.Path), p.Width, p.Height, p.Changes), ": ")
+		labelled := false
 		for _, c := range p.Predictions {
 			lines += fmt.Sprintf("\n  %6.2f %%  %s", 100*c.Probability, printable.Text(c.Name))
+			lines += text.If(c.Label, fmt.Sprintf("  ← label (above %s)", text.Percent(c.Threshold)))
+			labelled = labelled || c.Label
 		}
-		out.Printf("%s\n", lines)
+		out.Printf("%s\n", lines+text.If(several && !labelled, "\n  no class is above its threshold"))
 	}
 	return out.Err
 }

@@ -1,0 +1,113 @@
+package modelcmd
+
+import (
+	"convoy/data"
+	"convoy/internal/inspect"
+	"convoy/internal/runs"
+)
+
+// EvaluationJSON is what `model eval -o json` prints.
+type EvaluationJSON struct {
+	Model        string       `json:"model"`
+	Checkpoint   string       `json:"checkpoint" common:"model_file"`
+	Step         int          `json:"step"`
+	Digest       string       `json:"digest"` // of the state
+	Data         string       `json:"data"`
+	Manifest     string       `json:"manifest"`
+	Split        string       `json:"split"`
+	Examples     int          `json:"examples"`
+	Loss         float64      `json:"loss" deprecated:"test_loss or train_loss"` // mean of the examples
+	LossSum      float64      `json:"loss_sum"`
+	Correct      int          `json:"correct"`
+	Accuracy     float64      `json:"accuracy" deprecated:"test_accuracy or train_accuracy"` // 0 to 1
+	Top5         float64      `json:"top5_accuracy" deprecated:"test_top5 or train_top5"`
+	TestLoss     *float64     `json:"test_loss,omitempty"`
+	TestAccuracy *float64     `json:"test_accuracy,omitempty"`
+	TestTop5     *float64     `json:"test_top5,omitempty"`
+	TestMetrics  runs.Metrics `json:"test_metrics,omitempty"`
+	runs.ValidationJSON
+	TrainLoss     *float64       `json:"train_loss,omitempty"`
+	TrainAccuracy *float64       `json:"train_accuracy,omitempty"`
+	TrainTop5     *float64       `json:"train_top5,omitempty"`
+	TrainMetrics  runs.Metrics   `json:"train_metrics,omitempty"`
+	AllLoss       *float64       `json:"all_loss,omitempty"`
+	AllAccuracy   *float64       `json:"all_accuracy,omitempty"`
+	AllTop5       *float64       `json:"all_top5,omitempty"`
+	AllMetrics    runs.Metrics   `json:"all_metrics,omitempty"`
+	LeftOut       int            `json:"left_out_examples,omitempty"`
+	Cautions      []runs.Caution `json:"cautions,omitempty"`
+	Mistakes      []mistakeJSON  `json:"mistakes"` // the most confident first
+	Classes       []scoreJSON    `json:"classes" common:"class_scores"`
+	Confusion     [][]int        `json:"confusion,omitempty"` // [class][class predicted]; none with several labels
+}
+
+type scoreJSON struct {
+	Class     int      `json:"class"`
+	Name      string   `json:"name"`
+	Examples  int      `json:"examples"`
+	Predicted int      `json:"predicted"`
+	Correct   int      `json:"correct"`
+	Precision *float64 `json:"precision"` // null if the class was never predicted
+	Recall    *float64 `json:"recall"`    // null if the class has no examples
+	// These are for several labels.
+	AveragePrecision *float64 `json:"average_precision,omitempty"` // none if the class has no examples
+	Threshold        *float64 `json:"threshold,omitempty"`
+}
+
+type mistakeJSON struct {
+	File   string   `json:"example_file,omitempty"`
+	Split  string   `json:"split"`
+	Index  int      `json:"example_index"`
+	Labels []string `json:"given_labels"`
+	// Class is the predicted class, or the one of several labels that is Missed.
+	Class            int      `json:"class"`
+	Name             string   `json:"name"`
+	Missed           bool     `json:"missed,omitempty"`
+	Probability      float64  `json:"probability"`
+	LabelProbability *float64 `json:"label_probability,omitempty"` // none with several labels
+}
+
+func (r evaluated) json() EvaluationJSON {
+	figures := r.Figures()
+	j := EvaluationJSON{
+		Model: r.network.Recipe.Model, Checkpoint: r.network.File, Step: r.network.Step, Digest: r.network.Digest.String(),
+		Data: r.data.Name, Manifest: r.data.Digest().String(), Split: r.split,
+		Examples: r.Examples, Loss: r.Loss(), LossSum: r.LossSum, Correct: r.Correct, LeftOut: r.LeftOut,
+		Accuracy: r.Accuracy(), Top5: figures.Top5, Confusion: r.Confusion.Matrix(1), Cautions: r.cautions, Mistakes: []mistakeJSON{},
+	}
+	var top5 *float64
+	if r.hasTop5() {
+		top5 = &j.Top5
+	}
+	switch metrics := runs.MetricsOf(figures); r.split {
+	case data.Test:
+		j.TestLoss, j.TestAccuracy, j.TestTop5, j.TestMetrics = &j.Loss, &j.Accuracy, top5, metrics
+	case data.Val:
+		j.ValidationLoss, j.ValidationAccuracy, j.ValidationTop5, j.ValidationMetrics = &j.Loss, &j.Accuracy, top5, metrics
+	case data.Train:
+		j.TrainLoss, j.TrainAccuracy, j.TrainTop5, j.TrainMetrics = &j.Loss, &j.Accuracy, top5, metrics
+	default:
+		j.AllLoss, j.AllAccuracy, j.AllTop5, j.AllMetrics = &j.Loss, &j.Accuracy, top5, metrics
+	}
+	for i, s := range r.Scores() {
+		j.Classes = append(j.Classes, scoreJSON{i, r.names[i], s.Examples, s.Predicted, s.Correct, s.Precision, s.Recall, s.AveragePrecision, s.Threshold})
+	}
+	for _, m := range r.Mistakes {
+		j.Mistakes = append(j.Mistakes, r.mistakeJSON(m))
+	}
+	return j
+}
+
+func (r evaluated) mistakeJSON(m inspect.Mistake) mistakeJSON {
+	j := mistakeJSON{
+		File: m.File, Split: m.Split, Index: m.Index, Labels: []string{},
+		Class: m.Class, Name: r.names[m.Class], Missed: m.Missed, Probability: m.Probability,
+	}
+	for _, class := range m.Labels {
+		j.Labels = append(j.Labels, r.names[class])
+	}
+	if !r.Result.Several {
+		j.LabelProbability = &m.LabelProbability
+	}
+	return j
+}

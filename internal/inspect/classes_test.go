@@ -1,0 +1,61 @@
+package inspect
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/data"
+	"convoy/job"
+)
+
+// classesCalled describes a set by the names of its classes, or by their number.
+func classesCalled(name, classes string) data.Manifest {
+	m := data.Manifest{Name: name}
+	if _, err := fmt.Sscanf(classes, "#%d", &m.Classes); err != nil {
+		m.ClassNames = strings.Fields(classes)
+		m.Classes = len(m.ClassNames)
+	}
+	return m
+}
+
+func TestMatch(t *testing.T) {
+	for _, c := range []struct {
+		own, theirs string
+		outside     bool // the checkpoint is outside its run
+		want        string
+	}{
+		{own: "apple frog sky", theirs: "frog sky sun", want: `[1 2 -1] left out 1 of the images, because the network does not know their classes: "sun"`},
+		{own: "apple frog sky", theirs: "sky", want: "[2] "},
+		{own: "Straße caf\u00e9", theirs: "CAFE\u0301 STRASSE", want: "[1 0] "},
+		{own: "a A b", theirs: "A B a", want: "[1 2 0] "},
+		{own: "Ab aB c", theirs: "ab c", want: "[-1 2] left out"},
+		{own: "cat dog", theirs: "cats dogs", want: `It has "cats" (did you mean "cat"?), "dogs" (did you mean "dog"?), and the network has "cat", "dog"`},
+		{own: "#12", theirs: "007 10 2", want: "[7 10 2] "},
+		{own: "0 1 10 2", theirs: "#3", want: "[0 1 3] "},
+		{own: "cat dog", theirs: "#2", want: "[0 1] the classes of new have no names"},
+		{own: "#2", theirs: "cat dog", want: "[0 1] the names of the network's classes are not known"},
+		{own: "#3", theirs: "cat dog", want: "has none of the network's classes"},
+		{own: "cat dog", theirs: "ant bee", outside: true, want: "[0 1] the names of the network's classes are not known"},
+		{own: "cat dog", theirs: "cat", outside: true, want: "has 1 classes, the network 2"},
+	} {
+		own, theirs := classesCalled("old", c.own), classesCalled("new", c.theirs)
+		tr := &Trained{Recipe: job.Recipe{Data: job.Data{Classes: own.Classes}}, outputs: outputs{names: ClassNamesOf(own)}}
+		if !c.outside {
+			tr.manifest = &own
+		}
+		found, err := tr.match(theirs)
+		got := fmt.Sprint(err)
+		if err == nil {
+			left := len(slices.DeleteFunc(slices.Clone(found.classes), func(c int32) bool { return c != unknown }))
+			got = fmt.Sprint(found.classes, " ", strings.Join(tr.matchNotes(theirs, found, left), "; "))
+		}
+		if !strings.Contains(got, c.want) || strings.HasSuffix(c.want, "] ") && got != c.want {
+			t.Errorf("%s on %s: %s, want %s", c.own, c.theirs, got, c.want)
+		}
+		if err := tr.SetManifest(theirs); !c.outside && (err != nil || !slices.Equal(tr.ClassNames(), ClassNamesOf(own))) {
+			t.Errorf("%s on %s: renamed to %v, %v", c.own, c.theirs, tr.ClassNames(), err)
+		}
+	}
+}

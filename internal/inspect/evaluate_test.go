@@ -1,0 +1,147 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"reflect"
+	"slices"
+	"testing"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/internal/numeric/measure"
+	"convoy/job"
+)
+
+// tallied counts examples with these labels and scores.
+func tallied(form measure.Form, sets [][]int32, most int, thresholds []float32, labels []int32, scores ...[]float32) Evaluation {
+	set := &data.Set{Manifest: data.Manifest{Train: 1, Test: len(labels) - 1}}
+	examples, _ := selectionOf(set, All, 0) // it is not empty
+	c := &tally{form: form, labelling: labelling{sets: sets}, examples: examples, worst: ranking{most: most}}
+	for i, label := range labels {
+		c.add(i, label, 0, scores[i])
+	}
+	return c.finish(thresholds, false)
+}
+
+func described(mistakes []Mistake) (list []string) {
+	for _, m := range mistakes {
+		list = append(list, fmt.Sprintf("%v %v %d %v %.2f", m.Place, m.Labels, m.Class, m.Missed, m.Probability))
+	}
+	return list
+}
+
+func TestTally(t *testing.T) {
+	e := tallied(measure.Form{Classes: 7}, [][]int32{{0}, {1}, {2}}, 2, nil, []int32{2, 1, 0, 0, 0},
+		[]float32{1, 3, 3, 0, 0, 0, 0},  // the first of equals answers
+		[]float32{1, 3, 3, 0, 0, 0, 0},  // likewise, and is right
+		[]float32{1, 3, 3, 2, 5, 2, 0},  // five are greater
+		[]float32{1, 3, 3, 2, 5, 0, 0},  // four are
+		[]float32{-9, 1, 1, 1, 1, 1, 1}, // the greatest loss, but no other class is likely
+	)
+	if got := fmt.Sprint(e.Correct, e.Top5, e.Confusion.Matrix(3)); got != "1 3 [[3 2 0] [0 0 0] [0 0 0]]" {
+		t.Errorf("correct, top 5 and the matrix in groups of three classes: %s", got)
+	}
+	scores := e.Scores()
+	if s := scores[1]; !reflect.DeepEqual(s, ClassScore{Class: 1, Examples: 1, Predicted: 3, Correct: 1, Precision: new(1.0 / 3), Recall: new(1.0)}) || scores[6].Recall != nil {
+		t.Errorf("class 1 has %+v, and one without examples %+v", s, scores[6])
+	}
+	if got, want := described(e.Mistakes), []string{"{test 2} [0] 4 false 0.74", "{test 1} [0] 4 false 0.72"}; !slices.Equal(got, want) {
+		t.Errorf("mistakes %q, want %q", got, want)
+	}
+}
+
+func TestTallyOfSeveralLabels(t *testing.T) {
+	e := tallied(measure.Form{Classes: 2, Several: true}, [][]int32{{}, {0, 1}}, 9, []float32{0, -3}, []int32{1, 0, 1},
+		[]float32{2, -2}, // right only at the thresholds
+		[]float32{1, -1},
+		[]float32{-1.5, 4},
+	)
+	want := []string{"{test 0} [] 1 false 0.27", "{test 1} [0 1] 0 true 0.18", "{test 0} [] 0 false 0.73"}
+	if got := described(e.Mistakes); !slices.Equal(got, want) || e.Correct != 0 || e.Confusion != nil {
+		t.Errorf("%d correct; mistakes %q, want %q", e.Correct, got, want)
+	}
+}
+
+// relabelled is some classes of colours in another order, in grey, and twice as large.
+type relabelled struct{ colours }
+
+func (r relabelled) Example(i int, pixels []byte) int {
+	for k := range pixels {
+		pixels[k] = byte(11 * i)
+	}
+	return i % 3
+}
+
+// flat is the examples of relabelled that the network knows, as it was trained on them.
+type flat struct{ colours }
+
+func (flat) Example(i int, pixels []byte) int {
+	return []int{7, 2}[relabelled{}.Example(i/2*3+i%2, pixels)]
+}
+
+// TestOtherSet: another set gives the figures of the same images and classes in the network's form.
+func TestOtherSet(t *testing.T) {
+	own := colourful(t).Manifest
+	tr := mustOpen(t, write(t, "lenet-relu", own))
+	if err := tr.SetManifest(own); err != nil {
+		t.Fatal(err)
+	}
+	evaluate := func(m data.Manifest, s data.Split) Evaluation {
+		set, err := data.Import(m, s, s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		e, err := tr.Evaluate(t.Context(), pool(t, 2), set, EvalOptions{Mistakes: 3})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return e
+	}
+	want := evaluate(data.Manifest{Name: "same", Classes: 10, ClassNames: own.ClassNames, Channels: 3, Height: 32, Width: 32}, flat{8})
+	got := evaluate(data.Manifest{Name: "other", Classes: 3, ClassNames: []string{"Colour H", "colour c", "new"}, Channels: 1, Height: 64, Width: 50}, relabelled{12})
+	if got.LossSum != want.LossSum || !reflect.DeepEqual(got.Result, want.Result) || got.LeftOut != 4 || len(got.Notes) != 1 || len(got.Mistakes) != 3 {
+		t.Fatalf("got %+v\nwant %+v", got, want)
+	}
+	for i, m := range want.Mistakes {
+		if m.Index = m.Index/2*3 + m.Index%2; !reflect.DeepEqual(got.Mistakes[i], m) {
+			t.Errorf("mistake %+v, want %+v", got.Mistakes[i], m)
+		}
+	}
+}
+
+func TestThresholdsAreThoseOfTheState(t *testing.T) {
+	for step, want := range map[int][]float32{3: {3, 3}, 4: {3, 3}, 5: nil, 8: {7, 7}} {
+		tr := &Trained{Step: step, Recipe: job.Recipe{Data: job.Data{Val: 1, Target: job.TargetSeveral}}, outputs: outputs{names: []string{"a", "b"}}}
+		tr.Digest[0] = byte(step - step/4) // every fourth step evaluates, and changes no state
+		err := tr.ReadThresholds(t.Context(), func(_ context.Context, from uint64) iter.Seq2[*api.LedgerRow, error] {
+			return func(yield func(*api.LedgerRow, error) bool) {
+				for s := from; s < 12; s++ {
+					row := &api.LedgerRow{Step: s, Validation: s%4 == 3, StateDigest: make([]byte, 32), Measured: &api.Measured{Thresholds: []float32{float32(s), float32(s)}}}
+					if row.StateDigest[0] = byte(s - s/4); !yield(row, nil) {
+						return
+					}
+				}
+			}
+		})
+		if err != nil || !slices.Equal(tr.Thresholds(), want) {
+			t.Errorf("state %d has thresholds %v, want %v; %v", step, tr.Thresholds(), want, err)
+		}
+	}
+}
+
+func TestLabelsAreNeverCutOff(t *testing.T) {
+	tr := &Trained{Recipe: job.Recipe{Data: job.Data{Target: job.TargetSeveral}}, outputs: outputs{[]string{"a", "b", "c", "d"}, []float32{0, 3, 0, -5}}}
+	list := tr.predictions([]float32{0, 2, 1, -4}, 1)
+	var got []string
+	for _, p := range list {
+		got = append(got, fmt.Sprintf("%s %.2f %v", p.Name, p.Probability, p.Label))
+	}
+	if want := []string{"b 0.88 false", "c 0.73 true", "d 0.02 true"}; !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+	if answer, classes := tr.answerOf(list); answer.Name != "c, d" || !slices.Equal(classes, []int32{2, 3}) {
+		t.Errorf("the answer is %+v of classes %v", answer, classes)
+	}
+}
