@@ -49,7 +49,7 @@ func TestImageIsTheExample(t *testing.T) {
 	set := data.Digits()
 	tr := mustOpen(t, write(t, "lenet-relu", set.Manifest))
 	pixels := make([]byte, 28*28)
-	set.Test.Example(4, pixels)
+	set.Test.Example(4*set.Test.Len()/5, pixels)
 	path := save(t, "four.png", 28, 28, func(x, y int) color.Color { return color.Gray{pixels[28*y+x]} })
 	want := batchOf(t, tr, set, 5).Images[4*28*28:]
 	for _, invert := range []bool{false, true} {

@@ -105,8 +105,8 @@ type PredictionJSON struct {
 	Height      int         `json:"height"` // of the file, in pixels
 	Width       int         `json:"width"`
 	Predictions []classJSON `json:"predictions"` // the most probable first
-	// Labels is only for several labels: the classes above their thresholds.
-	Labels []string `json:"labels,omitzero"`
+	// Labels is only for several labels: the classes above their thresholds, which may be none.
+	Labels *[]string `json:"labels,omitempty"`
 	// Changes to the image; empty if there were none.
 	Turned     bool     `json:"turned,omitempty"`     // upright, as the camera recorded
 	Background string   `json:"background,omitempty"` // behind transparent pixels
@@ -132,7 +132,7 @@ type classJSON struct {
 func predictionOf(p inspect.Classified, several bool) PredictionJSON {
 	j := PredictionJSON{Image: p.Path, Height: p.Height, Width: p.Width, Turned: p.Turned, Background: p.Background, Inverted: p.Inverted}
 	if several {
-		j.Labels = []string{}
+		j.Labels = &[]string{}
 	}
 	for _, c := range p.Predictions {
 		class := classJSON{Class: c.Class, Name: c.Name, Probability: c.Probability}
@@ -140,7 +140,7 @@ func predictionOf(p inspect.Classified, several bool) PredictionJSON {
 			class.Threshold = &c.Threshold
 		}
 		if j.Predictions = append(j.Predictions, class); c.Label {
-			j.Labels = append(j.Labels, c.Name)
+			*j.Labels = append(*j.Labels, c.Name)
 		}
 	}
 	if at := p.Figure; !at.Empty() {
