@@ -38,7 +38,7 @@ func TestTally(t *testing.T) {
 		[]float32{1, 3, 3, 0, 0, 0, 0},  // likewise, and is right
 		[]float32{1, 3, 3, 2, 5, 2, 0},  // five are greater
 		[]float32{1, 3, 3, 2, 5, 0, 0},  // four are
-		[]float32{-9, 1, 1, 1, 1, 1, 1}, // the greatest loss, but no other class is likely
+		[]float32{-9, 1, 1, 1, 1, 1, 1}, // no class is likely, but the label is ruled out
 	)
 	if got := fmt.Sprint(e.Correct, e.Top5, e.Confusion.Matrix(3)); got != "1 3 [[3 2 0] [0 0 0] [0 0 0]]" {
 		t.Errorf("correct, top 5 and the matrix in groups of three classes: %s", got)
@@ -47,7 +47,7 @@ func TestTally(t *testing.T) {
 	if s := scores[1]; !reflect.DeepEqual(s, ClassScore{Class: 1, Examples: 1, Predicted: 3, Correct: 1, Precision: new(1.0 / 3), Recall: new(1.0)}) || scores[6].Recall != nil {
 		t.Errorf("class 1 has %+v, and one without examples %+v", s, scores[6])
 	}
-	if got, want := described(e.Mistakes), []string{"{test 2} [0] 4 false 0.74", "{test 1} [0] 4 false 0.72"}; !slices.Equal(got, want) {
+	if got, want := described(e.Mistakes), []string{"{test 3} [0] 1 false 0.17", "{test 1} [0] 4 false 0.72"}; !slices.Equal(got, want) {
 		t.Errorf("mistakes %q, want %q", got, want)
 	}
 }

@@ -26,11 +26,12 @@ type Mistake struct {
 }
 
 // wrongClass describes an example whose class does not have the greatest score. Its confidence is
-// the normalised margin of Northcutt, Jiang and Chuang, "Confident learning", 2021. Unlike the loss,
-// that is low for an image that looks like none of the classes.
+// the margin between the two scores, the logarithm of the ratio of their probabilities. Unlike the
+// greatest probability, that is also high if the label is ruled out and other classes are in doubt.
 func wrongClass(labels []int32, scores []float32) Mistake {
 	p, class := softmax(scores), measure.Greatest(scores)
-	return Mistake{Labels: labels, Class: class, Probability: p[class], LabelProbability: p[labels[0]], confidence: p[class] - p[labels[0]]}
+	margin := float64(scores[class]) - float64(scores[labels[0]])
+	return Mistake{Labels: labels, Class: class, Probability: p[class], LabelProbability: p[labels[0]], confidence: margin}
 }
 
 // wrongLabels returns the wrong and the missed labels of an example with several. The confidence is
