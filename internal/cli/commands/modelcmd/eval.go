@@ -159,7 +159,9 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 	own := t.TrainedOn(r.data)
 	switch {
 	case !own:
-		note(c, s.set.Notes...)
+		for _, n := range s.set.Notes { // the network, not a flag, decides how images are fitted
+			note(c, strings.Replace(n, ": "+data.KeepShape, ", as in training", 1))
+		}
 	case r.split == inspect.All:
 		note(c, "the network was trained on most of these examples, so the figures are better than those for new images")
 	case r.split == data.Test && (f.data.Name != "" || f.data.Dir != ""):
