@@ -133,7 +133,10 @@ func (f *File) fromScratch(d Data) {
 		s.Normalize, s.Low, s.High = NormalizeAuto, 0, 0
 	}
 	if _, named := family(f.Model); named && d.Train > 0 && !f.given("batch") {
-		f.Batch = max(batchFor(d), f.MicroBatches, 2*s.MicroBatch)
+		f.Batch = max(batchFor(d), f.MicroBatches, 2*s.MicroBatch, f.weightedBatch(d))
+	}
+	if f.Sampling == SamplingBalanced && d.Train > 0 {
+		choose(f, "augment", &f.Augment, f.shiftFor(d))
 	}
 	if s.MicroBatch > 0 && !f.given("micro_batches") {
 		f.MicroBatches = max(MicroBatchesOf(f.Batch, s.MicroBatch), min(f.Wire.Unit, defaultMicroBatches))

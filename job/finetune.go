@@ -95,7 +95,11 @@ func (f *File) chooseOptimizer() {
 	if !o.adam() {
 		choose(f, "optimizer.momentum", &o.Momentum, 0.9)
 	}
-	choose(f, "optimizer.clip_norm", &o.ClipNorm, 1)
+	clip := float32(1)
+	if o.adam() && !f.ClassWeights.IsZero() { // it would cancel the weight of a batch's rare examples
+		clip = 0
+	}
+	choose(f, "optimizer.clip_norm", &o.ClipNorm, clip)
 }
 
 // chooseStages chooses the learning rate and the stages. The head trains for that many epochs.

@@ -75,6 +75,37 @@ func TestNoRemedyChangesNoRecipe(t *testing.T) {
 	}
 }
 
+func TestRemediesAdaptTheDefaults(t *testing.T) {
+	for lines, want := range map[string]struct {
+		batch   int
+		augment Augment
+	}{
+		"":                                   {8, Augment{}},
+		"class_weights: balanced":            {64, Augment{}},
+		"class_weights: balanced\nbatch: 16": {16, Augment{}},
+		"sampling: balanced":                 {8, Augment{Shift: 4}},
+		"sampling: balanced\naugment: {flip: true}": {8, Augment{Flip: true}},
+		"sampling: balanced\noptimizer: {lr: 0.1}":  {256, Augment{}},
+	} {
+		f, err := resolved(lines, tagged)
+		if err == nil {
+			_, err = ParseRecipe(f.Recipe(tagged).Canonical())
+		}
+		if err != nil || f.Batch != want.batch || f.Augment != want.augment {
+			t.Errorf("%q has the batch %d and %+v: %v", lines, f.Batch, f.Augment, err)
+		}
+	}
+}
+
+func TestFineTuningDoesNotClipWeightedGradients(t *testing.T) {
+	for weights, want := range map[string]float32{"none": 1, "balanced": 0} {
+		f, err := resolved("class_weights: "+weights, pets, "model.weights=given.safetensors")
+		if err != nil || f.Optimizer.ClipNorm != want {
+			t.Errorf("%s: clip_norm %v, want %v: %v", weights, f.Optimizer.ClipNorm, want, err)
+		}
+	}
+}
+
 func TestLabelsChooseTheMetric(t *testing.T) {
 	for _, c := range []struct {
 		lines      string
