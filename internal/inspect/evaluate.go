@@ -47,6 +47,7 @@ const TopN = 5
 type EvalOptions struct {
 	Split    string                // data.Train, data.Val, data.Test or All; "" is data.Test
 	Most     int                   // examples, which are spread evenly over the split; 0 takes all
+	AtOnce   int                   // examples in a pass; 0 takes as many as is fastest
 	Mistakes int                   // how many to keep
 	Progress func(done, total int) // may be nil
 
@@ -70,7 +71,7 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Se
 	if err := t.Afford("the evaluation", count.bytes(), "take fewer examples"); err != nil {
 		return Evaluation{}, err
 	}
-	if err := t.examine(ctx, pool, count, o.Progress); err != nil {
+	if err := t.examine(ctx, pool, count, o); err != nil {
 		return Evaluation{}, err
 	}
 	e := count.finish(t.thresholds, o.choose)
@@ -85,13 +86,13 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Se
 }
 
 // examine passes the examples through the network, block by block, and counts its answers.
-func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, count *tally, progress func(done, total int)) error {
+func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, count *tally, o EvalOptions) error {
 	inputs, err := t.preparation()
 	if err != nil {
 		return err
 	}
 	n, size, classes := count.examples.n, t.Net.Input().Len(), t.Net.Classes()
-	block := t.perPass(n)
+	block := cmp.Or(o.AtOnce, t.perPass(n))
 	labels, images := make([]int32, block), make([]float32, block*size)
 	losses, scores := make([]float64, block), make([]float32, block*classes)
 	pass := t.viewer(pool, count.sets)
@@ -99,8 +100,8 @@ func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, count *tally,
 		if err := ctx.Err(); err != nil {
 			return fmt.Errorf("evaluate: %w", err)
 		}
-		if progress != nil {
-			progress(low, n)
+		if o.Progress != nil {
+			o.Progress(low, n)
 		}
 		read := labels[:min(block, n-low)]
 		t.prepare(pool, inputs, count.examples, low, images, read)

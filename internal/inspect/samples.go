@@ -29,15 +29,21 @@ type Example struct {
 	photo   data.Photo
 }
 
+// ShardByShard opens a set for reading in order, with one shard in memory. It does not call get if
+// the set is built in.
+func ShardByShard(ctx context.Context, m data.Manifest, get func(context.Context, digest.Sum) ([]byte, error)) (*data.Set, error) {
+	if m.Builtin() {
+		return data.Digits(), nil
+	}
+	return lazily(m, 0, func(sha digest.Sum) ([]byte, error) { return get(ctx, sha) })
+}
+
 // ChooseExamples returns test examples from all over a set, always the same ones. It calls get for
 // at most four shards, and for none if the set is built in.
 func ChooseExamples(ctx context.Context, m data.Manifest, get func(context.Context, digest.Sum) ([]byte, error)) ([]Example, error) {
-	set, err := lazily(m, 0, func(sha digest.Sum) ([]byte, error) { return get(ctx, sha) }) // one shard at a time
+	set, err := ShardByShard(ctx, m, get)
 	if err != nil {
 		return nil, err
-	}
-	if m.Builtin() {
-		set = data.Digits()
 	}
 	shards := slices.DeleteFunc(slices.Clone(m.Shards), func(s data.Shard) bool { return s.Split != data.Test })
 	var examples []Example
