@@ -34,28 +34,7 @@ func Loss(loss float64) string {
 
 func TrainLoss(s *api.JobStatus) string { return If(s.GetHasTrainLoss(), Loss(s.GetTrainLoss())) }
 
-func Accuracy(s *api.JobStatus) string { return If(s.GetHasTest(), Percent(s.GetTestAccuracy())) }
-
-// Top5 returns the share of test examples whose label is among the five most likely, "" if
-// there are only five classes or fewer.
-func Top5(s *api.JobStatus) string { return If(s.GetHasTestTop5(), Percent(s.GetTestTop5())) }
-
 func TestLoss(s *api.JobStatus) string { return If(s.GetHasTest(), Loss(s.GetTestLoss())) }
-
-// Validation returns the loss, accuracy and top-5 accuracy of the validation examples. They are
-// empty without such figures.
-func Validation(s *api.JobStatus) (loss, accuracy, top5 string) {
-	v := s.GetValidation()
-	if v == nil {
-		return "", "", ""
-	}
-	return Loss(v.Loss), Percent(v.Accuracy), If(s.HasValidationTop5, Percent(v.Top5))
-}
-
-func ValidationAccuracy(s *api.JobStatus) string {
-	_, accuracy, _ := Validation(s)
-	return accuracy
-}
 
 func Percent(share float64) string { return fmt.Sprintf("%.2f %%", 100*share) }
 

@@ -2,10 +2,10 @@ package web
 
 import (
 	"slices"
-	"strings"
 
 	"convoy/api"
 	"convoy/internal/formats/picture"
+	"convoy/internal/numeric/measure"
 	"convoy/internal/runs"
 )
 
@@ -27,12 +27,14 @@ type curves struct {
 
 type chart struct {
 	picture.Chart
-	Title string
+	Title  string
+	Detail bool // a projector leaves it out
 }
 
 var scales = map[string]picture.Scale{"auto": picture.Automatic, "linear": picture.Linear, "log": picture.Logarithmic}
 
-// curves draws the first runs as the query asks. It gives them their histories.
+// curves draws the first runs as the query asks, in the three charts that matter most. It gives the
+// runs their histories.
 func (v *visit) curves(heading string, runs []run) curves {
 	c := curves{
 		Heading: heading, Runs: runs[:min(len(runs), maxRuns)], ByTime: v.Query.Get("x") == "time",
@@ -41,33 +43,81 @@ func (v *visit) curves(heading string, runs []run) curves {
 	if _, known := scales[c.Scale]; !known {
 		c.Scale = "auto"
 	}
-	var losses, evaluatedLosses, accuracies []picture.Curve
 	for i := range c.Runs {
 		r := &c.Runs[i]
 		if r.History == nil {
 			r.History = v.history(r.JobStatus)
 		}
-		h := r.History
-		c.Skipped += h.loss.Skipped + h.evaluatedLoss.Skipped
-		evaluatedLoss, accuracy := h.evaluatedLoss.Curve(c.ByTime, 0), h.accuracy.Curve(c.ByTime, 0)
-		if best := r.BestEpoch(); best != nil {
-			x := float64(best.TrainingSteps)
-			if c.ByTime {
-				x = best.Seconds
-			}
-			evaluatedLoss.Best, accuracy.Best = &picture.Point{X: x, Y: best.Deciding().Loss}, &picture.Point{X: x, Y: 100 * best.Deciding().Accuracy}
-		}
-		losses = append(losses, h.loss.Curve(c.ByTime, c.Smoothing))
-		evaluatedLosses, accuracies = append(evaluatedLosses, evaluatedLoss), append(accuracies, accuracy)
+		c.Skipped += r.History.loss.Skipped + r.History.evaluated[measure.Loss].Skipped
 	}
-	if slices.ContainsFunc(c.Runs, func(r run) bool { return r.History.next > 0 }) {
-		c.Charts = []chart{
-			{picture.NewChart(losses, scales[c.Scale]), "Training loss"},
-			{picture.NewChart(evaluatedLosses, scales[c.Scale]), title(c.Split()) + " loss"},
-			{picture.NewChart(accuracies, picture.Linear), title(c.Split()) + " accuracy, %"},
-		}
+	if !slices.ContainsFunc(c.Runs, func(r run) bool { return r.History.next > 0 }) {
+		return c
+	}
+	c.add(chart{Title: "Training loss"}, scales[c.Scale], func(h *history) picture.Curve { return h.loss.Curve(c.ByTime, c.Smoothing) })
+	c.addMetric(measure.Loss, false)
+	for _, r := range c.Runs {
+		c.addMetric(r.Leading(), false)
 	}
 	return c
+}
+
+// inFull adds the charts of the other metrics, of the training accuracy and of the learning rate.
+func (c curves) inFull() curves {
+	if len(c.Charts) == 0 {
+		return c
+	}
+	c.add(chart{Title: "Training accuracy, %", Detail: true}, picture.Linear, func(h *history) picture.Curve { return h.accuracy.Curve(c.ByTime, c.Smoothing) })
+	for _, m := range measure.Metrics {
+		c = c.with(m.Name)
+	}
+	if slices.ContainsFunc(c.Runs, func(r run) bool { return r.History.recipe != nil }) {
+		c.add(chart{Title: "Learning rate", Detail: true}, picture.FromZero, func(h *history) picture.Curve { return h.rate.Curve(c.ByTime, 0) })
+	}
+	return c
+}
+
+// with adds the chart of a metric, if a run has measured it.
+func (c curves) with(metric string) curves {
+	measured := func(r run) bool {
+		_, has := r.History.evaluated[metric]
+		return has
+	}
+	if slices.ContainsFunc(c.Runs, measured) {
+		c.addMetric(metric, true)
+	}
+	return c
+}
+
+// addMetric adds the chart of a metric of the epochs' evaluations, unless it is there.
+func (c *curves) addMetric(metric string, detail bool) {
+	title, scale := heading(c.Split(), metric)+", %", picture.Linear
+	if metric == measure.Loss {
+		title, scale = heading(c.Split(), metric), scales[c.Scale]
+	}
+	if slices.ContainsFunc(c.Charts, func(old chart) bool { return old.Title == title }) {
+		return
+	}
+	c.add(chart{Title: title, Detail: detail}, scale, func(h *history) picture.Curve {
+		trace := h.evaluated[metric]
+		curve := trace.Curve(c.ByTime, 0)
+		if y, measured := plotted(h.best.Deciding(), metric); measured && h.best.Evaluated != nil {
+			curve.Best = &picture.Point{X: float64(h.best.TrainingSteps), Y: y}
+			if c.ByTime {
+				curve.Best.X = h.best.Seconds
+			}
+		}
+		return curve
+	})
+}
+
+// add lays out a chart with a curve for each run.
+func (c *curves) add(shown chart, scale picture.Scale, curveOf func(*history) picture.Curve) {
+	var all []picture.Curve
+	for _, r := range c.Runs {
+		all = append(all, curveOf(r.History))
+	}
+	shown.Chart = picture.NewChart(all, scale)
+	c.Charts = append(c.Charts, shown)
 }
 
 // Split names the examples that the runs' epochs evaluate.
@@ -84,6 +134,3 @@ func (c curves) Cautions() []runs.Caution {
 	}
 	return runs.CautionsOf(all...)
 }
-
-// title gives a word its capital letter.
-func title(word string) string { return strings.ToUpper(word[:1]) + word[1:] }

@@ -3,12 +3,14 @@ package web
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"convoy/api"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/formats/picture"
+	"convoy/internal/numeric/measure"
 	"convoy/internal/runs"
 	"convoy/job"
 )
@@ -22,19 +24,34 @@ const (
 type history struct {
 	Epochs []epoch // the last ones
 
-	loss, evaluatedLoss, accuracy picture.Trace
-	mostAccurate, leastLoss       epoch
-	next                          uint64 // the first unread step
-	cut                           bool   // at maxRead
-	tally                         ledger.Tally
-	startUnixNanos                int64
-	seconds                       float64 // from the first step to the last
+	recipe *job.Recipe // nil if this release cannot read it
+	metric string      // that chooses the best epoch
+	best   epoch
+
+	loss, accuracy, rate picture.Trace            // of the training steps
+	evaluated            map[string]picture.Trace // by metric
+	next                 uint64                   // the first unread step
+	cut                  bool                     // at maxRead
+	tally                ledger.Tally
+	startUnixNanos       int64
+	seconds              float64 // from the first step to the last
 }
 
 type epoch struct {
 	*api.Evaluated
-	TrainingSteps      int
-	Seconds, TrainLoss float64
+	TrainingSteps                     int
+	Seconds, TrainLoss, TrainAccuracy float64
+}
+
+func newHistory(j *api.JobStatus) *history {
+	h := &history{metric: leadingOf(j), evaluated: map[string]picture.Trace{}}
+	if recipe, err := job.ParseRecipe([]byte(j.Recipe)); err == nil {
+		h.recipe = &recipe
+	}
+	if file, err := job.Parse([]byte(j.JobFile), "job file"); err == nil {
+		h.metric = cmp.Or(file.BestBy(), h.metric)
+	}
+	return h
 }
 
 func (h *history) add(row *api.LedgerRow) {
@@ -45,20 +62,34 @@ func (h *history) add(row *api.LedgerRow) {
 	steps := h.tally.TrainingSteps
 	if !row.Evaluation {
 		h.loss.Add(float64(steps), h.seconds, ledger.MeanLoss(row))
+		h.accuracy.Add(float64(steps), h.seconds, 100*float64(row.Correct)/float64(max(1, row.Examples)))
+		if h.recipe != nil && row.Step < uint64(h.recipe.Sequence().Len()) {
+			h.rate.Add(float64(steps), h.seconds, float64(h.recipe.LearningRate(int(row.Step))))
+		}
 	}
 	if !ended {
 		return
 	}
-	e := epoch{api.NewEvaluated(row.Step+1, row.Epoch, sum.Validation, sum.Test), steps, h.seconds, sum.TrainLoss}
-	h.evaluatedLoss.Add(float64(steps), h.seconds, sum.Deciding().Loss)
-	h.accuracy.Add(float64(steps), h.seconds, 100*sum.Deciding().Accuracy)
-	if ledger.Beats(e.Evaluated, h.mostAccurate.Evaluated, job.MetricAccuracy, 0) {
-		h.mostAccurate = e
+	e := epoch{api.NewEvaluated(row.Step+1, row.Epoch, sum.Validation, sum.Test), steps, h.seconds, sum.TrainLoss, sum.TrainAccuracy}
+	for _, m := range measure.Metrics {
+		if value, measured := plotted(sum.Deciding(), m.Name); measured {
+			trace := h.evaluated[m.Name]
+			trace.Add(float64(steps), h.seconds, value)
+			h.evaluated[m.Name] = trace
+		}
 	}
-	if ledger.Beats(e.Evaluated, h.leastLoss.Evaluated, job.MetricLoss, 0) {
-		h.leastLoss = e
+	if ledger.Beats(e.Evaluated, h.best.Evaluated, h.metric, 0) {
+		h.best = e
 	}
 	h.Epochs = keepLast(h.Epochs, e, maxEpochs)
+}
+
+// plotted returns a metric's value as charts have it: a share in percent.
+func plotted(s *api.Scores, metric string) (value float64, measured bool) {
+	if value, measured = s.Metric(metric); metric != measure.Loss {
+		value *= 100
+	}
+	return value, measured
 }
 
 // keepLast appends an element, and keeps at most n.
@@ -89,13 +120,15 @@ func (v *visit) history(j *api.JobStatus) *history {
 
 // readOn returns old, which may be nil, with the rows that follow it.
 func readOn(ctx context.Context, c runs.Source, j *api.JobStatus, old *history) (*history, time.Duration, error) {
-	h := new(history)
-	if old != nil {
-		if old.next >= j.Committed && !old.cut {
-			return old, often, nil
-		}
-		*h = *old
-		h.Epochs, h.cut = slices.Clone(h.Epochs), false
+	var h *history
+	switch {
+	case old == nil:
+		h = newHistory(j)
+	case old.next >= j.Committed && !old.cut:
+		return old, often, nil
+	default:
+		h = new(*old)
+		h.Epochs, h.evaluated, h.cut = slices.Clone(h.Epochs), maps.Clone(h.evaluated), false
 	}
 	end := h.next + maxRead
 	for row, err := range c.Rows(ctx, j.Job, h.next) {

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -10,6 +11,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/jobs/query"
+	"convoy/internal/numeric/measure"
 	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -19,11 +21,12 @@ import (
 // jobView has the data of a job's views. Each fills in its own fields, and a report all.
 type jobView struct {
 	*visit
-	Run     run
-	Curves  curves
-	Network networkView
-	Log     eventLog
-	Ledger  ledgerPage
+	Run      run
+	Curves   curves
+	Network  networkView
+	Mistakes mistakesView
+	Log      eventLog
+	Ledger   ledgerPage
 }
 
 // ofJob returns a view with a job's heading above some parts, whose data fill collects.
@@ -40,8 +43,16 @@ func (v *visit) ofJob(id string, fill func(*jobView), parts ...string) view {
 func (v *visit) job(id string) view {
 	return v.ofJob(id, func(d *jobView) {
 		d.Run.History = v.history(d.Run.JobStatus)
-		d.Curves = v.curves("Curves", []run{d.Run})
+		d.Curves = v.curves("Curves", []run{d.Run}).inFull()
 	}, "curves", "timing", "results")
+}
+
+// Unsaid returns the cautions of a kind that the job's heading does not have.
+func (d *jobView) Unsaid(cautions []runs.Caution) []runs.Caution {
+	said := d.Run.Cautions()
+	return slices.DeleteFunc(slices.Clone(cautions), func(c runs.Caution) bool {
+		return slices.ContainsFunc(said, func(s runs.Caution) bool { return s.Kind == c.Kind })
+	})
 }
 
 type comparison struct {
@@ -63,11 +74,11 @@ func (v *visit) compare(ids []string) view {
 	if len(jobs) == 0 {
 		return v.blank()
 	}
-	c := comparison{v, v.curves("Curves", runsOf(jobs...)), query.Differing(jobs)}
+	c := comparison{v, v.curves("Curves", runsOf(jobs...)).inFull(), query.Differing(jobs)}
 	return view{"Comparison", c, []string{"compare", "curves", "differences"}}
 }
 
-// Report returns all views of a job as one file. It draws the newest checkpoint or the best one.
+// Report returns all views of a job as one file. It examines the newest checkpoint or the best one.
 // If that fails, the file says why.
 func Report(ctx context.Context, source runs.Source, job string, best bool) ([]byte, error) {
 	j, err := source.Status(ctx, job)
@@ -77,7 +88,7 @@ func Report(ctx context.Context, source runs.Source, job string, best bool) ([]b
 	shown := proto.CloneOf(j)
 	shown.Job = printable.Text(j.Job) // that of a run is its folder
 	v := &visit{Static: true}
-	d := &jobView{visit: v, Run: run{JobStatus: shown, History: new(history)}}
+	d := &jobView{visit: v, Run: run{JobStatus: shown, History: newHistory(j)}}
 	if err := source.Logs(ctx, j.Job, false, d.Log.add); err != nil && !errors.Is(err, runs.ErrNoLog) {
 		return nil, err
 	}
@@ -89,18 +100,20 @@ func Report(ctx context.Context, source runs.Source, job string, best bool) ([]b
 		d.Ledger.Rows = keepLast(d.Ledger.Rows, row, pageRows)
 		d.Ledger.Pager.Total++
 	}
-	d.Curves = v.curves("Curves", []run{d.Run})
+	d.Curves = v.curves("Curves", []run{d.Run}).inFull()
 	var loaded download
 	if err = loaded.renew(ctx, source, j, best); err == nil {
 		d.Network.Drawing, err = loaded.model.draw("", 0)
 	}
+	if err != nil {
+		d.Network.Note = "The network is not drawn: " + err.Error()
+	} else if d.Mistakes.Examination, err = loaded.examine(ctx, source, atRest); err != nil {
+		d.Mistakes.Note = "The mistakes are not shown: " + err.Error()
+	}
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	if err != nil {
-		d.Network.Note = "The network is not drawn: " + err.Error()
-	}
-	return v.document(view{shown.Job, d, []string{"job", "curves", "timing", "network", "results", "log", "ledger"}})
+	return v.document(view{shown.Job, d, []string{"job", "curves", "timing", "mistakes", "network", "results", "log", "ledger"}})
 }
 
 // run is a job as templates see it.
@@ -120,7 +133,7 @@ func runsOf(jobs ...*api.JobStatus) (runs []run) {
 func (r run) Paused() bool { return r.Phase == api.Phase_PHASE_PAUSED }
 
 // Validates reports whether the job has validation examples.
-func (r run) Validates() bool { return runs.DataOf([]byte(r.Recipe)).ValidationExamples > 0 }
+func (r run) Validates() bool { return dataOf(r.JobStatus).Val > 0 }
 
 // Cautions says why the job's result may mislead.
 func (r run) Cautions() []runs.Caution { return runs.CautionsOf(r.shown()) }
@@ -154,17 +167,18 @@ func (r run) Took() string {
 	return text.Roughly(time.Duration(r.EndedUnixNanos - r.StartedUnixNanos))
 }
 
-// BestEpoch returns the epoch by which the job chooses its best checkpoint, or else the most
-// accurate one. It is nil before the first evaluation.
+// BestEpoch returns the epoch by which the job chooses its best checkpoint, or else the best one in
+// the leading metric. It is nil before the first evaluation.
 func (r run) BestEpoch() *epoch {
-	switch h := r.History; {
-	case len(h.Epochs) == 0:
+	if len(r.History.Epochs) == 0 {
 		return nil
-	case h.leastLoss.Epoch == r.Best.GetEpoch():
-		return &h.leastLoss
-	default:
-		return &h.mostAccurate
 	}
+	return &r.History.best
+}
+
+// BestFigure returns the figure by which the BestEpoch was chosen.
+func (r run) BestFigure() string {
+	return labelled(r.History.best.Deciding(), r.History.metric, measure.Accuracy)
 }
 
 // bar is a worker's mean step. The ends of its parts are in percent of the longest bar.

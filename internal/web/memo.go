@@ -21,6 +21,8 @@ func (pendingError) Error() string { return "the answer is not ready" }
 // meanwhile. The zero value is ready to use.
 type memo[T any] struct {
 	size int // most entries; 0 means 256
+	// patience is how long a fetch continues without a caller; 0 means to its end.
+	patience time.Duration
 
 	mu      sync.Mutex
 	entries map[string]*entry[T]
@@ -31,6 +33,7 @@ type entry[T any] struct {
 	err           error // of the last fetch
 	version       any
 	expires, used time.Time
+	waiting       int           // callers
 	fetching      chan struct{} // closed at the end of a fetch; nil if there is none
 }
 
@@ -55,7 +58,9 @@ func (m *memo[T]) get(ctx context.Context, key string, version any, fetch fetche
 			e.fetching = make(chan struct{})
 			go m.renew(ctx, e, e.value, version, fetch)
 		}
-		if !m.await(ctx, e.fetching) {
+		e.waiting++
+		ended := m.await(ctx, e.fetching)
+		if e.waiting, e.used = e.waiting-1, time.Now(); !ended {
 			return e.value, pendingError{e.err}
 		}
 	}
@@ -77,6 +82,9 @@ func (m *memo[T]) await(ctx context.Context, fetching <-chan struct{}) bool {
 func (m *memo[T]) renew(ctx context.Context, e *entry[T], old T, version any, fetch fetcher[T]) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fetchLimit)
 	defer cancel()
+	if m.patience > 0 {
+		go m.abandon(ctx, e, cancel)
+	}
 	value, life, err := fetch.safely(ctx, old)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -85,6 +93,22 @@ func (m *memo[T]) renew(ctx context.Context, e *entry[T], old T, version any, fe
 	}
 	close(e.fetching)
 	e.err, e.version, e.expires, e.fetching = err, version, time.Now().Add(life), nil
+}
+
+// abandon cancels a fetch once it has had no caller for the memo's patience.
+func (m *memo[T]) abandon(ctx context.Context, e *entry[T], cancel func()) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(m.patience):
+		}
+		m.mu.Lock()
+		if e.waiting == 0 && time.Since(e.used) >= m.patience {
+			cancel()
+		}
+		m.mu.Unlock()
+	}
 }
 
 // safely turns a panic into an error, as net/http does for a handler. A page must not end the

@@ -15,6 +15,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"convoy/api"
 	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
 	"convoy/kernels"
@@ -63,35 +64,35 @@ type tile struct {
 func (v *visit) network() view {
 	return v.ofJob(v.Query.Get("job"), func(d *jobView) {
 		j, p := d.Run.JobStatus, v.page
-		switch {
-		case !v.MaySee(j.Owner):
-			v.note(refusal(codes.PermissionDenied, "only the owner of job %s and admins may see its network and data", j.Job))
-			return
-		case j.CheckpointSha256 == "" && j.Phase.Ended():
-			d.Network.Note = "The job ended without a checkpoint."
-			return
-		case j.CheckpointSha256 == "":
-			d.Network.Note = "The job has no checkpoint. It writes one after each epoch, or as often as checkpoint.every says."
+		if !v.mayOpen(j, &d.Network.Note) {
 			return
 		}
 		layer, chosen := v.Query.Get("layer"), v.number("sample", 0, inspect.MaxSamples-1)
 		key := fmt.Sprint(identity(j), " ", chosen, " ", layer)
 		drawn, err := p.drawings.get(v.ctx, key, j.CheckpointSha256, func(ctx context.Context, old *drawing) (*drawing, time.Duration, error) {
-			following := old != nil && j.Phase.Running()
-			drawn, err := p.painter.paint(ctx, p.source, j, layer, chosen, following)
-			switch {
-			case errors.Is(err, errResting):
-				return nil, 0, err
-			case err != nil:
-				return nil, seldom, err
-			}
-			return drawn, 24 * time.Hour, nil
+			drawn, err := p.painter.paint(ctx, p.source, j, layer, chosen, old != nil && j.Phase.Running())
+			return drawn, lifeOf(err), err
 		})
 		v.note(err)
 		if d.Network.Drawing = drawn; errors.Is(err, errResting) {
 			d.Network.Note = "The pictures will follow: drawing may take only a small share of this machine's time."
 		}
 	}, "network")
+}
+
+// mayOpen reports whether a job has a checkpoint that the visitor may see. Without one it sets note.
+func (v *visit) mayOpen(j *api.JobStatus, note *string) bool {
+	switch {
+	case !v.MaySee(j.Owner):
+		v.note(refusal(codes.PermissionDenied, "only the owner of job %s and admins may see its network and data", j.Job))
+	case j.CheckpointSha256 != "":
+		return true
+	case j.Phase.Ended():
+		*note = "The job ended without a checkpoint."
+	default:
+		*note = "The job has no checkpoint. It writes one after each epoch, or as often as checkpoint.every says."
+	}
+	return false
 }
 
 // A model is a network with its answers to some examples.

@@ -34,6 +34,9 @@ func TestViews(t *testing.T) {
 		{"/jobs?where=other", 200, "No job matches"},
 		{"/jobs?where=acuracy>1", 400, "did you mean"},
 		{"/?job=a", 200, "the best is 3, with 50.00 %"},
+		{"/?job=a", 200, "<figcaption>Training accuracy, %"},
+		{"/?job=a", 200, "<figcaption>Learning rate"},
+		{"/", 200, "!Learning rate"},
 		{"/?job=a", 200, `class="send" width="50%"`},
 		{"/?job=a&job=b&x=time&scale=log", 200, "NaN or infinite: 2"},
 		{"/?job=a&smoothing=-1", 400, "from 0 to 20"},
@@ -64,6 +67,8 @@ func TestVisitorsGetWhatTheyMayUse(t *testing.T) {
 	expect(t, p, as(Visitor{Role: keys.Admin, WatchOnly: true}, "/?job=a"), 200, "!pause?", "network?", "!submit")
 	expect(t, p, as(owner, "/network?job=a"), 404, "download")
 	expect(t, p, as(other, "/network?job=a"), 403, "!download")
+	expect(t, p, as(owner, "/mistakes?job=a"), 404, "download", "mistakes?")
+	expect(t, p, as(other, "/mistakes?job=a"), 403, "!download", "!mistakes?")
 }
 
 func TestASlowLedgerHoldsNobodyUpAndIsReadOnce(t *testing.T) {
@@ -106,6 +111,27 @@ func TestAMemoIsBounded(t *testing.T) {
 	})
 }
 
+func TestAMemoEndsAFetchThatHasNoCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, began := memo[int]{patience: tick}, time.Now()
+		ended := make(chan time.Duration)
+		fetch := func(ctx context.Context, _ int) (int, time.Duration, error) {
+			<-ctx.Done()
+			ended <- time.Since(began)
+			return 0, 0, ctx.Err()
+		}
+		const stays = 5*tick + tick/2
+		ctx, leave := context.WithTimeout(t.Context(), stays)
+		defer leave()
+		if _, err := m.get(ctx, "", nil, fetch); !errors.As(err, new(pendingError)) {
+			t.Errorf("the caller got %v", err)
+		}
+		if took := <-ended; took < stays+tick || took > stays+2*tick {
+			t.Errorf("the fetch ended after %v, and its caller left after %v", took, stays)
+		}
+	})
+}
+
 func TestThePainterRefusesBeforeADownload(t *testing.T) {
 	expect(t, New(newFake(t, "vgg16\ninput: {resize: 224}")), get("/network?job=a"), 409, "too large")
 	f := newFake(t, "lenet-relu")
@@ -113,7 +139,7 @@ func TestThePainterRefusesBeforeADownload(t *testing.T) {
 		debt             time.Duration
 		following, rests bool
 	}{{0, true, false}, {maxCredit, true, true}, {maxCredit, false, false}, {2 * maxCredit, false, true}} {
-		p := painter{paid: time.Now().Add(c.debt)}
+		p := painter{drawingsPaid: time.Now().Add(c.debt)}
 		if _, err := p.paint(t.Context(), f, f.job("a", api.Phase_PHASE_RUNNING, 0), "", 0, c.following); errors.Is(err, errResting) != c.rests {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -35,37 +36,69 @@ const (
 
 var errResting = errors.New("the time for drawings is used up")
 
-// A painter draws networks inside a process that has more urgent work: one at a time, on one
-// thread, and in a bounded share of the time.
+// A painter draws and evaluates networks inside a process that has more urgent work: one at a time,
+// on one thread, and in a bounded share of the time.
 type painter struct {
-	mu     sync.Mutex
-	paid   time.Time
-	loaded download
-	forget *time.Timer
+	mu sync.Mutex
+	// Each has its own account, because one evaluation costs as much as many drawings.
+	drawingsPaid, examinationsPaid time.Time
+	loaded                         download
+	forget                         *time.Timer
 }
 
-func (p *painter) paint(ctx context.Context, c runs.Source, j *api.JobStatus, layer string, chosen int, following bool) (*drawing, error) {
+func (p *painter) paint(ctx context.Context, c runs.Source, j *api.JobStatus, layer string, chosen int, following bool) (d *drawing, err error) {
+	err = p.work(ctx, c, j, &p.drawingsPaid, following, func() (err error) {
+		d, err = p.loaded.model.draw(layer, chosen)
+		return err
+	})
+	return d, err
+}
+
+func (p *painter) examine(ctx context.Context, c runs.Source, j *api.JobStatus, within effort, following bool) (x *examination, err error) {
+	err = p.work(ctx, c, j, &p.examinationsPaid, following, func() (err error) {
+		x, err = p.loaded.examine(ctx, c, within)
+		return err
+	})
+	if errors.Is(ctx.Err(), context.Canceled) && err != nil { // the visitor has left
+		err = errResting
+	}
+	return x, err
+}
+
+// work loads a job's newest checkpoint and calls do, if an account allows it.
+func (p *painter) work(ctx context.Context, c runs.Source, j *api.JobStatus, paid *time.Time, following bool, do func() error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	began := time.Now()
-	debt := max(p.paid.Sub(began), 0)
+	debt := max(paid.Sub(began), 0)
 	if debt > maxCredit || following && debt > 0 {
-		return nil, errResting
+		return errResting
 	}
-	if err := checkSize(j); err != nil {
-		return nil, err
+	if err := cmp.Or(ctx.Err(), checkSize(j)); err != nil {
+		return err
 	}
 	defer p.forgetLater()
 	if err := p.loaded.renew(ctx, c, j, false); err != nil {
-		p.paid = began.Add(debt + restFactor*min(time.Since(began), time.Second)) // it has mostly waited
-		return nil, err
+		*paid = began.Add(debt + restFactor*min(time.Since(began), time.Second)) // it has mostly waited
+		return err
 	}
 	factor := time.Duration(restFactor)
 	if following {
 		factor = followFactor
 	}
-	defer func() { p.paid = began.Add(debt + factor*time.Since(began)) }()
-	return p.loaded.model.draw(layer, chosen)
+	defer func() { *paid = began.Add(debt + factor*time.Since(began)) }()
+	return do()
+}
+
+// lifeOf returns how long the result of a painter's work holds.
+func lifeOf(err error) time.Duration {
+	switch {
+	case errors.Is(err, errResting):
+		return 0
+	case err != nil:
+		return seldom
+	}
+	return 24 * time.Hour
 }
 
 // forgetLater frees the model unless another drawing follows soon.
@@ -101,7 +134,7 @@ func checkSize(j *api.JobStatus) error {
 	room := min(maxModelBytes, host.Memory()/8, host.Memory()-need.CoordinatorFor(1))
 	if int64(state+pass.Activations+examples) > room || net.MACs() > maxMACs {
 		return refusal(codes.FailedPrecondition,
-			"the network is too large to draw beside the training: draw it on your machine with `coordinator job report %s -o run.html`", j.Job)
+			"the network is too large to examine beside the training: do that on your machine with `coordinator job report %s -o run.html`", j.Job)
 	}
 	return nil
 }
@@ -140,10 +173,27 @@ func (d *download) renew(ctx context.Context, c runs.Source, j *api.JobStatus, b
 	if err := t.SetManifest(d.manifest); err != nil {
 		return err
 	}
+	if err := setThresholds(ctx, c, j, t); err != nil {
+		return err
+	}
 	if d.model, err = classify(t, d.examples); err == nil {
 		d.sha256 = sha256
 	}
 	return err
+}
+
+// setThresholds gives a network with several labels the thresholds of its own evaluation, or those
+// of the job's last one if its checkpoint lies within an epoch.
+func setThresholds(ctx context.Context, c runs.Source, j *api.JobStatus, t *inspect.Trained) error {
+	if !t.Several() || t.Step == 0 {
+		return nil
+	}
+	t.SetThresholds(j.Validation.GetMeasured().GetThresholds())
+	for row, err := range c.Rows(ctx, j.Job, uint64(t.Step-1)) {
+		t.SetThresholds(row.GetMeasured().GetThresholds())
+		return err
+	}
+	return nil
 }
 
 func fetchCheckpoint(ctx context.Context, c runs.Source, job string, best bool) (*inspect.Trained, error) {

@@ -57,10 +57,10 @@ var templates = sync.OnceValue(func() *template.Template {
 		"style":  func() template.CSS { return template.CSS(style().content) },
 		"script": func() template.JS { return template.JS(script().content) },
 
-		"phase": text.Phase, "loss": text.Loss, "trainLoss": text.TrainLoss, "testLoss": text.TestLoss, "accuracy": text.Accuracy,
+		"phase": text.Phase, "loss": text.Loss, "trainLoss": text.TrainLoss, "testLoss": text.TestLoss,
 		"percent": text.Percent, "rate": text.Rate, "time": text.Local, "short": text.Short,
 		"outcome": text.Outcome, "sweepPhase": text.SweepPhase, "size": host.Bytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
-		"name": printable.Text, "validationAccuracy": text.ValidationAccuracy,
+		"name": printable.Text, "metric": text.Metric, "words": text.Words, "heading": heading, "labelled": labelled,
 
 		"ms": func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) },
 	}).ParseFS(files, "templates/*.html"))

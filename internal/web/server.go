@@ -51,34 +51,37 @@ type Page struct {
 	crowded atomic.Bool  // a list has had manyJobs
 	painter painter
 
-	statuses  memo[*api.JobStatus]
-	lists     memo[list]
-	machines  memo[*api.ClusterStatus]
-	sweepList memo[[]*api.SweepSummary]
-	sweeps    memo[*api.SweepRecord]
-	sets      memo[[]*api.SetUsage]
-	histories memo[*history]
-	logs      memo[eventLog]
-	ledgers   memo[[]*api.LedgerRow]
-	drawings  memo[*drawing]
-	updates   memo[update]
+	statuses     memo[*api.JobStatus]
+	lists        memo[list]
+	machines     memo[*api.ClusterStatus]
+	sweepList    memo[[]*api.SweepSummary]
+	sweeps       memo[*api.SweepRecord]
+	sets         memo[[]*api.SetUsage]
+	histories    memo[*history]
+	logs         memo[eventLog]
+	ledgers      memo[[]*api.LedgerRow]
+	drawings     memo[*drawing]
+	examinations memo[*examination]
+	updates      memo[update]
 }
 
 // views has the views by their paths.
 var views = map[string]func(*visit) view{
-	"":        (*visit).home,
-	"jobs":    (*visit).overview,
-	"sweep":   (*visit).sweep,
-	"network": (*visit).network,
-	"log":     (*visit).log,
-	"ledger":  (*visit).ledger,
-	"submit":  (*visit).form,
+	"":         (*visit).home,
+	"jobs":     (*visit).overview,
+	"sweep":    (*visit).sweep,
+	"network":  (*visit).network,
+	"mistakes": (*visit).mistakes,
+	"log":      (*visit).log,
+	"ledger":   (*visit).ledger,
+	"submit":   (*visit).form,
 }
 
 // ReadOnly returns a page that shows the jobs of a source, without machines, forms or buttons.
 func ReadOnly(source runs.Source) *Page {
 	p := &Page{source: source, streams: make(chan struct{}, maxStreams), over: make(chan struct{})}
 	p.drawings.size, p.lists.size, p.logs.size, p.sweeps.size = 32, 64, 64, 64
+	p.examinations.size, p.examinations.patience = 8, tick
 	p.mux.HandleFunc("GET /{$}", p.show)
 	p.mux.HandleFunc("GET /{view}", p.show)
 	p.mux.HandleFunc("GET /events", p.events)

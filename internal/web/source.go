@@ -61,6 +61,7 @@ type list struct {
 	Known    bool        // the cluster has answered
 	Owners   bool        // jobs have them, unlike runs
 	Settings []query.Key // the first few that differ
+	Metric   string      // of the column of results
 
 	Rows func() (template.HTML, error) // renders them once for all viewers and updates
 }
@@ -85,7 +86,7 @@ func (v *visit) search(q client.Query, token string, version any, p pace) list {
 			v.page.crowded.Store(true)
 		}
 		settings := query.Differing(page.Jobs)
-		l := list{Page: page, Known: true, Owners: v.HasCluster(), Settings: settings[:min(len(settings), 3)]}
+		l := list{Page: page, Known: true, Owners: v.HasCluster(), Settings: settings[:min(len(settings), 3)], Metric: leadingOf(page.Jobs...)}
 		l.Rows = sync.OnceValues(func() (template.HTML, error) { return fragment("rows", l) })
 		return l, p.least + time.Duration(page.Total)*p.perJob, err
 	})

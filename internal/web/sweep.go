@@ -3,21 +3,22 @@ package web
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/internal/numeric/measure"
 	"convoy/internal/runs"
-	"convoy/job"
 )
 
 type sweepView struct {
 	*visit
 	Sweep     *api.SweepRecord
 	Winner    *api.Trial
-	Validates bool // a trial has validation examples
+	Validates bool     // a trial has validation examples
+	Metrics   []string // of the table, without the losses
+	Figures   []figure // of the winner
 	Cautions  []runs.Caution
 	Ended     int          // trials
 	Trials    []*api.Trial // a page of them, the best first
@@ -46,14 +47,14 @@ func (v *visit) sweepNamed(id string) view {
 			s.Winner = t
 		}
 	}
-	s.Validates, s.Cautions = record.Split() != api.SplitOf(nil), runs.SweepCautions(record, nil)
-	sort, badness := "-%s_accuracy", func(t *api.Trial) float64 { return -t.Deciding().Accuracy }
-	if record.Plan.GetMetric() == job.MetricLoss {
-		sort, badness = "%s_loss", func(t *api.Trial) float64 { return t.Deciding().Loss }
+	metric := cmp.Or(record.Plan.GetMetric(), measure.Accuracy)
+	s.sumUp(metric)
+	sort := api.SplitOf(record.Trials[0].Validation) + "_" + metric
+	if metric != measure.Loss {
+		sort = "-" + sort
 	}
-	sort = fmt.Sprintf(sort, api.SplitOf(record.Trials[0].Validation))
 	s.Trials = slices.SortedStableFunc(slices.Values(record.Trials), func(a, b *api.Trial) int {
-		return cmp.Or(cmp.Compare(min(b.Epochs, 1), min(a.Epochs, 1)), cmp.Compare(badness(a), badness(b)))
+		return cmp.Or(cmp.Compare(min(b.Epochs, 1), min(a.Epochs, 1)), cmp.Compare(b.Deciding().Gain(a.Deciding(), metric), 0))
 	})[s.Pager.From:s.Pager.End]
 
 	drawn := slices.Clone(s.Activity.Running[:min(len(s.Activity.Running), maxRuns/2)])
@@ -63,6 +64,29 @@ func (v *visit) sweepNamed(id string) view {
 			drawn = append(drawn, run{JobStatus: j, Index: len(drawn)})
 		}
 	}
-	s.Curves = v.curves("Curves of the running and the best trials", drawn)
+	s.Curves = v.curves("Curves of the running and the best trials", drawn).with(metric)
 	return view{record.Sweep, s, slices.Concat([]string{"sweep"}, s.Activity.parts(), []string{"trials"})}
+}
+
+// sumUp chooses the metrics to show, and describes the winner.
+func (s *sweepView) sumUp(metric string) {
+	leading, all := measure.Accuracy, []*api.Scores{}
+	for _, t := range s.Sweep.Trials {
+		if all = append(all, t.Deciding()); t.Deciding().Several() || metric == measure.MeanAP {
+			leading = measure.MeanAP
+		}
+	}
+	s.Validates, s.Metrics = s.Sweep.Split() != api.SplitOf(nil), shownMetrics(leading, []string{metric}, all...)
+	var winner *api.JobStatus
+	if w := s.Winner; w != nil {
+		if w.Validation != nil {
+			s.Figures = figuresOf("winner's validation", w.Validation, s.Metrics[:1])
+		}
+		s.Figures = append(s.Figures, figuresOf("winner's test", w.Test(), s.Metrics)...)
+		// The winner's job may have been deleted, which is no fault of this view.
+		aside := *s.visit
+		winner = aside.status(w.Job)
+		s.Pending = aside.Pending
+	}
+	s.Cautions = runs.SweepCautions(s.Sweep, winner)
 }

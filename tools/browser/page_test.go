@@ -19,7 +19,8 @@ const (
 	endless = "model: lenet-relu\ndata: digits\nepochs: 1000\nsimulate_compute_ms: 100\n"
 )
 
-// tinyJob returns a job file for a few images whose classes have markup in their names.
+// tinyJob returns a job file for a few images whose classes have markup in their names. One
+// test image is in the wrong folder.
 func tinyJob(t *testing.T) string {
 	dir := t.TempDir()
 	for i := range 32 {
@@ -29,9 +30,12 @@ func tinyJob(t *testing.T) string {
 		}
 		var content bytes.Buffer
 		check(t, png.Encode(&content, img))
-		folder := filepath.Join(dir, []string{"train", "test"}[i/16], fmt.Sprint(markup, class))
+		folder, name := filepath.Join(dir, []string{"train", "test"}[i/16], fmt.Sprint(markup, class)), fmt.Sprint(i, ".png")
+		if i == 30 {
+			folder, name = filepath.Join(dir, "test", markup+"1"), markup+"mislabelled.png"
+		}
 		check(t, os.MkdirAll(folder, 0o700))
-		check(t, os.WriteFile(filepath.Join(folder, fmt.Sprint(i, ".png")), content.Bytes(), 0o600))
+		check(t, os.WriteFile(filepath.Join(folder, name), content.Bytes(), 0o600))
 	}
 	return fmt.Sprintf("model: lenet-relu\ndata: {name: tiny, dir: %q}\nbatch: 8\noptimizer: {lr: 0.01}\nnotes: %q\n", dir, markup)
 }
@@ -72,9 +76,10 @@ func (b *tab) showsResult(s status) {
 	b.t.Helper()
 	b.shows("h1", "finished")
 	b.shows("#settings", s.Digest)
-	b.want(`[...document.querySelectorAll("#summary dd")].slice(0, 5).map(d => d.textContent)`,
+	b.want(`[...document.querySelectorAll("#summary dd")].filter(d => !/balanced/.test(d.previousSibling.textContent)).slice(0, 5).map(d => d.textContent)`,
 		fmt.Sprintf("%.2f %%,%.4f,%d/%d,%d/%d,%.0f", 100*s.TestAccuracy, s.TrainLoss, s.Epoch, s.Epochs, s.Step, s.Steps, s.ImagesPerSecond))
-	b.shows("#epochs tr", fmt.Sprintf("%d\t%.2f %%\t%.4f", s.Epochs, 100*s.TestAccuracy, s.TestLoss))
+	b.shows("#epochs tr:last-child", fmt.Sprintf("%d\t%.2f %%\t", s.Epochs, 100*s.TestAccuracy))
+	b.shows("#epochs tr:last-child", fmt.Sprintf("\t%.4f\t", s.TestLoss))
 	b.press(".chart", kb.ArrowLeft)
 	b.shows("#readout", fmt.Sprintf("at step %d ", s.Steps-s.Epochs))
 	b.want(fmt.Sprintf(`document.querySelector("#readout b").textContent == %.4g`, s.TrainLoss), "true")
@@ -145,6 +150,8 @@ func (s story) readViews(other string) {
 	s.press("[name=from]", "117"+kb.Enter)
 	s.shows("#ledger tbody tr:first-child", "117\t40\ttraining")
 
+	s.readMistakes()
+
 	see("network?job=", "#samples", markup)
 	right := s.status(s.finished).TestAccuracy * 16 // the samples are all test examples
 	s.shows("#samples", fmt.Sprintf("step 120 %.0f of 16", right))
@@ -152,6 +159,19 @@ func (s story) readViews(other string) {
 	s.press("[name=layer]", kb.ArrowDown)
 	s.shows("#maps p", "layer 1")
 	s.shows("#maps p", "test example 1,")
+}
+
+// readMistakes compares the confusion matrix with the job's accuracy. The file's name has come from the
+// client that submitted the job.
+func (s story) readMistakes() {
+	s.press(`#tabs [href^=mistakes]`, kb.Enter)
+	s.shows("#examined", "step 120 all 16 test examples")
+	s.shows("#confusion", markup+"1")
+	s.shows("#mistakes figure", markup+"mislabelled.png")
+	s.want(`[...document.querySelectorAll("#confusion .right")].reduce((sum, cell) => sum + +cell.innerText, 0) / 16`,
+		fmt.Sprint(s.status(s.finished).TestAccuracy))
+	s.want(`getComputedStyle(document.querySelector("#confusion .wrong")).backgroundColor == "rgba(0, 0, 0, 0)"`, "false")
+	s.isSound()
 }
 
 func (s story) submitByKeyboard() (id string) {
@@ -209,7 +229,8 @@ func (b *tab) showsReport(file string) {
 	b.visit("file://" + file)
 	b.shows("#samples", markup)
 	b.shows("#log", "test accuracy")
-	b.want(`document.querySelectorAll(".chart").length + " " + document.querySelectorAll("main a[href]").length`, "3 0")
+	b.want(`document.querySelectorAll(".chart").length + " " + document.querySelectorAll("main a[href]").length`, "7 0")
+	b.shows("#confusion", markup)
 	b.isSound()
 }
 

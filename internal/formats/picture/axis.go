@@ -13,6 +13,7 @@ type Scale int
 const (
 	Linear Scale = iota
 	Logarithmic
+	FromZero  // linear, for values whose size matters, also if they are constant
 	Automatic // for losses: logarithmic, and cut off, if a run that diverges would flatten the other curves
 )
 

@@ -142,7 +142,10 @@ func planeOf(curves []Curve, scale Scale) plane {
 			peaks = append(peaks, peak)
 		}
 	}
-	if len(peaks) == 0 || scale == Linear {
+	if scale == FromZero {
+		low = min(low, 0)
+	}
+	if len(peaks) == 0 || scale == Linear || scale == FromZero {
 		return plane{x: x, y: fitAxis(low, high, false)}
 	}
 	calmest, wildest := slices.Min(peaks), slices.Max(peaks)

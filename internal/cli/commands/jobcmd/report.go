@@ -17,7 +17,7 @@ func reportCommand(r *remote.Flags) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "report JOB|SWEEP|RUN",
 		Short:   "Write a job's page into one HTML file",
-		Long:    "Writes results, curves, pictures of the network, settings, log and the end of\nthe ledger into a page that opens without a server.",
+		Long:    "Writes results, curves, mistakes, pictures of the network, settings, log and\nthe end of the ledger into a page that opens without a server.",
 		Example: "  coordinator job report runs/lenet-relu-1 -o run.html",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -1,0 +1,113 @@
+package web
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"unicode"
+
+	"convoy/api"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+// A figure is a metric's value under its heading.
+type figure struct {
+	Heading, Value string
+	Leads          bool
+}
+
+// heading names a metric of a split, which may be empty: "Test macro F1", "Macro F1", "mAP".
+func heading(split, metric string) string {
+	words := text.If(split != "", split+" ") + text.Words(metric)
+	if len(words) < 2 || unicode.IsUpper(rune(words[1])) {
+		return words
+	}
+	return string(unicode.ToUpper(rune(words[0]))) + words[1:]
+}
+
+// labelled returns a metric's value, with its name unless the reader expects that metric.
+func labelled(s *api.Scores, metric, expected string) string {
+	value := text.Metric(s, metric)
+	return text.If(value != "" && metric != expected, text.Words(metric)+" ") + value
+}
+
+// figuresOf returns the figures of an evaluation in some metrics, the first of which leads. s is
+// nil before the evaluation.
+func figuresOf(split string, s *api.Scores, metrics []string) (list []figure) {
+	for i, metric := range metrics {
+		list = append(list, figure{heading(split, metric), cmp.Or(text.Metric(s, metric), "–"), i == 0})
+	}
+	return list
+}
+
+// shownMetrics is text.Shown with the leading metric first, also before the first evaluation.
+func shownMetrics(leading string, deciding []string, all ...*api.Scores) []string {
+	if !slices.ContainsFunc(all, func(s *api.Scores) bool { return text.Metric(s, leading) != "" }) {
+		return []string{leading}
+	}
+	others := slices.DeleteFunc(text.Shown(deciding, all...), func(metric string) bool { return metric == leading })
+	return append([]string{leading}, others...)
+}
+
+// dataOf returns what a job's recipe says of its data set, also if another release wrote it.
+func dataOf(j *api.JobStatus) job.Data {
+	var recipe struct{ Data job.Data }
+	_ = json.Unmarshal([]byte(j.Recipe), &recipe) // a run may have none
+	return recipe.Data
+}
+
+// leadingOf returns the metric that stands for some jobs: mAP if all have several labels.
+func leadingOf(jobs ...*api.JobStatus) string {
+	if len(jobs) == 0 || slices.ContainsFunc(jobs, func(j *api.JobStatus) bool { return !dataOf(j).Several() }) {
+		return measure.Accuracy
+	}
+	return measure.MeanAP
+}
+
+// Leading returns the metric that stands for the job where only one is shown.
+func (r run) Leading() string { return leadingOf(r.JobStatus) }
+
+// deciding returns the metric that chooses the job's best epoch, if its history is known.
+func (r run) deciding() []string {
+	if r.History == nil {
+		return nil
+	}
+	return []string{r.History.metric}
+}
+
+// Figures returns the results of the job's last evaluations. Beside those of the final test, the
+// validation has only its leading one.
+func (r run) Figures() []figure {
+	leading := r.Leading()
+	metrics := shownMetrics(leading, r.deciding(), cmp.Or(r.Test(), r.Validation))
+	switch {
+	case !r.Validates():
+		return figuresOf("test", r.Test(), metrics)
+	case !r.HasTest:
+		return figuresOf("validation", r.Validation, metrics)
+	}
+	test := figuresOf("test", r.Test(), metrics)
+	test[0].Heading += ", last state"
+	return append(figuresOf("validation", r.Validation, metrics[:1]), test...)
+}
+
+// Metrics returns the columns of the table of epochs, without the losses.
+func (r run) Metrics() []string {
+	var all []*api.Scores
+	for _, e := range r.History.Epochs {
+		all = append(all, e.Deciding())
+	}
+	return shownMetrics(r.Leading(), r.deciding(), all...)
+}
+
+// Metrics returns the rows of a comparison's results, without the losses.
+func (c curves) Metrics() []string {
+	var deciding []string
+	var all []*api.Scores
+	for _, r := range c.Runs {
+		deciding, all = append(deciding, r.deciding()...), append(all, r.Validation, r.Test())
+	}
+	return shownMetrics(c.Runs[0].Leading(), deciding, all...)
+}
