@@ -177,7 +177,7 @@ func TestTableOfValidation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m := set.Manifest; m.Train != 4 || m.Val != want || m.Test != 2 || m.Classes != 2 || (len(set.Notes) == 0) != (want > 0) {
+		if m := set.Manifest; m.Train != 4 || m.Val != want || m.Test != 2 || m.Classes != 2 || strings.Contains(fmt.Sprint(set.Notes), "validation examples left out") == (want > 0) {
 			t.Errorf("label %d: manifest %+v, notes %q", label, m, set.Notes)
 		}
 	}

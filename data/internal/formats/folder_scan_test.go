@@ -42,7 +42,7 @@ func TestSizesAreCheckedFirst(t *testing.T) {
 func TestPhotographsFit(t *testing.T) {
 	photo := datafiles.Grey(t, 4100, 4100, 7)
 	dir := datafiles.Write(t, map[string][]byte{"cat/1.png": photo, "cat/2.png": photo, "dog/1.png": photo})
-	set, err := data.OpenWith(t.Context(), "x", dir, data.Options{FitHeight: 2, FitWidth: 3})
+	set, err := data.OpenWith(t.Context(), "x", dir, data.Options{FitHeight: 2, FitWidth: 3, IgnoreCopies: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,14 +55,14 @@ func TestPhotographsFit(t *testing.T) {
 // TestGreyAmongColours: grey images become RGB where others are.
 func TestGreyAmongColours(t *testing.T) {
 	files := map[string][]byte{"test/dog/1.png": datafiles.Colour(t, color.NRGBA{1, 2, 3, 255}), "test/cat/1.png": datafiles.Grey(t, 1, 1, 9)}
-	for _, class := range []string{"cat", "dog"} {
-		files["train/"+class+"/1.png"] = datafiles.Grey(t, 1, 1, 5)
+	for i, class := range []string{"cat", "dog"} {
+		files["train/"+class+"/1.png"] = datafiles.Grey(t, 1, 1, byte(5+i))
 	}
 	set, err := data.OpenWith(t.Context(), "x", datafiles.Write(t, files), data.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantExamples(t, set.Train, 3, [][2]int{{5, 0}, {5, 1}})
+	wantExamples(t, set.Train, 3, [][2]int{{5, 0}, {6, 1}})
 	wantExamples(t, set.Test, 3, [][2]int{{9, 0}, {3, 1}})
 	if want := "[3 of 4 images are grey and become RGB like the others]"; fmt.Sprint(set.Notes) != want || set.TestFrom() != "the folder test" {
 		t.Errorf("notes %q, test examples from %s", set.Notes, set.TestFrom())
@@ -73,7 +73,7 @@ func TestTooFewToSetAside(t *testing.T) {
 	one := datafiles.Grey(t, 1, 1, 5)
 	_, err := data.Open("x", datafiles.Write(t, map[string][]byte{"cat/1.png": one, "dog/1.png": one}))
 	datafiles.CheckError(t, err, []string{"one image of each class", "add images"})
-	set, err := data.Open("x", datafiles.Write(t, map[string][]byte{"cat/1.png": one, "cat/2.png": one, "dog/1.png": one}))
+	set, err := data.Open("x", datafiles.Write(t, map[string][]byte{"cat/1.png": one, "cat/2.png": datafiles.Grey(t, 1, 1, 6), "dog/1.png": datafiles.Grey(t, 1, 1, 7)}))
 	if err != nil || len(set.Notes) != 1 || !strings.Contains(set.Notes[0], "one image each of dog") {
 		t.Errorf("%+v, %v", set, err)
 	}
