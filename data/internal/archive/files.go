@@ -62,7 +62,7 @@ func SameFile(a, b fs.FileInfo) bool {
 const maxLinks = 40
 
 var (
-	errOutside = errors.New("a link leads out of the archive: pack the files themselves, as tar -h does")
+	errOutside = errors.New("a link leads out of the archive: pack the files themselves, as `tar -h` does")
 	errCircle  = errors.New("its links lead in a circle")
 	errNoFile  = errors.New("is not a file")
 )

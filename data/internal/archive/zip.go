@@ -32,7 +32,7 @@ func (b *builder) readZIP(file *io.SectionReader, start []byte) error {
 	directory.on = false
 	switch {
 	case err == zip.ErrFormat && bytes.HasPrefix(start, []byte("PK")):
-		return fmt.Errorf("is cut off, or a part of a split archive: %w, or join the parts with zip -s 0", ErrDamaged)
+		return fmt.Errorf("is cut off, or a part of a split archive: %w, or join the parts with `zip -s 0`", ErrDamaged)
 	case err == zip.ErrFormat:
 		return fmt.Errorf("is neither a ZIP nor a tar archive: it may be the error page of a download: %w", ErrDamaged)
 	case err != nil && err != zip.ErrInsecurePath:
@@ -120,7 +120,7 @@ func (b *builder) zipEntry(name string, f *zip.File) error {
 		return errors.New("is encrypted: unpack it with its password, and name the folder that comes out")
 	case f.Method != zip.Store && f.Method != zip.Deflate && moreMethods[f.Method] == nil:
 		method := cmp.Or(unreadMethods[f.Method], fmt.Sprint("method ", f.Method))
-		return fmt.Errorf("is compressed with %s, which is not read: unpack it, for example with 7z x, and name the folder that comes out", method)
+		return fmt.Errorf("is compressed with %s, which is not read: unpack it, for example with `7z x`, and name the folder that comes out", method)
 	case f.Mode()&fs.ModeSymlink != 0:
 		r, err := f.Open()
 		if err != nil {

@@ -83,9 +83,9 @@ def place(name: str, named: set[str]) -> str:
 
 
 def one(keys: list[str], what: str, where: str) -> str:
-    if len(keys) != 1:
+    if len(keys) > 1:
         raise Refusal(f"{where} has {len(keys)} candidates for the {what} ({', '.join(keys[:8])}): choose one with --{what} NAME")
-    return keys[0]
+    return keys[0] if keys else ""
 
 
 def flatten(name: str, value: Any) -> Named:
@@ -144,10 +144,7 @@ def read_pickle(path: Path) -> Named:
 
 def read_stl10(path: Path) -> Named:
     values = need("numpy", "numpy").memmap(path, "u1", "r")
-    if path.stem.lower().endswith("y"):
-        yield "/y", values - 1
-    else:
-        yield "/x", values.reshape(-1, 3, 96, 96).transpose(0, 1, 3, 2)
+    yield ("/y", values - 1) if path.stem[-1] in "yY" else ("/x", values.reshape(-1, 3, 96, 96).transpose(0, 1, 3, 2))
 
 
 class Array(NamedTuple):
@@ -170,8 +167,7 @@ def choose(arrays: list[Array], args: argparse.Namespace) -> tuple[list[Array], 
     images = [a for a in others if a.key() == args.images] or [a for a in others if a.rank() >= 3] or others
     labels = labels or [a for a in arrays if a.rank() == 1 and (not images or math.prod(a.values.shape) in images[0].values.shape)]
     for what, found in ("images", images), ("labels", labels):
-        if found:
-            one([a.key() for a in found], what, arrays[0].file)
+        one([a.key() for a in found], what, arrays[0].file)
     return images, labels
 
 
@@ -252,8 +248,7 @@ def read_tfrecord(path: Path, args: argparse.Namespace) -> Examples:
         if not images:
             raise Refusal(f"a record has {', '.join(sorted(record))} and no image file: save its pixels and labels with numpy.savez")
         labels = [k for k in record if k == args.labels] or [k for k in record if k.rsplit("/", 1)[-1] in LABELS]
-        image = one(images, "images", "a record")
-        key = one(labels, "labels", "a record") if labels else ""
+        image, key = one(images, "images", "a record"), one(labels, "labels", "a record")
         unused |= set(record) - {image, key}
         label = record.get(key)
         if hasattr(label, "shape"):
