@@ -212,7 +212,7 @@ func (e Evaluated) remedy() string {
 	case m.Unequal() && m.Unpredicted == 0 && balanced > chance:
 		return fmt.Sprintf("Judge by the balanced accuracy, where that answer gives %s.", text.Percent(chance))
 	case r.Stored() == job.Start{} && r.Data.Channels == 3:
-		return "Train for more --epochs, with --pretrained, or on more examples."
+		return "Train with --pretrained, on more examples, or for more --epochs."
 	}
 	return "Train for more --epochs, or on more examples."
 }
