@@ -156,7 +156,7 @@ func TestRemarksSayItOnce(t *testing.T) {
 
 func TestFoldersKeepWhatWasMeasured(t *testing.T) {
 	dir, s := t.TempDir(), finishedWith("a", confused([]int{950, 0}, []int{50, 0}), &api.Copies{Test: 7})
-	r := &folder{job: rundir.Job(dir, s.Job)}
+	r := &folder{dir: dir, job: rundir.Job(dir, s.Job)}
 	if err := os.MkdirAll(r.job, 0o755); err != nil || r.storedMeasured() != nil {
 		t.Fatalf("%v, or a folder without the file has figures", err)
 	}

@@ -3,6 +3,7 @@ package runs
 import (
 	"context"
 	"os"
+	"path/filepath"
 
 	"google.golang.org/protobuf/encoding/protojson"
 
@@ -29,7 +30,7 @@ func (r *folder) storedMeasured() *api.JobStatus {
 		return nil
 	}
 	s := &api.JobStatus{}
-	content, err := os.ReadFile(rundir.Measured(r.job))
+	content, err := os.ReadFile(rundir.Measured(rundir.Job(r.dir, filepath.Base(r.job)))) // a trial's r.job is in its sweep's folder
 	if err != nil || (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(content, s) != nil {
 		return nil
 	}
