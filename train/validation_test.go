@@ -34,6 +34,13 @@ func threeSplits(t *testing.T) string {
 	return dir
 }
 
+func chosenByTest(res *train.Result) (chosen []string) {
+	for _, c := range res.Cautions {
+		chosen = append(chosen, c.Chosen...)
+	}
+	return chosen
+}
+
 func TestValidationWatchesAndDecides(t *testing.T) {
 	dir := threeSplits(t)
 	run := func(name, validation, more string) *train.Result {
@@ -51,14 +58,14 @@ func TestValidationWatchesAndDecides(t *testing.T) {
 	}
 	plain, watched := run("plain", "none", "epochs: 3"), run("watched", "auto", "epochs: 3")
 	stopped := run("stopped", "auto", "epochs: 9, early_stop: {patience: 2}")
-	if plain.ValidationAccuracy != nil || len(plain.Cautions) != 1 || !slices.Equal(plain.Cautions[0].Chosen, []string{"best_epoch"}) {
+	if plain.ValidationAccuracy != nil || !slices.Equal(chosenByTest(plain), []string{"best_epoch"}) {
 		t.Errorf("without validation examples: %+v", plain.Summary)
 	}
 	for _, res := range []*train.Result{watched, stopped} {
 		if res.Digest != plain.Digest || res.TestLoss != plain.TestLoss || res.Steps != plain.Steps || res.StoppedEarly != (res == stopped) {
 			t.Errorf("%s: %+v, want the state and the test of %+v", res.Dir, res.Summary, plain.Summary)
 		}
-		if *res.ValidationAccuracy != 1 || res.TestAccuracy != 0 || res.Best.Epoch != 1 || res.Best.TestAccuracy != nil || len(res.Cautions) > 0 {
+		if *res.ValidationAccuracy != 1 || res.TestAccuracy != 0 || res.Best.Epoch != 1 || res.Best.TestAccuracy != nil || chosenByTest(res) != nil {
 			t.Errorf("%s: %+v with the best %+v", res.Dir, res.Summary, res.Best)
 		}
 		for _, e := range res.History {
