@@ -19,6 +19,7 @@ type curves struct {
 	Heading   string
 	Runs      []run
 	Charts    []chart // none before the first step
+	Full      bool    // it has all charts
 	ByTime    bool
 	Scale     string
 	Smoothing int
@@ -66,6 +67,7 @@ func (c curves) inFull() curves {
 	if len(c.Charts) == 0 {
 		return c
 	}
+	c.Full = true
 	c.add(chart{Title: "Training accuracy, %", Detail: true}, picture.Linear, func(h *history) picture.Curve { return h.accuracy.Curve(c.ByTime, c.Smoothing) })
 	for _, m := range measure.Metrics {
 		c = c.with(m.Name)
@@ -125,6 +127,11 @@ func (c curves) Split() string { return api.SplitOfAll(c.Runs, run.Validates) }
 
 // Validates reports whether any of the runs has validation examples.
 func (c curves) Validates() bool { return slices.ContainsFunc(c.Runs, run.Validates) }
+
+// Several reports whether any of the runs has several labels for an example.
+func (c curves) Several() bool {
+	return slices.ContainsFunc(c.Runs, func(r run) bool { return dataOf(r.JobStatus).Several() })
+}
 
 // Cautions says why the runs' results may mislead.
 func (c curves) Cautions() []runs.Caution {

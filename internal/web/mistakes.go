@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"html/template"
+	"strings"
 	"time"
 
 	"convoy/data"
@@ -77,6 +78,9 @@ type mistake struct {
 	Image       template.URL
 	Truth, Name string // of its Labels and its Class
 }
+
+// Path returns the parts of the file's name, between which a line may break.
+func (m mistake) Path() []string { return strings.SplitAfter(m.File, "/") }
 
 func (v *visit) mistakes() view {
 	return v.ofJob(v.Query.Get("job"), func(d *jobView) {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/job"
 	"convoy/keys"
 )
 
@@ -55,6 +56,37 @@ func TestViews(t *testing.T) {
 	queue := regexp.MustCompile(`wait-\d`).FindAllString(expect(t, p, get("/"), 200), -1)
 	if fmt.Sprint(queue) != "[wait-1 wait-2 wait-3 wait-4]" {
 		t.Errorf("the queue is %v", queue)
+	}
+}
+
+// balancing is a cluster whose sweep goes by balanced accuracy. Its winner never predicts a class.
+type balancing struct{ *fake }
+
+func balanced(accuracy float64) *api.Measured {
+	return &api.Measured{
+		Metrics: []*api.Metric{{Name: job.MetricBalancedAccuracy, Value: accuracy}},
+		Labels:  100, Occurring: 2, Unpredicted: 1, SomeUnpredicted: []uint32{1},
+	}
+}
+
+func (balancing) Sweep(context.Context, string) (*api.SweepRecord, error) {
+	return &api.SweepRecord{Sweep: "s", Winner: 2, Plan: &api.SweepPlan{Metric: job.MetricBalancedAccuracy}, Trials: []*api.Trial{
+		{Job: "accurate", Epochs: 1, TestAccuracy: 0.95, TestMeasured: balanced(0.5)},
+		{Job: "balanced", Epochs: 1, TestAccuracy: 0.9, TestMeasured: balanced(0.8)},
+	}}, nil
+}
+
+func (b balancing) Status(_ context.Context, id string) (*api.JobStatus, error) {
+	j := b.job(id, api.Phase_PHASE_FINISHED, 0)
+	j.HasTest, j.TestAccuracy, j.TestMeasured, j.ClassNames = true, 0.9, balanced(0.8), map[uint32]string{1: markup}
+	return j, nil
+}
+
+func TestASweepGoesByItsMetric(t *testing.T) {
+	p := New(balancing{newFake(t, "lenet-relu")})
+	body := expect(t, p, get("/sweep?sweep=s"), 200, "test balanced accuracy</dt><dd>80.00 %", "the best balanced accuracy first", "never predicts")
+	if rows := regexp.MustCompile(`trial-\w+`).FindAllString(body, -1); fmt.Sprint(rows) != "[trial-balanced trial-accurate]" {
+		t.Errorf("the trials are %v", rows)
 	}
 }
 
