@@ -46,6 +46,7 @@ func (l *labelled) indexImages(ctx context.Context) error {
 		return err
 	}
 	l.index = &imageIndex{folders: map[string]bool{}, tails: map[tailKind]map[string][]int{}}
+	l.index.images = make([]indexed, 0, l.top.total)
 	l.index.add(l.top, 1, false)
 	return affordExamples(len(l.index.images), 2*fileBytes)
 }
@@ -89,8 +90,10 @@ func (x *imageIndex) endingWith(name string) []int {
 	if parts > x.depth {
 		return nil
 	}
-	if found := x.byTail(tailKind{parts, true})[name]; found != nil {
-		return found
+	if imagefile.HasEnding(name) {
+		if found := x.byTail(tailKind{parts, true})[name]; found != nil {
+			return found
+		}
 	}
 	return x.byTail(tailKind{parts, false})[stemKey(name)]
 }
@@ -100,7 +103,7 @@ func (x *imageIndex) byTail(kind tailKind) map[string][]int {
 	if x.tails[kind] != nil {
 		return x.tails[kind]
 	}
-	groups := map[string][]int{}
+	groups := make(map[string][]int, len(x.images))
 	for i, image := range x.images {
 		cut, parts := len(image.key), 0
 		for ; parts < kind.parts && cut >= 0; parts++ {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"convoy/data/internal/labels"
+	"convoy/internal/text"
 )
 
 // listing joins the tables' rows with the images. With SkipBroken it also lists the missing files.
@@ -35,7 +36,7 @@ func (l *labelled) listing(ctx context.Context) (s *listing, missing []string, e
 	if missing, err = l.missing(found); err != nil {
 		return nil, nil, err
 	}
-	s = &listing{from: l.at, root: l.at.path, classes: found.Classes, labelSets: found.Sets}
+	s = &listing{from: l.at, root: l.at.path, classes: found.Classes, labelSets: found.Sets, files: make([]file, 0, len(found.Examples))}
 	s.notes = slices.Concat(l.notes, []string{l.origin()}, l.unused, found.Notes, l.withoutRow(rows))
 	for _, e := range found.Examples {
 		t, f := l.tables[e.Table], file{split: splitOrder[e.Split], label: e.Label}
@@ -61,6 +62,7 @@ func (l *labelled) appendRows(rows []labels.Row, i int) ([]labels.Row, error) {
 	if err != nil {
 		return nil, err
 	}
+	rows = slices.Grow(rows, len(t.Lines))
 	claims := map[int]claim{}
 	for at := range t.Lines {
 		split := splitOfRow(at)
@@ -140,7 +142,8 @@ func (l *labelled) missing(found labels.Set) (list []string, err error) {
 	for i, r := range found.Missing[:min(n, 5)] {
 		list[i] = fmt.Sprintf("%.80q in %s", l.tables[r.Table].Files.Cell(r.Index), l.tables[r.Table].Place(r.Index))
 	}
-	remedy := "add the files, correct the rows, or leave them out with " + importing(l.at.join(l.at.named), "--skip-broken") + ", and train on that folder"
+	remedy := "add the files, correct the rows, or leave them out with " + importing(l.at.join(l.at.named), "--skip-broken") +
+		text.If(l.o.asksForTable(), " and the same flags for the table") + ", and train on that folder"
 	if len(found.Examples) == 0 {
 		remedy = "name the folder that holds the images, and the table with --labels"
 		if len(l.index.images) > 0 {

@@ -60,7 +60,9 @@ func Read(tables []Table, rows []Row, separate string) (Set, error) {
 	if err := r.gather(); err != nil {
 		return Set{}, err
 	}
-	r.leaveOut(r.isUnknown())
+	if r.leaveOut(r.isUnknown()); len(r.rows) == 0 {
+		return Set{}, fmt.Errorf("no row of %s has a label in %s: fill them in, or choose another column with --label-column", tables[0].Name, tables[0].Labels)
+	}
 	parts, err := r.divide(separator(separate))
 	if err == nil {
 		err = r.name(parts)
@@ -184,9 +186,10 @@ func (r *reader) divide(s separator) ([][]string, error) {
 // join keeps one row of each image. If many images have rows with different labels and mayJoin is
 // true, these are its several labels. A few such images are mistakes.
 func (r *reader) join(several, mayJoin bool) (joined bool, err error) {
-	first := map[int]int{}    // for each image, its example
-	more := map[int][]int32{} // for some examples, the classes of further rows
-	var differ [2]Row         // the first two rows that do
+	r.Examples = make([]Row, 0, len(r.rows))
+	first := make(map[int]int, len(r.rows)) // for each image, its example
+	more := map[int][]int32{}               // for some examples, the classes of further rows
+	var differ [2]Row                       // the first two rows that do
 	var repeated []Row
 	for _, row := range r.rows {
 		at, seen := first[row.Image]

@@ -88,6 +88,7 @@ var cases = map[string]struct{ table, column, separator, want, says string }{
 	"rows, as told":  {table: "f=label/a=cat/b=cat/a=dog/c=dog", separator: "|", want: pets},
 	"repeated":       {table: "f=label/a=cat/b=dog/a=cat", want: "cat/dog", says: "repeat an earlier one"},
 	"no label":       {table: column("cat", "", "NaN", "dog"), want: "cat/dog", says: "left out"},
+	"no labels":      {table: column("", "NaN"), says: "no row of t.csv has a label in label"},
 	"spellings":      {table: column("Sea  lion", "sea lion", "sea lion", "1.0", "1"), want: "sea lion/sea lion/sea lion/1/1", says: `"Sea  lion" as "sea lion"`},
 	"letters":        {table: column("a", "A"), want: "a/A", says: "different classes"},
 	"two columns":    {table: "f=breed=colour/a=pug=red/b=pug=red/c=cur=tan", says: `breed ("pug"), colour ("red"): choose with --label-column`},

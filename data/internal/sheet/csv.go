@@ -26,7 +26,7 @@ func Read(ctx context.Context, r io.Reader, h Hints) (*Table, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case jsonStart.Match(start):
+	case jsonStart.Match(start[:min(len(start), 256)]):
 		return readJSON(ctx, text, bytes.TrimSpace(start)[0] == '[')
 	case bytes.HasPrefix(start, []byte("PK\x03\x04")) || bytes.HasPrefix(start, []byte("\xd0\xcf\x11\xe0")):
 		return nil, ErrWorkbook
@@ -40,7 +40,8 @@ func Read(ctx context.Context, r io.Reader, h Hints) (*Table, error) {
 var ErrWorkbook = errors.New("is a spreadsheet's workbook: save its sheet as CSV in the same folder")
 
 var (
-	jsonStart = regexp.MustCompile(`^\s*(\[\s*)?\{\s*["'}]`)
+	// jsonStart also matches below a comment, so that the error is about that.
+	jsonStart = regexp.MustCompile(`(?m)^\s*(\[\s*)?\{\s*["'}]`)
 	// sepLine is Excel's way to name the separator.
 	sepLine = regexp.MustCompile(`^"?(?i:sep)=([\t ,;|])"?[\r\n]`)
 )

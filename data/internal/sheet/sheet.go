@@ -117,7 +117,7 @@ func (c *Column) Set(row int, cell string) error {
 
 // Clean removes the visible and invisible space around a text, and composes its letters.
 func Clean(cell string) string {
-	return norm.NFC.String(strings.TrimFunc(cell, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' }))
+	return norm.NFC.String(strings.TrimFunc(cell, func(r rune) bool { return unicode.IsSpace(r) || r == 0 || r == '\ufeff' || r == '\u200b' }))
 }
 
 // Cell returns the text in a row.

@@ -83,6 +83,7 @@ func TestErrors(t *testing.T) {
 		"PK\x03\x04":                               "save its sheet as CSV",
 		"\x01\x02\x03\x04\x00":                     "is not text",
 		`{"file": "a.png"}` + "\n" + `{"file": "b`: "ends in row 2",
+		"// pets\n" + `{"file": "a.png"}`:          "row 1: invalid character '/'",
 		`{'file': 'a.png'}`:                        "row 1: invalid character",
 		`{"file": "a.png", "file": "b.png"}`:       "occurs twice",
 	} {
