@@ -6,10 +6,13 @@ import (
 	"slices"
 
 	"convoy/internal/inspect"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
 )
 
 const (
 	maxMatrix = 20 // classes; more do not fit beside their names
+	nameWidth = 20 // characters
 	shades    = 5  // assets/mistakes.css has a class for each
 )
 
@@ -20,8 +23,8 @@ type matrix struct {
 }
 
 type matrixRow struct {
-	Name  string
-	Cells []cell
+	Name, Short string
+	Cells       []cell
 }
 
 type cell struct {
@@ -47,8 +50,13 @@ func matrixOf(counts inspect.Confusion, names []string) *matrix {
 		return nil
 	}
 	m := &matrix{Part: len(classes) < len(counts)}
+	var short []string
 	for _, class := range classes {
-		row, all := matrixRow{Name: names[class]}, 0
+		short = append(short, printable.Text(names[class]))
+	}
+	short = text.Abridged(short, nameWidth)
+	for i, class := range classes {
+		row, all := matrixRow{Name: names[class], Short: short[i]}, 0
 		for _, n := range counts[class] {
 			all += n
 		}
