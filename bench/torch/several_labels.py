@@ -5,8 +5,8 @@
   coordinator train --job PLAN/job.yaml
   several_labels.py train --data-dir DIR --seed 1              trains that recipe in PyTorch, and prints the test's metrics
 
-PHOTOGRAPHS holds train/CLASS/FILE and test/CLASS/FILE. Both trainings have the same network, initial weights, splits and
-rates. Only their orders of examples differ."""
+PHOTOGRAPHS holds train/CLASS/FILE and test/CLASS/FILE. Both trainings have the same network, initial weights, splits,
+order of examples and rates."""
 import argparse
 import csv
 import json
@@ -77,13 +77,13 @@ def job(data: Path, to: Path, seed: int, epochs: int) -> None:
         "data": {"dir": str(data.resolve()), "label_separator": "space"},
         "input": {"normalize": "range", "low": -2, "high": 2},
         "epochs": epochs, "batch": BATCH, "micro_batches": 1, "drop_last": True, "seed": seed,  # one micro-batch normalises as PyTorch does
-        "optimizer": {"lr": RATE, "momentum": MOMENTUM, "weight_decay": DECAY}, "schedule": "cosine",
+        "optimizer": {"lr": RATE, "momentum": MOMENTUM, "weight_decay": DECAY}, "schedule": {"type": "cosine", "warmup_epochs": 1},
     }
     (to / "job.yaml").write_text("".join(f"{key}: {json.dumps(value)}\n" for key, value in keys.items()))
 
 
 def read(data: Path) -> dict[str, tuple["Tensor", "Tensor"]]:
-    """The pixels and the targets of each split."""
+    """The pixels and the targets of each split, sorted by their labels as Convoy sorts them."""
     import torch
 
     with open(data / "labels.csv", newline="") as f:
@@ -91,7 +91,7 @@ def read(data: Path) -> dict[str, tuple["Tensor", "Tensor"]]:
     classes = sorted({name for row in rows for name in row["labels"].split()})
     splits = {}
     for split in ("train", "val", "test"):
-        own = [row for row in rows if row["split"] == split]
+        own = sorted((row for row in rows if row["split"] == split), key=lambda row: row["labels"].split())
         pixels = np.stack([np.asarray(Image.open(data / row["file"])) for row in own])
         targets = [[float(name in row["labels"].split()) for name in classes] for row in own]
         splits[split] = torch.from_numpy(pixels).permute(0, 3, 1, 2), torch.tensor(targets)
@@ -100,6 +100,29 @@ def read(data: Path) -> dict[str, tuple["Tensor", "Tensor"]]:
 
 def inputs(pixels: "Tensor") -> "Tensor":
     return pixels * (4 / 255) - 2
+
+
+def order(seed: int, epoch: int, n: int) -> NDArray[np.int64]:
+    """NewPermutation of internal/numeric/rng: with another order, chance would hide a difference."""
+    word, keys = 0xFFFFFFFF, []
+    for block in range(4):  # of Philox
+        c, k = [1 << 24 | block, 0, epoch, 0], [seed & word, seed >> 32]
+        for _ in range(10):
+            p, q = c[0] * 0xD2511F53, c[2] * 0xCD9E8D57
+            c, k = [q >> 32 ^ c[1] ^ k[0], q & word, p >> 32 ^ c[3] ^ k[1], p & word], [(k[0] + 0x9E3779B9) & word, (k[1] + 0xBB67AE85) & word]
+        keys += [c[0] | c[1] << 32, c[2] | c[3] << 32]
+    half = max(((n - 1).bit_length() + 1) // 2, 1)
+    x, walking, mask = np.arange(n, dtype=np.uint64), np.ones(n, bool), (1 << half) - 1
+    while walking.any():
+        left, right = x[walking] >> half, x[walking] & mask
+        for key in keys:
+            z = right + key
+            z = (z ^ z >> 30) * 0xBF58476D1CE4E5B9
+            z = (z ^ z >> 27) * 0x94D049BB133111EB
+            left, right = right, left ^ (z ^ z >> 31) & mask
+        x[walking] = left << half | right
+        walking = x >= n
+    return x.astype(np.int64)
 
 
 def best_threshold(true: NDArray[np.float32], scores: NDArray[np.float32]) -> float:
@@ -120,11 +143,12 @@ def train(data: Path, seed: int, epochs: int, threads: int) -> None:
     pixels, targets = splits["train"]
     steps = len(pixels) // BATCH
     sgd = torch.optim.SGD(net.parameters(), lr=RATE, momentum=MOMENTUM, weight_decay=DECAY)
-    schedule = torch.optim.lr_scheduler.LambdaLR(sgd, lambda n: (1 + math.cos(math.pi * n / (epochs * steps))) / 2)
+    schedule = torch.optim.lr_scheduler.LambdaLR(
+        sgd, lambda n: (n + 1) / (steps + 1) if n < steps else (1 + math.cos(math.pi * (n - steps) / ((epochs - 1) * steps))) / 2)
     criterion = torch.nn.BCEWithLogitsLoss(reduction="sum")
     for epoch in range(epochs):
         total = 0.0
-        for batch in torch.randperm(len(pixels))[: steps * BATCH].split(BATCH):
+        for batch in torch.from_numpy(order(seed, epoch, len(pixels)))[: steps * BATCH].split(BATCH):
             sgd.zero_grad()
             loss = criterion(net(inputs(pixels[batch])), targets[batch]) / BATCH
             loss.backward()
@@ -150,7 +174,7 @@ ap.add_argument("part", choices=["mosaics", "job", "train"])
 ap.add_argument("--data-dir", type=Path, required=True)
 ap.add_argument("--to", type=Path)
 ap.add_argument("--examples", type=int, default=10_000, help="mosaics for training, at most 10,000")
-ap.add_argument("--epochs", type=int, default=6)
+ap.add_argument("--epochs", type=int, default=6, help="at least 2: the first one warms up")
 ap.add_argument("--seed", type=int, default=1)
 ap.add_argument("--threads", type=int, default=2)
 a = ap.parse_args()
