@@ -7,12 +7,11 @@
 package api
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -3228,72 +3227,69 @@ func file_jobs_proto_rawDescGZIP() []byte {
 	return file_jobs_proto_rawDescData
 }
 
-var (
-	file_jobs_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-	file_jobs_proto_msgTypes  = make([]protoimpl.MessageInfo, 41)
-	file_jobs_proto_goTypes   = []any{
-		LogState(0),                    // 0: convoy.v1.LogState
-		(*SubmitRequest)(nil),          // 1: convoy.v1.SubmitRequest
-		(*SubmitResponse)(nil),         // 2: convoy.v1.SubmitResponse
-		(*ListRequest)(nil),            // 3: convoy.v1.ListRequest
-		(*JobQuery)(nil),               // 4: convoy.v1.JobQuery
-		(*ListResponse)(nil),           // 5: convoy.v1.ListResponse
-		(*JobRequest)(nil),             // 6: convoy.v1.JobRequest
-		(*TurnRequest)(nil),            // 7: convoy.v1.TurnRequest
-		(*LogsRequest)(nil),            // 8: convoy.v1.LogsRequest
-		(*LogLine)(nil),                // 9: convoy.v1.LogLine
-		(*Piece)(nil),                  // 10: convoy.v1.Piece
-		(*RowsRequest)(nil),            // 11: convoy.v1.RowsRequest
-		(*ClusterRequest)(nil),         // 12: convoy.v1.ClusterRequest
-		(*ClusterStatus)(nil),          // 13: convoy.v1.ClusterStatus
-		(*AddReplicaRequest)(nil),      // 14: convoy.v1.AddReplicaRequest
-		(*RemoveReplicaRequest)(nil),   // 15: convoy.v1.RemoveReplicaRequest
-		(*TransferLeaderRequest)(nil),  // 16: convoy.v1.TransferLeaderRequest
-		(*ReplicaStatus)(nil),          // 17: convoy.v1.ReplicaStatus
-		(*WebPage)(nil),                // 18: convoy.v1.WebPage
-		(*WorkerStatus)(nil),           // 19: convoy.v1.WorkerStatus
-		(*JobStatus)(nil),              // 20: convoy.v1.JobStatus
-		(*MissingShardsRequest)(nil),   // 21: convoy.v1.MissingShardsRequest
-		(*MissingShardsResponse)(nil),  // 22: convoy.v1.MissingShardsResponse
-		(*PutShardRequest)(nil),        // 23: convoy.v1.PutShardRequest
-		(*PutShardResponse)(nil),       // 24: convoy.v1.PutShardResponse
-		(*HeldRequest)(nil),            // 25: convoy.v1.HeldRequest
-		(*Member)(nil),                 // 26: convoy.v1.Member
-		(*HeldResponse)(nil),           // 27: convoy.v1.HeldResponse
-		(*FetchCheckpointRequest)(nil), // 28: convoy.v1.FetchCheckpointRequest
-		(*FetchGradientRequest)(nil),   // 29: convoy.v1.FetchGradientRequest
-		(*GradientPiece)(nil),          // 30: convoy.v1.GradientPiece
-		(*FetchStateRequest)(nil),      // 31: convoy.v1.FetchStateRequest
-		(*StatePiece)(nil),             // 32: convoy.v1.StatePiece
-		(*AckResponse)(nil),            // 33: convoy.v1.AckResponse
-		(*FetchManifestRequest)(nil),   // 34: convoy.v1.FetchManifestRequest
-		(*FetchManifestResponse)(nil),  // 35: convoy.v1.FetchManifestResponse
-		(*FetchShardRequest)(nil),      // 36: convoy.v1.FetchShardRequest
-		(*FetchShardResponse)(nil),     // 37: convoy.v1.FetchShardResponse
-		(*StoreManifestRequest)(nil),   // 38: convoy.v1.StoreManifestRequest
-		nil,                            // 39: convoy.v1.JobStatus.WorkersUsedEntry
-		nil,                            // 40: convoy.v1.JobStatus.ClassNamesEntry
-		nil,                            // 41: convoy.v1.HeldResponse.StepsEntry
-		(*Copies)(nil),                 // 42: convoy.v1.Copies
-		(*Ending)(nil),                 // 43: convoy.v1.Ending
-		Phase(0),                       // 44: convoy.v1.Phase
-		(*Evaluated)(nil),              // 45: convoy.v1.Evaluated
-		(*Timing)(nil),                 // 46: convoy.v1.Timing
-		Cause(0),                       // 47: convoy.v1.Cause
-		(*Scores)(nil),                 // 48: convoy.v1.Scores
-		(*Measured)(nil),               // 49: convoy.v1.Measured
-		(*StepRow)(nil),                // 50: convoy.v1.StepRow
-		(*JobLabel)(nil),               // 51: convoy.v1.JobLabel
-		(*SubmitSweepRequest)(nil),     // 52: convoy.v1.SubmitSweepRequest
-		(*SweepRequest)(nil),           // 53: convoy.v1.SweepRequest
-		(*ListSweepsRequest)(nil),      // 54: convoy.v1.ListSweepsRequest
-		(*Ack)(nil),                    // 55: convoy.v1.Ack
-		(*LedgerRow)(nil),              // 56: convoy.v1.LedgerRow
-		(*SweepRecord)(nil),            // 57: convoy.v1.SweepRecord
-		(*ListSweepsResponse)(nil),     // 58: convoy.v1.ListSweepsResponse
-	}
-)
-
+var file_jobs_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_jobs_proto_goTypes = []any{
+	(LogState)(0),                  // 0: convoy.v1.LogState
+	(*SubmitRequest)(nil),          // 1: convoy.v1.SubmitRequest
+	(*SubmitResponse)(nil),         // 2: convoy.v1.SubmitResponse
+	(*ListRequest)(nil),            // 3: convoy.v1.ListRequest
+	(*JobQuery)(nil),               // 4: convoy.v1.JobQuery
+	(*ListResponse)(nil),           // 5: convoy.v1.ListResponse
+	(*JobRequest)(nil),             // 6: convoy.v1.JobRequest
+	(*TurnRequest)(nil),            // 7: convoy.v1.TurnRequest
+	(*LogsRequest)(nil),            // 8: convoy.v1.LogsRequest
+	(*LogLine)(nil),                // 9: convoy.v1.LogLine
+	(*Piece)(nil),                  // 10: convoy.v1.Piece
+	(*RowsRequest)(nil),            // 11: convoy.v1.RowsRequest
+	(*ClusterRequest)(nil),         // 12: convoy.v1.ClusterRequest
+	(*ClusterStatus)(nil),          // 13: convoy.v1.ClusterStatus
+	(*AddReplicaRequest)(nil),      // 14: convoy.v1.AddReplicaRequest
+	(*RemoveReplicaRequest)(nil),   // 15: convoy.v1.RemoveReplicaRequest
+	(*TransferLeaderRequest)(nil),  // 16: convoy.v1.TransferLeaderRequest
+	(*ReplicaStatus)(nil),          // 17: convoy.v1.ReplicaStatus
+	(*WebPage)(nil),                // 18: convoy.v1.WebPage
+	(*WorkerStatus)(nil),           // 19: convoy.v1.WorkerStatus
+	(*JobStatus)(nil),              // 20: convoy.v1.JobStatus
+	(*MissingShardsRequest)(nil),   // 21: convoy.v1.MissingShardsRequest
+	(*MissingShardsResponse)(nil),  // 22: convoy.v1.MissingShardsResponse
+	(*PutShardRequest)(nil),        // 23: convoy.v1.PutShardRequest
+	(*PutShardResponse)(nil),       // 24: convoy.v1.PutShardResponse
+	(*HeldRequest)(nil),            // 25: convoy.v1.HeldRequest
+	(*Member)(nil),                 // 26: convoy.v1.Member
+	(*HeldResponse)(nil),           // 27: convoy.v1.HeldResponse
+	(*FetchCheckpointRequest)(nil), // 28: convoy.v1.FetchCheckpointRequest
+	(*FetchGradientRequest)(nil),   // 29: convoy.v1.FetchGradientRequest
+	(*GradientPiece)(nil),          // 30: convoy.v1.GradientPiece
+	(*FetchStateRequest)(nil),      // 31: convoy.v1.FetchStateRequest
+	(*StatePiece)(nil),             // 32: convoy.v1.StatePiece
+	(*AckResponse)(nil),            // 33: convoy.v1.AckResponse
+	(*FetchManifestRequest)(nil),   // 34: convoy.v1.FetchManifestRequest
+	(*FetchManifestResponse)(nil),  // 35: convoy.v1.FetchManifestResponse
+	(*FetchShardRequest)(nil),      // 36: convoy.v1.FetchShardRequest
+	(*FetchShardResponse)(nil),     // 37: convoy.v1.FetchShardResponse
+	(*StoreManifestRequest)(nil),   // 38: convoy.v1.StoreManifestRequest
+	nil,                            // 39: convoy.v1.JobStatus.WorkersUsedEntry
+	nil,                            // 40: convoy.v1.JobStatus.ClassNamesEntry
+	nil,                            // 41: convoy.v1.HeldResponse.StepsEntry
+	(*Copies)(nil),                 // 42: convoy.v1.Copies
+	(*Ending)(nil),                 // 43: convoy.v1.Ending
+	(Phase)(0),                     // 44: convoy.v1.Phase
+	(*Evaluated)(nil),              // 45: convoy.v1.Evaluated
+	(*Timing)(nil),                 // 46: convoy.v1.Timing
+	(Cause)(0),                     // 47: convoy.v1.Cause
+	(*Scores)(nil),                 // 48: convoy.v1.Scores
+	(*Measured)(nil),               // 49: convoy.v1.Measured
+	(*StepRow)(nil),                // 50: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 51: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 52: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 53: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 54: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 55: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 56: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 57: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 58: convoy.v1.ListSweepsResponse
+}
 var file_jobs_proto_depIdxs = []int32{
 	42, // 0: convoy.v1.SubmitRequest.copies:type_name -> convoy.v1.Copies
 	20, // 1: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus

@@ -8,7 +8,6 @@ package api
 
 import (
 	context "context"
-
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -355,63 +354,48 @@ type UnimplementedJobsServer struct{}
 func (UnimplementedJobsServer) Submit(context.Context, *SubmitRequest) (*SubmitResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Submit not implemented")
 }
-
 func (UnimplementedJobsServer) List(context.Context, *ListRequest) (*ListResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method List not implemented")
 }
-
 func (UnimplementedJobsServer) Status(context.Context, *JobRequest) (*JobStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method Status not implemented")
 }
-
 func (UnimplementedJobsServer) Watch(*JobRequest, grpc.ServerStreamingServer[JobStatus]) error {
 	return status.Error(codes.Unimplemented, "method Watch not implemented")
 }
-
 func (UnimplementedJobsServer) Logs(*LogsRequest, grpc.ServerStreamingServer[LogLine]) error {
 	return status.Error(codes.Unimplemented, "method Logs not implemented")
 }
-
 func (UnimplementedJobsServer) Cancel(context.Context, *JobRequest) (*JobStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method Cancel not implemented")
 }
-
 func (UnimplementedJobsServer) Pause(context.Context, *TurnRequest) (*JobStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method Pause not implemented")
 }
-
 func (UnimplementedJobsServer) Resume(context.Context, *TurnRequest) (*JobStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method Resume not implemented")
 }
-
 func (UnimplementedJobsServer) Model(*JobRequest, grpc.ServerStreamingServer[Piece]) error {
 	return status.Error(codes.Unimplemented, "method Model not implemented")
 }
-
 func (UnimplementedJobsServer) Rows(*RowsRequest, grpc.ServerStreamingServer[LedgerRow]) error {
 	return status.Error(codes.Unimplemented, "method Rows not implemented")
 }
-
 func (UnimplementedJobsServer) Cluster(context.Context, *ClusterRequest) (*ClusterStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method Cluster not implemented")
 }
-
 func (UnimplementedJobsServer) AddReplica(context.Context, *AddReplicaRequest) (*ClusterStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method AddReplica not implemented")
 }
-
 func (UnimplementedJobsServer) RemoveReplica(context.Context, *RemoveReplicaRequest) (*ClusterStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveReplica not implemented")
 }
-
 func (UnimplementedJobsServer) TransferLeader(context.Context, *TransferLeaderRequest) (*ClusterStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method TransferLeader not implemented")
 }
-
 func (UnimplementedJobsServer) MissingShards(context.Context, *MissingShardsRequest) (*MissingShardsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method MissingShards not implemented")
 }
-
 func (UnimplementedJobsServer) PutShard(context.Context, *PutShardRequest) (*PutShardResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PutShard not implemented")
 }
@@ -912,23 +896,18 @@ type UnimplementedExperimentsServer struct{}
 func (UnimplementedExperimentsServer) Label(context.Context, *JobLabel) (*JobStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method Label not implemented")
 }
-
 func (UnimplementedExperimentsServer) SubmitSweep(context.Context, *SubmitSweepRequest) (*SweepRecord, error) {
 	return nil, status.Error(codes.Unimplemented, "method SubmitSweep not implemented")
 }
-
 func (UnimplementedExperimentsServer) Sweep(context.Context, *SweepRequest) (*SweepRecord, error) {
 	return nil, status.Error(codes.Unimplemented, "method Sweep not implemented")
 }
-
 func (UnimplementedExperimentsServer) WatchSweep(*SweepRequest, grpc.ServerStreamingServer[SweepRecord]) error {
 	return status.Error(codes.Unimplemented, "method WatchSweep not implemented")
 }
-
 func (UnimplementedExperimentsServer) ListSweeps(context.Context, *ListSweepsRequest) (*ListSweepsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListSweeps not implemented")
 }
-
 func (UnimplementedExperimentsServer) CancelSweep(context.Context, *SweepRequest) (*SweepRecord, error) {
 	return nil, status.Error(codes.Unimplemented, "method CancelSweep not implemented")
 }
@@ -1292,27 +1271,21 @@ type UnimplementedReplicasServer struct{}
 func (UnimplementedReplicasServer) Held(context.Context, *HeldRequest) (*HeldResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Held not implemented")
 }
-
 func (UnimplementedReplicasServer) FetchGradient(*FetchGradientRequest, grpc.ServerStreamingServer[GradientPiece]) error {
 	return status.Error(codes.Unimplemented, "method FetchGradient not implemented")
 }
-
 func (UnimplementedReplicasServer) FetchState(*FetchStateRequest, grpc.ServerStreamingServer[StatePiece]) error {
 	return status.Error(codes.Unimplemented, "method FetchState not implemented")
 }
-
 func (UnimplementedReplicasServer) Acknowledge(context.Context, *Ack) (*AckResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Acknowledge not implemented")
 }
-
 func (UnimplementedReplicasServer) FetchRows(*RowsRequest, grpc.ServerStreamingServer[LedgerRow]) error {
 	return status.Error(codes.Unimplemented, "method FetchRows not implemented")
 }
-
 func (UnimplementedReplicasServer) FetchLog(*JobRequest, grpc.ServerStreamingServer[LogLine]) error {
 	return status.Error(codes.Unimplemented, "method FetchLog not implemented")
 }
-
 func (UnimplementedReplicasServer) FetchCheckpoint(*FetchCheckpointRequest, grpc.ServerStreamingServer[Piece]) error {
 	return status.Error(codes.Unimplemented, "method FetchCheckpoint not implemented")
 }
@@ -1581,19 +1554,15 @@ type UnimplementedShardsServer struct{}
 func (UnimplementedShardsServer) FetchManifest(context.Context, *FetchManifestRequest) (*FetchManifestResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FetchManifest not implemented")
 }
-
 func (UnimplementedShardsServer) FetchShard(context.Context, *FetchShardRequest) (*FetchShardResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FetchShard not implemented")
 }
-
 func (UnimplementedShardsServer) StoreManifest(context.Context, *StoreManifestRequest) (*PutShardResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method StoreManifest not implemented")
 }
-
 func (UnimplementedShardsServer) StoreShard(context.Context, *PutShardRequest) (*PutShardResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method StoreShard not implemented")
 }
-
 func (UnimplementedShardsServer) Lacking(context.Context, *MissingShardsRequest) (*MissingShardsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Lacking not implemented")
 }

@@ -7,12 +7,11 @@
 package api
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -182,16 +181,13 @@ func file_keys_proto_rawDescGZIP() []byte {
 	return file_keys_proto_rawDescData
 }
 
-var (
-	file_keys_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
-	file_keys_proto_goTypes  = []any{
-		(*RefreshRequest)(nil),  // 0: convoy.v1.RefreshRequest
-		(*RefreshResponse)(nil), // 1: convoy.v1.RefreshResponse
-		(*RevokeResponse)(nil),  // 2: convoy.v1.RevokeResponse
-		(*KeysRevoke)(nil),      // 3: convoy.v1.KeysRevoke
-	}
-)
-
+var file_keys_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_keys_proto_goTypes = []any{
+	(*RefreshRequest)(nil),  // 0: convoy.v1.RefreshRequest
+	(*RefreshResponse)(nil), // 1: convoy.v1.RefreshResponse
+	(*RevokeResponse)(nil),  // 2: convoy.v1.RevokeResponse
+	(*KeysRevoke)(nil),      // 3: convoy.v1.KeysRevoke
+}
 var file_keys_proto_depIdxs = []int32{
 	0, // 0: convoy.v1.Keys.Refresh:input_type -> convoy.v1.RefreshRequest
 	3, // 1: convoy.v1.Keys.Revoke:input_type -> convoy.v1.KeysRevoke

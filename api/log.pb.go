@@ -7,12 +7,11 @@
 package api
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -4311,63 +4310,60 @@ func file_log_proto_rawDescGZIP() []byte {
 	return file_log_proto_rawDescData
 }
 
-var (
-	file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-	file_log_proto_msgTypes  = make([]protoimpl.MessageInfo, 42)
-	file_log_proto_goTypes   = []any{
-		Cause(0),                 // 0: convoy.v1.Cause
-		Phase(0),                 // 1: convoy.v1.Phase
-		Measuring(0),             // 2: convoy.v1.Measuring
-		(*Entry)(nil),            // 3: convoy.v1.Entry
-		(*JobSubmit)(nil),        // 4: convoy.v1.JobSubmit
-		(*SweepPart)(nil),        // 5: convoy.v1.SweepPart
-		(*Needs)(nil),            // 6: convoy.v1.Needs
-		(*JobAdmit)(nil),         // 7: convoy.v1.JobAdmit
-		(*JobYield)(nil),         // 8: convoy.v1.JobYield
-		(*JobDelete)(nil),        // 9: convoy.v1.JobDelete
-		(*Retention)(nil),        // 10: convoy.v1.Retention
-		(*DataCommit)(nil),       // 11: convoy.v1.DataCommit
-		(*DataDelete)(nil),       // 12: convoy.v1.DataDelete
-		(*DataRecord)(nil),       // 13: convoy.v1.DataRecord
-		(*JobStart)(nil),         // 14: convoy.v1.JobStart
-		(*StepCommit)(nil),       // 15: convoy.v1.StepCommit
-		(*CommittedRow)(nil),     // 16: convoy.v1.CommittedRow
-		(*Share)(nil),            // 17: convoy.v1.Share
-		(*CheckpointRecord)(nil), // 18: convoy.v1.CheckpointRecord
-		(*JobCancel)(nil),        // 19: convoy.v1.JobCancel
-		(*JobFinished)(nil),      // 20: convoy.v1.JobFinished
-		(*JobFailed)(nil),        // 21: convoy.v1.JobFailed
-		(*Ending)(nil),           // 22: convoy.v1.Ending
-		(*JobEnd)(nil),           // 23: convoy.v1.JobEnd
-		(*JobLosses)(nil),        // 24: convoy.v1.JobLosses
-		(*Loss)(nil),             // 25: convoy.v1.Loss
-		(*JobLabel)(nil),         // 26: convoy.v1.JobLabel
-		(*JobSuspect)(nil),       // 27: convoy.v1.JobSuspect
-		(*JobPause)(nil),         // 28: convoy.v1.JobPause
-		(*JobPaused)(nil),        // 29: convoy.v1.JobPaused
-		(*JobResume)(nil),        // 30: convoy.v1.JobResume
-		(*ClusterBegin)(nil),     // 31: convoy.v1.ClusterBegin
-		(*KeysRevoke)(nil),       // 32: convoy.v1.KeysRevoke
-		(*WebhookSwitch)(nil),    // 33: convoy.v1.WebhookSwitch
-		(*WebhookDone)(nil),      // 34: convoy.v1.WebhookDone
-		(*ClusterUpgrade)(nil),   // 35: convoy.v1.ClusterUpgrade
-		(*Control)(nil),          // 36: convoy.v1.Control
-		(*JobRecord)(nil),        // 37: convoy.v1.JobRecord
-		(*Standing)(nil),         // 38: convoy.v1.Standing
-		(*Evaluated)(nil),        // 39: convoy.v1.Evaluated
-		(*StepRow)(nil),          // 40: convoy.v1.StepRow
-		(*Ack)(nil),              // 41: convoy.v1.Ack
-		(*LedgerRow)(nil),        // 42: convoy.v1.LedgerRow
-		nil,                      // 43: convoy.v1.Control.SetsEntry
-		nil,                      // 44: convoy.v1.JobRecord.WorkersUsedEntry
-		(*SweepCancel)(nil),      // 45: convoy.v1.SweepCancel
-		(*Copies)(nil),           // 46: convoy.v1.Copies
-		(*SweepRecord)(nil),      // 47: convoy.v1.SweepRecord
-		(*Measured)(nil),         // 48: convoy.v1.Measured
-		(*Scores)(nil),           // 49: convoy.v1.Scores
-	}
-)
-
+var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_log_proto_goTypes = []any{
+	(Cause)(0),               // 0: convoy.v1.Cause
+	(Phase)(0),               // 1: convoy.v1.Phase
+	(Measuring)(0),           // 2: convoy.v1.Measuring
+	(*Entry)(nil),            // 3: convoy.v1.Entry
+	(*JobSubmit)(nil),        // 4: convoy.v1.JobSubmit
+	(*SweepPart)(nil),        // 5: convoy.v1.SweepPart
+	(*Needs)(nil),            // 6: convoy.v1.Needs
+	(*JobAdmit)(nil),         // 7: convoy.v1.JobAdmit
+	(*JobYield)(nil),         // 8: convoy.v1.JobYield
+	(*JobDelete)(nil),        // 9: convoy.v1.JobDelete
+	(*Retention)(nil),        // 10: convoy.v1.Retention
+	(*DataCommit)(nil),       // 11: convoy.v1.DataCommit
+	(*DataDelete)(nil),       // 12: convoy.v1.DataDelete
+	(*DataRecord)(nil),       // 13: convoy.v1.DataRecord
+	(*JobStart)(nil),         // 14: convoy.v1.JobStart
+	(*StepCommit)(nil),       // 15: convoy.v1.StepCommit
+	(*CommittedRow)(nil),     // 16: convoy.v1.CommittedRow
+	(*Share)(nil),            // 17: convoy.v1.Share
+	(*CheckpointRecord)(nil), // 18: convoy.v1.CheckpointRecord
+	(*JobCancel)(nil),        // 19: convoy.v1.JobCancel
+	(*JobFinished)(nil),      // 20: convoy.v1.JobFinished
+	(*JobFailed)(nil),        // 21: convoy.v1.JobFailed
+	(*Ending)(nil),           // 22: convoy.v1.Ending
+	(*JobEnd)(nil),           // 23: convoy.v1.JobEnd
+	(*JobLosses)(nil),        // 24: convoy.v1.JobLosses
+	(*Loss)(nil),             // 25: convoy.v1.Loss
+	(*JobLabel)(nil),         // 26: convoy.v1.JobLabel
+	(*JobSuspect)(nil),       // 27: convoy.v1.JobSuspect
+	(*JobPause)(nil),         // 28: convoy.v1.JobPause
+	(*JobPaused)(nil),        // 29: convoy.v1.JobPaused
+	(*JobResume)(nil),        // 30: convoy.v1.JobResume
+	(*ClusterBegin)(nil),     // 31: convoy.v1.ClusterBegin
+	(*KeysRevoke)(nil),       // 32: convoy.v1.KeysRevoke
+	(*WebhookSwitch)(nil),    // 33: convoy.v1.WebhookSwitch
+	(*WebhookDone)(nil),      // 34: convoy.v1.WebhookDone
+	(*ClusterUpgrade)(nil),   // 35: convoy.v1.ClusterUpgrade
+	(*Control)(nil),          // 36: convoy.v1.Control
+	(*JobRecord)(nil),        // 37: convoy.v1.JobRecord
+	(*Standing)(nil),         // 38: convoy.v1.Standing
+	(*Evaluated)(nil),        // 39: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 40: convoy.v1.StepRow
+	(*Ack)(nil),              // 41: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 42: convoy.v1.LedgerRow
+	nil,                      // 43: convoy.v1.Control.SetsEntry
+	nil,                      // 44: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),      // 45: convoy.v1.SweepCancel
+	(*Copies)(nil),           // 46: convoy.v1.Copies
+	(*SweepRecord)(nil),      // 47: convoy.v1.SweepRecord
+	(*Measured)(nil),         // 48: convoy.v1.Measured
+	(*Scores)(nil),           // 49: convoy.v1.Scores
+}
 var file_log_proto_depIdxs = []int32{
 	4,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
 	11, // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit

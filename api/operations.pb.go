@@ -7,12 +7,11 @@
 package api
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -251,19 +250,16 @@ func file_operations_proto_rawDescGZIP() []byte {
 	return file_operations_proto_rawDescData
 }
 
-var (
-	file_operations_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
-	file_operations_proto_goTypes  = []any{
-		(*BackupRequest)(nil),   // 0: convoy.v1.BackupRequest
-		(*BackupRows)(nil),      // 1: convoy.v1.BackupRows
-		(*MachineRequest)(nil),  // 2: convoy.v1.MachineRequest
-		(*MachineResponse)(nil), // 3: convoy.v1.MachineResponse
-		(*LedgerRow)(nil),       // 4: convoy.v1.LedgerRow
-		(*DiskSpace)(nil),       // 5: convoy.v1.DiskSpace
-		(*Piece)(nil),           // 6: convoy.v1.Piece
-	}
-)
-
+var file_operations_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_operations_proto_goTypes = []any{
+	(*BackupRequest)(nil),   // 0: convoy.v1.BackupRequest
+	(*BackupRows)(nil),      // 1: convoy.v1.BackupRows
+	(*MachineRequest)(nil),  // 2: convoy.v1.MachineRequest
+	(*MachineResponse)(nil), // 3: convoy.v1.MachineResponse
+	(*LedgerRow)(nil),       // 4: convoy.v1.LedgerRow
+	(*DiskSpace)(nil),       // 5: convoy.v1.DiskSpace
+	(*Piece)(nil),           // 6: convoy.v1.Piece
+}
 var file_operations_proto_depIdxs = []int32{
 	4, // 0: convoy.v1.BackupRows.rows:type_name -> convoy.v1.LedgerRow
 	5, // 1: convoy.v1.MachineResponse.disk:type_name -> convoy.v1.DiskSpace

@@ -8,7 +8,6 @@ package api
 
 import (
 	context "context"
-
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -96,7 +95,6 @@ type UnimplementedOperationsServer struct{}
 func (UnimplementedOperationsServer) Backup(*BackupRequest, grpc.ServerStreamingServer[Piece]) error {
 	return status.Error(codes.Unimplemented, "method Backup not implemented")
 }
-
 func (UnimplementedOperationsServer) Machine(context.Context, *MachineRequest) (*MachineResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Machine not implemented")
 }

@@ -7,12 +7,11 @@
 package api
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -352,16 +351,13 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var (
-	file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
-	file_scores_proto_goTypes  = []any{
-		(*Scores)(nil),   // 0: convoy.v1.Scores
-		(*Measured)(nil), // 1: convoy.v1.Measured
-		(*Metric)(nil),   // 2: convoy.v1.Metric
-		(*Copies)(nil),   // 3: convoy.v1.Copies
-	}
-)
-
+var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_scores_proto_goTypes = []any{
+	(*Scores)(nil),   // 0: convoy.v1.Scores
+	(*Measured)(nil), // 1: convoy.v1.Measured
+	(*Metric)(nil),   // 2: convoy.v1.Metric
+	(*Copies)(nil),   // 3: convoy.v1.Copies
+}
 var file_scores_proto_depIdxs = []int32{
 	1, // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
 	2, // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric

@@ -7,12 +7,11 @@
 package api
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1137,32 +1136,29 @@ func file_storage_proto_rawDescGZIP() []byte {
 	return file_storage_proto_rawDescData
 }
 
-var (
-	file_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-	file_storage_proto_msgTypes  = make([]protoimpl.MessageInfo, 16)
-	file_storage_proto_goTypes   = []any{
-		SetKind(0),                // 0: convoy.v1.SetKind
-		(*NameList)(nil),          // 1: convoy.v1.NameList
-		(*PutNamesResponse)(nil),  // 2: convoy.v1.PutNamesResponse
-		(*FetchNamesRequest)(nil), // 3: convoy.v1.FetchNamesRequest
-		(*UsageRequest)(nil),      // 4: convoy.v1.UsageRequest
-		(*UsageResponse)(nil),     // 5: convoy.v1.UsageResponse
-		(*JobUsage)(nil),          // 6: convoy.v1.JobUsage
-		(*SetUsage)(nil),          // 7: convoy.v1.SetUsage
-		(*DeleteJobsRequest)(nil), // 8: convoy.v1.DeleteJobsRequest
-		(*DeleteDataRequest)(nil), // 9: convoy.v1.DeleteDataRequest
-		(*Deletion)(nil),          // 10: convoy.v1.Deletion
-		(*RetainRequest)(nil),     // 11: convoy.v1.RetainRequest
-		(*RetainResponse)(nil),    // 12: convoy.v1.RetainResponse
-		(*SpaceRequest)(nil),      // 13: convoy.v1.SpaceRequest
-		(*DiskSpace)(nil),         // 14: convoy.v1.DiskSpace
-		(*CollectRequest)(nil),    // 15: convoy.v1.CollectRequest
-		(*CollectResponse)(nil),   // 16: convoy.v1.CollectResponse
-		Phase(0),                  // 17: convoy.v1.Phase
-		(*Retention)(nil),         // 18: convoy.v1.Retention
-	}
-)
-
+var file_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_storage_proto_goTypes = []any{
+	(SetKind)(0),              // 0: convoy.v1.SetKind
+	(*NameList)(nil),          // 1: convoy.v1.NameList
+	(*PutNamesResponse)(nil),  // 2: convoy.v1.PutNamesResponse
+	(*FetchNamesRequest)(nil), // 3: convoy.v1.FetchNamesRequest
+	(*UsageRequest)(nil),      // 4: convoy.v1.UsageRequest
+	(*UsageResponse)(nil),     // 5: convoy.v1.UsageResponse
+	(*JobUsage)(nil),          // 6: convoy.v1.JobUsage
+	(*SetUsage)(nil),          // 7: convoy.v1.SetUsage
+	(*DeleteJobsRequest)(nil), // 8: convoy.v1.DeleteJobsRequest
+	(*DeleteDataRequest)(nil), // 9: convoy.v1.DeleteDataRequest
+	(*Deletion)(nil),          // 10: convoy.v1.Deletion
+	(*RetainRequest)(nil),     // 11: convoy.v1.RetainRequest
+	(*RetainResponse)(nil),    // 12: convoy.v1.RetainResponse
+	(*SpaceRequest)(nil),      // 13: convoy.v1.SpaceRequest
+	(*DiskSpace)(nil),         // 14: convoy.v1.DiskSpace
+	(*CollectRequest)(nil),    // 15: convoy.v1.CollectRequest
+	(*CollectResponse)(nil),   // 16: convoy.v1.CollectResponse
+	(Phase)(0),                // 17: convoy.v1.Phase
+	(*Retention)(nil),         // 18: convoy.v1.Retention
+}
 var file_storage_proto_depIdxs = []int32{
 	6,  // 0: convoy.v1.UsageResponse.jobs:type_name -> convoy.v1.JobUsage
 	7,  // 1: convoy.v1.UsageResponse.sets:type_name -> convoy.v1.SetUsage

@@ -8,7 +8,6 @@ package api
 
 import (
 	context "context"
-
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -119,15 +118,12 @@ type UnimplementedStorageServer struct{}
 func (UnimplementedStorageServer) Usage(context.Context, *UsageRequest) (*UsageResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Usage not implemented")
 }
-
 func (UnimplementedStorageServer) DeleteJobs(context.Context, *DeleteJobsRequest) (*Deletion, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteJobs not implemented")
 }
-
 func (UnimplementedStorageServer) DeleteData(context.Context, *DeleteDataRequest) (*Deletion, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteData not implemented")
 }
-
 func (UnimplementedStorageServer) Retain(context.Context, *RetainRequest) (*RetainResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Retain not implemented")
 }
@@ -320,7 +316,6 @@ type UnimplementedDisksServer struct{}
 func (UnimplementedDisksServer) Space(context.Context, *SpaceRequest) (*DiskSpace, error) {
 	return nil, status.Error(codes.Unimplemented, "method Space not implemented")
 }
-
 func (UnimplementedDisksServer) Collect(context.Context, *CollectRequest) (*CollectResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Collect not implemented")
 }
@@ -488,11 +483,9 @@ type UnimplementedFileNamesServer struct{}
 func (UnimplementedFileNamesServer) PutNames(context.Context, *NameList) (*PutNamesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PutNames not implemented")
 }
-
 func (UnimplementedFileNamesServer) StoreNames(context.Context, *NameList) (*PutNamesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method StoreNames not implemented")
 }
-
 func (UnimplementedFileNamesServer) FetchNames(context.Context, *FetchNamesRequest) (*NameList, error) {
 	return nil, status.Error(codes.Unimplemented, "method FetchNames not implemented")
 }

@@ -7,12 +7,11 @@
 package api
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -952,28 +951,25 @@ func file_sweep_proto_rawDescGZIP() []byte {
 	return file_sweep_proto_rawDescData
 }
 
-var (
-	file_sweep_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-	file_sweep_proto_msgTypes  = make([]protoimpl.MessageInfo, 11)
-	file_sweep_proto_goTypes   = []any{
-		Outcome(0),                 // 0: convoy.v1.Outcome
-		(*SweepPlan)(nil),          // 1: convoy.v1.SweepPlan
-		(*Rung)(nil),               // 2: convoy.v1.Rung
-		(*SweepRecord)(nil),        // 3: convoy.v1.SweepRecord
-		(*Trial)(nil),              // 4: convoy.v1.Trial
-		(*SweepCancel)(nil),        // 5: convoy.v1.SweepCancel
-		(*SubmitSweepRequest)(nil), // 6: convoy.v1.SubmitSweepRequest
-		(*TrialRequest)(nil),       // 7: convoy.v1.TrialRequest
-		(*SweepRequest)(nil),       // 8: convoy.v1.SweepRequest
-		(*ListSweepsRequest)(nil),  // 9: convoy.v1.ListSweepsRequest
-		(*ListSweepsResponse)(nil), // 10: convoy.v1.ListSweepsResponse
-		(*SweepSummary)(nil),       // 11: convoy.v1.SweepSummary
-		(*Scores)(nil),             // 12: convoy.v1.Scores
-		(*Measured)(nil),           // 13: convoy.v1.Measured
-		(*Copies)(nil),             // 14: convoy.v1.Copies
-	}
-)
-
+var file_sweep_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_sweep_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_sweep_proto_goTypes = []any{
+	(Outcome)(0),               // 0: convoy.v1.Outcome
+	(*SweepPlan)(nil),          // 1: convoy.v1.SweepPlan
+	(*Rung)(nil),               // 2: convoy.v1.Rung
+	(*SweepRecord)(nil),        // 3: convoy.v1.SweepRecord
+	(*Trial)(nil),              // 4: convoy.v1.Trial
+	(*SweepCancel)(nil),        // 5: convoy.v1.SweepCancel
+	(*SubmitSweepRequest)(nil), // 6: convoy.v1.SubmitSweepRequest
+	(*TrialRequest)(nil),       // 7: convoy.v1.TrialRequest
+	(*SweepRequest)(nil),       // 8: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),  // 9: convoy.v1.ListSweepsRequest
+	(*ListSweepsResponse)(nil), // 10: convoy.v1.ListSweepsResponse
+	(*SweepSummary)(nil),       // 11: convoy.v1.SweepSummary
+	(*Scores)(nil),             // 12: convoy.v1.Scores
+	(*Measured)(nil),           // 13: convoy.v1.Measured
+	(*Copies)(nil),             // 14: convoy.v1.Copies
+}
 var file_sweep_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.SweepPlan.rungs:type_name -> convoy.v1.Rung
 	1,  // 1: convoy.v1.SweepRecord.plan:type_name -> convoy.v1.SweepPlan

@@ -7,12 +7,11 @@
 package api
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -274,14 +273,11 @@ func file_timing_proto_rawDescGZIP() []byte {
 	return file_timing_proto_rawDescData
 }
 
-var (
-	file_timing_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
-	file_timing_proto_goTypes  = []any{
-		(*Timing)(nil),       // 0: convoy.v1.Timing
-		(*WorkerTiming)(nil), // 1: convoy.v1.WorkerTiming
-	}
-)
-
+var file_timing_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_timing_proto_goTypes = []any{
+	(*Timing)(nil),       // 0: convoy.v1.Timing
+	(*WorkerTiming)(nil), // 1: convoy.v1.WorkerTiming
+}
 var file_timing_proto_depIdxs = []int32{
 	1, // 0: convoy.v1.Timing.workers:type_name -> convoy.v1.WorkerTiming
 	1, // [1:1] is the sub-list for method output_type

@@ -7,12 +7,11 @@
 package api
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1748,30 +1747,27 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var (
-	file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
-	file_wire_proto_goTypes  = []any{
-		(*Envelope)(nil),    // 0: convoy.v1.Envelope
-		(*Exact)(nil),       // 1: convoy.v1.Exact
-		(*Hello)(nil),       // 2: convoy.v1.Hello
-		(*Plan)(nil),        // 3: convoy.v1.Plan
-		(*Exchange)(nil),    // 4: convoy.v1.Exchange
-		(*Peer)(nil),        // 5: convoy.v1.Peer
-		(*Addend)(nil),      // 6: convoy.v1.Addend
-		(*Part)(nil),        // 7: convoy.v1.Part
-		(*Want)(nil),        // 8: convoy.v1.Want
-		(*Partial)(nil),     // 9: convoy.v1.Partial
-		(*Probe)(nil),       // 10: convoy.v1.Probe
-		(*Gradient)(nil),    // 11: convoy.v1.Gradient
-		(*Head)(nil),        // 12: convoy.v1.Head
-		(*Quarantined)(nil), // 13: convoy.v1.Quarantined
-		(*Credit)(nil),      // 14: convoy.v1.Credit
-		(*StepRow)(nil),     // 15: convoy.v1.StepRow
-		(*Ack)(nil),         // 16: convoy.v1.Ack
-		(*Share)(nil),       // 17: convoy.v1.Share
-	}
-)
-
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_wire_proto_goTypes = []any{
+	(*Envelope)(nil),    // 0: convoy.v1.Envelope
+	(*Exact)(nil),       // 1: convoy.v1.Exact
+	(*Hello)(nil),       // 2: convoy.v1.Hello
+	(*Plan)(nil),        // 3: convoy.v1.Plan
+	(*Exchange)(nil),    // 4: convoy.v1.Exchange
+	(*Peer)(nil),        // 5: convoy.v1.Peer
+	(*Addend)(nil),      // 6: convoy.v1.Addend
+	(*Part)(nil),        // 7: convoy.v1.Part
+	(*Want)(nil),        // 8: convoy.v1.Want
+	(*Partial)(nil),     // 9: convoy.v1.Partial
+	(*Probe)(nil),       // 10: convoy.v1.Probe
+	(*Gradient)(nil),    // 11: convoy.v1.Gradient
+	(*Head)(nil),        // 12: convoy.v1.Head
+	(*Quarantined)(nil), // 13: convoy.v1.Quarantined
+	(*Credit)(nil),      // 14: convoy.v1.Credit
+	(*StepRow)(nil),     // 15: convoy.v1.StepRow
+	(*Ack)(nil),         // 16: convoy.v1.Ack
+	(*Share)(nil),       // 17: convoy.v1.Share
+}
 var file_wire_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.Envelope.hello:type_name -> convoy.v1.Hello
 	3,  // 1: convoy.v1.Envelope.plan:type_name -> convoy.v1.Plan
