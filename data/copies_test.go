@@ -71,8 +71,10 @@ func TestCopiesOnOneSideKeepTheDigest(t *testing.T) {
 
 func TestOnlyCopies(t *testing.T) {
 	a, b := datafiles.Grey(t, 1, 1, 1), datafiles.Grey(t, 1, 1, 2)
-	_, err := Open("x", datafiles.Write(t, map[string][]byte{"a/1.png": a, "a/2.png": a, "b/1.png": b, "b/2.png": b}))
-	datafiles.CheckError(t, err, []string{"copies of one image", "add different images"})
+	set := mustStream(t, datafiles.Write(t, map[string][]byte{"a/1.png": a, "a/2.png": a, "b/1.png": b, "b/2.png": b}), Options{})
+	if set.Regrouped || set.Copies.Test != 2 {
+		t.Errorf("regrouped %t with copies %+v, want both test images to count as copies", set.Regrouped, set.Copies)
+	}
 }
 
 func TestCopiesAreNoted(t *testing.T) {

@@ -97,10 +97,9 @@ func (d *divider) take(ctx context.Context, a Aside, s strata, aside []bool, spl
 		if err := d.hash(ctx); err != nil {
 			return e, err
 		}
-		if a.regroup(aside, s, similar.FirstEqual(d.hashes), drawOf(split)) {
-			if d.regrouped = true; !slices.Contains(aside, true) {
-				return e, fmt.Errorf("the training images of each class are copies of one image, so that none can be set aside as %s images: add different images", splitNouns[split])
-			}
+		// If each class has only copies of one image, the choice stays, and the notes count the copies.
+		if together := slices.Clone(aside); a.regroup(together, s, similar.FirstEqual(d.hashes), drawOf(split)) && slices.Contains(together, true) {
+			aside, d.regrouped = together, true
 		}
 	}
 	var kept, taken []int

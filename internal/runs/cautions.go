@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"convoy/api"
+	"convoy/internal/numeric/fmath"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -180,7 +181,7 @@ func (e Evaluated) likeEqualScores() string {
 	m, n := e.Scores.Measured, float64(e.Examples)
 	share := e.share(m.Labels) / float64(m.Occurring)
 	precision, _ := e.Scores.Metric(measure.MeanAP)
-	if precision == 1 || precision > share+(1-share)*math.Log(n)/n+e.luck(share) {
+	if precision == 1 || precision > share+(1-share)*fmath.Log(n)/n+e.luck(share) {
 		return ""
 	}
 	return fmt.Sprintf("The %s is %s than giving all examples the same answer, which gives %s. ",

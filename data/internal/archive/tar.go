@@ -197,7 +197,7 @@ const gnuDumpDir = 'D'
 func (s *tarStream) hardLink(h *tar.Header) error {
 	n, err := s.archive.root.find(cleaned(h.Linkname), new(int))
 	if err != nil || n.IsDir() {
-		return refusal{fmt.Errorf("%.200q is a hard link to %.200q, which is not a file before it: pack it again with `tar --hard-dereference`", h.Name, h.Linkname)}
+		return refusal{fmt.Errorf("%.200q is a hard link to %.200q, which is not a file before it: pack the folder again, or as a ZIP file", h.Name, h.Linkname)}
 	}
 	if s.unpacked += n.size; s.unpacked > s.allowed() {
 		return s.tooLarge()
