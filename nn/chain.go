@@ -2,8 +2,10 @@ package nn
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
+	"convoy/gradient"
 	"convoy/kernels"
 )
 
@@ -124,6 +126,7 @@ type link struct {
 	packer int  // its first one among the network's
 	macs   int  // of one example
 	random bool // in training
+	weighs bool // it has weights, not only scales and biases
 
 	x, y   kernels.Maps // of this pass
 	buffer []float32
@@ -132,6 +135,7 @@ type link struct {
 // append binds a layer to the end of the chain.
 func (c *chain) append(b *binder, l Layer, in Shape) error {
 	before, trained, packers, drops, infos := b.params, b.trained, len(b.packers), b.drops, len(b.infos)
+	tensors := len(b.tensors)
 	var previous operator
 	if n := len(c.links); n > 0 {
 		previous, in = c.links[n-1].op, c.links[n-1].out
@@ -150,6 +154,7 @@ func (c *chain) append(b *binder, l Layer, in Shape) error {
 	c.links = append(c.links, link{
 		op: op, name: b.name(), in: in, out: op.out(), learns: b.trained > trained, first: before,
 		packer: packers, macs: macsOf(b.infos[infos:]), random: b.drops > drops,
+		weighs: slices.ContainsFunc(b.tensors[tensors:], func(p parameter) bool { return p.Role == gradient.Weight }),
 	})
 	c.poolFirst(b)
 	return nil

@@ -1,0 +1,76 @@
+package nn
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// evidenceSide limits the rows and columns of a map of evidence: each cell costs a pass through
+// the layers after the last maps.
+const evidenceSide = 16
+
+// Evidence returns a map [height][width] of how much each part of an image [C][H][W] speaks for a
+// class. A value says how far the class's score falls if one cell of the network's last maps is
+// set to 0, times the number of cells.
+//
+// If the network ends in global average pooling and a linear layer or 1×1 convolution, this is the
+// class activation map (Zhou et al., "Learning deep features for discriminative localization",
+// 2016): its mean plus the bias is the score. For other networks it is occlusion (Zeiler and
+// Fergus, "Visualizing and understanding convolutional networks", 2014) of the last maps. A cell
+// is one pixel of these maps, or several if they have more than 16 rows or columns. Views do not
+// apply.
+func (r *Run) Evidence(image []float32, class int) (evidence []float32, height, width int, err error) {
+	r = r.opened()
+	f, p := r.of, r.pass
+	switch {
+	case len(image) != f.net.in.Len():
+		panic(fmt.Sprintf("nn: evidence in an image of %d values, want %v", len(image), f.net.in))
+	case class < 0 || class >= f.net.Classes():
+		return nil, 0, 0, fmt.Errorf("the network has no class %d: its classes are 0 to %d", class, f.net.Classes()-1)
+	case f.lastMaps < 0:
+		return nil, 0, 0, errors.New("the network's input is a single pixel, so there is no map of where it looked")
+	}
+	s := p.op.links[f.lastMaps].in
+	height, width = min(s.H, evidenceSide), min(s.W, evidenceSide)
+	evidence = make([]float32, height*width)
+	p.run.n = 1
+	y, ok := r.forward(0, f.lastMaps, p.reorder(image))
+	if !ok {
+		return evidence, height, width, nil
+	}
+	maps := slices.Clone(y.V[:s.Len()])
+	var whole [1]float32
+	r.scoreWithout(maps, s, whole[:], class, func(int, []float32) {})
+	for row := range height {
+		r.scoreWithout(maps, s, evidence[row*width:][:width], class, func(column int, maps []float32) {
+			for y := row * s.H / height; y < (row+1)*s.H/height; y++ {
+				clear(maps[(y*s.W+column*s.W/width)*s.C : (y*s.W+(column+1)*s.W/width)*s.C])
+			}
+		})
+	}
+	for i, without := range evidence {
+		evidence[i] = (whole[0] - without) * float32(len(evidence))
+	}
+	return evidence, height, width, nil
+}
+
+// scoreWithout computes a class's score for each of several copies of the last maps, which
+// occlude changes first.
+func (r *Run) scoreWithout(maps []float32, s Shape, scores []float32, class int, occlude func(i int, maps []float32)) {
+	p := r.pass
+	p.run.n = len(scores)
+	x := p.run.maps(&r.probe, s)
+	for i := range scores {
+		copy(example(x.V, i, s), maps)
+		occlude(i, example(x.V, i, s))
+	}
+	y, ok := r.forward(r.of.lastMaps, len(p.op.links), x)
+	if !ok {
+		return
+	}
+	for i := range scores {
+		scores[i] = y.V[i*p.net.Classes()+class]
+	}
+	p.toScores(scores)
+}
