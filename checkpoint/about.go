@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"convoy/internal/formats/card"
 )
 
 // About reads which state of which run a checkpoint has. It does not read the tensors.
@@ -49,7 +51,11 @@ func sealedMeta(h *header) (Meta, error) {
 	if err != nil {
 		return m, err
 	}
-	return m, checkSeal(h)
+	if err := checkSeal(h); err != nil {
+		return m, err
+	}
+	m.Card, err = card.Read(h.Meta)
+	return m, err
 }
 
 func checkSeal(h *header) error {

@@ -7,7 +7,7 @@
 // The parameters have PyTorch's names, so a checkpoint is also the file of the trained model.
 // The optimizer's slots follow, such as "optimizer.velocity.<parameter>". A job with
 // stages has none for frozen parameters, and none at the end of a stage. The metadata has
-// the recipe, the step, the chain and the digest. The format is Hugging Face's safetensors.
+// the recipe, the step, the chain, the digest and the card. The format is Hugging Face's safetensors.
 // The order temp file, fsync, rename, fsync of the folder is that of Pillai et al., "All file
 // systems are not created equal", 2014.
 //
@@ -17,6 +17,7 @@ package checkpoint
 import (
 	"bufio"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
@@ -30,6 +31,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/cluster/failpoint"
+	"convoy/internal/formats/card"
 	"convoy/internal/numeric/floats"
 	"convoy/job"
 	"convoy/optim"
@@ -41,10 +43,17 @@ type Meta struct {
 	Step   int        // t of state t
 	Chain  digest.Sum // c(t)
 	Digest digest.Sum // of the state
+	// Card names the classes and says how images are prepared. It is nil for the jobs of earlier
+	// releases.
+	Card *card.Card
 }
 
-func (m Meta) encode() map[string]string {
-	return map[string]string{
+// maxNames bounds the bytes of the classes' names in a header, so that the rest fits too. A file
+// with more has no names.
+const maxNames = maxHeader / 2
+
+func (m Meta) encode() (map[string]string, error) {
+	text := map[string]string{
 		"format":             "convoy",
 		"arithmetic_version": strconv.Itoa(m.Recipe.ArithmeticVersion),
 		"recipe":             string(m.Recipe.Canonical()),
@@ -53,6 +62,17 @@ func (m Meta) encode() map[string]string {
 		"chain":              m.Chain.String(),
 		"digest":             m.Digest.String(),
 	}
+	if m.Card == nil {
+		return text, nil
+	}
+	if err := m.Card.Write(text); err != nil {
+		return nil, err
+	}
+	names, err := json.Marshal(text[card.ClassesKey])
+	if len(names) > maxNames {
+		delete(text, card.ClassesKey)
+	}
+	return text, err
 }
 
 func decodeMeta(text map[string]string) (m Meta, err error) {
@@ -224,7 +244,8 @@ func layout(s *optim.State, m Meta) (*header, error) {
 	if n != len(s.Params) {
 		return nil, fmt.Errorf("a layout of %d elements for %d parameters", n, len(s.Params))
 	}
-	return &header{Meta: m.encode(), Tensors: entries(s, slots)}, nil
+	text, err := m.encode()
+	return &header{Meta: text, Tensors: entries(s, slots)}, err
 }
 
 // entries lists the tensors of a file: the parameters in canonical order, then each

@@ -2,9 +2,7 @@ package weights
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"runtime"
 	"slices"
@@ -14,10 +12,9 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/data"
+	"convoy/internal/formats/card"
 	"convoy/internal/formats/onnx"
 	"convoy/internal/inspect"
-	"convoy/internal/numeric/measure"
-	"convoy/job"
 	"convoy/kernels"
 )
 
@@ -62,57 +59,46 @@ func ExportWith(ctx context.Context, path, format string, o ExportOptions) (file
 	if err != nil {
 		return nil, nil, err
 	}
-	in, err := inputOf(t)
+	c, err := cardOf(t)
 	if err != nil {
 		return nil, nil, err
 	}
-	values := map[string]any{inputKey: in, classesKey: t.ClassNames()}
 	if m == nil && t.Manifest() == nil {
-		delete(values, classesKey)
+		c.Classes = nil
 		notes = append(notes, "the file has no names of classes, because the checkpoint is outside its run's folder: name the data set with --data")
 	}
 	if t.Several() {
-		out, note, err := outputOf(ctx, t, o.Thresholds)
+		pool := kernels.NewPool(runtime.GOMAXPROCS(0))
+		defer pool.Close()
+		t.SetThresholds(o.Thresholds)
+		note, err := t.ChooseThresholds(ctx, pool, nil)
 		if err != nil {
 			return nil, nil, err
 		}
-		values[outputKey], notes = out, append(notes, note)
+		c.Thresholds, notes = t.Thresholds(), append(notes, note)
 	}
 	if e := t.Recipe.Evaluation; e.Flip || e.Shift > 0 {
 		notes = append(notes, "the exported network sees each image once, without evaluation.flip and evaluation.shift")
 	}
 	meta := map[string]string{recipeKey: string(t.Recipe.Canonical()), "digest": t.Digest.String()}
-	for key, v := range values {
-		text, err := json.Marshal(v)
-		if err != nil {
-			return nil, nil, err
-		}
-		meta[key] = string(text)
+	if err := c.Write(meta); err != nil {
+		return nil, nil, err
 	}
 	file, err = p.encode(format, meta)
 	return file, slices.DeleteFunc(notes, func(note string) bool { return note == "" }), err
 }
 
-// output says how to read the logits of a network with several labels: each has its own sigmoid, and
-// a class is predicted if the result is greater than its threshold.
-type output struct {
-	Activation  string    `json:"activation"`
-	Independent bool      `json:"independent"`
-	Thresholds  []float64 `json:"thresholds"`
-	Logits      []float32 `json:"logit_thresholds"` // the same before the sigmoid, without rounding
-}
-
-func outputOf(ctx context.Context, t *inspect.Trained, thresholds []float32) (out output, note string, err error) {
-	pool := kernels.NewPool(runtime.GOMAXPROCS(0))
-	defer pool.Close()
-	t.SetThresholds(thresholds)
-	note, err = t.ChooseThresholds(ctx, pool, nil)
-	out = output{Activation: "sigmoid", Independent: true, Logits: make([]float32, t.Net.Classes())}
-	copy(out.Logits, t.Thresholds())
-	for _, logit := range out.Logits {
-		out.Thresholds = append(out.Thresholds, measure.Probability(logit))
+// cardOf describes the network's input and classes.
+func cardOf(t *inspect.Trained) (*card.Card, error) {
+	in, m, err := t.Input()
+	if err != nil {
+		return nil, err
 	}
-	return out, note, err
+	mean, std, err := data.InputMoments(m, in)
+	if err != nil {
+		return nil, err
+	}
+	return card.New(t.Recipe, t.Step, in, t.ClassNames(), mean, std), nil
 }
 
 func (p predictor) encode(format string, meta map[string]string) ([]byte, error) {
@@ -148,44 +134,4 @@ func (p predictor) stateDict() []checkpoint.Named {
 		}
 	}
 	return append(counters, tensors...) // wider types first, so that all are aligned
-}
-
-// input says how an image becomes the network's input: fit it to the size as job.Input says, add a
-// border of pixel value 0, order the colours, and compute (pixel ÷ 255 − mean) ÷ std.
-type input struct {
-	Channels int       `json:"channels"`
-	Height   int       `json:"height"`
-	Width    int       `json:"width"`
-	Pad      int       `json:"pad"`
-	Mean     []float64 `json:"mean"`
-	Std      []float64 `json:"std"`
-	Order    string    `json:"order"`
-	Fit      string    `json:"fit"`
-	CropPct  float32   `json:"crop_pct"`
-	Rounding string    `json:"crop_rounding"`
-	Filter   string    `json:"filter"`
-	// Stored is the height and width of the examples, if all have one size and are then fitted or
-	// resized. Prediction first squashes an image to it, with the bilinear filter.
-	Stored []int `json:"stored,omitempty"`
-}
-
-func inputOf(t *inspect.Trained) (input, error) {
-	given, m, err := t.Input()
-	if err != nil {
-		return input{}, err
-	}
-	d := t.Recipe.Data
-	in := input{
-		Channels: d.Channels, Pad: given.Pad, Order: cmp.Or(given.Order, job.OrderRGB), Fit: cmp.Or(given.Fit, job.FitCrop),
-		CropPct: cmp.Or(given.CropPct, 1), Rounding: cmp.Or(given.CropRounding, job.RoundEven), Filter: cmp.Or(given.Filter, job.FilterBilinear),
-	}
-	in.Height, in.Width = given.Resized(d)
-	if d.Photos == (job.Reduction{}) {
-		in.Fit = cmp.Or(given.Fit, job.FitSquash)
-		if given.Fit != "" || in.Height != d.Height || in.Width != d.Width {
-			in.Stored = []int{d.Height, d.Width}
-		}
-	}
-	in.Mean, in.Std, err = data.InputMoments(m, given)
-	return in, err
 }

@@ -16,6 +16,7 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/data"
+	"convoy/internal/formats/card"
 	"convoy/internal/inspect"
 	"convoy/internal/system/host"
 	"convoy/job"
@@ -36,13 +37,8 @@ type Source struct {
 	changed bool      // it is a checkpoint that fails its checks
 }
 
-// Keys of the metadata of exported files. Their values are JSON.
-const (
-	recipeKey  = "recipe"
-	classesKey = "classes"
-	inputKey   = "input"
-	outputKey  = "output"
-)
+// recipeKey has the recipe in the metadata of exported files.
+const recipeKey = "recipe"
 
 // Open reads the weights of a run's folder, a checkpoint, any other safetensors file, or a
 // file of torch.save. If the file has several networks, Load chooses one.
@@ -61,7 +57,7 @@ func Open(path string) (*Source, error) {
 	w := networks[0]
 	// Other programs may use the same keys for other things.
 	s := &Source{Weights: w.Weights, key: w.Key, unusual: !w.Usual, others: networks[1:], changed: w.Meta["format"] == "convoy"}
-	if json.Unmarshal([]byte(w.Meta[classesKey]), &s.Classes) != nil {
+	if json.Unmarshal([]byte(w.Meta[card.ClassesKey]), &s.Classes) != nil {
 		s.Classes = nil
 	}
 	if r, err := job.ParseRecipe([]byte(w.Meta[recipeKey])); err == nil {

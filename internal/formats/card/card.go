@@ -1,0 +1,230 @@
+// Package card describes everything between a photo and a named answer, except the network: how
+// the image is prepared, what the classes are called, and how scores become probabilities.
+//
+// Checkpoints and exports carry a card in their metadata, as JSON under the keys "input", "classes"
+// and "output". docs/reference/files.md describes them for other programs.
+//
+// Equal cards give equal text on every machine. All replicas must write the same checkpoint, so a
+// change of that text needs a new version of the cluster's log.
+package card
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"convoy/internal/numeric/measure"
+	"convoy/job"
+)
+
+// These are the card's keys in a file's metadata.
+const (
+	InputKey   = "input"
+	ClassesKey = "classes"
+	OutputKey  = "output"
+)
+
+// Card says how to use a network. Copies share their slices: replace one, but do not change it.
+type Card struct {
+	Input   Input
+	Outputs int      // the number of classes; 0 only in a Partial card
+	Classes []string // a name for each output; nil if they are not known
+	// Several is true if an image has any number of labels. Each output then has its own sigmoid.
+	// Otherwise all share a softmax.
+	Several bool
+	// Thresholds has the score above which each of several labels is predicted. It is nil if no
+	// validation chose them: then all are 0, a probability of 0.5.
+	Thresholds []float32
+}
+
+// New returns the card of state t of a recipe. in is the recipe's input as models.InputOf resolves
+// it, and mean and std are its data.InputMoments. classes may be nil. The caller adds what a recipe
+// does not say: Thresholds, Input.Figure, and Input.Background unless the examples are photos.
+func New(r job.Recipe, t int, in job.Input, classes []string, mean, std []float64) *Card {
+	c := &Card{Input: trained(in, r.Data, mean, std), Outputs: r.Data.Classes, Classes: classes, Several: r.Data.Several()}
+	c.Input.Views = Views(r.Views(t))
+	return c
+}
+
+// Partial reports whether an earlier release exported the card. It lacks steps: see Complete.
+func (c *Card) Partial() bool { return c.Input.Normalize == "" }
+
+// Complete returns a Partial card with what its file's recipe says, and any other card as it is. in
+// is as for New.
+func (c *Card) Complete(r job.Recipe, in job.Input) (*Card, error) {
+	if !c.Partial() {
+		return c, nil
+	}
+	whole := New(r, r.Sequence().Len(), in, c.Classes, c.Input.Mean, c.Input.Std)
+	whole.Thresholds = c.Thresholds
+	return whole, advise(whole.check())
+}
+
+// Fits returns an error if c does not describe a network with this input and number of outputs.
+func (c *Card) Fits(channels, height, width, outputs int) error {
+	in := c.Input
+	if h, w := in.Size(); in.Channels != channels || h != height || w != width || c.Outputs != outputs {
+		return advise(fmt.Errorf("it describes an input of %d×%d×%d and %d classes, but the network has %d×%d×%d and %d",
+			in.Channels, h, w, c.Outputs, channels, height, width, outputs))
+	}
+	return nil
+}
+
+// The activations turn scores into probabilities.
+const (
+	softmax = "softmax"
+	sigmoid = "sigmoid"
+)
+
+// output is the value of OutputKey.
+type output struct {
+	Activation  string    `json:"activation"`
+	Independent bool      `json:"independent"`
+	Classes     int       `json:"classes"`
+	Thresholds  []float64 `json:"thresholds,omitempty"`
+	Logits      []float32 `json:"logit_thresholds,omitempty"` // the same before the sigmoid, without rounding
+	Default     bool      `json:"default_thresholds,omitempty"`
+}
+
+func (c *Card) output() output {
+	if !c.Several {
+		return output{Activation: softmax, Classes: c.Outputs}
+	}
+	out := output{Activation: sigmoid, Independent: true, Classes: c.Outputs, Logits: make([]float32, c.Outputs), Default: c.Thresholds == nil}
+	copy(out.Logits, c.Thresholds)
+	for class, logit := range out.Logits {
+		if math.IsNaN(float64(logit)) { // no score is above it
+			logit = math.MaxFloat32
+		}
+		out.Logits[class] = min(max(logit, -math.MaxFloat32), math.MaxFloat32) // JSON has no infinity
+		out.Thresholds = append(out.Thresholds, measure.Probability(logit))
+	}
+	return out
+}
+
+// Write adds the card to a file's metadata. It refuses a card that Read would refuse.
+func (c *Card) Write(meta map[string]string) error {
+	if err := c.check(); err != nil {
+		return fmt.Errorf("describe the model: %w", err)
+	}
+	values := map[string]any{InputKey: described{c.Input.Steps(), c.Input}, OutputKey: c.output()}
+	if c.Classes != nil {
+		values[ClassesKey] = c.Classes
+	}
+	for key, v := range values {
+		text, err := json.Marshal(v)
+		if err != nil {
+			return err
+		}
+		meta[key] = string(text)
+	}
+	return nil
+}
+
+// These limits bound the memory that a file's metadata can claim.
+const (
+	maxClasses    = 1 << 16
+	maxInputText  = 1 << 14 // bytes
+	maxOutputText = 1 << 22 // bytes; 64 for each class
+)
+
+// Read returns the card in a file's metadata, or nil if it has none. The card may be Partial.
+func Read(meta map[string]string) (*Card, error) {
+	if _, ok := meta[InputKey]; !ok {
+		return nil, nil
+	}
+	c, err := read(meta)
+	return c, advise(err)
+}
+
+func advise(err error) error {
+	if err != nil {
+		return fmt.Errorf("the model's metadata: %w: use the release that wrote the file, or export it again", err)
+	}
+	return nil
+}
+
+func read(meta map[string]string) (*Card, error) {
+	var in described
+	out := output{Activation: softmax} // earlier releases wrote it only for several labels
+	if err := decode(meta, InputKey, maxInputText, &in); err != nil {
+		return nil, err
+	}
+	if err := decode(meta, OutputKey, maxOutputText, &out); err != nil {
+		return nil, err
+	}
+	c := &Card{Input: in.Input, Outputs: out.Classes, Several: out.Activation == sigmoid, Thresholds: out.Logits}
+	if out.Default {
+		c.Thresholds = nil
+	}
+	if text, ok := meta[ClassesKey]; ok {
+		var err error
+		if c.Classes, err = readNames(text); err != nil {
+			return nil, fmt.Errorf("%s: %w", ClassesKey, err)
+		}
+	}
+	switch steps := c.Input.Steps(); {
+	case !c.Several && out.Activation != softmax:
+		return nil, fmt.Errorf("%s has the activation %.40q, want %s or %s", OutputKey, out.Activation, softmax, sigmoid)
+	case c.Partial() && in.Steps == nil:
+		return c, c.Input.checkReleased()
+	case !slices.Equal(in.Steps, steps):
+		return nil, fmt.Errorf("%s has the steps %.200q, but describes %q", InputKey, strings.Join(in.Steps, " "), strings.Join(steps, " "))
+	}
+	return c, c.check()
+}
+
+// decode reads the JSON of a key, if the metadata has it.
+func decode(meta map[string]string, key string, limit int, into any) error {
+	text, ok := meta[key]
+	if !ok {
+		return nil
+	}
+	if len(text) > limit {
+		return fmt.Errorf("%s has %d bytes, want at most %d", key, len(text), limit)
+	}
+	err := json.Unmarshal([]byte(text), into)
+	if wrong := new(json.UnmarshalTypeError); errors.As(err, &wrong) {
+		return fmt.Errorf("%s has the unexpected value %.40q", strings.TrimSuffix(key+"."+strings.TrimPrefix(wrong.Field, "Input."), "."), wrong.Value)
+	} else if err != nil {
+		return fmt.Errorf("%s is not JSON (%w)", key, err)
+	}
+	return nil
+}
+
+// readNames reads the list name by name, so that it can stop at the limit.
+func readNames(text string) (names []string, _ error) {
+	errList := errors.New("want a JSON list of names")
+	d := json.NewDecoder(strings.NewReader(text))
+	if t, err := d.Token(); err != nil || t != json.Delim('[') || !json.Valid([]byte(text)) {
+		return nil, errList
+	}
+	for d.More() {
+		t, err := d.Token()
+		name, ok := t.(string)
+		if err != nil || !ok {
+			return nil, errList
+		}
+		if names = append(names, name); len(names) > maxClasses {
+			return nil, fmt.Errorf("more than %d names", maxClasses)
+		}
+	}
+	return names, nil
+}
+
+func (c *Card) check() error {
+	switch {
+	case c.Outputs < 1 || c.Outputs > maxClasses:
+		return fmt.Errorf("%s has %d classes, want 1 to %d", OutputKey, c.Outputs, maxClasses)
+	case c.Classes != nil && len(c.Classes) != c.Outputs:
+		return fmt.Errorf("%d names for %d classes", len(c.Classes), c.Outputs)
+	case c.Thresholds != nil && !c.Several:
+		return errors.New("thresholds for a network without several labels")
+	case c.Thresholds != nil && len(c.Thresholds) != c.Outputs:
+		return fmt.Errorf("%d thresholds for %d classes", len(c.Thresholds), c.Outputs)
+	}
+	return c.Input.check()
+}
