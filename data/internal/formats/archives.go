@@ -10,6 +10,7 @@ import (
 
 	"convoy/data/internal/archive"
 	"convoy/data/internal/parquet"
+	"convoy/internal/system/leftover"
 )
 
 // An archive that the user names is read as a folder. If a folder holds no set, each archive
@@ -165,7 +166,7 @@ func (t *tree) mount(ctx context.Context, file, path string) error {
 	entries, err := m.ReadDir(".")
 	var names []string
 	for _, e := range entries {
-		if !leftover(e.Name(), e.IsDir()) {
+		if !leftover.Is(e.Name(), e.IsDir()) {
 			names = append(names, e.Name())
 		}
 	}

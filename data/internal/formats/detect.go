@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"convoy/data/imagefile"
+	"convoy/internal/system/leftover"
 )
 
 // Detect returns the name of the format that Read would find, or "".
@@ -144,7 +145,7 @@ func (t *tree) placeOf(path string) (place, error) {
 	at := place{tree: t, path: path}
 	for _, e := range entries {
 		switch {
-		case leftover(e.Name(), !e.Type().IsRegular()):
+		case leftover.Is(e.Name(), !e.Type().IsRegular()):
 		case at.isFolder(e):
 			at.folders = append(at.folders, e.Name())
 		default:
@@ -172,34 +173,4 @@ func (p place) isFolder(e fs.DirEntry) bool {
 	}
 	info, err := p.Stat(e.Name())
 	return err == nil && info.IsDir()
-}
-
-// leftovers lists names, in lower case, of files and folders that operating
-// systems, network disks, synchronisation and other tools create next to a
-// user's files.
-var leftovers = []string{
-	// Windows
-	"thumbs.db", "thumbs.db:encryptable", "ehthumbs.db", "ehthumbs_vista.db", "desktop.ini", "$recycle.bin",
-	"recycler", "recycled", "system volume information", "found.000", "found.001", "found.002", "autorun.inf", "$windows.~bt",
-	// macOS
-	"__macosx", "icon\r", "network trash folder", "temporary items", "thevolumesettingsfolder", "_ds_store",
-	// Linux, and network disks of Synology, QNAP and others
-	"lost+found", "@eadir", "#recycle", "#snapshot", "@recycle", "@recently-snapshot", "@tmp", "@__thumb", "@sharebin", "@synoresource", "~snapshot",
-	// synchronisation
-	"onedrivetemp", "_gsdata_", "_vti_cnf",
-	// images and cameras
-	"picasa.ini", "zbthumbnail.info", "canonmsc",
-	// notebooks and programs
-	"__pycache__", "node_modules", "cvs", "paxheader", "paxheaders",
-}
-
-// scrapEndings lists the endings of incomplete files and of editors' backups.
-var scrapEndings = []string{"~", ".part", ".partial", ".crdownload", ".download", ".tmp", ".temp"}
-
-// leftover reports whether a file or folder with this name cannot be an
-// intended part of a data set. Names that start with a dot are hidden.
-func leftover(name string, isFolder bool) bool {
-	small := strings.ToLower(name)
-	return strings.HasPrefix(small, ".") || strings.HasPrefix(small, "~$") || slices.Contains(leftovers, small) ||
-		!isFolder && slices.ContainsFunc(scrapEndings, func(end string) bool { return strings.HasSuffix(small, end) })
 }

@@ -10,6 +10,7 @@ import (
 
 	"convoy/data/imagefile"
 
+	"convoy/internal/system/leftover"
 	"golang.org/x/text/unicode/norm"
 )
 
@@ -77,7 +78,7 @@ func (l *lister) list(path string, above []fs.FileInfo) (*folder, error) {
 		return f, nil
 	}
 	for _, e := range entries {
-		if leftover(e.Name(), !e.Type().IsRegular()) {
+		if leftover.Is(e.Name(), !e.Type().IsRegular()) {
 			continue
 		}
 		l.advance(1)

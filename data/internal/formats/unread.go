@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/system/leftover"
 	"convoy/internal/system/platform"
 )
 
@@ -104,7 +105,7 @@ func withIncomplete(at place) []string {
 	}
 	files := slices.Clone(at.files)
 	for _, e := range entries {
-		if leftover(e.Name(), e.IsDir()) && !strings.HasPrefix(e.Name(), ".") {
+		if leftover.Is(e.Name(), e.IsDir()) && !strings.HasPrefix(e.Name(), ".") {
 			files = append(files, e.Name())
 		}
 	}
