@@ -712,6 +712,7 @@ type JobSubmit struct {
 	Tags            []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`                                           // of the job file; JobRecord has the current ones
 	Notes           string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
 	Copies          *Copies                `protobuf:"bytes,130,opt,name=copies,proto3" json:"copies,omitempty"` // as the client has counted them
+	Card            *CardFacts             `protobuf:"bytes,140,opt,name=card,proto3" json:"card,omitempty"`     // unset if an earlier release accepted the job
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -872,6 +873,67 @@ func (x *JobSubmit) GetCopies() *Copies {
 	return nil
 }
 
+func (x *JobSubmit) GetCard() *CardFacts {
+	if x != nil {
+		return x.Card
+	}
+	return nil
+}
+
+// CardFacts are what the card in a job's checkpoints says besides recipe, manifest and rows. The
+// leader finds them once, so that all replicas write the same bytes.
+type CardFacts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Background    string                 `protobuf:"bytes,1,opt,name=background,proto3" json:"background,omitempty"`                 // data.background of the job file
+	FigureBox     uint32                 `protobuf:"varint,2,opt,name=figure_box,json=figureBox,proto3" json:"figure_box,omitempty"` // the longer side of the examples' figures; 0 if they are not single figures
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CardFacts) Reset() {
+	*x = CardFacts{}
+	mi := &file_log_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CardFacts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CardFacts) ProtoMessage() {}
+
+func (x *CardFacts) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CardFacts.ProtoReflect.Descriptor instead.
+func (*CardFacts) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *CardFacts) GetBackground() string {
+	if x != nil {
+		return x.Background
+	}
+	return ""
+}
+
+func (x *CardFacts) GetFigureBox() uint32 {
+	if x != nil {
+		return x.FigureBox
+	}
+	return 0
+}
+
 // SweepPart has trials [first, first+len(jobs)) of a new sweep. The log collects
 // the parts of one sweep at a time: a part with first 0 discards earlier ones.
 // The sweep and all its jobs appear with the last part.
@@ -887,7 +949,7 @@ type SweepPart struct {
 
 func (x *SweepPart) Reset() {
 	*x = SweepPart{}
-	mi := &file_log_proto_msgTypes[2]
+	mi := &file_log_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +961,7 @@ func (x *SweepPart) String() string {
 func (*SweepPart) ProtoMessage() {}
 
 func (x *SweepPart) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[2]
+	mi := &file_log_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +974,7 @@ func (x *SweepPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPart.ProtoReflect.Descriptor instead.
 func (*SweepPart) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{2}
+	return file_log_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SweepPart) GetSweep() *SweepRecord {
@@ -955,7 +1017,7 @@ type Needs struct {
 
 func (x *Needs) Reset() {
 	*x = Needs{}
-	mi := &file_log_proto_msgTypes[3]
+	mi := &file_log_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -967,7 +1029,7 @@ func (x *Needs) String() string {
 func (*Needs) ProtoMessage() {}
 
 func (x *Needs) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[3]
+	mi := &file_log_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -980,7 +1042,7 @@ func (x *Needs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Needs.ProtoReflect.Descriptor instead.
 func (*Needs) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{3}
+	return file_log_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Needs) GetCoordinator() uint64 {
@@ -1018,7 +1080,7 @@ type JobAdmit struct {
 
 func (x *JobAdmit) Reset() {
 	*x = JobAdmit{}
-	mi := &file_log_proto_msgTypes[4]
+	mi := &file_log_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1030,7 +1092,7 @@ func (x *JobAdmit) String() string {
 func (*JobAdmit) ProtoMessage() {}
 
 func (x *JobAdmit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[4]
+	mi := &file_log_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1043,7 +1105,7 @@ func (x *JobAdmit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobAdmit.ProtoReflect.Descriptor instead.
 func (*JobAdmit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{4}
+	return file_log_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *JobAdmit) GetJob() string {
@@ -1079,7 +1141,7 @@ type JobYield struct {
 
 func (x *JobYield) Reset() {
 	*x = JobYield{}
-	mi := &file_log_proto_msgTypes[5]
+	mi := &file_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +1153,7 @@ func (x *JobYield) String() string {
 func (*JobYield) ProtoMessage() {}
 
 func (x *JobYield) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[5]
+	mi := &file_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +1166,7 @@ func (x *JobYield) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobYield.ProtoReflect.Descriptor instead.
 func (*JobYield) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{5}
+	return file_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *JobYield) GetJob() string {
@@ -1132,7 +1194,7 @@ type JobDelete struct {
 
 func (x *JobDelete) Reset() {
 	*x = JobDelete{}
-	mi := &file_log_proto_msgTypes[6]
+	mi := &file_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1144,7 +1206,7 @@ func (x *JobDelete) String() string {
 func (*JobDelete) ProtoMessage() {}
 
 func (x *JobDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[6]
+	mi := &file_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1157,7 +1219,7 @@ func (x *JobDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDelete.ProtoReflect.Descriptor instead.
 func (*JobDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{6}
+	return file_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *JobDelete) GetJobs() []string {
@@ -1186,7 +1248,7 @@ type Retention struct {
 
 func (x *Retention) Reset() {
 	*x = Retention{}
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1198,7 +1260,7 @@ func (x *Retention) String() string {
 func (*Retention) ProtoMessage() {}
 
 func (x *Retention) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1211,7 +1273,7 @@ func (x *Retention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retention.ProtoReflect.Descriptor instead.
 func (*Retention) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{7}
+	return file_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Retention) GetMaxAgeSeconds() int64 {
@@ -1246,7 +1308,7 @@ type DataCommit struct {
 
 func (x *DataCommit) Reset() {
 	*x = DataCommit{}
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1320,7 @@ func (x *DataCommit) String() string {
 func (*DataCommit) ProtoMessage() {}
 
 func (x *DataCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1333,7 @@ func (x *DataCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataCommit.ProtoReflect.Descriptor instead.
 func (*DataCommit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{8}
+	return file_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DataCommit) GetManifestDigest() []byte {
@@ -1300,7 +1362,7 @@ type DataDelete struct {
 
 func (x *DataDelete) Reset() {
 	*x = DataDelete{}
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1312,7 +1374,7 @@ func (x *DataDelete) String() string {
 func (*DataDelete) ProtoMessage() {}
 
 func (x *DataDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1325,7 +1387,7 @@ func (x *DataDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataDelete.ProtoReflect.Descriptor instead.
 func (*DataDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{9}
+	return file_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DataDelete) GetManifest() string {
@@ -1363,7 +1425,7 @@ type DataRecord struct {
 
 func (x *DataRecord) Reset() {
 	*x = DataRecord{}
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1437,7 @@ func (x *DataRecord) String() string {
 func (*DataRecord) ProtoMessage() {}
 
 func (x *DataRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1450,7 @@ func (x *DataRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataRecord.ProtoReflect.Descriptor instead.
 func (*DataRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{10}
+	return file_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DataRecord) GetDeletions() uint64 {
@@ -1434,7 +1496,7 @@ type JobStart struct {
 
 func (x *JobStart) Reset() {
 	*x = JobStart{}
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1508,7 @@ func (x *JobStart) String() string {
 func (*JobStart) ProtoMessage() {}
 
 func (x *JobStart) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1521,7 @@ func (x *JobStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStart.ProtoReflect.Descriptor instead.
 func (*JobStart) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{11}
+	return file_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *JobStart) GetJob() string {
@@ -1512,7 +1574,7 @@ type StepCommit struct {
 
 func (x *StepCommit) Reset() {
 	*x = StepCommit{}
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1524,7 +1586,7 @@ func (x *StepCommit) String() string {
 func (*StepCommit) ProtoMessage() {}
 
 func (x *StepCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1537,7 +1599,7 @@ func (x *StepCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepCommit.ProtoReflect.Descriptor instead.
 func (*StepCommit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{12}
+	return file_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StepCommit) GetJob() string {
@@ -1593,7 +1655,7 @@ type CommittedRow struct {
 
 func (x *CommittedRow) Reset() {
 	*x = CommittedRow{}
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1605,7 +1667,7 @@ func (x *CommittedRow) String() string {
 func (*CommittedRow) ProtoMessage() {}
 
 func (x *CommittedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1618,7 +1680,7 @@ func (x *CommittedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRow.ProtoReflect.Descriptor instead.
 func (*CommittedRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{13}
+	return file_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CommittedRow) GetGradientDigest() []byte {
@@ -1704,7 +1766,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1716,7 +1778,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1729,7 +1791,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{14}
+	return file_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Share) GetWorker() uint32 {
@@ -1767,7 +1829,7 @@ type CheckpointRecord struct {
 
 func (x *CheckpointRecord) Reset() {
 	*x = CheckpointRecord{}
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1779,7 +1841,7 @@ func (x *CheckpointRecord) String() string {
 func (*CheckpointRecord) ProtoMessage() {}
 
 func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1792,7 +1854,7 @@ func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRecord.ProtoReflect.Descriptor instead.
 func (*CheckpointRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{15}
+	return file_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CheckpointRecord) GetJob() string {
@@ -1827,7 +1889,7 @@ type JobCancel struct {
 
 func (x *JobCancel) Reset() {
 	*x = JobCancel{}
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +1901,7 @@ func (x *JobCancel) String() string {
 func (*JobCancel) ProtoMessage() {}
 
 func (x *JobCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +1914,7 @@ func (x *JobCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancel.ProtoReflect.Descriptor instead.
 func (*JobCancel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{16}
+	return file_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *JobCancel) GetJob() string {
@@ -1873,7 +1935,7 @@ type JobFinished struct {
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1885,7 +1947,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1898,7 +1960,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{17}
+	return file_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JobFinished) GetJob() string {
@@ -1934,7 +1996,7 @@ type JobFailed struct {
 
 func (x *JobFailed) Reset() {
 	*x = JobFailed{}
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1946,7 +2008,7 @@ func (x *JobFailed) String() string {
 func (*JobFailed) ProtoMessage() {}
 
 func (x *JobFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1959,7 +2021,7 @@ func (x *JobFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFailed.ProtoReflect.Descriptor instead.
 func (*JobFailed) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{18}
+	return file_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *JobFailed) GetJob() string {
@@ -2003,7 +2065,7 @@ type Ending struct {
 
 func (x *Ending) Reset() {
 	*x = Ending{}
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2015,7 +2077,7 @@ func (x *Ending) String() string {
 func (*Ending) ProtoMessage() {}
 
 func (x *Ending) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2028,7 +2090,7 @@ func (x *Ending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ending.ProtoReflect.Descriptor instead.
 func (*Ending) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{19}
+	return file_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Ending) GetPhase() Phase {
@@ -2062,7 +2124,7 @@ type JobEnd struct {
 
 func (x *JobEnd) Reset() {
 	*x = JobEnd{}
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2136,7 @@ func (x *JobEnd) String() string {
 func (*JobEnd) ProtoMessage() {}
 
 func (x *JobEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2149,7 @@ func (x *JobEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEnd.ProtoReflect.Descriptor instead.
 func (*JobEnd) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20}
+	return file_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *JobEnd) GetJob() string {
@@ -2110,7 +2172,7 @@ type JobLosses struct {
 
 func (x *JobLosses) Reset() {
 	*x = JobLosses{}
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2122,7 +2184,7 @@ func (x *JobLosses) String() string {
 func (*JobLosses) ProtoMessage() {}
 
 func (x *JobLosses) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2135,7 +2197,7 @@ func (x *JobLosses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLosses.ProtoReflect.Descriptor instead.
 func (*JobLosses) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{21}
+	return file_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobLosses) GetJob() string {
@@ -2170,7 +2232,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2182,7 +2244,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2195,7 +2257,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22}
+	return file_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Loss) GetWorker() string {
@@ -2233,7 +2295,7 @@ type JobLabel struct {
 
 func (x *JobLabel) Reset() {
 	*x = JobLabel{}
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2245,7 +2307,7 @@ func (x *JobLabel) String() string {
 func (*JobLabel) ProtoMessage() {}
 
 func (x *JobLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2258,7 +2320,7 @@ func (x *JobLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLabel.ProtoReflect.Descriptor instead.
 func (*JobLabel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23}
+	return file_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JobLabel) GetJob() string {
@@ -2302,7 +2364,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2314,7 +2376,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2327,7 +2389,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{24}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -2364,7 +2426,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2438,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,7 +2451,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *JobPause) GetJob() string {
@@ -2420,7 +2482,7 @@ type JobPaused struct {
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2432,7 +2494,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2445,7 +2507,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -2481,7 +2543,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2493,7 +2555,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2506,7 +2568,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JobResume) GetJob() string {
@@ -2536,7 +2598,7 @@ type ClusterBegin struct {
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2548,7 +2610,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2561,7 +2623,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -2595,7 +2657,7 @@ type KeysRevoke struct {
 
 func (x *KeysRevoke) Reset() {
 	*x = KeysRevoke{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2669,7 @@ func (x *KeysRevoke) String() string {
 func (*KeysRevoke) ProtoMessage() {}
 
 func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2682,7 @@ func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRevoke.ProtoReflect.Descriptor instead.
 func (*KeysRevoke) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *KeysRevoke) GetList() []byte {
@@ -2640,7 +2702,7 @@ type WebhookSwitch struct {
 
 func (x *WebhookSwitch) Reset() {
 	*x = WebhookSwitch{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2652,7 +2714,7 @@ func (x *WebhookSwitch) String() string {
 func (*WebhookSwitch) ProtoMessage() {}
 
 func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2665,7 +2727,7 @@ func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSwitch.ProtoReflect.Descriptor instead.
 func (*WebhookSwitch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *WebhookSwitch) GetOn() bool {
@@ -2685,7 +2747,7 @@ type WebhookDone struct {
 
 func (x *WebhookDone) Reset() {
 	*x = WebhookDone{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2697,7 +2759,7 @@ func (x *WebhookDone) String() string {
 func (*WebhookDone) ProtoMessage() {}
 
 func (x *WebhookDone) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2710,7 +2772,7 @@ func (x *WebhookDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDone.ProtoReflect.Descriptor instead.
 func (*WebhookDone) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *WebhookDone) GetJob() string {
@@ -2730,7 +2792,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2742,7 +2804,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2755,7 +2817,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -2788,7 +2850,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2800,7 +2862,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2813,7 +2875,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -2954,13 +3016,14 @@ type JobRecord struct {
 	// The thresholds of the last committed validation, until the job has ended. No Measured in a
 	// record has any.
 	Thresholds    []float32 `protobuf:"fixed32,133,rep,packed,name=thresholds,proto3" json:"thresholds,omitempty"`
+	Carded        bool      `protobuf:"varint,140,opt,name=carded,proto3" json:"carded,omitempty"` // its checkpoints have a card; the log decides it at the submission
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2972,7 +3035,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2985,7 +3048,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -3289,6 +3352,13 @@ func (x *JobRecord) GetThresholds() []float32 {
 	return nil
 }
 
+func (x *JobRecord) GetCarded() bool {
+	if x != nil {
+		return x.Carded
+	}
+	return false
+}
+
 // Standing is what a job's evaluations so far decide.
 type Standing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3301,7 +3371,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3313,7 +3383,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3326,7 +3396,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -3365,7 +3435,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3377,7 +3447,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3390,7 +3460,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -3462,7 +3532,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3474,7 +3544,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3487,7 +3557,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -3629,7 +3699,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3641,7 +3711,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3654,7 +3724,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Ack) GetJob() string {
@@ -3755,7 +3825,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3767,7 +3837,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3780,7 +3850,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -3966,7 +4036,7 @@ const file_log_proto_rawDesc = "" +
 	"\ajob_end\x18x \x01(\v2\x11.convoy.v1.JobEndH\x00R\x06jobEnd\x125\n" +
 	"\n" +
 	"job_losses\x18y \x01(\v2\x14.convoy.v1.JobLossesH\x00R\tjobLossesB\x06\n" +
-	"\x04body\"\x9e\x04\n" +
+	"\x04body\"\xc9\x04\n" +
 	"\tJobSubmit\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x10\n" +
@@ -3989,7 +4059,14 @@ const file_log_proto_rawDesc = "" +
 	"\x05sweep\x18\x0f \x01(\tR\x05sweep\x12\x12\n" +
 	"\x04tags\x18< \x03(\tR\x04tags\x12\x14\n" +
 	"\x05notes\x18= \x01(\tR\x05notes\x12*\n" +
-	"\x06copies\x18\x82\x01 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\"\x8d\x01\n" +
+	"\x06copies\x18\x82\x01 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\x12)\n" +
+	"\x04card\x18\x8c\x01 \x01(\v2\x14.convoy.v1.CardFactsR\x04card\"J\n" +
+	"\tCardFacts\x12\x1e\n" +
+	"\n" +
+	"background\x18\x01 \x01(\tR\n" +
+	"background\x12\x1d\n" +
+	"\n" +
+	"figure_box\x18\x02 \x01(\rR\tfigureBox\"\x8d\x01\n" +
 	"\tSweepPart\x12,\n" +
 	"\x05sweep\x18\x01 \x01(\v2\x16.convoy.v1.SweepRecordR\x05sweep\x12(\n" +
 	"\x04jobs\x18\x02 \x03(\v2\x14.convoy.v1.JobSubmitR\x04jobs\x12\x14\n" +
@@ -4146,7 +4223,7 @@ const file_log_proto_rawDesc = "" +
 	"unreported\x1aN\n" +
 	"\tSetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xab\r\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xc4\r\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -4202,7 +4279,8 @@ const file_log_proto_rawDesc = "" +
 	"\tmeasuring\x18\x84\x01 \x01(\x0e2\x14.convoy.v1.MeasuringR\tmeasuring\x12\x1f\n" +
 	"\n" +
 	"thresholds\x18\x85\x01 \x03(\x02R\n" +
-	"thresholds\x1a>\n" +
+	"thresholds\x12\x17\n" +
+	"\x06carded\x18\x8c\x01 \x01(\bR\x06carded\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
@@ -4311,135 +4389,137 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_log_proto_goTypes = []any{
 	(Cause)(0),               // 0: convoy.v1.Cause
 	(Phase)(0),               // 1: convoy.v1.Phase
 	(Measuring)(0),           // 2: convoy.v1.Measuring
 	(*Entry)(nil),            // 3: convoy.v1.Entry
 	(*JobSubmit)(nil),        // 4: convoy.v1.JobSubmit
-	(*SweepPart)(nil),        // 5: convoy.v1.SweepPart
-	(*Needs)(nil),            // 6: convoy.v1.Needs
-	(*JobAdmit)(nil),         // 7: convoy.v1.JobAdmit
-	(*JobYield)(nil),         // 8: convoy.v1.JobYield
-	(*JobDelete)(nil),        // 9: convoy.v1.JobDelete
-	(*Retention)(nil),        // 10: convoy.v1.Retention
-	(*DataCommit)(nil),       // 11: convoy.v1.DataCommit
-	(*DataDelete)(nil),       // 12: convoy.v1.DataDelete
-	(*DataRecord)(nil),       // 13: convoy.v1.DataRecord
-	(*JobStart)(nil),         // 14: convoy.v1.JobStart
-	(*StepCommit)(nil),       // 15: convoy.v1.StepCommit
-	(*CommittedRow)(nil),     // 16: convoy.v1.CommittedRow
-	(*Share)(nil),            // 17: convoy.v1.Share
-	(*CheckpointRecord)(nil), // 18: convoy.v1.CheckpointRecord
-	(*JobCancel)(nil),        // 19: convoy.v1.JobCancel
-	(*JobFinished)(nil),      // 20: convoy.v1.JobFinished
-	(*JobFailed)(nil),        // 21: convoy.v1.JobFailed
-	(*Ending)(nil),           // 22: convoy.v1.Ending
-	(*JobEnd)(nil),           // 23: convoy.v1.JobEnd
-	(*JobLosses)(nil),        // 24: convoy.v1.JobLosses
-	(*Loss)(nil),             // 25: convoy.v1.Loss
-	(*JobLabel)(nil),         // 26: convoy.v1.JobLabel
-	(*JobSuspect)(nil),       // 27: convoy.v1.JobSuspect
-	(*JobPause)(nil),         // 28: convoy.v1.JobPause
-	(*JobPaused)(nil),        // 29: convoy.v1.JobPaused
-	(*JobResume)(nil),        // 30: convoy.v1.JobResume
-	(*ClusterBegin)(nil),     // 31: convoy.v1.ClusterBegin
-	(*KeysRevoke)(nil),       // 32: convoy.v1.KeysRevoke
-	(*WebhookSwitch)(nil),    // 33: convoy.v1.WebhookSwitch
-	(*WebhookDone)(nil),      // 34: convoy.v1.WebhookDone
-	(*ClusterUpgrade)(nil),   // 35: convoy.v1.ClusterUpgrade
-	(*Control)(nil),          // 36: convoy.v1.Control
-	(*JobRecord)(nil),        // 37: convoy.v1.JobRecord
-	(*Standing)(nil),         // 38: convoy.v1.Standing
-	(*Evaluated)(nil),        // 39: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 40: convoy.v1.StepRow
-	(*Ack)(nil),              // 41: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 42: convoy.v1.LedgerRow
-	nil,                      // 43: convoy.v1.Control.SetsEntry
-	nil,                      // 44: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),      // 45: convoy.v1.SweepCancel
-	(*Copies)(nil),           // 46: convoy.v1.Copies
-	(*SweepRecord)(nil),      // 47: convoy.v1.SweepRecord
-	(*Measured)(nil),         // 48: convoy.v1.Measured
-	(*Scores)(nil),           // 49: convoy.v1.Scores
+	(*CardFacts)(nil),        // 5: convoy.v1.CardFacts
+	(*SweepPart)(nil),        // 6: convoy.v1.SweepPart
+	(*Needs)(nil),            // 7: convoy.v1.Needs
+	(*JobAdmit)(nil),         // 8: convoy.v1.JobAdmit
+	(*JobYield)(nil),         // 9: convoy.v1.JobYield
+	(*JobDelete)(nil),        // 10: convoy.v1.JobDelete
+	(*Retention)(nil),        // 11: convoy.v1.Retention
+	(*DataCommit)(nil),       // 12: convoy.v1.DataCommit
+	(*DataDelete)(nil),       // 13: convoy.v1.DataDelete
+	(*DataRecord)(nil),       // 14: convoy.v1.DataRecord
+	(*JobStart)(nil),         // 15: convoy.v1.JobStart
+	(*StepCommit)(nil),       // 16: convoy.v1.StepCommit
+	(*CommittedRow)(nil),     // 17: convoy.v1.CommittedRow
+	(*Share)(nil),            // 18: convoy.v1.Share
+	(*CheckpointRecord)(nil), // 19: convoy.v1.CheckpointRecord
+	(*JobCancel)(nil),        // 20: convoy.v1.JobCancel
+	(*JobFinished)(nil),      // 21: convoy.v1.JobFinished
+	(*JobFailed)(nil),        // 22: convoy.v1.JobFailed
+	(*Ending)(nil),           // 23: convoy.v1.Ending
+	(*JobEnd)(nil),           // 24: convoy.v1.JobEnd
+	(*JobLosses)(nil),        // 25: convoy.v1.JobLosses
+	(*Loss)(nil),             // 26: convoy.v1.Loss
+	(*JobLabel)(nil),         // 27: convoy.v1.JobLabel
+	(*JobSuspect)(nil),       // 28: convoy.v1.JobSuspect
+	(*JobPause)(nil),         // 29: convoy.v1.JobPause
+	(*JobPaused)(nil),        // 30: convoy.v1.JobPaused
+	(*JobResume)(nil),        // 31: convoy.v1.JobResume
+	(*ClusterBegin)(nil),     // 32: convoy.v1.ClusterBegin
+	(*KeysRevoke)(nil),       // 33: convoy.v1.KeysRevoke
+	(*WebhookSwitch)(nil),    // 34: convoy.v1.WebhookSwitch
+	(*WebhookDone)(nil),      // 35: convoy.v1.WebhookDone
+	(*ClusterUpgrade)(nil),   // 36: convoy.v1.ClusterUpgrade
+	(*Control)(nil),          // 37: convoy.v1.Control
+	(*JobRecord)(nil),        // 38: convoy.v1.JobRecord
+	(*Standing)(nil),         // 39: convoy.v1.Standing
+	(*Evaluated)(nil),        // 40: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 41: convoy.v1.StepRow
+	(*Ack)(nil),              // 42: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 43: convoy.v1.LedgerRow
+	nil,                      // 44: convoy.v1.Control.SetsEntry
+	nil,                      // 45: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),      // 46: convoy.v1.SweepCancel
+	(*Copies)(nil),           // 47: convoy.v1.Copies
+	(*SweepRecord)(nil),      // 48: convoy.v1.SweepRecord
+	(*Measured)(nil),         // 49: convoy.v1.Measured
+	(*Scores)(nil),           // 50: convoy.v1.Scores
 }
 var file_log_proto_depIdxs = []int32{
 	4,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
-	11, // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
-	14, // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
-	15, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
-	18, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
-	19, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
-	20, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
-	21, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	28, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	29, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	30, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	27, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	31, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	35, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
-	7,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
-	8,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
-	5,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	45, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
-	9,  // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	32, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
-	26, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
-	12, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
-	10, // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	33, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
-	34, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
-	23, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
-	24, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
-	6,  // 27: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	46, // 28: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
-	47, // 29: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	4,  // 30: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	10, // 31: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	10, // 32: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	16, // 33: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	17, // 34: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	48, // 35: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
-	0,  // 36: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
-	1,  // 37: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
-	0,  // 38: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
-	25, // 39: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
-	47, // 40: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	5,  // 41: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	37, // 42: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	43, // 43: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	10, // 44: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	37, // 45: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	4,  // 46: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	1,  // 47: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	14, // 48: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	18, // 49: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	44, // 50: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	38, // 51: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	39, // 52: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	18, // 53: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	22, // 54: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
-	24, // 55: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
-	0,  // 56: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	49, // 57: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
-	48, // 58: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
-	2,  // 59: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
-	39, // 60: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	39, // 61: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	49, // 62: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	48, // 63: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
-	17, // 64: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	48, // 65: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
-	18, // 66: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	17, // 67: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	48, // 68: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
-	13, // 69: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	70, // [70:70] is the sub-list for method output_type
-	70, // [70:70] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	12, // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
+	15, // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
+	16, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
+	19, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
+	20, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
+	21, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
+	22, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
+	29, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	30, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	31, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	28, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	32, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	36, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	8,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
+	9,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
+	6,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
+	46, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	10, // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
+	33, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
+	27, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	13, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
+	11, // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
+	34, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
+	35, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
+	24, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
+	25, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
+	7,  // 27: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	47, // 28: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
+	5,  // 29: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
+	48, // 30: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	4,  // 31: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	11, // 32: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	11, // 33: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	17, // 34: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	18, // 35: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	49, // 36: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
+	0,  // 37: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
+	1,  // 38: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
+	0,  // 39: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
+	26, // 40: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
+	48, // 41: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	6,  // 42: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	38, // 43: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	44, // 44: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	11, // 45: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	38, // 46: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	4,  // 47: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	1,  // 48: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	15, // 49: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	19, // 50: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	45, // 51: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	39, // 52: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	40, // 53: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	19, // 54: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	23, // 55: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	25, // 56: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
+	0,  // 57: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
+	50, // 58: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	49, // 59: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
+	2,  // 60: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
+	40, // 61: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	40, // 62: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	50, // 63: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	49, // 64: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	18, // 65: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	49, // 66: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	19, // 67: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	18, // 68: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	49, // 69: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	14, // 70: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	71, // [71:71] is the sub-list for method output_type
+	71, // [71:71] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -4478,14 +4558,14 @@ func file_log_proto_init() {
 		(*Entry_JobEnd)(nil),
 		(*Entry_JobLosses)(nil),
 	}
-	file_log_proto_msgTypes[23].OneofWrappers = []any{}
+	file_log_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   42,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
