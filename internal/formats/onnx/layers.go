@@ -36,8 +36,11 @@ func (g *graph) layer(l nn.Layer, x value) value {
 		}
 		return g.concat(ends...)
 	case nn.Residual:
-		y := g.maps(g.layer(l.Layers, x))
-		return g.apply("Add", y, g.maps(g.layer(l.Shortcut, x)).name)
+		y, op := g.maps(g.layer(l.Layers, x)), "Add"
+		if len(l.Shortcut) > 0 { // OpenCV 4 fuses an Add of two convolutions, and is wrong once the batch size changes
+			op = "Sum"
+		}
+		return g.apply(op, y, g.maps(g.layer(l.Shortcut, x)).name)
 	case nn.DenseBlock:
 		return g.grow(l.Layers, x)
 	}
@@ -72,7 +75,7 @@ func (g *graph) single(l nn.Layer, x value) value {
 	case nn.MaxPool:
 		return g.window("MaxPool", x, l.Kernel, cmp.Or(l.Stride, l.Kernel), l.Pad, nil)
 	case nn.AvgPool:
-		return g.window("AveragePool", x, l.Kernel, cmp.Or(l.Stride, l.Kernel), l.Pad, nil, integer("count_include_pad", 1))
+		return g.window("AveragePool", g.padded(x, l.Pad, l.Pad, l.Pad, l.Pad), l.Kernel, cmp.Or(l.Stride, l.Kernel), 0, nil)
 	case nn.GlobalAvgPool:
 		x.H, x.W = 1, 1
 		return g.apply("GlobalAveragePool", g.maps(x))
@@ -163,6 +166,17 @@ func (g *graph) window(op string, x value, kernel, stride, pad int, more []strin
 	return x
 }
 
+// padded puts zeros around maps. An AveragePool needs it instead of its own pads, because OpenCV 4
+// does not read count_include_pad.
+func (g *graph) padded(x value, top, left, bottom, right int) value {
+	if top+left+bottom+right == 0 {
+		return x
+	}
+	x = g.apply("Pad", g.maps(x), g.indices(0, 0, top, left, 0, 0, bottom, right))
+	x.H, x.W = x.H+top+bottom, x.W+left+right
+	return x
+}
+
 func (g *graph) withBias(weights string, none bool) []string {
 	if none {
 		return []string{weights}
@@ -171,6 +185,11 @@ func (g *graph) withBias(weights string, none bool) []string {
 }
 
 func (g *graph) conv(l nn.Conv, x value) value {
+	// OpenCV 4's depthwise 3×3 kernel takes a second row and column for granted. MobileNet has maps
+	// without them for small images.
+	if l.Kernel == 3 && cmp.Or(l.Groups, 1) == x.C && min(x.H, x.W) == 1 {
+		x, l.Pad = g.padded(x, l.Pad, l.Pad, l.Pad, l.Pad), 0
+	}
 	x = g.window("Conv", x, l.Kernel, cmp.Or(l.Stride, 1), l.Pad, g.withBias(g.kernels(l), l.NoBias), integer("group", cmp.Or(l.Groups, 1)))
 	x.C = l.Out
 	return x
@@ -184,12 +203,19 @@ func (g *graph) kernels(l nn.Conv) string {
 	t, connected := g.next()
 	in, area := len(l.Table), l.Kernel*l.Kernel
 	all := make([]float32, l.Out*in*area)
+	var used [][]float32
 	for i := range l.Out * in {
 		if l.Table[i%in][i/in] == 'X' {
-			connected = connected[copy(all[i*area:][:area], connected):]
+			kernel := all[i*area:][:area]
+			copy(kernel, connected[len(used)*area:])
+			used = append(used, kernel)
 		}
 	}
-	return g.store(t.Name, all, l.Out, in, l.Kernel, l.Kernel)
+	name := g.weights(t.Name, all, l.Out, in, l.Kernel, l.Kernel)
+	if g.from != nil {
+		copy(connected, slices.Concat(used...))
+	}
+	return name
 }
 
 func (g *graph) batchNorm(l nn.BatchNorm, x value) value {
@@ -208,8 +234,8 @@ func (g *graph) lrn(l nn.LRN, x value) value {
 	if l.Size%2 == 1 && l.Alpha > 0 && l.Beta > 0 {
 		return g.node("LRN", x, nil, integer("size", l.Size), number("alpha", l.Alpha), number("beta", l.Beta), number("bias", l.K))
 	}
-	squares := g.reshape(g.apply("Mul", x, x.name), 1, x.C, x.H*x.W)
-	means := g.node("AveragePool", squares, nil, integers("kernel_shape", l.Size, 1), integers("pads", l.Size/2, 0, (l.Size-1)/2, 0), integer("count_include_pad", 1))
+	squares := g.padded(g.reshape(g.apply("Mul", x, x.name), 1, x.C, x.H*x.W), l.Size/2, 0, (l.Size-1)/2, 0)
+	means := g.node("AveragePool", squares, nil, integers("kernel_shape", l.Size, 1))
 	base := g.apply("Add", g.times(g.reshape(means, x.C, x.H, x.W), l.Alpha), g.scalar(l.K))
 	return g.apply("Div", x, g.apply("Pow", base, g.scalar(l.Beta)).name)
 }
@@ -220,7 +246,7 @@ func (g *graph) rbf(l nn.RBF, x value) value {
 	if l.Trainable {
 		_, codes = g.next()
 	}
-	d := g.apply("Sub", g.reshape(x, 1, x.C), g.store(g.name("codes"), codes, l.Out, x.C))
+	d := g.apply("Sub", g.reshape(x, 1, x.C), g.weights(g.name(codesName), codes, l.Out, x.C))
 	d.C, d.flat = l.Out, true
 	return g.apply("Neg", g.node("ReduceSumSquare", d, nil, integers("axes", 2), integer("keepdims", 0)))
 }

@@ -1,13 +1,14 @@
-// Package onnx writes a trained network as an ONNX model.
+// Package onnx writes a trained network as an ONNX model, and reads its weights back.
 //
 // The graph computes an evaluation: it has no dropout, and normalises by running averages.
 // Its input "images" is [batch][C][H][W], and its output "logits" is [batch][classes]. Equal
 // networks give equal bytes. A new type of layer adds its rule in layers.go, and a case to
-// bench/torch/interop.py, which compares the results with ONNX Runtime's.
+// bench/torch/interop.py, which compares the results with ONNX Runtime's and OpenCV's.
 package onnx
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -55,7 +56,8 @@ type graph struct {
 	body    message
 	tensors []nn.Tensor // that no layer has taken yet
 	params  []float32
-	names   int // given so far
+	from    *File // if it is not nil, the layers read their tensors from it into params
+	names   int   // given so far
 	err     error
 }
 
@@ -96,7 +98,16 @@ func (g *graph) parameter(dims ...int) string {
 	if dims == nil {
 		dims = t.Dims
 	}
-	return g.store(t.Name, values, dims...)
+	return g.weights(t.Name, values, dims...)
+}
+
+// weights stores values that may have been trained, or reads them.
+func (g *graph) weights(name string, values []float32, dims ...int) string {
+	if g.from == nil {
+		return g.store(name, values, dims...)
+	}
+	g.err = cmp.Or(g.err, g.from.take(name, values))
+	return name
 }
 
 func (g *graph) store(name string, values []float32, dims ...int) string {
@@ -145,8 +156,8 @@ func (g *graph) vector(x value) value {
 // Begins reports whether a file begins as those of Encode do: with any version of the format, and
 // the producer's name.
 func Begins(file io.Reader) bool {
-	const versionBytes, producerField = 2, 2
-	want := message{}.text(producerField, "convoy")
+	const versionBytes = 2
+	want := message{}.text(modelProducer, producer)
 	head := make([]byte, versionBytes+len(want))
 	_, err := io.ReadFull(file, head)
 	return err == nil && bytes.Equal(head[versionBytes:], want)

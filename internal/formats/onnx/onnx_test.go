@@ -1,6 +1,8 @@
 package onnx
 
 import (
+	"bytes"
+	"slices"
 	"testing"
 
 	"convoy/digest"
@@ -31,7 +33,7 @@ func example(kind string) nn.Layer {
 // TestEveryTypeHasARule also pins the files. If they change on purpose, run
 // bench/torch/interop.py, which checks their results.
 func TestEveryTypeHasARule(t *testing.T) {
-	const want = "b4f7f09ecfd7ad86a64787a382b5996284d4484e76dacae99947c8a9c734a60f"
+	const want = "802b12d1f83a6062e673e977795a309cf360bc901c4a0551f7f664bcb234ba5f"
 	var all []byte
 	for _, kind := range nn.Types() {
 		model, in := nn.Chain{example(kind), nn.Flatten{}, nn.Linear{Out: 2}}, nn.Shape{C: 2, H: 5, W: 4}
@@ -77,4 +79,89 @@ func TestEveryModelHasRules(t *testing.T) {
 			t.Errorf("%s ends in %v, with %d tensors left: %v", m.Name, out.Shape, len(g.tensors), g.err)
 		}
 	}
+}
+
+// encoded returns the file of a network whose parameters are all different, except for some zeros.
+func encoded(t testing.TB, model nn.Chain, in nn.Shape) (file []byte, net *nn.Net, params []float32) {
+	net, err := nn.Build(model, in, nn.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	params = make([]float32, net.NumParams())
+	for i := range params {
+		params[i] = float32(max(0, i-4))
+	}
+	if file, err = Encode(model, net, params, map[string]string{"key": "value"}); err != nil {
+		t.Fatal(err)
+	}
+	return file, net, params
+}
+
+// unusual has the layers whose tensors have another name or shape in the file.
+var unusual = nn.Chain{
+	nn.Conv{Out: 3, Kernel: 2, Table: []string{"XX.", ".XX"}},
+	nn.BatchNorm{NoScale: true},
+	nn.Flatten{},
+	nn.Linear{Out: 2},
+	nn.RBF{Out: 2, Trainable: true, Codes: [][]float32{{1, -1}, {-1, 1}}},
+}
+
+func TestParamsAreReadBack(t *testing.T) {
+	all := []nn.Chain{unusual}
+	for _, kind := range nn.Types() {
+		if kind != "linear" {
+			all = append(all, nn.Chain{example(kind), nn.Flatten{}, nn.Linear{Out: 2}})
+		}
+	}
+	for _, model := range all {
+		file, net, want := encoded(t, model, nn.Shape{C: 2, H: 5, W: 4})
+		f, err := Decode(file)
+		if err != nil || !Is(file) || f.Meta["key"] != "value" {
+			t.Fatalf("%v: %+v, %v", model, f, err)
+		}
+		if got, err := f.Params(model, net); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%v has the parameters %v, %v; want %v", model, got, err, want)
+		}
+		if _, err := Decode(file[:len(file)-1]); err == nil {
+			t.Errorf("%v: a file without its last byte is read", model)
+		}
+	}
+}
+
+// The results of these forms are checked by bench/torch/interop.py.
+func TestAvoidsWhatOpenCV4GetsWrong(t *testing.T) {
+	depthwise, point := nn.Conv{Out: 2, Kernel: 3, Pad: 1, Groups: 2}, nn.Chain{nn.Conv{Out: 2, Kernel: 1}}
+	for _, c := range []struct {
+		layer  nn.Layer
+		height int
+		op     string
+		want   bool
+	}{
+		{nn.AvgPool{Kernel: 3, Pad: 1}, 5, "Pad", true},
+		{nn.AvgPool{Kernel: 3}, 5, "Pad", false},
+		{nn.LRN{Size: 2, Alpha: 1, Beta: 1, K: 1}, 5, "Pad", true},
+		{depthwise, 1, "Pad", true},
+		{depthwise, 2, "Pad", false},
+		{nn.Residual{Layers: point, Shortcut: point}, 5, "Sum", true},
+		{nn.Residual{Layers: point}, 5, "Sum", false},
+	} {
+		file, _, _ := encoded(t, nn.Chain{c.layer, nn.Flatten{}, nn.Linear{Out: 2}}, nn.Shape{C: 2, H: c.height, W: 4})
+		if got := bytes.Contains(file, []byte(c.op+"_")); got != c.want || bytes.Contains(file, []byte("count_include_pad")) {
+			t.Errorf("%v on %d rows has %s: %t", c.layer, c.height, c.op, got)
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	file, net, _ := encoded(f, unusual, nn.Shape{C: 2, H: 3, W: 2})
+	f.Add(file)
+	f.Fuzz(func(t *testing.T, file []byte) {
+		read, err := Decode(file)
+		if err != nil {
+			return
+		}
+		if params, err := read.Params(unusual, net); err == nil && len(params) != net.NumParams() {
+			t.Errorf("%d parameters, want %d", len(params), net.NumParams())
+		}
+	})
 }

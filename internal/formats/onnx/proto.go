@@ -1,34 +1,106 @@
 package onnx
 
 import (
+	"encoding/binary"
+	"errors"
 	"math"
-
-	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// message is an encoded message of onnx.proto. Its methods append a field.
+// message is an encoded message of onnx.proto. Its methods append a field. Programs that only
+// predict link this package, so it does without a library for protobuf.
 type message []byte
 
-func (m message) int(field protowire.Number, values ...int) message {
+// The wire types of protobuf.
+const (
+	varintWire  = 0
+	fixed64Wire = 1
+	bytesWire   = 2
+	fixed32Wire = 5
+)
+
+func (m message) tag(field, wire int) message { return binary.AppendUvarint(m, uint64(field<<3|wire)) }
+
+func (m message) int(field int, values ...int) message {
 	for _, v := range values {
-		m = protowire.AppendVarint(protowire.AppendTag(m, field, protowire.VarintType), uint64(v))
+		m = binary.AppendUvarint(m.tag(field, varintWire), uint64(v))
 	}
 	return m
 }
 
-func (m message) text(field protowire.Number, values ...string) message {
+func (m message) text(field int, values ...string) message {
 	for _, v := range values {
 		m = m.bytes(field, message(v))
 	}
 	return m
 }
 
-func (m message) bytes(field protowire.Number, values ...message) message {
+func (m message) bytes(field int, values ...message) message {
 	for _, v := range values {
-		m = protowire.AppendBytes(protowire.AppendTag(m, field, protowire.BytesType), v)
+		m = append(binary.AppendUvarint(m.tag(field, bytesWire), uint64(len(v))), v...)
 	}
 	return m
 }
+
+var errMalformed = errors.New("the ONNX file is incomplete or damaged: copy or export it again")
+
+// each calls see with the number and the content of each field, until it fails. The content of an
+// integer is its varint.
+func (m message) each(see func(field int, content message) error) error {
+	for len(m) > 0 {
+		tag, n := binary.Uvarint(m)
+		if n <= 0 || tag > math.MaxInt32 {
+			return errMalformed
+		}
+		m = m[n:]
+		length, n := binary.Uvarint(m)
+		switch wire := tag & 7; {
+		case wire == fixed64Wire:
+			length = 8
+		case wire == fixed32Wire:
+			length = 4
+		case wire == varintWire && n > 0:
+			length = uint64(n)
+		case wire == bytesWire && n > 0:
+			m = m[n:]
+		default:
+			return errMalformed
+		}
+		if length > uint64(len(m)) {
+			return errMalformed
+		}
+		if err := see(int(tag>>3), m[:length]); err != nil {
+			return err
+		}
+		m = m[length:]
+	}
+	return nil
+}
+
+// pick sets the fields of a message that to names.
+func (m message) pick(to map[int]*message) error {
+	return m.each(func(field int, content message) error {
+		if p := to[field]; p != nil {
+			*p = content
+		}
+		return nil
+	})
+}
+
+// Fields of ModelProto, of its metadata's entries, and of TensorProto.
+const (
+	modelProducer = 2
+	modelGraph    = 7
+	modelMetadata = 14
+
+	entryKey   = 1
+	entryValue = 2
+
+	tensorType = 2
+	tensorName = 8
+	tensorData = 9
+)
+
+const producer = "convoy"
 
 // Fields of GraphProto.
 const (
@@ -46,12 +118,14 @@ const (
 )
 
 func modelProto(graph message, metadata []message) message {
-	const version, producer, graphField, opsetImport, metadataProps, opsetVersion = 1, 2, 7, 8, 14, 2
-	return message{}.int(version, irVersion).text(producer, "convoy").bytes(opsetImport, message{}.int(opsetVersion, opset)).
-		bytes(metadataProps, metadata...).bytes(graphField, graph)
+	const version, opsetImport, opsetVersion = 1, 8, 2
+	return message{}.int(version, irVersion).text(modelProducer, producer).bytes(opsetImport, message{}.int(opsetVersion, opset)).
+		bytes(modelMetadata, metadata...).bytes(modelGraph, graph)
 }
 
-func entryProto(key, value string) message { return message{}.text(1, key).text(2, value) }
+func entryProto(key, value string) message {
+	return message{}.text(entryKey, key).text(entryValue, value)
+}
 
 func nodeProto(op, out string, in []string, attributes []message) message {
 	const input, output, name, opType, attribute = 1, 2, 3, 4, 5
@@ -59,19 +133,19 @@ func nodeProto(op, out string, in []string, attributes []message) message {
 }
 
 func tensorProto(name string, elements int, shape []int, content []byte) message {
-	const dims, dataType, nameField, rawData = 1, 2, 8, 9
-	return message{}.int(dims, shape...).int(dataType, elements).text(nameField, name).bytes(rawData, content)
+	const dims = 1
+	return message{}.int(dims, shape...).int(tensorType, elements).text(tensorName, name).bytes(tensorData, content)
 }
 
 // batchProto is the ValueInfoProto of any number of examples.
 func batchProto(name string, sides ...int) message {
-	const nameField, typeField, tensorType, elemType, shapeField, dim, dimValue, dimParam = 1, 2, 1, 1, 2, 1, 1, 2
+	const nameField, typeField, ofTensor, elemType, shapeField, dim, dimValue, dimParam = 1, 2, 1, 1, 2, 1, 1, 2
 	shape := message{}.bytes(dim, message{}.text(dimParam, "batch"))
 	for _, side := range sides {
 		shape = shape.bytes(dim, message{}.int(dimValue, side))
 	}
 	tensor := message{}.int(elemType, float32Type).bytes(shapeField, shape)
-	return message{}.text(nameField, name).bytes(typeField, message{}.bytes(tensorType, tensor))
+	return message{}.text(nameField, name).bytes(typeField, message{}.bytes(ofTensor, tensor))
 }
 
 // attributeProto begins an attribute. Its value is in the field whose number is its type plus 1.
@@ -82,7 +156,7 @@ func attributeProto(name string, field int) message {
 
 func number(name string, v float32) message {
 	const f = 2
-	return protowire.AppendFixed32(protowire.AppendTag(attributeProto(name, f), f, protowire.Fixed32Type), math.Float32bits(v))
+	return binary.LittleEndian.AppendUint32(attributeProto(name, f).tag(f, fixed32Wire), math.Float32bits(v))
 }
 
 func integer(name string, v int) message {
