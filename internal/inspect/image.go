@@ -252,9 +252,6 @@ func (t *Trained) TrainedOnDark() bool {
 	return mean[0] < 0.5
 }
 
-// judged is the number of examples that decide about the form of a set's figures.
-const judged = 512
-
 // figures returns the form of the examples that the network was trained on, if they are single
 // figures like MNIST's: grey, light on black, centred, and with black all around. ok is false
 // for other data sets, and if no examples are available.
@@ -264,8 +261,11 @@ func (t *Trained) figures() (form figure.Form, ok bool) {
 	}
 	if t.form == nil {
 		t.form = &figure.Form{Height: t.Recipe.Data.Height, Width: t.Recipe.Data.Width}
-		if t.examples != nil && t.TrainedOnDark() && min(t.form.Height, t.form.Width) >= 16 {
-			if side, ok := boxOf(*t.form, t.examples.Test); ok && t.examples.Err() == nil {
+		if t.examples == nil {
+			return *t.form, false
+		}
+		if mean, _ := t.manifest.Moments(); figure.Possible(t.form.Height, t.form.Width, mean) {
+			if side := figure.BoxOf(t.form.Height, t.form.Width, t.examples.Test); t.examples.Err() == nil {
 				t.form.Box = side
 			}
 		}
@@ -283,23 +283,4 @@ func (t *Trained) FigureTrouble() error {
 		return fmt.Errorf("data set %s cannot be read (%w)", t.Recipe.Data.Name, t.examples.Err())
 	}
 	return nil
-}
-
-// boxOf returns the longer side of the figures in a split's first examples, and whether
-// they are single figures with space around them. In Fashion-MNIST, for example, clothes
-// fill the images.
-func boxOf(form figure.Form, s data.Split) (side int, ok bool) {
-	n, fits := min(judged, s.Len()), 0
-	sides := make([]int, n)
-	pixels := make([]byte, form.Height*form.Width)
-	for i := range sides {
-		s.Example(i, pixels)
-		own := false
-		if sides[i], own = form.Shows(pixels); own {
-			fits++
-		}
-	}
-	slices.Sort(sides)
-	side = sides[n/2]
-	return side, 100*fits >= 95*n && side <= max(form.Height, form.Width)-2
 }
