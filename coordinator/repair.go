@@ -166,6 +166,17 @@ func (s *Server) fetchManifest(ctx context.Context, sum digest.Sum) (m data.Mani
 	return m, err
 }
 
+// shard returns a shard from this coordinator's store. It fetches one that is missing or damaged.
+func (s *Server) shard(ctx context.Context, sum digest.Sum) ([]byte, error) {
+	if b, err := s.store.Get(sum); err == nil {
+		return b, nil
+	}
+	if err := s.fetchShard(ctx, sum); err != nil {
+		return nil, err
+	}
+	return s.store.Get(sum)
+}
+
 func (s *Server) fetchShard(ctx context.Context, sum digest.Sum) error {
 	return s.fromOthers(ctx, fmt.Sprintf("shard %.8s", sum), func(ctx context.Context, c storeClient) error {
 		reply, err := c.FetchShard(ctx, &api.FetchShardRequest{Sha256: sum[:]})

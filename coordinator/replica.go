@@ -90,6 +90,7 @@ func openReplica(cfg Config, raftListener net.Listener, p *connections) (replica
 		Initial:     models.Initial,
 		Complete:    models.Complete,
 		Zeros:       models.ZerosFor,
+		Input:       models.InputOf,
 		Fits:        cfg.fits,
 		Memory:      host.Memory(),
 		IdleMemory:  models.ProcessBytes,

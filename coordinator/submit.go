@@ -69,6 +69,9 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 	if err := s.commitStart(ctx, recipe); err != nil {
 		return nil, err
 	}
+	if entry.GetJobSubmit().Card.FigureBox, err = s.figureBox(ctx, manifest); err != nil {
+		return nil, err
+	}
 	if err := s.propose(ctx, entry); err != nil {
 		return nil, err
 	}
@@ -123,7 +126,8 @@ func manifestOf(file job.File, given []byte) (data.Manifest, error) {
 	return m, err
 }
 
-// submitEntry returns the log entry that submits a job, without its needs: see room.admit.
+// submitEntry returns the log entry that submits a job, without its needs and its figures' box: see
+// room.admit and figureBox.
 func (s *Server) submitEntry(ctx context.Context, requestID, owner string, file job.File, recipe job.Recipe, copies *api.Copies) (*api.Entry, error) {
 	if d := recipe.Data; int64(copies.GetValidation()) > int64(d.Val) || int64(copies.GetTest()) > int64(d.Test) {
 		return nil, status.Errorf(codes.InvalidArgument, "%d validation and %d test examples are copies, of %d and %d: count them in the job's data set", copies.GetValidation(), copies.GetTest(), d.Val, d.Test)
@@ -143,6 +147,7 @@ func (s *Server) submitEntry(ctx context.Context, requestID, owner string, file 
 		CheckpointEvery: uint64(file.Checkpoint.Every), CheckpointKeep: uint32(file.Checkpoint.Keep), CheckpointBest: file.BestBy(),
 		WorkersMin: uint32(file.Workers.Min), WorkersMax: uint32(file.Workers.Max), Audit: file.Audit,
 		Priority: int32(file.Priority), Owner: owner, Tags: file.Labels.Tags, Notes: file.Labels.Notes, Copies: copies,
+		Card: &api.CardFacts{Background: file.Data.Background},
 	}}}
 	if n := proto.Size(entry); n > maxEntry {
 		return nil, status.Errorf(codes.InvalidArgument, "the job takes %d bytes of the log, at most %d: shorten model.layers", n, maxEntry)
@@ -234,10 +239,7 @@ func (s *jobService) startManifest(ctx context.Context, start job.Start) (data.M
 	if m, err := s.store.Manifest(sum); err == nil {
 		return m, nil
 	}
-	b, err := s.store.Get(sum)
-	if err != nil && s.fetchShard(ctx, sum) == nil {
-		b, err = s.store.Get(sum)
-	}
+	b, err := s.shard(ctx, sum)
 	if err != nil {
 		return data.Manifest{}, status.Errorf(codes.FailedPrecondition, "state %s to start from is not in the cluster: submit the job together with its weights, or the run that it continues", start.State)
 	}

@@ -84,7 +84,24 @@ func (s *jobService) submitSweep(ctx context.Context, id string, req *api.Submit
 	if err != nil {
 		return err
 	}
-	stored := map[string]bool{}
+	if err := s.commitTrials(ctx, trials); err != nil {
+		return err
+	}
+	s.oneSweep.Lock()
+	defer s.oneSweep.Unlock()
+	for _, p := range parts {
+		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_SweepPart{SweepPart: p}}); err != nil {
+			return err
+		}
+	}
+	s.log.Info("sweep submitted", zap.String("sweep", id), zap.Int("count", len(trials)))
+	return nil
+}
+
+// commitTrials commits what the trials train on and start from, each once, and gives them the boxes
+// of their figures.
+func (s *jobService) commitTrials(ctx context.Context, trials []trial) (err error) {
+	stored, boxes := map[string]bool{}, map[string]uint32{}
 	for _, t := range trials {
 		if key := fmt.Sprint(t.recipe.Stored(), t.recipe.LoadedFor()); !stored[key] {
 			stored[key] = true
@@ -95,15 +112,14 @@ func (s *jobService) submitSweep(ctx context.Context, id string, req *api.Submit
 				return err
 			}
 		}
-	}
-	s.oneSweep.Lock()
-	defer s.oneSweep.Unlock()
-	for _, p := range parts {
-		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_SweepPart{SweepPart: p}}); err != nil {
-			return err
+		set := t.recipe.Data.Manifest
+		if _, known := boxes[set]; !known {
+			if boxes[set], err = s.figureBox(ctx, t.manifest); err != nil {
+				return err
+			}
 		}
+		t.submit.Card.FigureBox = boxes[set]
 	}
-	s.log.Info("sweep submitted", zap.String("sweep", id), zap.Int("count", len(trials)))
 	return nil
 }
 
@@ -153,7 +169,7 @@ func (s *jobService) checkTrials(ctx context.Context, id string, req *api.Submit
 
 // sweepParts divides a sweep into entries of the log.
 func sweepParts(id string, req *api.SubmitSweepRequest, trials []trial) (parts []*api.SweepPart, err error) {
-	const framing = 32 // bytes, more than the tags and lengths around a trial or a part take
+	const framing = 32 // bytes, more than a figure's box and the tags and lengths around a trial or a part take
 	var part *api.SweepPart
 	size := 0
 	for i, t := range trials {

@@ -92,8 +92,7 @@ func (c *checkpoints) write(ctx context.Context, job string, s *optim.State, met
 		}
 		c.writing.Add(-size)
 		if !told {
-			c.journal.write(job, logs.Event("checkpoint waits", zap.Int("step", meta.Step), zap.Error(full)),
-				fmt.Sprintf("the checkpoint at step %d waits: %v", meta.Step, full))
+			c.journal.checkpointWaits(job, meta.Step, full)
 		}
 		if !sleep(ctx, completeEvery) {
 			return sha, ctx.Err()

@@ -47,7 +47,7 @@ func (c *classNames) of(set job.Data, classes []uint32) (names map[uint32]string
 }
 
 func (c *classNames) learn(set job.Data, classes []uint32) {
-	m, err := c.manifest(set)
+	m, err := manifestIn(c.dir, set)
 	if err != nil {
 		return // the set was deleted, or is still being fetched
 	}
@@ -63,7 +63,8 @@ func (c *classNames) learn(set job.Data, classes []uint32) {
 	}
 }
 
-func (c *classNames) manifest(set job.Data) (data.Manifest, error) {
+// manifestIn reads the manifest of a job's data set from the store in dir.
+func manifestIn(dir string, set job.Data) (data.Manifest, error) {
 	if data.Builtin(set.Name) {
 		return data.Digits().Manifest, nil
 	}
@@ -71,7 +72,7 @@ func (c *classNames) manifest(set job.Data) (data.Manifest, error) {
 	if err != nil {
 		return data.Manifest{}, err
 	}
-	store, err := data.OpenStore(c.dir)
+	store, err := data.OpenStore(dir)
 	if err != nil {
 		return data.Manifest{}, err
 	}

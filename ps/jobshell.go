@@ -340,13 +340,21 @@ func (s *jobShell) takeRecord(record *api.JobRecord) {
 
 // writeCheckpoints writes the checkpoints that the machine asks for, one at a time.
 func (s *jobShell) writeCheckpoints() {
+	cards := s.newCards()
 	for {
 		select {
 		case <-s.ctx.Done():
 			return
 		case w := <-s.saves:
+			card, err := cards.of(s.ctx, w.Step)
+			if err != nil {
+				if s.ctx.Err() == nil && !errors.Is(err, errDeleted) {
+					s.giveUp(fmt.Errorf("checkpoint at step %d: %w", w.Step, err))
+				}
+				return
+			}
 			now := w.State.State()
-			meta := checkpoint.Meta{Recipe: s.job.Recipe, Step: w.Step, Chain: w.Chain, Digest: now.Digest()}
+			meta := checkpoint.Meta{Recipe: s.job.Recipe, Step: w.Step, Chain: w.Chain, Digest: now.Digest(), Card: card}
 			begun := time.Now()
 			sha, err := s.checkpoints.write(s.ctx, s.id(), now, meta)
 			if errors.Is(err, errDeleted) || errors.Is(err, context.Canceled) {

@@ -92,3 +92,7 @@ func (j *journal) read(job string) ([]*api.LogLine, error) {
 	}
 	return lines, scan.Err()
 }
+
+func (j *journal) checkpointWaits(job string, step int, why error) {
+	j.write(job, logs.Event("checkpoint waits", zap.Int("step", step), zap.Error(why)), fmt.Sprintf("the checkpoint at step %d waits: %v", step, why))
+}

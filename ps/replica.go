@@ -45,6 +45,8 @@ type Config struct {
 	Complete func(r job.Recipe, params []float32) error
 	// Zeros returns a state of the same shape, which checkpoints are read into.
 	Zeros func(job.Recipe) (*optim.State, error)
+	// Input returns a recipe's input with the defaults of its model, for the cards of checkpoints.
+	Input func(job.Recipe) (job.Input, error)
 	// Fits returns an error if the coordinator id, with this much memory in bytes, has no
 	// room for a recipe's job. A memory of 0 is unknown. Nil means that every job fits.
 	Fits   func(r job.Recipe, id string, memory int64) error

@@ -60,7 +60,7 @@ func (c *Card) Complete(r job.Recipe, in job.Input) (*Card, error) {
 	}
 	whole := New(r, r.Sequence().Len(), in, c.Classes, c.Input.Mean, c.Input.Std)
 	whole.Thresholds = c.Thresholds
-	return whole, advise(whole.check())
+	return whole, advise(whole.Check())
 }
 
 // Fits returns an error if c does not describe a network with this input and number of outputs.
@@ -107,7 +107,7 @@ func (c *Card) output() output {
 
 // Write adds the card to a file's metadata. It refuses a card that Read would refuse.
 func (c *Card) Write(meta map[string]string) error {
-	if err := c.check(); err != nil {
+	if err := c.Check(); err != nil {
 		return fmt.Errorf("describe the model: %w", err)
 	}
 	values := map[string]any{InputKey: described{c.Input.Steps(), c.Input}, OutputKey: c.output()}
@@ -174,7 +174,7 @@ func read(meta map[string]string) (*Card, error) {
 	case !slices.Equal(in.Steps, steps):
 		return nil, fmt.Errorf("%s has the steps %.200q, but describes %q", InputKey, strings.Join(in.Steps, " "), strings.Join(steps, " "))
 	}
-	return c, c.check()
+	return c, c.Check()
 }
 
 // decode reads the JSON of a key, if the metadata has it.
@@ -215,7 +215,8 @@ func readNames(text string) (names []string, _ error) {
 	return names, nil
 }
 
-func (c *Card) check() error {
+// Check returns an error if the card is Partial, contradicts itself or exceeds a limit.
+func (c *Card) Check() error {
 	switch {
 	case c.Outputs < 1 || c.Outputs > maxClasses:
 		return fmt.Errorf("%s has %d classes, want 1 to %d", OutputKey, c.Outputs, maxClasses)

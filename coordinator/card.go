@@ -1,0 +1,47 @@
+package coordinator
+
+import (
+	"context"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"convoy/data"
+	"convoy/digest"
+	"convoy/internal/inspect/figure"
+)
+
+// figureBox returns CardFacts.FigureBox for a committed data set. It reads the first test examples,
+// and only of a set whose manifest allows figures.
+func (s *Server) figureBox(ctx context.Context, m data.Manifest) (uint32, error) {
+	if mean, _ := m.Moments(); m.HasPhotos() || !figure.Possible(m.Height, m.Width, mean) {
+		return 0, nil
+	}
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	set := data.Digits()
+	if !m.Builtin() {
+		lazy, err := data.Lazily(ctx, m, data.MaxShardBytes, shardSource{s, giveUp})
+		if err != nil {
+			return 0, invalid(err)
+		}
+		set = lazy.Set()
+	}
+	box := figure.BoxOf(m.Height, m.Width, set.Test)
+	if err := context.Cause(ctx); err != nil {
+		return 0, status.Errorf(codes.Unavailable, "read the test examples of %s: %v: submit again", m.Title(), err)
+	}
+	return uint32(box), nil
+}
+
+// shardSource gives a lazy set the cluster's shards, and ends it at the first one that is missing.
+type shardSource struct {
+	server *Server
+	giveUp context.CancelCauseFunc
+}
+
+func (s shardSource) Get(ctx context.Context, sum digest.Sum) ([]byte, error) {
+	return s.server.shard(ctx, sum)
+}
+
+func (s shardSource) Trouble(err error) { s.giveUp(err) }
