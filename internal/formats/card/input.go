@@ -33,6 +33,9 @@ type Input struct {
 	CropPct  float32 `json:"crop_pct"`
 	Rounding string  `json:"crop_rounding"`
 	Filter   string  `json:"filter"`
+	// WidthFirst is true if a job has examples of one size and no input.fit. Squashing then always
+	// changes the width first, as data.Resize does. Otherwise the order is Pillow 13's.
+	WidthFirst bool `json:"width_first,omitempty"`
 
 	Pad   int    `json:"pad"`   // a border of pixel value 0
 	Order string `json:"order"` // of the colours
@@ -118,7 +121,7 @@ func trained(given job.Input, d job.Data, mean, std []float64) Input {
 	in, size := Whole(given, mean, std), [2]int{d.Height, d.Width}
 	resized := size != [2]int{in.Height, in.Width}
 	if d.Photos == (job.Reduction{}) {
-		if given.Fit != "" || resized {
+		if in.WidthFirst = given.Fit == ""; !in.WidthFirst || resized {
 			in.Stored, in.StoredFilter = size, job.FilterBilinear
 		}
 		return in
@@ -139,7 +142,7 @@ func (in Input) Size() (height, width int) { return in.Height + 2*in.Pad, in.Wid
 // Width of the examples. Mean and Std are not in given, which has too few digits for them.
 func (in Input) Job() (given job.Input, d job.Data) {
 	given = job.Input{Height: in.Height, Width: in.Width, Pad: in.Pad, Order: in.Order, Normalize: in.Normalize, Low: in.Low, High: in.High}
-	if in.Centre == [2]int{} {
+	if in.Centre == [2]int{} && !in.WidthFirst {
 		given.Fit, given.CropPct, given.CropRounding, given.Filter = in.Fit, in.CropPct, in.Rounding, in.Filter
 	}
 	size := cmp.Or(in.Stored, in.Centre, [2]int{in.Height, in.Width})
