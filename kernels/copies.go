@@ -108,6 +108,10 @@ func (t *transposition) do(thread, task int) {
 // block copies count pixels from first on. It copies blocks of 4 pixels and 4
 // channels with vectors, and the rest one by one.
 func (t *transposition) block(a *transposed, maps Maps, planes []float32, first, count int) {
+	if t.c == 3 && t.toMaps {
+		interleave(maps.from(first), planes[first:][:count], planes[t.pixels+first:], planes[2*t.pixels+first:])
+		return
+	}
 	c4, count4 := t.c&^3, count&^3
 	if c4 > 0 && count4 > 0 {
 		*a = transposed{
@@ -129,6 +133,17 @@ func (t *transposition) block(a *transposed, maps Maps, planes []float32, first,
 			skip = 0
 		}
 		t.plane(maps, planes[c*t.pixels+first+skip:][:count-skip], first+skip, c)
+	}
+}
+
+// interleave copies the colours of len(red) pixels to maps.
+func interleave(maps Maps, red, green, blue []float32) {
+	green, blue = green[:len(red)], blue[:len(red)]
+	at := 0
+	for i, r := range red {
+		pixel := maps.V[at : at+3 : at+3]
+		pixel[0], pixel[1], pixel[2] = r, green[i], blue[i]
+		at += maps.Pitch
 	}
 }
 
