@@ -71,13 +71,41 @@ func (c *Convolution) Pack(p *Pool, w []float32, backward bool) {
 // y). b is [O], or nil for no bias. Each group is a convolution of its own: in all three
 // directions, o and c count within the group.
 func (c *Convolution) Forward(p *Pool, n int, x Maps, b []float32, relu bool, y Maps) {
-	const op = "Convolution.Forward"
+	c.checkForward("Convolution.Forward", n, x, b, y)
+	c.forward(p, n, x, b, relu, y)
+}
+
+// Fuses reports whether ForwardFused can apply an activation.
+func (c *Convolution) Fuses(a FusedActivation) bool {
+	_, isDirect := c.algorithm.(*direct)
+	_, _, clamps := a.clamp()
+	return isDirect && clamps
+}
+
+// ForwardFused computes y = activation(Forward + z) while the sums are in registers. It has the
+// bits of Forward without relu, followed by a Channelwise of scale 1. z is empty if there is no
+// sum, and must not overlap y. It panics unless the plan Fuses the activation.
+func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedActivation, z, y Maps) {
+	const op = "Convolution.ForwardFused"
+	c.checkForward(op, n, x, b, y)
+	if z.V != nil {
+		z.check(op, "z", n*c.s.OutH()*c.s.OutW(), c.s.O)
+	}
+	if !c.Fuses(a) {
+		panic(fmt.Sprintf("kernels: %s: the algorithm %s cannot apply %+v", op, c.name(), a))
+	}
+	forth := &c.algorithm.(*direct).forth
+	call := correlationCall{in: x, out: y, shortcut: z, bias: forth.widen(b, true)}
+	call.low, call.high, _ = a.clamp()
+	forth.run(p, n, call)
+}
+
+func (c *Convolution) checkForward(op string, n int, x Maps, b []float32, y Maps) {
 	c.checkInput(op, n, x)
 	y.check(op, "y", n*c.s.OutH()*c.s.OutW(), c.s.O)
 	if b != nil {
 		length(op, "b", len(b), c.s.O)
 	}
-	c.forward(p, n, x, b, relu, y)
 }
 
 // BackwardData computes, for each of n examples, the gradient of the input from gy, the

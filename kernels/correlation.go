@@ -37,15 +37,19 @@ type weightOrder struct{ first, output, channel, row, column int }
 type correlationCall struct {
 	pool    *Pool
 	in, out Maps
-	bias    []float32
-	low     float32
-	add     bool
+	// The sums begin with the bias from widen, or with the contents of out if add is set, or with
+	// nothing. They end with the shortcut, unless that is empty, and with the bounds of a tile.
+	bias      []float32
+	add       bool
+	shortcut  Maps
+	low, high float32
 	// A block is some of the rows of all examples. If flat, all their pixels count as one row,
-	// and a block is some tiles of it. A task is successive blocks.
+	// and a block is some tiles of it. A task is some panels of successive blocks.
 	flat          bool
 	pixels        int // of all examples
 	tileRows      int // pixels of the largest tile
 	blocks, tasks partition
+	panels        partition
 	// padded says that a task copies the rows that it reads, with the zeros around them.
 	padded bool
 }
@@ -123,20 +127,33 @@ func packRow(dst, w []float32, n, step int) {
 	}
 }
 
-// run computes the maps of n examples. The sums begin with the bias, or with the contents of
-// out if add is set, or with nothing.
-func (c *correlation) run(p *Pool, n int, in, out Maps, bias []float32, low float32, add bool) {
+// widen returns a bias that is as wide as the panels, or nil for none. A Channelwise turns −0
+// into +0. With positive, the bias has that effect instead: it has +0 for −0 and for none.
+func (c *correlation) widen(bias []float32, positive bool) []float32 {
+	if bias == nil && !positive {
+		return nil
+	}
+	c.bias = grow(c.bias, padded(c.outputs, c.isa.cols))
+	clear(c.bias[copy(c.bias, bias):])
+	if positive {
+		for i, b := range bias {
+			if b == 0 {
+				c.bias[i] = 0
+			}
+		}
+	}
+	return c.bias
+}
+
+// run computes the maps of n examples.
+func (c *correlation) run(p *Pool, n int, call correlationCall) {
 	if n == 0 {
 		return
 	}
-	c.call = correlationCall{pool: p, in: in, out: out, low: low, add: add}
-	if bias != nil {
-		c.bias = grow(c.bias, padded(c.outputs, c.isa.cols))
-		clear(c.bias[copy(c.bias, bias):])
-		c.call.bias = c.bias
-	}
+	call.pool = p
+	c.call = call
 	c.divide(p, n, 1)
 	p.reserve(c.scratch())
-	p.run(c.call.tasks.parts, (*correlationJob)(c))
+	p.run(c.call.tasks.parts*c.call.panels.parts, (*correlationJob)(c))
 	c.call = correlationCall{}
 }

@@ -21,14 +21,27 @@ type block struct {
 	lines             []blockLine
 	tiles             tiling // of a line
 	inPixel, outPixel int
+	shortcutPixel     int
 	inLine            int // from one kernel row to the next
 	tile              *tile
-	narrow            []float32 // the sums of a tile for which the maps have too few outputs
+	narrow            []float32 // the sums and the shortcut of a tile for which the maps have too few outputs
 	memory            [maxLines]blockLine
 }
 
-// A blockLine has the addresses of a line's first input and output.
-type blockLine struct{ in, out unsafe.Pointer }
+// A blockLine has the addresses of a line's first input, output and, if there is one, shortcut.
+type blockLine struct{ in, out, shortcut unsafe.Pointer }
+
+// line returns the line from an input on to the pixels of out and shortcut from one on.
+func (call *correlationCall) line(in unsafe.Pointer, pixel int) blockLine {
+	l := blockLine{in: in, out: call.out.at(pixel, 0)}
+	if call.shortcut.V != nil {
+		l.shortcut = call.shortcut.at(pixel, 0)
+	}
+	return l
+}
+
+// narrowFloats is the length of a block's narrow.
+func (c *correlation) narrowFloats() int { return 2 * maxRows * c.isa.cols }
 
 func (c *correlation) cached() bool { return len(c.panels) <= cacheFloats }
 
@@ -48,7 +61,9 @@ func (c *correlation) divide(p *Pool, n, phases int) {
 	}
 	units, pixels := n*c.rows, c.width
 	if call.flat {
-		units, pixels = newPartition(call.pixels, call.tileRows).parts, call.tileRows
+		tiles := newPartition(call.pixels, call.tileRows)
+		call.tileRows = tiles.longest()
+		units, pixels = tiles.parts, call.tileRows
 	}
 	inputs := pixels * min(c.strideH, c.kh) * min(c.strideW, c.kw) * c.channels
 	limit := cacheFloats / inputs
@@ -59,8 +74,24 @@ func (c *correlation) divide(p *Pool, n, phases int) {
 	if call.padded {
 		limit = min(limit, max(copyFloats/(max(c.strideH, c.kh)*c.inWidth()*c.channels), 1))
 	}
-	call.blocks = partition{units, min(units, newPartition(units, limit*p.threads).parts*p.threads)}
-	call.tasks = partition{call.blocks.parts, min(call.blocks.parts, 8*p.threads)}
+	call.panels = c.dividePanels(p.threads, units, pixels)
+	threads := p.threads / call.panels.parts
+	call.blocks = partition{units, min(units, newPartition(units, limit*threads).parts*threads)}
+	call.tasks = partition{call.blocks.parts, min(call.blocks.parts, 8*threads)}
+}
+
+// dividePanels divides the panels among threads if there are few units of some pixels, as in the
+// last layers for one image. Each thread then reads only its part of the weights.
+func (c *correlation) dividePanels(threads, units, pixels int) partition {
+	panels := newPartition(c.outputs, c.isa.cols).parts
+	if c.cached() || units*pixels > c.outputs {
+		return partition{panels, 1}
+	}
+	const fetch = 4 // reading a weight or an input takes about as long as so many products
+	_, parts := divide(threads, units, panels, func(units, panels int) int {
+		return (units*pixels + fetch) * (panels*c.isa.cols + fetch)
+	})
+	return parts
 }
 
 // inRows returns how many input rows some output rows read, and inWidth how many pixels of
@@ -71,7 +102,7 @@ func (c *correlation) inWidth() int { return (c.width-1)*c.strideW + c.kw }
 
 // scratch returns how many floats a task needs.
 func (c *correlation) scratch() int {
-	n := maxRows * c.isa.cols
+	n := c.narrowFloats()
 	if c.call.padded {
 		rows := c.call.blocks.longest()
 		examples := min(rows, rows/c.rows+2)
@@ -93,12 +124,12 @@ func (c *correlation) blockPixels(i int) (first, end int) {
 // depthwise tile may read more channels than the last pixel has.
 func (c *correlation) take(b *block, i int, scratch []float32) {
 	call, o := &c.call, &c.out
-	b.narrow, b.lines = scratch[len(scratch)-maxRows*c.isa.cols:], b.memory[:0]
-	b.outPixel, b.inPixel = 4*call.out.Pitch, 4*call.in.Pitch
+	b.narrow, b.lines = scratch[len(scratch)-c.narrowFloats():], b.memory[:0]
+	b.outPixel, b.inPixel, b.shortcutPixel = 4*call.out.Pitch, 4*call.in.Pitch, 4*call.shortcut.Pitch
 	if call.flat {
 		first, end := c.blockPixels(i)
 		b.tiles = newTiling(end-first, call.tileRows)
-		b.lines = append(b.lines, blockLine{call.in.at(first, 0), call.out.at(first, 0)})
+		b.lines = append(b.lines, call.line(call.in.at(first, 0), first))
 		return
 	}
 	b.tiles, b.inLine = newTiling(c.width, call.tileRows), c.inW*b.inPixel
@@ -119,8 +150,8 @@ func (c *correlation) take(b *block, i int, scratch []float32) {
 			in = call.in.at((example*c.inH+top)*c.inW+c.left, 0)
 		}
 		for r := range rows {
-			out := call.out.at((example*o.h+o.top+(low+r)*o.strideH)*o.w+o.left, 0)
-			b.lines = append(b.lines, blockLine{unsafe.Add(in, r*c.strideH*b.inLine), out})
+			pixel := (example*o.h+o.top+(low+r)*o.strideH)*o.w + o.left
+			b.lines = append(b.lines, call.line(unsafe.Add(in, r*c.strideH*b.inLine), pixel))
 		}
 		row += rows
 	}

@@ -2,7 +2,7 @@ package kernels
 
 import "unsafe"
 
-// A correlationJob computes some blocks per task.
+// A correlationJob computes some panels of some blocks per task.
 type correlationJob correlation
 
 func (j *correlationJob) do(thread, task int) {
@@ -12,7 +12,8 @@ func (j *correlationJob) do(thread, task int) {
 	b := &l.block
 	b.tile = &l.tile
 	// The last panels of a block prefetch the next. The weights of more would evict it again.
-	panels := newPartition(c.outputs, c.isa.cols).parts
+	first, panels := call.panels.part(task % call.panels.parts)
+	task /= call.panels.parts
 	last := min(panels, max(cacheFloats/(c.isa.cols*c.depth()), 2))
 	for i, end := call.tasks.from(task), call.tasks.from(task+1); i < end; i++ {
 		c.take(b, i, scratch)
@@ -20,7 +21,7 @@ func (j *correlationJob) do(thread, task int) {
 			if panel == panels-last && i+1 < end {
 				c.prefetch(b.tile, i+1, last*c.rounds(b, c.kh, c.kw*c.summed()))
 			}
-			c.panel(b, panel*c.isa.cols)
+			c.panel(b, (first+panel)*c.isa.cols)
 		}
 	}
 	*b.tile, *b = tile{}, block{}
@@ -50,9 +51,9 @@ func (c *correlation) setPiece(b *block, o, width, i int) (f *[maxRows + 1]micro
 	}
 	t.aRow, t.aStep, t.aSeg = uintptr(b.inPixel), uintptr(step), uintptr(b.inLine-step*k.n)
 	t.k, t.segs = uintptr(k.n), uintptr(k.rows)
-	t.init, t.initRow, t.low = nil, 0, noLow
+	t.init, t.initRow, t.shortcut, t.low, t.high = nil, 0, nil, noLow, 0
 	if i == len(c.pieces)-1 {
-		t.low = c.call.low
+		t.low, t.high = c.call.low, c.call.high
 	}
 	if toC = i > 0 || c.call.add; toC {
 		t.initRow = t.cRow
@@ -66,8 +67,9 @@ func (c *correlation) setPiece(b *block, o, width, i int) (f *[maxRows + 1]micro
 func (c *correlation) panel(b *block, o int) {
 	t, width := b.tile, panelWidth(c.outputs-o, c.isa.cols)
 	narrow := o+width > c.outputs
-	if t.cRow = uintptr(b.outPixel); narrow {
-		t.cRow = uintptr(4 * width)
+	t.cRow, t.shortcutRow = uintptr(b.outPixel), uintptr(b.shortcutPixel)
+	if narrow {
+		t.cRow, t.shortcutRow = uintptr(4*width), uintptr(4*width)
 	}
 	for i := range c.pieces {
 		f, in, toC := c.setPiece(b, o, width, i)
@@ -77,6 +79,9 @@ func (c *correlation) panel(b *block, o int) {
 				t.a, t.c = unsafe.Add(line.in, in+q*b.inPixel), unsafe.Add(line.out, 4*o+q*b.outPixel)
 				if toC {
 					t.init = t.c
+				}
+				if line.shortcut != nil && i == len(c.pieces)-1 {
+					t.shortcut = unsafe.Add(line.shortcut, 4*o+q*b.shortcutPixel)
 				}
 				if narrow {
 					b.narrowTile(f[n], n, c.outputs-o, toC)
@@ -95,16 +100,24 @@ func (c *correlation) panel(b *block, o int) {
 func (b *block) narrowTile(f micro, n, present int, toC bool) {
 	t := b.tile
 	out, width := t.c, int(t.cRow/4)
-	pixel := func(i int) []float32 { return unsafe.Slice((*float32)(unsafe.Add(out, i*b.outPixel)), present) }
+	pixel := func(first unsafe.Pointer, bytes int) []float32 {
+		return unsafe.Slice((*float32)(unsafe.Add(first, bytes)), present)
+	}
+	gather := func(to []float32, first unsafe.Pointer, step int) unsafe.Pointer {
+		for i := range n {
+			copy(to[i*width:], pixel(first, i*step))
+		}
+		return unsafe.Pointer(&to[0])
+	}
 	t.c = unsafe.Pointer(&b.narrow[0])
 	if toC {
-		t.init = t.c
-		for i := range n {
-			copy(b.narrow[i*width:], pixel(i))
-		}
+		t.init = gather(b.narrow, out, b.outPixel)
+	}
+	if t.shortcut != nil {
+		t.shortcut = gather(b.narrow[n*width:], t.shortcut, b.shortcutPixel)
 	}
 	f(t)
 	for i := range n {
-		copy(pixel(i), b.narrow[i*width:])
+		copy(pixel(out, i*b.outPixel), b.narrow[i*width:])
 	}
 }

@@ -72,7 +72,7 @@ func (d *direct) forward(p *Pool, n int, x Maps, b []float32, relu bool, y Maps)
 	if relu {
 		low = 0
 	}
-	d.forth.run(p, n, x, y, b, low, false)
+	d.forth.run(p, n, correlationCall{in: x, out: y, bias: d.forth.widen(b, false), low: low})
 }
 
 func (d *direct) backwardData(p *Pool, n int, gy, gx Maps, add bool) {

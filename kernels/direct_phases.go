@@ -71,7 +71,7 @@ func (all *phases) run(p *Pool, n int, gy, gx Maps, add bool) {
 	list := *all
 	if n == 0 || !list.together() {
 		for i := range list {
-			list[i].run(p, n, gy, gx, nil, noLow, add)
+			list[i].run(p, n, correlationCall{in: gy, out: gx, low: noLow, add: add})
 		}
 		return
 	}

@@ -25,6 +25,18 @@ const (
 	fusedKinds    = iota
 )
 
+// clamp returns the low and high of a tile that computes the activation, if a tile can.
+// Otherwise they are those of the identity.
+func (c FusedActivation) clamp() (low, high float32, ok bool) {
+	switch c.Kind {
+	case FusedReLU:
+		return 0, 0, true
+	case FusedReLU6:
+		return 0, 6, true
+	}
+	return noLow, 0, c.Kind == FusedIdentity
+}
+
 // at returns the activation's value.
 func (c FusedActivation) at(u float32) float32 {
 	switch c.Kind {

@@ -20,6 +20,9 @@ import (
 //   - Channels: each column has its own A[r][k][j]. The columns are contiguous, r has steps of
 //     aRow and k of aStep.
 //
+// In the forms of rows and of channels, shortcut[r][j] is added before the maximum, and a result
+// above high becomes high.
+//
 // After each segment of k products, A's pointer, which is then behind the last k, advances by
 // aSeg bytes, and B's by bSeg. Steps are in bytes. Only the micro-kernel's own loads may form
 // pointers outside of a slice.
@@ -40,7 +43,10 @@ type tile struct {
 	k       uintptr // products of a segment, at least 1
 	segs    uintptr // at least 1
 	low     float32 // 0 for ReLU, noLow for none
-	_       float32
+	high    float32 // 6 for ReLU6, 0 for none; only with a low
+
+	shortcut    unsafe.Pointer // nil for none
+	shortcutRow uintptr
 	//lint:ignore U1000 Only the assembly uses it.
 	cEnd  uintptr // where the micro-kernel stops prefetching C
 	fetch [2]prefetch
@@ -78,8 +84,14 @@ func genericTile(t *tile, rows, cols int, aRow, aStep, aColumn uintptr) {
 			if t.init != nil {
 				sum = *element(t.init, uintptr(r)*t.initRow, j) + sum
 			}
+			if t.shortcut != nil {
+				sum += *element(t.shortcut, uintptr(r)*t.shortcutRow, j)
+			}
 			if t.low > sum {
 				sum = t.low
+			}
+			if t.high != 0 && t.high < sum {
+				sum = t.high
 			}
 			*element(t.c, uintptr(r)*t.cRow, j) = sum
 		}

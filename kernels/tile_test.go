@@ -8,12 +8,13 @@ import (
 
 // tileCase is a tile of any form with everything that can differ.
 type tileCase struct {
-	columns       bool // whether k has steps of aStep
-	rows, cols    int
-	k, segs, skip int
-	init          int // 0: none, 1: C itself, 2: a bias
-	relu          bool
-	seed          uint32
+	columns        bool // whether k has steps of aStep
+	rows, cols     int
+	k, segs, skip  int
+	init           int // 0: none, 1: C itself, 2: a bias
+	relu           bool
+	high, shortcut bool
+	seed           uint32
 }
 
 // run computes the case with f and returns C with what lies around it.
@@ -40,6 +41,12 @@ func (c tileCase) run(f micro) []float32 {
 	if c.relu {
 		t.low = 0
 	}
+	if c.relu && c.high {
+		t.high = 0.5
+	}
+	if c.shortcut {
+		t.shortcut, t.shortcutRow = unsafe.Pointer(&z.floats(c.rows * (c.cols + 1))[0]), uintptr(4*(c.cols+1))
+	}
 	f(&t)
 	return out
 }
@@ -47,16 +54,16 @@ func (c tileCase) run(f micro) []float32 {
 func TestTiles(t *testing.T) {
 	for _, impl := range implementations[:len(implementations)-1] {
 		t.Run(impl.name, func(t *testing.T) {
-			checkTiles(t, &impl.tileRows, &generic.tileRows, false)
-			checkTiles(t, &impl.tileLongRows, &generic.tileLongRows, false)
-			checkTiles(t, &impl.tileColumns, &generic.tileColumns, true)
-			checkTiles(t, &impl.tileChannels, &generic.tileChannels, true)
+			checkTiles(t, &impl.tileRows, &generic.tileRows, false, true)
+			checkTiles(t, &impl.tileLongRows, &generic.tileLongRows, false, false)
+			checkTiles(t, &impl.tileColumns, &generic.tileColumns, true, false)
+			checkTiles(t, &impl.tileChannels, &generic.tileChannels, true, true)
 		})
 	}
 }
 
-// checkTiles compares all micro-kernels of a form.
-func checkTiles(t *testing.T, fast, slow *micros, columns bool) {
+// checkTiles compares all micro-kernels of a form. fuses says that it has a high and a shortcut.
+func checkTiles(t *testing.T, fast, slow *micros, columns, fuses bool) {
 	t.Helper()
 	for groups := range fast {
 		for rows, f := range fast[groups] {
@@ -64,6 +71,7 @@ func checkTiles(t *testing.T, fast, slow *micros, columns bool) {
 				c := tileCase{
 					columns: columns, rows: rows, cols: 16 * groups,
 					k: i*7%19 + 1, segs: i/3%3 + 1, skip: i * 3 % 4, init: i % 3, relu: i%5 == 0, seed: uint32(i),
+					high: fuses && i%2 == 0, shortcut: fuses && i%4 < 2,
 				}
 				sameBits(t, name(c), c.run(f), c.run(slow[groups][rows]))
 			}

@@ -125,8 +125,13 @@ func (n *batchNorm) forward(r *run, x, y kernels.Maps) {
 		n.norm.forward(r, x, y)
 	case n.folds(r):
 		relu := n.activation.Kind == kernels.FusedReLU && !n.sums
+		finishes := n.sums || !relu && n.activation.Kind != kernels.FusedIdentity
+		if finishes && n.conv.plan.Fuses(n.activation) {
+			n.conv.plan.ForwardFused(r.pool, r.n, n.conv.x, n.bias, n.activation, n.shortcut, y)
+			return
+		}
 		n.conv.plan.Forward(r.pool, r.n, n.conv.x, n.bias, relu, y)
-		if n.sums || !relu && n.activation.Kind != kernels.FusedIdentity {
+		if finishes {
 			n.folded.Forward(r.pool, pixels, n.activation, y, n.shortcut, y)
 		}
 	default:

@@ -81,7 +81,15 @@ func newTileKernel(a *asm, rows, columns16 int, form tileForm) *tileKernel {
 	return k
 }
 
+// fuses reports whether the micro-kernel has a shortcut and a high.
+func (k *tileKernel) fuses() bool { return k.form == ofRows || k.form == ofChannels }
+
 func (k *tileKernel) emit() {
+	k.eachShortcut(func(_ vec, m mem) {
+		if m.offset%cacheLine == 0 {
+			k.prefetch(m)
+		}
+	})
 	for _, v := range k.sums {
 		k.zero(v)
 	}
@@ -248,36 +256,55 @@ func (k *tileKernel) prefetches() {
 	}
 }
 
-// finish adds init, applies low and stores the sums.
+// finish adds init and the shortcut, applies low and high, and stores the sums.
 func (k *tileKernel) finish() {
 	store := k.label()
 	p, row := k.argument(offsetOf("tile.init")), k.argument(offsetOf("tile.initRow"))
 	k.jumpIfZero(p, store)
 	k.eachRow(p, row, func(v vec, m mem) { k.addMem(v, v, m, k.b[0]) })
 	k.place(store)
-	k.applyLow(p)
-	k.loadPointer(p, k.args, offsetOf("tile.c"))
-	k.loadPointer(row, k.args, offsetOf("tile.cRow"))
-	k.eachRow(p, row, k.store)
+	k.free(p, row)
+	k.eachShortcut(func(v vec, m mem) { k.addMem(v, v, m, k.b[0]) })
+	const noLow = -1 << 23 // the bits of −∞
+	clamped := k.label()
+	k.bound("tile.low", noLow, clamped, k.atLeast)
+	if k.fuses() {
+		k.bound("tile.high", 0, clamped, k.atMost)
+	}
+	k.place(clamped)
+	k.eachRow(k.argument(offsetOf("tile.c")), k.argument(offsetOf("tile.cRow")), k.store)
 }
 
-// applyLow raises the sums to low, unless that is noLow: a maximum costs as much as a product.
-// It overwrites t.
-func (k *tileKernel) applyLow(t ptr) {
-	const noLow = -1 << 23 // the bits of −∞
-	low, skip := k.b[0], k.label()
+// eachShortcut emits f for each vector of the tile and its place in the shortcut, to run if
+// there is one.
+func (k *tileKernel) eachShortcut(f func(v vec, m mem)) {
+	if !k.fuses() {
+		return
+	}
+	p, none := k.argument(offsetOf("tile.shortcut")), k.label()
+	k.jumpIfZero(p, none)
+	row := k.argument(offsetOf("tile.shortcutRow"))
+	k.eachRow(p, row, f)
+	k.place(none)
+	k.free(p, row)
+}
+
+// bound limits the sums by a field of the tile. If that has the bits none, it jumps to skip
+// instead: a maximum costs as much as a product.
+func (k *tileKernel) bound(field string, none int, skip string, limit func(v, bound, t vec)) {
+	t, m := k.pointer(), at(k.args, offsetOf(field))
 	if k.arm() {
-		k.line("MOVW %v, %s", at(k.args, offsetOf("tile.low")), t)
+		k.line("MOVW %v, %s", m, t)
 	} else {
-		k.line("MOVLQSX %v, %s", at(k.args, offsetOf("tile.low")), t)
+		k.line("MOVLQSX %v, %s", m, t)
 	}
-	k.addConst(t, -noLow)
+	k.addConst(t, -none)
 	k.jumpIfZero(t, skip)
-	k.broadcast(low, at(k.args, offsetOf("tile.low")))
+	k.free(t)
+	k.broadcast(k.b[0], m)
 	for _, v := range k.sums {
-		k.atLeast(v, low, k.t[0])
+		limit(v, k.b[0], k.t[0])
 	}
-	k.place(skip)
 }
 
 // eachRow emits f for each vector of the tile and its place, row by row from p on. It advances

@@ -1,0 +1,63 @@
+package kernels
+
+import (
+	"math"
+	"slices"
+	"testing"
+)
+
+// A layer is a convolution with its parameters and its activation.
+type layer struct {
+	s          Conv
+	w, b       []float32
+	activation FusedActivation
+}
+
+// newLayer returns a layer with sums on both sides of ReLU6's bounds. The first output has a bias
+// of −0 and products that underflow, so that its sum is often −0.
+func newLayer(z *noise, s Conv, kind FusedKind) layer {
+	l := layer{s, z.floats(s.Weights()), z.floats(s.O), FusedActivation{kind, 0.1}}
+	for o := range l.b {
+		l.b[o] *= 7
+	}
+	l.b[0] = float32(math.Copysign(0, -1))
+	copy(l.w, slices.Repeat([]float32{-math.SmallestNonzeroFloat32}, s.Weights()/s.O))
+	return l
+}
+
+// inTwoPasses computes the layer with a Convolution and a Channelwise.
+func (l layer) inTwoPasses(p *Pool, n int, x, z, y Maps) {
+	c := NewConvolution(l.s, true)
+	c.Pack(p, l.w, false)
+	c.Forward(p, n, x, l.b, false, y)
+	NewChannelwise(l.s.O, 1).Forward(p, n*l.s.OutH()*l.s.OutW(), l.activation, y, z, y)
+}
+
+func TestForwardFused(t *testing.T) {
+	manyWeights := squareConv(300, 1, 340, 1, 1, 0) // the threads divide its panels
+	for i, s := range append(slices.Clone(convs), manyWeights) {
+		if s.groups() > 1 && !s.depthwise() || s.FLOPs() > 210e3 {
+			continue
+		}
+		z, pixels := noise(i), s.OutH()*s.OutW()
+		l := newLayer(&z, s, FusedKind(i%3))
+		if i%5 == 4 {
+			l.b = nil
+		}
+		x, before, shortcut := maps(z.floats, s.H*s.W, s.C, 0), maps(z.floats, pixels, s.O, i%2*5), Maps{}
+		if i%4 != 2 {
+			shortcut = maps(z.sparse, pixels, s.O, i%3)
+		}
+		want, p := before.clone(), newPool(t, 1+i%3)
+		if s == manyWeights {
+			p = newPool(t, 3)
+		}
+		l.inTwoPasses(newPool(t, 1), 1, x, shortcut, want)
+		eachImpl(t, func(t *testing.T) {
+			c, got := NewConvolution(s, true), before.clone()
+			c.Pack(p, l.w, false)
+			c.ForwardFused(p, 1, x, l.b, l.activation, shortcut, got)
+			sameBits(t, name(s), got.V, want.V)
+		})
+	}
+}
