@@ -129,7 +129,8 @@ func bindInBranch(t *testing.T, layer Layer, in Shape, below bool) (*binder, ope
 func bound(t *testing.T, layer Layer, in Shape, below bool) (*run, operator) {
 	b, op := bindInBranch(t, layer, in, below)
 	return &run{
-		pool: pool(t, 2), training: true, step: 3, first: 5,
+		given: &Targets{},
+		pool:  pool(t, 2), training: true, step: 3, first: 5,
 		params: uniform(b.params, 1), grad: target{v: uniform(b.params, 2)},
 		gradients: make([][2][]float32, len(b.sides)), packers: b.packers,
 	}, op
