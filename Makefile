@@ -195,10 +195,11 @@ bench: build ## bench/results: measure PARTS, such as steps:lenet; bench/README.
 	go run ./bench $(PARTS)
 
 .PHONY: interop
-interop: build ## weights and exported models against PyTorch, timm and onnxruntime
+interop: build ## weights and exported models against PyTorch, timm, onnxruntime and OpenCV
 	bench/torch/install.sh
 	bench/torch/python bench/torch/interop.py --coordinator "$(CURDIR)/bin/coordinator"
-	bench/torch/python bench/torch/interop_published.py
+	bench/torch/python bench/torch/interop_metadata.py --coordinator "$(CURDIR)/bin/coordinator"
+	bench/torch/python bench/torch/interop_published.py --coordinator "$(CURDIR)/bin/coordinator"
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestConverter ./data/internal/formats
 
 .PHONY: images

@@ -1,5 +1,5 @@
-"""Checks weights in and out against PyTorch, torchvision, timm and ONNX Runtime. Each network goes from PyTorch to
-Convoy, and from there to safetensors and ONNX. Prints the largest difference of the logits, relative to their range.
+"""Checks weights in and out against PyTorch, torchvision, timm, ONNX Runtime and OpenCV 4. Each network goes from PyTorch
+to Convoy, and from there to safetensors and ONNX. Prints the largest difference of the logits, relative to their range.
 
   interop.py --coordinator bin/coordinator [CASE ...]"""
 import argparse
@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 
+import cv2
 import numpy
 import onnx
 import onnxruntime
@@ -20,6 +21,7 @@ from torch import nn
 from torch.nn import functional as F
 
 from interop_cases import CASES, CLASSES
+from interop_metadata import prepare
 
 TOLERANCE = 1e-4
 
@@ -31,6 +33,7 @@ if unknown := set(a.cases) - set(CASES):
     ap.error(f"no case {', '.join(unknown)}: the cases are {', '.join(CASES)}")
 if not shutil.which(a.coordinator):
     ap.error(f"no program {a.coordinator}: build it with `make build`")
+cv2.setNumThreads(1)
 torch.set_num_threads(1)
 torch.set_grad_enabled(False)
 
@@ -84,18 +87,21 @@ def difference(x, y):
     return abs(x - y).max() / numpy.ptp(y)
 
 
-def run_onnx(path, images):
-    """Prepares the images as the metadata says."""
+def run_onnx(path: pathlib.Path, paths: list[pathlib.Path]) -> dict[str, numpy.ndarray]:
+    """Prepares the images as the metadata says. Each runtime gets batches of two sizes."""
     onnx.checker.check_model(path, full_check=True)
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = 1
     runtime = onnxruntime.InferenceSession(path, options, providers=["CPUExecutionProvider"])
     meta = runtime.get_modelmeta().custom_metadata_map
     assert json.loads(meta["classes"]) == [f"class{i}" for i in range(CLASSES)]
-    how = json.loads(meta["input"])
-    mean, std = (torch.tensor(how[key]).view(-1, 1, 1) for key in ("mean", "std"))
-    inputs = ((F.pad(images, [how["pad"]] * 4) - mean) / std).numpy()
-    return numpy.concatenate([runtime.run(["logits"], {"images": part})[0] for part in (inputs[:1], inputs[1:])])
+    inputs = numpy.concatenate([prepare(image, json.loads(meta["input"]))[0] for image in paths])
+    opencv, logits = cv2.dnn.readNetFromONNX(str(path)), {"onnx": [], "opencv": []}
+    for part in inputs[:1], inputs[1:]:
+        opencv.setInput(part)
+        logits["onnx"].append(runtime.run(["logits"], {"images": part})[0])
+        logits["opencv"].append(opencv.forward())
+    return {way: numpy.concatenate(parts) for way, parts in logits.items()}
 
 
 def check(case, folder):
@@ -119,8 +125,9 @@ def check(case, folder):
         net.load_state_dict(load_file(folder / "out.safetensors"), strict=True)
         found["safetensors"] = difference(net(images), logits)
     convoy("model", "export", run, "-o", folder / "out.onnx")
-    found["onnx"] = difference(run_onnx(folder / "out.onnx", images), logits)
-    return found
+    if json.loads(convoy("model", "predict", folder / "out.onnx", *paths, "-o", "json")) != answers:
+        raise RuntimeError("the export predicts otherwise than the run")
+    return found | {way: difference(theirs, logits) for way, theirs in run_onnx(folder / "out.onnx", paths).items()}
 
 
 failed = []

@@ -105,6 +105,7 @@ CASES = {
     "resnet34-transformers": Case("resnet34", 48, TransformersResNet34),
     "densenet121": both("densenet121", 48, vision("densenet121"), "legacy"),
     "mobilenet-v2": both("mobilenet-v2", 48, vision("mobilenet_v2")),
+    "mobilenet-v2-small": both("mobilenet-v2", 32, vision("mobilenet_v2")),  # its last maps have one pixel
     "mobilenet-v2-timm": Case("mobilenet-v2", 48, of_timm("mobilenetv2_100")),
     "vgg11-bn": both("vgg11-bn", 32, small_vgg),
     "nin-d2l": Case("nin", 67, nested_nin, nin),
