@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/formats/export"
 	"convoy/nn"
 )
 
@@ -31,7 +32,7 @@ func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how strin
 		}
 		named[name] = l
 	}
-	forms := []func(string) string{strings.Clone, sectioned(net)}
+	forms := []func(string) string{strings.Clone, export.Sectioned(net)}
 	for _, prefix := range prefixes(file) {
 		for _, form := range forms {
 			next := byName(layers, func(name string) *layer { return named[prefix+form(name)] })

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
 	"convoy/models/zoo"
-	"convoy/nn"
 )
 
 // A rule rewrites the name of a layer.
@@ -99,20 +97,3 @@ func comparePlaces(a, b []string) (order int, certain bool) {
 
 // numbered reports whether a name begins with a position in a sequence.
 func numbered(name string) bool { return name != "" && name[0] >= '0' && name[0] <= '9' }
-
-// sectioned returns a function that names the layers of a flat network as torchvision's VGG
-// does: features.N before Flatten, and classifier.N after it.
-func sectioned(net *nn.Net) func(layer string) string {
-	infos := net.Layers()
-	flatten := slices.IndexFunc(infos, func(i nn.Info) bool { return i.Type == "flatten" })
-	return func(layer string) string {
-		n, err := strconv.Atoi(layer)
-		switch {
-		case err != nil || flatten < 0 || infos[flatten].Name != strconv.Itoa(flatten):
-			return layer
-		case n < flatten:
-			return "features." + layer
-		}
-		return "classifier." + strconv.Itoa(n-flatten-1)
-	}
-}

@@ -17,6 +17,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/internal/formats/card"
+	"convoy/internal/formats/export"
 	"convoy/internal/inspect"
 	"convoy/internal/system/host"
 	"convoy/job"
@@ -37,18 +38,17 @@ type Source struct {
 	changed bool      // it is a checkpoint that fails its checks
 }
 
-// recipeKey has the recipe in the metadata of exported files.
-const recipeKey = "recipe"
-
-// Open reads the weights of a run's folder, a checkpoint, any other safetensors file, or a
-// file of torch.save. If the file has several networks, Load chooses one.
+// Open reads the weights of a run's folder, a checkpoint, an export, any other safetensors file, or
+// a file of torch.save. If the file has several networks, Load chooses one.
 func Open(path string) (*Source, error) {
-	t, notOurs := inspect.Open(path)
-	if notOurs == nil {
-		return sourceOf(t)
-	}
-	if info, err := os.Stat(path); err == nil && info.IsDir() || errors.As(notOurs, &host.Shortage{}) {
-		return nil, notOurs
+	if !checkpoint.IsExport(path) { // which another program may have changed
+		t, notOurs := inspect.Open(path)
+		if notOurs == nil {
+			return sourceOf(t)
+		}
+		if info, err := os.Stat(path); err == nil && info.IsDir() || errors.As(notOurs, &host.Shortage{}) {
+			return nil, notOurs
+		}
 	}
 	networks, err := checkpoint.ReadNetworks(path)
 	if err != nil {
@@ -60,7 +60,7 @@ func Open(path string) (*Source, error) {
 	if json.Unmarshal([]byte(w.Meta[card.ClassesKey]), &s.Classes) != nil {
 		s.Classes = nil
 	}
-	if r, err := job.ParseRecipe([]byte(w.Meta[recipeKey])); err == nil {
+	if r, err := job.ParseRecipe([]byte(w.Meta[export.RecipeKey])); err == nil {
 		if in, err := models.InputOf(r); err == nil {
 			s.input = in
 		}
@@ -69,12 +69,12 @@ func Open(path string) (*Source, error) {
 }
 
 func sourceOf(t *inspect.Trained) (*Source, error) {
-	p, err := predictorOf(t, 1)
+	p, err := t.Bare(1)
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{Weights: checkpoint.Weights{Tensors: tensorsOf(p.net, p.params), Ordered: true}}
-	if t.Manifest() != nil {
+	s := &Source{Weights: checkpoint.Weights{Tensors: tensorsOf(p.Net, p.Params), Ordered: true}}
+	if t.KnowsNames() {
 		s.Classes = t.ClassNames()
 	}
 	s.input, err = models.InputOf(t.Recipe)

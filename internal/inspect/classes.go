@@ -34,23 +34,57 @@ func (t *Trained) match(m data.Manifest) (match, error) {
 	if t.TrainedOn(m) {
 		return inOrder, nil
 	}
-	if t.manifest == nil {
+	if !t.KnowsNames() {
 		if m.Classes == n || !named(m) && m.Classes < n {
 			return inOrder, nil
 		}
-		return match{}, fmt.Errorf("data set %s has %d classes, the network %d, whose names are not known outside its run's folder: name the run or the job, or a set of the same classes",
-			m.Name, m.Classes, n)
+		remedy := " outside its run's folder: name the run or the job, or a set of the same classes"
+		if t.IsPublished() {
+			remedy = ": give them with --class-names"
+		}
+		return match{}, fmt.Errorf("data set %s has %d classes, the network %d, whose names are not known%s", m.Name, m.Classes, n, remedy)
 	}
-	own, theirs := ClassNamesOf(*t.manifest), ClassNamesOf(m)
+	own, theirs := t.names, ClassNamesOf(m)
 	found := match{classes: byName(own, theirs)}
+	t.matchOtherNames(found.classes, theirs)
+	unnamed := t.numbered() && (t.manifest == nil || !named(*t.manifest))
 	switch {
-	case !named(m) && !numbers(own) && m.Classes <= n, !named(*t.manifest) && !found.some() && m.Classes == n:
+	case !named(m) && !numbers(own) && m.Classes <= n, unnamed && !found.some() && m.Classes == n:
 		return inOrder, nil
 	case !found.some():
 		return match{}, fmt.Errorf("data set %s has none of the network's classes. It has %s, and the network has %s: give its classes the network's names",
 			m.Name, listed(withHints(theirs, own)), listed(quoted(own)))
 	}
 	return found, nil
+}
+
+// matchOtherNames finds those of theirs that are still unknown among the classes' aliases. Published
+// weights also answer to each of the synonyms in a name such as "tench, Tinca tinca", if no other
+// class has it, and with underscores for spaces.
+func (t *Trained) matchOtherNames(classes []int32, theirs []string) {
+	spell := func(name string) string { return folded(strings.ReplaceAll(strings.TrimSpace(name), "_", " ")) }
+	index := map[string]int32{}
+	add := func(name string, class int32) {
+		if other, ok := index[spell(name)]; ok && other != class {
+			class = unknown
+		}
+		index[spell(name)] = class
+	}
+	for class, alias := range t.aliases {
+		add(alias, int32(class))
+	}
+	for class, name := range t.names {
+		for synonym := range strings.SplitSeq(name, ",") {
+			if t.IsPublished() {
+				add(synonym, int32(class))
+			}
+		}
+	}
+	for i, name := range theirs {
+		if class, ok := index[spell(name)]; ok && classes[i] == unknown {
+			classes[i] = class
+		}
+	}
 }
 
 func (m match) some() bool {

@@ -259,6 +259,10 @@ func (t *Trained) figures() (form figure.Form, ok bool) {
 	if t.Recipe.Data.Photos != (job.Reduction{}) {
 		return figure.Form{}, false
 	}
+	if t.card != nil {
+		form = figure.Form{Height: t.Recipe.Data.Height, Width: t.Recipe.Data.Width, Box: t.card.Input.Figure.Box}
+		return form, form.Box > 0
+	}
 	if t.form == nil {
 		t.form = &figure.Form{Height: t.Recipe.Data.Height, Width: t.Recipe.Data.Width}
 		if t.examples == nil {
@@ -276,7 +280,7 @@ func (t *Trained) figures() (form figure.Form, ok bool) {
 // FigureTrouble returns why images cannot be given the form of the examples, although those may be
 // single figures. Then Image uses whole images.
 func (t *Trained) FigureTrouble() error {
-	if t.Recipe.Data.Channels == 1 && t.manifest == nil && t.Recipe.Data.Photos == (job.Reduction{}) {
+	if t.card == nil && t.Recipe.Data.Channels == 1 && t.manifest == nil && t.Recipe.Data.Photos == (job.Reduction{}) {
 		return fmt.Errorf("the data set %s that the network was trained on is not near %s", t.Recipe.Data.Name, t.File)
 	}
 	if _, ok := t.figures(); !ok && t.examples != nil && t.examples.Err() != nil {

@@ -12,15 +12,21 @@ import (
 	"convoy/kernels"
 )
 
-// outputs says what a network's outputs mean. A checkpoint has none of it.
+// outputs says what a network's outputs mean.
 type outputs struct {
 	names      []string  // of the classes
 	thresholds []float32 // see measure.Result; nil if they are not known
 }
 
-// ClassNames returns a name for each class, from the data set that the network was trained on
-// (see SetManifest). Classes without names have their numbers.
+// ClassNames returns a name for each class, from the file's card or from the data set that the
+// network was trained on (see SetManifest). Classes without names have their numbers.
 func (t *Trained) ClassNames() []string { return slices.Clone(t.names) }
+
+// SetClassNames replaces the names of the classes. A data set may call them by their aliases too, which
+// may be nil. Each list needs an entry for each class.
+func (t *Trained) SetClassNames(names, aliases []string) {
+	t.names, t.aliases, t.ownNames = names, aliases, true
+}
 
 // ClassNamesOf returns a name for each class of a data set.
 func ClassNamesOf(m data.Manifest) []string { return slices.Clone(m.NamesOfClasses()) }
@@ -45,7 +51,7 @@ type Rows func(ctx context.Context, from uint64) iter.Seq2[*api.LedgerRow, error
 // ReadThresholds takes the thresholds that the validation of this very state has recorded. A state in
 // the middle of an epoch has none.
 func (t *Trained) ReadThresholds(ctx context.Context, rows Rows) error {
-	if !t.Several() || t.Recipe.Data.Val == 0 {
+	if !t.Several() || t.Recipe.Data.Val == 0 || t.thresholds != nil {
 		return nil
 	}
 	for row, err := range rows(ctx, uint64(max(0, t.Step-1))) {
@@ -71,7 +77,11 @@ func (t *Trained) ChooseThresholds(ctx context.Context, pool *kernels.Pool, prog
 		return "", nil
 	case t.Recipe.Data.Val == 0:
 		return half + "the job had no validation examples to choose them: train with --set data.validation=0.1", nil
-	case t.examples == nil:
+	}
+	if err := t.search(); err != nil {
+		return "", err
+	}
+	if t.examples == nil {
 		return half + "the checkpoint is outside its run's folder: name the run or the job, or its data set with --data", nil
 	}
 	e, err := t.Evaluate(ctx, pool, t.examples, EvalOptions{Split: data.Val, Progress: progress, choose: true})

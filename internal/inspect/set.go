@@ -68,10 +68,34 @@ func (t *Trained) findData() error {
 	}, func() ([]byte, error) { return store.PackedNames(sum) })
 }
 
+// search looks for the network's data set in the places that have not been tried.
+func (t *Trained) search() (err error) {
+	for len(t.searches) > 0 && t.examples == nil && err == nil {
+		next := t.searches[0]
+		t.searches = t.searches[1:]
+		err = next()
+	}
+	return err
+}
+
+// SearchAlso adds a way to find the network's data set, which calls SetShards. With a card, it is
+// tried only when examples are needed.
+func (t *Trained) SearchAlso(find func() error) error {
+	if t.searches = append(t.searches, find); t.card != nil {
+		return nil
+	}
+	return t.search()
+}
+
 // Set returns the data set that the network was trained on. It may read its shards only when they
 // are needed, so check its Err afterwards.
 func (t *Trained) Set() (*data.Set, error) {
-	if t.examples == nil {
+	switch err := t.search(); {
+	case err != nil:
+		return nil, err
+	case t.IsPublished():
+		return nil, fmt.Errorf("%s has published weights, which come without a data set: name one with --data", t.File)
+	case t.examples == nil:
 		return nil, fmt.Errorf("data set %s is not in a run's folder around %s: name it with --data", t.Recipe.Data.Name, t.File)
 	}
 	return t.examples, nil
@@ -136,15 +160,17 @@ func SameSet(m data.Manifest, d job.Data) bool {
 // TrainedOn reports whether m describes the data set that the network was trained on.
 func (t *Trained) TrainedOn(m data.Manifest) bool { return SameSet(m, t.Recipe.Data) }
 
-// SetManifest tells the network about a data set. A checkpoint outside its run's folder needs the
+// SetManifest tells the network about a data set. A checkpoint without a card needs the
 // manifest of the set that it was trained on; SetManifest provides it if m is that set. Another set
 // only names the classes of such a checkpoint, in its order.
 func (t *Trained) SetManifest(m data.Manifest) error {
 	if t.TrainedOn(m) {
-		t.manifest, t.names = &m, ClassNamesOf(m)
+		if t.manifest = &m; !t.ownNames {
+			t.names = ClassNamesOf(m)
+		}
 		return nil
 	}
-	if t.manifest != nil {
+	if t.KnowsNames() {
 		return nil
 	}
 	_, err := t.match(m)
@@ -160,7 +186,7 @@ func (t *Trained) NamingNote(m data.Manifest) string {
 		return ""
 	}
 	other := fmt.Sprintf("%s is not the data set that the network was trained on", m.Name)
-	if t.manifest == nil && named(m) {
+	if !t.KnowsNames() && named(m) {
 		return other + ", whose names of classes are not known, so its names are taken by position: check that their order is that of training"
 	}
 	return other + ", so it does not name the classes"
@@ -177,9 +203,9 @@ func (t *Trained) SetData(set *data.Set) error {
 	return nil
 }
 
-// Input returns how images become the network's input, and as much of the manifest of its data as
+// input returns how images become the network's input, and as much of the manifest of its data as
 // that needs. If it uses the mean and deviation of the training data, the manifest must be available.
-func (t *Trained) Input() (job.Input, data.Manifest, error) {
+func (t *Trained) input() (job.Input, data.Manifest, error) {
 	in, err := models.InputOf(t.Recipe)
 	if t.manifest != nil {
 		return in, *t.manifest, err
@@ -196,7 +222,10 @@ func (t *Trained) Input() (job.Input, data.Manifest, error) {
 
 // preparation returns the recipe's preparation of examples and images.
 func (t *Trained) preparation() (*data.Preparation, error) {
-	in, m, err := t.Input()
+	if err := t.search(); err != nil {
+		return nil, err
+	}
+	in, m, err := t.input()
 	if err != nil {
 		return nil, err
 	}

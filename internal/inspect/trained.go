@@ -1,12 +1,13 @@
 // Package inspect examines trained networks: their predictions for images, their accuracy
 // on a data set, the feature maps of their layers, and the record of a run.
 //
-// It reads a run's folder or a checkpoint and never writes to them. It computes with the same
+// It reads a run's folder, a checkpoint or an export, and never writes to them. It computes with the same
 // code as the evaluations of training (data.Preparation, nn.Pass), so loss and counts have
 // the same bits as the run's record.
 package inspect
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +17,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/formats/card"
 	"convoy/internal/inspect/figure"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/host"
@@ -27,7 +29,7 @@ import (
 	"convoy/optim"
 )
 
-// Trained is a trained network: the state of a checkpoint and its recipe.
+// Trained is a trained network: the state of a checkpoint, an export or published weights.
 type Trained struct {
 	File   string // the checkpoint's path, or another name for it in messages
 	Recipe job.Recipe
@@ -38,18 +40,50 @@ type Trained struct {
 
 	outputs
 	footprint footprint
+	card      *card.Card     // of the file; nil for the checkpoint of an earlier release
+	ownNames  bool           // the names of the classes do not come from a data set
+	aliases   []string       // another name for each class, or nil
+	searches  []func() error // for the data set, that have not been tried yet
 	manifest  *data.Manifest // of the data that it was trained on, nil if it was not found
 	examples  *data.Set      // that data set, or nil
 	form      *figure.Form   // of the examples' figures, nil until it is needed
 }
 
-// Open reads a trained network from a checkpoint's file, or from the newest checkpoint in the
-// folder of a run. It checks everything, including the digest of the state.
+// Open reads a trained network from a checkpoint, an export, or the newest checkpoint in the folder of
+// a run. It checks everything, including the digest of the state. It looks for the data set only if
+// the file has no card.
 func Open(run string) (*Trained, error) {
 	file, err := checkpointOf(run)
 	if err != nil {
 		return nil, err
 	}
+	if !IsExport(file) {
+		return openCheckpoint(file)
+	}
+	t, err := openExport(file)
+	if err != nil {
+		return nil, fmt.Errorf("model %s: %w", file, err)
+	}
+	return t, nil
+}
+
+func newTrained(file string, r job.Recipe, net *nn.Net) *Trained {
+	t := &Trained{File: file, Recipe: r, Net: net, footprint: footprintOf(net, r)}
+	t.names, t.searches = ClassNamesOf(data.Manifest{Classes: r.Data.Classes}), []func() error{t.findData}
+	return t
+}
+
+func openExport(file string) (*Trained, error) {
+	m, err := readExport(file)
+	if err != nil {
+		return nil, err
+	}
+	t := newTrained(file, m.Recipe, m.Net)
+	t.Step, t.Digest, t.Params = m.Step, m.Digest, m.Params
+	return t, cmp.Or(t.Afford("the network", 0, ""), t.adopt(m.Card))
+}
+
+func openCheckpoint(file string) (*Trained, error) {
 	about, err := checkpoint.About(file)
 	if err != nil {
 		return nil, err
@@ -58,17 +92,22 @@ func Open(run string) (*Trained, error) {
 	if err != nil {
 		return nil, fmt.Errorf("checkpoint %s: %w", file, err)
 	}
-	t := &Trained{File: file, Recipe: about.Recipe, Step: about.Step, Digest: about.Digest, Net: net, footprint: footprintOf(net, about.Recipe)}
-	if err := t.Afford("the network", 0, ""); err != nil {
+	t := newTrained(file, about.Recipe, net)
+	if err = t.Afford("the network", 0, ""); err == nil && about.Card != nil {
+		err = t.adopt(about.Card)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("checkpoint %s: %w", file, err)
 	}
 	state := models.ZerosOf(net, about.Recipe)
 	if _, err := checkpoint.Load(file, state); err != nil {
 		return nil, err
 	}
-	t.Params = state.Model()
-	t.names = ClassNamesOf(data.Manifest{Classes: t.Recipe.Data.Classes})
-	if err := t.findData(); err != nil {
+	t.Step, t.Digest, t.Params = about.Step, about.Digest, state.Model()
+	if t.card == nil {
+		err = t.search()
+	}
+	if err != nil {
 		return nil, err
 	}
 	return t, nil
@@ -83,9 +122,6 @@ func (t *Trained) viewer(pool *kernels.Pool, sets [][]int32) *nn.Viewer {
 	}
 	return pass.Viewer(t.Recipe.Views(t.Step))
 }
-
-// Manifest describes the data that the network was trained on. It is nil if that was not found.
-func (t *Trained) Manifest() *data.Manifest { return t.manifest }
 
 // checkpointOf finds the file to read: run itself if it is a file, the model of a finished run,
 // or the newest checkpoint of the job in the folder.

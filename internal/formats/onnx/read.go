@@ -9,12 +9,16 @@ import (
 	"convoy/nn"
 )
 
-// Is reports whether the first three bytes of a file are those of an ONNX model of any program: the
-// version of the format, and then the producer or, without one, the graph.
+// HeadBytes is the number of a file's first bytes that Is needs.
+const HeadBytes = 9
+
+// Is reports whether a file begins as an ONNX model of any program does: with the version of the
+// format, and then the producer or, without one, the graph. The length that begins a safetensors
+// file may look the same, but ends in zeros.
 func Is(head []byte) bool {
-	const version, newest = 1 << 3, 20
-	return len(head) >= 3 && head[0] == version && head[1] >= 3 && head[1] <= newest &&
-		(head[2] == modelProducer<<3|bytesWire || head[2] == modelGraph<<3|bytesWire)
+	const version, oldest, newest = 1 << 3, 3, 20
+	return len(head) >= HeadBytes && head[0] == version && head[1] >= oldest && head[1] <= newest &&
+		(head[2] == modelProducer<<3|bytesWire || head[2] == modelGraph<<3|bytesWire) && string(head[4:HeadBytes]) != "\x00\x00\x00\x00{"
 }
 
 // File is the metadata and the weights of an ONNX file. It has no nodes: Params is told the network.

@@ -10,11 +10,11 @@ import (
 
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
+	"convoy/internal/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/kernels"
-	"convoy/weights"
 )
 
 // exportFlags are the flags of `model export`.
@@ -54,47 +54,28 @@ func (f *exportFlags) run(c *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	return f.withCheckpoint(c, name, func(s subject) error {
-		o, err := s.exportOptions(c)
+	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) error {
+		s.noteNames(c, t)
+		err := cli.WithPool(0, func(pool *kernels.Pool) error {
+			why, err := s.findThresholds(c, t, pool)
+			note(c, why)
+			return err
+		})
 		if err != nil {
 			return err
 		}
-		return f.write(c, file, s.path, o)
+		return f.write(c, file, t)
 	})
-}
-
-// exportOptions finds what the checkpoint does not know. The network's own data set goes before the
-// one that the flags name, which may be another.
-func (s subject) exportOptions(c *cobra.Command) (o weights.ExportOptions, err error) {
-	if s.set == nil && !s.several { // the network need not be read twice
-		o.Manifest, err = s.run.Manifest(c.Context())
-		return o, err
-	}
-	t, err := s.open(c)
-	if err != nil {
-		return o, err
-	}
-	if o.Manifest = t.Manifest(); o.Manifest != nil {
-		s.noteNames(c, t)
-	} else if s.set != nil {
-		o.Manifest = &s.set.Manifest
-	}
-	err = cli.WithPool(0, func(pool *kernels.Pool) error {
-		_, err := s.findThresholds(c, t, pool) // the export has the note too
-		return err
-	})
-	o.Thresholds = t.Thresholds()
-	return o, err
 }
 
 // check checks the flags and settles the format.
 func (f *exportFlags) check() error {
-	formats := []string{weights.ONNX, weights.Safetensors}
+	formats := []string{inspect.ONNX, inspect.Safetensors}
 	ending := strings.ToLower(strings.TrimPrefix(filepath.Ext(f.out.Path), "."))
 	f.format = cmp.Or(strings.ToLower(f.format), ending)
 	switch {
 	case f.out.Path == "":
-		return failure.Usagef("no file to write: name it with -o, such as -o network.%s", cmp.Or(f.format, weights.ONNX))
+		return failure.Usagef("no file to write: name it with -o, such as -o network.%s", cmp.Or(f.format, inspect.ONNX))
 	case !slices.Contains(formats, f.format):
 		return failure.Usagef("format %q: give --format onnx or safetensors, or a file with that ending", f.format)
 	case slices.Contains(formats, ending) && ending != f.format:
@@ -103,8 +84,8 @@ func (f *exportFlags) check() error {
 	return nil
 }
 
-func (f *exportFlags) write(c *cobra.Command, file *outfile.File, path string, o weights.ExportOptions) error {
-	content, notes, err := weights.ExportWith(c.Context(), path, f.format, o)
+func (f *exportFlags) write(c *cobra.Command, file *outfile.File, t *inspect.Trained) error {
+	content, notes, err := t.Export(f.format)
 	if err != nil {
 		return failure.Usage(err)
 	}

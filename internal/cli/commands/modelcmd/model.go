@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/checkpoint"
 	"convoy/client"
 	"convoy/data"
 	"convoy/digest"
@@ -63,41 +62,20 @@ func (f *networkFlags) flags(c *cobra.Command) {
 
 // A subject is what the arguments and flags of a command name.
 type subject struct {
-	run     runs.Run
-	path    string    // of its checkpoint
-	several bool      // the network gives an image several labels
-	set     *data.Set // nil unless the flags name one
+	run runs.Run  // nil for published weights
+	set *data.Set // nil unless the flags name one
 }
 
-// withCheckpoint calls do with what a name and the flags mean.
-func (f *networkFlags) withCheckpoint(c *cobra.Command, name string, do func(subject) error) error {
-	return f.cluster.WithRun(c, name, func(run runs.Run) error {
-		path, err := run.Model(c.Context(), f.best)
-		if err != nil {
-			return err
-		}
-		about, _ := checkpoint.About(path) // do explains what is wrong with the file
-		set, err := f.data.Open(c, about.Recipe)
-		if err != nil {
-			return err
-		}
-		return do(subject{run, path, about.Recipe.Data.Several(), set})
-	})
-}
-
-// withNetwork is withCheckpoint for the opened network.
+// withNetwork calls do with the network that a name means, and with what the flags mean.
 func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspect.Trained, subject) error) error {
 	found := false
-	err := f.withCheckpoint(c, name, func(s subject) error {
+	err := f.cluster.WithRun(c, name, func(run runs.Run) error {
 		found = true
-		t, err := s.open(c)
+		t, err := f.open(c, run)
 		if err != nil {
 			return err
 		}
-		if t.File != s.path {
-			_ = os.Remove(s.path) // a download, in case a signal ends the process; otherwise WithRun removes it
-		}
-		return do(t, s)
+		return f.use(c, t, run, do)
 	})
 	if !found && errors.As(err, new(*client.UnreachableError)) && !c.Flags().Changed("addr") { // most likely a mistyped path
 		return failure.Usagef("%s is not a file or folder, and %w", platform.Quote(name), err)
@@ -105,31 +83,43 @@ func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspe
 	return err
 }
 
-// open reads the network. A cluster supplies its job's data set.
-func (s subject) open(c *cobra.Command) (*inspect.Trained, error) {
-	ctx := c.Context()
-	t, err := inspect.Open(s.path)
+// use gives a network the data set that the flags name, and calls do.
+func (f *networkFlags) use(c *cobra.Command, t *inspect.Trained, run runs.Run, do func(*inspect.Trained, subject) error) error {
+	set, err := f.data.Open(c, t.Recipe)
+	if err == nil && set != nil {
+		err = failure.Usage(t.SetData(set))
+	}
 	if err != nil {
-		return nil, failure.Usage(err)
+		return err
 	}
-	cluster, downloaded := s.run.Source().(*client.Client)
-	if downloaded {
-		t.File = s.run.ID()
+	return do(t, subject{run, set})
+}
+
+// open reads a run's network. A cluster supplies its job's data set.
+func (f *networkFlags) open(c *cobra.Command, run runs.Run) (*inspect.Trained, error) {
+	ctx := c.Context()
+	path, err := run.Model(ctx, f.best)
+	if err != nil {
+		return nil, err
 	}
-	if downloaded && t.Manifest() == nil {
+	t, err := inspect.Open(path)
+	cluster, downloaded := run.Source().(*client.Client)
+	if err != nil || !downloaded {
+		return t, failure.Usage(err)
+	}
+	_ = os.Remove(path) // in case a signal ends the process; otherwise WithRun removes it
+	t.File = run.ID()
+	return t, t.SearchAlso(func() error {
 		m, err := cluster.Manifest(ctx, t.Recipe.Data)
 		if err == nil {
 			err = t.SetShards(m, func(sha digest.Sum) ([]byte, error) { return cluster.Shard(ctx, sha) },
 				func() ([]byte, error) { return cluster.FileNames(ctx, t.Recipe.Data) })
 		}
-		if err != nil && s.set == nil {
-			return nil, fmt.Errorf("data set %s of job %s: %w; or name the set with --data", t.Recipe.Data.Name, s.run.ID(), err)
+		if err != nil && f.data.Name == "" && f.data.Dir == "" {
+			return fmt.Errorf("data set %s of job %s: %w; or name the set with --data", t.Recipe.Data.Name, run.ID(), err)
 		}
-	}
-	if s.set != nil {
-		err = failure.Usage(t.SetData(s.set))
-	}
-	return t, err
+		return nil
+	})
 }
 
 // noteNames says what a command that evaluates nothing took from the set that the flags name.

@@ -1,0 +1,95 @@
+package inspect
+
+import (
+	"slices"
+
+	"convoy/data"
+	"convoy/digest"
+	"convoy/internal/formats/card"
+	"convoy/internal/numeric/floats"
+	"convoy/job"
+	"convoy/models"
+)
+
+// adopt makes c the card of the network's file.
+func (t *Trained) adopt(c *card.Card) error {
+	in := t.Net.Input()
+	t.card, t.thresholds = c, c.Thresholds
+	if c.Classes != nil {
+		t.names, t.ownNames = c.Classes, true
+	}
+	return c.Fits(in.C, in.H, in.W, t.Net.Classes())
+}
+
+// Card says how to use the network. It is the card of its file, with the names and thresholds that
+// have been set since. For the checkpoint of an earlier release it follows from the data set.
+func (t *Trained) Card() (_ *card.Card, err error) {
+	base := t.card
+	if base == nil {
+		if base, err = t.cardOfData(); err != nil {
+			return nil, err
+		}
+	}
+	c := *base
+	if c.Thresholds = t.thresholds; t.KnowsNames() || !t.numbered() {
+		c.Classes = t.names
+	}
+	return &c, nil
+}
+
+func (t *Trained) cardOfData() (*card.Card, error) {
+	in, m, err := t.input()
+	if err != nil {
+		return nil, err
+	}
+	mean, std, err := data.InputMoments(m, in)
+	if err != nil {
+		return nil, err
+	}
+	c := card.New(t.Recipe, t.Step, in, nil, mean, std)
+	if form, ok := t.figures(); ok {
+		c.Input.Figure.Box = form.Box
+	}
+	return c, nil
+}
+
+// KnowsNames reports whether the network's file, its data set or the user has named its classes.
+func (t *Trained) KnowsNames() bool { return t.ownNames || t.manifest != nil }
+
+// numbered reports whether each class has its number as its name.
+func (t *Trained) numbered() bool {
+	return slices.Equal(t.names, ClassNamesOf(data.Manifest{Classes: len(t.names)}))
+}
+
+// PublishedData stands in a recipe for the unknown data on which published weights were trained.
+// Other sets are read for them as photos. in needs a size.
+func PublishedData(in job.Input, channels, classes int) job.Data {
+	const examples = 1 << 10 // enough for a batch
+	return job.Data{
+		Name: "published", Manifest: digest.Sum{}.String(), Train: examples, Test: examples, Classes: classes,
+		Channels: channels, Height: in.Height, Width: in.Width, Photos: job.Reduction{Side: data.SideFor(in)},
+	}
+}
+
+// Published returns the network of weights that were trained elsewhere. It reads whole photos. r has
+// PublishedData, and name is for messages.
+func Published(name string, r job.Recipe, params []float32) (*Trained, error) {
+	net, err := models.ForRecipe(r)
+	if err != nil {
+		return nil, err
+	}
+	t := newTrained(name, r, net)
+	t.Params, t.Digest = params, digest.Of(floats.Bytes(params))
+	in, m, err := t.input()
+	if err != nil {
+		return nil, err
+	}
+	mean, std, err := data.InputMoments(m, in)
+	if err != nil {
+		return nil, err
+	}
+	return t, t.adopt(&card.Card{Input: card.Whole(in, mean, std), Outputs: net.Classes()})
+}
+
+// IsPublished reports whether the network is that of Published, or an export of it.
+func (t *Trained) IsPublished() bool { return t.Recipe.Data.Manifest == digest.Sum{}.String() }

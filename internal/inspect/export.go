@@ -1,0 +1,148 @@
+package inspect
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"gorgonia.org/tensor"
+
+	"convoy/checkpoint"
+	"convoy/internal/formats/export"
+	"convoy/internal/formats/onnx"
+	"convoy/internal/system/host"
+	"convoy/nn"
+)
+
+// The formats of Export.
+const (
+	ONNX        = "onnx"
+	Safetensors = "safetensors"
+)
+
+// IsExport reports whether a path is a safetensors export, or an ONNX file of any program.
+func IsExport(path string) bool { return checkpoint.IsExport(path) || isONNX(path) }
+
+func isONNX(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	head := make([]byte, onnx.HeadBytes)
+	_, err = io.ReadFull(f, head)
+	return errors.Join(err, f.Close()) == nil && onnx.Is(head)
+}
+
+// readExport reads a file for which IsExport is true.
+func readExport(path string) (*export.Model, error) {
+	info, err := os.Stat(path)
+	if err == nil {
+		err = host.Afford("the network", 2*info.Size(), "")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !checkpoint.IsExport(path) {
+		file, err := os.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+		return export.ReadONNX(file)
+	}
+	w, err := checkpoint.ReadWeights(path)
+	if err != nil {
+		return nil, err
+	}
+	return export.ReadTensors(w.Meta, info.Size(), func(name string, values []float32) (bool, error) {
+		i := slices.IndexFunc(w.Tensors, func(t checkpoint.Named) bool { return t.Name == name && t.Value.Len() == len(values) })
+		if i >= 0 {
+			copy(values, w.Tensors[i].Value.Float32s())
+		}
+		return i >= 0, nil
+	})
+}
+
+// Bare returns the network and the parameters that an export has: see export.Network. It returns an
+// error if that many copies of the weights do not fit into memory.
+func (t *Trained) Bare(copies int) (*export.Model, error) {
+	if err := t.Afford("converting the weights", int64(floatBytes*copies*len(t.Params)), ""); err != nil {
+		return nil, err
+	}
+	m, err := export.Network(t.Recipe)
+	if err != nil {
+		return nil, err
+	}
+	auxiliary := map[string]bool{}
+	for _, l := range t.Net.Layers() {
+		auxiliary[l.Name] = l.Auxiliary
+	}
+	m.Step, m.Digest, m.Params = t.Step, t.Digest, make([]float32, 0, m.Net.NumParams())
+	for _, x := range t.Net.Tensors() {
+		if layer, _ := export.Split(x); !auxiliary[layer] {
+			m.Params = append(m.Params, t.Params[x.Offset:][:x.Len]...)
+		}
+	}
+	return m, nil
+}
+
+// exportCopies is how often the weights are in memory besides the checkpoint: without auxiliary
+// layers, in the format's order, and in its file.
+const exportCopies = 3
+
+// Export returns the network with its Card as a file for other programs, and notes for the user.
+func (t *Trained) Export(format string) (file []byte, notes []string, err error) {
+	m, err := t.Bare(exportCopies)
+	if err != nil {
+		return nil, nil, err
+	}
+	if m.Card, err = t.Card(); err != nil {
+		return nil, nil, err
+	}
+	meta, err := m.Meta()
+	if err != nil {
+		return nil, nil, err
+	}
+	if m.Card.Classes == nil && t.card == nil {
+		notes = append(notes, "the file has no names of classes, because the checkpoint is outside its run's folder: name the data set with --data")
+	}
+	if nn.Views(m.Card.Input.Views) != (nn.Views{}) {
+		notes = append(notes, "the exported network sees each image once: its metadata has evaluation.flip and evaluation.shift as the step views, which other programs must apply themselves")
+	}
+	switch format {
+	case ONNX:
+		file, err = onnx.Encode(m.Layers, m.Net, m.Params, meta)
+		return file, notes, err
+	case Safetensors:
+		meta["format"] = "pt" // Hugging Face's libraries require it
+		b := bytes.NewBuffer(make([]byte, 0, floatBytes*len(m.Params)+1<<18))
+		err := checkpoint.WriteWeights(b, checkpoint.Weights{Tensors: stateDict(m), Meta: meta})
+		return b.Bytes(), notes, err
+	}
+	return nil, nil, fmt.Errorf("format %q: want %s or %s", format, ONNX, Safetensors)
+}
+
+// stateDict returns the tensors that the same network has in PyTorch.
+func stateDict(m *export.Model) []checkpoint.Named {
+	var counters, tensors []checkpoint.Named
+	all := m.Net.Tensors()
+	for i, name := range m.TensorNames() {
+		x := all[i]
+		tensors = append(tensors, checkpoint.NewNamed(name, x.Dims, m.Params[x.Offset:][:x.Len]))
+		prefix, last := strings.CutSuffix(name, "running_var") // of a batch normalisation
+		if !last {
+			continue
+		}
+		counters = append(counters, checkpoint.Named{Name: prefix + "num_batches_tracked", Value: tensor.New(tensor.FromScalar(int64(0)))})
+		if !slices.ContainsFunc(tensors, func(t checkpoint.Named) bool { return t.Name == prefix+"weight" }) { // PyTorch has no shift without a scale
+			tensors = append(tensors, checkpoint.NewNamed(prefix+"weight", x.Dims, slices.Repeat([]float32{1}, x.Len)))
+		}
+	}
+	return append(counters, tensors...) // wider types first, so that all are aligned
+}
