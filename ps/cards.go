@@ -12,7 +12,6 @@ import (
 	"convoy/internal/formats/card"
 	"convoy/internal/runs/rundir"
 	"convoy/job"
-	"convoy/ps/control"
 )
 
 // cards makes the cards of one job's checkpoints. A card follows from the log, the manifest and a
@@ -22,7 +21,6 @@ type cards struct {
 	recipe  job.Recipe
 	store   string // the folder of the data sets
 	input   func(job.Recipe) (job.Input, error)
-	control *control.FSM
 	ledgers *ledgers
 	journal *journal
 
@@ -32,14 +30,14 @@ type cards struct {
 func (s *jobShell) newCards() *cards {
 	return &cards{
 		id: s.id(), recipe: s.job.Recipe, store: filepath.Join(s.cfg.Dir, rundir.Data), input: s.cfg.Input,
-		control: s.checkpoints.control, ledgers: s.ledgers, journal: s.journal,
+		ledgers: s.ledgers, journal: s.journal,
 	}
 }
 
 // of returns the card of committed state t, or nil if the job's checkpoints have none. It waits
-// while this replica lacks the manifest or the row, which other parts of it fetch.
-func (c *cards) of(ctx context.Context, t int) (*card.Card, error) {
-	record := c.control.Job(c.id)
+// while this replica lacks the manifest or the row, which other parts of it fetch. record is nil
+// if the job was deleted.
+func (c *cards) of(ctx context.Context, record *api.JobRecord, t int) (*card.Card, error) {
 	if record == nil {
 		return nil, errDeleted
 	}

@@ -346,7 +346,7 @@ func (s *jobShell) writeCheckpoints() {
 		case <-s.ctx.Done():
 			return
 		case w := <-s.saves:
-			card, err := cards.of(s.ctx, w.Step)
+			card, err := cards.of(s.ctx, s.checkpoints.control.Job(s.id()), w.Step)
 			if err != nil {
 				if s.ctx.Err() == nil && !errors.Is(err, errDeleted) {
 					s.giveUp(fmt.Errorf("checkpoint at step %d: %w", w.Step, err))

@@ -80,7 +80,7 @@ func (l *leadership) awaitVersion(ctx context.Context, e *api.Entry) error {
 	case control.NeedsMeasured(e):
 		return l.awaitUpgrade(ctx, l.control.Newest)
 	case submits && (alone || l.control.UID() == ""):
-		_ = l.awaitUpgrade(ctx, l.control.Newest) // it is about to come; without it the job only lacks metrics
+		_ = l.awaitUpgrade(ctx, l.control.Newest) // it is about to come; without it the job only lacks metrics and cards
 	}
 	// A member of an earlier release skips the steps of a recipe that it cannot read.
 	if newRecipe := e.GetJobSubmit() != nil && l.control.Mixed() && !alone; newRecipe || control.NeedsUpgrade(e) {

@@ -124,3 +124,23 @@ func TestAnyMetricRanksTrials(t *testing.T) {
 		t.Errorf("trial %d wins, want the first of the two best", winner)
 	}
 }
+
+// A replica of an earlier release writes no card, and an earlier leader finds no facts for one.
+func TestCardIsDecidedAtSubmission(t *testing.T) {
+	withFacts := func(id string) *api.Entry {
+		e := submitEntry(id)
+		e.GetJobSubmit().Card = &api.CardFacts{}
+		return e
+	}
+	upgrade := func(version uint32) *api.Entry {
+		return &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: version}}}
+	}
+	c := newFSM()
+	give(c, upgrade(2), withFacts("before"), upgrade(3), submitEntry("bare"), withFacts("after"))
+	c = throughSnapshot(t, c)
+	for id, want := range map[string]bool{"before": false, "bare": false, "after": true} {
+		if got := c.Job(id).Carded; got != want {
+			t.Errorf("job %s has cards: %v", id, got)
+		}
+	}
+}

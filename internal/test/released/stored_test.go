@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"convoy/digest"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/test/binaries"
 )
 
@@ -62,6 +64,17 @@ func testStoredRuns(t *testing.T, old *release) {
 	} {
 		succeed(t, now, "coordinator", dir, args...)
 	}
+	succeed(t, old.programs, "coordinator", dir, "model", "predict", "now/model.safetensors", "pictures/test/left/a.png") // despite its card
+}
+
+// modelSum returns the SHA-256 of a run's model.
+func modelSum(t *testing.T, run string) string {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join(run, rundir.Model))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return digest.Of(b).String()
 }
 
 // interrupt leaves an interrupted run of the release in dir/run.
@@ -96,6 +109,9 @@ func testInterruptedRun(t *testing.T, old *release) {
 	want := parse(t, succeed(t, old.programs, "coordinator", dir, "train", "--epochs", epochs, "--no-progress", "--out", "whole", "-o", "json"))
 	if got.Digest != want.Digest || got.Digest == "" {
 		t.Errorf("the resumed run has digest %s, a whole one %s", got.Digest, want.Digest)
+	}
+	if got, want := modelSum(t, filepath.Join(dir, "run")), modelSum(t, filepath.Join(dir, "whole")); got != want {
+		t.Errorf("the resumed run's model has SHA-256 %s, the release writes %s", got, want)
 	}
 }
 

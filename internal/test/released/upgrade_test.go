@@ -245,6 +245,9 @@ func testRollingUpgrade(t *testing.T, old *release) {
 	if got := r.job(job).Digest; got != want.Digest || got == "" {
 		t.Errorf("digest %s, the release gives %s", got, want.Digest)
 	}
+	if got, want := r.job(job).CheckpointSha256, modelSum(t, filepath.Join(r.dir, "alone")); got != want {
+		t.Errorf("the model has SHA-256 %s, the release writes %s", got, want)
+	}
 	one, other := r.command(now, adam...), r.command(now, adam...)
 	r.await("two jobs side by side", func() bool { return r.job(one).Committed > 0 && r.job(other).Committed > 0 })
 	r.await("the metrics of a new job", func() bool { return r.job(one).TestMeasured != nil })
