@@ -14,8 +14,8 @@ import (
 	"strconv"
 	"strings"
 
-	"convoy/data/internal/sheet"
 	"convoy/internal/system/host"
+	"convoy/internal/text/charset"
 )
 
 // table reads rows of numbers as images. Sometimes only the end of the file
@@ -41,12 +41,12 @@ func openTable(r io.Reader) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, start, err := sheet.Decode(r)
+	text, start, err := charset.Decode(r)
 	if err != nil {
 		return nil, err
 	}
 	if !bytes.ContainsRune(start, '\n') && bytes.ContainsRune(start, '\r') { // rows of old Macs
-		text = bufio.NewReaderSize(lineFeeds{text}, sheet.Sniffed)
+		text = bufio.NewReaderSize(lineFeeds{text}, charset.Sniffed)
 	}
 	t := &table{comma: ','}
 	for _, c := range "\t;|," {

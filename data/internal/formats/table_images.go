@@ -12,6 +12,7 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/labels"
 	"convoy/data/internal/sheet"
+	"convoy/internal/text/charset"
 )
 
 // imageIndex finds the images that the cells of a table name. A name may lack the ending or folders,
@@ -66,7 +67,7 @@ func (x *imageIndex) add(f *folder, depth int, marking bool) {
 
 // tidy returns a path with slashes and composed letters.
 func tidy(name string) string {
-	return path.Clean(strings.ReplaceAll(norm.NFC.String(sheet.UTF8([]byte(name))), `\`, "/"))
+	return path.Clean(strings.ReplaceAll(norm.NFC.String(charset.UTF8([]byte(name))), `\`, "/"))
 }
 
 // withoutEnding removes an image's ending.

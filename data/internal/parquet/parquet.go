@@ -18,6 +18,7 @@ import (
 	"convoy/data/internal/sheet"
 	"convoy/internal/system/host"
 	"convoy/internal/system/panics"
+	"convoy/internal/text/charset"
 )
 
 // file is an open Parquet file.
@@ -230,7 +231,7 @@ func textOf(v parquet.Value) string {
 	const most = 4096
 	switch v.Kind() {
 	case parquet.ByteArray, parquet.FixedLenByteArray:
-		return sheet.UTF8(v.ByteArray()[:min(most, len(v.ByteArray()))])
+		return charset.UTF8(v.ByteArray()[:min(most, len(v.ByteArray()))])
 	case parquet.Double: // the library rounds it to 32 bits
 		return strconv.FormatFloat(v.Double(), 'f', -1, 64)
 	}

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"convoy/internal/text/charset"
 )
 
 // Hints help to find the separator and the header.
@@ -22,7 +24,7 @@ type Hints struct {
 // Read reads a table of CSV, of JSON Lines, or a JSON list of objects. The content decides.
 // Its errors continue the file's name.
 func Read(ctx context.Context, r io.Reader, h Hints) (*Table, error) {
-	text, start, err := Decode(r)
+	text, start, err := charset.Decode(r)
 	switch {
 	case err != nil:
 		return nil, err

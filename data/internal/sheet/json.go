@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"convoy/internal/text/charset"
 )
 
 // readJSON reads objects that follow each other or stand in a list. Their keys become columns.
@@ -83,7 +85,7 @@ func readValue(d *json.Decoder) (cell string, err error) {
 	if err := d.Decode(&raw); err != nil {
 		return "", err
 	}
-	if cell = UTF8(raw); raw[0] == '"' {
+	if cell = charset.UTF8(raw); raw[0] == '"' {
 		err = json.Unmarshal([]byte(cell), &cell)
 	}
 	return cell, err

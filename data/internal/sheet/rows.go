@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"convoy/internal/text/charset"
 )
 
 // row is a row of a file that is not blank.
@@ -52,7 +54,7 @@ func (r *rowReader) next() (row, error) {
 		end, err := r.comma, error(nil)
 		for end == r.comma && err == nil {
 			end, err = r.readCell()
-			next.cells = append(next.cells, unwrapped(Clean(UTF8(r.cell))))
+			next.cells = append(next.cells, unwrapped(Clean(charset.UTF8(r.cell))))
 			if len(next.cells) > MaxColumns {
 				err = fmt.Errorf("has more than %d cells: want a row for each image", MaxColumns)
 			}

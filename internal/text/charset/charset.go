@@ -1,4 +1,5 @@
-package sheet
+// Package charset reads text in the encodings in which editors and spreadsheets save it.
+package charset
 
 import (
 	"bufio"
@@ -36,7 +37,7 @@ func Decode(r io.Reader) (text *bufio.Reader, start []byte, err error) {
 	return text, start, nil
 }
 
-// UTF8 returns a cell's text. What is not UTF-8 is read as Windows-1252, in which Excel saves it.
+// UTF8 returns the text of a cell or a line. What is not UTF-8 is read as Windows-1252, in which Excel saves it.
 func UTF8(cell []byte) string {
 	if utf8.Valid(cell) {
 		return string(cell)
