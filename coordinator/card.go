@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/data"
+	"convoy/data/figure"
 	"convoy/digest"
-	"convoy/internal/inspect/figure"
 )
 
 // figureBox returns CardFacts.FigureBox for a committed data set. It reads the first test examples,

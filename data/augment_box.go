@@ -11,13 +11,13 @@ import (
 // resizedCrop leaves a random box of the example that was read in w.image, in place of fit. Without
 // job.Input.Fit the box gets the set's size, at which all changes are made.
 func (p *Preparation) resizedCrop(w *workspace, epoch, i int) {
-	if p.fitter != nil {
-		p.fitter.box(w, p.augment.box(epoch, i, w.photo.Height, w.photo.Width))
+	if p.steps.Fits() {
+		p.steps.Box(&w.Work, w.image, w.photo.planes(p.channels), p.augment.box(epoch, i, w.photo.Height, w.photo.Width))
 		return
 	}
 	w.image, w.other = w.other, w.image
 	dst, src := Photo{w.image, p.height, p.width}, Photo{w.other, p.height, p.width}
-	w.scaler.Box(dst.planes(p.channels), src.planes(p.channels), p.augment.box(epoch, i, p.height, p.width), resize.Bilinear)
+	w.Scaler.Box(dst.planes(p.channels), src.planes(p.channels), p.augment.box(epoch, i, p.height, p.width), resize.Bilinear)
 }
 
 // boxAttempts is how often box draws before it gives up.

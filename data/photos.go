@@ -7,6 +7,7 @@ import (
 
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
+	"convoy/data/prepare"
 	"convoy/job"
 )
 
@@ -24,6 +25,10 @@ type Photos interface {
 type Photo struct {
 	Pixels        []byte // channels × Height × Width, channel by channel, row by row
 	Height, Width int
+}
+
+func (p Photo) planes(channels int) resize.Planes {
+	return resize.Planes{Pixels: p.Pixels, Channels: channels, Height: p.Height, Width: p.Width}
 }
 
 // HasPhotos reports whether the images have their own sizes.
@@ -83,7 +88,7 @@ func (s photoSplit) Example(i int, pixels []byte) int {
 	w := photoWorks.Get().(*photoWork)
 	defer photoWorks.Put(w)
 	label := s.decode(i, w, &w.whole)
-	w.centre(resize.Planes{Pixels: pixels, Channels: s.channels, Height: s.height, Width: s.width})
+	prepare.Centre(&w.scaler, resize.Planes{Pixels: pixels, Channels: s.channels, Height: s.height, Width: s.width}, w.whole)
 	return label
 }
 
@@ -96,14 +101,6 @@ func (s photoSplit) decode(i int, w *photoWork, into *resize.Planes) (label int)
 		panic(fmt.Sprintf("data: example %d: %v: import the data set again", i, err))
 	}
 	return label
-}
-
-// centre resizes the largest box in the middle of the whole photo that has the proportions of dst.
-func (w *photoWork) centre(dst resize.Planes) {
-	height, width := w.whole.Height, w.whole.Width
-	b := resize.Box{Height: min(height, max(1, width*dst.Height/dst.Width)), Width: min(width, max(1, height*dst.Width/dst.Height))}
-	b.Top, b.Left = (height-b.Height)/2, (width-b.Width)/2
-	w.scaler.Box(dst, w.whole, b, resize.Bilinear)
 }
 
 // summedPhotos is the largest number of photos in a manifest's sums of pixels. More would hardly
@@ -125,7 +122,7 @@ func addPhotos(sums []PixelSums, m Manifest, s Shard, p part) error {
 			return err
 		}
 		centre.Reshape(m.Channels, m.Height, m.Width)
-		w.centre(centre)
+		prepare.Centre(&w.scaler, centre, w.whole)
 		addPixels(sums, centre.Pixels, m.Height*m.Width)
 	}
 	return nil

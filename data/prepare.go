@@ -2,9 +2,11 @@ package data
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"convoy/data/internal/resize"
+	"convoy/data/prepare"
 	"convoy/job"
 )
 
@@ -18,15 +20,11 @@ import (
 // It is safe for concurrent use. It allocates memory only when more goroutines
 // use it at the same time than before, or for a larger photo.
 type Preparation struct {
-	channels, height, width int     // size of the set's images
-	fitter                  *fitter // nil without job.Input.Fit
+	channels, height, width int // size of the set's images
+	toHeight, toWidth       int // of the input, with its border
+	steps                   *prepare.Examples
 	augment                 augmenter
 	seed                    uint64
-	resizer                 *Resizer // nil if the size stays the same
-	pad                     int
-	toHeight, toWidth       int           // size including the border
-	values                  []pixelValues // by channel of the input
-	reversed                bool          // the input has the channels in reverse order
 
 	lock sync.Mutex
 	free []*workspace
@@ -43,45 +41,52 @@ const prefetchedBytes = 4 << 10
 
 // workspace is the memory for preparing one example.
 type workspace struct {
+	prepare.Work
 	partner      partner
 	packed       []uint64 // the image while it is warped
 	photo        Photo    // the example before it is fitted
-	scaler       resize.Scaler
-	image, other []byte // the image, and a buffer for its next version
-	resized      []byte
-	words        []uint64
+	image, other []byte   // the image, and a buffer for its next version
 }
 
 // NewPreparation returns the preparation for the set that m describes.
 // in.Normalize must not be job.NormalizeAuto.
 func NewPreparation(m Manifest, in job.Input, a job.Augment, seed uint64) (*Preparation, error) {
-	d := m.ForRecipe()
-	p := &Preparation{channels: m.Channels, height: m.Height, width: m.Width, pad: in.Pad, seed: seed, reversed: in.Order == job.OrderBGR}
-	p.toHeight, p.toWidth = in.Size(d)
-	if in.Fit != "" {
-		p.fitter = newFitter(in, d)
-	} else if h, w := in.Resized(d); h != m.Height || w != m.Width {
-		p.resizer = NewResizer(m.Height, m.Width, h, w)
+	mean, deviation, err := InputMoments(m, in)
+	if err != nil {
+		return nil, err
 	}
+	p := &Preparation{channels: m.Channels, height: m.Height, width: m.Width, seed: seed, steps: prepare.ForExamples(in, m.ForRecipe(), mean, deviation)}
+	p.toHeight, p.toWidth = in.Size(m.ForRecipe())
 	height, width := p.ChangedSize()
 	p.augment = newAugmenter(a, p.channels, height, width, seed)
 	p.augment.mean = meanColour(m)
-	var err error
-	p.values, err = valuesOf(m, in)
-	return p, err
+	return p, nil
+}
+
+// InputMoments describes a normalisation as (pixel ÷ 255 − mean) ÷ deviation, for each channel in
+// the order of the network's input. in.Normalize must not be job.NormalizeAuto.
+func InputMoments(m Manifest, in job.Input) (mean, deviation []float64, err error) {
+	return prepare.Moments(in, m.Channels, func() (mean, deviation []float64, err error) {
+		mean, deviation = m.Moments()
+		if c := slices.Index(deviation, 0); c >= 0 {
+			err = fmt.Errorf("data set %s: channel %d has one value in all training examples and cannot be normalised by its deviation: set input.normalize to %s", m.Name, c, job.NormalizeUnit)
+		}
+		return mean, deviation, err
+	})
+}
+
+// ImageNetMoments returns the mean and the deviation of each channel that torchvision's
+// pretrained networks expect. Grey images get the means over the colours.
+func ImageNetMoments(channels int) (mean, deviation []float64, err error) {
+	return prepare.ImageNetMoments(channels)
 }
 
 // Len returns the number of floats in one input: channels × height × width.
-func (p *Preparation) Len() int { return p.channels * p.toHeight * p.toWidth }
+func (p *Preparation) Len() int { return p.steps.Len() }
 
 // ChangedSize returns the size of the image that augmentation changes: the fitted one with
 // job.Input.Fit, otherwise the set's.
-func (p *Preparation) ChangedSize() (height, width int) {
-	if p.fitter != nil {
-		return p.fitter.height, p.fitter.width
-	}
-	return p.height, p.width
-}
+func (p *Preparation) ChangedSize() (height, width int) { return p.steps.FittedSize() }
 
 // Train prepares the training examples in indices as they are in epoch. It
 // writes Len floats for each into images, channel by channel and row by row,
@@ -110,14 +115,14 @@ func (p *Preparation) fill(s Split, indices []int, images []float32, labels []in
 	for k, i := range indices {
 		labels[k] = int32(p.read(w, s, i))
 		change(w, i)
-		p.floats(w, images[k*size:(k+1)*size])
+		p.steps.Floats(&w.Work, images[k*size:(k+1)*size], w.image)
 	}
 }
 
 // read reads example i and returns its label. It goes to w.photo if it will be fitted, otherwise
 // to w.image.
 func (p *Preparation) read(w *workspace, s Split, i int) (label int) {
-	if p.fitter == nil {
+	if !p.steps.Fits() {
 		return s.Example(i, w.image)
 	}
 	if photos, ok := s.(Photos); ok {
@@ -129,8 +134,8 @@ func (p *Preparation) read(w *workspace, s Split, i int) (label int) {
 
 // fit leaves the example that was read in w.image, as an evaluation sees it.
 func (p *Preparation) fit(w *workspace) {
-	if p.fitter != nil {
-		p.fitter.whole(w)
+	if p.steps.Fits() {
+		p.steps.Fit(&w.Work, w.image, w.photo.planes(p.channels))
 	}
 }
 
@@ -160,7 +165,7 @@ func (p *Preparation) Photo(photo Photo, dst []float32) {
 	defer p.give(w)
 	p.put(w, photo)
 	p.fit(w)
-	p.floats(w, dst)
+	p.steps.Floats(&w.Work, dst, w.image)
 }
 
 // put copies a photo to where read would leave it.
@@ -168,13 +173,8 @@ func (p *Preparation) put(w *workspace, photo Photo) {
 	if len(photo.Pixels) != p.channels*photo.Height*photo.Width {
 		panic(fmt.Sprintf("data: prepare %d bytes as %d×%d×%d", len(photo.Pixels), p.channels, photo.Height, photo.Width))
 	}
-	if p.fitter == nil && photo.Height == p.height && photo.Width == p.width {
-		copy(w.image, photo.Pixels)
-		return
-	}
-	if p.fitter == nil {
-		work := photoWork{whole: photo.planes(p.channels)}
-		work.centre(resize.Planes{Pixels: w.image, Channels: p.channels, Height: p.height, Width: p.width})
+	if !p.steps.Fits() {
+		p.steps.Fit(&w.Work, w.image, photo.planes(p.channels))
 		return
 	}
 	w.photo = Photo{Pixels: append(w.photo.Pixels[:0], photo.Pixels...), Height: photo.Height, Width: photo.Width}
@@ -193,40 +193,6 @@ func (p *Preparation) Change(epoch, i int, pixels []byte) {
 	copy(pixels, w.image)
 }
 
-// floats resizes the image in w and converts it to floats.
-func (p *Preparation) floats(w *workspace, dst []float32) {
-	pixels := w.image
-	if p.resizer != nil {
-		p.resizer.Resize(w.resized, pixels, w.words)
-		pixels = w.resized
-	}
-	area := p.toHeight * p.toWidth
-	from := len(pixels) / p.channels
-	for c := range p.channels {
-		plane := c
-		if p.reversed {
-			plane = p.channels - 1 - c
-		}
-		values, src, out := &p.values[c], pixels[plane*from:][:from], dst[c*area:(c+1)*area]
-		if p.pad == 0 {
-			lookUp(out, src, values)
-			continue
-		}
-		p.bordered(out, src, values)
-	}
-}
-
-// bordered does the same as lookUp and adds the border.
-func (p *Preparation) bordered(out []float32, src []byte, values *pixelValues) {
-	for i := range out {
-		out[i] = values.of[0]
-	}
-	width := p.toWidth - 2*p.pad
-	for y := p.pad; y < p.toHeight-p.pad; y++ {
-		lookUp(out[y*p.toWidth+p.pad:][:width], src[(y-p.pad)*width:][:width], values)
-	}
-}
-
 // take returns an unused workspace.
 func (p *Preparation) take() *workspace {
 	p.lock.Lock()
@@ -238,12 +204,7 @@ func (p *Preparation) take() *workspace {
 	}
 	height, width := p.ChangedSize()
 	size := p.channels * height * width
-	w := &workspace{image: make([]byte, size), other: make([]byte, size)}
-	if p.resizer != nil {
-		w.resized = make([]byte, p.channels*(p.toHeight-2*p.pad)*(p.toWidth-2*p.pad))
-		w.words = make([]uint64, p.resizer.Work())
-	}
-	return w
+	return &workspace{image: make([]byte, size), other: make([]byte, size)}
 }
 
 func (p *Preparation) give(w *workspace) {

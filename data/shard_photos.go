@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"convoy/data/internal/formats"
 	"convoy/data/internal/photo"
 )
 
@@ -60,7 +59,7 @@ func (p *part) checkPhotos(m Manifest, s Shard) error {
 			return fmt.Errorf("photo %d: %w", i, err)
 		}
 		// Rounding the longer side may lower its bound by a pixel.
-		if channels > m.Channels || min(height, width) > formats.SideOf(height, width, side)+1 {
+		if channels > m.Channels || min(height, width) > photo.SideOf(height, width, side)+1 {
 			return fmt.Errorf("photo %d has %d×%d×%d pixels, more than its set allows", i, channels, height, width)
 		}
 	}

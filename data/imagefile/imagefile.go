@@ -134,6 +134,9 @@ func Decode(content []byte, on Background) (*Image, error) {
 	if err != nil {
 		return nil, wrong(found.name, err)
 	}
+	if !eightBits(m) {
+		return nil, moreBits(16)
+	}
 	p := &Image{Header: h}
 	if err := p.fill(m, on); err != nil {
 		return nil, err

@@ -22,6 +22,13 @@ var ErrTransparent error = unsupported{"the image has transparent pixels: choose
 
 func (b Background) valid() bool { return b == None || b == White || b == Black }
 
+// Of converts an image of any type. The result is that of Decode for a PNG file of the same pixels
+// with 8 bits a channel.
+func Of(m image.Image, on Background) (*Image, error) {
+	p := &Image{Header: Header{Height: m.Bounds().Dy(), Width: m.Bounds().Dx()}}
+	return p, p.fill(m, on)
+}
+
 // fill copies the pixels of m, channel by channel.
 func (p *Image) fill(m image.Image, on Background) error {
 	at := m.Bounds()
@@ -34,29 +41,29 @@ func (p *Image) fill(m image.Image, on Background) error {
 		}
 		return nil
 	}
-	colour, err := colours(m)
-	if err != nil {
-		return err
-	}
 	ground := uint32(0)
 	if on == White {
 		ground = 255
 	}
 	p.Channels, p.Pixels = 3, make([]byte, 3*area)
-	i := 0
-	for y := at.Min.Y; y < at.Max.Y; y++ {
-		for x := at.Min.X; x < at.Max.X; x++ {
-			c := colour(x, y)
-			if c.A != 0xff {
+	read, buffer := rows(m), make([]byte, 4*width)
+	for y := range at.Dy() {
+		row := read(at.Min.Y+y, buffer)
+		red, green, blue := p.Pixels[y*width:][:width], p.Pixels[area+y*width:][:width], p.Pixels[2*area+y*width:][:width]
+		for x := range red {
+			c := [4]byte(row[4*x:])
+			if a := c[3]; a != 0xff {
 				if on == None {
 					return ErrTransparent
 				}
 				p.Transparent = true
-				c.R, c.G, c.B = over(c.R, c.A, ground), over(c.G, c.A, ground), over(c.B, c.A, ground)
+				c[0], c[1], c[2] = over(c[0], a, ground), over(c[1], a, ground), over(c[2], a, ground)
 			}
-			p.Pixels[i], p.Pixels[area+i], p.Pixels[2*area+i] = c.R, c.G, c.B
-			i++
+			red[x], green[x], blue[x] = c[0], c[1], c[2]
 		}
+	}
+	if model := m.ColorModel(); model == color.GrayModel || model == color.Gray16Model {
+		p.Channels, p.Pixels = 1, p.Pixels[:area]
 	}
 	return nil
 }
@@ -72,33 +79,57 @@ func moreBits(bits int) error {
 	return unsupported{fmt.Sprintf("the image has %d bits a channel, and 8 are read: convert it, for example with ImageMagick: magick OLD -depth 8 NEW.png", bits)}
 }
 
-// colours returns a function that reads the pixels of an image with 8 bits a
-// channel.
-func colours(m image.Image) (at func(x, y int) color.NRGBA, err error) {
+// eightBits reports whether an image from a decoder has 8 bits a channel.
+func eightBits(m image.Image) bool {
+	switch m.(type) {
+	case *image.Gray, *image.NRGBA, *image.RGBA, *image.YCbCr, *image.Paletted, *image.CMYK:
+		return true
+	}
+	return false
+}
+
+// rows returns a function that gives a row of an image as image.NRGBA has it. It may use the buffer.
+func rows(m image.Image) func(y int, buffer []byte) []byte {
+	left := m.Bounds().Min.X
 	switch m := m.(type) {
 	case *image.NRGBA:
-		return m.NRGBAAt, nil
-	case *image.RGBA: // has no alpha, or only 255
-		return func(x, y int) color.NRGBA { return color.NRGBA(m.RGBAAt(x, y)) }, nil
+		return func(y int, _ []byte) []byte { return m.Pix[m.PixOffset(left, y):] }
+	case *image.RGBA:
+		if m.Opaque() {
+			return func(y int, _ []byte) []byte { return m.Pix[m.PixOffset(left, y):] }
+		}
+	}
+	colour := colours(m)
+	return func(y int, buffer []byte) []byte {
+		for x := range len(buffer) / 4 {
+			c := colour(left+x, y)
+			*(*[4]byte)(buffer[4*x:]) = [4]byte{c.R, c.G, c.B, c.A}
+		}
+		return buffer
+	}
+}
+
+// colours returns a function that reads the pixels of an image.
+func colours(m image.Image) func(x, y int) color.NRGBA {
+	switch m := m.(type) {
 	case *image.YCbCr:
 		return func(x, y int) color.NRGBA {
 			c := m.YCbCrAt(x, y)
 			r, g, b := color.YCbCrToRGB(c.Y, c.Cb, c.Cr)
 			return color.NRGBA{r, g, b, 0xff}
-		}, nil
+		}
 	case *image.Paletted:
 		table := make([]color.NRGBA, 256) // indices beyond the palette are black
 		for i := range table {
-			table[i].A = 0xff
+			if table[i].A = 0xff; i < len(m.Palette) {
+				table[i] = color.NRGBAModel.Convert(m.Palette[i]).(color.NRGBA)
+			}
 		}
-		for i, c := range m.Palette {
-			table[i] = color.NRGBAModel.Convert(c).(color.NRGBA)
-		}
-		return func(x, y int) color.NRGBA { return table[m.ColorIndexAt(x, y)] }, nil
+		return func(x, y int) color.NRGBA { return table[m.ColorIndexAt(x, y)] }
 	case *image.CMYK:
-		return func(x, y int) color.NRGBA { return cmykToRGB(m.CMYKAt(x, y)) }, nil
+		return func(x, y int) color.NRGBA { return cmykToRGB(m.CMYKAt(x, y)) }
 	}
-	return nil, moreBits(16) // the decoders return no other type with 8 bits
+	return func(x, y int) color.NRGBA { return color.NRGBAModel.Convert(m.At(x, y)).(color.NRGBA) }
 }
 
 // cmykToRGB converts without a colour profile, as Pillow does: (1 − C)(1 − K).

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"convoy/data"
+	"convoy/data/figure"
 	"convoy/data/imagefile"
-	"convoy/internal/inspect/figure"
 	"convoy/internal/system/host"
 	"convoy/internal/text/printable"
 	"convoy/job"

@@ -16,9 +16,9 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/data"
+	"convoy/data/figure"
 	"convoy/digest"
 	"convoy/internal/formats/card"
-	"convoy/internal/inspect/figure"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"

@@ -5,32 +5,15 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"slices"
-	"sync"
-
-	"golang.org/x/sync/semaphore"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
-	"convoy/internal/system/host"
 )
 
 // maxImageFile is the maximum size of an image's file in bytes.
 const maxImageFile = 64 << 20
-
-// decodedPixel is the number of bytes that a pixel needs while a file is
-// decoded: the format's planes, the coefficients of a progressive JPEG, and the
-// result.
-const decodedPixel = 10
-
-// decoding limits the memory, in bytes, of all images that are decoded at the
-// same time. A larger image is decoded while no other is.
-var decoding = sync.OnceValues(func() (*semaphore.Weighted, int64) {
-	bytes := min(1<<30, host.Memory()/4)
-	return semaphore.NewWeighted(bytes), bytes
-})
 
 // ImageHeader reads the header of the image file at path.
 func ImageHeader(path string) (imagefile.Header, error) { return imageHeader(&tree{}, path) }
@@ -82,15 +65,11 @@ func (c conversion) convert(file io.ReaderAt, size int64) (b []byte, r read, err
 	if err != nil {
 		return nil, r, err
 	}
-	need := size + int64(h.Height)*int64(h.Width)*decodedPixel
-	memory, all := decoding()
-	if err = host.Afford(fmt.Sprintf("an image of %d×%d pixels", h.Width, h.Height), need, "make it smaller"); err == nil {
-		err = memory.Acquire(context.Background(), min(need, all))
-	}
+	reserved, err := photo.Reserve(context.Background(), h, size)
 	if err != nil {
 		return nil, r, err
 	}
-	defer memory.Release(min(need, all))
+	defer reserved.Release()
 	content := make([]byte, size)
 	if _, err := io.ReadFull(io.NewSectionReader(file, 0, size), content); err != nil {
 		return nil, r, err
@@ -126,7 +105,7 @@ func (f Form) pixels(content []byte) ([]byte, read, error) {
 
 // photo returns the stored photo. A grey one stays grey, also in an RGB set.
 func (c conversion) photo(content []byte, h imagefile.Header) (stored []byte, r read, err error) {
-	side := SideOf(h.Height, h.Width, c.side)
+	side := photo.SideOf(h.Height, h.Width, c.side)
 	if h.Format == "JPEG" { // which has no transparent pixels, and a faster way
 		stored, err = photo.Encode(content, side, c.Background)
 	} else {
@@ -147,16 +126,4 @@ func (c conversion) photo(content []byte, h imagefile.Header) (stored []byte, r 
 		r.shape.Channels, _, _, err = photo.Shape(stored)
 	}
 	return stored, r, err
-}
-
-// longestPhoto is the number of squares of the set's side that a photo's area may have.
-const longestPhoto = 3
-
-// SideOf returns the shorter side to which an image is reduced in a set of this side. A very
-// long one keeps its proportions and its ends, which padding and squashing show, and gets a
-// shorter side that bounds its area.
-func SideOf(height, width, side int) int {
-	short, long := int64(min(height, width)), int64(max(height, width))
-	bounded := math.Sqrt(float64(longestPhoto * int64(side) * int64(side) * short / long))
-	return max(1, min(side, int(bounded)))
 }

@@ -11,6 +11,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 
 	"convoy/data/imagefile"
@@ -24,6 +25,18 @@ func Size(height, width, side int) (int, int) {
 		return height, width
 	}
 	return (height*side + shorter/2) / shorter, (width*side + shorter/2) / shorter
+}
+
+// longestPhoto is the number of squares of the set's side that a photo's area may have.
+const longestPhoto = 3
+
+// SideOf returns the shorter side to which an image is reduced in a set of this side. A very
+// long one keeps its proportions and its ends, which padding and squashing show, and gets a
+// shorter side that bounds its area.
+func SideOf(height, width, side int) int {
+	short, long := int64(min(height, width)), int64(max(height, width))
+	bounded := math.Sqrt(float64(longestPhoto * int64(side) * int64(side) * short / long))
+	return max(1, min(side, int(bounded)))
 }
 
 // limit returns the most bytes that a stored photo may have: 50 kB, or two bits a pixel if that
@@ -50,6 +63,10 @@ func Encode(file []byte, side int, on imagefile.Background) (stored []byte, err 
 	}
 	c := codecs.Get().(*codec)
 	defer codecs.Put(c)
+	return c.storeFile(file, h, side, on)
+}
+
+func (c *codec) storeFile(file []byte, h imagefile.Header, side int, on imagefile.Background) ([]byte, error) {
 	// A small JPEG file that must be turned keeps its pixels, because it cannot keep its bytes.
 	if h.Orientation < 2 || min(h.Height, h.Width) > side {
 		if stored, err := c.transcode(file, h, side); err == nil {
@@ -60,6 +77,22 @@ func Encode(file []byte, side int, on imagefile.Background) (stored []byte, err 
 		return nil, err
 	}
 	return c.store(c.full, side), nil
+}
+
+// Reduce writes to dst what Decode gives for the result of Encode, with the file's own channels. h is the
+// file's header. Its pixels must be opaque.
+func Reduce(dst *resize.Planes, file []byte, h imagefile.Header, side int) error {
+	c := codecs.Get().(*codec)
+	defer codecs.Put(c)
+	// Encode would decode such a file only to check it, and then keep it.
+	if h.Orientation < 2 && min(h.Height, h.Width) <= side && len(file) <= limit(h.Height, h.Width) && c.decodeJPEG(dst, file) == nil {
+		return nil
+	}
+	stored, err := c.storeFile(file, h, side, imagefile.None)
+	if err != nil {
+		return err
+	}
+	return c.decode(dst, stored)
 }
 
 // transcode stores a JPEG file of a common kind. It decodes no more detail than the stored photo

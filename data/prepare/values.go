@@ -1,4 +1,4 @@
-package data
+package prepare
 
 import (
 	"encoding/binary"
@@ -44,12 +44,8 @@ func lookUp(out []float32, src []byte, v *pixelValues) {
 }
 
 // valuesOf returns the floats for the pixel values of each channel of the network's input.
-func valuesOf(m Manifest, in job.Input) ([]pixelValues, error) {
-	mean, deviation, err := InputMoments(m, in)
-	if err != nil {
-		return nil, err
-	}
-	values := make([]pixelValues, m.Channels)
+func valuesOf(in job.Input, mean, deviation []float64) []pixelValues {
+	values := make([]pixelValues, len(mean))
 	for c := range values {
 		var of [256]float32
 		for v := range of {
@@ -68,13 +64,14 @@ func valuesOf(m Manifest, in job.Input) ([]pixelValues, error) {
 		}
 		values[c] = newPixelValues(of)
 	}
-	return values, nil
+	return values
 }
 
-// InputMoments describes a normalisation as (pixel ÷ 255 − mean) ÷ deviation, for each channel in
-// the order of the network's input. in.Normalize must not be job.NormalizeAuto.
-func InputMoments(m Manifest, in job.Input) (mean, deviation []float64, err error) {
-	all := func(v float64) []float64 { return slices.Repeat([]float64{v}, m.Channels) }
+// Moments describes a normalisation as (pixel ÷ 255 − mean) ÷ deviation, for each channel in the
+// order of the network's input. in.Normalize must not be job.NormalizeAuto. Only job.NormalizeSet
+// calls ofSet, for the moments of the training examples.
+func Moments(in job.Input, channels int, ofSet func() (mean, deviation []float64, err error)) (mean, deviation []float64, err error) {
+	all := func(v float64) []float64 { return slices.Repeat([]float64{v}, channels) }
 	switch in.Normalize {
 	case job.NormalizeUnit:
 		return all(0), all(1), nil
@@ -82,14 +79,11 @@ func InputMoments(m Manifest, in job.Input) (mean, deviation []float64, err erro
 		low, high := float64(in.Low), float64(in.High)
 		return all(low / (low - high)), all(1 / (high - low)), nil
 	case job.NormalizeCustom:
-		return ownMoments(in.Mean, m.Channels), ownMoments(in.Std, m.Channels), nil
+		return ownMoments(in.Mean, channels), ownMoments(in.Std, channels), nil
 	case job.NormalizeImageNet:
-		mean, deviation, err = ImageNetMoments(m.Channels)
+		mean, deviation, err = ImageNetMoments(channels)
 	case job.NormalizeSet:
-		mean, deviation = m.Moments()
-		if c := slices.Index(deviation, 0); c >= 0 {
-			err = fmt.Errorf("data set %s: channel %d has one value in all training examples and cannot be normalised by its deviation: set input.normalize to %s", m.Name, c, job.NormalizeUnit)
-		}
+		mean, deviation, err = ofSet()
 	default:
 		panic(fmt.Sprintf("data: normalise by %q", in.Normalize))
 	}

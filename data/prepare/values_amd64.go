@@ -1,6 +1,6 @@
 //go:build !purego
 
-package data
+package prepare
 
 import (
 	"unsafe"
@@ -23,14 +23,4 @@ func lookUpBlocks(out []float32, src []byte, v *pixelValues) (done int) {
 	_ = out[64*blocks-1]
 	lookUpVBMI(unsafe.SliceData(out), unsafe.SliceData(src), &v.planes, blocks)
 	return 64 * blocks
-}
-
-//go:noescape
-func fetchLines(p *byte, lines int)
-
-// prefetch loads v into the processor's cache and does not wait for it.
-func prefetch(v []byte) {
-	if len(v) > 0 {
-		fetchLines(unsafe.SliceData(v), (len(v)+63)/64)
-	}
 }

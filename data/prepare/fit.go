@@ -1,4 +1,4 @@
-package data
+package prepare
 
 import (
 	"math"
@@ -31,23 +31,25 @@ func newFitter(in job.Input, d job.Data) *fitter {
 	return f
 }
 
-// whole fits w.photo into w.image, as an evaluation sees it.
-func (f *fitter) whole(w *workspace) {
-	src := w.photo.planes(f.channels)
+// whole fits src into dst, as an evaluation sees it.
+func (f *fitter) whole(s *resize.Scaler, dst []byte, src resize.Planes) {
 	height, width := f.size(src.Height, src.Width)
 	rows, top := f.centred(src.Height, height, f.height)
 	columns, left := f.centred(src.Width, width, f.width)
 	if rows.Keep < f.height || columns.Keep < f.width {
-		clear(w.image)
+		clear(dst)
 	}
 	for c := range f.channels {
-		w.scaler.Plane(w.image[(c*f.height+top)*f.width+left:], f.width, src.Plane(c), src.Width, rows, columns, f.filter)
+		s.Plane(dst[(c*f.height+top)*f.width+left:], f.width, src.Plane(c), src.Width, rows, columns, f.filter)
 	}
 }
 
-// box resizes a box of w.photo into w.image, in place of whole.
-func (f *fitter) box(w *workspace, b resize.Box) {
-	w.scaler.Box(resize.Planes{Pixels: w.image, Channels: f.channels, Height: f.height, Width: f.width}, w.photo.planes(f.channels), b, f.filter)
+// area returns the part of an image that whole shows, with its bars.
+func (f *fitter) area(height, width int) area {
+	down, across := f.size(height, width)
+	rows, top := f.centred(height, down, f.height)
+	columns, left := f.centred(width, across, f.width)
+	return area{span{0, float64(height)}.part(rows.Skip-top, f.height, down), span{0, float64(width)}.part(columns.Skip-left, f.width, across)}
 }
 
 // size returns the size that an image is resized to, before its centre is taken.
@@ -75,6 +77,13 @@ func (f *fitter) centred(from, scaled, room int) (a resize.Axis, bar int) {
 	return a, (room - a.Keep) / 2
 }
 
-func (p Photo) planes(channels int) resize.Planes {
-	return resize.Planes{Pixels: p.Pixels, Channels: channels, Height: p.Height, Width: p.Width}
+// Centre resizes the largest box in the middle of src that has the proportions of dst.
+func Centre(s *resize.Scaler, dst, src resize.Planes) {
+	s.Box(dst, src, centreBox(src.Height, src.Width, dst.Height, dst.Width), resize.Bilinear)
+}
+
+func centreBox(height, width, toHeight, toWidth int) resize.Box {
+	b := resize.Box{Height: min(height, max(1, width*toHeight/toWidth)), Width: min(width, max(1, height*toWidth/toHeight))}
+	b.Top, b.Left = (height-b.Height)/2, (width-b.Width)/2
+	return b
 }

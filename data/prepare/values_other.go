@@ -1,7 +1,5 @@
 //go:build !amd64 || purego
 
-package data
+package prepare
 
 func lookUpBlocks([]float32, []byte, *pixelValues) int { return 0 }
-
-func prefetch([]byte) {}

@@ -10,7 +10,7 @@ package figure
 import (
 	"image"
 
-	"convoy/data"
+	"convoy/data/internal/resize"
 )
 
 // Image has pixels channel by channel and row by row. One channel is grey, three are RGB.
@@ -104,7 +104,7 @@ func (p Image) cut(part image.Rectangle, side int) Image {
 		}
 	}
 	height, width := fitted(c.Height, c.Width, side)
-	c.Pixels = data.Resize(c.Pixels, c.Channels, c.Height, c.Width, height, width)
+	c.Pixels = resize.Image(c.Pixels, c.Channels, c.Height, c.Width, height, width)
 	c.Height, c.Width = height, width
 	return c
 }

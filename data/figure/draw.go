@@ -3,7 +3,7 @@ package figure
 import (
 	"image"
 
-	"convoy/data"
+	"convoy/data/internal/resize"
 )
 
 // Form is how a set shows its figures.
@@ -65,7 +65,7 @@ func (f Figure) Draw(form Form) []byte {
 	}
 	height, width := fitted(box.Dy(), box.Dx(), form.Box)
 	cut := Image{ink.values, 1, ink.height, ink.width}.cut(box, max(box.Dx(), box.Dy()))
-	small := data.Resize(cut.Pixels, 1, cut.Height, cut.Width, height, width)
+	small := resize.Image(cut.Pixels, 1, cut.Height, cut.Width, height, width)
 	return centred(small, height, width, form)
 }
 
