@@ -1,16 +1,16 @@
 package checkpoint
 
 import (
-	"errors"
 	"fmt"
 	"io"
 
-	"convoy/internal/formats/card"
+	"convoy/internal/formats/safetensors"
+	"convoy/internal/formats/statefile"
 )
 
 // About reads which state of which run a checkpoint has. It does not read the tensors.
 func About(path string) (m Meta, err error) {
-	h, err := withCheckpoint(path, checkpointHeader)
+	h, err := withCheckpoint(path, statefile.ReadHeader)
 	if err != nil {
 		return m, err
 	}
@@ -25,46 +25,21 @@ func About(path string) (m Meta, err error) {
 // the tensors.
 func Recipe(path string) (canonical []byte, err error) {
 	return withCheckpoint(path, func(f io.ReaderAt, size int64) ([]byte, error) {
-		h, err := checkpointHeader(f, size)
+		h, err := statefile.ReadHeader(f, size)
 		if err != nil {
 			return nil, err
 		}
-		return []byte(h.Meta["recipe"]), checkSeal(h)
+		return []byte(h.Meta["recipe"]), statefile.CheckSeal(h)
 	})
 }
 
-// checkpointHeader is readHeader, but explains what a file is if it is not a checkpoint.
-func checkpointHeader(f io.ReaderAt, size int64) (*header, error) {
-	h, err := readHeader(f, size)
-	if err != nil {
-		return nil, unreadable(f, err)
-	}
-	if h.Meta["format"] != "convoy" {
-		return nil, errForeign(h)
-	}
-	return h, nil
+func sealedMeta(h *safetensors.Header) (Meta, error) {
+	m, err := statefile.MetaOf(h)
+	return Meta(m), err
 }
 
-// sealedMeta decodes a header's metadata and checks its seal.
-func sealedMeta(h *header) (Meta, error) {
-	m, err := decodeMeta(h.Meta)
-	if err != nil {
-		return m, err
-	}
-	if err := checkSeal(h); err != nil {
-		return m, err
-	}
-	m.Card, err = card.Read(h.Meta)
-	return m, err
-}
-
-func checkSeal(h *header) error {
-	want, err := seal(h)
-	switch {
-	case err == nil && h.Meta[sealKey] == want:
-		return nil
-	case !h.own:
-		return errRewritten
-	}
-	return damaged(errors.Join(err, fmt.Errorf("the header's seal is %q, want %s", h.Meta[sealKey], want)))
+// IsExport reports whether path is a safetensors file that `coordinator model export` wrote.
+func IsExport(path string) bool {
+	h, err := withFile(path, safetensors.ReadHeader)
+	return err == nil && statefile.Exported(h)
 }

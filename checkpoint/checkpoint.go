@@ -17,21 +17,20 @@ package checkpoint
 import (
 	"bufio"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 
 	"convoy/digest"
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/formats/card"
+	"convoy/internal/formats/safetensors"
+	"convoy/internal/formats/statefile"
 	"convoy/internal/numeric/floats"
 	"convoy/job"
 	"convoy/optim"
@@ -46,68 +45,6 @@ type Meta struct {
 	// Card names the classes and says how images are prepared. It is nil for the jobs of earlier
 	// releases.
 	Card *card.Card
-}
-
-// maxNames bounds the bytes of the classes' names in a header, so that the rest fits too. A file
-// with more has no names.
-const maxNames = maxHeader / 2
-
-func (m Meta) encode() (map[string]string, error) {
-	text := map[string]string{
-		"format":             "convoy",
-		"arithmetic_version": strconv.Itoa(m.Recipe.ArithmeticVersion),
-		"recipe":             string(m.Recipe.Canonical()),
-		"recipe_hash":        m.Recipe.Hash().String(),
-		"step":               strconv.Itoa(m.Step),
-		"chain":              m.Chain.String(),
-		"digest":             m.Digest.String(),
-	}
-	if m.Card == nil {
-		return text, nil
-	}
-	if err := m.Card.Write(text); err != nil {
-		return nil, err
-	}
-	names, err := json.Marshal(text[card.ClassesKey])
-	if len(names) > maxNames {
-		delete(text, card.ClassesKey)
-	}
-	return text, err
-}
-
-func decodeMeta(text map[string]string) (m Meta, err error) {
-	if v := text["arithmetic_version"]; v != strconv.Itoa(job.ArithmeticVersion) {
-		return m, fmt.Errorf("written with arithmetic version %q, this program has %d: use the release that wrote it", v, job.ArithmeticVersion)
-	}
-	if m.Recipe, err = job.ParseRecipe([]byte(text["recipe"])); err != nil {
-		return m, err
-	}
-	if h := m.Recipe.Hash().String(); text["recipe_hash"] != h {
-		return m, fmt.Errorf("the recipe's hash is %s, the file says %q", h, text["recipe_hash"])
-	}
-	if m.Step, err = strconv.Atoi(text["step"]); err != nil || m.Step < 0 || m.Step > m.Recipe.Sequence().Len() {
-		return m, fmt.Errorf("step %q of a job of %d steps", text["step"], m.Recipe.Sequence().Len())
-	}
-	if m.Chain, err = digest.Parse(text["chain"]); err != nil {
-		return m, fmt.Errorf("chain: %w", err)
-	}
-	if m.Digest, err = digest.Parse(text["digest"]); err != nil {
-		return m, fmt.Errorf("digest: %w", err)
-	}
-	return m, nil
-}
-
-// sealKey is the metadata whose value is the SHA-256 of the header without it.
-// The state's digest does not cover names, step and chain; this does.
-const sealKey = "seal"
-
-// seal returns that SHA-256, whether the seal is in the header or not.
-func seal(h *header) (string, error) {
-	bare := *h
-	bare.Meta = maps.Clone(h.Meta)
-	delete(bare.Meta, sealKey)
-	b, err := bare.encode()
-	return digest.Of(b).String(), err
 }
 
 // TempSuffix ends the names of unfinished files. After a crash they may be deleted. Write
@@ -161,10 +98,10 @@ func write(d disk, path string, s *optim.State, m Meta) (digest.Sum, error) {
 	if err != nil {
 		return digest.Sum{}, err
 	}
-	if h.Meta[sealKey], err = seal(h); err != nil {
+	if h.Meta[statefile.SealKey], err = statefile.Seal(h); err != nil {
 		return digest.Sum{}, err
 	}
-	head, err := h.encode()
+	head, err := h.Encode()
 	if err != nil {
 		return digest.Sum{}, err
 	}
@@ -220,7 +157,7 @@ func Install(path string, sum digest.Sum, fill func(io.Writer) error) error {
 }
 
 // layout returns the header of a state's file.
-func layout(s *optim.State, m Meta) (*header, error) {
+func layout(s *optim.State, m Meta) (*safetensors.Header, error) {
 	if got := s.Digest(); got != m.Digest {
 		return nil, fmt.Errorf("the state of step %d has digest %s, not %s as recorded", m.Step, got, m.Digest)
 	}
@@ -236,7 +173,7 @@ func layout(s *optim.State, m Meta) (*header, error) {
 	}
 	n := 0
 	for _, t := range s.Layout {
-		if t.Name == metadataKey || isSlot(t.Name) || t.Len() < 1 || len(t.Dims) > maxDims {
+		if t.Name == safetensors.MetadataKey || statefile.IsSlot(t.Name) || t.Len() < 1 || len(t.Dims) > safetensors.MaxDims {
 			return nil, fmt.Errorf("a file cannot hold a parameter %q of shape %v", t.Name, t.Dims)
 		}
 		n += t.Len()
@@ -244,17 +181,17 @@ func layout(s *optim.State, m Meta) (*header, error) {
 	if n != len(s.Params) {
 		return nil, fmt.Errorf("a layout of %d elements for %d parameters", n, len(s.Params))
 	}
-	text, err := m.encode()
-	return &header{Meta: text, Tensors: entries(s, slots)}, err
+	text, err := statefile.Meta(m).Encode()
+	return &safetensors.Header{Meta: text, Tensors: entries(s, slots)}, err
 }
 
 // entries lists the tensors of a file: the parameters in canonical order, then each
 // slot's.
-func entries(s *optim.State, slots []string) (list []entry) {
+func entries(s *optim.State, slots []string) (list []safetensors.Entry) {
 	end := int64(0)
 	add := func(name string, t optim.Tensor) {
 		high := end + 4*int64(t.Len())
-		list = append(list, entry{name, "F32", append([]int{}, t.Dims...), end, high, t.Len()})
+		list = append(list, safetensors.Entry{Name: name, DType: "F32", Dims: append([]int{}, t.Dims...), Low: end, High: high, Count: t.Len()})
 		end = high
 	}
 	for _, t := range s.Layout {
@@ -262,7 +199,7 @@ func entries(s *optim.State, slots []string) (list []entry) {
 	}
 	for _, slot := range slots {
 		for _, t := range s.Slotted() {
-			add(slotName(slot, t.Name), t)
+			add(statefile.SlotName(slot, t.Name), t)
 		}
 	}
 	return list
@@ -294,7 +231,7 @@ func Load(path string, into *optim.State) (m Meta, err error) {
 
 // load does Load's work on a file of size bytes.
 func load(f io.ReaderAt, size int64, into *optim.State) (m Meta, err error) {
-	h, err := checkpointHeader(f, size)
+	h, err := statefile.ReadHeader(f, size)
 	if err != nil {
 		return m, err
 	}
@@ -304,7 +241,7 @@ func load(f io.ReaderAt, size int64, into *optim.State) (m Meta, err error) {
 	if err := into.Reshape(m.Recipe, m.Step); err != nil {
 		return m, err
 	}
-	if err := h.fits(into, m.Recipe); err != nil {
+	if err := fits(h, into, m.Recipe); err != nil {
 		return m, err
 	}
 	in := io.NewSectionReader(f, h.Start, size-h.Start)
@@ -313,29 +250,22 @@ func load(f io.ReaderAt, size int64, into *optim.State) (m Meta, err error) {
 			return m, err
 		}
 	}
-	if got := into.Digest(); got != m.Digest {
-		if !h.own {
-			return m, errRewritten
-		}
-		return m, changedError{got, m.Digest}
-	}
-	return m, nil
+	return m, statefile.Meta(m).Check(h, into.Digest())
 }
 
 // ErrDamaged is wrapped by errors about a file whose content has changed since Write.
-var ErrDamaged = errors.New("the file is damaged; continue from an older checkpoint")
-
-// damaged adds what to do about a damaged file.
-func damaged(err error) error { return fmt.Errorf("%w: %w", err, ErrDamaged) }
+var ErrDamaged = statefile.ErrDamaged
 
 // fits compares the file's tensors with those of a state.
-func (h *header) fits(s *optim.State, r job.Recipe) error {
+func fits(h *safetensors.Header, s *optim.State, r job.Recipe) error {
 	want := entries(s, s.Names)
-	same := func(a, b entry) bool { return a.Name == b.Name && a.DType == b.DType && slices.Equal(a.Dims, b.Dims) }
+	same := func(a, b safetensors.Entry) bool {
+		return a.Name == b.Name && a.DType == b.DType && slices.Equal(a.Dims, b.Dims)
+	}
 	n := min(len(s.Layout), len(h.Tensors))
 	switch slots := h.Tensors[n:]; {
-	case !slices.EqualFunc(h.Tensors[:n], want[:len(s.Layout)], same) || len(slots) > 0 && !isSlot(slots[0].Name):
-		return fmt.Errorf("its tensors are not those of model %s as this program builds it: use the release that wrote it", r.Model)
+	case !slices.EqualFunc(h.Tensors[:n], want[:len(s.Layout)], same) || len(slots) > 0 && !statefile.IsSlot(slots[0].Name):
+		return statefile.OtherTensors(r)
 	case !slices.EqualFunc(slots, want[n:], same):
 		return fmt.Errorf("%d tensors of optimizer slots, this optimizer has %d: continue with the optimizer that the file was written with", len(slots), len(want)-n)
 	}
@@ -348,7 +278,7 @@ func Verify(path string, sum digest.Sum) (err error) {
 		sha := sha256.New()
 		n, err := io.Copy(sha, io.NewSectionReader(f, 0, size))
 		if got := digest.Sum(sha.Sum(nil)); err == nil && got != sum {
-			err = damaged(fmt.Errorf("SHA-256 %s, want %s", got, sum))
+			err = statefile.Damaged(fmt.Errorf("SHA-256 %s, want %s", got, sum))
 		}
 		return n, err
 	})

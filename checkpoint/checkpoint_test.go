@@ -15,6 +15,7 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
+	"convoy/internal/formats/safetensors"
 	"convoy/job"
 	"convoy/optim"
 )
@@ -327,14 +328,14 @@ func FuzzHeader(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	head, err := h.encode()
+	head, err := h.Encode()
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(append(head, make([]byte, 128)...))
 	f.Add([]byte("\x38\x00\x00\x00\x00\x00\x00\x00" + `{"a":{"dtype":"F32","shape":[1],"data_offsets":[0,4]}}    `))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		h, err := readHeader(bytes.NewReader(b), int64(len(b)))
+		h, err := safetensors.ReadHeader(bytes.NewReader(b), int64(len(b)))
 		if err != nil {
 			return
 		}
@@ -344,7 +345,7 @@ func FuzzHeader(f *testing.F) {
 			for _, d := range e.Dims {
 				n *= d
 			}
-			if n != e.count || int64(n)*elementBits[e.DType] != 8*(e.High-e.Low) {
+			if n != e.Count || int64(n)*safetensors.ElementBits[e.DType] != 8*(e.High-e.Low) {
 				t.Fatalf("tensor %+v", e)
 			}
 			sum += e.High - e.Low
@@ -352,11 +353,11 @@ func FuzzHeader(f *testing.F) {
 		if h.Start+sum != int64(len(b)) {
 			t.Fatalf("%d bytes of tensors from byte %d of %d", sum, h.Start, len(b))
 		}
-		again, err := h.encode()
+		again, err := h.Encode()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := readHeader(bytes.NewReader(append(again, b[h.Start:]...)), int64(len(again))+sum); err != nil {
+		if _, err := safetensors.ReadHeader(bytes.NewReader(append(again, b[h.Start:]...)), int64(len(again))+sum); err != nil {
 			t.Fatalf("does not read back: %v\n%s", err, again)
 		}
 	})

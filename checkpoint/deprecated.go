@@ -1,6 +1,8 @@
 package checkpoint
 
 import (
+	"convoy/internal/formats/safetensors"
+	"convoy/internal/formats/statefile"
 	"convoy/optim"
 )
 
@@ -19,14 +21,14 @@ func Read(path string, o optim.SGD) (*optim.State, Meta, error) {
 
 // tensorsOf lists the parameters in a file, none where Load refuses it too.
 func tensorsOf(path string) (layout []optim.Tensor, elements int) {
-	h, err := withFile(path, readHeader)
+	h, err := withFile(path, safetensors.ReadHeader)
 	if err != nil {
 		return nil, 0
 	}
 	for _, t := range h.Tensors {
-		if !isSlot(t.Name) {
+		if !statefile.IsSlot(t.Name) {
 			layout = append(layout, optim.Tensor{Name: t.Name, Dims: t.Dims})
-			elements += t.count
+			elements += t.Count
 		}
 	}
 	return layout, elements

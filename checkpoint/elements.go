@@ -3,6 +3,8 @@ package checkpoint
 import (
 	"encoding/binary"
 	"math"
+
+	"convoy/internal/formats/safetensors"
 )
 
 var little = binary.LittleEndian
@@ -25,7 +27,7 @@ var decoders = map[string]func(b []byte) float32{
 }
 
 // elementBytes is the size of a type that decoders has.
-func elementBytes(dtype string) int { return int(elementBits[dtype] / 8) }
+func elementBytes(dtype string) int { return int(safetensors.ElementBits[dtype] / 8) }
 
 // half converts IEEE 754's binary16, exactly.
 func half(h uint16) float32 {

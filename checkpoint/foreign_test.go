@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"convoy/internal/formats/safetensors"
 )
 
 // TestForeign: a file of another program is named as what it is, and never called damaged.
@@ -67,9 +69,9 @@ func TestSavedAgain(t *testing.T) {
 	// With the tensors in their order and other weights, as after training elsewhere.
 	mustWrite(t, path, s, m)
 	whole := content(t, path)
-	length := binary.LittleEndian.Uint64(whole) + lengthSize
-	b = append(binary.LittleEndian.AppendUint64(nil, length-lengthSize+1), ' ')
-	b = append(b, whole[lengthSize:length]...)
+	length := binary.LittleEndian.Uint64(whole) + safetensors.LengthSize
+	b = append(binary.LittleEndian.AppendUint64(nil, length-safetensors.LengthSize+1), ' ')
+	b = append(b, whole[safetensors.LengthSize:length]...)
 	b = append(b, make([]byte, len(whole)-int(length))...)
 	if err := os.WriteFile(path, b, 0o600); err != nil {
 		t.Fatal(err)

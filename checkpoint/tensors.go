@@ -7,6 +7,7 @@ import (
 
 	"gorgonia.org/tensor"
 
+	"convoy/internal/formats/safetensors"
 	"convoy/internal/numeric/floats"
 )
 
@@ -16,7 +17,7 @@ import (
 func Tensors(path string) (map[string]*tensor.Dense, map[string]string, error) {
 	tensors := map[string]*tensor.Dense{}
 	meta, err := withFile(path, func(f io.ReaderAt, size int64) (map[string]string, error) {
-		h, err := readHeader(f, size)
+		h, err := safetensors.ReadHeader(f, size)
 		if err != nil {
 			return nil, err
 		}
@@ -35,20 +36,20 @@ func Tensors(path string) (map[string]*tensor.Dense, map[string]string, error) {
 }
 
 // dense reads one tensor's elements.
-func dense(in io.Reader, t entry) (*tensor.Dense, error) {
-	if t.count == 0 {
+func dense(in io.Reader, t safetensors.Entry) (*tensor.Dense, error) {
+	if t.Count == 0 {
 		return nil, fmt.Errorf("shape %v has no elements: leave the tensor out of the file", t.Dims)
 	}
 	var backing any
 	switch t.DType {
 	case "F32":
-		v := make([]float32, t.count)
+		v := make([]float32, t.Count)
 		if _, err := io.ReadFull(in, floats.Bytes(v)); err != nil {
 			return nil, err
 		}
 		backing = v
 	case "I64":
-		v := make([]int64, t.count)
+		v := make([]int64, t.Count)
 		if err := binary.Read(in, binary.LittleEndian, v); err != nil {
 			return nil, err
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"convoy/internal/formats/pickle"
+	"convoy/internal/formats/safetensors"
 )
 
 // storageTypes maps PyTorch's classes of storages, and its types without one, to the types of safetensors.
@@ -119,7 +120,7 @@ const container = 256
 
 // values copies the tensor out of its storage's bytes.
 func (v view) values(b []byte, left *allowance) ([]float32, error) {
-	n, ok := elements(v.dims, maxWeights)
+	n, ok := safetensors.Elements(v.dims, maxWeights)
 	if !ok {
 		return nil, errGreedy
 	}
@@ -147,7 +148,7 @@ func naturals(v any) (list []int, ok bool) {
 		v = size.Args[0]
 	}
 	tuple, is := v.(pickle.Tuple)
-	if !is || len(tuple) > maxDims {
+	if !is || len(tuple) > safetensors.MaxDims {
 		return nil, false
 	}
 	for _, e := range tuple {

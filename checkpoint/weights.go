@@ -8,6 +8,8 @@ import (
 
 	"gorgonia.org/tensor"
 
+	"convoy/internal/formats/safetensors"
+	"convoy/internal/formats/statefile"
 	"convoy/internal/system/host"
 )
 
@@ -89,9 +91,9 @@ func ReadWeights(path string) (w Weights, err error) {
 }
 
 func readNetworks(f io.ReaderAt, size int64) ([]Network, error) {
-	h, notSafetensors := readHeader(f, size)
+	h, notSafetensors := safetensors.ReadHeader(f, size)
 	if notSafetensors == nil {
-		w, err := h.weights(f)
+		w, err := weightsOf(h, f)
 		return []Network{{Weights: w, Usual: true}}, err
 	}
 	head, err := readAt(f, 0, min(size, 512))
@@ -104,33 +106,31 @@ func readNetworks(f io.ReaderAt, size int64) ([]Network, error) {
 		return readTorchZip(f, size)
 	case bytes.Contains(head[:min(size, 32)], []byte(torchMagic)):
 		return readTorchLegacy(f, size)
-	case bytes.HasPrefix(head[min(size, lengthSize):], []byte("{")):
+	case bytes.HasPrefix(head[min(size, safetensors.LengthSize):], []byte("{")):
 		return nil, fmt.Errorf("an incomplete or damaged safetensors file (%.200q): fetch it again", notSafetensors)
 	case bytes.HasPrefix(head[min(size, 257):], []byte("ustar")):
 		return nil, errors.New("a tar archive: unpack it; if PyTorch 0.1 wrote it, load it in PyTorch and save it again")
 	}
-	for _, b := range beginnings {
-		if bytes.HasPrefix(head, []byte(b.magic)) {
-			return nil, fmt.Errorf("the file is %s: %s", b.name, wantWeights)
-		}
+	if name := statefile.Recognise(head); name != "" {
+		return nil, fmt.Errorf("the file is %s: %s", name, wantWeights)
 	}
 	return nil, errors.New("the file's format is unknown: " + wantWeights)
 }
 
-// weights reads the tensors of a safetensors file.
-func (h *header) weights(f io.ReaderAt) (Weights, error) {
+// weightsOf reads the tensors of a safetensors file.
+func weightsOf(h *safetensors.Header, f io.ReaderAt) (Weights, error) {
 	w, total := Weights{Meta: h.Meta}, 0
 	var values, largest int64
 	for _, t := range h.Tensors {
-		if decoders[t.DType] != nil && !isSlot(t.Name) {
-			values, largest = values+int64(t.count), max(largest, t.High-t.Low)
+		if decoders[t.DType] != nil && !statefile.IsSlot(t.Name) {
+			values, largest = values+int64(t.Count), max(largest, t.High-t.Low)
 		}
 	}
 	if err := afford(4*values + largest); err != nil {
 		return w, err
 	}
 	for _, t := range h.Tensors {
-		if t.count == 0 || isSlot(t.Name) {
+		if t.Count == 0 || statefile.IsSlot(t.Name) {
 			continue
 		}
 		if len(t.Name) > maxName {
@@ -140,14 +140,14 @@ func (h *header) weights(f io.ReaderAt) (Weights, error) {
 			w.Unread = append(w.Unread, Unread{t.Name, t.Dims, len(w.Tensors), otherType(t.DType)})
 			continue
 		}
-		if total += t.count; total > maxWeights {
+		if total += t.Count; total > maxWeights {
 			return w, fmt.Errorf("the file has more than %d values: save only the weights of the network", maxWeights)
 		}
 		b, err := readAt(f, h.Start+t.Low, t.High-t.Low)
 		if err != nil {
 			return w, err
 		}
-		values := gather(make([]float32, 0, t.count), b, t.DType, []int{t.count}, []int{1})
+		values := gather(make([]float32, 0, t.Count), b, t.DType, []int{t.Count}, []int{1})
 		w.Tensors = append(w.Tensors, NewNamed(t.Name, t.Dims, values))
 	}
 	return w, nil
@@ -175,7 +175,7 @@ func readAt(f io.ReaderAt, at, n int64) ([]byte, error) {
 
 // WriteWeights writes a safetensors file. The tensors must be float32 or int64, and no views.
 func WriteWeights(out io.Writer, w Weights) error {
-	h, end := header{Meta: w.Meta}, int64(0)
+	h, end := safetensors.Header{Meta: w.Meta}, int64(0)
 	var contents [][]byte
 	for _, t := range w.Tensors {
 		dtype := map[tensor.Dtype]string{tensor.Float32: "F32", tensor.Int64: "I64"}[t.Value.Dtype()]
@@ -183,10 +183,10 @@ func WriteWeights(out io.Writer, w Weights) error {
 			return fmt.Errorf("tensor %q of %v: want contiguous float32 or int64", t.Name, t.Value.Dtype())
 		}
 		b := t.Value.Raw
-		h.Tensors = append(h.Tensors, entry{Name: t.Name, DType: dtype, Dims: append([]int{}, t.Value.Shape()...), Low: end, High: end + int64(len(b))})
+		h.Tensors = append(h.Tensors, safetensors.Entry{Name: t.Name, DType: dtype, Dims: append([]int{}, t.Value.Shape()...), Low: end, High: end + int64(len(b))})
 		contents, end = append(contents, b), end+int64(len(b))
 	}
-	head, err := h.encode()
+	head, err := h.Encode()
 	if err != nil {
 		return err
 	}

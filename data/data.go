@@ -19,6 +19,7 @@ import (
 	"context"
 	"fmt"
 
+	"convoy/data/builtin"
 	"convoy/data/internal/formats"
 	"convoy/internal/system/host"
 	"convoy/internal/text/suggest"
@@ -105,9 +106,7 @@ func (s *Set) Shard(shard Shard) ([]byte, error) {
 func (s *Set) TestFrom() string { return testFrom(s.Manifest, s.testFolder) }
 
 // Builtin reports whether the set called name needs no files.
-func Builtin(name string) bool { return name == builtin }
-
-const builtin = "digits"
+func Builtin(name string) bool { return name == builtin.Name }
 
 // Open calls OpenWith with default options.
 func Open(name, dir string) (*Set, error) {
@@ -158,7 +157,7 @@ func open(ctx context.Context, name, dir string, o Options, memory int64) (*Set,
 // folder.
 func NeedsFolder(name string) error {
 	hint := ""
-	if near := suggest.Closest(name, []string{builtin}); near != "" {
+	if near := suggest.Closest(name, []string{builtin.Name}); near != "" {
 		hint = fmt.Sprintf(" (did you mean %q, which is built in?)", near)
 	}
 	return fmt.Errorf("data set %q needs the folder of its files%s: name it with --data-dir, or with dir in the job file", name, hint)

@@ -8,13 +8,14 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"convoy/data/builtin"
 	"convoy/data/internal/formats"
 	"convoy/job"
 )
 
 // DigitsWithVal is the name of the built-in set once a validation split is set aside. It is then
 // stored and sent like any other set.
-const DigitsWithVal = builtin + "-val"
+const DigitsWithVal = builtin.Name + "-val"
 
 // WithValidation returns the set with the validation split that v asks for, which may be s
 // itself. The result is as from Stream, and replaces s: close only the result. p may be nil.

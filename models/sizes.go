@@ -3,7 +3,7 @@ package models
 import (
 	"math/bits"
 
-	"convoy/data"
+	"convoy/data/builtin"
 	"convoy/job"
 	"convoy/nn"
 )
@@ -166,7 +166,7 @@ func (s sizes) setExamples() int64 {
 
 // shard is the size of the largest shard that travels.
 func (s sizes) shard() int64 {
-	if data.Builtin(s.recipe.Data.Name) {
+	if s.recipe.Data.Name == builtin.Name {
 		return 0
 	}
 	return min(s.set(), max(shardBytes, s.image()))
@@ -175,10 +175,10 @@ func (s sizes) shard() int64 {
 // data returns what a worker needs for the data set: at least, and to hold all of it. Both
 // include two shards on their way.
 func (s sizes) data() (least, whole int64) {
-	switch builtin := data.Builtin(s.recipe.Data.Name); {
-	case builtin && s.recipe.Simulated() > 0:
+	switch drawn := s.recipe.Data.Name == builtin.Name; {
+	case drawn && s.recipe.Simulated() > 0:
 		return 0, 0
-	case builtin: // drawn once, and kept
+	case drawn: // once, and kept
 		return s.set(), s.set()
 	}
 	whole = s.set()/8*9 + 2*s.shard() // the collector lets a tenth of garbage pile up

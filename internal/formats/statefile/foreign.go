@@ -1,4 +1,4 @@
-package checkpoint
+package statefile
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"convoy/digest"
+	"convoy/internal/formats/safetensors"
 )
 
 // want says what users can name instead of a file that is not a checkpoint.
@@ -41,8 +42,18 @@ var beginnings = []struct{ name, magic string }{
 	{"a pointer of Git LFS, not the file itself: fetch it with `git lfs pull`", "version https://git-lfs"},
 }
 
+// Recognise returns what kind of file has these first bytes, such as "an image", or "".
+func Recognise(head []byte) string {
+	for _, b := range beginnings {
+		if bytes.HasPrefix(head, []byte(b.magic)) {
+			return b.name
+		}
+	}
+	return ""
+}
+
 // ours begins each header that convoy wrote.
-const ours = `{"` + metadataKey + `":{"arithmetic_version":`
+const ours = `{"` + safetensors.MetadataKey + `":{"arithmetic_version":`
 
 // unreadable explains why a header cannot be read. It calls a file damaged only if convoy
 // seems to have written it.
@@ -53,18 +64,16 @@ func unreadable(f io.ReaderAt, err error) error {
 		return errors.Join(err, failed)
 	}
 	head = head[:n]
-	if text := head[min(n, lengthSize):]; len(text) > 0 && bytes.HasPrefix(text, []byte(ours)[:min(len(text), len(ours))]) {
-		return damaged(err)
+	if text := head[min(n, safetensors.LengthSize):]; len(text) > 0 && bytes.HasPrefix(text, []byte(ours)[:min(len(text), len(ours))]) {
+		return Damaged(err)
 	}
-	for _, b := range beginnings {
-		if bytes.HasPrefix(head, []byte(b.magic)) {
-			return fmt.Errorf("not a safetensors file but %s: %s", b.name, want)
-		}
+	if name := Recognise(head); name != "" {
+		return fmt.Errorf("not a safetensors file but %s: %s", name, want)
 	}
-	if n > lengthSize && bytes.HasPrefix(bytes.TrimSpace(head[lengthSize:]), []byte("{")) {
+	if n > safetensors.LengthSize && bytes.HasPrefix(bytes.TrimSpace(head[safetensors.LengthSize:]), []byte("{")) {
 		return fmt.Errorf("a safetensors file of another program, or a part of one (%w): %s", err, want)
 	}
-	return damaged(err)
+	return Damaged(err)
 }
 
 // errRewritten is about a checkpoint that another program has read and saved.
@@ -83,20 +92,15 @@ func (e changedError) Error() string {
 	return fmt.Sprintf("the state's digest is %s, the file says %s: another program changed it, or the file is damaged; continue from an older checkpoint%s", e.got, e.want, asWeights)
 }
 
-// IsExport reports whether path is a safetensors file that `coordinator model export` wrote.
-func IsExport(path string) bool {
-	h, err := withFile(path, readHeader)
-	return err == nil && h.exported()
-}
-
-func (h *header) exported() bool {
+// Exported reports whether `coordinator model export` wrote a file.
+func Exported(h *safetensors.Header) bool {
 	return h.Meta["format"] != "convoy" && h.Meta["recipe"] != "" && h.Meta["digest"] != ""
 }
 
 // errForeign describes a safetensors file of another program. Such a file does not say which
 // network its tensors belong to, or what it was trained on.
-func errForeign(h *header) error {
-	if h.exported() {
+func errForeign(h *safetensors.Header) error {
+	if Exported(h) {
 		return errors.New("not a checkpoint but a file that `model export` wrote for other programs: name the run that it came from" + asWeights)
 	}
 	const named = 3

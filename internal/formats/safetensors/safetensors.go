@@ -1,4 +1,5 @@
-package checkpoint
+// Package safetensors reads and writes the header of a safetensors file.
+package safetensors
 
 import (
 	"bytes"
@@ -10,33 +11,32 @@ import (
 	"io"
 	"regexp"
 	"slices"
-	"strings"
 )
 
 // A safetensors file is the header's length (8 bytes, little-endian), the header
 // (a JSON object, padded with spaces), and the tensors' bytes without gaps.
 // https://github.com/huggingface/safetensors, "Format".
 const (
-	lengthSize  = 8
+	LengthSize  = 8
 	headerAlign = 8       // bytes
-	maxHeader   = 1 << 24 // bytes; some 100,000 tensors
+	MaxHeader   = 1 << 24 // bytes; some 100,000 tensors
 	maxFile     = 1 << 56 // bytes; more than any disk has
-	maxDims     = 8
-	metadataKey = "__metadata__"
+	MaxDims     = 8
+	MetadataKey = "__metadata__"
 )
 
-// entry is one tensor of a header. Offsets count from the end of the header.
-type entry struct {
+// Entry is one tensor of a header. Offsets count from the end of the header.
+type Entry struct {
 	Name  string
 	DType string
 	Dims  []int
 	Low   int64
 	High  int64
-	count int // elements
+	Count int // elements
 }
 
-// elementBits is the size of an element of each type that the format has.
-var elementBits = map[string]int64{
+// ElementBits is the size of an element of each type that the format has.
+var ElementBits = map[string]int64{
 	"F4": 4, "F6_E2M3": 6, "F6_E3M2": 6, "F8_E5M2": 8, "F8_E4M3": 8, "F8_E8M0": 8, "F8_E5M2FNUZ": 8, "F8_E4M3FNUZ": 8,
 	"BOOL": 8, "U8": 8, "I8": 8, "U16": 16, "I16": 16, "F16": 16, "BF16": 16,
 	"U32": 32, "I32": 32, "F32": 32, "U64": 64, "I64": 64, "F64": 64, "C64": 64,
@@ -45,25 +45,25 @@ var elementBits = map[string]int64{
 // typeName matches the types that later versions of the format may add.
 var typeName = regexp.MustCompile(`^(B?F|I|U|C)\d{1,3}(_[A-Z0-9]{1,12}){0,2}$`)
 
-// header is a whole file but for the tensors' bytes.
-type header struct {
+// Header is a whole file but for the tensors' bytes.
+type Header struct {
 	Meta    map[string]string
-	Tensors []entry // in the order of their offsets
+	Tensors []Entry // in the order of their offsets
 	Start   int64   // where the tensors' bytes begin in the file
-	own     bool    // the text is what encode makes
+	Own     bool    // the text is what Encode makes
 }
 
-// encode returns the file's beginning, header included: metadata in the order
+// Encode returns the file's beginning, header included: metadata in the order
 // of its keys, tensors in the order given.
-func (h *header) encode() ([]byte, error) {
+func (h *Header) Encode() ([]byte, error) {
 	var b bytes.Buffer
 	put := func(v any) error {
 		text, err := json.Marshal(v)
 		b.Write(text)
 		return err
 	}
-	b.Write(make([]byte, lengthSize))
-	b.WriteString(`{"` + metadataKey + `":`)
+	b.Write(make([]byte, LengthSize))
+	b.WriteString(`{"` + MetadataKey + `":`)
 	if err := put(h.Meta); err != nil { // maps are encoded in the order of their keys
 		return nil, err
 	}
@@ -81,9 +81,9 @@ func (h *header) encode() ([]byte, error) {
 	for b.Len()%headerAlign != 0 {
 		b.WriteByte(' ')
 	}
-	n := b.Len() - lengthSize
-	if n > maxHeader {
-		return nil, fmt.Errorf("a header of %d bytes: at most %d", n, maxHeader)
+	n := b.Len() - LengthSize
+	if n > MaxHeader {
+		return nil, fmt.Errorf("a header of %d bytes: at most %d", n, MaxHeader)
 	}
 	binary.LittleEndian.PutUint64(b.Bytes(), uint64(n))
 	return b.Bytes(), nil
@@ -96,32 +96,32 @@ type description struct {
 	Offsets []int64 `json:"data_offsets"`
 }
 
-// readHeader reads the header of a file of size bytes and checks everything that
+// ReadHeader reads the header of a file of size bytes and checks everything that
 // can be checked without the tensors: after it, every offset lies in the file,
 // and memory in proportion to the file's size is enough to read it.
-func readHeader(in io.ReaderAt, size int64) (*header, error) {
-	var length [lengthSize]byte
-	if size < lengthSize {
+func ReadHeader(in io.ReaderAt, size int64) (*Header, error) {
+	var length [LengthSize]byte
+	if size < LengthSize {
 		return nil, fmt.Errorf("%d bytes are not a safetensors file", size)
 	}
 	if _, err := in.ReadAt(length[:], 0); err != nil {
 		return nil, err
 	}
 	n := binary.LittleEndian.Uint64(length[:])
-	if n < 2 || n > maxHeader || int64(n) > size-lengthSize {
+	if n < 2 || n > MaxHeader || int64(n) > size-LengthSize {
 		return nil, fmt.Errorf("a header of %d bytes in a file of %d is not a safetensors file", n, size)
 	}
 	text := make([]byte, n)
-	if _, err := in.ReadAt(text, lengthSize); err != nil {
+	if _, err := in.ReadAt(text, LengthSize); err != nil {
 		return nil, err
 	}
 	h, err := parseHeader(text)
 	if err != nil {
 		return nil, fmt.Errorf("header: %w", err)
 	}
-	h.Start = lengthSize + int64(n)
-	again, err := h.encode()
-	h.own = err == nil && bytes.Equal(again[lengthSize:], text)
+	h.Start = LengthSize + int64(n)
+	again, err := h.Encode()
+	h.Own = err == nil && bytes.Equal(again[LengthSize:], text)
 	end := int64(0)
 	for _, t := range h.Tensors {
 		if t.Low != end {
@@ -137,13 +137,13 @@ func readHeader(in io.ReaderAt, size int64) (*header, error) {
 
 // parseHeader reads the JSON. A name that appears twice is an error, which is why
 // the object is not simply decoded into a map.
-func parseHeader(text []byte) (*header, error) {
+func parseHeader(text []byte) (*Header, error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return nil, errors.New("not a JSON object")
 	}
-	h := &header{}
+	h := &Header{}
 	seen := map[string]bool{}
 	for d.More() {
 		t, err := d.Token()
@@ -155,7 +155,7 @@ func parseHeader(text []byte) (*header, error) {
 			return nil, fmt.Errorf("name %v appears twice", t)
 		}
 		seen[name] = true
-		if name == metadataKey {
+		if name == MetadataKey {
 			if err := d.Decode(&h.Meta); err != nil {
 				return nil, fmt.Errorf("metadata: %w", err)
 			}
@@ -177,31 +177,31 @@ func parseHeader(text []byte) (*header, error) {
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("something follows the JSON object")
 	}
-	slices.SortStableFunc(h.Tensors, func(a, b entry) int { return cmp.Or(cmp.Compare(a.Low, b.Low), cmp.Compare(a.High, b.High)) })
+	slices.SortStableFunc(h.Tensors, func(a, b Entry) int { return cmp.Or(cmp.Compare(a.Low, b.Low), cmp.Compare(a.High, b.High)) })
 	return h, nil
 }
 
 // entry checks that shape, type and offsets agree.
-func (v description) entry(name string) (entry, error) {
-	size, known := elementBits[v.DType]
+func (v description) entry(name string) (Entry, error) {
+	size, known := ElementBits[v.DType]
 	switch {
 	case !known && !typeName.MatchString(v.DType):
-		return entry{}, fmt.Errorf("type %q is unknown", v.DType)
+		return Entry{}, fmt.Errorf("type %q is unknown", v.DType)
 	case len(v.Offsets) != 2 || v.Offsets[0] < 0 || v.Offsets[1] < v.Offsets[0] || v.Offsets[1] > maxFile:
-		return entry{}, fmt.Errorf("offsets %v", v.Offsets)
-	case len(v.Shape) > maxDims:
-		return entry{}, fmt.Errorf("%d dimensions: at most %d", len(v.Shape), maxDims)
+		return Entry{}, fmt.Errorf("offsets %v", v.Offsets)
+	case len(v.Shape) > MaxDims:
+		return Entry{}, fmt.Errorf("%d dimensions: at most %d", len(v.Shape), MaxDims)
 	}
 	bits := 8 * (v.Offsets[1] - v.Offsets[0])
-	n, ok := elements(v.Shape, bits/max(size, 1))
+	n, ok := Elements(v.Shape, bits/max(size, 1))
 	if !ok || known && n*size != bits {
-		return entry{}, fmt.Errorf("shape %v of %s in %d bytes", v.Shape, v.DType, bits/8)
+		return Entry{}, fmt.Errorf("shape %v of %s in %d bytes", v.Shape, v.DType, bits/8)
 	}
-	return entry{name, v.DType, v.Shape, v.Offsets[0], v.Offsets[1], int(n)}, nil
+	return Entry{name, v.DType, v.Shape, v.Offsets[0], v.Offsets[1], int(n)}, nil
 }
 
-// elements is the product of a shape's sides, if it is at most limit.
-func elements(shape []int, limit int64) (n int64, ok bool) {
+// Elements is the product of a shape's sides, if it is at most limit.
+func Elements(shape []int, limit int64) (n int64, ok bool) {
 	if slices.Contains(shape, 0) {
 		return 0, slices.Min(shape) == 0
 	}
@@ -214,10 +214,3 @@ func elements(shape []int, limit int64) (n int64, ok bool) {
 	}
 	return n, true
 }
-
-// slotName is the name of a parameter's optimizer slot in the file.
-func slotName(slot, parameter string) string { return slotPrefix + slot + "." + parameter }
-
-const slotPrefix = "optimizer."
-
-func isSlot(name string) bool { return strings.HasPrefix(name, slotPrefix) }
