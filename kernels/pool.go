@@ -80,6 +80,7 @@ func (f funcJob) do(_, task int) { f(task) }
 type helper struct {
 	parked atomic.Bool
 	wake   chan struct{}
+	start  func() // in a pool on demand, runs the goroutine again
 }
 
 type failure struct{ value any }
@@ -87,22 +88,37 @@ type failure struct{ value any }
 // NewPool returns a pool of threads goroutines, at least one. The caller of Run is one of
 // them. Close ends the others.
 func NewPool(threads int) *Pool {
-	if threads < 1 || threads > gateInside {
-		panic(fmt.Sprintf("kernels: a pool of %d threads", threads))
-	}
-	p := &Pool{
-		threads: threads,
-		helpers: make([]helper, threads-1),
-		left:    make(chan struct{}, 1),
-		scratch: make([][]float32, threads),
-		locals:  make([]local, threads),
-	}
+	p := newPool(threads)
 	p.exited.Add(len(p.helpers))
 	for i := range p.helpers {
 		p.helpers[i].wake = make(chan struct{}, 1)
 		go p.help(i)
 	}
 	return p
+}
+
+// NewPoolOnDemand returns a pool that needs no Close: an operation starts its goroutines, and
+// they end two milliseconds after the last one.
+func NewPoolOnDemand(threads int) *Pool {
+	p := newPool(threads)
+	for i := range p.helpers {
+		p.helpers[i].start = func() { p.help(i) }
+		p.helpers[i].parked.Store(true)
+	}
+	return p
+}
+
+func newPool(threads int) *Pool {
+	if threads < 1 || threads > gateInside {
+		panic(fmt.Sprintf("kernels: a pool of %d threads", threads))
+	}
+	return &Pool{
+		threads: threads,
+		helpers: make([]helper, threads-1),
+		left:    make(chan struct{}, 1),
+		scratch: make([][]float32, threads),
+		locals:  make([]local, threads),
+	}
 }
 
 // Threads returns the number of goroutines that share the work, including the caller's.
@@ -195,8 +211,13 @@ func (p *Pool) shut() {
 func (p *Pool) wakeAll() {
 	for i := range p.helpers {
 		h := &p.helpers[i]
-		if h.parked.CompareAndSwap(true, false) {
+		switch {
+		case !h.parked.CompareAndSwap(true, false):
+		case h.start == nil:
 			h.wake <- struct{}{}
+		default:
+			p.exited.Add(1)
+			go h.start()
 		}
 	}
 }
@@ -207,10 +228,9 @@ func (p *Pool) help(i int) {
 	var seen uint64 // generation of the last run it was in
 	for {
 		if !p.enter(&seen) {
-			if p.closed.Load() {
+			if p.closed.Load() || !p.park(&p.helpers[i], seen) {
 				return
 			}
-			p.park(&p.helpers[i], seen)
 			continue
 		}
 		p.work(i + 1)
@@ -241,11 +261,15 @@ func (p *Pool) leave() {
 	}
 }
 
-// park sleeps until wakeAll, unless there is something to do already.
-func (p *Pool) park(h *helper, seen uint64) {
+// park sleeps until wakeAll, unless there is something to do already. It returns false if the
+// goroutine must end instead.
+func (p *Pool) park(h *helper, seen uint64) bool {
 	h.parked.Store(true)
 	if (p.news(p.gate.Load(), seen) || p.closed.Load()) && h.parked.CompareAndSwap(true, false) {
-		return
+		return true
 	}
-	<-h.wake
+	if h.start == nil {
+		<-h.wake
+	}
+	return h.start == nil
 }
