@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"convoy/internal/formats/card"
+	"convoy/internal/formats/statefile"
 	"convoy/job"
 )
 
@@ -41,7 +42,7 @@ func TestCardIsReadBackAndSealed(t *testing.T) {
 // A manifest can have more names than a header. Such a job must still write its checkpoints.
 func TestNamesThatDoNotFitAreLeftOut(t *testing.T) {
 	name := strings.Repeat("<", 200) // 7 bytes each, as JSON in JSON
-	path, want := withCard(t, slices.Repeat([]string{name}, maxNames/(7*len(name))))
+	path, want := withCard(t, slices.Repeat([]string{name}, statefile.MaxNames/(7*len(name))))
 	want.Card.Classes = nil
 	if got, err := About(path); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("a file of %d bytes, %v; want the whole card but for the names", len(content(t, path)), err)

@@ -88,7 +88,7 @@ type failure struct{ value any }
 // NewPool returns a pool of threads goroutines, at least one. The caller of Run is one of
 // them. Close ends the others.
 func NewPool(threads int) *Pool {
-	p := newPool(threads)
+	p := unstartedPool(threads)
 	p.exited.Add(len(p.helpers))
 	for i := range p.helpers {
 		p.helpers[i].wake = make(chan struct{}, 1)
@@ -100,7 +100,7 @@ func NewPool(threads int) *Pool {
 // NewPoolOnDemand returns a pool that needs no Close: an operation starts its goroutines, and
 // they end two milliseconds after the last one.
 func NewPoolOnDemand(threads int) *Pool {
-	p := newPool(threads)
+	p := unstartedPool(threads)
 	for i := range p.helpers {
 		p.helpers[i].start = func() { p.help(i) }
 		p.helpers[i].parked.Store(true)
@@ -108,7 +108,7 @@ func NewPoolOnDemand(threads int) *Pool {
 	return p
 }
 
-func newPool(threads int) *Pool {
+func unstartedPool(threads int) *Pool {
 	if threads < 1 || threads > gateInside {
 		panic(fmt.Sprintf("kernels: a pool of %d threads", threads))
 	}

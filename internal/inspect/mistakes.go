@@ -29,7 +29,7 @@ type Mistake struct {
 // the margin between the two scores, the logarithm of the ratio of their probabilities. Unlike the
 // greatest probability, that is also high if the label is ruled out and other classes are in doubt.
 func wrongClass(labels []int32, scores []float32) Mistake {
-	p, class := softmax(scores), measure.Greatest(scores)
+	p, class := measure.Softmax(scores), measure.Greatest(scores)
 	margin := float64(scores[class]) - float64(scores[labels[0]])
 	return Mistake{Labels: labels, Class: class, Probability: p[class], LabelProbability: p[labels[0]], confidence: margin}
 }

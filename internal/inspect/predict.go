@@ -10,12 +10,22 @@ import (
 	"slices"
 
 	"convoy/data/imagefile"
-	"convoy/internal/numeric/fmath"
+	"convoy/infer"
+	"convoy/internal/modelfile"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
 	"convoy/kernels"
 )
+
+// Model returns the network for predictions, with the names and thresholds that are known by now.
+func (t *Trained) Model(o infer.Options) (*infer.Model, error) {
+	c, err := t.Card()
+	if err != nil {
+		return nil, err
+	}
+	return infer.New(modelfile.Model{Recipe: t.Recipe, Step: t.Step, Digest: t.Digest, Net: t.Net, Params: t.Params, Card: c}, o)
+}
 
 // Prediction is a class with its probability.
 type Prediction struct {
@@ -44,7 +54,7 @@ func (t *Trained) Predict(pool *kernels.Pool, images []*Image, n int) (all [][]P
 
 func (t *Trained) predictions(scores []float32, n int) (shown []Prediction) {
 	list := make([]Prediction, len(scores))
-	for c, p := range softmax(scores) {
+	for c, p := range measure.Softmax(scores) {
 		list[c] = Prediction{Class: c, Name: t.names[c], Probability: p}
 		if t.Several() {
 			list[c].Probability, list[c].Label = measure.Probability(scores[c]), scores[c] > t.threshold(c)
@@ -118,20 +128,4 @@ func ImageFiles(path string) (files []string, _ error) {
 			printable.Text(path), platform.Quote(path))
 	}
 	return nil, fmt.Errorf("folder %s has no images: name an image file", printable.Text(path))
-}
-
-// softmax returns exp(x[i]) ÷ Σ exp(x[j]). It subtracts the largest score first, to avoid
-// overflow.
-func softmax(scores []float32) []float64 {
-	top := slices.Max(scores)
-	p := make([]float64, len(scores))
-	sum := 0.0
-	for i, x := range scores {
-		p[i] = fmath.Exp(float64(x) - float64(top))
-		sum += p[i]
-	}
-	for i := range p {
-		p[i] /= sum
-	}
-	return p
 }

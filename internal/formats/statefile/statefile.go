@@ -27,9 +27,9 @@ type Meta struct {
 	Card   *card.Card
 }
 
-// maxNames bounds the bytes of the classes' names in a header, so that the rest fits too. A file
+// MaxNames bounds the bytes of the classes' names in a header, so that the rest fits too. A file
 // with more has no names.
-const maxNames = safetensors.MaxHeader / 2
+const MaxNames = safetensors.MaxHeader / 2
 
 // Encode returns the metadata, without the seal.
 func (m Meta) Encode() (map[string]string, error) {
@@ -49,7 +49,7 @@ func (m Meta) Encode() (map[string]string, error) {
 		return nil, err
 	}
 	names, err := json.Marshal(text[card.ClassesKey])
-	if len(names) > maxNames {
+	if len(names) > MaxNames {
 		delete(text, card.ClassesKey)
 	}
 	return text, err

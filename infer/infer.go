@@ -1,0 +1,219 @@
+// Package infer classifies images with a model's file, in pure Go.
+//
+// The file has the network, the names of the classes and every step that prepares an image. An image
+// gets the same scores as in the evaluation of the model's job, bit for bit: on every machine, with any
+// number of threads, alone or among other images.
+//
+// A Model is safe for concurrent use. Its calls share Options.Threads cores, and one call uses all that
+// are free. It reuses its buffers, has no goroutines while it is idle, and needs no Close.
+//
+// A call whose context ends returns the context's error. It first finishes the layer that it
+// computes, or the image that it decodes.
+package infer
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+
+	"convoy/data/imagefile"
+	"convoy/data/prepare"
+	"convoy/internal/formats/card"
+	"convoy/internal/modelfile"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/system/host"
+	"convoy/nn"
+)
+
+// Options are a Model's settings. The zero value suits most programs.
+type Options struct {
+	// Threads is the number of cores that all calls share. The default is runtime.GOMAXPROCS.
+	Threads int
+	// MaxPixels rejects larger images before they are decoded. The default and most is 2²⁷. Decoding
+	// takes up to 10 bytes a pixel.
+	MaxPixels int
+	// Background is the colour behind transparent pixels, "white" or "black". The default is that of
+	// the training images. If they had none it is white, or black if the image is invisible on white.
+	Background string
+	// Invert exchanges light and dark.
+	Invert bool
+	// AsIs uses the whole image. Otherwise a model that was trained on single figures, such as MNIST's
+	// digits, cuts the figure out and centres it.
+	AsIs bool
+}
+
+// maxThreads is more than any machine has.
+const maxThreads = 1 << 12
+
+// A Model is a trained network that classifies images.
+type Model struct {
+	file    modelfile.Model
+	classes *classes
+	steps   *prepare.Files
+	network *nn.Inference
+	cores   *cores
+	batch   int // images that one core computes together
+
+	runners spares[*runner]
+	works   spares[*prepare.Work]
+	inputs  spares[*Input]
+}
+
+// Open reads a model's file: a checkpoint such as a run's model.safetensors, or an export.
+func Open(path string, o Options) (*Model, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	return open(f, path, o)
+}
+
+// OpenFS is Open for a file system such as embed.FS.
+func OpenFS(fsys fs.FS, name string, o Options) (*Model, error) {
+	f, err := fsys.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	return open(f, name, o)
+}
+
+func open(f fs.File, name string, o Options) (m *Model, err error) {
+	defer func() {
+		if err = errors.Join(err, f.Close()); err != nil {
+			m, err = nil, fmt.Errorf("model %s: %w", name, err)
+		}
+	}()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if info.IsDir() {
+		return nil, errors.New("it is a folder: name a file, such as a run's model.safetensors")
+	}
+	if at, ok := f.(io.ReaderAt); ok && info.Mode().IsRegular() {
+		return readAt(at, info.Size(), o)
+	}
+	return Read(f, o)
+}
+
+// Read is Open for a file's content. It reads r to its end.
+func Read(r io.Reader, o Options) (*Model, error) {
+	most := host.Memory() / 2
+	file, err := io.ReadAll(io.LimitReader(r, most+1))
+	if err != nil {
+		return nil, err
+	}
+	if int64(len(file)) > most {
+		return nil, fmt.Errorf("more than %s, half of the memory: open it as a file", host.Bytes(most))
+	}
+	return readAt(bytes.NewReader(file), int64(len(file)), o)
+}
+
+func readAt(f io.ReaderAt, size int64, o Options) (*Model, error) {
+	file, err := modelfile.Read(f, size)
+	if err != nil {
+		return nil, err
+	}
+	return New(*file, o)
+}
+
+// New is for Convoy's own commands, which also find networks in runs and clusters. Other programs
+// call Open.
+func New(file modelfile.Model, o Options) (_ *Model, err error) {
+	if o.Threads < 0 || o.Threads > maxThreads {
+		return nil, fmt.Errorf("%d threads: want 1 to %d, or 0 for all cores", o.Threads, maxThreads)
+	}
+	if file.Card == nil {
+		if file.Card, err = modelfile.CardOfRecipe(file.Recipe, file.Step); err != nil {
+			return nil, err
+		}
+	}
+	in := file.Net.Input()
+	if err := file.Card.Fits(in.C, in.H, in.W, file.Net.Classes()); err != nil {
+		return nil, err
+	}
+	m := &Model{file: file, classes: classesOf(file.Card), cores: newCores(cmp.Or(o.Threads, runtime.GOMAXPROCS(0)))}
+	m.steps, err = prepare.ForFiles(file.Card.Input, prepare.Options{MaxPixels: o.MaxPixels, Background: imagefile.Background(o.Background), Invert: o.Invert, Whole: o.AsIs})
+	if err != nil {
+		return nil, err
+	}
+	if m.batch, err = batchOf(file.Net, m.cores.all()); err != nil {
+		return nil, err
+	}
+	m.network = file.Net.NewInference(file.Params, nn.Views(file.Card.Input.Views))
+	return m, nil
+}
+
+// batchOf returns the number of images that a core computes together. Those of all cores get at most
+// a quarter of the memory.
+func batchOf(net *nn.Net, cores int) (int, error) {
+	const images, values = 64, 8 * 3 * 224 * 224 // more are not faster
+	one, two := net.Memory(1, 1), net.Memory(2, 1)
+	each := int64(two.Activations-one.Activations) + 4*int64(net.Input().Len())
+	err := host.Afford("the network", int64(one.Parameters+one.Packed)+each, "")
+	return max(1, min(images, values/net.Input().Len(), int(host.Memory()/4/int64(cores)/each))), err
+}
+
+// classes says what a network's outputs mean.
+type classes struct {
+	names      []string
+	several    bool
+	thresholds []float32 // scores; only with several labels
+}
+
+func classesOf(c *card.Card) *classes {
+	all := &classes{names: c.Classes, several: c.Several}
+	for i := len(all.names); i < c.Outputs; i++ {
+		all.names = append(all.names, strconv.Itoa(i))
+	}
+	if c.Several {
+		all.thresholds = make([]float32, c.Outputs)
+		copy(all.thresholds, c.Thresholds)
+	}
+	return all
+}
+
+// Description says what a Model is, and how it computes.
+type Description struct {
+	Network    string // such as "resnet18"
+	Parameters int
+	Step       int    // of the job that trained it
+	Digest     string // of that job's state, as in its record
+
+	// Classes has a name for each score. They are numbers if the file has no names.
+	Classes []string
+	// Several is true if an image has any number of labels, instead of one class. Thresholds then has
+	// the probability above which each class is a label.
+	Several    bool
+	Thresholds []float64
+	Features   int // the length of an Embedding
+
+	Channels, Height, Width int      // of the network's input
+	Steps                   []string // that prepare an image, in order
+
+	Threads   int
+	MaxPixels int
+	Batch     int // the number of inputs with which Score reaches its full speed
+}
+
+// Describe returns the model's description. The caller owns its slices.
+func (m *Model) Describe() Description {
+	f, in := m.file, m.file.Net.Input()
+	d := Description{
+		Network: f.Recipe.Model, Parameters: f.Net.NumParams() - f.Net.NumStatistics(), Step: f.Step, Digest: f.Digest.String(),
+		Classes: slices.Clone(m.classes.names), Several: m.classes.several, Features: m.network.FeatureLen(),
+		Channels: in.C, Height: in.H, Width: in.W, Steps: f.Card.Input.Steps(),
+		Threads: m.cores.all(), MaxPixels: m.steps.MaxPixels(), Batch: m.batch * m.cores.all(),
+	}
+	for _, score := range m.classes.thresholds {
+		d.Thresholds = append(d.Thresholds, measure.Probability(score))
+	}
+	return d
+}

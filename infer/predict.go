@@ -1,0 +1,200 @@
+package infer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"image"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"convoy/data/prepare"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/system/panics"
+	"convoy/kernels"
+	"convoy/nn"
+)
+
+// Predict classifies a decoded image. See Image.
+func (m *Model) Predict(ctx context.Context, img image.Image) (Answer, error) {
+	return m.predict(ctx, Image(img))
+}
+
+// PredictBytes classifies the content of an image file.
+func (m *Model) PredictBytes(ctx context.Context, file []byte) (Answer, error) {
+	return m.predict(ctx, Bytes(file))
+}
+
+// PredictFile classifies the image file at a path.
+func (m *Model) PredictFile(ctx context.Context, path string) (Answer, error) {
+	a, err := m.predict(ctx, File(path))
+	if err != nil && ctx.Err() == nil {
+		err = fmt.Errorf("image %s: %w", path, err)
+	}
+	return a, err
+}
+
+func (m *Model) predict(ctx context.Context, s Source) (Answer, error) {
+	info, scores, err := m.one(ctx, s, m.scores())
+	if err != nil {
+		return Answer{}, err
+	}
+	return Answer{info, scores, m.classes}, nil
+}
+
+// Embed returns an image's features.
+func (m *Model) Embed(ctx context.Context, s Source) (Embedding, error) {
+	info, features, err := m.one(ctx, s, m.features())
+	return Embedding{info, features}, err
+}
+
+// An output is what the network computes for each image.
+type output struct {
+	len     int
+	compute func(r *nn.Run, images, results []float32)
+}
+
+func (m *Model) scores() output   { return output{m.file.Net.Classes(), (*nn.Run).Scores} }
+func (m *Model) features() output { return output{m.network.FeatureLen(), (*nn.Run).Features} }
+
+func (m *Model) one(ctx context.Context, s Source, o output) (ImageInfo, []float32, error) {
+	in := m.spareInput()
+	defer m.keepInput(in)
+	if err := m.prepare(ctx, s, in); err != nil {
+		return ImageInfo{}, nil, err
+	}
+	result := make([]float32, o.len)
+	if err := m.fill(ctx, []*Input{in}, o, result); err != nil {
+		return ImageInfo{}, nil, err
+	}
+	return in.Image(), result, nil
+}
+
+func (m *Model) spareInput() *Input  { return m.inputs.take(nil, func() *Input { return new(Input) }) }
+func (m *Model) keepInput(in *Input) { m.inputs.keep(in, m.batch*m.cores.all()) }
+
+// Score classifies prepared images together, which is faster than one by one. It returns an answer
+// for each.
+func (m *Model) Score(ctx context.Context, inputs ...*Input) ([]Answer, error) {
+	if err := m.check(inputs...); err != nil {
+		return nil, err
+	}
+	o := m.scores()
+	scores := make([]float32, len(inputs)*o.len)
+	if err := m.spread(ctx, inputs, o, scores); err != nil {
+		return nil, err
+	}
+	answers := make([]Answer, len(inputs))
+	for i, in := range inputs {
+		answers[i] = Answer{in.Image(), slices.Clip(scores[i*o.len:][:o.len]), m.classes}
+	}
+	return answers, nil
+}
+
+func (m *Model) check(inputs ...*Input) error {
+	if slices.ContainsFunc(inputs, func(in *Input) bool { return in == nil || in.model != m }) {
+		return errors.New("an input does not come from this model's Prepare")
+	}
+	return nil
+}
+
+// Best is the class for Explain that stands for the most probable one.
+const Best = -1
+
+// Explain classifies a prepared image, and shows which places speak for a class: an index of
+// Answer.Scores, or Best.
+func (m *Model) Explain(ctx context.Context, in *Input, class int) (Explanation, error) {
+	if n := len(m.classes.names); class < Best || class >= n {
+		return Explanation{}, fmt.Errorf("the model has no class %d: its classes are 0 to %d", class, n-1)
+	}
+	if err := m.check(in); err != nil {
+		return Explanation{}, err
+	}
+	e := Explanation{Answer: Answer{in.Image(), make([]float32, len(m.classes.names)), m.classes}}
+	var unexplained error
+	err := m.run(ctx, []*Input{in}, func(r *nn.Run, image []float32) {
+		if r.Scores(image, e.Scores); class == Best {
+			class = measure.Greatest(e.Scores)
+		}
+		e.Evidence, e.Rows, e.Columns, unexplained = r.Evidence(image, class)
+	})
+	if err = cmp.Or(err, unexplained); err != nil {
+		return Explanation{}, err
+	}
+	e.Class = e.ranked(1, func(i int) bool { return i == class })[0]
+	return e, nil
+}
+
+// spread is fill for any number of inputs. It divides them into equal batches, and computes several at
+// a time: cores that share no batch do not wait for each other.
+func (m *Model) spread(ctx context.Context, inputs []*Input, o output, results []float32) error {
+	batches := (len(inputs) + m.batch - 1) / m.batch
+	if batches == 0 {
+		return ctx.Err()
+	}
+	workers := min(batches, m.cores.all())
+	batches = min(len(inputs), (batches+workers-1)/workers*workers)
+	var next atomic.Int64
+	var group errgroup.Group
+	m.cores.computing.Add(int64(workers)) // before the first takes its share
+	for range workers {
+		group.Go(func() (err error) {
+			defer m.cores.computing.Add(-1)
+			for i := int(next.Add(1)); i <= batches && err == nil; i = int(next.Add(1)) {
+				low, high := (i-1)*len(inputs)/batches, i*len(inputs)/batches
+				err = m.runCounted(ctx, inputs[low:high], func(r *nn.Run, images []float32) { o.compute(r, images, results[low*o.len:high*o.len]) })
+			}
+			return err
+		})
+	}
+	return group.Wait()
+}
+
+// fill computes the results of at most a batch of inputs.
+func (m *Model) fill(ctx context.Context, inputs []*Input, o output, results []float32) error {
+	return m.run(ctx, inputs, func(r *nn.Run, images []float32) { o.compute(r, images, results) })
+}
+
+// A runner has the buffers for computing on a number of cores.
+type runner struct {
+	cores  int
+	run    *nn.Run
+	work   prepare.Work
+	images []float32
+}
+
+// run calls compute with the floats of at most a batch of inputs, on a share of the cores.
+func (m *Model) run(ctx context.Context, inputs []*Input, compute func(r *nn.Run, images []float32)) error {
+	m.cores.computing.Add(1)
+	defer m.cores.computing.Add(-1)
+	return m.runCounted(ctx, inputs, compute)
+}
+
+// runCounted is run for a goroutine that cores.computing includes.
+func (m *Model) runCounted(ctx context.Context, inputs []*Input, compute func(r *nn.Run, images []float32)) error {
+	n, err := m.cores.takeShare(ctx)
+	if err != nil {
+		return err
+	}
+	defer m.cores.give(n)
+	r := m.runners.take(func(r *runner) bool { return r.cores == n }, func() *runner {
+		return &runner{cores: n, run: m.network.NewRun(kernels.NewPoolOnDemand(n))}
+	})
+	if caught := panics.Catch(func() {
+		size := m.steps.Len()
+		r.images = floats.Grown(r.images, len(inputs)*size)
+		for i, in := range inputs {
+			m.steps.Floats(&r.work, r.images[i*size:][:size], in.fitted.Pixels)
+		}
+		r.run.AbandonWhen(ctx.Done())
+		compute(r.run, r.images)
+	}); caught != nil {
+		return caught
+	}
+	m.runners.keep(r, 3*m.cores.all()) // more than all widths can have
+	return ctx.Err()
+}

@@ -1,0 +1,100 @@
+// Package modelfile reads a trained network from one file, with all that its predictions need.
+// It is light: package infer links it into users' programs.
+package modelfile
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"convoy/data/prepare"
+	"convoy/digest"
+	"convoy/internal/formats/card"
+	"convoy/internal/formats/export"
+	"convoy/internal/formats/onnx"
+	"convoy/internal/formats/safetensors"
+	"convoy/internal/formats/statefile"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/system/host"
+	"convoy/job"
+	"convoy/models"
+	"convoy/nn"
+)
+
+// Model is a trained network.
+type Model struct {
+	Recipe job.Recipe
+	Step   int        // of its job
+	Digest digest.Sum // of the job's state at that step
+	Net    *nn.Net
+	Params []float32  // as Net wants them; their average if the job keeps one
+	Card   *card.Card // nil for a checkpoint of an earlier release
+}
+
+// Read reads a checkpoint or an export of size bytes, and checks all of it.
+func Read(f io.ReaderAt, size int64) (*Model, error) {
+	if h, err := safetensors.ReadHeader(f, size); err == nil && export.Is(h.Meta) {
+		return exported(readTensors(f, size, h))
+	} else if head := make([]byte, onnx.HeadBytes); err != nil && readAt(f, 0, head) == nil && onnx.Is(head) {
+		return exported(readONNX(f, size))
+	}
+	h, err := statefile.ReadHeader(f, size)
+	if err != nil {
+		return nil, err
+	}
+	return readCheckpoint(f, h)
+}
+
+func readONNX(f io.ReaderAt, size int64) (*export.Model, error) {
+	if err := host.Afford("the network", 2*size, ""); err != nil {
+		return nil, err
+	}
+	file := make([]byte, size)
+	if err := readAt(f, 0, file); err != nil {
+		return nil, err
+	}
+	return export.ReadONNX(file)
+}
+
+func readTensors(f io.ReaderAt, size int64, h *safetensors.Header) (*export.Model, error) {
+	if err := host.Afford("the network", size, ""); err != nil {
+		return nil, err
+	}
+	return export.ReadTensors(h.Meta, size, func(name string, values []float32) (bool, error) {
+		i := slices.IndexFunc(h.Tensors, func(t safetensors.Entry) bool { return t.Name == name && t.DType == "F32" && t.Count == len(values) })
+		if i < 0 {
+			return false, nil
+		}
+		return true, readAt(f, h.Start+h.Tensors[i].Low, floats.Bytes(values))
+	})
+}
+
+func exported(m *export.Model, err error) (*Model, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &Model{Recipe: m.Recipe, Step: m.Step, Digest: m.Digest, Net: m.Net, Params: m.Params, Card: m.Card}, nil
+}
+
+// readAt fills b. A reader may return io.EOF with the last bytes.
+func readAt(f io.ReaderAt, at int64, b []byte) error {
+	if n, err := f.ReadAt(b, at); n < len(b) {
+		return err
+	}
+	return nil
+}
+
+// CardOfRecipe returns the card that a recipe implies. Its classes have no names.
+func CardOfRecipe(r job.Recipe, step int) (*card.Card, error) {
+	in, err := models.InputOf(r)
+	if err != nil {
+		return nil, err
+	}
+	mean, std, err := prepare.Moments(in, r.Data.Channels, func() (_, _ []float64, _ error) {
+		return nil, nil, fmt.Errorf("it needs the mean and deviation of data set %s, which an earlier release did not write into it: export it with `coordinator model export`", r.Data.Name)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return card.New(r, step, in, nil, mean, std), nil
+}
