@@ -77,9 +77,14 @@ func (c *Convolution) Forward(p *Pool, n int, x Maps, b []float32, relu bool, y 
 
 // Fuses reports whether ForwardFused can apply an activation.
 func (c *Convolution) Fuses(a FusedActivation) bool {
-	_, isDirect := c.algorithm.(*direct)
-	_, _, clamps := a.clamp()
-	return isDirect && clamps
+	_, high, clamps := a.clamp()
+	switch c.algorithm.(type) {
+	case *direct:
+		return clamps
+	case *winograd:
+		return clamps && high == 0 && c.s.O%16 == 0
+	}
+	return false
 }
 
 // ForwardFused computes y = activation(Forward + z) while the sums are in registers. It has the
@@ -94,10 +99,13 @@ func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedA
 	if !c.Fuses(a) {
 		panic(fmt.Sprintf("kernels: %s: the algorithm %s cannot apply %+v", op, c.name(), a))
 	}
-	forth := &c.algorithm.(*direct).forth
-	call := correlationCall{in: x, out: y, shortcut: z, bias: forth.widen(b, true)}
-	call.low, call.high, _ = a.clamp()
-	forth.run(p, n, call)
+	low, high, _ := a.clamp()
+	switch with := c.algorithm.(type) {
+	case *direct:
+		with.forth.run(p, n, correlationCall{in: x, out: y, shortcut: z, bias: with.forth.widen(b, true), low: low, high: high})
+	case *winograd:
+		with.fused(p, n, x, b, low, z, y)
+	}
 }
 
 func (c *Convolution) checkForward(op string, n int, x Maps, b []float32, y Maps) {

@@ -136,13 +136,18 @@ func (c *correlation) widen(bias []float32, positive bool) []float32 {
 	c.bias = grow(c.bias, padded(c.outputs, c.isa.cols))
 	clear(c.bias[copy(c.bias, bias):])
 	if positive {
-		for i, b := range bias {
-			if b == 0 {
-				c.bias[i] = 0
-			}
-		}
+		positiveZeros(c.bias)
 	}
 	return c.bias
+}
+
+// positiveZeros replaces −0 by +0.
+func positiveZeros(v []float32) {
+	for i := range v {
+		if v[i] == 0 {
+			v[i] = 0
+		}
+	}
 }
 
 // run computes the maps of n examples.

@@ -35,6 +35,7 @@
 //	convolution.go, groups.go   the plan of a convolution, and how it chooses an algorithm
 //	direct, correlation         convolution by its definition, also 1×1 and depthwise
 //	winograd                    F(4×4,3×3) and F(2×2,5×5), in all three directions
+//	share, pooled_convolution   for inference: shared weights, and a stem in strips
 //	lanes                       16 images in the lanes of the vectors
 //	linear                      fully connected layers, and updates by factors
 //	normalisation, channelwise  normalisation, residual sum and activation in one pass;

@@ -123,6 +123,15 @@ func (w *winograd) forward(p *Pool, n int, x Maps, b []float32, relu bool, y Map
 	q.run(p, n, x, y)
 }
 
+// fused is forward with a shortcut z before the ReLU. The outputs fill whole groups.
+func (w *winograd) fused(p *Pool, n int, x Maps, b []float32, low float32, z, y Maps) {
+	q := &w.forth
+	clear(q.paddedBias[copy(q.paddedBias, b):])
+	positiveZeros(q.paddedBias)
+	q.bias, q.add, q.low, q.shortcut = q.paddedBias, false, low, z
+	q.run(p, n, x, y)
+}
+
 func (w *winograd) backwardData(p *Pool, n int, gy, gx Maps, add bool) {
 	w.back.add, w.back.low = add, noLow
 	w.back.run(p, n, gy, gx)

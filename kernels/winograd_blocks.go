@@ -48,6 +48,9 @@ func (q *winogradPass) products(t *tile, b *winogradBlock) {
 			t.fetch[1].spread(plane(b.v.v, min(point+1, winogradPoints-1), b.v.size), rounds)
 		case point == 0:
 			out := q.out.window(b.o, b.end-b.o)
+			if q.shortcut.V != nil { // a load that misses the cache holds up more than a store
+				out.maps = q.shortcut.Window(b.o)
+			}
 			out.prefetch(&t.fetch[1], b.first, b.first+b.tiles, middle*rounds)
 		case point == middle && b.following > 0:
 			q.in.prefetch(&t.fetch[1], b.first+b.tiles, b.first+b.tiles+b.following, (winogradPoints-middle)*rounds)
@@ -76,22 +79,28 @@ func (q *winogradPass) multiply(t *tile, b *winogradBlock, point, o int) {
 		return
 	}
 	u, width := q.weights(point, o), q.panelWidth(o)
-	pieces, rows := newPartition(q.k, channelChain), newTiling(tiles, q.isa.rows)
-	f, c := &q.isa.tileRows[width/16], b.m.at(point, first, o-b.o)
-	t.bStep, t.init = uintptr(4*width), nil
-	for i := range pieces.parts {
-		k, n := pieces.part(i)
+	chains, c := q.chains(), b.m.at(point, first, o-b.o)
+	t.bStep = uintptr(4 * width)
+	for i := range chains.parts {
+		k, n := chains.part(i)
 		t.b, t.k = unsafe.Pointer(&u[k*width]), uintptr(n)
-		a := b.v.at(point, first, k)
-		for j := range rows.parts {
-			row, height := rows.part(j)
-			t.a, t.c = unsafe.Add(a, row*int(t.aRow)), unsafe.Add(c, row*int(t.cRow))
-			if i > 0 {
-				t.init = t.c
-			}
-			f[height](t)
-			t.fetch[1].renew()
+		q.multiplyRows(t, width, tiles, b.v.at(point, first, k), c, i > 0)
+	}
+}
+
+// multiplyRows multiplies the inputs of some tiles at a by t's weights. It writes the products to
+// c, or adds them to it.
+func (q *winogradPass) multiplyRows(t *tile, width, tiles int, a, c unsafe.Pointer, add bool) {
+	f, rows := &q.isa.tileRows[width/16], newTiling(tiles, q.isa.rows)
+	t.init = nil
+	for j := range rows.parts {
+		row, height := rows.part(j)
+		t.a, t.c = unsafe.Add(a, row*int(t.aRow)), unsafe.Add(c, row*int(t.cRow))
+		if add {
+			t.init = t.c
 		}
+		f[height](t)
+		t.fetch[1].renew()
 	}
 }
 
@@ -111,6 +120,9 @@ func (q *winogradPass) output(t *transform, scratch []float32, b *winogradBlock)
 			t.dst, t.dstRow, t.dstColumn = y.maps.at(pixel, b.o), uintptr(4*y.w*y.maps.Pitch), uintptr(4*y.maps.Pitch)
 			t.src, t.groups = b.m.at(0, w.slot, 0), uintptr((whole-b.o)/16)
 			q.setInit(t, b.o)
+			if z := q.shortcut; z.V != nil {
+				t.shortcut, t.shortcutRow, t.shortcutColumn = z.at(pixel, b.o), uintptr(4*y.w*z.Pitch), uintptr(4*z.Pitch)
+			}
 			f(t)
 		}
 		if whole < b.end {

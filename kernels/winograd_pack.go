@@ -7,6 +7,10 @@ const packDepth = 16
 
 // pack transforms the weights into panels.
 func (q *winogradPass) pack(p *Pool, w []float32) {
+	if q.compact {
+		q.packCompact(p, w)
+		return
+	}
 	q.u = grow(q.u, winogradPoints*q.uSize)
 	q.pool, q.w = p, w
 	p.reserve(transformTemp + q.packSpace())

@@ -17,6 +17,8 @@ type winogradPass struct {
 	// the last panel may be narrower. A point is uSize floats after the one before.
 	u     []float32
 	uSize int
+	// compact says that u holds the weights untransformed: see winograd_compact.go.
+	compact bool
 
 	// A task transforms, multiplies and transforms back a block of at most blockTiles tiles,
 	// so that no core writes to what another has read. It reads the weights once for each
@@ -26,14 +28,15 @@ type winogradPass struct {
 	paddedBias []float32
 
 	// Arguments and division of the call.
-	pool    *Pool
-	w       []float32
-	bias    []float32
-	add     bool
-	low     float32
-	blocks  partition // of the tiles of all examples
-	runs    partition // of the blocks: those of a task
-	outputs partition // of the panels
+	pool     *Pool
+	w        []float32
+	bias     []float32
+	add      bool
+	low      float32
+	shortcut Maps      // empty for none
+	blocks   partition // of the tiles of all examples
+	runs     partition // of the blocks: those of a task
+	outputs  partition // of the panels
 }
 
 // If the weights are few, they come fast enough from the third-level cache. Then a block has
@@ -96,9 +99,14 @@ func (q *winogradPass) run(p *Pool, n int, x, y Maps) {
 	}
 	q.pool, q.in.maps, q.out.maps = p, x, y
 	q.divide(n*q.grid.tiles(), p.threads)
-	p.reserve(q.space())
-	p.run(q.runs.parts*q.outputs.parts, (*winogradBlocks)(q))
-	q.pool, q.in.maps, q.out.maps, q.bias = nil, Maps{}, Maps{}, nil
+	if q.compact {
+		p.reserve(q.compactSpace())
+		p.run(q.blocks.parts*q.outputs.parts, (*compactBlocks)(q))
+	} else {
+		p.reserve(q.space())
+		p.run(q.runs.parts*q.outputs.parts, (*winogradBlocks)(q))
+	}
+	q.pool, q.in.maps, q.out.maps, q.bias, q.shortcut = nil, Maps{}, Maps{}, nil, Maps{}
 }
 
 // weightTiles is how many tiles' products take as long as reading the weights.
@@ -112,4 +120,7 @@ func (q *winogradPass) divide(tiles, threads int) {
 	})
 	q.blocks.parts *= newPartition(q.blocks.longest(), q.blockTiles).parts
 	q.runs = partition{q.blocks.parts, min(q.blocks.parts, 4*threads)}
+	if threads == 1 { // only within a task does a block prefetch the next
+		q.runs.parts = 1
+	}
 }

@@ -280,3 +280,22 @@ func referenceWinogradBackwardWeights(s Conv, x, gy Maps, cuts []int, gw, gb []f
 		}
 	}
 }
+
+// The transform of the outputs adds a shortcut as a second pass does, also at the edges.
+func TestWinogradFused(t *testing.T) {
+	for i, s := range []Conv{squareConv(16, 7, 48, 3, 1, 1), squareConv(16, 5, 16, 5, 1, 2), squareConv(17, 4, 16, 3, 1, 1)} {
+		z, pixels, p := noise(i), 2*s.OutH()*s.OutW(), newPool(t, 1+i)
+		l := newLayer(&z, s, FusedKind((i+1)%2))
+		x, shortcut, before := maps(z.floats, 2*s.H*s.W, s.C, 0), maps(z.sparse, pixels, s.O, i), maps(z.floats, pixels, s.O, 3)
+		want, plain := before.clone(), newWinogradPlan(s, false, false)
+		plain.Pack(p, l.w, false)
+		plain.Forward(p, 2, x, l.b, false, want)
+		NewChannelwise(s.O, 1).Forward(p, pixels, l.activation, want, shortcut, want)
+		eachImpl(t, func(t *testing.T) {
+			c, got := newWinogradPlan(s, false, true), before.clone()
+			c.Pack(p, l.w, false)
+			c.ForwardFused(p, 2, x, l.b, l.activation, shortcut, got)
+			sameBits(t, name(s), got.V, want.V)
+		})
+	}
+}

@@ -11,28 +11,31 @@ import "unsafe"
 //	row i:    u[i][·] = sequence(w[i][·])
 //	dst at i·dstRow + j·dstColumn = max(low, init at i·initRow + j·initColumn + u[i][j])
 //
-// Only outputs2 and outputs4 use init and low, and init may be nil for none.
+// Only outputs2 and outputs4 use init and low, and init may be nil for none. Before the maximum
+// they also add shortcut at i·shortcutRow + j·shortcutColumn, unless that is nil.
 // Strides are in bytes, channels are contiguous.
 //
 // Bit i of outside says that row i is outside of the image, and bit 8+j that column j is.
-// There, outputs2 and outputs4 touch neither dst nor init, and inputs6, kernel2 and kernel4
+// There, outputs2 and outputs4 touch no dst, init or shortcut, and inputs6, kernel2 and kernel4
 // take zeros for src. Other forms have nothing outside.
 //
 // internal/gen depends on the layout of this struct.
 type transform struct {
-	src                 unsafe.Pointer
-	srcRow, srcColumn   uintptr
-	dst                 unsafe.Pointer
-	dstRow, dstColumn   uintptr
-	init                unsafe.Pointer
-	initRow, initColumn uintptr
-	temp                unsafe.Pointer // transformTemp floats
-	constants           *winogradConstants
-	groups              uintptr // at least 1
-	outside             uintptr
-	origin              uintptr // added to src, which stays a valid pointer; 0 if nothing is outside
-	low                 float32
-	_                   float32
+	src                         unsafe.Pointer
+	srcRow, srcColumn           uintptr
+	dst                         unsafe.Pointer
+	dstRow, dstColumn           uintptr
+	init                        unsafe.Pointer
+	initRow, initColumn         uintptr
+	shortcut                    unsafe.Pointer
+	shortcutRow, shortcutColumn uintptr
+	temp                        unsafe.Pointer // transformTemp floats
+	constants                   *winogradConstants
+	groups                      uintptr // at least 1
+	outside                     uintptr
+	origin                      uintptr // added to src, which stays a valid pointer; 0 if nothing is outside
+	low                         float32
+	_                           float32
 }
 
 func (t *transform) inside(i, j int) bool { return t.outside&(1<<i|1<<(8+j)) == 0 }
@@ -211,6 +214,9 @@ func genericTransform(t *transform, form, lane int) {
 				}
 				if t.init != nil {
 					u = *element(t.init, uintptr(i)*t.initRow+uintptr(j)*t.initColumn, lane) + u
+				}
+				if t.shortcut != nil {
+					u += *element(t.shortcut, uintptr(i)*t.shortcutRow+uintptr(j)*t.shortcutColumn, lane)
 				}
 				if t.low > u {
 					u = t.low

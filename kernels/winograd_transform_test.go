@@ -33,6 +33,9 @@ func (c transformCase) run(f func(t *transform)) []float32 {
 	case 2:
 		t.init = unsafe.Pointer(&bias[0])
 	}
+	if c.seed%4 < 2 {
+		t.shortcut, t.shortcutRow, t.shortcutColumn = unsafe.Pointer(&z.floats(s.out * s.out * (n + 1))[0]), uintptr(4*(n+1)), uintptr(4*s.out*(n+1))
+	}
 	if c.relu {
 		t.low = 0
 	}

@@ -222,7 +222,8 @@ func (k *transformKernel) rows(temp, offset ptr, output bool, low vec) {
 		}
 		k.sequence(k)
 		if output {
-			k.init(i, offset, p)
+			k.addRow("transform.init", i, offset, p)
+			k.addRow("transform.shortcut", i, offset, p)
 			if k.vectors < 32 {
 				k.broadcast(low, at(k.args, offsetOf("transform.low")))
 			}
@@ -247,17 +248,17 @@ func (k *transformKernel) rows(temp, offset ptr, output bool, low vec) {
 	k.free(dst, row, column, p)
 }
 
-// init adds row i of the initial values, if there are any.
-func (k *transformKernel) init(i int, offset, p ptr) {
+// addRow adds row i of the initial values or of the shortcut, if that field is not nil.
+func (k *transformKernel) addRow(field string, i int, offset, p ptr) {
 	none := k.label()
-	k.loadPointer(p, k.args, offsetOf("transform.init"))
+	k.loadPointer(p, k.args, offsetOf(field))
 	k.jumpIfZero(p, none)
 	k.add(p, offset)
-	step := k.argument(offsetOf("transform.initRow"))
+	step := k.argument(offsetOf(field + "Row"))
 	for range i {
 		k.add(p, step)
 	}
-	k.loadPointer(step, k.args, offsetOf("transform.initColumn"))
+	k.loadPointer(step, k.args, offsetOf(field+"Column"))
 	for j := range k.out {
 		k.ifInside(k.dstOutside, i, j, func() { k.addMem(k.u[j], k.u[j], at(p, 0), k.t[5]) })
 		if j < k.out-1 {
