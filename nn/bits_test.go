@@ -106,9 +106,15 @@ func TestStepBits(t *testing.T) {
 	if got := stepDigest(3, whole); got != want {
 		t.Errorf("3 threads: digest %s, want %s", got, want)
 	}
+	withEachImplementation(t, "^TestStepBits$", "digest "+want)
+}
+
+// withEachImplementation runs tests in another process for each implementation of the kernels that
+// this machine has. They must pass, and print want.
+func withEachImplementation(t *testing.T, tests, want string) {
 	for _, name := range []string{"avx512", "avx2", "neon", "generic"} {
 		t.Run(name, func(t *testing.T) {
-			c := exec.Command(os.Args[0], "-test.run=^TestStepBits$")
+			c := exec.Command(os.Args[0], "-test.run="+tests)
 			c.Env = append(os.Environ(), child+"=1", kernels.Variable+"="+name)
 			out, err := c.CombinedOutput()
 			switch {
@@ -118,8 +124,8 @@ func TestStepBits(t *testing.T) {
 				t.Skipf("an emulator does not start programs: %v", err)
 			case err != nil:
 				t.Fatalf("%v: %s", err, out)
-			case !strings.Contains(string(out), "digest "+want):
-				t.Errorf("%s, want digest %s of %s", out, want, kernels.Implementation())
+			case !strings.Contains(string(out), want):
+				t.Errorf("%s, want %s as with %s", out, want, kernels.Implementation())
 			}
 		})
 	}

@@ -129,7 +129,7 @@ type link struct {
 	weighs bool // it has weights, not only scales and biases
 
 	x, y   kernels.Maps // of this pass
-	buffer []float32
+	buffer *[]float32   // for y; an Inference shares it among links
 }
 
 // append binds a layer to the end of the chain.
@@ -174,6 +174,7 @@ func (c *chain) plan(b *binder) {
 	for i := range c.links {
 		c.links[i].traits = c.links[i].op.traits()
 		c.links[i].over = c.overwrites(i)
+		c.links[i].buffer = new([]float32)
 	}
 	if !c.wantsInput {
 		for c.first < len(c.links) && !c.links[c.first].learns {
@@ -280,7 +281,7 @@ func (c *chain) forwardPart(first, end int, r *run, x, y kernels.Maps) (_ kernel
 		case i == last && (l.traits.windows || y.Pitch == l.out.C):
 			l.y = y
 		case c.buffers(i):
-			l.y = r.maps(&l.buffer, l.out)
+			l.y = r.maps(l.buffer, l.out)
 		default:
 			l.y = kernels.Maps{V: x.V, Pitch: l.out.C}
 		}

@@ -96,7 +96,7 @@ func (p *Pass) report(b Batch, first int, outputs []float32) {
 	if b.Scored == nil {
 		return
 	}
-	p.toScores(outputs)
+	p.op.toScores(outputs)
 	for i, classes := 0, p.net.Classes(); i*classes < len(outputs); i++ {
 		b.Scored(b.First+first+i, outputs[i*classes:][:classes])
 	}

@@ -21,8 +21,8 @@ const evidenceSide = 16
 // is one pixel of these maps, or several if they have more than 16 rows or columns. Views do not
 // apply.
 func (r *Run) Evidence(image []float32, class int) (evidence []float32, height, width int, err error) {
-	r = r.opened()
-	f, p := r.of, r.pass
+	e := r.opened().together
+	f := e.of
 	switch {
 	case len(image) != f.net.in.Len():
 		panic(fmt.Sprintf("nn: evidence in an image of %d values, want %v", len(image), f.net.in))
@@ -31,19 +31,18 @@ func (r *Run) Evidence(image []float32, class int) (evidence []float32, height, 
 	case f.lastMaps < 0:
 		return nil, 0, 0, errors.New("the network's input is a single pixel, so there is no map of where it looked")
 	}
-	s := p.op.links[f.lastMaps].in
+	s := e.op.shapeAt(f.lastMaps)
 	height, width = min(s.H, evidenceSide), min(s.W, evidenceSide)
 	evidence = make([]float32, height*width)
-	p.run.n = 1
-	y, ok := r.forward(0, f.lastMaps, p.reorder(image))
+	y, ok := e.forward(0, f.lastMaps, 1, e.input(view{}, image, 1))
 	if !ok {
 		return evidence, height, width, nil
 	}
 	maps := slices.Clone(y.V[:s.Len()])
 	var whole [1]float32
-	r.scoreWithout(maps, s, whole[:], class, func(int, []float32) {})
+	e.scoreWithout(maps, s, whole[:], class, func(int, []float32) {})
 	for row := range height {
-		r.scoreWithout(maps, s, evidence[row*width:][:width], class, func(column int, maps []float32) {
+		e.scoreWithout(maps, s, evidence[row*width:][:width], class, func(column int, maps []float32) {
 			for y := row * s.H / height; y < (row+1)*s.H/height; y++ {
 				clear(maps[(y*s.W+column*s.W/width)*s.C : (y*s.W+(column+1)*s.W/width)*s.C])
 			}
@@ -57,20 +56,19 @@ func (r *Run) Evidence(image []float32, class int) (evidence []float32, height, 
 
 // scoreWithout computes a class's score for each of several copies of the last maps, which
 // occlude changes first.
-func (r *Run) scoreWithout(maps []float32, s Shape, scores []float32, class int, occlude func(i int, maps []float32)) {
-	p := r.pass
-	p.run.n = len(scores)
-	x := p.run.maps(&r.probe, s)
+func (e *engine) scoreWithout(maps []float32, s Shape, scores []float32, class int, occlude func(i int, maps []float32)) {
+	e.run.n = len(scores)
+	x := e.run.maps(&e.gathered, s)
 	for i := range scores {
 		copy(example(x.V, i, s), maps)
 		occlude(i, example(x.V, i, s))
 	}
-	y, ok := r.forward(r.of.lastMaps, len(p.op.links), x)
+	y, ok := e.forward(e.of.lastMaps, len(e.op.links), len(scores), x)
 	if !ok {
 		return
 	}
 	for i := range scores {
-		scores[i] = y.V[i*p.net.Classes()+class]
+		scores[i] = y.V[i*e.op.out().C+class]
 	}
-	p.toScores(scores)
+	e.op.toScores(scores)
 }

@@ -36,12 +36,12 @@ func (v *Viewer) Examine(params, images []float32, labels []int32, losses []floa
 		copy(scores[low*classes:], outputs)
 	}
 	p.run.params = nil
-	p.toScores(scores)
+	p.op.toScores(scores)
 }
 
 // toScores turns outputs into scores.
-func (p *Pass) toScores(outputs []float32) {
-	if p.op.last().traits().penalties {
+func (c *chain) toScores(outputs []float32) {
+	if c.last().traits().penalties {
 		for i := range outputs {
 			outputs[i] = -outputs[i]
 		}

@@ -3,8 +3,8 @@ package nn
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 
-	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
 
@@ -15,6 +15,10 @@ type Inference struct {
 	net    *Net
 	params []float32
 	views  []view
+
+	packers  []packer // of a binding that never computes: all others read its weights
+	packed   sync.Once
+	grouping grouping
 
 	head     int   // the last operator with weights
 	features Shape // its input
@@ -31,7 +35,9 @@ func (n *Net) NewInference(params []float32, views Views) *Inference {
 		panic(fmt.Sprintf("nn: %d parameters, want %d", len(params), n.params))
 	}
 	f := &Inference{net: n, params: params, views: views.list(), lastMaps: -1}
-	links := n.mustBind(newBinder(n.options, false)).links
+	op, packers := n.bindInference()
+	f.packers, f.grouping = packers, newGrouping(op, n.params)
+	links := op.links
 	for i, l := range links {
 		if _, aside := l.op.(*auxiliary); l.weighs && !aside {
 			f.head = i
@@ -61,25 +67,43 @@ func (f *Inference) FeatureLen() int {
 	return f.features.C
 }
 
-// A Run computes with an Inference. It keeps its buffers, and serves one caller at a time.
+// A Run computes with an Inference. It serves one caller at a time, and allocates nothing once its
+// buffers have grown.
+//
+// If there are many images, each thread takes some of them through the whole network and waits for
+// no other. For the images that are left over, all threads share each layer.
 type Run struct {
-	of           *Inference
-	pass         *Pass
-	open         *Run // of of.open
-	drawn, probe []float32
+	of       *Inference
+	together *engine
+	apart    []*engine // by thread, from their first use on
+	open     *Run      // of of.open
+
+	// Of the call.
+	request        request
+	images, groups int // that threads compute apart
+	next           atomic.Int64
+	takeTask       func(thread int)
 }
 
 // NewRun returns a Run that computes on pool. Several can share one pool if only one computes at
-// a time.
+// a time. The first call packs the weights, on pool.
 func (f *Inference) NewRun(pool *kernels.Pool) *Run {
-	p := f.net.NewPass(pool)
-	p.begin(f.params, false)
-	return &Run{of: f, pass: p}
+	f.packed.Do(func() {
+		r := &run{pool: pool, params: f.params}
+		for _, p := range f.packers {
+			if _, ok := p.(sharer); ok {
+				p.pack(r)
+			}
+		}
+	})
+	r := &Run{of: f, together: f.newEngine(pool), apart: make([]*engine, pool.Threads())}
+	r.takeTask = r.take
+	return r
 }
 
 // AbandonWhen makes r skip all further layers while done is closed. The results of such a call
 // mean nothing. Another channel, or nil, makes r usable again.
-func (r *Run) AbandonWhen(done <-chan struct{}) { r.pass.AbandonWhen(done) }
+func (r *Run) AbandonWhen(done <-chan struct{}) { r.together.run.done = done }
 
 // opened returns the Run in which features and last maps are visible.
 func (r *Run) opened() *Run {
@@ -87,72 +111,52 @@ func (r *Run) opened() *Run {
 		return r
 	}
 	if r.open == nil {
-		r.open = r.of.open().NewRun(r.pass.run.pool)
+		r.open = r.of.open().NewRun(r.together.run.pool)
 	}
-	r.open.AbandonWhen(r.pass.run.done)
+	r.open.AbandonWhen(r.together.run.done)
 	return r.open
 }
 
 // Scores computes the scores [N][Classes] of images [N][C][H][W]. Pass.Examine says what they mean.
 func (r *Run) Scores(images, scores []float32) {
-	r.average(images, scores, len(r.pass.op.links), r.of.net.Classes(), func(y kernels.Maps, n int) []float32 { return y.V })
-	r.pass.toScores(scores)
+	op := r.together.op
+	r.answer(request{images: images, out: scores, end: len(op.links), size: op.out().C})
+	op.toScores(scores)
 }
 
 // Features computes the input of the last layer with weights, [N][FeatureLen], for images
 // [N][C][H][W]. If that layer is a convolution that slides over maps, they are each channel's mean.
 func (r *Run) Features(images, features []float32) {
 	r = r.opened()
-	f, pool := r.of, r.pass.run.pool
-	s := f.features
-	r.average(images, features, f.head, f.FeatureLen(), func(y kernels.Maps, n int) []float32 {
-		r.probe = floats.Grown(r.probe, n*f.FeatureLen())
-		if f.whole {
-			kernels.MapsToNCHW(pool, n, s.C, s.pixels(), y, r.probe)
-		} else {
-			all := kernels.Pool2D{C: s.C, H: s.H, W: s.W, KH: s.H, KW: s.W, StrideH: 1, StrideW: 1}
-			kernels.AvgPoolForward(pool, all, n, y, kernels.Maps{V: r.probe, Pitch: s.C})
-		}
-		return r.probe
-	})
+	r.answer(request{images: images, out: features, end: r.of.head, size: r.of.FeatureLen(), features: true})
 }
 
-// average runs the operators before end on each view of the images. It writes the mean of what
-// vectors makes of their outputs to out, size values for each image.
-func (r *Run) average(images, out []float32, end, size int, vectors func(y kernels.Maps, n int) []float32) {
-	p, in := r.pass, r.of.net.in
-	n := len(out) / size
-	if len(out) != n*size || len(images) != n*in.Len() {
-		panic(fmt.Sprintf("nn: images of %d values and results of %d, want %v and %d each", len(images), len(out), in, size))
+func (r *Run) answer(q request) {
+	in, g, pool := r.of.net.in, r.of.grouping, r.together.run.pool
+	n, threads := len(q.out)/q.size, pool.Threads()
+	if len(q.out) != n*q.size || len(q.images) != n*in.Len() {
+		panic(fmt.Sprintf("nn: images of %d values and results of %d, want %v and %d each", len(q.images), len(q.out), in, q.size))
 	}
-	clear(out)
-	for low := 0; low < n; low += p.piece {
-		k := min(p.piece, n-low)
-		mean := out[low*size:][:k*size]
-		for _, w := range r.of.views {
-			r.drawn = floats.Grown(r.drawn, k*in.Len())
-			for i := range k {
-				w.write(example(r.drawn, i, in), example(images, low+i, in), in)
-			}
-			p.run.n = k
-			y, ok := r.forward(0, end, p.reorder(r.drawn))
-			if !ok {
-				return
-			}
-			values := vectors(y, k)
-			if len(r.of.views) == 1 {
-				copy(mean, values)
-				continue
-			}
-			for i := range mean {
-				mean[i] += float32(w.weight * values[i])
-			}
-		}
+	r.request, r.images = q, 0
+	if each := n / threads; threads > 1 && each >= g.apart {
+		r.images, r.groups = each*threads, (each+g.group-1)/g.group*threads
+		r.next.Store(0)
+		pool.Run(threads, r.takeTask)
 	}
+	for low := r.images; low < n; low += g.group {
+		r.together.compute(&r.request, low, min(low+g.group, n))
+	}
+	r.request = request{}
 }
 
-// forward runs operators [first, end), unless the run is abandoned.
-func (r *Run) forward(first, end int, x kernels.Maps) (kernels.Maps, bool) {
-	p := r.pass
-	return p.op.forwardPart(first, end, &p.run, x, p.run.maps(&p.logits, p.net.out))
+// take computes groups of images until none are left.
+func (r *Run) take(thread int) {
+	if r.apart[thread] == nil {
+		r.apart[thread] = r.of.newEngine(kernels.NewPool(1)) // which starts no goroutine
+	}
+	e := r.apart[thread]
+	e.run.done = r.together.run.done
+	for i := int(r.next.Add(1)); i <= r.groups; i = int(r.next.Add(1)) {
+		e.compute(&r.request, (i-1)*r.images/r.groups, i*r.images/r.groups)
+	}
 }

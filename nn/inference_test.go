@@ -2,25 +2,132 @@ package nn
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"convoy/internal/test/golden"
+	"convoy/internal/test/skip"
 	"convoy/kernels"
 )
 
-// noise returns n values from -1 to 1.
-func noise(seed uint64, n int) []float32 {
-	r, v := rand.New(rand.NewPCG(seed, 1)), make([]float32, n)
-	for i := range v {
-		v[i] = float32(2*r.Float32()) - 1
+// checkInference compares the scores of a Run with those of an evaluation, for each number of
+// images on another number of threads. The grouping is so small that these images fill several groups.
+func checkInference(t *testing.T, net *Net, views Views, counts ...int) {
+	t.Helper()
+	params, most := initial(net), slices.Max(counts)
+	for i, v := range uniform(len(params), 8) {
+		params[i] += float32(v / 8)
 	}
-	return v
+	images, want := uniform(most*net.Input().Len(), 2), make([]float32, most*net.Classes())
+	net.NewPass(pool(t, 1)).Viewer(views).Examine(params, images, nil, nil, want)
+	f := net.NewInference(params, views)
+	f.grouping = grouping{early: 2, late: max(f.lastMaps, 0), group: 3, apart: 1}
+	for threads := 1; threads <= 3; threads++ {
+		r := f.NewRun(pool(t, threads))
+		for _, n := range counts {
+			got := make([]float32, n*net.Classes())
+			if r.Scores(images[:n*net.Input().Len()], got); !sameBits(got, want[:len(got)]) {
+				t.Errorf("%d images on %d threads: scores %v, an evaluation has %v, with %v", n, threads, got, want[:len(got)], net.Layers())
+			}
+		}
+	}
+}
+
+func TestInferenceWithEachImplementation(t *testing.T) {
+	skip.Long(t)
+	withEachImplementation(t, "^TestInferenceHasTheBitsOfEvaluations$", "PASS")
+}
+
+func TestInferenceHasTheBitsOfEvaluations(t *testing.T) {
+	if err := kernels.CheckVariable(); err != nil {
+		t.Fatal(err)
+	}
+	checkInference(t, build(t, modern, Shape{3, 8, 8}), Views{}, 1, 3, 17)
+	checkInference(t, build(t, everything(0.5), Shape{2, 9, 9}), Views{Flip: true, Shift: 1}, 7, 1)
+	penalties := Chain{Conv{Out: 4, Kernel: 3}, Tanh{}, Subsample{}, Auxiliary{Chain{Flatten{}, Linear{Out: 3}}, 0.3}, Conv{Out: 16, Kernel: 3}, Flatten{}, RBF{Out: 3, Codes: codes(3, 16)}}
+	checkInference(t, build(t, penalties, Shape{1, 8, 8}), Views{}, 3, 7)
+}
+
+// These layers are large enough for strips, compact weights and unpacked weights.
+func TestInferenceOfLargeLayers(t *testing.T) {
+	skip.Under(t, skip.Emulation, "computes for seconds there")
+	normalised := func(out, stride int) Chain {
+		return Chain{Conv{Out: out, Kernel: 3, Stride: stride, Pad: 1, NoBias: true}, BatchNorm{}}
+	}
+	checkInference(t, build(t, Chain{
+		normalised(208, 2),
+		ReLU{},
+		MaxPool{Kernel: 4, Stride: 4, Pad: 1},
+		Residual{Layers: normalised(208, 1)},
+		ReLU{},
+		AvgPool{Kernel: 3},
+		Flatten{},
+		Linear{Out: 90},
+	}, Shape{1, 52, 52}), Views{}, 1, 4)
+}
+
+// randomLayers returns layers that keep the shape of maps with c channels.
+func randomLayers(r *rand.Rand, c, depth int) (layers Chain) {
+	for range 1 + r.IntN(4) {
+		k := 1 + 2*r.IntN(2)
+		conv := Conv{Out: c, Kernel: k, Pad: k / 2, NoBias: r.IntN(2) == 0, Groups: []int{1, 1, 2, c}[r.IntN(4)]}
+		choices := []Layer{
+			conv,
+			Chain{conv, BatchNorm{}},
+			Chain{conv, BatchNorm{}, ReLU6{}},
+			BatchNorm{},
+			GroupNorm{Groups: 2},
+			ReLU{},
+			Tanh{},
+			SiLU{},
+			Dropout{Rate: 0.5},
+			MaxPool{Kernel: 3, Stride: 1, Pad: 1},
+		}
+		if depth > 0 {
+			a, b, mix := randomLayers(r, c, depth-1), randomLayers(r, c, depth-1), Conv{Out: c, Kernel: 1}
+			choices = append(choices, Residual{Layers: a}, Residual{Layers: a, Shortcut: b}, Chain{Branches{a, b}, mix}, Chain{DenseBlock{Chain{Block{a}}}, mix})
+		}
+		layers = append(layers, choices[r.IntN(len(choices))])
+	}
+	return layers
+}
+
+// Layers share buffers, however they are nested.
+func TestInferenceOfRandomNetworks(t *testing.T) {
+	seeds := uint64(12)
+	if skip.Full() {
+		seeds = 300
+	}
+	for seed := range seeds {
+		r := rand.New(rand.NewPCG(seed, 1))
+		c := []int{4, 16}[seed%2]
+		layers := Chain{randomLayers(r, c, 2), randomLayers(r, c, 1), Flatten{}, Linear{Out: 3}}
+		checkInference(t, build(t, layers, Shape{c, 4, 3 + r.IntN(3)}), Views{}, 1, 7)
+	}
+}
+
+func TestRunAllocatesNothingAndCanBeAbandoned(t *testing.T) {
+	net, params := trainedModern(t)
+	r := net.NewInference(params, Views{Flip: true}).NewRun(pool(t, 1))
+	images, want, got := uniform(3*net.Input().Len(), 1), make([]float32, 3*net.Classes()), make([]float32, 3*net.Classes())
+	if n := testing.AllocsPerRun(2, func() { r.Scores(images, want) }); n != 0 {
+		t.Errorf("%v allocations in a call", n)
+	}
+	done := make(chan struct{})
+	close(done)
+	r.AbandonWhen(done)
+	if r.Scores(images, got); sameBits(got, want) {
+		t.Error("an abandoned run computed the scores")
+	}
+	r.AbandonWhen(nil)
+	if r.Scores(images, got); !sameBits(got, want) {
+		t.Errorf("afterwards it has %v, want %v", got, want)
+	}
 }
 
 // The features are the head's input, and the evidence is the head's weights times the last maps.
 func TestFeaturesAndEvidence(t *testing.T) {
-	pool := kernels.NewPool(2)
-	defer pool.Close()
+	pool := pool(t, 2)
 	body := Chain{Conv{Out: 6, Kernel: 3}, Named{"maps", ReLU{}}}
 	for name, head := range map[string]Chain{
 		"linear":      {GlobalAvgPool{}, Linear{Out: 4}},
@@ -30,7 +137,7 @@ func TestFeaturesAndEvidence(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		params, image := noise(1, net.NumParams()), noise(2, net.Input().Len())
+		params, image := uniform(net.NumParams(), 1), uniform(net.Input().Len(), 2)
 		clear(params[len(params)-4:])
 		s, maps, err := net.Observe(pool, params, image, "maps")
 		if err != nil {

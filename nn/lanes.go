@@ -183,3 +183,14 @@ func (o *lanes) backward(r *run, _, _, gy, _ kernels.Maps, _ bool) {
 func (c *chain) reorders(in Shape) bool {
 	return !c.links[0].traits.images && in.C > 1 && in.pixels() > 1
 }
+
+// reorder returns images as the first operator takes them, in a buffer if that is another order.
+func (c *chain) reorder(r *run, images []float32, buffer *[]float32) kernels.Maps {
+	in := c.links[0].in
+	if !c.reorders(in) {
+		return kernels.Maps{V: images, Pitch: in.C}
+	}
+	x := r.maps(buffer, in)
+	kernels.NCHWToMaps(r.pool, r.n, in.C, in.pixels(), images, x)
+	return x
+}

@@ -255,15 +255,7 @@ func (p *Pass) input(values []float32) kernels.Maps {
 }
 
 // reorder turns images into maps.
-func (p *Pass) reorder(images []float32) kernels.Maps {
-	in := p.net.in
-	if !p.op.reorders(in) {
-		return kernels.Maps{V: images, Pitch: in.C}
-	}
-	x := p.run.maps(&p.images, in)
-	kernels.NCHWToMaps(p.run.pool, p.run.n, in.C, in.pixels(), images, x)
-	return x
-}
+func (p *Pass) reorder(images []float32) kernels.Maps { return p.op.reorder(&p.run, images, &p.images) }
 
 // check panics unless the lengths fit, and returns the number of examples.
 func (p *Pass) check(params []float32, b Batch) int {

@@ -94,8 +94,8 @@ func TestEvaluationInPieces(t *testing.T) {
 		t.Errorf("evaluation gives %+v, its micro-batches %+v", got, want)
 	}
 	first := p.op.links[1]
-	if cap(first.buffer) > piece*first.out.Len() || piece != evaluationPiece {
-		t.Errorf("buffers hold %d examples, want at most %d", cap(first.buffer)/first.out.Len(), evaluationPiece)
+	if cap(*first.buffer) > piece*first.out.Len() || piece != evaluationPiece {
+		t.Errorf("buffers hold %d examples, want at most %d", cap(*first.buffer)/first.out.Len(), evaluationPiece)
 	}
 }
 

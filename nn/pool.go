@@ -134,8 +134,12 @@ func (GlobalAvgPool) kind() string   { return "gap" }
 var globalAvgPoolForm = newForm(GlobalAvgPool{}, Shape{3, 4, 5}, "mean of each channel, as a flat vector")
 
 func (GlobalAvgPool) bind(_ *binder, in Shape) (operator, error) {
-	s := kernels.Pool2D{C: in.C, H: in.H, W: in.W, KH: in.H, KW: in.W, StrideH: 1, StrideW: 1}
+	s := globalPooling(in)
 	return &avgPool{s: s}, s.Check()
+}
+
+func globalPooling(in Shape) kernels.Pool2D {
+	return kernels.Pool2D{C: in.C, H: in.H, W: in.W, KH: in.H, KW: in.W, StrideH: 1, StrideW: 1}
 }
 
 type avgPool struct{ s kernels.Pool2D }

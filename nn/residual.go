@@ -40,7 +40,7 @@ func (l Residual) bind(b *binder, in Shape) (operator, error) {
 	if e := epilogueOf(main.last()); e == nil || e.activation.Kind != kernels.FusedIdentity {
 		main.links = append(main.links, identity(main.out()))
 	}
-	res, added := &residual{main: main, sum: epilogueOf(main.last())}, in
+	res, added := &residual{main: main, sum: epilogueOf(main.last()), buffer: new([]float32)}, in
 	res.sum.sums = true
 	if len(l.Shortcut) > 0 {
 		learned, widest := b.below, b.field
@@ -74,7 +74,7 @@ func (l Residual) shortcut() Chain {
 type residual struct {
 	main, shortcut *chain // shortcut may be nil
 	sum            *epilogue
-	buffer         []float32 // the shortcut's output
+	buffer         *[]float32 // the shortcut's output
 }
 
 func (s *residual) out() Shape        { return s.main.out() }
@@ -95,7 +95,7 @@ func (s *residual) memory(cuts []int) (packed, activations int) {
 func (s *residual) forward(r *run, x, y kernels.Maps) {
 	s.sum.shortcut = x
 	if s.shortcut != nil {
-		s.sum.shortcut = r.maps(&s.buffer, s.out())
+		s.sum.shortcut = r.maps(s.buffer, s.out())
 		s.shortcut.forward(r, x, s.sum.shortcut)
 	}
 	s.main.forward(r, x, y)
