@@ -175,6 +175,9 @@ func modelsFor(plans []*plan) string {
 	return strings.Join(names, " or ")
 }
 
+// takenNote begins the note that says which of a file's networks a plan takes.
+const takenNote = "taken from the file: "
+
 // notes says what a plan takes, and what it leaves.
 func (c *choices) notes(p *plan) []string {
 	notes := []string{fmt.Sprintf("%d of %d layers start from the given weights, matched by %s", len(p.taken), len(p.layers), p.how)}
@@ -197,7 +200,7 @@ func (c *choices) notes(p *plan) []string {
 		if slices.ContainsFunc(averageKeys, p.under) {
 			taken += " (averaged weights)"
 		}
-		notes = append(notes, fmt.Sprintf("taken from the file: %s; left: %s; model.weights_key chooses", taken, keysOf(left)))
+		notes = append(notes, fmt.Sprintf(takenNote+"%s; left: %s; model.weights_key chooses", taken, keysOf(left)))
 	}
 	notes = append(notes, p.lines(file)...)
 	if flaw := p.flaw(); flaw != "" {

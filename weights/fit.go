@@ -201,16 +201,18 @@ func (p *plan) unused(file []*layer) (names []string) {
 	return names
 }
 
-// leavesConvolutions reports whether the part has convolutions that the network lacks.
-func (p *plan) leavesConvolutions() bool {
-	n := len(ofRank(p.file, 4))
+// leaves reports whether the part has layers that the network lacks, whose weights have that rank.
+func (p *plan) leaves(rank int) bool {
+	n := len(ofRank(p.file, rank))
 	for _, from := range p.paired {
-		if len(from.dims()) == 4 {
+		if len(from.dims()) == rank {
 			n--
 		}
 	}
 	return n > 0
 }
+
+func (p *plan) leavesConvolutions() bool { return p.leaves(4) }
 
 // lines lists the layers that are not simply taken. file has those that could have been.
 func (p *plan) lines(file []*layer) (lines []string) {

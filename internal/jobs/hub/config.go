@@ -17,6 +17,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"convoy/internal/formats/classnames"
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/models/zoo"
@@ -68,6 +69,22 @@ func (m *Model) Config(ctx context.Context) (c Config, err error) {
 	}
 	c.Architecture = clip(c.Architecture)
 	return c, err
+}
+
+// Classes returns the names that config.json gives that many classes. The error wraps
+// classnames.ErrNone if it has none.
+func (m *Model) Classes(ctx context.Context, n int) (l classnames.List, err error) {
+	text, err := m.read(ctx, configFile)
+	if err == nil && text == nil {
+		err = classnames.ErrNone
+	}
+	if err == nil {
+		l, err = classnames.Read(bytes.NewReader(text), n)
+	}
+	if err != nil {
+		return l, fmt.Errorf("the names in %s of %s are not used: %w", configFile, m.Name, err)
+	}
+	return l, nil
 }
 
 func isText(v any) bool {

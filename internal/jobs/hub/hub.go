@@ -30,6 +30,11 @@ var weightFiles = []string{safetensorsFile, "pytorch_model.bin"}
 // weightEndings are the endings of files whose weights can be read.
 var weightEndings = []string{".safetensors", ".pt", ".pth", ".bin", ".ckpt"}
 
+// EndsAsWeights reports whether a file's name is that of weights.
+func EndsAsWeights(name string) bool {
+	return slices.Contains(weightEndings, strings.ToLower(filepath.Ext(name)))
+}
+
 // errAbsent means that a model has no such file.
 var errAbsent = errors.New("no such file")
 
@@ -105,7 +110,7 @@ func (d folder) weightFiles() (names []string) {
 	entries, _ := os.ReadDir(string(d)) // a folder that cannot be listed has none
 	for _, e := range entries {
 		name := e.Name()
-		if slices.Contains(weightEndings, strings.ToLower(filepath.Ext(name))) && !strings.HasPrefix(name, ".") && d.has(name) {
+		if EndsAsWeights(name) && !strings.HasPrefix(name, ".") && d.has(name) {
 			names = append(names, name)
 		}
 	}

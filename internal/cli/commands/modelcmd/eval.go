@@ -202,6 +202,14 @@ func (r evaluated) whole() bool {
 	return r.split == inspect.All || r.data.Train+r.data.Val == 0
 }
 
+// state says which values the network has.
+func (r evaluated) state() string {
+	if r.network.IsPublished() {
+		return "the published weights"
+	}
+	return fmt.Sprintf("state %d", r.network.Step)
+}
+
 func (r evaluated) hasTop5() bool { return len(r.names) > inspect.TopN && !r.Result.Several }
 
 func (r evaluated) title() string {

@@ -41,7 +41,7 @@ func (r evaluated) print(w io.Writer) error {
 func (r evaluated) figureRows() [][]string {
 	figures := r.Figures()
 	rows := [][]string{
-		{"model", fmt.Sprintf("%s, state %d of %s", r.network.Recipe.Model, r.network.Step, r.network.File)},
+		{"model", fmt.Sprintf("%s, %s of %s", r.network.Recipe.Model, r.state(), r.network.File)},
 		{"data", r.data.Name + ", " + r.examples()},
 		{"loss", text.Loss(r.Loss())},
 	}

@@ -35,7 +35,8 @@ expects. The metadata of both has the names of the classes, and says how to
 prepare an image. With several labels it also has their thresholds. The file
 appears only once it is complete.` + networkHelp,
 		Example: `  coordinator model export runs/resnet18-1 -o pets.onnx
-  coordinator model export resnet18-k3v9qa --format safetensors -o pets.safetensors`,
+  coordinator model export resnet18-k3v9qa --format safetensors -o pets.safetensors
+  coordinator model export resnet18 --class-names imagenet.txt -o resnet18.safetensors`,
 		Args: cli.One(aNetwork),
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
 	}
@@ -50,7 +51,7 @@ func (f *exportFlags) run(c *cobra.Command, name string) error {
 	if err := f.check(); err != nil {
 		return err
 	}
-	file, err := outfile.Claim(c, f.out.Path, outfile.Export, name, f.data.Name, f.data.Dir)
+	file, err := outfile.Claim(c, f.out.Path, outfile.Export, name, f.data.Name, f.data.Dir, f.classNames)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,9 @@ import (
 	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/progress"
 	"convoy/internal/cli/remote"
+	"convoy/internal/formats/classnames"
 	"convoy/internal/inspect"
+	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -41,20 +43,27 @@ download from a job that you name.`,
 const (
 	networkHelp = `
 
-The network is the newest checkpoint of a run's folder or a cluster's job, or a
-.safetensors file. A sweep stands for its winner.`
-	aNetwork = "a run's folder, a checkpoint's .safetensors file, a cluster's job, or a sweep"
+The network is the newest checkpoint of a run's folder or a cluster's job, a
+checkpoint's file, or an export. A sweep stands for its winner. It can also be
+published weights: ORG/NAME on Hugging Face, a downloaded folder, a file with
+--model, or a model that has --pretrained weights, such as resnet18. A file or
+a job of that name comes first.`
+	aNetwork = "a run's folder, a .safetensors or .onnx file, a cluster's job, a sweep, or published weights"
 )
 
 // networkFlags are the flags of the commands that use a trained network.
 type networkFlags struct {
-	best    bool
-	data    inputs.DataFlags
-	cluster remote.Flags
+	best       bool
+	classNames string
+	published  publishedFlags
+	data       inputs.DataFlags
+	cluster    remote.Flags
 }
 
 func (f *networkFlags) flags(c *cobra.Command) {
 	c.Flags().BoolVar(&f.best, "best", false, "use the best epoch's checkpoint")
+	c.Flags().StringVar(&f.classNames, "class-names", "", "file with a name for each class: one in each line, or JSON (default the network's own)")
+	f.published.flags(c)
 	f.data.Flags(c, "the run's own")
 	f.cluster.Flags(c, client.DefaultTimeout)
 	progress.Flag(c)
@@ -68,23 +77,54 @@ type subject struct {
 
 // withNetwork calls do with the network that a name means, and with what the flags mean.
 func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspect.Trained, subject) error) error {
+	if f.published.meant(c, name) {
+		return f.withPublished(c, name, do)
+	}
 	found := false
 	err := f.cluster.WithRun(c, name, func(run runs.Run) error {
 		found = true
+		if err := f.published.unused(name); err != nil {
+			return err
+		}
 		t, err := f.open(c, run)
 		if err != nil {
 			return err
 		}
 		return f.use(c, t, run, do)
 	})
-	if !found && errors.As(err, new(*client.UnreachableError)) && !c.Flags().Changed("addr") { // most likely a mistyped path
+	unreachable := !found && errors.As(err, new(*client.UnreachableError)) && !c.Flags().Changed("addr")
+	switch {
+	case (unreachable || !found && runs.NotFound(err)) && source.PinOf(name) != "":
+		return f.withPublished(c, name, do)
+	case unreachable: // most likely a mistyped path
 		return failure.Usagef("%s is not a file or folder, and %w", platform.Quote(name), err)
 	}
 	return err
 }
 
-// use gives a network the data set that the flags name, and calls do.
+func (f *networkFlags) withPublished(c *cobra.Command, name string, do func(*inspect.Trained, subject) error) error {
+	if f.best {
+		return failure.Usagef("--best: %s is not a run or a job: leave it out", platform.Quote(name))
+	}
+	t, err := f.published.open(c, name)
+	if err != nil {
+		return err
+	}
+	return f.use(c, t, nil, do)
+}
+
+// use gives a network the names and the data set of the flags, and calls do.
 func (f *networkFlags) use(c *cobra.Command, t *inspect.Trained, run runs.Run, do func(*inspect.Trained, subject) error) error {
+	if f.classNames != "" {
+		names, err := classnames.ReadFile(f.classNames, t.Net.Classes())
+		if err != nil {
+			return failure.Usagef("--class-names %s: %w", platform.Quote(f.classNames), err)
+		}
+		t.SetClassNames(names.Names, names.IDs)
+	}
+	if t.IsPublished() && !t.KnowsNames() {
+		note(c, "the weights do not name their classes, so these have numbers: --class-names FILE names them")
+	}
 	set, err := f.data.Open(c, t.Recipe)
 	if err == nil && set != nil {
 		err = failure.Usage(t.SetData(set))
@@ -102,10 +142,10 @@ func (f *networkFlags) open(c *cobra.Command, run runs.Run) (*inspect.Trained, e
 	if err != nil {
 		return nil, err
 	}
-	t, err := inspect.Open(path)
+	t, err := openFile(path)
 	cluster, downloaded := run.Source().(*client.Client)
 	if err != nil || !downloaded {
-		return t, failure.Usage(err)
+		return t, err
 	}
 	_ = os.Remove(path) // in case a signal ends the process; otherwise WithRun removes it
 	t.File = run.ID()

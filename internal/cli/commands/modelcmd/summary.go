@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -65,6 +66,7 @@ ten classes, the default learning rate, and the weights that --pretrained takes.
 type summaryFlags struct {
 	inspect.SummaryOptions
 	auxiliary bool
+	published publishedFlags
 	cluster   remote.Flags
 }
 
@@ -82,8 +84,9 @@ func summaryCommand() *cobra.Command {
 		Use:   "summary MODEL|JOB.yaml|RUN|JOB",
 		Short: "Show a model layer by layer",
 		Long: `Shows the layers of a built-in model, or the network of a job file, a run's
-folder, a checkpoint or a cluster's job for that job's data. A sweep stands for
-its winner. The name of a built-in model always means that model.
+folder, a checkpoint, an export or a cluster's job for that job's data, or that
+of published weights. A sweep stands for its winner. The name of a built-in
+model always means that model.
 
 Each line has the shape of the output (channels × height × width), the
 parameters, the multiply-adds for one example (MACS), the receptive field in
@@ -121,6 +124,7 @@ memory. With --batch the command also shows the memory that training takes.`,
 	c.Flags().IntVar(&s.Batch, "batch", 0, "number of examples to show the memory for")
 	c.Flags().BoolVar(&s.auxiliary, "auxiliary", false, "include the model's auxiliary classifiers")
 	c.Flags().Var((*cli.Algorithm)(&s.Algorithm), "algorithm", "algorithm of convolutions: auto, or direct")
+	s.published.flags(c)
 	s.cluster.Flags(c, client.DefaultTimeout)
 	o.Flag(c)
 	return c
@@ -134,16 +138,10 @@ func (s *summaryFlags) model(c *cobra.Command, name string) (models.Model, error
 	}
 	r := job.Recipe{Model: name}
 	if _, unknown := models.Of(r); unknown != nil {
-		err := s.cluster.WithRun(c, name, func(run runs.Run) error {
-			canonical, err := run.Recipe()
-			if err == nil {
-				r, err = job.ParseRecipe(canonical)
-			}
-			if err == nil {
-				err = s.adopt(c.Flags(), r)
-			}
-			return failure.Usage(err)
-		})
+		var err error
+		if r, err = s.recipe(c, name); err == nil {
+			err = failure.Usage(s.adopt(c.Flags(), r))
+		}
 		if _, absent := os.Stat(name); err != nil && absent != nil && !c.Flags().Changed("addr") { // most likely a mistyped model
 			err = errors.Join(unknown, failure.Usagef("it is not a run or a job either: %v", err))
 		}
@@ -155,6 +153,33 @@ func (s *summaryFlags) model(c *cobra.Command, name string) (models.Model, error
 	m, err := models.Of(r)
 	s.Input = cmp.Or(s.Input, m.Input)
 	return m, failure.Usage(err)
+}
+
+// recipe returns that of a trained network.
+func (s *summaryFlags) recipe(c *cobra.Command, name string) (r job.Recipe, err error) {
+	var t *inspect.Trained
+	switch base, _, _ := strings.Cut(name, "/"); {
+	case s.published.meant(c, name) && !slices.Contains(models.Names(), base): // vgg11/3 is a mistyped model
+		t, err = s.published.open(c, name)
+	case s.published.unused(name) != nil:
+		return r, s.published.unused(name)
+	case inspect.IsExport(name):
+		if t, err = openFile(name); err == nil {
+			t.Recipe.Auxiliary = false
+		}
+	default:
+		err = s.cluster.WithRun(c, name, func(run runs.Run) error {
+			canonical, err := run.Recipe()
+			if err == nil {
+				r, err = job.ParseRecipe(canonical)
+			}
+			return failure.Usage(err)
+		})
+	}
+	if t != nil {
+		r = t.Recipe
+	}
+	return r, err
 }
 
 // ofJobFile opens the job's data only if the flags do not describe it.

@@ -1,0 +1,72 @@
+package modelcmd
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/checkpoint"
+	"convoy/internal/cli"
+	"convoy/internal/cli/inputs"
+	"convoy/internal/inspect"
+	"convoy/internal/jobs/hub"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+)
+
+// publishedFlags say what published weights may not say themselves.
+type publishedFlags struct {
+	model, key string
+	sets       []string
+}
+
+func (f *publishedFlags) flags(c *cobra.Command) {
+	c.Flags().StringVar(&f.model, "model", "", "network of another program's weights that have no config.json")
+	c.Flags().StringVar(&f.key, "weights-key", "", "network to take from a file of weights that has several, such as teacher")
+	c.Flags().StringArrayVar(&f.sets, "set", nil, "prepare images for published weights with input.KEY=VALUE; may be given several times")
+	cli.SetsKey(c.Flags().Lookup("model"), "model")
+	cli.SetsKey(c.Flags().Lookup("weights-key"), "model.weights_key")
+}
+
+// meant reports whether a name means published weights, whatever a cluster has.
+func (f *publishedFlags) meant(c *cobra.Command, name string) bool {
+	return source.IsPublished(c.Context(), name) || f.model != "" && (rundir.Exists(name) || runs.IsPath(name)) && !runs.Resumable(name)
+}
+
+// unused returns an error if flags are given for a network that needs none.
+func (f *publishedFlags) unused(name string) error {
+	if f.model != "" || f.key != "" || len(f.sets) > 0 {
+		return failure.Usagef("%s says itself what its network and its input are: leave out --model, --weights-key and --set", platform.Quote(name))
+	}
+	return nil
+}
+
+func (f *publishedFlags) open(c *cobra.Command, name string) (*inspect.Trained, error) {
+	var settings []string
+	if f.model != "" {
+		settings = append(settings, "model="+f.model)
+	}
+	if f.key != "" {
+		settings = append(settings, "model.weights_key="+f.key)
+	}
+	for _, set := range f.sets {
+		if !strings.HasPrefix(set, "input.") {
+			return nil, failure.Usagef("--set %q: want a key of input, such as input.resize=224", set)
+		}
+	}
+	return inputs.Opener(c, nil).Network(c.Context(), name, append(settings, f.sets...)...)
+}
+
+// openFile is inspect.Open. It says how to use a file that may have another program's weights.
+func openFile(path string) (*inspect.Trained, error) {
+	t, err := inspect.Open(path)
+	if err != nil && hub.EndsAsWeights(path) && !source.IsOurs(path) && !errors.Is(err, checkpoint.ErrDamaged) {
+		err = fmt.Errorf("%w; to use them as they are, name their network with --model", err)
+	}
+	return t, failure.Usage(err)
+}

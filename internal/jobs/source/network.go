@@ -1,0 +1,155 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/checkpoint"
+	"convoy/internal/formats/classnames"
+	"convoy/internal/inspect"
+	"convoy/internal/jobs/hub"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/job"
+	"convoy/models"
+	"convoy/models/zoo"
+	"convoy/weights"
+)
+
+// PinOf returns the address of the published weights of a named model, or "".
+func PinOf(name string) string {
+	if m, ok := zoo.Find(name); ok && m.Pretrained != (zoo.Pin{}) {
+		return m.Pretrained.Address()
+	}
+	return ""
+}
+
+// IsPublished reports whether a name means published weights and nothing else: a download of them, or
+// ORG/NAME. That is taken for a mistyped path if there is a folder ORG, unless it has a revision.
+func IsPublished(ctx context.Context, name string) bool {
+	if !rundir.Exists(name) {
+		org, _, _ := strings.Cut(name, "/")
+		return hub.IsName(name) && (strings.Contains(name, "@") || org != "runs" && !rundir.Exists(org))
+	}
+	file := name
+	if runs.IsFolder(name) {
+		file = filepath.Join(name, rundir.Model)
+	}
+	m := hub.Local(name)
+	if m == nil || runs.Resumable(name) || IsOurs(file) {
+		return false
+	}
+	config, err := m.Config(ctx)
+	return err != nil || config.Architecture != ""
+}
+
+// IsOurs reports whether a file says by itself what its network is: a checkpoint or an export.
+func IsOurs(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	_, err := checkpoint.Recipe(path)
+	return err == nil || inspect.IsExport(path)
+}
+
+// Network opens published weights as they are. name is a value of model.weights, or a model with
+// pinned weights. settings are those of a job file, for what no config.json says.
+func (o Opener) Network(ctx context.Context, name string, settings ...string) (*inspect.Trained, error) {
+	from := name
+	if !rundir.Exists(name) {
+		from = cmp.Or(PinOf(name), name)
+	}
+	f, err := job.ParseOverrides(append(slices.Clip(settings), "model.weights="+from)...)
+	if err != nil {
+		return nil, failure.Usage(err)
+	}
+	t, err := newCache(o).network(ctx, name, &f)
+	if ctx.Err() != nil {
+		return nil, weightsError(ctx, &f, err)
+	}
+	return t, failure.Usage(err)
+}
+
+func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect.Trained, error) {
+	g, err := c.find(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	if g.model == nil && g.missing != nil {
+		return nil, g.missing
+	}
+	if err := c.settle(name, f, g); err != nil {
+		return nil, err
+	}
+	if g.model != nil {
+		if g.path, err = c.published(ctx, g); err != nil {
+			return nil, err
+		}
+	}
+	s, err := weights.Open(g.path)
+	if err != nil {
+		return nil, err
+	}
+	n, err := s.Network(*f)
+	if err != nil {
+		return nil, fmt.Errorf("weights %s: %w", platform.Quote(name), err)
+	}
+	c.notes(n.Notes...)
+	t, err := inspect.Published(name, n.Recipe, n.Params)
+	if err != nil || g.model == nil {
+		return t, err
+	}
+	if names, err := g.model.Classes(ctx, t.Net.Classes()); err == nil {
+		t.SetClassNames(names.Names, names.IDs)
+	} else if !errors.Is(err, classnames.ErrNone) {
+		c.notes(err.Error())
+	}
+	return t, nil
+}
+
+// torchvisionInput is how torchvision brings a photo to the size of its ImageNet weights.
+var torchvisionInput = []string{"input.fit=" + job.FitCrop, "input.crop_pct=0.875", "input.filter=" + job.FilterBilinear}
+
+// settle gives f its model and its input. Where a config.json leaves them open, the user must say.
+// Weights without one are taken to follow torchvision's convention.
+func (c *cache) settle(name string, f *job.File, g *given) error {
+	model, input, origin := g.config.Model, g.config.Input, "as the weights were published: "
+	switch described := g.config.Architecture != ""; {
+	case described && model == "":
+		return g.contradiction(f)
+	case described && f.NamesModel() && f.Model != model:
+		return fmt.Errorf("the config.json of %s describes %s: leave out --model", platform.Quote(name), model)
+	case !described && !f.NamesModel():
+		return fmt.Errorf("%s has no config.json that names its network: name it with --model", platform.Quote(name))
+	case !described:
+		m, err := models.Lookup(f.Model)
+		if err != nil {
+			return err
+		}
+		input = append([]string{fmt.Sprintf("input.resize=%dx%d", m.Input.H, m.Input.W)}, torchvisionInput...)
+		origin = "no config.json says how photos were fitted, so this follows torchvision unless --set says otherwise: "
+	}
+	taken, err := f.Adopt(model, input)
+	switch {
+	case err != nil:
+		return fmt.Errorf("config.json of %s: %w", platform.Quote(name), err)
+	case f.Input.Height == 0:
+		return fmt.Errorf("%s does not say to which size photos were brought: give it as in --set input.resize=224 --set input.fit=crop", platform.Quote(name))
+	case g.config.Architecture != "" && !f.Gives("input.normalize"):
+		return fmt.Errorf("%s does not say how pixels were normalised: give it as in --set input.normalize=imagenet", platform.Quote(name))
+	case len(taken) > 0:
+		c.notes(origin + strings.Join(taken, ", "))
+	}
+	if !f.Gives("input.normalize") {
+		f.Input.Normalize = job.NormalizeAuto
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+package weights
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/internal/inspect"
+	"convoy/job"
+	"convoy/models"
+)
+
+// Network is a model with weights that were trained elsewhere.
+type Network struct {
+	Recipe job.Recipe // says only what the network and its input are
+	Params []float32
+	Notes  []string // for the user
+}
+
+// Network gives the named model of f all of its weights, with the source's own classifier. f needs
+// input.resize. Without input.normalize the weights decide it, as in Load. Unlike Load, Network
+// leaves no layer random and adapts none.
+func (s *Source) Network(f job.File) (n Network, err error) {
+	if err := s.check(); err != nil {
+		return n, err
+	}
+	m, err := models.Lookup(f.Model)
+	if err != nil {
+		return n, err
+	}
+	t, _ := sketch(m) // a named model takes its own input
+	c, err := s.choices(t, f.Weights.Key)
+	if err != nil {
+		return n, err
+	}
+	p, err := c.choose()
+	if err != nil {
+		return n, err
+	}
+	first, head := p.paired[t.layers[0]], p.paired[t.layers[len(t.layers)-1]]
+	if first == nil || head == nil {
+		return n, errors.New("the weights have no classifier: fine-tune them with `coordinator train --weights`")
+	}
+	channels := first.dims()[1]
+	if n.Notes, err = s.suit(&f, p, channels); err != nil {
+		return n, err
+	}
+	if n.Recipe, err = publishedRecipe(f, channels, head.dims()[0]); err != nil {
+		return n, err
+	}
+	if n.Params, err = wholly(n.Recipe, p.part); err != nil {
+		return n, err
+	}
+	n.Notes = append(n.Notes, slices.DeleteFunc(c.notes(p), func(note string) bool { return !strings.HasPrefix(note, takenNote) })...)
+	return n, nil
+}
+
+// publishedRecipe returns a recipe with the model and the input of f, and defaults otherwise.
+func publishedRecipe(f job.File, channels, classes int) (job.Recipe, error) {
+	if f.Input.Normalize == job.NormalizeSet {
+		return job.Recipe{}, errors.New("input.normalize is dataset, but the weights come without one: set it to custom, with input.mean and input.std")
+	}
+	plain, err := job.ParseOverrides("model=" + f.Model)
+	if err != nil {
+		return job.Recipe{}, err
+	}
+	d := inspect.PublishedData(f.Input, channels, classes)
+	plain.ApplyDefaults(d)
+	plain.Input, plain.Augment = f.Input, job.Augment{}
+	r := plain.Recipe(d)
+	return r, r.Check()
+}
+
+// wholly returns the parameters of a recipe's network, if a part of a file is that network.
+func wholly(r job.Recipe, from part) ([]float32, error) {
+	net, err := models.ForRecipe(r)
+	if err != nil {
+		return nil, err
+	}
+	params := make([]float32, net.NumParams())
+	p, err := planOf(target{net: net, layers: layersOf(net, params)}, from)
+	if err != nil {
+		return nil, err
+	}
+	if lines := p.lines(p.file); len(p.adapted)+len(p.head)+len(p.misfit)+len(p.missing) > 0 || p.leavesConvolutions() || p.leaves(2) {
+		remedy := "name the model and the size of images that they were trained with"
+		if names := modelsFor([]*plan{p}); names != "" && names != r.Model {
+			remedy = "they are those of " + names + ", so name that model"
+		}
+		return nil, fmt.Errorf("the weights are not exactly those of %s: %s\n  %s", r.Model, remedy, strings.Join(lines, "\n  "))
+	}
+	if err := p.usable(); err != nil {
+		return nil, err
+	}
+	return params, p.apply()
+}
