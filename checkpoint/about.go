@@ -41,5 +41,5 @@ func sealedMeta(h *safetensors.Header) (Meta, error) {
 // IsExport reports whether path is a safetensors file that `coordinator model export` wrote.
 func IsExport(path string) bool {
 	h, err := withFile(path, safetensors.ReadHeader)
-	return err == nil && statefile.Exported(h)
+	return err == nil && statefile.Exported(h.Meta)
 }

@@ -55,12 +55,20 @@ func NewPreparation(m Manifest, in job.Input, a job.Augment, seed uint64) (*Prep
 	if err != nil {
 		return nil, err
 	}
-	p := &Preparation{channels: m.Channels, height: m.Height, width: m.Width, seed: seed, steps: prepare.ForExamples(in, m.ForRecipe(), mean, deviation)}
-	p.toHeight, p.toWidth = in.Size(m.ForRecipe())
+	p := EvaluationOf(m.ForRecipe(), in, mean, deviation)
+	p.seed = seed
 	height, width := p.ChangedSize()
 	p.augment = newAugmenter(a, p.channels, height, width, seed)
 	p.augment.mean = meanColour(m)
 	return p, nil
+}
+
+// EvaluationOf returns a Preparation that needs no manifest, and cannot prepare examples for training.
+// mean and deviation are the InputMoments of in.
+func EvaluationOf(d job.Data, in job.Input, mean, deviation []float64) *Preparation {
+	p := &Preparation{channels: d.Channels, height: d.Height, width: d.Width, steps: prepare.ForExamples(in, d, mean, deviation)}
+	p.toHeight, p.toWidth = in.Size(d)
+	return p
 }
 
 // InputMoments describes a normalisation as (pixel ÷ 255 − mean) ÷ deviation, for each channel in

@@ -6,20 +6,11 @@ import (
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/formats/card"
+	"convoy/internal/modelfile"
 	"convoy/internal/numeric/floats"
 	"convoy/job"
 	"convoy/models"
 )
-
-// adopt makes c the card of the network's file.
-func (t *Trained) adopt(c *card.Card) error {
-	in := t.Net.Input()
-	t.card, t.thresholds = c, c.Thresholds
-	if c.Classes != nil {
-		t.names, t.ownNames = c.Classes, true
-	}
-	return c.Fits(in.C, in.H, in.W, t.Net.Classes())
-}
 
 // Card says how to use the network. It is the card of its file, with the names and thresholds that
 // have been set since. For the checkpoint of an earlier release it follows from the data set.
@@ -38,11 +29,7 @@ func (t *Trained) Card() (_ *card.Card, err error) {
 }
 
 func (t *Trained) cardOfData() (*card.Card, error) {
-	in, m, err := t.input()
-	if err != nil {
-		return nil, err
-	}
-	mean, std, err := data.InputMoments(m, in)
+	in, mean, std, err := t.input()
 	if err != nil {
 		return nil, err
 	}
@@ -72,23 +59,18 @@ func PublishedData(in job.Input, channels, classes int) job.Data {
 }
 
 // Published returns the network of weights that were trained elsewhere. It reads whole photos. r has
-// PublishedData, and name is for messages.
+// PublishedData and a normalisation, and name is for messages.
 func Published(name string, r job.Recipe, params []float32) (*Trained, error) {
 	net, err := models.ForRecipe(r)
 	if err != nil {
 		return nil, err
 	}
-	t := newTrained(name, r, net)
-	t.Params, t.Digest = params, digest.Of(floats.Bytes(params))
-	in, m, err := t.input()
+	c, err := modelfile.CardOfRecipe(r, 0)
 	if err != nil {
 		return nil, err
 	}
-	mean, std, err := data.InputMoments(m, in)
-	if err != nil {
-		return nil, err
-	}
-	return t, t.adopt(&card.Card{Input: card.Whole(in, mean, std), Outputs: net.Classes()})
+	c.Input = card.Whole(r.Input, c.Input.Mean, c.Input.Std)
+	return newTrained(name, modelfile.Model{Recipe: r, Digest: digest.Of(floats.Bytes(params)), Net: net, Params: params, Card: c})
 }
 
 // IsPublished reports whether the network is that of Published, or an export of it.

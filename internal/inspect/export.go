@@ -14,7 +14,6 @@ import (
 	"convoy/checkpoint"
 	"convoy/internal/formats/export"
 	"convoy/internal/formats/onnx"
-	"convoy/internal/system/host"
 	"convoy/nn"
 )
 
@@ -38,35 +37,6 @@ func isONNX(path string) bool {
 	head := make([]byte, onnx.HeadBytes)
 	_, err = io.ReadFull(f, head)
 	return errors.Join(err, f.Close()) == nil && onnx.Is(head)
-}
-
-// readExport reads a file for which IsExport is true.
-func readExport(path string) (*export.Model, error) {
-	info, err := os.Stat(path)
-	if err == nil {
-		err = host.Afford("the network", 2*info.Size(), "")
-	}
-	if err != nil {
-		return nil, err
-	}
-	if !checkpoint.IsExport(path) {
-		file, err := os.ReadFile(path)
-		if err != nil {
-			return nil, err
-		}
-		return export.ReadONNX(file)
-	}
-	w, err := checkpoint.ReadWeights(path)
-	if err != nil {
-		return nil, err
-	}
-	return export.ReadTensors(w.Meta, info.Size(), func(name string, values []float32) (bool, error) {
-		i := slices.IndexFunc(w.Tensors, func(t checkpoint.Named) bool { return t.Name == name && t.Value.Len() == len(values) })
-		if i >= 0 {
-			copy(values, w.Tensors[i].Value.Float32s())
-		}
-		return i >= 0, nil
-	})
 }
 
 // Bare returns the network and the parameters that an export has: see export.Network. It returns an

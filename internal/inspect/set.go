@@ -203,31 +203,30 @@ func (t *Trained) SetData(set *data.Set) error {
 	return nil
 }
 
-// input returns how images become the network's input, and as much of the manifest of its data as
-// that needs. If it uses the mean and deviation of the training data, the manifest must be available.
-func (t *Trained) input() (job.Input, data.Manifest, error) {
-	in, err := models.InputOf(t.Recipe)
-	if t.manifest != nil {
-		return in, *t.manifest, err
+// input returns how examples become the network's input, with the moments that normalise them. If
+// those are of the training data, a network without a card needs its manifest.
+func (t *Trained) input() (in job.Input, mean, std []float64, err error) {
+	if in, err = models.InputOf(t.Recipe); err != nil {
+		return in, nil, nil, err
 	}
-	d := t.Recipe.Data
-	if err == nil && in.Normalize == job.NormalizeSet {
-		err = fmt.Errorf("%s takes inputs normalised by the mean and deviation of data set %s, which is not in a run's folder around it: name it with --data", t.File, d.Name)
+	switch {
+	case t.card != nil:
+		return in, t.card.Input.Mean, t.card.Input.Std, nil
+	case t.manifest != nil:
+		mean, std, err = data.InputMoments(*t.manifest, in)
+	case in.Normalize == job.NormalizeSet:
+		err = fmt.Errorf("%s takes inputs normalised by the mean and deviation of data set %s, which is not in a run's folder around it: name it with --data", t.File, t.Recipe.Data.Name)
+	default:
+		mean, std, err = data.InputMoments(data.Manifest{Channels: t.Recipe.Data.Channels}, in)
 	}
-	return in, data.Manifest{
-		Name: d.Name, Train: d.Train, Channels: d.Channels, Height: d.Height, Width: d.Width,
-		PixelSums: make([]data.PixelSums, d.Channels),
-	}, err
+	return in, mean, std, err
 }
 
-// preparation returns the recipe's preparation of examples and images.
+// preparation returns the recipe's preparation of examples for an evaluation.
 func (t *Trained) preparation() (*data.Preparation, error) {
-	if err := t.search(); err != nil {
-		return nil, err
-	}
-	in, m, err := t.input()
+	in, mean, std, err := t.input()
 	if err != nil {
 		return nil, err
 	}
-	return data.NewPreparation(m, in, t.Recipe.Augment, t.Recipe.Seed)
+	return data.EvaluationOf(t.Recipe.Data, in, mean, std), nil
 }

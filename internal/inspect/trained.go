@@ -7,26 +7,23 @@
 package inspect
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 
-	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/data/figure"
 	"convoy/digest"
 	"convoy/internal/formats/card"
+	"convoy/internal/modelfile"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/kernels"
-	"convoy/models"
 	"convoy/nn"
-	"convoy/optim"
 )
 
 // Trained is a trained network: the state of a checkpoint, an export or published weights.
@@ -57,60 +54,53 @@ func Open(run string) (*Trained, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !IsExport(file) {
-		return openCheckpoint(file)
-	}
-	t, err := openExport(file)
-	if err != nil {
+	t, err := openFile(file)
+	switch {
+	case err != nil && IsExport(file):
 		return nil, fmt.Errorf("model %s: %w", file, err)
-	}
-	return t, nil
-}
-
-func newTrained(file string, r job.Recipe, net *nn.Net) *Trained {
-	t := &Trained{File: file, Recipe: r, Net: net, footprint: footprintOf(net, r)}
-	t.names, t.searches = ClassNamesOf(data.Manifest{Classes: r.Data.Classes}), []func() error{t.findData}
-	return t
-}
-
-func openExport(file string) (*Trained, error) {
-	m, err := readExport(file)
-	if err != nil {
-		return nil, err
-	}
-	t := newTrained(file, m.Recipe, m.Net)
-	t.Step, t.Digest, t.Params = m.Step, m.Digest, m.Params
-	return t, cmp.Or(t.Afford("the network", 0, ""), t.adopt(m.Card))
-}
-
-func openCheckpoint(file string) (*Trained, error) {
-	about, err := checkpoint.About(file)
-	if err != nil {
-		return nil, err
-	}
-	net, err := models.ForRecipe(about.Recipe)
-	if err != nil {
+	case err != nil:
 		return nil, fmt.Errorf("checkpoint %s: %w", file, err)
-	}
-	t := newTrained(file, about.Recipe, net)
-	if err = t.Afford("the network", 0, ""); err == nil && about.Card != nil {
-		err = t.adopt(about.Card)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("checkpoint %s: %w", file, err)
-	}
-	state := models.ZerosOf(net, about.Recipe)
-	if _, err := checkpoint.Load(file, state); err != nil {
-		return nil, err
-	}
-	t.Step, t.Digest, t.Params = about.Step, about.Digest, state.Model()
-	if t.card == nil {
+	case t.card == nil:
 		err = t.search()
 	}
 	if err != nil {
 		return nil, err
 	}
 	return t, nil
+}
+
+func openFile(path string) (_ *Trained, err error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() {
+		return nil, errors.New("not a file: name a .safetensors file")
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	m, err := modelfile.Read(f, info.Size())
+	if err != nil {
+		return nil, err
+	}
+	return newTrained(path, *m)
+}
+
+func newTrained(file string, m modelfile.Model) (*Trained, error) {
+	t := &Trained{File: file, Recipe: m.Recipe, Step: m.Step, Digest: m.Digest, Net: m.Net, Params: m.Params, footprint: footprintOf(m.Net), card: m.Card}
+	t.names, t.searches = ClassNamesOf(data.Manifest{Classes: m.Recipe.Data.Classes}), []func() error{t.findData}
+	if c, in := m.Card, m.Net.Input(); c != nil {
+		if err := c.Fits(in.C, in.H, in.W, m.Net.Classes()); err != nil {
+			return nil, err
+		}
+		if t.thresholds = c.Thresholds; c.Classes != nil {
+			t.SetClassNames(c.Classes, nil)
+		}
+	}
+	return t, t.Afford("the network", 0, "")
 }
 
 // viewer computes with the views that an evaluation of the state has. With several labels, sets has
@@ -154,15 +144,14 @@ const floatBytes = 4
 
 // footprint is the memory of a trained network that computes, in bytes.
 type footprint struct {
-	fixed   int64 // the state, and the weights in the kernels' order
+	fixed   int64 // the parameters, and the weights in the kernels' order
 	example int64 // of each example in a pass: input, activations and scores
 }
 
-func footprintOf(net *nn.Net, r job.Recipe) footprint {
+func footprintOf(net *nn.Net) footprint {
 	one, two := net.Memory(1, 1), net.Memory(2, 1)
-	vectors := 1 + len(optim.RuleOf(r.Optimizer).Slots())
 	return footprint{
-		fixed:   int64(vectors*one.Parameters + one.Packed),
+		fixed:   int64(one.Parameters + one.Packed),
 		example: int64(two.Activations-one.Activations) + floatBytes*int64(net.Input().Len()+2*net.Classes()),
 	}
 }

@@ -33,7 +33,7 @@ type Model struct {
 
 // Read reads a checkpoint or an export of size bytes, and checks all of it.
 func Read(f io.ReaderAt, size int64) (*Model, error) {
-	if h, err := safetensors.ReadHeader(f, size); err == nil && export.Is(h.Meta) {
+	if h, err := safetensors.ReadHeader(f, size); err == nil && statefile.Exported(h.Meta) {
 		return exported(readTensors(f, size, h))
 	} else if head := make([]byte, onnx.HeadBytes); err != nil && readAt(f, 0, head) == nil && onnx.Is(head) {
 		return exported(readONNX(f, size))

@@ -9,6 +9,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/internal/test/hubtest"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testports"
 	"convoy/models/zoo"
 )
 
@@ -22,7 +23,7 @@ func publish(t *testing.T) *hubtest.Server {
 	amongFiles(t, "net/config.json", strings.Replace(config, "{", `{"label_names": ["red", "green"], `, 1), "unsized/config.json", `{"architecture": "small"}`,
 		"names.txt", "n00000001 green, lime\r\nn00000002 red\r\n", "three.txt", "a\nb\nc")
 	for i, name := range []string{"new/red/a.png", "new/red/b.png", "new/green/a.png", "new/green/b.png"} {
-		glowing(t, name, 1+i/2, 28, i)
+		glowing(t, name, 1+i/2, 28, uint64(i))
 	}
 	command(t, strings.Fields("train --data new --model lenet --epochs 1 --out scratch")...)
 	w, err := checkpoint.ReadWeights("scratch/model.safetensors")
@@ -85,7 +86,7 @@ func TestPublishedWeightsPredictAsTheyAre(t *testing.T) {
 func TestPredictWithPinnedWeights(t *testing.T) {
 	skip.Offline(t)
 	t.Setenv("HF_HUB_CACHE", t.TempDir())
-	t.Setenv("CONVOY_ADDR", nobody(t))
+	t.Setenv("CONVOY_ADDR", testports.Address(t))
 	amongFiles(t)
 	glowing(t, "a.png", 1, 300, 0)
 	if pinned := command(t, "model", "predict", "resnet18", "a.png"); pinned != command(t, "model", "predict", "timm/resnet18.a1_in1k", "a.png") {

@@ -24,11 +24,6 @@ func (in Input) checkReleased() error {
 		within("pad", in.Pad, 0, maxSide),
 		in.checkSize("height and width", in.Height, in.Width),
 		in.checkOptionalSize("stored", in.Stored),
-		oneOf("fit", in.Fit, job.FitCrop, job.FitPad, job.FitSquash),
-		within("crop_pct", in.CropPct, 0.25, 1),
-		oneOf("crop_rounding", in.Rounding, job.RoundEven, job.RoundDown),
-		oneOf("filter", in.Filter, job.FilterBilinear, job.FilterBicubic),
-		oneOf("order", in.Order, job.OrderRGB, job.OrderBGR),
 	); err != nil {
 		return err
 	}
@@ -51,6 +46,11 @@ func (in Input) check() error {
 	_, examples := in.Job()
 	height, width := in.Size()
 	if err := cmp.Or(
+		oneOf("fit", in.Fit, job.FitCrop, job.FitPad, job.FitSquash),
+		within("crop_pct", in.CropPct, 0.25, 1),
+		oneOf("crop_rounding", in.Rounding, job.RoundEven, job.RoundDown),
+		oneOf("filter", in.Filter, job.FilterBilinear, job.FilterBicubic),
+		oneOf("order", in.Order, job.OrderRGB, job.OrderBGR),
 		oneOf("background", in.Background, "white", "black", BackgroundAuto),
 		within("reduce.side", in.Reduce.Side, 0, maxSide),
 		in.checkOptionalSize("centre", in.Centre),

@@ -16,6 +16,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/formats/card"
 	"convoy/internal/formats/onnx"
+	"convoy/internal/formats/statefile"
 	"convoy/internal/numeric/floats"
 	"convoy/job"
 	"convoy/models"
@@ -88,18 +89,13 @@ func (m *Model) Meta() (map[string]string, error) {
 	return meta, m.Card.Write(meta)
 }
 
-// Is reports whether a file's metadata is that of an export.
-func Is(meta map[string]string) bool {
-	return meta["format"] != "convoy" && meta[RecipeKey] != "" && meta[digestKey] != ""
-}
-
 // ReadONNX reads an ONNX file. The result does not share its memory.
 func ReadONNX(file []byte) (*Model, error) {
 	f, err := onnx.Decode(file)
 	if err != nil {
 		return nil, err
 	}
-	if !Is(f.Meta) {
+	if !statefile.Exported(f.Meta) {
 		return nil, fmt.Errorf("an ONNX model of another program (%.40q), and Convoy computes only those that `coordinator model export` wrote: use ONNX Runtime, or name the network's weights as a .safetensors or .pt file", f.Producer)
 	}
 	return read(f.Meta, int64(len(file)), func(m *Model) (err error) {
@@ -108,7 +104,7 @@ func ReadONNX(file []byte) (*Model, error) {
 	})
 }
 
-// ReadTensors reads a safetensors file of size bytes, for whose metadata Is is true. tensor fills values
+// ReadTensors reads a safetensors file of size bytes, that is statefile.Exported. tensor fills values
 // from the tensor of that name. It returns false if the file has none with as many values of float32.
 func ReadTensors(meta map[string]string, size int64, tensor func(name string, values []float32) (bool, error)) (*Model, error) {
 	return read(meta, size, func(m *Model) error {

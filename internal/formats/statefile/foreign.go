@@ -92,15 +92,15 @@ func (e changedError) Error() string {
 	return fmt.Sprintf("the state's digest is %s, the file says %s: another program changed it, or the file is damaged; continue from an older checkpoint%s", e.got, e.want, asWeights)
 }
 
-// Exported reports whether `coordinator model export` wrote a file.
-func Exported(h *safetensors.Header) bool {
-	return h.Meta["format"] != "convoy" && h.Meta["recipe"] != "" && h.Meta["digest"] != ""
+// Exported reports whether `coordinator model export` wrote the file with this metadata.
+func Exported(meta map[string]string) bool {
+	return meta["format"] != "convoy" && meta["recipe"] != "" && meta["digest"] != ""
 }
 
 // errForeign describes a safetensors file of another program. Such a file does not say which
 // network its tensors belong to, or what it was trained on.
 func errForeign(h *safetensors.Header) error {
-	if Exported(h) {
+	if Exported(h.Meta) {
 		return errors.New("not a checkpoint but a file that `model export` wrote for other programs: name the run that it came from" + asWeights)
 	}
 	const named = 3
