@@ -49,16 +49,8 @@ func (t *Trained) Bare(copies int) (*export.Model, error) {
 	if err != nil {
 		return nil, err
 	}
-	auxiliary := map[string]bool{}
-	for _, l := range t.Net.Layers() {
-		auxiliary[l.Name] = l.Auxiliary
-	}
-	m.Step, m.Digest, m.Params = t.Step, t.Digest, make([]float32, 0, m.Net.NumParams())
-	for _, x := range t.Net.Tensors() {
-		if layer, _ := export.Split(x); !auxiliary[layer] {
-			m.Params = append(m.Params, t.Params[x.Offset:][:x.Len]...)
-		}
-	}
+	m.Step, m.Digest = t.Step, t.Digest
+	m.Take(t.Net, t.Params)
 	return m, nil
 }
 

@@ -73,7 +73,11 @@ func exported(m *export.Model, err error) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Model{Recipe: m.Recipe, Step: m.Step, Digest: m.Digest, Net: m.Net, Params: m.Params, Card: m.Card}, nil
+	net, params, err := m.Trained()
+	if err != nil {
+		return nil, err
+	}
+	return &Model{Recipe: m.Recipe, Step: m.Step, Digest: m.Digest, Net: net, Params: params, Card: m.Card}, nil
 }
 
 // readAt fills b. A reader may return io.EOF with the last bytes.

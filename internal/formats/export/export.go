@@ -1,5 +1,5 @@
 // Package export reads the files that `model export` writes, and says which metadata they have.
-// Package weights writes them.
+// Package inspect writes them.
 //
 // An export has the network of its recipe without auxiliary classifiers, with the checkpoint's
 // values. So it gives the checkpoint's scores, bit for bit. Of an ONNX file only the weights and the
@@ -61,8 +61,42 @@ func Network(r job.Recipe) (*Model, error) {
 	return m, nil
 }
 
-// Split separates the name of a tensor's layer from the rest, such as ".bias".
-func Split(t nn.Tensor) (layer, rest string) {
+// Take sets m.Params to those parameters of the recipe's network that an export has.
+func (m *Model) Take(trained *nn.Net, params []float32) {
+	m.Params = make([]float32, 0, m.Net.NumParams())
+	for _, t := range exported(trained) {
+		m.Params = append(m.Params, params[t.Offset:][:t.Len]...)
+	}
+}
+
+// Trained undoes Take, with zeros for auxiliary classifiers. Only this network has the checkpoint's
+// scores, because frozen layers round otherwise. The result may share m.Params.
+func (m *Model) Trained() (*nn.Net, []float32, error) {
+	net, err := models.ForRecipe(m.Recipe)
+	if err != nil || net.NumParams() == len(m.Params) {
+		return net, m.Params, err
+	}
+	params, rest := floats.Make(net.NumParams()), m.Params
+	for _, t := range exported(net) {
+		rest = rest[copy(params[t.Offset:][:t.Len], rest):]
+	}
+	return net, params, nil
+}
+
+// exported returns a network's tensors without those of auxiliary classifiers.
+func exported(net *nn.Net) []nn.Tensor {
+	auxiliary := map[string]bool{}
+	for _, l := range net.Layers() {
+		auxiliary[l.Name] = l.Auxiliary
+	}
+	return slices.DeleteFunc(slices.Clone(net.Tensors()), func(t nn.Tensor) bool {
+		layer, _ := split(t)
+		return auxiliary[layer]
+	})
+}
+
+// split separates the name of a tensor's layer from the rest, such as ".bias".
+func split(t nn.Tensor) (layer, rest string) {
 	dot := max(0, strings.LastIndexByte(t.Name, '.'))
 	return t.Name[:dot], t.Name[dot:]
 }
@@ -74,7 +108,7 @@ func (m *Model) TensorNames() (names []string) {
 		spell = Sectioned(m.Net)
 	}
 	for _, t := range m.Net.Tensors() {
-		layer, rest := Split(t)
+		layer, rest := split(t)
 		names = append(names, spell(layer)+rest)
 	}
 	return names

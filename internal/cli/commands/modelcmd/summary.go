@@ -164,9 +164,7 @@ func (s *summaryFlags) recipe(c *cobra.Command, name string) (r job.Recipe, err 
 	case s.published.unused(name) != nil:
 		return r, s.published.unused(name)
 	case inspect.IsExport(name):
-		if t, err = openFile(name); err == nil {
-			t.Recipe.Auxiliary = false
-		}
+		t, err = openFile(name)
 	default:
 		err = s.cluster.WithRun(c, name, func(run runs.Run) error {
 			canonical, err := run.Recipe()
