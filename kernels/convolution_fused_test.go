@@ -25,11 +25,15 @@ func newLayer(z *noise, s Conv, kind FusedKind) layer {
 	return l
 }
 
-// inTwoPasses computes the layer with a Convolution and a Channelwise.
-func (l layer) inTwoPasses(p *Pool, n int, x, z, y Maps) {
+func (l layer) plan(p *Pool) *Convolution {
 	c := NewConvolution(l.s, true)
 	c.Pack(p, l.w, false)
-	c.Forward(p, n, x, l.b, false, y)
+	return c
+}
+
+// inTwoPasses computes the layer with a Convolution and a Channelwise.
+func (l layer) inTwoPasses(p *Pool, n int, x, z, y Maps) {
+	l.plan(p).Forward(p, n, x, l.b, false, y)
 	NewChannelwise(l.s.O, 1).Forward(p, n*l.s.OutH()*l.s.OutW(), l.activation, y, z, y)
 }
 
@@ -54,9 +58,8 @@ func TestForwardFused(t *testing.T) {
 		}
 		l.inTwoPasses(newPool(t, 1), 1, x, shortcut, want)
 		eachImpl(t, func(t *testing.T) {
-			c, got := NewConvolution(s, true), before.clone()
-			c.Pack(p, l.w, false)
-			c.ForwardFused(p, 1, x, l.b, l.activation, shortcut, got)
+			got := before.clone()
+			l.plan(p).ForwardFused(p, 1, x, l.b, l.activation, shortcut, got)
 			sameBits(t, name(s), got.V, want.V)
 		})
 	}

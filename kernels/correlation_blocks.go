@@ -23,9 +23,14 @@ type block struct {
 	inPixel, outPixel int
 	shortcutPixel     int
 	inLine            int // from one kernel row to the next
-	tile              *tile
-	narrow            []float32 // the sums and the shortcut of a tile for which the maps have too few outputs
-	memory            [maxLines]blockLine
+	firstOutput       int // the one that a line's out points to
+	// spills says that a tile may write its missing outputs over the first ones of the next pixel of
+	// its line, which are computed later.
+	spills bool
+	cold   bool // the weights are not in the cache yet, however few they are
+	tile   *tile
+	narrow []float32 // the sums and the shortcut of a tile for which the maps have too few outputs
+	memory [maxLines]blockLine
 }
 
 // A blockLine has the addresses of a line's first input, output and, if there is one, shortcut.
@@ -144,7 +149,7 @@ func (c *correlation) take(b *block, i int, scratch []float32) {
 		in := unsafe.Pointer(&scratch[0])
 		if call.padded {
 			size := c.inRows(rows) * b.inLine / 4
-			c.pad(scratch[:size], example, top)
+			c.pad(scratch[:size], call.in, example, top)
 			scratch = scratch[size:]
 		} else {
 			in = call.in.at((example*c.inH+top)*c.inW+c.left, 0)
@@ -159,7 +164,7 @@ func (c *correlation) take(b *block, i int, scratch []float32) {
 
 // pad copies the rows of an example from row top and column left on, with zeros outside of the
 // image.
-func (c *correlation) pad(dst []float32, example, top int) {
+func (c *correlation) pad(dst []float32, in Maps, example, top int) {
 	line := c.inWidth() * c.channels
 	for h := top; len(dst) > 0; h++ {
 		row := dst[:line]
@@ -167,7 +172,7 @@ func (c *correlation) pad(dst []float32, example, top int) {
 		if h < 0 || h >= c.inH {
 			clear(row)
 		} else {
-			copyRow(row, c.call.in.from((example*c.inH+h)*c.inW), 0, c.channels, c.left, c.inW)
+			copyRow(row, in.from((example*c.inH+h)*c.inW), 0, c.channels, c.left, c.inW)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func (c *correlation) setPiece(b *block, o, width, i int) (f *[maxRows + 1]micro
 	t, k := b.tile, c.pieces[i]
 	weights := c.panels[o*c.depth()+(k.row*c.kw*c.summed()+k.first)*width:]
 	t.b, t.bStep = unsafe.Pointer(&weights[0]), uintptr(4*width)
-	if size := k.rows * k.n * width; !c.cached() {
+	if size := k.rows * k.n * width; b.cold || !c.cached() {
 		t.fetch[1].spread(weights[size:min(2*size, len(weights))], c.rounds(b, k.rows, k.n))
 	}
 	f, step := &c.isa.tileRows[width/16], 4
@@ -68,23 +68,20 @@ func (c *correlation) panel(b *block, o int) {
 	t, width := b.tile, panelWidth(c.outputs-o, c.isa.cols)
 	narrow := o+width > c.outputs
 	t.cRow, t.shortcutRow = uintptr(b.outPixel), uintptr(b.shortcutPixel)
-	if narrow {
-		t.cRow, t.shortcutRow = uintptr(4*width), uintptr(4*width)
-	}
 	for i := range c.pieces {
 		f, in, toC := c.setPiece(b, o, width, i)
 		for _, line := range b.lines {
 			for j := range b.tiles.parts {
 				q, n := b.tiles.part(j)
-				t.a, t.c = unsafe.Add(line.in, in+q*b.inPixel), unsafe.Add(line.out, 4*o+q*b.outPixel)
+				t.a, t.c = unsafe.Add(line.in, in+q*b.inPixel), unsafe.Add(line.out, 4*(o-b.firstOutput)+q*b.outPixel)
 				if toC {
 					t.init = t.c
 				}
 				if line.shortcut != nil && i == len(c.pieces)-1 {
 					t.shortcut = unsafe.Add(line.shortcut, 4*o+q*b.shortcutPixel)
 				}
-				if narrow {
-					b.narrowTile(f[n], n, c.outputs-o, toC)
+				if narrow && (!b.spills || j == b.tiles.parts-1) {
+					b.narrowTile(f[n], n, width, c.outputs-o, toC)
 				} else {
 					f[n](t)
 				}
@@ -97,9 +94,10 @@ func (c *correlation) panel(b *block, o int) {
 
 // narrowTile computes a tile of n pixels in scratch memory, and copies the outputs that are
 // present to C.
-func (b *block) narrowTile(f micro, n, present int, toC bool) {
+func (b *block) narrowTile(f micro, n, width, present int, toC bool) {
 	t := b.tile
-	out, width := t.c, int(t.cRow/4)
+	out, row := t.c, uintptr(4*width)
+	t.cRow, t.shortcutRow = row, row
 	pixel := func(first unsafe.Pointer, bytes int) []float32 {
 		return unsafe.Slice((*float32)(unsafe.Add(first, bytes)), present)
 	}
@@ -111,7 +109,7 @@ func (b *block) narrowTile(f micro, n, present int, toC bool) {
 	}
 	t.c = unsafe.Pointer(&b.narrow[0])
 	if toC {
-		t.init = gather(b.narrow, out, b.outPixel)
+		t.init, t.initRow = gather(b.narrow, out, b.outPixel), row
 	}
 	if t.shortcut != nil {
 		t.shortcut = gather(b.narrow[n*width:], t.shortcut, b.shortcutPixel)
@@ -120,4 +118,5 @@ func (b *block) narrowTile(f micro, n, present int, toC bool) {
 	for i := range n {
 		copy(pixel(out, i*b.outPixel), b.narrow[i*width:])
 	}
+	t.cRow, t.shortcutRow = uintptr(b.outPixel), uintptr(b.shortcutPixel)
 }

@@ -31,17 +31,20 @@ type direct struct {
 }
 
 func newDirect(s Conv) *direct {
-	d := &direct{s: s}
-	d.forth = correlation{
+	d := &direct{s: s, forth: newForwardCorrelation(s), weights: newWeightGradient(s)}
+	d.rows, d.columns = phaseLines(s.H, s.KH, s.StrideH, s.PadH), phaseLines(s.W, s.KW, s.StrideW, s.PadW)
+	return d
+}
+
+func newForwardCorrelation(s Conv) correlation {
+	c := correlation{
 		depthwise: s.depthwise(), channels: s.C, outputs: s.O, kh: s.KH, kw: s.KW,
 		inH: s.H, inW: s.W, top: -s.PadH, left: -s.PadW, strideH: s.StrideH, strideW: s.StrideW,
 		rows: s.OutH(), width: s.OutW(), out: lattice{s.OutH(), s.OutW(), 0, 0, 1, 1},
 		weights: weightOrder{0, s.Weights() / s.O, s.KH * s.KW, s.KW, 1},
 	}
-	d.forth.plan()
-	d.rows, d.columns = phaseLines(s.H, s.KH, s.StrideH, s.PadH), phaseLines(s.W, s.KW, s.StrideW, s.PadW)
-	d.weights = newWeightGradient(s)
-	return d
+	c.plan()
+	return c
 }
 
 func (d *direct) name() string {

@@ -11,4 +11,4 @@ func machineImplementations() []*isa {
 	}}
 }
 
-var neonVectors = vectors{neonTransforms, neonElements, neonPooling, neonLinear, neonLRN, neonColumnLoops, neonCopies, neonLanes}
+var neonVectors = vectors{neonTransforms, neonElements, neonPooling, neonLinear, neonLRN, neonColumnLoops, neonCopies, neonLanes, neonDepthwise}

@@ -599,3 +599,89 @@ var avx2Lanes = lanesVectors{
 		4: typed[laneFold](simd.LaneFold16AVX2),
 	},
 }
+
+var avx512Depthwise = depthwiseVectors{[maxDepthwise + 1][maxDepthwiseStride + 1]depthwiseLoops{
+	3: {
+		1: {
+			1: typed[depthwiseRow](simd.Depthwise3Stride1Tile1AVX512),
+			2: typed[depthwiseRow](simd.Depthwise3Stride1Tile2AVX512),
+			3: typed[depthwiseRow](simd.Depthwise3Stride1Tile3AVX512),
+			4: typed[depthwiseRow](simd.Depthwise3Stride1Tile4AVX512),
+			5: typed[depthwiseRow](simd.Depthwise3Stride1Tile5AVX512),
+			6: typed[depthwiseRow](simd.Depthwise3Stride1Tile6AVX512),
+			7: typed[depthwiseRow](simd.Depthwise3Stride1Tile7AVX512),
+		},
+		2: {
+			1: typed[depthwiseRow](simd.Depthwise3Stride2Tile1AVX512),
+			2: typed[depthwiseRow](simd.Depthwise3Stride2Tile2AVX512),
+			3: typed[depthwiseRow](simd.Depthwise3Stride2Tile3AVX512),
+			4: typed[depthwiseRow](simd.Depthwise3Stride2Tile4AVX512),
+			5: typed[depthwiseRow](simd.Depthwise3Stride2Tile5AVX512),
+			6: typed[depthwiseRow](simd.Depthwise3Stride2Tile6AVX512),
+			7: typed[depthwiseRow](simd.Depthwise3Stride2Tile7AVX512),
+		},
+	},
+	5: {
+		1: {
+			1: typed[depthwiseRow](simd.Depthwise5Stride1Tile1AVX512),
+			2: typed[depthwiseRow](simd.Depthwise5Stride1Tile2AVX512),
+			3: typed[depthwiseRow](simd.Depthwise5Stride1Tile3AVX512),
+			4: typed[depthwiseRow](simd.Depthwise5Stride1Tile4AVX512),
+			5: typed[depthwiseRow](simd.Depthwise5Stride1Tile5AVX512),
+			6: typed[depthwiseRow](simd.Depthwise5Stride1Tile6AVX512),
+			7: typed[depthwiseRow](simd.Depthwise5Stride1Tile7AVX512),
+		},
+		2: {
+			1: typed[depthwiseRow](simd.Depthwise5Stride2Tile1AVX512),
+			2: typed[depthwiseRow](simd.Depthwise5Stride2Tile2AVX512),
+			3: typed[depthwiseRow](simd.Depthwise5Stride2Tile3AVX512),
+			4: typed[depthwiseRow](simd.Depthwise5Stride2Tile4AVX512),
+			5: typed[depthwiseRow](simd.Depthwise5Stride2Tile5AVX512),
+			6: typed[depthwiseRow](simd.Depthwise5Stride2Tile6AVX512),
+			7: typed[depthwiseRow](simd.Depthwise5Stride2Tile7AVX512),
+		},
+	},
+}}
+
+var avx2Depthwise = depthwiseVectors{[maxDepthwise + 1][maxDepthwiseStride + 1]depthwiseLoops{
+	3: {
+		1: {
+			1: typed[depthwiseRow](simd.Depthwise3Stride1Tile1AVX2),
+			2: typed[depthwiseRow](simd.Depthwise3Stride1Tile2AVX2),
+			3: typed[depthwiseRow](simd.Depthwise3Stride1Tile3AVX2),
+			4: typed[depthwiseRow](simd.Depthwise3Stride1Tile4AVX2),
+			5: typed[depthwiseRow](simd.Depthwise3Stride1Tile5AVX2),
+			6: typed[depthwiseRow](simd.Depthwise3Stride1Tile6AVX2),
+			7: typed[depthwiseRow](simd.Depthwise3Stride1Tile7AVX2),
+		},
+		2: {
+			1: typed[depthwiseRow](simd.Depthwise3Stride2Tile1AVX2),
+			2: typed[depthwiseRow](simd.Depthwise3Stride2Tile2AVX2),
+			3: typed[depthwiseRow](simd.Depthwise3Stride2Tile3AVX2),
+			4: typed[depthwiseRow](simd.Depthwise3Stride2Tile4AVX2),
+			5: typed[depthwiseRow](simd.Depthwise3Stride2Tile5AVX2),
+			6: typed[depthwiseRow](simd.Depthwise3Stride2Tile6AVX2),
+			7: typed[depthwiseRow](simd.Depthwise3Stride2Tile7AVX2),
+		},
+	},
+	5: {
+		1: {
+			1: typed[depthwiseRow](simd.Depthwise5Stride1Tile1AVX2),
+			2: typed[depthwiseRow](simd.Depthwise5Stride1Tile2AVX2),
+			3: typed[depthwiseRow](simd.Depthwise5Stride1Tile3AVX2),
+			4: typed[depthwiseRow](simd.Depthwise5Stride1Tile4AVX2),
+			5: typed[depthwiseRow](simd.Depthwise5Stride1Tile5AVX2),
+			6: typed[depthwiseRow](simd.Depthwise5Stride1Tile6AVX2),
+			7: typed[depthwiseRow](simd.Depthwise5Stride1Tile7AVX2),
+		},
+		2: {
+			1: typed[depthwiseRow](simd.Depthwise5Stride2Tile1AVX2),
+			2: typed[depthwiseRow](simd.Depthwise5Stride2Tile2AVX2),
+			3: typed[depthwiseRow](simd.Depthwise5Stride2Tile3AVX2),
+			4: typed[depthwiseRow](simd.Depthwise5Stride2Tile4AVX2),
+			5: typed[depthwiseRow](simd.Depthwise5Stride2Tile5AVX2),
+			6: typed[depthwiseRow](simd.Depthwise5Stride2Tile6AVX2),
+			7: typed[depthwiseRow](simd.Depthwise5Stride2Tile7AVX2),
+		},
+	},
+}}

@@ -221,3 +221,46 @@ var neonLanes = lanesVectors{
 		4: typed[laneFold](simd.LaneFold16NEON),
 	},
 }
+
+var neonDepthwise = depthwiseVectors{[maxDepthwise + 1][maxDepthwiseStride + 1]depthwiseLoops{
+	3: {
+		1: {
+			1: typed[depthwiseRow](simd.Depthwise3Stride1Tile1NEON),
+			2: typed[depthwiseRow](simd.Depthwise3Stride1Tile2NEON),
+			3: typed[depthwiseRow](simd.Depthwise3Stride1Tile3NEON),
+			4: typed[depthwiseRow](simd.Depthwise3Stride1Tile4NEON),
+			5: typed[depthwiseRow](simd.Depthwise3Stride1Tile5NEON),
+			6: typed[depthwiseRow](simd.Depthwise3Stride1Tile6NEON),
+			7: typed[depthwiseRow](simd.Depthwise3Stride1Tile7NEON),
+		},
+		2: {
+			1: typed[depthwiseRow](simd.Depthwise3Stride2Tile1NEON),
+			2: typed[depthwiseRow](simd.Depthwise3Stride2Tile2NEON),
+			3: typed[depthwiseRow](simd.Depthwise3Stride2Tile3NEON),
+			4: typed[depthwiseRow](simd.Depthwise3Stride2Tile4NEON),
+			5: typed[depthwiseRow](simd.Depthwise3Stride2Tile5NEON),
+			6: typed[depthwiseRow](simd.Depthwise3Stride2Tile6NEON),
+			7: typed[depthwiseRow](simd.Depthwise3Stride2Tile7NEON),
+		},
+	},
+	5: {
+		1: {
+			1: typed[depthwiseRow](simd.Depthwise5Stride1Tile1NEON),
+			2: typed[depthwiseRow](simd.Depthwise5Stride1Tile2NEON),
+			3: typed[depthwiseRow](simd.Depthwise5Stride1Tile3NEON),
+			4: typed[depthwiseRow](simd.Depthwise5Stride1Tile4NEON),
+			5: typed[depthwiseRow](simd.Depthwise5Stride1Tile5NEON),
+			6: typed[depthwiseRow](simd.Depthwise5Stride1Tile6NEON),
+			7: typed[depthwiseRow](simd.Depthwise5Stride1Tile7NEON),
+		},
+		2: {
+			1: typed[depthwiseRow](simd.Depthwise5Stride2Tile1NEON),
+			2: typed[depthwiseRow](simd.Depthwise5Stride2Tile2NEON),
+			3: typed[depthwiseRow](simd.Depthwise5Stride2Tile3NEON),
+			4: typed[depthwiseRow](simd.Depthwise5Stride2Tile4NEON),
+			5: typed[depthwiseRow](simd.Depthwise5Stride2Tile5NEON),
+			6: typed[depthwiseRow](simd.Depthwise5Stride2Tile6NEON),
+			7: typed[depthwiseRow](simd.Depthwise5Stride2Tile7NEON),
+		},
+	},
+}}

@@ -25,6 +25,7 @@ type operations struct {
 	losses        lossJob
 	rbf           rbfJob
 	affine        affineJob
+	inverted      invertedJob
 }
 
 // parts returns into how many parts, at most limit, to cut each of some tasks
@@ -45,6 +46,7 @@ type local struct {
 	transform transform
 	rows      rows
 	columns   columns
+	depthwise depthwiseRow
 	lanes     laneThread
 	matrices  matrices
 	tree      treeTile

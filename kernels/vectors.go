@@ -12,6 +12,7 @@ type vectors struct {
 	columnVectors
 	copyVectors
 	lanesVectors
+	depthwiseVectors
 }
 
-var genericVectors = vectors{genericTransforms, genericElements, genericPooling, genericLinear, genericLRN, genericColumnLoops, genericCopies, genericLanes}
+var genericVectors = vectors{genericTransforms, genericElements, genericPooling, genericLinear, genericLRN, genericColumnLoops, genericCopies, genericLanes, genericDepthwise}

@@ -34,6 +34,7 @@ var groups = []group{
 	{"tile", tiles},
 	{"winograd", transforms},
 	{"lanes", lanes},
+	{"depthwise", depthwiseRows},
 }
 
 func main() {

@@ -1421,3 +1421,171 @@ func LaneFold8AVX2(f unsafe.Pointer)
 
 //go:noescape
 func LaneFold16AVX2(f unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile6AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile6AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile6AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile6AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile4AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile5AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile7AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile4AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile5AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile7AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile4AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile5AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile7AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile4AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile5AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile7AVX2(a unsafe.Pointer)

@@ -503,3 +503,87 @@ func LaneFold8NEON(f unsafe.Pointer)
 
 //go:noescape
 func LaneFold16NEON(f unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile6NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile7NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile6NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Tile7NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile6NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile7NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile6NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile7NEON(a unsafe.Pointer)
