@@ -49,6 +49,12 @@ func chooseAlgorithm(s Conv, direct bool) algorithm {
 // Algorithm returns the algorithm's name for display.
 func (c *Convolution) Algorithm() string { return c.name() }
 
+// Direct reports whether the plan computes the convolution by its definition, and not group by group.
+func (c *Convolution) Direct() bool {
+	_, ok := c.algorithm.(*direct)
+	return ok
+}
+
 // Bytes returns how many bytes of memory the plan holds for micro-batches with the boundaries
 // cuts.
 func (c *Convolution) Bytes(cuts []int) int {

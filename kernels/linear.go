@@ -11,7 +11,7 @@ package kernels
 type FullyConnected struct {
 	s      Linear
 	isa    *isa
-	small  *correlation // Forward with packed weights, if these fit into a cache; else nil
+	small  *correlation // Forward with packed weights, if these fit into a cache or are fixed; else nil
 	xt     []float32    // x in panels [n/cols][I][cols], zeros for missing examples
 	packed []float32    // x in chunks [I/chunk][n][chunk] if its rows would evict each other from the cache
 	tail   []float32    // [n][16]: the rest of x's rows after whole 16s, then a one

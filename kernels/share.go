@@ -37,6 +37,18 @@ func (c *Convolution) parts() []algorithm {
 	return []algorithm{c.algorithm}
 }
 
+// fixedWeights is how many weights Fix packs at most. A copy of more would cost too much memory.
+const fixedWeights = 4 << 20
+
+// Fix prepares l for calls of Forward with few examples and weights that do not change. Pack then
+// packs more weights than a cache holds, so that outputs fill the vectors, which a single example
+// cannot. It gives the same bits. Call it before Pack or Share.
+func (l *FullyConnected) Fix() {
+	if l.s.O >= 16 && l.s.Weights() <= fixedWeights {
+		l.small = newLinearCorrelation(l.s)
+	}
+}
+
 // Share is to a FullyConnected what Convolution.Share is to a Convolution.
 func (l *FullyConnected) Share(from *FullyConnected) {
 	if l.s != from.s {

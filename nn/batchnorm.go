@@ -82,6 +82,15 @@ func (n *batchNorm) pack(r *run) {
 	if n.measures(r) {
 		return
 	}
+	n.computeFactors(r)
+	if n.folds(r) {
+		n.conv.plan.Pack(r.pool, n.fold(r), false)
+	} else {
+		n.running.Set(n.mean.of(r.params), n.factors, n.shift.of(r.params))
+	}
+}
+
+func (n *batchNorm) computeFactors(r *run) {
 	n.factors = floats.Grown(n.factors, n.s.C)
 	scale := n.scale.of(r.params)
 	for c, variance := range n.variance.of(r.params) {
@@ -91,15 +100,10 @@ func (n *batchNorm) pack(r *run) {
 		}
 		n.factors[c] = float32(factor)
 	}
-	if n.folds(r) {
-		n.fold(r)
-	} else {
-		n.running.Set(n.mean.of(r.params), n.factors, n.shift.of(r.params))
-	}
 }
 
-// fold packs the convolution's weights times the factors, and computes the bias.
-func (n *batchNorm) fold(r *run) {
+// fold computes the bias, and returns the convolution's weights times the factors in r.scratch.
+func (n *batchNorm) fold(r *run) []float32 {
 	weights, bias := n.conv.kernels(r.params), n.conv.bias.of(r.params)
 	mean, shift := n.mean.of(r.params), n.shift.of(r.params)
 	r.scratch, n.bias = floats.Grown(r.scratch, len(weights)), floats.Grown(n.bias, n.s.C)
@@ -115,7 +119,7 @@ func (n *batchNorm) fold(r *run) {
 		}
 		n.bias[c] = float32(factor*offset) + shift[c]
 	}
-	n.conv.plan.Pack(r.pool, r.scratch, false)
+	return r.scratch
 }
 
 func (n *batchNorm) forward(r *run, x, y kernels.Maps) {

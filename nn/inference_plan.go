@@ -29,7 +29,7 @@ func (p *planner) chain(c *chain) {
 	for len(p.buffers) <= c.depth {
 		p.buffers = append(p.buffers, &depthBuffers{})
 	}
-	c.links = poolStrips(foldNorms(c.links))
+	c.links = poolStrips(joinInverted(foldNorms(c.links), c.depth))
 	buffers, side := p.buffers[c.depth], 0
 	for i := range c.links {
 		if c.buffers(i) {
@@ -56,6 +56,8 @@ func (p *planner) operator(op operator, buffers *depthBuffers) {
 		op.plan.Compact()
 	case foldedConv:
 		op.conv.plan.Compact()
+	case *linear:
+		op.plan.Fix()
 	}
 	for _, c := range inner {
 		p.chain(c)
