@@ -1,0 +1,37 @@
+# One model behind HTTP, with a token.
+#
+#   make images
+#   export CONVOY_MODEL=$PWD/model.safetensors CONVOY_TOKEN=$(openssl rand -hex 16)
+#   docker compose -f deploy/compose-model.yml up --detach
+#   curl --oauth2-bearer $CONVOY_TOKEN --data-binary @photo.jpg http://127.0.0.1:8080/predict
+#
+# Written for Compose v2 and docker-compose 1.29 alike. Set from the environment:
+#
+#   CONVOY_MODEL        the absolute path of the model's file; user 65532 must be able to read it
+#   CONVOY_TOKEN        what callers must send
+#   CONVOY_MODEL_PORT   the port on this machine's loopback: 8080
+#
+# To publish the port beyond loopback, mount a certificate and its key, replace --insecure by
+# --http-cert and --http-key, and begin the health check's URL with https://.
+
+services:
+  model:
+    image: convoy-coordinator
+    restart: unless-stopped
+    stop_grace_period: 45s # it finishes its requests, and an upload may take 30 s
+    command: [model, serve, /model.safetensors, --listen, "0.0.0.0:8080", --insecure]
+    environment:
+      CONVOY_TOKEN: ${CONVOY_TOKEN:?set it to the token of the callers}
+    ports: ["127.0.0.1:${CONVOY_MODEL_PORT:-8080}:8080"]
+    volumes:
+      - type: bind
+        source: ${CONVOY_MODEL:?set it to the absolute path of the model}
+        target: /model.safetensors
+        read_only: true
+    read_only: true
+    healthcheck:
+      test: ["CMD", "/coordinator", "healthcheck", "--url", "http://127.0.0.1:8080"]
+      interval: 5s
+      timeout: 5s
+      retries: 3
+      start_period: 20s

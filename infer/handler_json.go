@@ -1,0 +1,120 @@
+package infer
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"image/jpeg"
+	"net/http"
+	"slices"
+
+	"convoy/data/imagefile"
+	"convoy/internal/formats/card"
+	"convoy/internal/formats/overlay"
+	"convoy/internal/numeric/measure"
+)
+
+// predictionJSON is a class in an answer.
+type predictionJSON struct {
+	Label string  `json:"label"`
+	Score float64 `json:"score"`
+	Class *int    `json:"class,omitempty"` // only from /explain
+	// Only with several labels. Threshold is a probability.
+	Threshold      *float64 `json:"threshold,omitempty"`
+	AboveThreshold *bool    `json:"above_threshold,omitempty"`
+}
+
+// defaultTop is that of Hugging Face's pipeline.
+const defaultTop = 5
+
+// predictions lists the best classes. With several labels the pipeline gives sigmoids, and so do we.
+// Without top_k the list also has all further labels, so that none is lost.
+func (t *ticket) predictions(a Answer) (list []predictionJSON) {
+	classes := a.Top(cmp.Or(t.top, defaultTop))
+	if t.top == 0 && a.classes.several {
+		for _, label := range a.Labels() {
+			if !slices.Contains(classes, label) {
+				classes = append(classes, label)
+			}
+		}
+	}
+	var softmax []float64
+	if t.function == "softmax" {
+		softmax = measure.Softmax(a.Scores)
+	}
+	for _, c := range classes {
+		p := predictionJSON{Label: c.Name, Score: c.Probability}
+		switch t.function {
+		case "softmax":
+			p.Score = softmax[c.Index]
+		case "sigmoid":
+			p.Score = measure.Probability(c.Score)
+		case "none":
+			p.Score = float64(c.Score)
+		}
+		if t.explain {
+			p.Class = &c.Index
+		}
+		if a.classes.several {
+			p.Threshold, p.AboveThreshold = &c.Threshold, &c.Label
+		}
+		list = append(list, p)
+	}
+	return list
+}
+
+// explanationJSON is the answer of /explain.
+type explanationJSON struct {
+	Predictions []predictionJSON `json:"predictions"`
+	Class       int              `json:"class"` // that is explained
+	Label       string           `json:"label"`
+	Picture     string           `json:"picture"` // a data URL: the upright photo with the map
+}
+
+// pictureSide is the longer side of an explanation's picture, in pixels.
+const pictureSide = 720
+
+// explain draws the map of a prepared ticket.
+func (h *Handler) explain(t *ticket, file []byte) (j explanationJSON, _ error) {
+	if n := len(h.model.classes.names); t.class >= n {
+		return j, refuse(http.StatusBadRequest, "class %d: want 0 to %d", t.class, n-1)
+	}
+	e, err := h.model.Explain(t.ctx, t.input, t.class)
+	if err != nil {
+		return j, err
+	}
+	j.Predictions, j.Class, j.Label = t.predictions(e.Answer), e.Class.Index, e.Class.Name
+	photo, err := imagefile.Decode(file, cmp.Or(imagefile.Background(e.Image.Changes.Background), imagefile.White))
+	if err != nil {
+		return j, refusal{err, http.StatusBadRequest}
+	}
+	var picture bytes.Buffer
+	err = jpeg.Encode(&picture, overlay.Draw(
+		overlay.Photo{Pixels: photo.Pixels, Channels: photo.Channels, Height: photo.Height, Width: photo.Width},
+		overlay.Map{Values: e.Evidence, Height: e.Rows, Width: e.Columns, Seen: e.Image.Seen}, pictureSide), &jpeg.Options{Quality: 90})
+	j.Picture = "data:image/jpeg;base64," + base64.StdEncoding.EncodeToString(picture.Bytes())
+	return j, err
+}
+
+// descriptionJSON is the answer of /model.
+type descriptionJSON struct {
+	Network    string     `json:"network"`
+	Parameters int        `json:"parameters"`
+	Step       int        `json:"step"`
+	Digest     string     `json:"digest"`
+	Classes    []string   `json:"classes"`
+	Several    bool       `json:"several_labels"`
+	Thresholds []float64  `json:"thresholds,omitempty"`
+	Input      card.Input `json:"input"`
+	MaxBytes   int64      `json:"max_bytes"`
+	MaxPixels  int        `json:"max_pixels"`
+	MaxWaiting int        `json:"max_waiting"`
+}
+
+func (h *Handler) describe() descriptionJSON {
+	d := h.model.Describe()
+	return descriptionJSON{
+		d.Network, d.Parameters, d.Step, d.Digest, d.Classes, d.Several, d.Thresholds, h.model.file.Card.Input,
+		h.options.MaxBytes, d.MaxPixels, h.options.MaxWaiting,
+	}
+}

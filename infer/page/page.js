@@ -1,0 +1,94 @@
+// The server draws the map over the photo: it knows the crop, and reads formats that browsers do
+// not. The token stays in its field, so nothing stores it.
+
+const $ = id => document.getElementById(id);
+const percent = share => (100 * share).toFixed(1) + " %";
+
+let photo; // the file that the page shows
+let asking; // aborts the request that is under way
+
+// ask sends the photo. Without a class, the server explains the most probable one.
+async function ask(chosen) {
+  asking?.abort();
+  const { signal } = asking = new AbortController();
+  const token = $("token").value.trim();
+  $("problem").textContent = "";
+  if (chosen === undefined) {
+    $("answer").hidden = true;
+    $("status").textContent = "Classifying…";
+  }
+  try {
+    const response = await fetch(chosen === undefined ? "explain" : "explain?class=" + chosen, {
+      method: "POST", body: photo, signal,
+      headers: { "Content-Type": "application/octet-stream", ...token && { Authorization: "Bearer " + token } },
+    });
+    if (response.status === 401) askForToken();
+    const answer = await response.json().catch(() => ({ error: `the server answers with status ${response.status}` }));
+    if (answer.error) throw new Error(answer.error);
+    if (chosen === undefined) list(answer.predictions);
+    show(answer);
+  } catch (error) {
+    if (signal.aborted) return;
+    $("status").textContent = "";
+    $("problem").textContent = `${photo.name}: ${error instanceof TypeError ? "the server does not answer" : error.message}`;
+  }
+}
+
+function list(predictions) {
+  $("classes").replaceChildren(...predictions.map(p => {
+    const item = $("class").content.cloneNode(true), button = item.querySelector("button");
+    button.value = p.class;
+    button.onclick = () => ask(p.class);
+    item.querySelector(".name").textContent = p.label;
+    item.querySelector(".mark").textContent = p.above_threshold ? "✓ above " + percent(p.threshold) : "";
+    item.querySelector(".score").textContent = percent(p.score);
+    item.querySelector("progress").value = p.score;
+    return item;
+  }));
+  $("status").textContent = `${photo.name}: ${predictions[0].label}, ${percent(predictions[0].score)}`;
+}
+
+function show(answer) {
+  for (const button of $("classes").querySelectorAll("button")) button.ariaPressed = button.value == answer.class;
+  $("picture").src = answer.picture;
+  $("picture").alt = "The photo with the map of " + answer.label;
+  $("caption").textContent =
+    `Yellow marks the strongest evidence for “${answer.label}”. Grey parts were cropped before the network saw the photo.`;
+  $("answer").hidden = false;
+  $("login").hidden = true;
+}
+
+function askForToken() {
+  $("login").hidden = false;
+  $("token").focus();
+}
+
+function take(files) {
+  if (files.length === 0) return;
+  photo = files[0];
+  ask();
+}
+
+$("file").onchange = event => {
+  take(event.target.files);
+  event.target.value = ""; // the same file may be chosen again
+};
+$("login").onsubmit = event => {
+  event.preventDefault();
+  if (photo) ask();
+  else $("file").focus();
+};
+addEventListener("paste", event => take(event.clipboardData.files));
+addEventListener("dragover", event => {
+  event.preventDefault();
+  document.body.className = "dragging";
+});
+addEventListener("dragleave", () => document.body.className = "");
+addEventListener("drop", event => {
+  event.preventDefault();
+  document.body.className = "";
+  if (event.dataTransfer.files.length === 0) $("problem").textContent = "That is not a file. Save the photo first, or copy and paste it.";
+  take(event.dataTransfer.files);
+});
+
+fetch("model", { method: "HEAD" }).then(response => response.status === 401 && askForToken(), () => {});
