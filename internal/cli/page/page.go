@@ -1,9 +1,10 @@
-// Package page has the flags of commands that serve the page, and opens its listener.
+// Package page has the flags of commands that serve the page or a model, and opens their listener.
 package page
 
 import (
 	"context"
 	"net"
+	"net/url"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -56,25 +57,45 @@ func (f *Flags) Config(withKeys bool) (cfg door.Config, err error) {
 	if net.ParseIP(cfg.Host).IsUnspecified() {
 		cfg.Host = ""
 	}
-	if f.URL != "" {
-		if cfg.URL, err = door.ParseURL(f.URL); err != nil {
-			return cfg, failure.Usagef("--http-url: %w", err)
-		}
+	if cfg.URL, err = parseURL(f.URL); err != nil {
+		return cfg, err
 	}
 	plainURL := cfg.URL != nil && cfg.URL.Scheme == "http"
 	switch {
-	case (f.cert == "") != (f.key == ""):
-		return cfg, failure.Usagef("--http-cert and --http-key belong together: give both")
 	case f.cert != "" && (f.plain || plainURL):
 		return cfg, failure.Usagef("--http-cert means HTTPS: leave out --http-plain, and begin --http-url with https://")
 	case plainURL && cfg.SelfSign && !(door.Loopback(cfg.Host) && door.Loopback(cfg.URL.Hostname())):
 		return cfg, failure.Usagef("--http-url %s would carry links unencrypted: begin it with https://, or give --http-plain", f.URL)
-	case f.cert != "":
-		if cfg.Site, err = keys.OpenSite(f.cert, f.key); err != nil {
-			return cfg, failure.Usagef("--http-cert and --http-key: %w: name the PEM files of a certificate and its key", err)
-		}
 	}
-	return cfg, nil
+	cfg.Site, err = openSite(f.cert, f.key)
+	return cfg, err
+}
+
+// parseURL reads --http-url. Without one it returns nil.
+func parseURL(text string) (*url.URL, error) {
+	if text == "" {
+		return nil, nil
+	}
+	u, err := door.ParseURL(text)
+	if err != nil {
+		return nil, failure.Usagef("--http-url: %w", err)
+	}
+	return u, nil
+}
+
+// openSite reads --http-cert and --http-key. Without them it returns nil.
+func openSite(cert, key string) (*keys.Site, error) {
+	switch {
+	case (cert == "") != (key == ""):
+		return nil, failure.Usagef("--http-cert and --http-key belong together: give both")
+	case cert == "":
+		return nil, nil
+	}
+	site, err := keys.OpenSite(cert, key)
+	if err != nil {
+		return nil, failure.Usagef("--http-cert and --http-key: %w: name the PEM files of a certificate and its key", err)
+	}
+	return site, nil
 }
 
 // Listen leaves the choice to the system if the default port is taken. The next port could be one

@@ -1,4 +1,4 @@
-// Package metrics has the Prometheus metrics of coordinators and workers.
+// Package metrics has the Prometheus metrics of coordinators, workers and the servers of models.
 //
 // Metrics are always counted, even if no address serves them. The values of labels come from
 // fixed lists, or name a bounded number of jobs, so a page has a bounded size. The names follow
@@ -24,7 +24,7 @@ const (
 	Manifest   = "manifest"
 )
 
-// Process has the metrics that coordinators and workers share.
+// Process has the metrics that all processes share.
 type Process struct {
 	registry *prometheus.Registry
 	repairs  *prometheus.CounterVec

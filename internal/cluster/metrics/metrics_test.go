@@ -33,6 +33,9 @@ func TestPagesShowWhatTheDocsList(t *testing.T) {
 	_, both, _ := strings.Cut(string(text), "\n## Both\n")
 	both, coordinators, _ := strings.Cut(both, "\n## Coordinator\n")
 	coordinators, workers, _ := strings.Cut(coordinators, "\n## Worker\n")
+	workers, servers, _ := strings.Cut(workers, "\n## Model server\n")
+	server := NewModelServer(func() int { return 0 })
+	server.Answered("predict", http.StatusOK, time.Second)
 	for _, c := range []struct {
 		name   string
 		of     *Process
@@ -40,6 +43,7 @@ func TestPagesShowWhatTheDocsList(t *testing.T) {
 	}{
 		{"coordinator", &replica.Process, both + coordinators},
 		{"worker", &worker.Process, both + workers},
+		{"model server", &server.Process, both + servers},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.of.Release("v1")

@@ -1,4 +1,4 @@
-// Package door listens for the page's visitors and decides who may enter.
+// Package door listens for the page's visitors and a model's callers, and decides who may enter.
 //
 // A visitor's secret is the first part of the path. A cookie would not do, because browsers send
 // it to every port of a host, and to no other coordinator. So nothing here logs a path.
@@ -33,9 +33,12 @@ const (
 
 	headerLimit   = 10 * time.Second // also for the TLS handshake
 	requestLimit  = time.Minute      // to read one, and between two
-	answerLimit   = 5 * time.Minute  // a stream extends it with each update
 	farewellLimit = 10 * time.Second // for the last updates
 )
+
+// AnswerLimit is the time from a request's header to the end of its answer. A stream extends it with
+// each update.
+const AnswerLimit = 5 * time.Minute
 
 // Config says how browsers reach a listener.
 type Config struct {
@@ -46,6 +49,11 @@ type Config struct {
 	SelfSign bool       // without Site, still use HTTPS, except on loopback
 	Dir      string     // may have the self-signed certificate of an earlier start
 
+	// Callers, if not nil, makes the listener ask for a key of that authority, for Callers.Check. Without
+	// Site it also shows the ring's own certificate.
+	Callers *keys.Ring
+	AnyHost bool // a browser gains nothing by DNS rebinding, so the listener has any name
+
 	Log *zap.Logger // nil means no log
 }
 
@@ -54,6 +62,8 @@ type Door struct {
 	Site *keys.Site // nil for plain HTTP
 
 	listener net.Listener
+	callers  *keys.Ring
+	anyHost  bool
 	url      *url.URL
 	local    bool // url works only on this machine
 	log      *zap.Logger
@@ -63,13 +73,13 @@ type Door struct {
 // New takes over a TCP listener, also if it fails. It writes no file.
 func New(l net.Listener, cfg Config) (_ *Door, err error) {
 	at := l.Addr().(*net.TCPAddr)
-	d := &Door{Site: cfg.Site, listener: l, url: cfg.URL, log: cmp.Or(cfg.Log, zap.NewNop())}
+	d := &Door{Site: cfg.Site, listener: l, callers: cfg.Callers, anyHost: cfg.AnyHost, url: cfg.URL, log: cmp.Or(cfg.Log, zap.NewNop())}
 	selfSign := cfg.SelfSign && cfg.Site == nil && !at.IP.IsLoopback()
 	if d.url == nil {
 		host := cmp.Or(cfg.Host, specific(at.IP).String())
 		d.url = &url.URL{Scheme: "http", Host: net.JoinHostPort(host, strconv.Itoa(at.Port)), Path: "/"}
 		d.local = at.IP.IsLoopback() || Loopback(host)
-		if selfSign || d.Site != nil {
+		if selfSign || d.Site != nil || d.callers != nil {
 			d.url.Scheme = "https"
 		}
 	}
@@ -100,22 +110,8 @@ func (d *Door) Close() {
 // open requests unless ctx has ended.
 func (d *Door) Beside(ctx context.Context, h http.Handler, run func(context.Context) error, finish func()) error {
 	group, ctx := errgroup.WithContext(ctx)
-	s := &http.Server{
-		Handler: d.ownSiteOnly(h), MaxHeaderBytes: maxHeaderBytes,
-		ReadHeaderTimeout: headerLimit, ReadTimeout: requestLimit, WriteTimeout: answerLimit,
-		BaseContext: func(net.Listener) context.Context { return ctx },
-		ErrorLog:    log.New(serverLog{d.log}, "", 0),
-	}
-	l := netutil.LimitListener(d.listener, maxConnections)
-	if d.Site != nil { // HTTP/1.1, so that the limit on connections holds for requests too
-		l = tls.NewListener(l, &tls.Config{GetCertificate: d.certificate})
-	}
-	group.Go(func() error {
-		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			return fmt.Errorf("serve the page: %w", err)
-		}
-		return nil
-	})
+	s := d.server(ctx, h)
+	group.Go(func() error { return d.accept(s) })
 	group.Go(func() error {
 		defer func() { _ = s.Close() }()
 		err := run(ctx)
@@ -128,6 +124,55 @@ func (d *Door) Beside(ctx context.Context, h http.Handler, run func(context.Cont
 		return err
 	})
 	return group.Wait()
+}
+
+// Serve serves h until ctx ends. Then it stops accepting, and waits for the open requests.
+func (d *Door) Serve(ctx context.Context, h http.Handler) error {
+	lasting := context.WithoutCancel(ctx)
+	group, ctx := errgroup.WithContext(ctx)
+	s := d.server(lasting, h)
+	group.Go(func() error { return d.accept(s) })
+	group.Go(func() error {
+		<-ctx.Done()
+		return s.Shutdown(lasting) // the server's timeouts limit it
+	})
+	return group.Wait()
+}
+
+// server returns a server whose requests end with ctx.
+func (d *Door) server(ctx context.Context, h http.Handler) *http.Server {
+	return &http.Server{
+		Handler: d.ownSiteOnly(h), MaxHeaderBytes: maxHeaderBytes,
+		ReadHeaderTimeout: headerLimit, ReadTimeout: requestLimit, WriteTimeout: AnswerLimit,
+		BaseContext: func(net.Listener) context.Context { return ctx },
+		ErrorLog:    log.New(serverLog{d.log}, "", 0),
+	}
+}
+
+// accept returns when s is closed.
+func (d *Door) accept(s *http.Server) error {
+	l := netutil.LimitListener(d.listener, maxConnections)
+	if cfg := d.tlsConfig(); cfg != nil { // HTTP/1.1, so that the limit on connections holds for requests too
+		l = tls.NewListener(l, cfg)
+	}
+	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serve the page: %w", err)
+	}
+	return nil
+}
+
+// tlsConfig returns nil for plain HTTP.
+func (d *Door) tlsConfig() *tls.Config {
+	cfg := &tls.Config{GetCertificate: d.certificate}
+	if d.callers != nil {
+		cfg.ClientAuth = tls.RequestClientCert // a health check has no key, so each request is checked
+		if d.Site == nil {
+			cfg.GetCertificate = d.callers.Config().GetCertificate
+		}
+	} else if d.Site == nil {
+		return nil
+	}
+	return cfg
 }
 
 func (d *Door) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
@@ -147,7 +192,7 @@ func (d *Door) ownSiteOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Referrer-Policy", "strict-origin") // with no-referrer, forms would have no Origin
 		w.Header().Set("Cache-Control", "no-store")
-		if host := hostOf(r); net.ParseIP(host) == nil && !Loopback(host) && !strings.EqualFold(host, d.url.Hostname()) {
+		if host := hostOf(r); !d.anyHost && net.ParseIP(host) == nil && !Loopback(host) && !strings.EqualFold(host, d.url.Hostname()) {
 			refuse(w, "The page does not know this host name. Use its IP address, or give it the name with --http-url.")
 			return
 		}

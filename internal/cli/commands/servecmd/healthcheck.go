@@ -1,7 +1,13 @@
 package servecmd
 
 import (
+	"cmp"
+	"context"
+	"crypto/tls"
 	"errors"
+	"fmt"
+	"net/http"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -9,32 +15,66 @@ import (
 	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
+	"convoy/internal/system/failure"
+	"convoy/internal/web/door"
 )
 
 // HealthcheckCommand returns `coordinator healthcheck`.
 func HealthcheckCommand() *cobra.Command {
 	var r remote.Flags
 	var o cli.Output
+	var url string
 	c := &cobra.Command{
 		Use:   "healthcheck",
 		Short: "Check that a coordinator is serving",
 		Long: `Exits with 0 if the coordinator at --addr is serving: it knows a leader, has a
 vote, and has caught up with the log and the states of the running jobs. Another
 coordinator may then be stopped. It prints no text then, and otherwise says what
-the coordinator waits for. Containers use it as their health check.`,
+the coordinator waits for. Containers use it as their health check.
+
+With --url it asks ` + "`model serve`" + ` instead. It sends no secret, and accepts any
+certificate.`,
 		Example: "  coordinator healthcheck --addr 127.0.0.1:7070",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			err := r.With(func(cl *client.Client) error { return cl.Health(c.Context()) })
+			var err error
+			if url != "" {
+				err = checkURL(c.Context(), url, r.Timeout)
+			} else {
+				err = r.With(func(cl *client.Client) error { return cl.Health(c.Context()) })
+			}
 			if o == cli.JSON {
-				return errors.Join(err, cli.WriteJSON(c.OutOrStdout(), HealthJSON{r.Address, err == nil}))
+				return errors.Join(err, cli.WriteJSON(c.OutOrStdout(), HealthJSON{cmp.Or(url, r.Address), err == nil}))
 			}
 			return err
 		},
 	}
 	r.Flags(c, 3*time.Second)
+	c.Flags().StringVar(&url, "url", "", "URL of a model's server to ask instead, such as http://127.0.0.1:8080")
 	o.Flag(c)
 	return c
+}
+
+// checkURL asks the server of a model, in a container that has no curl.
+func checkURL(ctx context.Context, url string, timeout time.Duration) error {
+	base, err := door.ParseURL(strings.TrimSuffix(url, "/health"))
+	if err != nil {
+		return failure.Usagef("--url: %w", err)
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, base.JoinPath("health").String(), nil)
+	if err != nil {
+		return err
+	}
+	// The certificate has the server's public name, not the one within its container.
+	direct := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
+	answer, err := (&http.Client{Transport: direct, Timeout: timeout}).Do(r)
+	if err != nil {
+		return fmt.Errorf("%w: start `coordinator model serve`, or correct --url", err)
+	}
+	if _ = answer.Body.Close(); answer.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s answers with status %d: give --url the URL that `coordinator model serve` logs", r.URL, answer.StatusCode)
+	}
+	return nil
 }
 
 // HealthJSON is what `healthcheck -o json` prints.
