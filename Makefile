@@ -22,11 +22,11 @@ export CGO_ENABLED := 0
 # Packages whose bits have to be those of amd64 on arm64 too. Their tests pin digests.
 # Those that are left out under emulation or the race detector say so themselves:
 # internal/test/skip.
-ARM64 := ./data ./data/internal/digits ./data/internal/formats ./data/internal/photo ./data/internal/resize ./digest ./job ./kernels ./models ./models/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric/fmath ./internal/numeric/rng ./internal/numeric/tree
+ARM64 := ./data ./data/internal/digits ./data/internal/formats ./data/internal/photo ./data/internal/resize ./data/prepare ./digest ./infer ./job ./kernels ./models ./models/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric/fmath ./internal/numeric/rng ./internal/numeric/tree
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
-RACE := ./client ./internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./train ./worker ./internal/cluster/bus/... ./internal/cluster/compute ./internal/lab/local ./internal/cluster/state ./internal/test/faults ./internal/test/members ./internal/test/onehash
+RACE := ./client ./infer ./internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./train ./worker ./internal/cluster/bus/... ./internal/cluster/compute ./internal/lab/local ./internal/cluster/state ./internal/test/faults ./internal/test/members ./internal/test/onehash
 
 # Packages with files of their own for macOS or Windows.
 NATIVE := ./ps ./internal/system/host ./internal/lab/local ./internal/system/platform
@@ -137,7 +137,7 @@ released: ## what the released commits offered keeps working, and what they stor
 .PHONY: purego
 purego: ## the kernels without assembly
 	go vet -tags purego ./kernels/...
-	go test -vet=off -tags purego -short ./kernels ./data/internal/photo ./data/internal/resize
+	go test -vet=off -tags purego -short ./kernels ./data/prepare ./data/internal/photo ./data/internal/resize
 
 .PHONY: arm64
 arm64: ## the tests that pin bits, on arm64 under qemu

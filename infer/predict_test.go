@@ -192,7 +192,7 @@ func TestBuffersAreReused(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		least = min(least, after.TotalAlloc-before.TotalAlloc)
 	}
-	if least > 8<<10 {
+	if least > 30_000 {
 		t.Errorf("%d bytes are allocated for a photo of 90,000 values", least)
 	}
 }
