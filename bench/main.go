@@ -32,7 +32,7 @@ const clusters = "clusters"
 
 func parts() []part {
 	return []part{
-		stepsPart(), trainPart(), roundingPart(), accuracyPart(), fineTuningPart(),
+		stepsPart(), trainPart(), inferencePart(), roundingPart(), accuracyPart(), fineTuningPart(),
 		recoveryPart(), replicasPart(), keysPart(), ddpPart(), computingPart(), sleepingPart(), bytesPart(),
 	}
 }

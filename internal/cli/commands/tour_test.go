@@ -214,7 +214,7 @@ func (t tour) folders(c *clustertest.Cluster) {
 		"job plot "+run+" -o curves.svg", "job report "+run+" -o run.html", "train --sweep sweep.yaml --workers 1",
 		"model list", "model summary resnet18 --batch 8", "model summary densenet121", "model eval "+run, "model predict "+run+" one.png --as-is",
 		"model features "+run+" --filters -o kernels.png", "model export "+run+" -o net.onnx",
-		"bench step --batch 8 --seconds 0.001", "bench kernels --model lenet --batch 2 --seconds 0.001")
+		"bench step --batch 8 --seconds 0.001", "bench infer --model lenet --seconds 0.001", "bench kernels --model lenet --batch 2 --seconds 0.001")
 	t.both(1, "job diff "+run+" runs/a-long-name-for-one-experiment-1")
 	t.fails(2, "bad_input", "train --no-such-flag")
 	t.completes(c, "job diff runs/", run)

@@ -1,5 +1,6 @@
 // Package speed measures how fast this machine trains: a worker's whole training step
-// (Step), and the kernels of each layer compared with the machine's peak (Kernels).
+// (Step), and the kernels of each layer compared with the machine's peak (Kernels). Infer
+// measures how fast it predicts.
 //
 // Results are medians of several measurements of equal length, with the lowest and the highest
 // one, because a single measurement means little on a shared machine (Hoefler and Belli,

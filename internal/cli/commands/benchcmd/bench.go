@@ -12,11 +12,12 @@ import (
 
 // Command returns `coordinator bench`.
 func Command() *cobra.Command {
-	return cli.Group("bench", "Measure how fast this machine trains",
+	return cli.Group("bench", "Measure how fast this machine trains and predicts",
 		`step and kernels measure a worker's training step and the kernels of each layer
-on random data, without a cluster. scaling starts clusters on this machine.
-bench/README.md describes the method and compares some machines with PyTorch.`,
-		stepCommand(), kernelsCommand(), scalingCommand())
+on random data, without a cluster. infer measures prediction. scaling starts
+clusters on this machine. bench/README.md describes the method and compares some
+machines with PyTorch.`,
+		stepCommand(), kernelsCommand(), inferCommand(), scalingCommand())
 }
 
 func workerBinFlag(c *cobra.Command, path *string) {

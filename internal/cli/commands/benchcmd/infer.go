@@ -1,0 +1,89 @@
+package benchcmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"convoy/internal/cli"
+	"convoy/internal/formats/jsonout"
+	"convoy/internal/lab/speed"
+	"convoy/internal/system/failure"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+)
+
+// imagesPerThread is the default batch of each thread.
+const imagesPerThread = 8
+
+func inferCommand() *cobra.Command {
+	var run measurement
+	var names []string
+	var batch int
+	c := &cobra.Command{
+		Use:   "infer",
+		Short: "Measure how fast a network classifies images",
+		Long: `Measures the network alone, from prepared images to scores: images/s if there
+are many, and the median time for a single image on all threads. Weights and
+images are random. Images have the size of the network's paper.`,
+		Example: `  coordinator bench infer
+  coordinator bench infer --model resnet18,vgg16 --threads 1 -o json`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if !c.Flags().Changed("batch") {
+				batch = imagesPerThread * run.threads
+			}
+			if len(names) == 0 {
+				return failure.Usage(errors.New("--model is empty: name a network, such as resnet18"))
+			}
+			var all []speed.InferOptions
+			for _, name := range names {
+				o := speed.InferOptions{Model: name, Direct: run.algorithm.Direct(), Batch: batch, Threads: run.threads, Time: run.time()}
+				if err := o.Check(); err != nil {
+					return failure.Usage(err)
+				}
+				all = append(all, o)
+			}
+			return measureInference(c, all, run.output)
+		},
+	}
+	c.Flags().StringSliceVar(&names, "model", []string{"resnet18", "resnet50", "mobilenet-v2"}, "networks to measure")
+	c.Flags().IntVar(&batch, "batch", 0, "images of a call, if there are many (default 8 for each thread)")
+	run.flags(c, 2)
+	return c
+}
+
+// measureInference prints each network's result when it is ready.
+func measureInference(c *cobra.Command, all []speed.InferOptions, output cli.Output) error {
+	for i, o := range all {
+		r, err := speed.Infer(c.Context(), o)
+		switch {
+		case err != nil:
+		case output == cli.JSON:
+			err = jsonout.Line(c.OutOrStdout(), r)
+		default:
+			err = printInference(c.OutOrStdout(), r, i == 0)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func printInference(w io.Writer, r speed.InferResult, first bool) error {
+	if !first {
+		if _, err := fmt.Fprintln(w); err != nil {
+			return err
+		}
+	}
+	return layout.Pairs(w, [][]string{
+		{"model", fmt.Sprintf("%s, %d×%d×%d, %d classes", r.Model, r.Input[0], r.Input[1], r.Input[2], r.Classes)},
+		{"threads", fmt.Sprint(r.Threads)},
+		{"kernels", fmt.Sprintf("%s, algorithm %s", r.Implementation, r.Algorithm)},
+		{"images/s", fmt.Sprintf("%s (%s to %s) in batches of %d", text.Significant(r.ImagesPerSec), text.Significant(r.Min), text.Significant(r.Max), r.Batch)},
+		{"one image", text.Significant(1000*r.Latency) + " ms"},
+	})
+}

@@ -1,0 +1,124 @@
+package speed
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"convoy/internal/system/host"
+	"convoy/kernels"
+	"convoy/models"
+	"convoy/nn"
+)
+
+// InferOptions are the settings of Infer.
+type InferOptions struct {
+	Model   string
+	Direct  bool          // only use the direct algorithm for convolutions
+	Batch   int           // images of a call, if there are many
+	Threads int           // goroutines of the kernels
+	Time    time.Duration // for each of the two figures
+}
+
+// Check returns an error for the first invalid option, including the model's name.
+func (o InferOptions) Check() error {
+	if _, err := models.Lookup(o.Model); err != nil {
+		return err
+	}
+	if err := checkRun(o.Threads, o.Time); err != nil {
+		return err
+	}
+	if o.Batch < 1 || o.Batch > maxBatch {
+		return errBatch(o.Batch)
+	}
+	return nil
+}
+
+// InferResult is the result of Infer.
+type InferResult struct {
+	Model          string  `json:"model"`
+	Algorithm      string  `json:"algorithm"` // auto or direct
+	Input          [3]int  `json:"input"`
+	Classes        int     `json:"classes"`
+	Batch          int     `json:"batch"`
+	Threads        int     `json:"threads"`
+	Implementation string  `json:"implementation"`
+	ImagesPerSec   float64 `json:"images_per_second"` // median
+	Min            float64 `json:"min_images_per_second"`
+	Max            float64 `json:"max_images_per_second"`
+	Latency        float64 `json:"latency_seconds"` // median of the calls with one image
+}
+
+// Untrained returns the network that Infer measures, with its layers and its initial parameters. It
+// takes the images of its paper. If these are photos, it has ImageNet's thousand classes.
+func Untrained(name string, direct bool) (nn.Chain, *nn.Net, []float32, error) {
+	model, err := models.Lookup(name)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	outputs := classes
+	if model.Input.H >= 224 {
+		outputs = 1000
+	}
+	net, err := model.Build(outputs, model.Input, nn.Options{Direct: direct})
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	m := net.Memory(1, 1)
+	if err := host.Afford("measuring "+name, int64(m.Parameters+m.Packed), "take a smaller model"); err != nil {
+		return nil, nil, nil, err
+	}
+	params := make([]float32, net.NumParams())
+	net.Init(seed, params)
+	return model.Layers(outputs), net, params, nil
+}
+
+// Infer measures how fast a network answers, from prepared images to scores: many images at a
+// time, and a single one on all threads.
+func Infer(ctx context.Context, o InferOptions) (InferResult, error) {
+	if err := o.Check(); err != nil {
+		return InferResult{}, err
+	}
+	_, net, params, err := Untrained(o.Model, o.Direct)
+	if err != nil {
+		return InferResult{}, err
+	}
+	in := net.Input()
+	if err := afford(o.Model, o.Batch, 4*o.Batch*(in.Len()+net.Classes())); err != nil {
+		return InferResult{}, err
+	}
+	pool := kernels.NewPool(o.Threads)
+	defer pool.Close()
+	run := net.NewInference(params, nn.Views{}).NewRun(pool)
+	run.AbandonWhen(ctx.Done())
+	images, scores := noise(o.Batch*in.Len()), make([]float32, o.Batch*net.Classes())
+	seconds, err := sample(ctx, o.Time, func() { run.Scores(images, scores) })
+	if err != nil {
+		return InferResult{}, err
+	}
+	latency := medianCall(ctx, o.Time, func() { run.Scores(images[:in.Len()], scores[:net.Classes()]) })
+	if err := ctx.Err(); err != nil {
+		return InferResult{}, fmt.Errorf("measure %s: %w", o.Model, err)
+	}
+	n := float64(o.Batch)
+	return InferResult{
+		Model: o.Model, Algorithm: algorithm(o.Direct), Input: [3]int{in.C, in.H, in.W}, Classes: net.Classes(),
+		Batch: o.Batch, Threads: o.Threads, Implementation: kernels.Implementation(),
+		ImagesPerSec: n / seconds[len(seconds)/2], Min: n / seconds[len(seconds)-1], Max: n / seconds[0], Latency: latency,
+	}, nil
+}
+
+// medianCall calls f once to let buffers grow, and then until the total time is over or ctx ends.
+// It returns the median seconds of a call.
+func medianCall(ctx context.Context, total time.Duration, f func()) float64 {
+	f()
+	var seconds []float64
+	for first := time.Now(); len(seconds) == 0 || time.Since(first) < total && ctx.Err() == nil; {
+		begin := time.Now()
+		f()
+		seconds = append(seconds, time.Since(begin).Seconds())
+	}
+	slices.Sort(seconds)
+	return seconds[len(seconds)/2]
+}
