@@ -10,7 +10,7 @@ import pathlib
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import numpy
@@ -57,6 +57,12 @@ def centre(image: Image.Image, how: How) -> Image.Image:
     return image.crop((left, top, left + w, top + h)).resize((width, height), Image.BILINEAR)
 
 
+def resized(image: Image.Image, size: Sequence[int], name: str, width_first: bool) -> Image.Image:
+    if width_first:  # Pillow may begin with the height, and rounds after each side
+        image = image.resize((size[0], image.height), FILTERS[name])
+    return image.resize(size, FILTERS[name])
+
+
 def fit(image: Image.Image, how: How) -> Image.Image:
     room = how["width"], how["height"]
     size = [math.floor(n / how["crop_pct"]) for n in room]
@@ -67,7 +73,7 @@ def fit(image: Image.Image, how: How) -> Image.Image:
         size = [max(1, round(n / ratio)) for n in image.size]
     rounded = {"even": round, "down": math.floor}[how["crop_rounding"]]
     left, top = (rounded((n - most) / 2) if n > most else -((most - n) // 2) for n, most in zip(size, room))
-    return image.resize(size, FILTERS[how["filter"]]).crop((left, top, left + room[0], top + room[1]))
+    return resized(image, size, how["filter"], how.get("width_first", False)).crop((left, top, left + room[0], top + room[1]))
 
 
 def normalize(image: Image.Image, how: How) -> numpy.ndarray:
@@ -81,7 +87,7 @@ STEPS: dict[str, Callable[[Image.Image, How], Image.Image]] = {
     "channels": lambda image, how: image.convert({1: "L", 3: "RGB"}[how["channels"]]),
     "reduce": reduce,
     "centre": centre,
-    "stored": lambda image, how: image.resize(how["stored"][::-1], FILTERS[how["stored_filter"]]),
+    "stored": lambda image, how: resized(image, how["stored"][::-1], how["stored_filter"], True),
     "fit": fit,
     "pad": lambda image, how: ImageOps.expand(image, how["pad"]),
     "order": lambda image, _: Image.merge(image.mode, image.split()[::-1]),
@@ -112,8 +118,8 @@ def probabilities(runtime: onnxruntime.InferenceSession, path: pathlib.Path) -> 
     return numpy.exp(logits - numpy.logaddexp.reduce(logits))
 
 
-# With equal pixels only the order of sums differs.
-EQUAL_PIXELS, REDUCED_PIXELS = 1e-5, 0.05
+# With equal pixels only the order of sums differs. JPEG codecs round in their own ways.
+EQUAL_PIXELS, CLOSE_PIXELS = 1e-5, 0.05
 MODEL = "[{type: conv, out: 8, kernel: 3, stride: 2}, {type: relu}, {type: maxpool, kernel: 3}, {type: flatten}, {type: linear, out: 3}]"
 # A case has the mode of its examples, their size unless each has its own, and the job's settings.
 CASES: dict[str, tuple[str, tuple[int, int] | None, list[str]]] = {
@@ -163,9 +169,12 @@ def check(coordinator: str, name: str, folder: pathlib.Path, photos: list[pathli
     ours = numpy.array([[p["probability"] for p in sorted(x["predictions"], key=lambda p: p["class"])] for x in answers])
     runtime = onnxruntime.InferenceSession(folder / "m.onnx", providers=["CPUExecutionProvider"])
     theirs = numpy.array([probabilities(runtime, path) for path in photos])
-    steps, difference = json.loads(runtime.get_modelmeta().custom_metadata_map["input"])["steps"], abs(ours - theirs).max()
-    print(f"{name:13} probabilities {difference:.1e}  same class {(ours.argmax(1) == theirs.argmax(1)).sum()} of {len(photos)}  {' '.join(steps)}", flush=True)
-    return difference < (REDUCED_PIXELS if "reduce" in steps else EQUAL_PIXELS)
+    steps, differences = json.loads(runtime.get_modelmeta().custom_metadata_map["input"])["steps"], abs(ours - theirs).max(1)
+    jpeg = numpy.array([Image.open(path).format == "JPEG" for path in photos])
+    of_jpeg, of_others = (differences[some].max(initial=0) for some in (jpeg, ~jpeg))
+    same = (ours.argmax(1) == theirs.argmax(1)).sum()
+    print(f"{name:13} JPEG {of_jpeg:.1e}  others {of_others:.1e}  same class {same} of {len(photos)}  {' '.join(steps)}", flush=True)
+    return of_jpeg < CLOSE_PIXELS and of_others < (CLOSE_PIXELS if "reduce" in steps else EQUAL_PIXELS)
 
 
 def main() -> None:

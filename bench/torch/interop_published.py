@@ -1,8 +1,8 @@
-"""Compares the 1000 logits that published weights give an image's file in Convoy with those of timm and Transformers, each
-with its own preparation. Every photo is also saved as PNG, which has the pixels of Pillow's JPEG decoder. Prints the
-largest difference, also relative to the range of a photo's logits, and for how many photos the class is the same.
+"""Compares the 1000 logits that published weights give an image's file in `model predict` with those of timm and
+Transformers, each with its own preparation. Every photo is also saved as PNG, which has the pixels of Pillow's JPEG
+decoder. Prints the largest difference, also relative to the range of a photo's logits, and for how many photos the class is the same.
 
-  interop_published.py [--photos FILE.jpg ...] [--weights ORG/NAME ...]"""
+  interop_published.py --coordinator bin/coordinator [--photos FILE.jpg ...] [--weights ORG/NAME ...]"""
 import argparse
 import json
 import pathlib
@@ -17,7 +17,6 @@ import torch
 import transformers
 from PIL import Image
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 WEIGHTS = ["timm/resnet18.a1_in1k", "timm/resnet50.a1_in1k", "microsoft/resnet-50"]
 SIZES = [(500, 333), (333, 500), (320, 240), (241, 239), (180, 150), (1201, 403)]
 # With equal pixels only the order of sums differs. torchvision rounds resized pixels differently from Pillow.
@@ -36,15 +35,6 @@ def drawn(folder: pathlib.Path) -> list[pathlib.Path]:
     return paths
 
 
-def thousand_classes(folder: pathlib.Path) -> pathlib.Path:
-    """Writes a data set with which a job keeps ImageNet's head. With one large image it counts as a set of photos."""
-    for blue, split in enumerate(("train", "test")):
-        for i in range(1000):
-            (folder / split / str(i)).mkdir(parents=True)
-            Image.new("RGB", (8, 8) if i else (800, 600), (i % 256, i // 256, blue)).save(folder / split / str(i) / "0.png")
-    return folder
-
-
 def theirs(name: str) -> tuple[Callable[[torch.Tensor], torch.Tensor], dict[str, Prepare]]:
     """Returns the network, and its preparations by the library that resizes."""
     if name.startswith("timm/"):
@@ -59,13 +49,16 @@ def theirs(name: str) -> tuple[Callable[[torch.Tensor], torch.Tensor], dict[str,
     return lambda images: model(images).logits, {backend: preparation(backend) for backend in ("pil", "torchvision")}
 
 
-def ours(name: str, data: pathlib.Path, paths: list[pathlib.Path]) -> dict[str, numpy.ndarray]:
-    done = subprocess.run(["go", "run", "./bench/logits", name, data, *paths], cwd=ROOT, stdout=subprocess.PIPE, check=True)
-    return {way: numpy.array(logits) for way, logits in json.loads(done.stdout).items()}
+def ours(coordinator: str, name: str, paths: list[pathlib.Path]) -> numpy.ndarray:
+    """The probabilities give the logits except for their mean."""
+    done = subprocess.run([coordinator, "model", "predict", name, *paths, "--all-scores", "-o", "json"], capture_output=True, text=True)
+    if done.returncode:
+        sys.exit(done.stderr)
+    return numpy.log([[p["probability"] for p in sorted(x["predictions"], key=lambda p: p["class"])] for x in json.loads(done.stdout)])
 
 
 def agree(title: str, got: numpy.ndarray, want: numpy.ndarray, tolerance: float) -> bool:
-    difference = abs(got - want).max(1)
+    difference = abs(got - want - (got - want).mean(1, keepdims=True)).max(1)
     relative, same = (difference / numpy.ptp(want, 1)).max(), (got.argmax(1) == want.argmax(1)).sum()
     print(f"{title:46} logits {difference.max():.1e}  of their range {relative:.1e}  same class {same} of {len(want)}", flush=True)
     return relative < tolerance
@@ -73,6 +66,7 @@ def agree(title: str, got: numpy.ndarray, want: numpy.ndarray, tolerance: float)
 
 def main() -> None:
     ap = argparse.ArgumentParser()
+    ap.add_argument("--coordinator", default="coordinator")
     ap.add_argument("--photos", nargs="+", type=pathlib.Path, help="instead of drawn ones")
     ap.add_argument("--weights", nargs="+", default=WEIGHTS)
     a = ap.parse_args()
@@ -82,20 +76,19 @@ def main() -> None:
     failed = []
     with tempfile.TemporaryDirectory() as temporary:
         folder = pathlib.Path(temporary)
-        data, photos = thousand_classes(folder / "set"), [p.resolve() for p in a.photos or drawn(folder)]
+        photos = a.photos or drawn(folder)
         images = [Image.open(p).convert("RGB") for p in photos]
         copies = [folder / f"{i}.png" for i in range(len(photos))]
         for image, path in zip(images, copies):
             image.save(path)
         for name in a.weights:
             net, preparations = theirs(name)
-            got = {(way, form): half for way, logits in ours(name, data, photos + copies).items()
-                   for form, half in zip(("JPEG", "PNG"), numpy.split(logits, 2))}
+            got = dict(zip(("JPEG", "PNG"), numpy.split(ours(a.coordinator, name, photos + copies), 2)))
             for library, prepare in preparations.items():
                 want = net(torch.stack([prepare(image) for image in images])).numpy()
-                for (way, form), logits in got.items():
+                for form, logits in got.items():
                     tolerance = EQUAL_PIXELS if library == "pil" else ROUNDED_PIXELS
-                    if not agree(title := f"{name} {library} {way} {form}", logits, want, tolerance):
+                    if not agree(title := f"{name} {library} {form}", logits, want, tolerance):
                         failed.append(title)
     if failed:
         sys.exit("failed: " + ", ".join(failed))
