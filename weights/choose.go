@@ -147,7 +147,7 @@ func (c *choices) refuse(p *plan) error {
 	} else if names := modelsFor(c.named); names != "" {
 		remedy = "the weights are those of " + names + ", so name that model"
 	}
-	if len(p.taken) > 0 {
+	if len(p.taken) > 0 && !p.whole {
 		remedy += "; model.weights_partial=true starts with what fits"
 	}
 	err := fmt.Errorf("%s: %s", cause, remedy)

@@ -19,6 +19,7 @@ type target struct {
 	otherClasses    bool // the weights have other names for the classes
 	keepsStatistics bool
 	partial         bool // job.Weights.Partial
+	whole           bool // no layer may be new, so partial is no remedy
 	sketched        bool // only the main layers are certain
 }
 

@@ -30,6 +30,7 @@ func (s *Source) Network(f job.File) (n Network, err error) {
 		return n, err
 	}
 	t, _ := sketch(m) // a named model takes its own input
+	t.whole = true
 	c, err := s.choices(t, f.Weights.Key)
 	if err != nil {
 		return n, err

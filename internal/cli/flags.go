@@ -75,10 +75,16 @@ func mistyped(c *cobra.Command, args []string, err error) error {
 	if near := nearFlag(c, name); near != "" {
 		return fmt.Errorf("%w, did you mean --%s?", err, near)
 	}
-	if remedy := job.Absent(name); remedy != "" && c.Flags().Lookup("set") != nil {
+	if remedy := job.Absent(name); remedy != "" && canSet(c, "") {
 		return fmt.Errorf("%w: %s", err, remedy)
 	}
 	return err
+}
+
+// canSet reports whether c's --set takes a key, or any key for "". SetsKey can limit it to a group.
+func canSet(c *cobra.Command, key string) bool {
+	set := c.Flags().Lookup("set")
+	return set != nil && strings.HasPrefix(key, keyOf(set))
 }
 
 // nearFlag returns the flag of c that a wrong name probably means, "" if there is none.
@@ -103,8 +109,10 @@ func nearFlag(c *cobra.Command, name string) string {
 		return byKey
 	case slices.Contains(names, key): // as workers is
 		return key
-	case key != "" && job.Absent(name) == "" && slices.Contains(names, "set"):
+	case key != "" && job.Absent(name) == "" && canSet(c, key):
 		return "set " + key + "=VALUE"
+	case plain == "classes" && slices.Contains(names, "class-names"):
+		return "class-names"
 	case plain == "force" && slices.Contains(names, "overwrite"):
 		return "overwrite"
 	case slices.Contains(names, "out") && slices.Contains([]string{"output-dir", "out-dir", "save-dir", "logdir", "log-dir", "default-root-dir"}, plain):

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"convoy/internal/cli"
@@ -80,15 +81,16 @@ func (r evaluated) printClasses(out *cli.Printer) {
 		out.Printf("\n")
 		out.Table(layout.Table{}, r.classRows(r.Scores()))
 	} else {
-		out.Printf("\nthe %d of %d classes with the lowest %s\n", printedWorst, len(r.names), worst)
-		out.Table(layout.Table{}, r.classRows(r.Worst(printedWorst)))
+		scores := slices.DeleteFunc(r.Worst(printedWorst), func(s inspect.ClassScore) bool { return s.Examples == 0 })
+		out.Printf("\nthe %d of %d classes with the lowest %s\n", len(scores), len(r.names), worst)
+		out.Table(layout.Table{}, r.classRows(scores))
 	}
 	switch {
 	case r.Result.Several:
 	case few:
 		out.Printf("\nrows are the classes, columns the predictions\n")
 		out.Table(layout.Table{Right: true}, r.matrixRows())
-	default:
+	case r.Correct < r.Examples:
 		out.Printf("\nthe most frequent confusions\n")
 		out.Table(layout.Table{}, r.pairRows())
 	}

@@ -97,7 +97,7 @@ func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspe
 	case (unreachable || !found && runs.NotFound(err)) && source.PinOf(name) != "":
 		return f.withPublished(c, name, do)
 	case unreachable: // most likely a mistyped path
-		return failure.Usagef("%s is not a file or folder, and %w", platform.Quote(name), err)
+		return failure.Usagef("%s is not a file or folder%s, and %w", platform.Quote(name), pinHint(name), err)
 	}
 	return err
 }

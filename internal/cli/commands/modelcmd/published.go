@@ -3,6 +3,7 @@ package modelcmd
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,8 @@ import (
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/suggest"
+	"convoy/models"
 )
 
 // publishedFlags say what published weights may not say themselves.
@@ -31,7 +34,11 @@ func (f *publishedFlags) flags(c *cobra.Command) {
 	c.Flags().StringArrayVar(&f.sets, "set", nil, "prepare images for published weights with input.KEY=VALUE; may be given several times")
 	cli.SetsKey(c.Flags().Lookup("model"), "model")
 	cli.SetsKey(c.Flags().Lookup("weights-key"), "model.weights_key")
+	cli.SetsKey(c.Flags().Lookup("set"), inputKeys)
 }
+
+// inputKeys begins the keys that --set takes.
+const inputKeys = "input."
 
 // meant reports whether a name means published weights, whatever a cluster has.
 func (f *publishedFlags) meant(c *cobra.Command, name string) bool {
@@ -55,11 +62,23 @@ func (f *publishedFlags) open(c *cobra.Command, name string) (*inspect.Trained, 
 		settings = append(settings, "model.weights_key="+f.key)
 	}
 	for _, set := range f.sets {
-		if !strings.HasPrefix(set, "input.") {
+		if !strings.HasPrefix(set, inputKeys) {
 			return nil, failure.Usagef("--set %q: want a key of input, such as input.resize=224", set)
 		}
 	}
 	return inputs.Opener(c, nil).Network(c.Context(), name, append(settings, f.sets...)...)
+}
+
+// pinHint helps with a name that may have been meant as a model with published weights.
+func pinHint(name string) string {
+	pinned := slices.DeleteFunc(models.Names(), func(m string) bool { return source.PinOf(m) == "" })
+	if slices.Contains(models.Names(), name) {
+		return " (only " + strings.Join(pinned, ", ") + " have published weights)"
+	}
+	if near := suggest.Closest(name, pinned); near != "" {
+		return " (did you mean " + near + "?)"
+	}
+	return ""
 }
 
 // openFile is inspect.Open. It says how to use a file that may have another program's weights.
