@@ -47,7 +47,8 @@ func Read(r io.Reader, classes int) (l List, err error) {
 	if err != nil {
 		return l, err
 	}
-	text := trim(charset.UTF8(bytes.TrimRight(content, "\x1a\x00")))
+	text := charset.UTF8(bytes.TrimRight(content, "\x1a\x00"))
+	text = trim(fence.ReplaceAllString(strings.ReplaceAll(text, "\u00a0", " "), ""))
 	switch {
 	case len(content) > maxBytes:
 		return l, fmt.Errorf("it has more than %d MiB: %s", maxBytes>>20, want)
@@ -66,7 +67,10 @@ func Read(r io.Reader, classes int) (l List, err error) {
 
 const want = "name a file with one name in each line, or a JSON list"
 
-var beginsJSON = regexp.MustCompile(`^[\[{]\s*["'\[{\]}/]`)
+var (
+	beginsJSON = regexp.MustCompile(`^[\[{]\s*["'\[{\]}/]`)
+	fence      = regexp.MustCompile("(?m)^```.*$") // of text that was copied from Markdown
+)
 
 func (l List) check(classes int) error {
 	if n := len(l.Names); n == classes+1 {
@@ -87,14 +91,15 @@ func trim(s string) string {
 
 var (
 	// numbered matches "7 cock", "7,cock", and "7: 'cock'," of a Python dictionary.
-	numbered = regexp.MustCompile(`^\{?\s*"?(\d{1,6})"?(?:\s*[:,;=|]|\.?\s)\s*(.*?)(?:(['"])\s*[,}]{1,2})?$`)
+	numbered = regexp.MustCompile(`^\{?\s*"?(\d{1,6})"?(?:\s*[:,;=|]|\.?\s)\s*(.*?)(?:(['"])\s*\})?$`)
 	synset   = regexp.MustCompile(`^"?(n\d{8})"?(?:$|\s*[:,;=|]\s*|\s+)(.*)$`)
 )
 
 func fromLines(text string) (l List, err error) {
 	var lines []string
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
-		if line = trim(line); line != "" && line != "{" && line != "}" {
+		line = strings.Trim(trim(line), ",;\t") // a spreadsheet's empty cells
+		if line != "" && line != "{" && line != "}" {
 			lines = append(lines, line)
 		}
 	}

@@ -14,6 +14,8 @@ var forms = map[string]bool{ // whether the form has synsets
 	"1,\"tench, Tinca\"\n2,café\n3,crane":                                                                                              false,
 	"{0: 'tench, Tinca',\n 1: \"café\",\n 2: 'crane'}":                                                                                 false,
 	"n01440764 tench, Tinca\nn01443537\tcafé\nn01484850 crane":                                                                         true,
+	",0,\"tench, Tinca\",\n,,,\n,1,café,\n,2,crane,":                                                                                   false,
+	"```\nn01440764\u00a0tench, Tinca\nn01443537 café\nn01484850 crane\n```":                                                           true,
 	`["tench, Tinca", "café", "crane"]`:                                                                                                false,
 	`{"2": "crane", "0": "tench, Tinca", "1": "café"}`:                                                                                 false,
 	`{"crane": 2, "tench, Tinca": 0, "café": 1}`:                                                                                       false,
