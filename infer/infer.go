@@ -66,7 +66,8 @@ type Model struct {
 	inputs  spares[*Input]
 }
 
-// Open reads a model's file: a checkpoint such as a run's model.safetensors, or an export.
+// Open reads a model's file: a checkpoint such as a run's model.safetensors, or an export in
+// that format.
 func Open(path string, o Options) (*Model, error) {
 	f, err := os.Open(path)
 	if err != nil {

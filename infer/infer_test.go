@@ -107,6 +107,9 @@ func TestOpenRefuses(t *testing.T) {
 			t.Errorf("%s with %+v: %v, want %q", c.path, c.o, err, c.want)
 		}
 	}
+	if _, err := Read(strings.NewReader("\x08\x07\x12\x06convoy"+strings.Repeat(" ", 99)), Options{}); err == nil || !strings.Contains(err.Error(), "ONNX file: convert") {
+		t.Errorf("an ONNX file: %v", err)
+	}
 	if _, err := Open("absent", Options{}); !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)
 	}

@@ -198,19 +198,15 @@ func evaluated(t *testing.T, result *train.Result) []float32 {
 	return scores
 }
 
-// modelsOf opens a run's model and its exports.
+// modelsOf opens a run's model and its export.
 func modelsOf(t *testing.T, result *train.Result) []*infer.Model {
 	m, err := infer.Open(result.ModelFile, infer.Options{Threads: 1})
 	must(t, err)
-	all := []*infer.Model{m}
-	for i, format := range []string{weights.Safetensors, weights.ONNX} {
-		file, _, err := weights.Export(result.Dir, format, nil)
-		must(t, err)
-		m, err := infer.Read(bytes.NewReader(file), infer.Options{Threads: 2 + i})
-		must(t, err)
-		all = append(all, m)
-	}
-	return all
+	file, _, err := weights.Export(result.Dir, weights.Safetensors, nil)
+	must(t, err)
+	exported, err := infer.Read(bytes.NewReader(file), infer.Options{Threads: 3})
+	must(t, err)
+	return []*infer.Model{m, exported}
 }
 
 func scored(t *testing.T, m *infer.Model, paths []string, batch int) (scores []float32) {

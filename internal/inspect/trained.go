@@ -82,7 +82,7 @@ func openFile(path string) (_ *Trained, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	m, err := modelfile.Read(f, info.Size())
+	m, err := modelfile.ReadAny(f, info.Size())
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@
 package modelfile
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -31,18 +32,35 @@ type Model struct {
 	Card   *card.Card // nil for a checkpoint of an earlier release
 }
 
-// Read reads a checkpoint or an export of size bytes, and checks all of it.
+// Read reads a checkpoint or a safetensors export of size bytes, and checks all of it.
 func Read(f io.ReaderAt, size int64) (*Model, error) {
 	if h, err := safetensors.ReadHeader(f, size); err == nil && statefile.Exported(h.Meta) {
 		return exported(readTensors(f, size, h))
-	} else if head := make([]byte, onnx.HeadBytes); err != nil && readAt(f, 0, head) == nil && onnx.Is(head) {
-		return exported(readONNX(f, size))
+	} else if isONNX(f, size) {
+		return nil, errors.New("it is an ONNX file: convert it with `coordinator model export FILE -o model.safetensors`")
 	}
 	h, err := statefile.ReadHeader(f, size)
 	if err != nil {
 		return nil, err
 	}
 	return readCheckpoint(f, h)
+}
+
+// ReadAny is Read for ONNX exports too. Their reader would make every user's program larger.
+func ReadAny(f io.ReaderAt, size int64) (*Model, error) {
+	if isONNX(f, size) {
+		return exported(readONNX(f, size))
+	}
+	return Read(f, size)
+}
+
+func isONNX(f io.ReaderAt, size int64) bool {
+	head := make([]byte, onnx.HeadBytes)
+	if readAt(f, 0, head) != nil || !onnx.Is(head) {
+		return false
+	}
+	_, err := safetensors.ReadHeader(f, size) // its length can begin like an ONNX file
+	return err != nil
 }
 
 func readONNX(f io.ReaderAt, size int64) (*export.Model, error) {
