@@ -1,0 +1,86 @@
+// Package csvout writes tables of RFC 4180 in which names stay text in a spreadsheet. The rules
+// against formulas are those of OWASP's page on CSV injection.
+package csvout
+
+import (
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"convoy/internal/text/printable"
+)
+
+// Mark is UTF-8's byte order mark. Without it Excel reads a file in the system's code page.
+const Mark = "\ufeff"
+
+var (
+	formula = regexp.MustCompile(`^[\s\pZ]*[-=+@－＝＋＠]`)
+	number  = regexp.MustCompile(`^-\d+(\.\d+)?$`)
+)
+
+// Text returns the cell for a name. One that looks like a formula gets an apostrophe.
+func Text(name string) string {
+	if formula.MatchString(name) && !number.MatchString(name) {
+		return "'" + name
+	}
+	return name
+}
+
+// Path is Text for a file. It puts "./" in front instead, so that the cell still names the file.
+func Path(path string) string {
+	if formula.MatchString(path) {
+		return "./" + path
+	}
+	return path
+}
+
+// A Writer writes rows, each with one call of To.
+type Writer struct {
+	To       io.Writer
+	nonASCII bool
+}
+
+// Row writes cells. Characters that act on a terminal become escapes, but line breaks stay.
+func (w *Writer) Row(cells ...string) error {
+	var row []byte
+	for i, cell := range cells {
+		if i > 0 {
+			row = append(row, ',')
+		}
+		// In some countries spreadsheets split at semicolons, which encoding/csv does not quote.
+		if cell = printable.Lines(cell); strings.ContainsAny(cell, ",;\"\t\n") || cell != strings.TrimSpace(cell) {
+			cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
+		}
+		row = append(row, cell...)
+	}
+	w.nonASCII = w.nonASCII || utf8.RuneCount(row) < len(row)
+	_, err := w.To.Write(append(row, '\n'))
+	return err
+}
+
+// MarkFile puts Mark in front of the file that has the rows. Some programs take it for a part of the
+// first heading, so a file in ASCII gets none.
+func (w *Writer) MarkFile(f *os.File) error {
+	if !w.nonASCII {
+		return nil
+	}
+	end, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return err
+	}
+	buffer := make([]byte, 64<<10)
+	for end > 0 {
+		block := buffer[:min(end, int64(len(buffer)))]
+		end -= int64(len(block))
+		if _, err := f.ReadAt(block, end); err != nil {
+			return err
+		}
+		if _, err := f.WriteAt(block, end+int64(len(Mark))); err != nil {
+			return err
+		}
+	}
+	_, err = f.WriteAt([]byte(Mark), 0)
+	return err
+}

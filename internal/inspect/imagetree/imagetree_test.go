@@ -1,0 +1,103 @@
+package imagetree
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func put(t *testing.T, content string, paths ...string) {
+	t.Helper()
+	for _, path := range paths {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// found returns files, errors and notes in their order.
+func found(ctx context.Context, paths ...string) string {
+	var all []string
+	for file, err := range Files(ctx, paths, func(note string) { all = append(all, note) }) {
+		if err != nil {
+			file = err.Error()
+		}
+		all = append(all, file)
+	}
+	return filepath.ToSlash(strings.Join(all, "; "))
+}
+
+func TestFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	put(t, "text", "top/b.PNG", "top/a/z.jpg", "top/a/deep/y.gif", "top/c/x.bmp", "top/B.png", "top/notes.txt", "empty/in/notes.txt",
+		"top/.a.png", "top/.git/a.png", "top/__MACOSX/a.png", "top/a/@eaDir/a.jpg")
+	put(t, "\xff\xd8\xff", "top/download", "top/half.jpg.part")
+	want := "absent; top/B.png; top/a/deep/y.gif; top/a/z.jpg; top/b.PNG; top/c/x.bmp; top/download; " +
+		"folder empty has no images: name an image file; top/.a.png"
+	if got := found(t.Context(), "absent", "top", "empty", "top/.a.png"); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	n := 0
+	for range Files(ctx, []string{"top", "empty", "absent"}, nil) {
+		n++
+		cancel()
+	}
+	if n != 1 {
+		t.Errorf("%d files, although the first one ended the context", n)
+	}
+}
+
+func TestLinks(t *testing.T) {
+	t.Chdir(t.TempDir())
+	put(t, "", "top/a/1.png", "outside/2.png")
+	for link, to := range map[string]string{"top/a/up": "..", "top/b": "../outside", "top/c.png": "a/1.png", "top/d": "gone", "top/e.png": "gone"} {
+		if err := os.Symlink(filepath.FromSlash(to), link); err != nil {
+			t.Skip(err)
+		}
+	}
+	want := "top/a/1.png; top/a/up leads back to a folder around it and is not followed; top/b/2.png; top/c.png; " +
+		"the link top/d leads nowhere and is not used; top/e.png"
+	if got := found(t.Context(), "top"); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestSorter(t *testing.T) {
+	dir := t.TempDir()
+	for _, c := range []struct {
+		temp        string
+		names, kept int
+	}{
+		{dir, 0, 0}, {dir, runNames, 0}, {dir, 3*runNames + 5, 5}, {filepath.Join(dir, "absent"), runNames + 5, runNames + 5},
+	} {
+		t.Setenv("TMPDIR", c.temp)
+		t.Setenv("TMP", c.temp)
+		var s sorter
+		var want []string
+		for i := range c.names {
+			name := fmt.Sprint(uint32(i) * 2654435761)
+			if i%1000 == 0 {
+				name += strings.Repeat("é\n", mergeBytes)
+			}
+			s.add(name)
+			want = append(want, name)
+		}
+		if len(s.names) != c.kept {
+			t.Errorf("%d of %d names are in memory, want %d", len(s.names), c.names, c.kept)
+		}
+		var err error
+		got := slices.Collect(s.sorted(&err))
+		s.close()
+		if slices.Sort(want); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%d of %d names came back, or in another order: %v", len(got), c.names, err)
+		}
+	}
+}
