@@ -20,28 +20,33 @@ const (
 	Text = "text"
 	Wide = "wide" // text without a limit to its width
 	JSON = "json"
+
+	JSONLines = "jsonl" // only for long lists
+	CSV       = "csv"   // likewise
 )
 
-// Formats lists the values of --output.
-func Formats() []string { return []string{Text, Wide, JSON} }
+// Formats lists the values of --output, with more that a command has.
+func Formats(more ...string) []string { return append([]string{Text, Wide, JSON}, more...) }
 
 // Output is the -o flag of commands whose output programs can read.
 type Output string
 
 // Flag gives c the flag --output. Its letter is -o, unless another flag has that.
-func (o *Output) Flag(c *cobra.Command) {
+func (o *Output) Flag(c *cobra.Command, more ...string) {
 	letter := "o"
 	if c.Flags().ShorthandLookup(letter) != nil {
 		letter = ""
 	}
 	*o = Text
+	formats := Formats(more...)
+	choice := strings.Join(formats[:len(formats)-1], ", ") + " or " + formats[len(formats)-1]
 	c.Flags().VarP(value{"format", func() string { return string(*o) }, func(s string) error {
-		if !slices.Contains(Formats(), s) {
-			return errors.New("want text, wide or json")
+		if !slices.Contains(formats, s) {
+			return errors.New("want " + choice)
 		}
 		*o = Output(s)
 		return nil
-	}}, "output", letter, "text, wide or json")
+	}}, "output", letter, choice)
 }
 
 // With returns c with the flag --output.
@@ -116,12 +121,14 @@ func (o Output) Show(c *cobra.Command, result any, asText func(io.Writer) error)
 // format, or both if it is given twice.
 type Destination struct {
 	Output
-	Path string
+	Path    string
+	formats []string
 }
 
-func (d *Destination) Flag(c *cobra.Command, what string) {
+func (d *Destination) Flag(c *cobra.Command, what string, more ...string) {
+	d.formats = Formats(more...)
 	c.Flags().VarP(d, "out", "o", what+"; also takes a format, as in -o PATH -o json")
-	d.Output.Flag(c)
+	d.Output.Flag(c, more...)
 }
 
 func (d *Destination) String() string { return d.Path }
@@ -131,7 +138,7 @@ func (d *Destination) Set(s string) error {
 	switch {
 	case s == "":
 		return errors.New("want a path, or json")
-	case slices.Contains(Formats(), s):
+	case slices.Contains(d.formats, s):
 		d.Output = Output(s)
 	default:
 		d.Path = s

@@ -12,15 +12,15 @@ import (
 	"convoy/nn"
 )
 
-// FeatureGrid draws the feature maps of a layer for an image. Each map has its own range:
+// FeatureGrid draws the feature maps of a layer for an image's input. Each map has its own range:
 // white is its largest value, and black its smallest, or 0 if no value of the layer is
 // negative. The values of a flat vector share one range.
-func (t *Trained) FeatureGrid(pool *kernels.Pool, p *Image, layer string) (picture.Grid, error) {
+func (t *Trained) FeatureGrid(pool *kernels.Pool, name string, input []float32, layer string) (picture.Grid, error) {
 	// No layers are fused, and the result is copied and drawn.
 	if err := t.Afford("the output of a layer", 3*t.footprint.example, ""); err != nil {
 		return picture.Grid{}, err
 	}
-	shape, v, err := t.Net.Observe(pool, t.Params, p.Input, layer)
+	shape, v, err := t.Net.Observe(pool, t.Params, input, layer)
 	if err != nil {
 		return picture.Grid{}, fmt.Errorf("model %s: %w", t.Recipe.Model, err)
 	}
@@ -30,7 +30,7 @@ func (t *Trained) FeatureGrid(pool *kernels.Pool, p *Image, layer string) (pictu
 	g := picture.Grid{
 		Title: t.title(layer),
 		Lines: []string{
-			fmt.Sprintf("%s on %s, output %d×%d×%d, values %.4g to %.4g", t.Recipe.Model, filepath.Base(p.Path), c, h, w, least, greatest),
+			fmt.Sprintf("%s on %s, output %d×%d×%d, values %.4g to %.4g", t.Recipe.Model, filepath.Base(name), c, h, w, least, greatest),
 			legend(size == 1, least, greatest),
 		},
 	}

@@ -10,11 +10,12 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/infer"
 )
 
 func TestFeatureGrid(t *testing.T) {
 	tr := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))
-	p, err := tr.Image(save(t, "cross.png", 28, 28, func(x, y int) color.Color { return color.Gray{uint8(255 * ((x / 14) ^ (y / 14)))} }), ImageOptions{})
+	p, err := prepared(t, tr, save(t, "cross.png", 28, 28, func(x, y int) color.Color { return color.Gray{uint8(255 * ((x / 14) ^ (y / 14)))} }), infer.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +29,7 @@ func TestFeatureGrid(t *testing.T) {
 		{"8", "layer 8: ReLU", "black is 0, white ", 120, 1},
 		{"11", "layer 11: Linear 10", "black is -", 10, 1},
 	} {
-		g, err := tr.FeatureGrid(pool(t, 1), p, c.layer)
+		g, err := tr.FeatureGrid(pool(t, 1), p.Name, p.Input, c.layer)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,7 +42,7 @@ func TestFeatureGrid(t *testing.T) {
 		}
 		checkTiles(t, c.layer, maps, c.side*c.side, g.Tiles[0].Image.(*image.RGBA), strings.Contains(c.legend, "is 0"))
 	}
-	_, err = tr.FeatureGrid(pool(t, 1), p, "conv1")
+	_, err = tr.FeatureGrid(pool(t, 1), p.Name, p.Input, "conv1")
 	if err == nil || !strings.Contains(err.Error(), `model lenet-relu: the network has no layer "conv1"`) || !strings.Contains(err.Error(), "11 (Linear 10)") {
 		t.Errorf("another layer: %v", err)
 	}

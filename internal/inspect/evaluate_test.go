@@ -3,6 +3,7 @@ package inspect
 import (
 	"context"
 	"fmt"
+	"image/color"
 	"iter"
 	"reflect"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/infer"
 	"convoy/internal/numeric/measure"
 	"convoy/job"
 )
@@ -132,8 +134,15 @@ func TestThresholdsAreThoseOfTheState(t *testing.T) {
 }
 
 func TestLabelsAreNeverCutOff(t *testing.T) {
-	tr := &Trained{Recipe: job.Recipe{Data: job.Data{Target: job.TargetSeveral}}, outputs: outputs{[]string{"a", "b", "c", "d"}, []float32{0, 3, 0, -5}}}
-	list := tr.predictions([]float32{0, 2, 1, -4}, 1)
+	m, scores := data.Manifest{Name: "four", Train: 64, Test: 1, Classes: 4, Channels: 1, Height: 28, Width: 28}, []float32{0, 2, 1, -4}
+	tr := mustOpen(t, write(t, "lenet-relu", m, "input.normalize=unit"))
+	tr.Recipe.Data.Target, tr.outputs = job.TargetSeveral, outputs{[]string{"a", "b", "c", "d"}, []float32{0, 3, 0, -5}}
+	image, err := prepared(t, tr, save(t, "a.png", 1, 1, func(int, int) color.Color { return color.Black }), infer.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	image.Scores = scores
+	list := Leading(image.Answer, 1)
 	var got []string
 	for _, p := range list {
 		got = append(got, fmt.Sprintf("%s %.2f %v", p.Name, p.Probability, p.Label))
@@ -141,7 +150,7 @@ func TestLabelsAreNeverCutOff(t *testing.T) {
 	if want := []string{"b 0.88 false", "c 0.73 true", "d 0.02 true"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if answer, classes := tr.answerOf(list); answer.Name != "c, d" || !slices.Equal(classes, []int32{2, 3}) {
+	if answer, classes := tr.answerOf(scores); answer.Name != "c, d" || !slices.Equal(classes, []int32{2, 3}) {
 		t.Errorf("the answer is %+v of classes %v", answer, classes)
 	}
 }

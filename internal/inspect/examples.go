@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"convoy/data"
+	"convoy/data/prepare"
 	"convoy/job"
 	"convoy/kernels"
 )
@@ -70,7 +71,7 @@ func (t *Trained) converts(m data.Manifest) error {
 // the preparation does not fit it.
 func (t *Trained) converted(p data.Photo, m *data.Manifest) data.Photo {
 	d := t.Recipe.Data
-	p.Pixels = inChannels(p.Pixels, m.Channels, d.Channels)
+	p.Pixels = prepare.InChannels(p.Pixels, m.Channels, d.Channels)
 	if t.Recipe.Input.Fit == "" && d.Photos == (job.Reduction{}) && (m.Height != d.Height || m.Width != d.Width) {
 		return data.Photo{Pixels: data.Resize(p.Pixels, d.Channels, p.Height, p.Width, d.Height, d.Width), Height: d.Height, Width: d.Width}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/infer"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/test/digitphotos"
 )
@@ -95,24 +96,24 @@ func TestChanges(t *testing.T) {
 	for _, c := range []struct {
 		t    *Trained
 		path string
-		o    ImageOptions
+		o    infer.Options
 		want string
 	}{
-		{grey, bar(black, white), ImageOptions{}, "figure of 10×40 cut out and centred, dark turned to light"},
-		{grey, bar(white, black), ImageOptions{}, "figure of 10×40 cut out and centred"},
-		{grey, bar(black, none), ImageOptions{}, "put on white, figure of 10×40 cut out and centred, dark turned to light"},
-		{grey, bar(white, none), ImageOptions{}, "put on black, figure of 10×40 cut out and centred"},
-		{grey, bar(black, white), ImageOptions{Whole: true}, ""},
-		{grey, bar(white, white), ImageOptions{}, ""},
-		{rgb, bar(black, white), ImageOptions{}, ""},
-		{rgb, bar(black, none), ImageOptions{}, "put on white"},
-		{rgb, turned, ImageOptions{}, "turned upright"},
+		{grey, bar(black, white), infer.Options{}, "figure of 10×40 cut out and centred, dark turned to light"},
+		{grey, bar(white, black), infer.Options{}, "figure of 10×40 cut out and centred"},
+		{grey, bar(black, none), infer.Options{}, "put on white, figure of 10×40 cut out and centred, dark turned to light"},
+		{grey, bar(white, none), infer.Options{}, "put on black, figure of 10×40 cut out and centred"},
+		{grey, bar(black, white), infer.Options{AsIs: true}, ""},
+		{grey, bar(white, white), infer.Options{}, ""},
+		{rgb, bar(black, white), infer.Options{}, ""},
+		{rgb, bar(black, none), infer.Options{}, "put on white"},
+		{rgb, turned, infer.Options{}, "turned upright"},
 	} {
-		p, err := c.t.Image(c.path, c.o)
+		p, err := prepared(t, c.t, c.path, c.o)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := p.String(); got != c.want {
+		if got := p.Changes.String(); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}

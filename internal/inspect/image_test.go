@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/infer"
 )
 
 // save writes an image of the size w×h whose pixels f gives.
@@ -43,6 +44,29 @@ func save(t *testing.T, name string, w, h int, f func(x, y int) color.Color) str
 	return path
 }
 
+// A predicted image has the network's input and answer.
+type predicted struct {
+	infer.ImageInfo
+	infer.Answer
+	Input []float32
+}
+
+func prepared(t *testing.T, tr *Trained, path string, o infer.Options) (predicted, error) {
+	m, err := tr.Model(o)
+	if err != nil {
+		return predicted{}, err
+	}
+	a, err := m.PredictFile(t.Context(), path)
+	if err != nil {
+		return predicted{}, err
+	}
+	in, err := m.Prepare(t.Context(), infer.File(path))
+	if err != nil {
+		return predicted{}, err
+	}
+	return predicted{in.Image(), a, in.Values()}, nil
+}
+
 // TestImageIsTheExample: a digit of the set, saved as a file, is the very input
 // that training sees.
 func TestImageIsTheExample(t *testing.T) {
@@ -53,7 +77,7 @@ func TestImageIsTheExample(t *testing.T) {
 	path := save(t, "four.png", 28, 28, func(x, y int) color.Color { return color.Gray{pixels[28*y+x]} })
 	want := batchOf(t, tr, set, 5).Images[4*28*28:]
 	for _, invert := range []bool{false, true} {
-		p, err := tr.Image(path, ImageOptions{Invert: invert, Whole: invert})
+		p, err := prepared(t, tr, path, infer.Options{Invert: invert, AsIs: invert})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +100,7 @@ func TestInputOfTheRecipe(t *testing.T) {
 	tr := mustOpen(t, write(t, "lenet-relu", set.Manifest, "input.resize=20x24", "input.pad=2", "input.normalize=dataset", "augment.flip=true", "augment.crop=3"))
 	file := save(t, "a.png", 50, 40, func(x, y int) color.Color { return color.NRGBA{uint8(5 * x), uint8(6 * y), 7, 255} })
 	for _, ask := range []func() error{
-		func() error { _, err := tr.Image(file, ImageOptions{}); return err },
+		func() error { _, err := prepared(t, tr, file, infer.Options{}); return err },
 		func() error { _, err := tr.Evaluate(t.Context(), pool(t, 1), set, EvalOptions{}); return err },
 	} {
 		if err := ask(); err == nil || !strings.Contains(err.Error(), "normalised by the mean and deviation of data set colours") || !strings.Contains(err.Error(), "name it with --data") {
@@ -96,7 +120,7 @@ func TestInputOfTheRecipe(t *testing.T) {
 	example := save(t, "b.png", 32, 32, func(x, y int) color.Color {
 		return color.NRGBA{pixels[32*y+x], pixels[1024+32*y+x], pixels[2048+32*y+x], 255}
 	})
-	p, err := tr.Image(example, ImageOptions{})
+	p, err := prepared(t, tr, example, infer.Options{})
 	if err != nil || len(p.Input) != 3*24*28 {
 		t.Fatalf("%v: %+v", err, p)
 	}
@@ -111,11 +135,11 @@ func TestImageModes(t *testing.T) {
 	rgb := mustOpen(t, write(t, "lenet-relu", colourful(t).Manifest))
 	colour := color.NRGBA{200, 100, 50, 255}
 	coloured := save(t, "coloured.png", 28, 28, func(int, int) color.Color { return colour })
-	p, err := grey.Image(coloured, ImageOptions{})
+	p, err := prepared(t, grey, coloured, infer.Options{})
 	if want := float32(124) / 255; err != nil || p.Input[0] != want || p.Input[783] != want {
 		t.Errorf("a colour as grey is %v, %v; want %v", p.Input[0]*255, err, want*255)
 	}
-	p, err = rgb.Image(coloured, ImageOptions{}) // 28×28 grows to 32×32
+	p, err = prepared(t, rgb, coloured, infer.Options{}) // 28×28 grows to 32×32
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +148,7 @@ func TestImageModes(t *testing.T) {
 			t.Errorf("channel %d is %v, want %v", channel, got*255, want)
 		}
 	}
-	p, err = rgb.Image(save(t, "grey.jpg", 64, 48, func(int, int) color.Color { return color.Gray{99} }), ImageOptions{})
+	p, err = prepared(t, rgb, save(t, "grey.jpg", 64, 48, func(int, int) color.Color { return color.Gray{99} }), infer.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +178,7 @@ func TestImageRefuses(t *testing.T) {
 		t.TempDir():   "name an image file",
 		save(t, "long.png", 1, 1<<14+1, func(int, int) color.Color { return color.Gray{1} }): "1×16385 pixels",
 	} {
-		if _, err := tr.Image(path, ImageOptions{}); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "image "+path) {
+		if _, err := prepared(t, tr, path, infer.Options{}); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "image "+path) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}
 	}
@@ -166,16 +190,16 @@ func TestPredict(t *testing.T) {
 	if err := tr.SetManifest(set.Manifest); err != nil {
 		t.Fatal(err)
 	}
-	a, err := tr.Image(save(t, "a.png", 32, 32, func(x, y int) color.Color { return color.NRGBA{uint8(8 * x), uint8(8 * y), 100, 255} }), ImageOptions{})
+	a, err := prepared(t, tr, save(t, "a.png", 32, 32, func(x, y int) color.Color { return color.NRGBA{uint8(8 * x), uint8(8 * y), 100, 255} }), infer.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := tr.Image(save(t, "b.png", 32, 32, func(int, int) color.Color { return color.White }), ImageOptions{})
+	b, err := prepared(t, tr, save(t, "b.png", 32, 32, func(int, int) color.Color { return color.White }), infer.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := tr.Predict(pool(t, 2), []*Image{a, b}, 10)
-	for i, p := range []*Image{a, b} {
+	all := [][]infer.Class{Leading(a.Answer, 10), Leading(b.Answer, 10)}
+	for i, p := range []predicted{a, b} {
 		_, v, err := tr.Net.Observe(pool(t, 1), tr.Params, p.Input, "11")
 		if err != nil {
 			t.Fatal(err)
@@ -186,20 +210,17 @@ func TestPredict(t *testing.T) {
 			if k > 0 && c.Probability > all[i][k-1].Probability {
 				t.Errorf("image %d: %v after %v", i, c, all[i][k-1])
 			}
-			if c.Name != set.Manifest.ClassNames[c.Class] {
-				t.Errorf("image %d: class %d is named %q", i, c.Class, c.Name)
+			if c.Name != set.Manifest.ClassNames[c.Index] {
+				t.Errorf("image %d: class %d is named %q", i, c.Index, c.Name)
 			}
 			// Probabilities stand to each other as the exponentials of the logits.
-			want := math.Exp(float64(v[c.Class] - v[all[i][0].Class]))
+			want := math.Exp(float64(v[c.Index] - v[all[i][0].Index]))
 			if got := c.Probability / all[i][0].Probability; math.Abs(got-want) > 1e-5 {
-				t.Errorf("image %d, class %d: %v of the first's probability, want %v", i, c.Class, got, want)
+				t.Errorf("image %d, class %d: %v of the first's probability, want %v", i, c.Index, got, want)
 			}
 		}
 		if math.Abs(sum-1) > 1e-12 || len(all[i]) != 10 {
 			t.Errorf("image %d: %d classes, probabilities of %v together", i, len(all[i]), sum)
 		}
-	}
-	if two := tr.Predict(pool(t, 1), []*Image{b}, 2); !slices.Equal(two[0], all[1][:2]) {
-		t.Errorf("by itself the image gives %v, with another %v", two[0], all[1])
 	}
 }

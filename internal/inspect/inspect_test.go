@@ -12,6 +12,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/infer"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
@@ -146,7 +147,7 @@ func TestPenalties(t *testing.T) {
 	if err != nil || e.LossSum != want.Loss || e.Correct != want.Correct || e.Top5 != want.Top5 {
 		t.Errorf("%+v, %v; training has %+v", e, err, want)
 	}
-	p, err := tr.Image(save(t, "a.png", 32, 32, func(x, y int) color.Color { return color.Gray{uint8(8 * x)} }), ImageOptions{})
+	p, err := prepared(t, tr, save(t, "a.png", 32, 32, func(x, y int) color.Color { return color.Gray{uint8(8 * x)} }), infer.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +155,7 @@ func TestPenalties(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, least := tr.Predict(pool(t, 1), []*Image{p}, 1)[0][0].Class, slices.Index(v, slices.Min(v)); got != least {
+	if got, least := p.Best().Index, slices.Index(v, slices.Min(v)); got != least {
 		t.Errorf("class %d is predicted, the least penalty of %v is that of %d", got, v, least)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"convoy/data"
 	"convoy/data/imagefile"
 	"convoy/digest"
+	"convoy/infer"
 	"convoy/internal/test/datafiles"
 )
 
@@ -50,8 +51,8 @@ func TestPhotoIsTheExample(t *testing.T) {
 				t.Fatal(err)
 			}
 			for i, name := range names {
-				p, err := tr.Image(filepath.Join(dir, "test", name), ImageOptions{})
-				if err != nil || !slices.Equal(p.Input, want[i*size:][:size]) || !slices.Equal(p.Input, samples[i].Input.Input) {
+				p, err := prepared(t, tr, filepath.Join(dir, "test", name), infer.Options{})
+				if err != nil || !slices.Equal(p.Input, want[i*size:][:size]) || !slices.Equal(p.Input, samples[i].Input) {
 					t.Errorf("%s is not the example: %v", name, err)
 				}
 			}
@@ -78,7 +79,7 @@ func TestChosenBackground(t *testing.T) {
 	path := save(t, "clear.png", 32, 32, func(x, _ int) color.Color { return color.NRGBA{A: byte(x / 31 * 255)} })
 	tr := mustOpen(t, write(t, "lenet-relu", colourful(t).Manifest, "input.normalize=unit"))
 	for on, want := range map[imagefile.Background]float32{imagefile.None: 1, imagefile.White: 1, imagefile.Black: 0} {
-		p, err := tr.Image(path, ImageOptions{Background: on})
+		p, err := prepared(t, tr, path, infer.Options{Background: string(on)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/formats/picture"
+	"convoy/internal/numeric/measure"
 	"convoy/kernels"
 )
 
@@ -60,10 +61,17 @@ func ChooseExamples(ctx context.Context, m data.Manifest, get func(context.Conte
 	return examples, set.Err()
 }
 
+// Prediction is a class with its probability.
+type Prediction struct {
+	Name        string
+	Probability float64
+}
+
 // Sample is an example with the network's answer.
 type Sample struct {
 	Image  image.Image
-	Input  *Image
+	Name   string
+	Input  []float32  // of the network
 	Truth  string     // the names of its classes
 	Answer Prediction // with several labels, Name lists them, and Probability is that of the least probable
 	Right  bool
@@ -76,36 +84,40 @@ func (t *Trained) Samples(pool *kernels.Pool, examples []Example) ([]Sample, err
 		return nil, err
 	}
 	var samples []Sample
+	viewer, size, classes := t.viewer(pool, [][]int32{{}}), preparation.Len(), t.Net.Classes()
 	for some := range slices.Chunk(examples, SamplesAtOnce) {
-		var inputs []*Image
-		for _, e := range some {
-			input := &Image{Path: fmt.Sprint("test example ", e.Index), Input: make([]float32, preparation.Len())}
-			preparation.Photo(e.photo, input.Input)
-			inputs = append(inputs, input)
+		inputs, scores := make([]float32, len(some)*size), make([]float32, len(some)*classes)
+		for i, e := range some {
+			preparation.Photo(e.photo, inputs[i*size:][:size])
 		}
-		for i, answers := range t.Predict(pool, inputs, 1) {
-			e := some[i]
-			answer, classes := t.answerOf(answers)
-			samples = append(samples, Sample{imageOf(e.photo, sampleSide), inputs[i], t.Names(e.Classes), answer, slices.Equal(classes, e.Classes)})
+		viewer.Examine(t.Params, inputs, nil, nil, scores)
+		for i, e := range some {
+			answer, predicted := t.answerOf(scores[i*classes:][:classes])
+			samples = append(samples, Sample{
+				Image: imageOf(e.photo, sampleSide), Name: fmt.Sprint("test example ", e.Index), Input: inputs[i*size:][:size],
+				Truth: t.Names(e.Classes), Answer: answer, Right: slices.Equal(predicted, e.Classes),
+			})
 		}
 	}
 	return samples, nil
 }
 
-// answerOf sums up an image's predictions, and returns the predicted classes in ascending order.
-func (t *Trained) answerOf(list []Prediction) (answer Prediction, classes []int32) {
-	if answer = list[0]; !t.Several() {
-		return answer, []int32{int32(answer.Class)}
+// answerOf sums up an example's scores, and returns the predicted classes in ascending order.
+func (t *Trained) answerOf(scores []float32) (answer Prediction, classes []int32) {
+	best := measure.Greatest(scores)
+	if !t.Several() {
+		return Prediction{t.names[best], measure.Softmax(scores)[best]}, []int32{int32(best)}
 	}
-	answer.Probability = 1 - answer.Probability // without a label
-	for _, p := range list {
-		if p.Label {
-			answer, classes = p, append(classes, int32(p.Class))
+	least := 1.0
+	for class, score := range scores {
+		if score > t.threshold(class) {
+			classes, least = append(classes, int32(class)), min(least, measure.Probability(score))
 		}
 	}
-	slices.Sort(classes)
-	answer.Name = t.Names(classes)
-	return answer, classes
+	if classes == nil {
+		least -= measure.Probability(scores[best])
+	}
+	return Prediction{t.Names(classes), least}, classes
 }
 
 // imageOf draws three channels in colour, and otherwise the first one in grey. It reduces a photo

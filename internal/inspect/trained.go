@@ -1,4 +1,4 @@
-// Package inspect examines trained networks: their predictions for images, their accuracy
+// Package inspect examines trained networks: where they look in an image, their accuracy
 // on a data set, the feature maps of their layers, and the record of a run.
 //
 // It reads a run's folder, a checkpoint or an export, and never writes to them. It computes with the same

@@ -115,7 +115,7 @@ func (m model) draw(layer string, chosen int) (*drawing, error) {
 	d := &drawing{Step: m.Step, Sample: min(chosen, len(m.samples)-1)}
 	d.Layers = slices.DeleteFunc(m.Net.Layers(), func(l nn.Info) bool { return l.Auxiliary })
 	d.Layer = cmp.Or(layer, d.Layers[0].Name)
-	maps, err := m.FeatureGrid(pool, m.samples[d.Sample].Input, d.Layer)
+	maps, err := m.FeatureGrid(pool, m.samples[d.Sample].Name, m.samples[d.Sample].Input, d.Layer)
 	if err != nil {
 		return nil, refusal(codes.InvalidArgument, "%v", err)
 	}

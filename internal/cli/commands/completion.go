@@ -51,9 +51,10 @@ var flagKinds = map[string]string{
 	"where":      "CONDITION",
 	"wire":       anyOf(job.WireFloat32, job.WireBFloat16),
 
-	"data import format":  anyOf(data.Formats()...),
-	"model export format": anyOf(weights.ONNX, weights.Safetensors),
-	"train loss":          anyOf(job.LossAuto, job.LossCrossEntropy, job.LossSquaredDistance, job.LossRBF, job.LossBinary),
+	"data import format":   anyOf(data.Formats()...),
+	"model export format":  anyOf(weights.ONNX, weights.Safetensors),
+	"model predict output": anyOf(cli.Formats(cli.JSONLines, cli.CSV)...),
+	"train loss":           anyOf(job.LossAuto, job.LossCrossEntropy, job.LossSquaredDistance, job.LossRBF, job.LossBinary),
 }
 
 // argumentKinds has the words of usage lines that do not tell their kind.

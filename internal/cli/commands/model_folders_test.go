@@ -171,6 +171,7 @@ func TestUsingSeveralLabels(t *testing.T) {
 	says(t, 2, "model eval run --confusion c.png", "several labels")
 	says(t, 0, "model predict run dark.png new/red", "no class is above its threshold", "red ← label")
 	says(t, 0, "model predict alone.safetensors dark.png --data set -o json", `"labels": []`, fmt.Sprint(threshold))
+	says(t, 0, "model predict run dark.png new/green -o csv", "error dark.png,,, ", "both.png,red,0.", "both.png,green,0.")
 	says(t, 0, "model features run dark.png --layer 1 -o maps.png", "layer 1")
 	says(t, 0, "model summary run", "2 classes")
 	for file, from := range map[string]string{"m.onnx": "run", "m.safetensors": "alone.safetensors --data set"} {

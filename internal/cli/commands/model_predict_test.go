@@ -7,9 +7,8 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/internal/inspect"
+	"convoy/infer"
 	"convoy/internal/test/digitphotos"
-	"convoy/kernels"
 )
 
 // TestPredictPhotographs: a network that a newcomer trains names at least 95 of 100 digits in
@@ -46,29 +45,16 @@ func TestPredictPhotographs(t *testing.T) {
 func testPhotographs(t *testing.T, photos []digitphotos.Photo, flags ...string) {
 	run := filepath.Join(t.TempDir(), "run")
 	trained(t, append([]string{"train", "-o", "json", "--threads", "1", "--out", run}, flags...)...)
-	network, err := inspect.Open(run)
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(t.TempDir(), "photo")
-	pictures := make([]*inspect.Image, len(photos))
-	for i, p := range photos {
-		if err := os.WriteFile(file, p.File, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if pictures[i], err = network.Image(file, inspect.ImageOptions{}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	pool := kernels.NewPool(1)
-	defer pool.Close()
+	network, err := infer.Open(filepath.Join(run, "model.safetensors"), infer.Options{Threads: 1})
+	must(t, err)
 	wrong := map[string]int{}
 	right := 0
-	for i, answers := range network.Predict(pool, pictures, 1) {
-		if answers[0].Class == photos[i].Digit {
+	for _, p := range photos {
+		answer, err := network.PredictBytes(t.Context(), p.File)
+		if must(t, err); answer.Best().Index == p.Digit {
 			right++
 		} else {
-			wrong[photos[i].Kind]++
+			wrong[p.Kind]++
 		}
 	}
 	t.Logf("%d of %d are right; wrong are %v", right, len(photos), wrong)

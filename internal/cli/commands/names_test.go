@@ -17,6 +17,7 @@ import (
 	"unicode/utf8"
 
 	"convoy/internal/cli/commands/modelcmd"
+	"convoy/internal/formats/csvout"
 )
 
 const (
@@ -106,6 +107,7 @@ func TestNamesStayText(t *testing.T) {
 		"job diff RUN RUN", "job compare RUN MORE --out FILE.svg", "job plot RUN MORE -o FILE-2.svg", "job report RUN -o FILE.html",
 		"job submit RUN/job.yaml --dry-run", "job submit RUN/job.yaml --dry-run --set model.weights=RUN",
 		"model eval RUN --confusion FILE.png", "model predict RUN PICTURE", "model features RUN PICTURE --layer 1 -o FILE.png",
+		"model predict RUN SET -o FILE.csv", "model embed RUN SET -o FILE.npy", "model explain RUN PICTURE -o FILE.png",
 		"model export RUN -o FILE.onnx", "data sample SET -o FILE.png", "data import SET -o FILE-set", "data verify FILE-set",
 	} {
 		args := strings.Fields(line)
@@ -120,7 +122,7 @@ func TestNamesStayText(t *testing.T) {
 	if exact := decode[modelcmd.EvaluationJSON](t, command(t, "model", "eval", run, "-o", "json")); exact.Classes[0].Name != odd {
 		t.Errorf("JSON has the class %q", exact.Classes[0].Name)
 	}
-	for _, path := range []string{file + ".svg", file + "-2.svg", file + ".html", filepath.Join(run, "job.yaml"), filepath.Join(further, "job.yaml"), filepath.Join(run, "log.jsonl")} {
+	for _, path := range []string{file + ".svg", file + "-2.svg", file + ".html", file + ".csv", file + ".files.csv", filepath.Join(run, "job.yaml"), filepath.Join(further, "job.yaml"), filepath.Join(run, "log.jsonl")} {
 		wantFile(t, path)
 	}
 }
@@ -128,7 +130,7 @@ func TestNamesStayText(t *testing.T) {
 func wantFile(t *testing.T, path string) {
 	t.Helper()
 	content := contentOf(t, path)
-	wantText(t, path, string(content))
+	wantText(t, path, strings.TrimPrefix(string(content), csvout.Mark))
 	if ending := filepath.Ext(path); (ending == ".svg" || ending == ".html") && bytes.Contains(content, []byte("<b>&")) {
 		t.Errorf("%q has a name's markup", path)
 	}

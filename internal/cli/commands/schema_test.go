@@ -53,6 +53,8 @@ var outputs = map[string]any{
 	"job-sweep-dry-run": jobcmd.PlannedSweepJSON{}, "job-sweep-list": []jobcmd.SweepSummaryJSON{},
 	"keys-add": []keyscmd.AddedKeyJSON{}, "keys-init": keyscmd.AuthorityJSON{}, "keys-list keys-revoke": []keyscmd.KeyJSON{},
 	"model-eval": modelcmd.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []inspect.Summary{},
+	"model-embed": modelcmd.EmbeddingsJSON{}, "model-explain": modelcmd.ExplanationJSON{}, "model-predict-file": cli.FileJSON{},
+	"model-predict-line": modelcmd.PredictionJSON{}, "model-predict-unread": modelcmd.UnreadJSON{},
 	"model-predict": []modelcmd.PredictionJSON{}, "model-summary": inspect.Summary{}, "train": runs.Result{}, "webhook": follow.EndJSON{},
 }
 

@@ -213,6 +213,7 @@ func (t tour) folders(c *clustertest.Cluster) {
 		"job list runs", "job list runs --columns digest,notes,ended", "job compare runs", "job history "+run, "job verify "+run,
 		"job plot "+run+" -o curves.svg", "job report "+run+" -o run.html", "train --sweep sweep.yaml --workers 1",
 		"model list", "model summary resnet18 --batch 8", "model summary densenet121", "model eval "+run, "model predict "+run+" one.png --as-is",
+		"model embed "+run+" one.png -o one.npy", "model explain "+run+" one.png -o map.png",
 		"model features "+run+" --filters -o kernels.png", "model export "+run+" -o net.onnx",
 		"bench step --batch 8 --seconds 0.001", "bench infer --model lenet --seconds 0.001", "bench kernels --model lenet --batch 2 --seconds 0.001")
 	t.both(1, "job diff "+run+" runs/a-long-name-for-one-experiment-1")
@@ -283,7 +284,7 @@ func (t tour) unreachable() {
 	special := map[string]string{
 		"cluster add": "d=" + testports.Address(t) + "/" + testports.Address(t), "job diff": "a b", "job list": " ", "job web": "--link", "job plot": "a -o a.svg",
 		"job report": "a -o a.html", "job submit": "job.yaml", "job sweep": "sweep.yaml", "keys revoke": "first ada", "model export": "a -o a.onnx",
-		"model predict": "a one.png", "model features": "a --filters -o a.png",
+		"model predict": "a one.png", "model embed": "a one.png -o a.npy", "model explain": "a one.png -o a.png", "model features": "a --filters -o a.png",
 	}
 	eachCommand(root(), func(c *cobra.Command) {
 		name, argument := commandName(c), ""

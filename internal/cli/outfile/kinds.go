@@ -15,6 +15,8 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/internal/cluster/backup"
+	"convoy/internal/formats/csvout"
+	"convoy/internal/formats/npy"
 	"convoy/internal/formats/onnx"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
@@ -41,7 +43,10 @@ var (
 	Export  = Kind{name: "a network that Convoy exported", mode: public, holds: func(path string) bool {
 		return reading(onnx.Begins)(path) || checkpoint.IsExport(path)
 	}}
-	Checkpoint = Kind{name: "a checkpoint of Convoy", mode: public, holds: func(path string) bool {
+	Predictions = Kind{name: "a list of Convoy's predictions", mode: public, holds: beginning("file,label,score,error", `{"image":`, "[\n  {\n    \"image\": ")}
+	Features    = Kind{name: "a matrix of features that Convoy wrote", mode: public, holds: reading(npy.Wrote)}
+	FileList    = Kind{name: "a list of files that Convoy wrote", mode: public, holds: beginning("file,error\n")}
+	Checkpoint  = Kind{name: "a checkpoint of Convoy", mode: public, holds: func(path string) bool {
 		_, err := checkpoint.Recipe(path)
 		return err == nil
 	}}
@@ -66,6 +71,15 @@ func reading(test func(io.Reader) bool) func(path string) bool {
 		defer func() { _ = f.Close() }() // only read
 		return test(f)
 	}
+}
+
+// beginning tests whether a text file begins with one of the texts.
+func beginning(texts ...string) func(path string) bool {
+	return reading(func(r io.Reader) bool {
+		head, err := io.ReadAll(io.LimitReader(r, 64))
+		content := strings.TrimPrefix(string(head), csvout.Mark)
+		return err == nil && slices.ContainsFunc(texts, func(text string) bool { return strings.HasPrefix(content, text) })
+	})
 }
 
 // hasEarly reports whether the first megabyte of a stream has all the texts.

@@ -127,8 +127,11 @@ func (m *Meter) set(done, total int64) {
 func (m *Meter) Above(print func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	drawn := m.drawn
 	m.erase()
-	print()
+	if print(); drawn { // otherwise frequent calls make it flicker
+		m.drawInPlace()
+	}
 }
 
 // Close erases the meter's line and stops the meter. It may be called more than once.
@@ -155,16 +158,20 @@ func (m *Meter) draw() {
 	switch {
 	case m.timer == nil:
 	case m.terminal:
-		// A line that wraps cannot be erased, so a long name gives way to the numbers.
-		room, numbers := layout.Page(m.w)-1, m.numbers()
-		what := layout.Cut(printable.Text(m.what), max(room/3, room-len(numbers)))
-		_, _ = io.WriteString(m.w, eraseLine+layout.Cut(what+numbers, room))
-		m.drawn = true
+		m.drawInPlace()
 		m.timer.Reset(drawEvery)
 	default:
 		_, _ = fmt.Fprintln(m.w, printable.Text(m.what)+m.numbers())
 		m.timer.Reset(logEvery)
 	}
+}
+
+func (m *Meter) drawInPlace() {
+	// A line that wraps cannot be erased, so a long name gives way to the numbers.
+	room, numbers := layout.Page(m.w)-1, m.numbers()
+	what := layout.Cut(printable.Text(m.what), max(room/3, room-len(numbers)))
+	_, _ = io.WriteString(m.w, eraseLine+layout.Cut(what+numbers, room))
+	m.drawn = true
 }
 
 // numbers returns the count, the speed and the time left, as far as they are known.

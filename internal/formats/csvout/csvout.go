@@ -42,15 +42,17 @@ type Writer struct {
 	nonASCII bool
 }
 
-// Row writes cells. Characters that act on a terminal become escapes, but line breaks stay.
+// Row writes cells. Line breaks and characters that act on a terminal become escapes, so a row is
+// one line.
 func (w *Writer) Row(cells ...string) error {
 	var row []byte
 	for i, cell := range cells {
 		if i > 0 {
 			row = append(row, ',')
 		}
+		cell = strings.ReplaceAll(printable.Lines(cell), "\n", `\n`)
 		// In some countries spreadsheets split at semicolons, which encoding/csv does not quote.
-		if cell = printable.Lines(cell); strings.ContainsAny(cell, ",;\"\t\n") || cell != strings.TrimSpace(cell) {
+		if strings.ContainsAny(cell, ",;\"\t") || cell != strings.TrimSpace(cell) {
 			cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
 		}
 		row = append(row, cell...)

@@ -18,7 +18,7 @@ func TestNamesStayText(t *testing.T) {
 		"-1+A1":         "./-1+A1,'-1+A1",
 		"\t=1":          "\"./\t=1\",\"'\t=1\"",
 		"a;=1":          `"a;=1","a;=1"`,
-		"a,\"b\"\nc":    "\"a,\"\"b\"\"\nc\",\"a,\"\"b\"\"\nc\"",
+		"a,\"b\"\nc":    `"a,""b""\nc","a,""b""\nc"`,
 		"\x1b[2J\r\xff": `\x1b[2J\r\xff,\x1b[2J\r\xff`,
 	} {
 		var got strings.Builder

@@ -5,7 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/data/imagefile"
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
 	"convoy/internal/formats/picture"
@@ -19,8 +18,7 @@ type featureFlags struct {
 	layer   string
 	out     cli.Destination
 	filters bool
-	image   imageFlags
-	networkFlags
+	imageFlags
 }
 
 func featuresCommand() *cobra.Command {
@@ -40,7 +38,7 @@ first convolution instead, which needs no image.` + networkHelp,
 			if err := f.check(args); err != nil {
 				return err
 			}
-			file, err := outfile.ClaimPicture(c, f.out.Path, outfile.OnlyPNG, append([]string{f.data.Name, f.data.Dir}, args...)...)
+			file, err := outfile.ClaimPicture(c, f.out.Path, outfile.OnlyPNG, f.inputs(args)...)
 			if err != nil {
 				return err
 			}
@@ -49,7 +47,6 @@ first convolution instead, which needs no image.` + networkHelp,
 	}
 	c.Flags().StringVar(&f.layer, "layer", "", "layer to draw")
 	c.Flags().BoolVar(&f.filters, "filters", false, "draw the kernels of the first convolution")
-	f.image.flags(c)
 	f.flags(c)
 	f.out.Flag(c, "file to draw into, PNG")
 	outfile.Flag(c)
@@ -90,23 +87,21 @@ func drawInto(file *outfile.PictureFile, draw func() (*image.RGBA, error)) error
 	return file.WritePNG(img)
 }
 
-// grid returns the tiles that the flags ask for. A folder stands for its first image.
+// grid returns the tiles that the flags ask for.
 func (f *featureFlags) grid(c *cobra.Command, t *inspect.Trained, images []string) (g picture.Grid, err error) {
 	if f.filters {
 		return t.Filters()
 	}
-	files, err := inspect.ImageFiles(images[0])
+	m, err := f.classifier(c, t)
 	if err != nil {
 		return g, err
 	}
-	f.image.Background = imagefile.Background(f.data.Background)
-	p, err := t.Image(files[0], f.image.ImageOptions)
+	in, err := m.prepare(c, images[0])
 	if err != nil {
 		return g, err
 	}
-	f.image.warn(c, t, inspect.Classified{Image: p})
-	err = cli.WithPool(0, func(pool *kernels.Pool) (err error) {
-		g, err = t.FeatureGrid(pool, p, f.layer)
+	err = cli.WithPool(f.options.Threads, func(pool *kernels.Pool) (err error) {
+		g, err = t.FeatureGrid(pool, in.Image().Name, in.Values(), f.layer)
 		return err
 	})
 	return g, err

@@ -33,10 +33,10 @@ const DefaultClasses = 10
 func Command() *cobra.Command {
 	return cli.Group("model", "Show the models, and use trained networks",
 		`list and summary show the models that a job file or `+"`train --model`"+` can name.
-predict, eval and features use a trained network, and export writes one for
-other programs. They compute on this machine, and connect to a cluster only to
-download from a job that you name.`,
-		listCommand(), summaryCommand(), predictCommand(), evalCommand(), featuresCommand(), exportCommand())
+The others use a trained network, or export it for other programs. They compute
+on this machine, and connect to a cluster only to download from a job that you
+name.`,
+		listCommand(), summaryCommand(), predictCommand(), embedCommand(), explainCommand(), evalCommand(), featuresCommand(), exportCommand())
 }
 
 // How to name a trained network, in help texts and in errors.

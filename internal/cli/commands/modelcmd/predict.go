@@ -1,33 +1,39 @@
 package modelcmd
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
-	"fmt"
 	"io"
-	"strings"
+	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
-	"convoy/data/imagefile"
 	"convoy/internal/cli"
+	"convoy/internal/cli/outfile"
 	"convoy/internal/cli/progress"
-	"convoy/internal/inspect"
+	"convoy/internal/formats/csvout"
 	"convoy/internal/system/failure"
-	"convoy/internal/text"
-	"convoy/internal/text/printable"
-	"convoy/kernels"
+	"convoy/internal/text/layout"
 )
 
+// predictFlags are the flags of `model predict`.
+type predictFlags struct {
+	imageFlags
+	choice choice
+	out    cli.Destination
+}
+
 func predictCommand() *cobra.Command {
-	var o cli.Output
-	var n networkFlags
-	var f imageFlags
+	var f predictFlags
 	c := &cobra.Command{
 		Use:   "predict RUN|JOB|FILE IMAGE...",
 		Short: "Classify images with a trained network",
 		Long: `Shows the five most probable classes of each image. Images are PNG, JPEG, GIF,
-BMP, WebP, TIFF or PNM files, or folders of them. Each image is converted to
-grey or RGB and resized like the examples that the network was trained on.
+BMP, WebP, TIFF or PNM files, or trees of folders with any number of them, in
+the order of their names. Each image is converted to grey or RGB and resized
+like the examples that the network was trained on.
 
 If those examples are single figures on black, such as MNIST's digits, the
 command finds the figure in the image, cuts it out and centres it in the same
@@ -37,136 +43,133 @@ way. The line above the classes says so. --as-is uses the whole image instead;
 A network with several labels gives each class a probability of its own. All
 classes above their thresholds are shown, and marked as the image's labels.
 
-The names of the classes come from the data set of the training. For a
-checkpoint outside its run's folder, name that set with --data.` + networkHelp,
+-o csv prints the columns file, label, score and error. An image has a row for
+its most probable class, or for each of its labels. -o jsonl prints a line of
+JSON for each image. A file that cannot be read gets a row with its error, and
+the exit code is 2.` + networkHelp,
 		Example: `  coordinator model predict runs/lenet-relu-1 seven.png
-  coordinator model predict runs/lenet-relu-1 scan.tif photo.jpg -o json`,
+  coordinator model predict runs/lenet-relu-1 scan.tif photo.jpg -o json
+  coordinator model predict runs/lenet-relu-1 scans --top 3 -o answers.csv`,
 		Args: cli.AtLeast(2, "a run's folder, a checkpoint or a cluster's job, and the images"),
-		RunE: func(c *cobra.Command, args []string) error {
-			f.Background = imagefile.Background(n.data.Background)
-			return n.withNetwork(c, args[0], func(t *inspect.Trained, s subject) error {
-				s.noteNames(c, t)
-				return cli.WithPool(0, func(pool *kernels.Pool) error {
-					why, err := s.findThresholds(c, t, pool)
-					if err != nil {
-						return err
-					}
-					note(c, why)
-					meter := progress.Start(c, "classifying", "images")
-					list, unread := t.Classify(c.Context(), pool, args[1:], f.ImageOptions, meter.Count)
-					meter.Close()
-					if len(list) == 0 {
-						return cmp.Or(c.Context().Err(), failure.Usage(unread))
-					}
-					f.warn(c, t, list...)
-					return cmp.Or(printPredictions(c.OutOrStdout(), o, list, t.Several()), failure.Usage(unread))
-				})
-			})
-		},
+		RunE: f.run,
 	}
-	n.flags(c)
+	c.Flags().IntVar(&f.choice.top, "top", 0, "classes to show for each image (default 5, and 1 in CSV)")
+	c.Flags().BoolVar(&f.choice.all, "all-scores", false, "show all classes; in CSV each gets a column")
 	f.flags(c)
-	o.Flag(c)
+	f.out.Flag(c, "file to write, .csv, .jsonl or .json", cli.JSONLines, cli.CSV)
+	outfile.Flag(c)
 	return c
 }
 
-// imageFlags are the flags for reading images.
-type imageFlags struct{ inspect.ImageOptions }
-
-func (f *imageFlags) flags(c *cobra.Command) {
-	c.Flags().BoolVar(&f.Invert, "invert", false, "exchange light and dark")
-	c.Flags().BoolVar(&f.Whole, "as-is", false, "use the whole image: do not look for a figure in it")
+func (f *predictFlags) run(c *cobra.Command, args []string) error {
+	if c.Flags().Changed("top") && f.choice.top < 1 {
+		return failure.Usagef("--top %d: want 1 or more; --all-scores shows all classes", f.choice.top)
+	}
+	if f.choice.top > 0 && f.choice.all {
+		return failure.Usagef("--top and --all-scores contradict each other: leave out one")
+	}
+	file, format, err := f.claim(c, args)
+	if err != nil {
+		return err
+	}
+	return f.withClassifier(c, args[0], func(m classifier) error {
+		f.choice.Description = m.Describe()
+		s := startSurvey(c, m, "classifying", args[1:])
+		if file == nil {
+			defer s.end()
+			return cmp.Or(f.print(c, s, format), c.Context().Err(), s.failures())
+		}
+		err := file.Fill(func(to *os.File) error { return f.fill(to, s, format) })
+		if s.end(); err != nil {
+			return err
+		}
+		return cmp.Or(f.out.Print(c, cli.FileJSON{File: file.Path}, "%s: %s", file.Path, s.summary()), s.failures())
+	})
 }
 
-// warn says if images may not look like the examples that the network was trained on.
-func (f imageFlags) warn(c *cobra.Command, t *inspect.Trained, images ...inspect.Classified) {
-	say := func(format string, args ...any) { // the answers matter more than a warning that cannot be written
-		_, _ = fmt.Fprintln(c.ErrOrStderr(), "warning:", printable.Text(fmt.Sprintf(format, args...)))
+// claim returns the file that -o names, or nil, and the format of the predictions. Beside a path,
+// -o json is the format of the command's own report, as everywhere.
+func (f *predictFlags) claim(c *cobra.Command, args []string) (file *outfile.File, format string, err error) {
+	if format = string(f.out.Output); f.out.Path == "" {
+		return nil, format, nil
 	}
-	if !f.Whole {
-		if err := t.FigureTrouble(); err != nil {
-			say("%v, so whole images are used: name the set with --data", err)
+	if format != cli.CSV && format != cli.JSONLines {
+		if format, err = outfile.FormatOf(c, f.out.Path, cli.CSV, cli.JSONLines, cli.JSON); err != nil {
+			return nil, "", failure.Usagef("%w, or give -o a format: text, wide, json, jsonl or csv", err)
 		}
 	}
-	remedy := "--invert exchanges light and dark"
-	if f.Invert {
-		remedy = "leave out --invert"
-	}
-	for _, p := range images {
-		if p.Light && t.TrainedOnDark() {
-			say("%s is light at its border, but the network was trained on light figures on a dark background: %s", p.Path, remedy)
-		}
-	}
+	file, err = outfile.Claim(c, f.out.Path, outfile.Predictions, f.inputs(args)...)
+	return file, format, err
 }
 
-// PredictionJSON is one image of `model predict -o json`.
-type PredictionJSON struct {
-	Image       string      `json:"image"`
-	Height      int         `json:"height"` // of the file, in pixels
-	Width       int         `json:"width"`
-	Predictions []classJSON `json:"predictions"` // the most probable first
-	// Labels is only for several labels: the classes above their thresholds, which may be none.
-	Labels *[]string `json:"labels,omitempty"`
-	// Changes to the image; empty if there were none.
-	Turned     bool     `json:"turned,omitempty"`     // upright, as the camera recorded
-	Background string   `json:"background,omitempty"` // behind transparent pixels
-	Figure     *boxJSON `json:"figure,omitempty"`     // the part that was cut out and centred
-	Inverted   bool     `json:"inverted,omitempty"`   // the figure was darker than its ground
+func (f *predictFlags) format(name string, to io.Writer) format {
+	switch name {
+	case cli.JSON:
+		return &arrayFormat{to: to, choice: f.choice}
+	case cli.JSONLines:
+		return linesFormat{to, f.choice}
+	case cli.CSV:
+		return &csvFormat{Writer: csvout.Writer{To: to}, choice: f.choice}
+	}
+	return textFormat{to, f.choice}
 }
 
-// boxJSON is a part of an image, in pixels from its upper left corner.
-type boxJSON struct {
-	X      int `json:"x"`
-	Y      int `json:"y"`
-	Width  int `json:"width"`
-	Height int `json:"height"`
+// print writes to stdout while it classifies. After an interruption the output is short, but valid.
+func (f *predictFlags) print(c *cobra.Command, s *survey, format string) error {
+	out := &rowBuffer{to: c.OutOrStdout(), meter: s.meter}
+	if format != cli.Text && format != cli.Wide {
+		out.to = layout.Raw(out.to)
+	}
+	return cmp.Or(classify(s, f.format(format, out)), out.flush())
 }
 
-type classJSON struct {
-	Class       int      `json:"class"`
-	Name        string   `json:"name"`
-	Probability float64  `json:"probability"`
-	Threshold   *float64 `json:"threshold,omitempty"` // with several labels
+func (f *predictFlags) fill(to *os.File, s *survey, format string) error {
+	out := bufio.NewWriter(to)
+	rows := f.format(format, out)
+	err := cmp.Or(classify(s, rows), s.complete(), out.Flush())
+	if table, ok := rows.(*csvFormat); ok && err == nil && !outfile.IsStream(s.c, f.out.Path) {
+		return table.MarkFile(to)
+	}
+	return err
 }
 
-func predictionOf(p inspect.Classified, several bool) PredictionJSON {
-	j := PredictionJSON{Image: p.Path, Height: p.Height, Width: p.Width, Turned: p.Turned, Background: p.Background, Inverted: p.Inverted}
-	if several {
-		j.Labels = &[]string{}
-	}
-	for _, c := range p.Predictions {
-		class := classJSON{Class: c.Class, Name: c.Name, Probability: c.Probability}
-		if several {
-			class.Threshold = &c.Threshold
+// classify writes all results, or those before an interruption. Its error is that of writing.
+func classify(s *survey, to format) error {
+	ctx := s.c.Context()
+	for a, err := range s.model.PredictAll(ctx, s.sources()) {
+		if ctx.Err() != nil {
+			break
 		}
-		if j.Predictions = append(j.Predictions, class); c.Label {
-			*j.Labels = append(*j.Labels, c.Name)
+		if why := s.record(a.Image, err); why != nil {
+			err = to.unread(a.Image.Name, why)
+		} else {
+			err = to.answer(a)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	if at := p.Figure; !at.Empty() {
-		j.Figure = &boxJSON{at.Min.X, at.Min.Y, at.Dx(), at.Dy()}
-	}
-	return j
+	return to.end()
 }
 
-func printPredictions(w io.Writer, o cli.Output, list []inspect.Classified, several bool) error {
-	if o == cli.JSON {
-		all := make([]PredictionJSON, len(list))
-		for i, p := range list {
-			all[i] = predictionOf(p, several)
-		}
-		return cli.WriteJSON(w, all)
+// A rowBuffer collects writes for a moment. It never divides one, so whatever ends the process leaves
+// whole rows. That includes SIGPIPE, which comes while the meter's line is erased.
+type rowBuffer struct {
+	to      io.Writer
+	meter   *progress.Meter
+	rows    bytes.Buffer
+	flushed time.Time
+}
+
+func (b *rowBuffer) Write(row []byte) (int, error) {
+	if b.rows.Write(row); b.rows.Len() < 64<<10 && time.Since(b.flushed) < 100*time.Millisecond {
+		return len(row), nil
 	}
-	out := cli.Printer{To: w}
-	for _, p := range list {
-		lines := strings.TrimSuffix(fmt.Sprintf("%s, %d×%d: %s", printable.Text(p.Path), p.Width, p.Height, p.Changes), ": ")
-		labelled := false
-		for _, c := range p.Predictions {
-			lines += fmt.Sprintf("\n  %6.2f %%  %s", 100*c.Probability, printable.Text(c.Name))
-			lines += text.If(c.Label, fmt.Sprintf("  ← label (above %s)", text.Percent(c.Threshold)))
-			labelled = labelled || c.Label
-		}
-		out.Printf("%s\n", lines+text.If(several && !labelled, "\n  no class is above its threshold"))
-	}
-	return out.Err
+	return len(row), b.flush()
+}
+
+func (b *rowBuffer) flush() (err error) {
+	b.meter.Above(func() { _, err = b.rows.WriteTo(b.to) })
+	b.flushed = time.Now()
+	return err
 }
