@@ -25,6 +25,7 @@ type jobView struct {
 	Curves   curves
 	Network  networkView
 	Mistakes mistakesView
+	Photo    photoView
 	Log      eventLog
 	Ledger   ledgerPage
 }

@@ -41,9 +41,9 @@ var errResting = errors.New("the time for drawings is used up")
 type painter struct {
 	mu sync.Mutex
 	// Each has its own account, because one evaluation costs as much as many drawings.
-	drawingsPaid, examinationsPaid time.Time
-	loaded                         download
-	forget                         *time.Timer
+	drawingsPaid, examinationsPaid, photosPaid time.Time
+	loaded                                     download
+	forget                                     *time.Timer
 }
 
 func (p *painter) paint(ctx context.Context, c runs.Source, j *api.JobStatus, layer string, chosen int, following bool) (d *drawing, err error) {

@@ -45,6 +45,7 @@ type Page struct {
 	cluster Cluster // the same, or nil if the source is folders
 	mux     http.ServeMux
 	streams chan struct{} // an element for each open stream
+	photos  chan struct{} // an element for each photo that has no answer yet
 	finish  sync.Once
 	over    chan struct{}
 	changes atomic.Int64 // that visitors have made; each outdates the statuses and lists
@@ -72,6 +73,7 @@ var views = map[string]func(*visit) view{
 	"sweep":    (*visit).sweep,
 	"network":  (*visit).network,
 	"mistakes": (*visit).mistakes,
+	"photo":    (*visit).photo,
 	"log":      (*visit).log,
 	"ledger":   (*visit).ledger,
 	"submit":   (*visit).form,
@@ -79,12 +81,13 @@ var views = map[string]func(*visit) view{
 
 // ReadOnly returns a page that shows the jobs of a source, without machines, forms or buttons.
 func ReadOnly(source runs.Source) *Page {
-	p := &Page{source: source, streams: make(chan struct{}, maxStreams), over: make(chan struct{})}
+	p := &Page{source: source, streams: make(chan struct{}, maxStreams), photos: make(chan struct{}, maxPhotos), over: make(chan struct{})}
 	p.drawings.size, p.lists.size, p.logs.size, p.sweeps.size = 32, 64, 64, 64
 	p.examinations.size, p.examinations.patience = 8, tick
 	p.mux.HandleFunc("GET /{$}", p.show)
 	p.mux.HandleFunc("GET /{view}", p.show)
 	p.mux.HandleFunc("GET /events", p.events)
+	p.mux.HandleFunc("POST /photo", p.classifyPhoto)
 	return p
 }
 

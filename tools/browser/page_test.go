@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
@@ -159,6 +160,45 @@ func (s story) readViews(other string) {
 	s.press("[name=layer]", kb.ArrowDown)
 	s.shows("#maps p", "layer 1")
 	s.shows("#maps p", "test example 1,")
+
+	s.dropPhotos()
+}
+
+// dropPhotos compares the page's answer for a dropped file with that of `model predict`.
+func (s story) dropPhotos() {
+	dir := s.t.TempDir()
+	photo, broken := filepath.Join(dir, markup+".pgm"), filepath.Join(dir, "broken.png")
+	check(s.t, os.WriteFile(photo, []byte("P5 60 40 255\n"+strings.Repeat("\x10\x80\xf0", 800)), 0o600))
+	check(s.t, os.WriteFile(broken, []byte("no image"), 0o600))
+	var want []struct {
+		Predictions []struct {
+			Name        string
+			Probability float64
+		}
+	}
+	s.read(&want, "model", "predict", s.finished, photo)
+	best, second := want[0].Predictions[0], want[0].Predictions[1]
+
+	s.press(`#tabs [href^=photo]`, kb.Enter)
+	s.shows("#zone", "Drop a photo")
+	drag := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{photo}, DragOperationsMask: 1}
+	for _, event := range []input.DispatchDragEventType{input.DragEnter, input.DragOver, input.Drop} {
+		s.do(input.DispatchDragEvent(event, 180, 300, drag))
+	}
+	s.shows("#asked", markup+".pgm")
+	s.shows("#answer figcaption", best.Name)
+	s.want(fmt.Sprintf(`document.querySelector("#answer progress").value == %v`, best.Probability), "true")
+	s.isSound()
+
+	s.value("shownParts.length = 0, connect()") // a new stream sends the empty view again
+	s.until("shownParts.length > 0")
+	s.press(`#answer [aria-pressed="false"]`, kb.Enter)
+	s.shows("#answer figcaption", second.Name)
+	s.want("document.activeElement.ariaPressed", "true")
+
+	s.do(chromedp.SetUploadFiles("#upload", []string{broken}))
+	s.shows("#asked", "broken.png: this is a text file")
+	s.want(`byID("answer").childElementCount`, "0")
 }
 
 // readMistakes compares the confusion matrix with the job's accuracy. The file's name has come from the

@@ -51,7 +51,7 @@ function receive(update) {
 function freeze() {
   say("■ over", "quiet");
   for (const link of document.querySelectorAll("a:not(.skip)")) link.removeAttribute("href");
-  for (const control of document.querySelectorAll("input, select, form button")) control.disabled = true;
+  for (const control of document.querySelectorAll("input, select, form button, #answer button")) control.disabled = true;
 }
 
 function broken() {

@@ -42,6 +42,7 @@ function patch(have, want) {
     have.nodeValue = want.nodeValue;
     return;
   }
+  if (have.hasAttribute("data-own")) return; // a script fills it
   for (const name of have.getAttributeNames()) {
     if (!want.hasAttribute(name)) have.removeAttribute(name);
   }
