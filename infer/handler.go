@@ -164,7 +164,7 @@ func (h *Handler) classify(r *http.Request, explain bool, body *upload) (respons
 	t := &ticket{ctx: r.Context(), question: q, explain: explain, contentType: r.Header.Get("Content-Type"), body: body, done: make(chan struct{})}
 	switch err := h.await(t); {
 	case errors.Is(err, ErrNotImage) && t.contentType == "application/x-www-form-urlencoded": // -d drops line ends
-		return response{}, fmt.Errorf("%w; with curl, write --data-binary @FILE", err)
+		return response{}, fmt.Errorf("%w; to send a file, write `curl --data-binary @FILE`", err)
 	case err != nil:
 		return response{}, err
 	case explain:

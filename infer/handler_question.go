@@ -54,7 +54,7 @@ func (q *question) set(name, value string) error {
 	return nil
 }
 
-const howToSend = "send an image as the body (curl --data-binary @FILE) or as a form's file (curl -F file=@FILE)"
+const howToSend = "send an image as the body (`curl --data-binary @FILE`) or as a form's file (`curl -F file=@FILE`)"
 
 // unpack returns the image's file in a body, and takes the parameters beside it. The file lies in
 // scratch. Only a form is known by its content type: curl and others name wrong ones.
