@@ -66,6 +66,17 @@ func (a Answer) Labels() []Class {
 	return a.ranked(len(a.Scores), a.isLabel)
 }
 
+// Leading returns Top(n), followed by all further Labels.
+func (a Answer) Leading(n int) []Class {
+	list := a.Top(n)
+	for _, label := range a.Labels() {
+		if !slices.ContainsFunc(list, func(c Class) bool { return c.Index == label.Index }) {
+			list = append(list, label)
+		}
+	}
+	return list
+}
+
 func (a Answer) isLabel(i int) bool {
 	return a.classes.several && a.Scores[i] > a.classes.thresholds[i]
 }

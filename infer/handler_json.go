@@ -2,15 +2,11 @@ package infer
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/base64"
 	"image/jpeg"
 	"net/http"
-	"slices"
 
-	"convoy/data/imagefile"
 	"convoy/internal/formats/card"
-	"convoy/internal/formats/overlay"
 	"convoy/internal/numeric/measure"
 )
 
@@ -30,13 +26,11 @@ const defaultTop = 5
 // predictions lists the best classes. With several labels the pipeline gives sigmoids, and so do we.
 // Without top_k the list also has all further labels, so that none is lost.
 func (t *ticket) predictions(a Answer) (list []predictionJSON) {
-	classes := a.Top(cmp.Or(t.top, defaultTop))
-	if t.top == 0 && a.classes.several {
-		for _, label := range a.Labels() {
-			if !slices.Contains(classes, label) {
-				classes = append(classes, label)
-			}
-		}
+	var classes []Class
+	if t.top == 0 {
+		classes = a.Leading(defaultTop)
+	} else {
+		classes = a.Top(t.top)
 	}
 	var softmax []float64
 	if t.function == "softmax" {
@@ -69,6 +63,7 @@ type explanationJSON struct {
 	Class       int              `json:"class"` // that is explained
 	Label       string           `json:"label"`
 	Picture     string           `json:"picture"` // a data URL: the upright photo with the map
+	Legend      string           `json:"legend"`
 }
 
 // pictureSide is the longer side of an explanation's picture, in pixels.
@@ -84,15 +79,13 @@ func (h *Handler) explain(t *ticket, file []byte) (j explanationJSON, _ error) {
 		return j, err
 	}
 	j.Predictions, j.Class, j.Label = t.predictions(e.Answer), e.Class.Index, e.Class.Name
-	photo, err := imagefile.Decode(file, cmp.Or(imagefile.Background(e.Image.Changes.Background), imagefile.White))
+	picture, err := e.Draw(file, pictureSide)
 	if err != nil {
 		return j, refusal{err, http.StatusBadRequest}
 	}
-	var picture bytes.Buffer
-	err = jpeg.Encode(&picture, overlay.Draw(
-		overlay.Photo{Pixels: photo.Pixels, Channels: photo.Channels, Height: photo.Height, Width: photo.Width},
-		overlay.Map{Values: e.Evidence, Height: e.Rows, Width: e.Columns, Seen: e.Image.Seen}, pictureSide), &jpeg.Options{Quality: 90})
-	j.Picture = "data:image/jpeg;base64," + base64.StdEncoding.EncodeToString(picture.Bytes())
+	var coded bytes.Buffer
+	err = jpeg.Encode(&coded, picture, &jpeg.Options{Quality: 90})
+	j.Picture, j.Legend = "data:image/jpeg;base64,"+base64.StdEncoding.EncodeToString(coded.Bytes()), e.Legend()
 	return j, err
 }
 

@@ -52,8 +52,7 @@ function show(answer) {
   for (const button of $("classes").querySelectorAll("button")) button.ariaPressed = button.value == answer.class;
   $("picture").src = answer.picture;
   $("picture").alt = "The photo with the map of " + answer.label;
-  $("caption").textContent =
-    `Yellow marks the strongest evidence for “${answer.label}”. Grey parts were cropped before the network saw the photo.`;
+  $("caption").textContent = `“${answer.label}”: ${answer.legend}.`;
   $("answer").hidden = false;
   $("login").hidden = true;
 }

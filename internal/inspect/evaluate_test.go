@@ -142,7 +142,7 @@ func TestLabelsAreNeverCutOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	image.Scores = scores
-	list := Leading(image.Answer, 1)
+	list := image.Answer.Leading(1)
 	var got []string
 	for _, p := range list {
 		got = append(got, fmt.Sprintf("%s %.2f %v", p.Name, p.Probability, p.Label))

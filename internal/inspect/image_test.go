@@ -198,7 +198,7 @@ func TestPredict(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := [][]infer.Class{Leading(a.Answer, 10), Leading(b.Answer, 10)}
+	all := [][]infer.Class{a.Answer.Leading(10), b.Answer.Leading(10)}
 	for i, p := range []predicted{a, b} {
 		_, v, err := tr.Net.Observe(pool(t, 1), tr.Params, p.Input, "11")
 		if err != nil {

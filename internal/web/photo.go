@@ -130,8 +130,8 @@ func (m model) explain(ctx context.Context, file []byte, class int) (*photoAnswe
 	}
 	var urls encoder
 	a := &photoAnswer{
-		Step: m.Step, Classes: inspect.Leading(e.Answer, inspect.TopN), Explained: e.Class, Unlabelled: len(e.Labels()) == 0,
-		Changes: e.Image.Changes.String(), Picture: urls.url(picture), Legend: inspect.Legend(e),
+		Step: m.Step, Classes: e.Answer.Leading(inspect.TopN), Explained: e.Class, Unlabelled: len(e.Labels()) == 0,
+		Changes: e.Image.Changes.String(), Picture: urls.url(picture), Legend: e.Legend(),
 	}
 	return a, urls.err
 }

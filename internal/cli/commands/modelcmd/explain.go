@@ -87,7 +87,7 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 	if best := e.Best(); best.Index != e.Class.Index {
 		g.Lines = append(g.Lines, fmt.Sprintf("the most probable class is %s, %s", short(best.Name), text.Percent(best.Probability)))
 	}
-	g.Lines = append(g.Lines, shown.Network+" on "+short(filepath.Base(e.Image.Name)), inspect.Legend(e))
+	g.Lines = append(g.Lines, shown.Network+" on "+short(filepath.Base(e.Image.Name)), e.Legend())
 	if err := drawInto(file, g.Draw); err != nil {
 		return err
 	}

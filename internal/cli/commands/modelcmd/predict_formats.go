@@ -34,7 +34,7 @@ func (c choice) of(a infer.Answer) []infer.Class {
 	if c.all {
 		return a.Top(len(c.Classes))
 	}
-	return inspect.Leading(a, cmp.Or(c.top, inspect.TopN))
+	return a.Leading(cmp.Or(c.top, inspect.TopN))
 }
 
 // textFormat is for people. They find unread files on stderr.
