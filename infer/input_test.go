@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"convoy/internal/formats/card"
+	"convoy/internal/system/panics"
 	"convoy/internal/test/datafiles"
 )
 
@@ -126,4 +127,31 @@ func TestSeen(t *testing.T) {
 			t.Errorf("%v is seen, want %v", seen, want)
 		}
 	}
+}
+
+// Any file gets an answer or one of the two errors, with each way of preparing it.
+func FuzzPrepare(f *testing.F) {
+	for _, header := range []string{"P5 1 1 255\n", "P5 1 3000 255\n", "P6 1000 1 255\n", "P5 2 70 255\n"} {
+		f.Add(append([]byte(header), datafiles.Noise(3000)...))
+	}
+	f.Add(got(os.ReadFile(patternImages[0])))
+	f.Add(got(os.ReadFile(patternImages[1])))
+	var models []*Model
+	for _, change := range []func(*card.Input){
+		func(*card.Input) {},
+		func(in *card.Input) { in.Centre = [2]int{30, 10} },
+		func(in *card.Input) { in.Reduce, in.Fit = card.Reduction{}, "pad" },
+		func(in *card.Input) { in.Reduce, in.WidthFirst = card.Reduction{}, true },
+	} {
+		models = append(models, changedModel(Options{Threads: 1, MaxPixels: 1 << 16}, func(c *card.Card) { change(&c.Input) }))
+	}
+	f.Fuzz(func(t *testing.T, file []byte) {
+		for i, m := range models {
+			a, err := m.PredictBytes(t.Context(), file)
+			_, panicked := errors.AsType[*panics.Error](err)
+			if panicked || err == nil && a.Image.Seen.Empty() || err != nil && errors.Is(err, ErrNotImage) == errors.Is(err, ErrTooLarge) {
+				t.Errorf("model %d: %+v, %v", i, a.Image, err)
+			}
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -61,7 +62,8 @@ var (
 	ownSizes = [][2]int{{150, 200}, {30, 36}, {97, 61}, {20, 24}, {26, 240}, {64, 64}, {130, 34}}
 )
 
-// file returns image i of a class, as JPEG or PNG. Some are grey, and some have transparent pixels.
+// file returns image i of a class, as JPEG or PNG. Some are grey, have transparent pixels, or
+// must be turned upright.
 func (p patterns) file(t *testing.T, class, i int) (ending string, _ []byte) {
 	size := p.sizes[i%len(p.sizes)]
 	period, noise := max(2, min(size[0], size[1])/(6+i%3)), datafiles.Noise(size[0]*size[1] + i)[i:]
@@ -83,10 +85,14 @@ func (p patterns) file(t *testing.T, class, i int) (ending string, _ []byte) {
 	if err := jpeg.Encode(&b, m, nil); err != nil {
 		t.Fatal(err)
 	}
-	return ".jpg", b.Bytes()
+	if len(p.sizes) == 1 || class != 1 || i < 14 {
+		return ".jpg", b.Bytes()
+	}
+	const turned = "\xff\xe1\x00\x22Exif\x00\x00MM\x00*\x00\x00\x00\x08\x00\x01\x01\x12\x00\x03\x00\x00\x00\x01\x00\x06\x00\x00\x00\x00\x00\x00"
+	return ".jpg", slices.Concat(b.Bytes()[:2], []byte(turned), b.Bytes()[2:])
 }
 
-// write returns the folder, and its test images in the order of their examples.
+// write returns the folder, and its test images.
 func (p patterns) write(t *testing.T) (dir string, tests []string) {
 	files, table := map[string][]byte{}, "file,labels,split\n"
 	for class, name := range patternNames {
@@ -143,10 +149,10 @@ func TestInferHasTheBitsOfTheEvaluation(t *testing.T) {
 			}
 			result, err := train.Run(t.Context(), file, train.Options{Dir: filepath.Join(t.TempDir(), "run"), Threads: 1})
 			must(t, err)
-			want := evaluated(t, result)
+			want := byImage(evaluated(t, result))
 			for _, m := range modelsOf(t, result) {
 				for _, batch := range []int{1, 3, len(tests)} {
-					if got := scored(t, m, tests, batch); !slices.Equal(got, want) {
+					if got := byImage(scored(t, m, tests, batch)); !reflect.DeepEqual(got, want) {
 						t.Fatalf("in batches of %d:\n%v\nthe evaluation had\n%v", batch, got, want)
 					}
 				}
@@ -160,6 +166,11 @@ func TestInferHasTheBitsOfTheEvaluation(t *testing.T) {
 			}
 		})
 	}
+}
+
+// byImage returns the scores of each image, sorted: an import chooses the order of its examples.
+func byImage(scores []float32) [][]float32 {
+	return slices.SortedFunc(slices.Chunk(scores, len(patternNames)), slices.Compare)
 }
 
 func must(t *testing.T, err error) {

@@ -30,12 +30,10 @@ type Reservation int64
 // It returns an error if the image alone does not fit.
 func Reserve(ctx context.Context, h imagefile.Header, size int64) (Reservation, error) {
 	need := size + int64(h.Height)*int64(h.Width)*decodedPixel
-	memory, all := decoding()
-	if need > all {
-		if err := host.Afford(fmt.Sprintf("an image of %d×%d pixels", h.Width, h.Height), need, "make it smaller"); err != nil {
-			return 0, err
-		}
+	if err := host.Afford(fmt.Sprintf("an image of %d×%d pixels", h.Width, h.Height), need, "make it smaller"); err != nil {
+		return 0, err
 	}
+	memory, all := decoding()
 	return Reservation(min(need, all)), memory.Acquire(ctx, min(need, all))
 }
 
