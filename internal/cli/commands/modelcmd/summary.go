@@ -148,6 +148,8 @@ func (s *summaryFlags) model(c *cobra.Command, name string) (models.Model, error
 		if err != nil {
 			return models.Model{}, err
 		}
+	} else if err := s.published.unused(name); err != nil {
+		return models.Model{}, err
 	}
 	r.Auxiliary = r.Auxiliary || s.auxiliary
 	m, err := models.Of(r)
