@@ -35,6 +35,7 @@ var convs = []Conv{
 	{C: 19, H: 3, W: 5, O: 19, KH: 5, KW: 4, StrideH: 1, StrideW: 3, PadH: 2, PadW: 2, Groups: 19},
 	{C: 32, H: 2, W: 3, O: 32, KH: 1, KW: 1, StrideH: 1, StrideW: 1, Groups: 32},
 	{C: 2, H: 17, W: 17, O: 2, KH: 17, KW: 17, StrideH: 3, StrideW: 3, Groups: 2},
+	{C: 264, H: 1, W: 3, O: 24, KH: 1, KW: 1, StrideH: 1, StrideW: 1},
 }
 
 // A termSum adds up products as a doc comment says.

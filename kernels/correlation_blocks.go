@@ -22,15 +22,12 @@ type block struct {
 	tiles             tiling // of a line
 	inPixel, outPixel int
 	shortcutPixel     int
-	inLine            int // from one kernel row to the next
-	firstOutput       int // the one that a line's out points to
-	// spills says that a tile may write its missing outputs over the first ones of the next pixel of
-	// its line, which are computed later.
-	spills bool
-	cold   bool // the weights are not in the cache yet, however few they are
-	tile   *tile
-	narrow []float32 // the sums and the shortcut of a tile for which the maps have too few outputs
-	memory [maxLines]blockLine
+	inLine            int  // from one kernel row to the next
+	firstOutput       int  // the one that a line's out points to
+	cold              bool // the weights are not in the cache yet, however few they are
+	tile              *tile
+	narrow            []float32 // the sums and the shortcut of a tile for which the maps have too few outputs
+	memory            [maxLines]blockLine
 }
 
 // A blockLine has the addresses of a line's first input, output and, if there is one, shortcut.

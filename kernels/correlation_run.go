@@ -48,6 +48,8 @@ func (c *correlation) setPiece(b *block, o, width, i int) (f *[maxRows + 1]micro
 	f, step := &c.isa.tileRows[width/16], 4
 	if c.depthwise {
 		f, step, in = &c.isa.tileChannels[width/16], 4*c.channels, 4*o
+	} else if c.halves(o, width) {
+		f = &c.isa.tileHalves[width/16]
 	}
 	t.aRow, t.aStep, t.aSeg = uintptr(b.inPixel), uintptr(step), uintptr(b.inLine-step*k.n)
 	t.k, t.segs = uintptr(k.n), uintptr(k.rows)
@@ -63,11 +65,19 @@ func (c *correlation) setPiece(b *block, o, width, i int) (f *[maxRows + 1]micro
 	return f, in + k.row*b.inLine + step*k.first, toC
 }
 
+// halves reports whether the panel from output o on has tiles of that form.
+func (c *correlation) halves(o, width int) bool {
+	return o+width-8 == c.outputs && !c.depthwise && c.isa.tileHalves[width/16][1] != nil
+}
+
 // panel computes the panel of outputs from o on.
 func (c *correlation) panel(b *block, o int) {
 	t, width := b.tile, panelWidth(c.outputs-o, c.isa.cols)
-	narrow := o+width > c.outputs
+	narrow := o+width > c.outputs && !c.halves(o, width)
 	t.cRow, t.shortcutRow = uintptr(b.outPixel), uintptr(b.shortcutPixel)
+	if narrow {
+		t.cRow, t.shortcutRow = uintptr(4*width), uintptr(4*width)
+	}
 	for i := range c.pieces {
 		f, in, toC := c.setPiece(b, o, width, i)
 		for _, line := range b.lines {
@@ -80,8 +90,8 @@ func (c *correlation) panel(b *block, o int) {
 				if line.shortcut != nil && i == len(c.pieces)-1 {
 					t.shortcut = unsafe.Add(line.shortcut, 4*o+q*b.shortcutPixel)
 				}
-				if narrow && (!b.spills || j == b.tiles.parts-1) {
-					b.narrowTile(f[n], n, width, c.outputs-o, toC)
+				if narrow {
+					b.narrowTile(f[n], n, c.outputs-o, toC)
 				} else {
 					f[n](t)
 				}
@@ -94,10 +104,9 @@ func (c *correlation) panel(b *block, o int) {
 
 // narrowTile computes a tile of n pixels in scratch memory, and copies the outputs that are
 // present to C.
-func (b *block) narrowTile(f micro, n, width, present int, toC bool) {
+func (b *block) narrowTile(f micro, n, present int, toC bool) {
 	t := b.tile
-	out, row := t.c, uintptr(4*width)
-	t.cRow, t.shortcutRow = row, row
+	out, width := t.c, int(t.cRow/4)
 	pixel := func(first unsafe.Pointer, bytes int) []float32 {
 		return unsafe.Slice((*float32)(unsafe.Add(first, bytes)), present)
 	}
@@ -109,7 +118,7 @@ func (b *block) narrowTile(f micro, n, width, present int, toC bool) {
 	}
 	t.c = unsafe.Pointer(&b.narrow[0])
 	if toC {
-		t.init, t.initRow = gather(b.narrow, out, b.outPixel), row
+		t.init = gather(b.narrow, out, b.outPixel)
 	}
 	if t.shortcut != nil {
 		t.shortcut = gather(b.narrow[n*width:], t.shortcut, b.shortcutPixel)
@@ -118,5 +127,4 @@ func (b *block) narrowTile(f micro, n, width, present int, toC bool) {
 	for i := range n {
 		copy(pixel(out, i*b.outPixel), b.narrow[i*width:])
 	}
-	t.cRow, t.shortcutRow = uintptr(b.outPixel), uintptr(b.shortcutPixel)
 }

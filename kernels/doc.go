@@ -28,7 +28,8 @@
 // 2019, and in oneDNN.
 //
 // The generated code has no masked instructions. Elements that do not fill a vector go through
-// a padded tile or the generic loop, on all targets alike.
+// a padded tile or the generic loop, on all targets alike. Only the tiles of convolutions can end
+// with 8 outputs instead of 16.
 //
 // Where to look:
 //

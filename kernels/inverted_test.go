@@ -87,8 +87,8 @@ func TestInvertedResidual(t *testing.T) {
 		{6, 2, 16, 0, 0, 6, 3, 2, 1, FusedGELU, FusedIdentity, false},
 		{2, 2, 2, 1, 1, 270, 3, 1, 2, FusedReLU6, FusedIdentity, true},
 		{260, 1, 2, 1, 1, 20, 3, 2, 3, FusedReLU6, FusedIdentity, false},
-		{2, 37, 1, 1, 1, 3, 5, 1, 2, FusedReLU6, FusedIdentity, true}, // several strips
-		{17, 3, 6, 1, 1, 2, 3, 1, 17, FusedReLU6, FusedReLU6, true},   // tiles that spill
+		{2, 37, 1, 1, 1, 3, 5, 1, 2, FusedReLU6, FusedIdentity, true}, // several steps
+		{24, 3, 5, 1, 1, 2, 3, 1, 24, FusedReLU6, FusedReLU6, true},   // tiles of halves
 		{2, 67, 2, 3, 1, 3, 3, 2, 2, FusedReLU, FusedIdentity, false},
 	} {
 		checkInverted(t, c, 1+i%2, uint32(i), 1, 3)
@@ -116,10 +116,14 @@ func TestInvertedResidualsByChance(t *testing.T) {
 }
 
 // With many weights, a job takes only some of the examples, and even one thread divides the channels.
+// Large maps have several strips.
 func TestLargeInvertedResidual(t *testing.T) {
 	skip.Long(t)
 	skip.Under(t, skip.Emulation, "jobs are the same everywhere")
 	checkInverted(t, invertedCase{80, 7, 7, 1, 1, 1010, 3, 1, 80, FusedReLU6, FusedIdentity, true}, 3, 0, 1)
+	checkInverted(t, invertedCase{2, 27, 45, 1, 1, 100, 3, 1, 2, FusedReLU6, FusedIdentity, true}, 1, 1, 1, 2)
+	checkInverted(t, invertedCase{2, 41, 75, 3, 1, 70, 5, 2, 3, FusedReLU, FusedIdentity, false}, 1, 2, 1)
+	checkInverted(t, invertedCase{70, 31, 40, 0, 0, 70, 3, 1, 3, FusedReLU6, FusedIdentity, false}, 2, 3, 1, 3)
 }
 
 func TestOtherStagesAreNoInvertedResidual(t *testing.T) {

@@ -14,7 +14,7 @@ type isa struct {
 	// the width of a panel of weights.
 	rows, cols int
 	// The micro-kernels of each form of a tile.
-	tileRows, tileLongRows, tileColumns, tileChannels micros
+	tileRows, tileLongRows, tileColumns, tileChannels, tileHalves micros
 	vectors
 	peak peakLoops
 	// wider are the same implementation with tiles of more columns and fewer rows.
@@ -58,6 +58,7 @@ func newGeneric() *isa {
 	for nv := 1; nv < len(g.tileRows); nv++ {
 		for rows := 1; rows <= maxRows; rows++ {
 			g.tileRows[nv][rows] = func(t *tile) { genericTile(t, rows, 16*nv, t.aRow, 4, 0) }
+			g.tileHalves[nv][rows] = func(t *tile) { genericTile(t, rows, 16*nv-8, t.aRow, 4, 0) }
 			g.tileColumns[nv][rows] = func(t *tile) { genericTile(t, rows, 16*nv, 4, t.aStep, 0) }
 			g.tileChannels[nv][rows] = func(t *tile) { genericTile(t, rows, 16*nv, t.aRow, t.aStep, 4) }
 		}

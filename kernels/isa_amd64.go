@@ -13,7 +13,7 @@ func machineImplementations() []*isa {
 		list = append(list, &isa{
 			name: "avx512", rows: 14, cols: 32,
 			tileRows: avx512TileRows, tileColumns: avx512TileColumns, vectors: avx512Vectors,
-			tileLongRows: avx512TileLongRows, tileChannels: avx512TileChannels, peak: avx512Peak,
+			tileLongRows: avx512TileLongRows, tileChannels: avx512TileChannels, tileHalves: avx512TileHalves, peak: avx512Peak,
 		})
 		by48, by64 := *list[0], *list[0]
 		by48.rows, by48.cols = 9, 48
@@ -24,7 +24,7 @@ func machineImplementations() []*isa {
 		list = append(list, &isa{
 			name: "avx2", rows: 6, cols: 16,
 			tileRows: avx2TileRows, tileColumns: avx2TileColumns, vectors: avx2Vectors,
-			tileLongRows: avx2TileLongRows, tileChannels: avx2TileChannels, peak: avx2Peak,
+			tileLongRows: avx2TileLongRows, tileChannels: avx2TileChannels, tileHalves: avx2TileHalves, peak: avx2Peak,
 		})
 	}
 	return list

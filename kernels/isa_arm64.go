@@ -7,7 +7,7 @@ func machineImplementations() []*isa {
 	return []*isa{{
 		name: "neon", rows: 6, cols: 16,
 		tileRows: neonTileRows, tileColumns: neonTileColumns, vectors: neonVectors,
-		tileLongRows: neonTileLongRows, tileChannels: neonTileChannels, peak: neonPeak,
+		tileLongRows: neonTileLongRows, tileChannels: neonTileChannels, tileHalves: neonTileHalves, peak: neonPeak,
 	}}
 }
 

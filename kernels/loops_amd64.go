@@ -361,6 +361,41 @@ var avx512TileChannels = micros{
 	},
 }
 
+var avx512TileHalves = micros{
+	1: {
+		1:  typed[tile](simd.TileHalves1x16AVX512),
+		2:  typed[tile](simd.TileHalves2x16AVX512),
+		3:  typed[tile](simd.TileHalves3x16AVX512),
+		4:  typed[tile](simd.TileHalves4x16AVX512),
+		5:  typed[tile](simd.TileHalves5x16AVX512),
+		6:  typed[tile](simd.TileHalves6x16AVX512),
+		7:  typed[tile](simd.TileHalves7x16AVX512),
+		8:  typed[tile](simd.TileHalves8x16AVX512),
+		9:  typed[tile](simd.TileHalves9x16AVX512),
+		10: typed[tile](simd.TileHalves10x16AVX512),
+		11: typed[tile](simd.TileHalves11x16AVX512),
+		12: typed[tile](simd.TileHalves12x16AVX512),
+		13: typed[tile](simd.TileHalves13x16AVX512),
+		14: typed[tile](simd.TileHalves14x16AVX512),
+	},
+	2: {
+		1:  typed[tile](simd.TileHalves1x32AVX512),
+		2:  typed[tile](simd.TileHalves2x32AVX512),
+		3:  typed[tile](simd.TileHalves3x32AVX512),
+		4:  typed[tile](simd.TileHalves4x32AVX512),
+		5:  typed[tile](simd.TileHalves5x32AVX512),
+		6:  typed[tile](simd.TileHalves6x32AVX512),
+		7:  typed[tile](simd.TileHalves7x32AVX512),
+		8:  typed[tile](simd.TileHalves8x32AVX512),
+		9:  typed[tile](simd.TileHalves9x32AVX512),
+		10: typed[tile](simd.TileHalves10x32AVX512),
+		11: typed[tile](simd.TileHalves11x32AVX512),
+		12: typed[tile](simd.TileHalves12x32AVX512),
+		13: typed[tile](simd.TileHalves13x32AVX512),
+		14: typed[tile](simd.TileHalves14x32AVX512),
+	},
+}
+
 var avx2TileRows = micros{
 	1: {
 		1: typed[tile](simd.TileRows1x16AVX2),
@@ -402,6 +437,17 @@ var avx2TileChannels = micros{
 		4: typed[tile](simd.TileChannels4x16AVX2),
 		5: typed[tile](simd.TileChannels5x16AVX2),
 		6: typed[tile](simd.TileChannels6x16AVX2),
+	},
+}
+
+var avx2TileHalves = micros{
+	1: {
+		1: typed[tile](simd.TileHalves1x16AVX2),
+		2: typed[tile](simd.TileHalves2x16AVX2),
+		3: typed[tile](simd.TileHalves3x16AVX2),
+		4: typed[tile](simd.TileHalves4x16AVX2),
+		5: typed[tile](simd.TileHalves5x16AVX2),
+		6: typed[tile](simd.TileHalves6x16AVX2),
 	},
 }
 

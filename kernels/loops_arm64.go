@@ -117,6 +117,17 @@ var neonTileChannels = micros{
 	},
 }
 
+var neonTileHalves = micros{
+	1: {
+		1: typed[tile](simd.TileHalves1x16NEON),
+		2: typed[tile](simd.TileHalves2x16NEON),
+		3: typed[tile](simd.TileHalves3x16NEON),
+		4: typed[tile](simd.TileHalves4x16NEON),
+		5: typed[tile](simd.TileHalves5x16NEON),
+		6: typed[tile](simd.TileHalves6x16NEON),
+	},
+}
+
 var neonTransforms = [transformForms]func(t *transform){
 	inputs6:  typed[transform](simd.TransformInputs6NEON),
 	outputs2: typed[transform](simd.TransformOutputs2NEON),

@@ -16,11 +16,12 @@ import (
 //
 //   - Rows: row r begins aRow bytes after row r−1, and the k of a row are contiguous.
 //   - Long rows: the same, but the micro-kernel prefetches each row's next piece, not fetch.
+//   - Halves: rows without the last 8 columns, as for 24 outputs. Wide tiles lack this form.
 //   - Columns: the rows of one k are contiguous, and k is aStep bytes after k−1.
 //   - Channels: each column has its own A[r][k][j]. The columns are contiguous, r has steps of
 //     aRow and k of aStep.
 //
-// In the forms of rows and of channels, shortcut[r][j] is added before the maximum, and a result
+// In the forms of rows, halves and channels, shortcut[r][j] is added before the maximum, and a result
 // above high becomes high.
 //
 // After each segment of k products, A's pointer, which is then behind the last k, advances by

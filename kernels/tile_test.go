@@ -56,6 +56,7 @@ func TestTiles(t *testing.T) {
 		t.Run(impl.name, func(t *testing.T) {
 			checkTiles(t, &impl.tileRows, &generic.tileRows, false, true)
 			checkTiles(t, &impl.tileLongRows, &generic.tileLongRows, false, false)
+			checkTiles(t, &impl.tileHalves, &generic.tileHalves, false, true)
 			checkTiles(t, &impl.tileColumns, &generic.tileColumns, true, false)
 			checkTiles(t, &impl.tileChannels, &generic.tileChannels, true, true)
 		})

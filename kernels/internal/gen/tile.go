@@ -15,6 +15,7 @@ const (
 	ofLongRows tileForm = "LongRows"
 	ofColumns  tileForm = "Columns"
 	ofChannels tileForm = "Channels"
+	ofHalves   tileForm = "Halves" // rows, without the last 8 columns
 )
 
 // tileSize is the tallest tile of a target: rows, and columns of 16.
@@ -29,10 +30,10 @@ func (t *target) tileSize() (rows, columns int) {
 func tiles(w *writer) string {
 	var tables strings.Builder
 	rows, columns := w.tileSize()
-	for _, form := range []tileForm{ofRows, ofLongRows, ofColumns, ofChannels} {
+	for _, form := range []tileForm{ofRows, ofLongRows, ofColumns, ofChannels, ofHalves} {
 		fmt.Fprintf(&tables, "\nvar %sTile%s = micros{\n", w.name, form)
 		widest := columns
-		if w.lanes == 16 && form != ofLongRows {
+		if w.lanes == 16 && form != ofLongRows && form != ofHalves {
 			widest = 4
 		}
 		for c := 1; c <= widest; c++ {
@@ -63,10 +64,17 @@ type tileKernel struct {
 	fetch       [2]ptr // where the prefetches are
 	cFetch      ptr    // the row of C to prefetch next
 	bPtr, bStep ptr
+	// paired says that the last vector of a row is half a vector. Until the sums are complete, that of
+	// an even row also holds the next row's, in the lanes of upper.
+	paired bool
+	upper  mask
 }
 
 func newTileKernel(a *asm, rows, columns16 int, form tileForm) *tileKernel {
 	k := &tileKernel{asm: a, rows: rows, width: columns16 * 16 / a.lanes, form: form}
+	if form == ofHalves {
+		k.width, k.paired = k.width-8/a.lanes, a.lanes == 16
+	}
 	k.sums, k.b, k.t = a.take(rows*k.width), a.take(k.width), a.take(2)
 	n := 1
 	if form != ofColumns {
@@ -82,7 +90,7 @@ func newTileKernel(a *asm, rows, columns16 int, form tileForm) *tileKernel {
 }
 
 // fuses reports whether the micro-kernel has a shortcut and a high.
-func (k *tileKernel) fuses() bool { return k.form == ofRows || k.form == ofChannels }
+func (k *tileKernel) fuses() bool { return k.form != ofLongRows && k.form != ofColumns }
 
 func (k *tileKernel) emit() {
 	k.eachShortcut(func(_ vec, m mem) {
@@ -92,6 +100,11 @@ func (k *tileKernel) emit() {
 	})
 	for _, v := range k.sums {
 		k.zero(v)
+	}
+	if k.paired {
+		k.upper = k.mask()
+		k.line("MOVL $0xff00, %s", k.rowPtrs[0])
+		k.line("KMOVW %s, K%d", k.rowPtrs[0], k.upper)
 	}
 	k.loadPointer(k.rowPtrs[0], k.args, offsetOf("tile.a"))
 	k.bPtr, k.bStep = k.argument(offsetOf("tile.b")), k.argument(offsetOf("tile.bStep"))
@@ -177,6 +190,10 @@ func (k *tileKernel) element(i, u int) mem {
 
 // step adds the products of one k.
 func (k *tileKernel) step(u int) {
+	if k.paired {
+		k.pairedStep(u)
+		return
+	}
 	for j, v := range k.b {
 		k.load(v, at(k.bPtr, j*k.bytes()))
 	}
@@ -200,6 +217,24 @@ func (k *tileKernel) step(u int) {
 	}
 	if k.form == ofColumns {
 		k.add(k.rowPtrs[0], k.aStep)
+	}
+}
+
+// pairedStep is step with one product for the last 8 columns of two rows.
+func (k *tileKernel) pairedStep(u int) {
+	last := k.width - 1
+	each(last, func(j int) { k.load(k.b[j], at(k.bPtr, j*k.bytes())) })
+	k.line("VBROADCASTF32X8 %v, %s", at(k.bPtr, last*k.bytes()), k.reg(k.b[last]))
+	k.add(k.bPtr, k.bStep)
+	for i := range k.rows {
+		k.broadcast(k.t[i%2], k.element(i, u))
+		each(last, func(j int) { k.fma(k.sums[i*k.width+j], k.t[i%2], k.b[j]) })
+		if i%2 == 1 {
+			k.choose(k.t[0], k.upper, k.t[1], k.t[0])
+		}
+		if i%2 == 1 || i == k.rows-1 {
+			k.fma(k.sums[i&^1*k.width+last], k.t[0], k.b[last])
+		}
 	}
 }
 
@@ -258,6 +293,9 @@ func (k *tileKernel) prefetches() {
 
 // finish adds init and the shortcut, applies low and high, and stores the sums.
 func (k *tileKernel) finish() {
+	for i := 1; k.paired && i < k.rows; i += 2 {
+		k.line("VEXTRACTF32X8 $1, %s, Y%d", k.reg(k.sums[i*k.width-1]), k.sums[(i+1)*k.width-1])
+	}
 	store := k.label()
 	p, row := k.argument(offsetOf("tile.init")), k.argument(offsetOf("tile.initRow"))
 	k.jumpIfZero(p, store)
@@ -310,9 +348,16 @@ func (k *tileKernel) bound(field string, none int, skip string, limit func(v, bo
 // eachRow emits f for each vector of the tile and its place, row by row from p on. It advances
 // p.
 func (k *tileKernel) eachRow(p, row ptr, f func(v vec, m mem)) {
+	whole, half := k.target, *k.target
+	half.lanes /= 2
 	for i := range k.rows {
 		for j := range k.width {
-			f(k.sums[i*k.width+j], at(p, j*k.bytes()))
+			m := at(p, j*k.bytes())
+			if k.paired && j == k.width-1 {
+				k.target = &half
+			}
+			f(k.sums[i*k.width+j], m)
+			k.target = whole
 		}
 		if i < k.rows-1 {
 			k.add(p, row)

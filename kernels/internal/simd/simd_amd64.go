@@ -976,6 +976,90 @@ func TileChannels5x64AVX512(t unsafe.Pointer)
 func TileChannels6x64AVX512(t unsafe.Pointer)
 
 //go:noescape
+func TileHalves1x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves2x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves3x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves4x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves5x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves6x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves7x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves8x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves9x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves10x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves11x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves12x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves13x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves14x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves1x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves2x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves3x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves4x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves5x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves6x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves7x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves8x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves9x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves10x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves11x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves12x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves13x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves14x32AVX512(t unsafe.Pointer)
+
+//go:noescape
 func TileRows1x16AVX2(t unsafe.Pointer)
 
 //go:noescape
@@ -1046,6 +1130,24 @@ func TileChannels5x16AVX2(t unsafe.Pointer)
 
 //go:noescape
 func TileChannels6x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves1x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves2x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves3x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves4x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves5x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves6x16AVX2(t unsafe.Pointer)
 
 //go:noescape
 func TransformInputs6AVX512(t unsafe.Pointer)

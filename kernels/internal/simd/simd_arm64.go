@@ -295,6 +295,24 @@ func TileChannels5x16NEON(t unsafe.Pointer)
 func TileChannels6x16NEON(t unsafe.Pointer)
 
 //go:noescape
+func TileHalves1x16NEON(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves2x16NEON(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves3x16NEON(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves4x16NEON(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves5x16NEON(t unsafe.Pointer)
+
+//go:noescape
+func TileHalves6x16NEON(t unsafe.Pointer)
+
+//go:noescape
 func TransformInputs6NEON(t unsafe.Pointer)
 
 //go:noescape
