@@ -83,7 +83,7 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 		return cmp.Or(c.Context().Err(), failure.Usage(err))
 	}
 	short := func(name string) string { return text.Abridged([]string{name}, 60)[0] }
-	g := picture.Grid{Title: short(e.Class.Name) + ", " + text.Percent(e.Class.Probability), Tiles: []picture.Tile{{Image: drawn}}, Scale: 1}
+	g := picture.Grid{Title: short(e.Class.Name) + ": " + text.Percent(e.Class.Probability), Tiles: []picture.Tile{{Image: drawn}}, Scale: 1}
 	if best := e.Best(); best.Index != e.Class.Index {
 		g.Lines = append(g.Lines, fmt.Sprintf("the most probable class is %s, %s", short(best.Name), text.Percent(best.Probability)))
 	}
