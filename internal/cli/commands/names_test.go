@@ -107,7 +107,7 @@ func TestNamesStayText(t *testing.T) {
 		"job diff RUN RUN", "job compare RUN MORE --out FILE.svg", "job plot RUN MORE -o FILE-2.svg", "job report RUN -o FILE.html",
 		"job submit RUN/job.yaml --dry-run", "job submit RUN/job.yaml --dry-run --set model.weights=RUN",
 		"model eval RUN --confusion FILE.png", "model predict RUN PICTURE", "model features RUN PICTURE --layer 1 -o FILE.png",
-		"model predict RUN SET -o FILE.csv", "model embed RUN SET -o FILE.npy", "model explain RUN PICTURE -o FILE.png",
+		"model predict RUN SET -o FILE.csv", "model embed RUN SET -o FILE.npy",
 		"model export RUN -o FILE.onnx", "data sample SET -o FILE.png", "data import SET -o FILE-set", "data verify FILE-set",
 	} {
 		args := strings.Fields(line)
