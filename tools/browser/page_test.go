@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
@@ -181,10 +180,7 @@ func (s story) dropPhotos() {
 
 	s.press(`#tabs [href^=photo]`, kb.Enter)
 	s.shows("#zone", "Drop a photo")
-	drag := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{photo}, DragOperationsMask: 1}
-	for _, event := range []input.DispatchDragEventType{input.DragEnter, input.DragOver, input.Drop} {
-		s.do(input.DispatchDragEvent(event, 180, 300, drag))
-	}
+	s.dropFile(photo)
 	s.shows("#asked", markup+".pgm")
 	s.shows("#answer figcaption", best.Name)
 	s.want(fmt.Sprintf(`document.querySelector("#answer progress").value == %v`, best.Probability), "true")

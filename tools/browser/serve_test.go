@@ -10,19 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
-
-// dropFile drags a file onto the page, with the events that the operating system would send.
-func (b *tab) dropFile(path string) {
-	b.t.Helper()
-	dragged := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{path}, DragOperationsMask: 1}
-	for _, kind := range []input.DispatchDragEventType{input.DragEnter, input.DragOver, input.Drop} {
-		b.do(input.DispatchDragEvent(kind, 400, 120, dragged))
-	}
-}
 
 // stripes writes a picture whose stripes run across or down.
 func stripes(t *testing.T, path string, across bool, width, height, light int) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
@@ -84,6 +85,15 @@ func (b *tab) do(actions ...chromedp.Action) {
 func (b *tab) visit(url string) {
 	b.t.Helper()
 	b.do(chromedp.Navigate(url))
+}
+
+// dropFile drags a file onto the page, with the events that the operating system would send.
+func (b *tab) dropFile(path string) {
+	b.t.Helper()
+	dragged := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{path}, DragOperationsMask: 1}
+	for _, kind := range []input.DispatchDragEventType{input.DragEnter, input.DragOver, input.Drop} {
+		b.do(input.DispatchDragEvent(kind, 180, 300, dragged))
+	}
 }
 
 // value returns the value of a JavaScript expression as text.
