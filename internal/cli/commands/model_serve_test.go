@@ -201,6 +201,7 @@ func TestModelServeChecksItsFlagsFirst(t *testing.T) {
 		"--listen :0": "anyone could use",
 		"--listen 0.0.0.0:0 --http-cert SITE --http-key SITE": "anyone could use",
 		"--listen :0 --token-file TOKEN":                      "in transit",
+		"--http-url https://model.example":                    "anyone could use",
 		"--token-file EMPTY":                                  "16 to 1,000",
 		"--token-file TOKEN/absent":                           "name a file",
 		"--require-key --tls=":                                "--tls DIR",

@@ -74,6 +74,8 @@ func (f *ModelFlags) config(callers door.Callers) (cfg door.Config, err error) {
 	switch exposed := !f.insecure && !door.Loopback(host); {
 	case exposed && callers.Open():
 		err = failure.Usagef("--listen %s is not on this machine's loopback, so anyone could use the model: give --token-file with --http-cert and --http-key, or --require-key with --tls, or --insecure in a network that you trust", platform.Quote(f.address))
+	case !f.insecure && callers.Open() && cfg.URL != nil && !door.Loopback(cfg.URL.Hostname()):
+		err = failure.Usagef("--http-url %s is not on this machine's loopback, so anyone could use the model: give --token-file, or --insecure if the proxy checks the callers", f.url)
 	case exposed && cfg.Site == nil && callers.Keys == nil:
 		err = failure.Usagef("--listen %s is not on this machine's loopback, so others could read the token and the images in transit: give --http-cert and --http-key, or --insecure behind a proxy with HTTPS", platform.Quote(f.address))
 	}
