@@ -11,6 +11,7 @@ type correlation struct {
 	isa               *isa
 	channels, outputs int
 	depthwise         bool
+	sparse            bool // it may skip zeros: see sparse.go
 	kh, kw            int
 	inH, inW          int
 	top, left         int
@@ -85,6 +86,7 @@ func (c *correlation) pack(p *Pool, w []float32) {
 	c.call.pool, c.call.bias = p, w
 	p.run((c.outputs+c.isa.cols-1)/c.isa.cols, (*packJob)(c))
 	c.call.pool, c.call.bias = nil, nil
+	c.sparse = c.sparse && finite(w)
 }
 
 // A packJob packs one panel per task.
@@ -157,8 +159,12 @@ func (c *correlation) run(p *Pool, n int, call correlationCall) {
 	}
 	call.pool = p
 	c.call = call
-	c.divide(p, n, 1)
-	p.reserve(c.scratch())
-	p.run(c.call.tasks.parts*c.call.panels.parts, (*correlationJob)(c))
+	if c.skipsZeros(n) {
+		c.runSparse(p, n)
+	} else {
+		c.divide(p, n, 1)
+		p.reserve(c.scratch())
+		p.run(c.call.tasks.parts*c.call.panels.parts, (*correlationJob)(c))
+	}
 	c.call = correlationCall{}
 }

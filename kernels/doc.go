@@ -37,6 +37,7 @@
 //	direct, correlation         convolution by its definition, also 1×1 and depthwise
 //	winograd                    F(4×4,3×3) and F(2×2,5×5), in all three directions
 //	share, pooled_convolution   for inference: shared weights, and a stem in strips
+//	sparse                      for inference: convolutions that skip the zeros behind a ReLU
 //	inverted, depthwise_row     inverted residual blocks with fixed weights, in strips of rows
 //	lanes                       16 images in the lanes of the vectors
 //	linear                      fully connected layers, and updates by factors

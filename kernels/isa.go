@@ -16,6 +16,7 @@ type isa struct {
 	// The micro-kernels of each form of a tile.
 	tileRows, tileLongRows, tileColumns, tileChannels, tileHalves micros
 	vectors
+	sparseVectors
 	peak peakLoops
 	// wider are the same implementation with tiles of more columns and fewer rows.
 	wider []*isa

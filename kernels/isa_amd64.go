@@ -2,7 +2,10 @@
 
 package kernels
 
-import "golang.org/x/sys/cpu"
+import (
+	"github.com/klauspost/cpuid/v2"
+	"golang.org/x/sys/cpu"
+)
 
 // machineImplementations returns the amd64 implementations that this machine
 // can run, the fastest first.
@@ -15,6 +18,10 @@ func machineImplementations() []*isa {
 			tileRows: avx512TileRows, tileColumns: avx512TileColumns, vectors: avx512Vectors,
 			tileLongRows: avx512TileLongRows, tileChannels: avx512TileChannels, tileHalves: avx512TileHalves, peak: avx512Peak,
 		})
+		// With less first-level cache for a thread, skipping zeros takes twice as long as not to.
+		if x.HasBMI1 && cpuid.CPU.Cache.L1D >= 48<<10 && cpuid.CPU.ThreadsPerCore == 1 {
+			list[0].sparseVectors = avx512Sparse
+		}
 		by48, by64 := *list[0], *list[0]
 		by48.rows, by48.cols = 9, 48
 		by64.rows, by64.cols = 6, 64

@@ -475,6 +475,8 @@ var avx2Transforms = [transformForms]func(t *transform){
 	kernel5:  typed[transform](simd.TransformKernel5AVX2),
 }
 
+var avx512Sparse = sparseVectors{typed[sparseRows](simd.SparseMarkAVX512), typed[sparseRows](simd.SparseMultiplyAVX512)}
+
 var avx512Lanes = lanesVectors{
 	laneWidth: 16,
 	laneMost:  6,

@@ -41,6 +41,7 @@ func (p *Pool) parts(tasks, limit int) int {
 // goroutine's stack it would escape and be allocated.
 type local struct {
 	tile      tile
+	sparse    sparseRows
 	block     block
 	weights   weightBlock
 	transform transform

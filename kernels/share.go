@@ -2,12 +2,16 @@ package kernels
 
 import "fmt"
 
-// Compact prepares c for calls of Forward with few examples and weights that do not change. It
-// holds less memory then, and gives the same bits. Call it before Pack.
+// Compact prepares c for calls of Forward with few examples and weights that do not change. It may
+// then keep smaller weights and skip inputs that are zero. It gives the same bits. Call it before
+// Pack.
 func (c *Convolution) Compact() {
 	for _, a := range c.parts() {
-		if w, ok := a.(*winograd); ok {
-			w.forth.makeCompact()
+		switch a := a.(type) {
+		case *winograd:
+			a.forth.makeCompact()
+		case *direct:
+			a.forth.planSparse()
 		}
 	}
 }
@@ -60,7 +64,7 @@ func (l *FullyConnected) Share(from *FullyConnected) {
 }
 
 func (c *correlation) share(from *correlation) {
-	c.isa, c.pieces, c.panels = from.isa, from.pieces, from.panels
+	c.isa, c.sparse, c.pieces, c.panels = from.isa, from.sparse, from.pieces, from.panels
 }
 
 func (q *winogradPass) share(from *winogradPass) {

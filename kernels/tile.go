@@ -82,19 +82,24 @@ func genericTile(t *tile, rows, cols int, aRow, aStep, aColumn uintptr) {
 				a += t.aSeg
 				b += t.bSeg
 			}
-			if t.init != nil {
-				sum = *element(t.init, uintptr(r)*t.initRow, j) + sum
-			}
-			if t.shortcut != nil {
-				sum += *element(t.shortcut, uintptr(r)*t.shortcutRow, j)
-			}
-			if t.low > sum {
-				sum = t.low
-			}
-			if t.high != 0 && t.high < sum {
-				sum = t.high
-			}
-			*element(t.c, uintptr(r)*t.cRow, j) = sum
+			t.finish(r, j, sum)
 		}
 	}
+}
+
+// finish writes the result for row r and column j to C.
+func (t *tile) finish(r, j int, sum float32) {
+	if t.init != nil {
+		sum = *element(t.init, uintptr(r)*t.initRow, j) + sum
+	}
+	if t.shortcut != nil {
+		sum += *element(t.shortcut, uintptr(r)*t.shortcutRow, j)
+	}
+	if t.low > sum {
+		sum = t.low
+	}
+	if t.high != 0 && t.high < sum {
+		sum = t.high
+	}
+	*element(t.c, uintptr(r)*t.cRow, j) = sum
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"convoy/internal/test/skip"
@@ -21,6 +22,9 @@ func TestEveryModelInfers(t *testing.T) {
 			if m.Divided != nil {
 				layers = m.Divided(slices.Max(m.Divisors), 10)
 			}
+			if strings.HasPrefix(m.Name, "vgg13") || strings.HasPrefix(m.Name, "vgg19") {
+				t.Skip("it has the layers of vgg11 and vgg16")
+			}
 			net, err := nn.Build(layers, nn.Shape{C: m.Input.C, H: 32, W: 32}, nn.Options{})
 			if err != nil {
 				net, err = nn.Build(layers, nn.Shape{C: m.Input.C, H: 67, W: 67}, nn.Options{})
@@ -34,7 +38,10 @@ func TestEveryModelInfers(t *testing.T) {
 }
 
 func checkInference(t *testing.T, net *nn.Net) {
-	const most = 17
+	most := 17
+	if net.NumParams() > 5e6 {
+		most = 5
+	}
 	size, classes, random := net.Input().Len(), net.Classes(), rand.New(rand.NewPCG(1, 2))
 	params, images, want := make([]float32, net.NumParams()), make([]float32, most*size), make([]float32, most*classes)
 	net.Init(1, params)

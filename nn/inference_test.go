@@ -48,21 +48,17 @@ func TestInferenceHasTheBitsOfEvaluations(t *testing.T) {
 	checkInference(t, build(t, penalties, Shape{1, 8, 8}), Views{}, 3, 7)
 }
 
-// These layers are large enough for strips, compact weights and unpacked weights.
+// These layers are large enough for strips, compact weights and skipping zeros.
 func TestInferenceOfLargeLayers(t *testing.T) {
 	skip.Under(t, skip.Emulation, "computes for seconds there")
 	normalised := func(out, stride int) Chain {
 		return Chain{Conv{Out: out, Kernel: 3, Stride: stride, Pad: 1, NoBias: true}, BatchNorm{}}
 	}
 	checkInference(t, build(t, Chain{
-		normalised(208, 2),
-		ReLU{},
-		MaxPool{Kernel: 4, Stride: 4, Pad: 1},
-		Residual{Layers: normalised(208, 1)},
-		ReLU{},
-		AvgPool{Kernel: 3},
-		Flatten{},
-		Linear{Out: 90},
+		Chain{normalised(256, 2), ReLU{}, MaxPool{Kernel: 4, Stride: 4, Pad: 1}},
+		Chain{Residual{Layers: normalised(256, 1)}, Conv{Out: 64, Kernel: 1}, ReLU{}},
+		Residual{Layers: normalised(128, 2), Shortcut: Chain{Conv{Out: 128, Kernel: 1, Stride: 2}}},
+		Chain{ReLU{}, Flatten{}, Linear{Out: 40}},
 	}, Shape{1, 52, 52}), Views{}, 1, 4)
 }
 

@@ -14,6 +14,8 @@
 // the nodes of the tree are divided among callers. It allocates nothing once its buffers
 // have grown to the largest batch.
 //
+// Inference is the forward pass alone, with fixed parameters and the bits of an evaluation.
+//
 // A layer is one file: its settings, how a job file writes them, its arithmetic, and an
 // example that the gradient test runs. A new one adds its line to forms in spec.go.
 // Other programs write layers of their own as Custom.

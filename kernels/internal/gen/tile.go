@@ -248,10 +248,14 @@ func (k *tileKernel) advance(n int) {
 	}
 }
 
-func (k *tileKernel) beginPrefetches() {
+func (k *tileKernel) beginFetches() {
 	for i := range k.fetch {
 		k.fetch[i] = k.argument(offsetOf("tile.fetch") + i*sizeOf("prefetch") + offsetOf("prefetch.at"))
 	}
+}
+
+func (k *tileKernel) beginPrefetches() {
+	k.beginFetches()
 	k.cFetch = k.argument(offsetOf("tile.c"))
 	end := k.argument(offsetOf("tile.cRow"))
 	if k.arm() {
@@ -281,6 +285,11 @@ func (k *tileKernel) prefetches() {
 		each(k.rows, func(i int) { k.prefetch(k.element(i, piece)) })
 		return
 	}
+	k.fetches()
+}
+
+// fetches emits a round of the tile's own prefetches.
+func (k *tileKernel) fetches() {
 	for i, p := range k.fetch {
 		f := offsetOf("tile.fetch") + i*sizeOf("prefetch")
 		k.ifBelow(p, f+offsetOf("prefetch.end"), func() {

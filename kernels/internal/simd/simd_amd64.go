@@ -1204,6 +1204,12 @@ func TransformOutputs5AVX2(t unsafe.Pointer)
 func TransformKernel5AVX2(t unsafe.Pointer)
 
 //go:noescape
+func SparseMarkAVX512(s unsafe.Pointer)
+
+//go:noescape
+func SparseMultiplyAVX512(s unsafe.Pointer)
+
+//go:noescape
 func LaneTile1AVX512(t unsafe.Pointer)
 
 //go:noescape
