@@ -26,7 +26,7 @@ ARM64 := ./data ./data/internal/digits ./data/internal/formats ./data/internal/p
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
-RACE := ./client ./infer ./internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./train ./worker ./internal/cluster/bus/... ./internal/cluster/compute ./internal/lab/local ./internal/cluster/state ./internal/test/faults ./internal/test/members ./internal/test/onehash
+RACE := ./client ./infer/... ./internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./train ./worker ./internal/cluster/bus/... ./internal/cluster/compute ./internal/lab/local ./internal/cluster/state ./internal/test/faults ./internal/test/members ./internal/test/onehash
 
 # Packages with files of their own for macOS or Windows.
 NATIVE := ./ps ./internal/system/host ./internal/lab/local ./internal/system/platform

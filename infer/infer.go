@@ -14,6 +14,7 @@ package infer
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -196,8 +197,8 @@ type Description struct {
 	Thresholds []float64
 	Features   int // the length of an Embedding
 
-	Channels, Height, Width int      // of the network's input
-	Steps                   []string // that prepare an image, in order
+	Channels, Height, Width int    // of the network's input
+	Preparation             string // the steps that prepare an image, as the JSON of the file's metadata "input"
 
 	Threads   int
 	MaxPixels int
@@ -207,10 +208,11 @@ type Description struct {
 // Describe returns the model's description. The caller owns its slices.
 func (m *Model) Describe() Description {
 	f, in := m.file, m.file.Net.Input()
+	preparation, _ := json.Marshal(f.Card.Input) // it was read as JSON, or checked
 	d := Description{
 		Network: f.Recipe.Model, Parameters: f.Net.NumParams() - f.Net.NumStatistics(), Step: f.Step, Digest: f.Digest.String(),
 		Classes: slices.Clone(m.classes.names), Several: m.classes.several, Features: m.network.FeatureLen(),
-		Channels: in.C, Height: in.H, Width: in.W, Steps: f.Card.Input.Steps(),
+		Channels: in.C, Height: in.H, Width: in.W, Preparation: string(preparation),
 		Threads: m.cores.all(), MaxPixels: m.steps.MaxPixels(), Batch: m.batch * m.cores.all(),
 	}
 	for _, score := range m.classes.thresholds {

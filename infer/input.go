@@ -143,8 +143,8 @@ func (m *Model) prepare(ctx context.Context, s Source, in *Input) (err error) {
 	return err
 }
 
-// maxImageFile is the largest size of an image's file in bytes.
-const maxImageFile = 512 << 20
+// MaxFileBytes is the largest size of an image's file in bytes.
+const MaxFileBytes = 512 << 20
 
 // readImage leaves the path out of its errors, as all errors about an image do.
 func readImage(path string) (file []byte, err error) {
@@ -163,8 +163,8 @@ func readRegular(path string, info os.FileInfo) ([]byte, error) {
 	switch size := info.Size(); {
 	case !info.Mode().IsRegular():
 		return nil, failure.Mark(errors.New("it is not a regular file: name an image file"), ErrNotImage)
-	case size > maxImageFile:
-		return nil, failure.Mark(fmt.Errorf("the file has more than %s: name an image file, or make it smaller", host.Bytes(maxImageFile)), ErrTooLarge)
+	case size > MaxFileBytes:
+		return nil, failure.Mark(fmt.Errorf("the file has more than %s: name an image file, or make it smaller", host.Bytes(MaxFileBytes)), ErrTooLarge)
 	case size > small:
 		if err := host.Afford("reading it", size, "make it smaller"); err != nil {
 			return nil, failure.Mark(err, ErrTooLarge)

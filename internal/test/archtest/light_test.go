@@ -11,7 +11,7 @@ import (
 // plots or gorgonia.
 func TestInferIsLight(t *testing.T) {
 	modules := []string{"convoy", "github.com/goccy/go-yaml", "github.com/klauspost/cpuid/v2", "github.com/zeebo/xxh3", "golang.org/x/image", "golang.org/x/sync", "golang.org/x/sys", "golang.org/x/text"}
-	heavy := []string{"archive/tar", "archive/zip", "convoy/api", "convoy/checkpoint", "convoy/data", "html/template", "text/template"}
+	heavy := []string{"archive/tar", "archive/zip", "convoy/api", "convoy/checkpoint", "convoy/data", "html/template", "net/http", "text/template"}
 	out, err := exec.Command("go", "list", "-deps", "-f", "{{.ImportPath}} {{with .Module}}{{.Path}}{{end}}", "convoy/infer").Output()
 	if err != nil || !strings.Contains(string(out), "convoy/nn convoy\n") {
 		t.Fatalf("go list: %v\n%s", err, out)

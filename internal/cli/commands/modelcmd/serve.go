@@ -12,6 +12,7 @@ import (
 	"convoy/client"
 	"convoy/data/imagefile"
 	"convoy/infer"
+	"convoy/infer/inferhttp"
 	"convoy/internal/cli"
 	"convoy/internal/cli/page"
 	"convoy/internal/cluster/metrics"
@@ -27,11 +28,11 @@ type serveFlags struct {
 	imageFlags
 	door    page.ModelFlags
 	logging cli.Logging
-	limits  infer.HandlerOptions
+	limits  inferhttp.Options
 }
 
 func serveCommand() *cobra.Command {
-	f := serveFlags{limits: infer.HandlerOptions{MaxBytes: infer.DefaultMaxBytes, UploadTimeout: infer.DefaultUploadTimeout}}
+	f := serveFlags{limits: inferhttp.Options{MaxBytes: inferhttp.DefaultMaxBytes, UploadTimeout: inferhttp.DefaultUploadTimeout}}
 	var own pflag.FlagSet // variables set these, as in the other servers
 	c := &cobra.Command{
 		Use:   "serve RUN|JOB|FILE",
@@ -57,7 +58,7 @@ Beyond loopback it needs HTTPS with a token or with keys, or --insecure. With
 	f.door.Flags(&own)
 	own.Var(cli.SizeFlag(&f.limits.MaxBytes), "max-bytes", "largest request; all uploads together may have 16 times as much in memory")
 	own.IntVar(&f.options.MaxPixels, "max-pixels", servedPixels, "most pixels of an image; each thread may need 10 bytes for each")
-	own.IntVar(&f.limits.MaxWaiting, "max-waiting", infer.DefaultMaxWaiting, "most requests that are uploaded and not yet answered")
+	own.IntVar(&f.limits.MaxWaiting, "max-waiting", inferhttp.DefaultMaxWaiting, "most requests that are uploaded and not yet answered")
 	own.Var(cli.DurationFlag(&f.limits.UploadTimeout), "upload-timeout", "longest time for an upload")
 	f.logging.Flags(&own)
 	c.Flags().AddFlagSet(&own)
@@ -117,14 +118,14 @@ func (f *serveFlags) run(c *cobra.Command, name string) error {
 
 // routes adds metrics and the log to the model's handler.
 func (f *serveFlags) routes(model *infer.Model, callers door.Callers, log *zap.Logger) (http.Handler, error) {
-	var h *infer.Handler
+	var h *inferhttp.Handler
 	counted := metrics.NewModelServer(func() int { return h.Waiting() })
 	if counted.Release(cli.Release()); callers.Keys != nil {
 		counted.Key(callers.Keys.SavedExpires)
 	}
 	o := f.limits
 	o.Authorize, o.OnBatch = callers.Check, counted.Computed
-	o.OnAnswer = func(o infer.Outcome) {
+	o.OnAnswer = func(o inferhttp.Outcome) {
 		counted.Answered(o.Route, o.Status, o.Took)
 		if p, is := errors.AsType[*panics.Error](o.Err); is {
 			log.Error("a request panicked", zap.Error(p), zap.String("stack", p.Stack))
@@ -134,7 +135,7 @@ func (f *serveFlags) routes(model *infer.Model, callers door.Callers, log *zap.L
 			log.Debug("a request was refused", zap.Error(o.Err))
 		}
 	}
-	h, err := infer.NewHandler(model, o)
+	h, err := inferhttp.New(model, o)
 	if err != nil {
 		return nil, err
 	}

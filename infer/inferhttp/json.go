@@ -1,12 +1,13 @@
-package infer
+package inferhttp
 
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/json"
 	"image/jpeg"
 	"net/http"
 
-	"convoy/internal/formats/card"
+	"convoy/infer"
 	"convoy/internal/numeric/measure"
 )
 
@@ -25,8 +26,8 @@ const defaultTop = 5
 
 // predictions lists the best classes. With several labels the pipeline gives sigmoids, and so do we.
 // Without top_k the list also has all further labels, so that none is lost.
-func (t *ticket) predictions(a Answer) (list []predictionJSON) {
-	var classes []Class
+func (t *ticket) predictions(a infer.Answer, several bool) (list []predictionJSON) {
+	var classes []infer.Class
 	if t.top == 0 {
 		classes = a.Leading(defaultTop)
 	} else {
@@ -49,7 +50,7 @@ func (t *ticket) predictions(a Answer) (list []predictionJSON) {
 		if t.explain {
 			p.Class = &c.Index
 		}
-		if a.classes.several {
+		if several {
 			p.Threshold, p.AboveThreshold = &c.Threshold, &c.Label
 		}
 		list = append(list, p)
@@ -71,14 +72,14 @@ const pictureSide = 720
 
 // explain draws the map of a prepared ticket.
 func (h *Handler) explain(t *ticket, file []byte) (j explanationJSON, _ error) {
-	if n := len(h.model.classes.names); t.class >= n {
+	if n := len(h.about.Classes); t.class >= n {
 		return j, refuse(http.StatusBadRequest, "class %d: want 0 to %d", t.class, n-1)
 	}
 	e, err := h.model.Explain(t.ctx, t.input, t.class)
 	if err != nil {
 		return j, err
 	}
-	j.Predictions, j.Class, j.Label = t.predictions(e.Answer), e.Class.Index, e.Class.Name
+	j.Predictions, j.Class, j.Label = t.predictions(e.Answer, h.about.Several), e.Class.Index, e.Class.Name
 	picture, err := e.Draw(file, pictureSide)
 	if err != nil {
 		return j, refusal{err, http.StatusBadRequest}
@@ -91,23 +92,23 @@ func (h *Handler) explain(t *ticket, file []byte) (j explanationJSON, _ error) {
 
 // descriptionJSON is the answer of /model.
 type descriptionJSON struct {
-	Network    string     `json:"network"`
-	Parameters int        `json:"parameters"`
-	Step       int        `json:"step"`
-	Digest     string     `json:"digest"`
-	Classes    []string   `json:"classes"`
-	Several    bool       `json:"several_labels"`
-	Thresholds []float64  `json:"thresholds,omitempty"`
-	Input      card.Input `json:"input"`
-	MaxBytes   int64      `json:"max_bytes"`
-	MaxPixels  int        `json:"max_pixels"`
-	MaxWaiting int        `json:"max_waiting"`
+	Network    string          `json:"network"`
+	Parameters int             `json:"parameters"`
+	Step       int             `json:"step"`
+	Digest     string          `json:"digest"`
+	Classes    []string        `json:"classes"`
+	Several    bool            `json:"several_labels"`
+	Thresholds []float64       `json:"thresholds,omitempty"`
+	Input      json.RawMessage `json:"input"`
+	MaxBytes   int64           `json:"max_bytes"`
+	MaxPixels  int             `json:"max_pixels"`
+	MaxWaiting int             `json:"max_waiting"`
 }
 
 func (h *Handler) describe() descriptionJSON {
-	d := h.model.Describe()
+	d := h.about
 	return descriptionJSON{
-		d.Network, d.Parameters, d.Step, d.Digest, d.Classes, d.Several, d.Thresholds, h.model.file.Card.Input,
+		d.Network, d.Parameters, d.Step, d.Digest, d.Classes, d.Several, d.Thresholds, json.RawMessage(d.Preparation),
 		h.options.MaxBytes, d.MaxPixels, h.options.MaxWaiting,
 	}
 }

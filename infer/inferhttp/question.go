@@ -1,4 +1,4 @@
-package infer
+package inferhttp
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"convoy/infer"
 )
 
 // question has the parameters of a request. Their names are those of Hugging Face's task
@@ -25,7 +27,7 @@ var parameters = []string{"top_k", "function_to_apply", "class"}
 
 // questionOf reads the parameters in a request's URL.
 func questionOf(r *http.Request) (question, error) {
-	q, query := question{class: Best}, r.URL.Query()
+	q, query := question{class: infer.Best}, r.URL.Query()
 	for _, name := range parameters {
 		if query.Has(name) {
 			if err := q.set(name, query.Get(name)); err != nil {

@@ -1,4 +1,4 @@
-package infer
+package inferhttp
 
 import (
 	"bytes"
@@ -18,6 +18,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/infer"
 	"convoy/internal/formats/card"
 	"convoy/internal/modelfile"
 	"convoy/internal/numeric/measure"
@@ -27,7 +28,7 @@ import (
 
 // servedModel has 7 classes, and sees the middle square of an image. With thresholds it has several
 // labels.
-func servedModel(t testing.TB, o Options, thresholds ...float32) *Model {
+func servedModel(t testing.TB, o infer.Options, thresholds ...float32) *infer.Model {
 	t.Helper()
 	net, err := nn.Build(nn.Chain{nn.Conv{Out: 4, Kernel: 3}, nn.ReLU{}, nn.GlobalAvgPool{}, nn.Linear{Out: 7}}, nn.Shape{C: 3, H: 8, W: 8}, nn.Options{})
 	if err != nil {
@@ -40,16 +41,16 @@ func servedModel(t testing.TB, o Options, thresholds ...float32) *Model {
 		Input: card.Whole(in, []float64{0, 0, 0}, []float64{1, 1, 1}), Outputs: 7, Classes: strings.Fields("a b c d e f <g>"),
 		Several: thresholds != nil, Thresholds: thresholds,
 	}
-	m, err := New(modelfile.Model{Net: net, Params: params, Card: c}, o)
+	m, err := infer.New(modelfile.Model{Net: net, Params: params, Card: c}, o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return m
 }
 
-func handlerOf(t testing.TB, m *Model, o HandlerOptions) *Handler {
+func handlerOf(t testing.TB, m *infer.Model, o Options) *Handler {
 	t.Helper()
-	h, err := NewHandler(m, o)
+	h, err := New(m, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +107,7 @@ func answerOf[T any](t *testing.T, w *httptest.ResponseRecorder) (v T) {
 	return v
 }
 
-func predicted(t *testing.T, m *Model, file string) Answer {
+func predicted(t *testing.T, m *infer.Model, file string) infer.Answer {
 	t.Helper()
 	a, err := m.PredictBytes(t.Context(), []byte(file))
 	if err != nil {
@@ -116,7 +117,7 @@ func predicted(t *testing.T, m *Model, file string) Answer {
 }
 
 // wantClasses compares all bits of the scores.
-func wantClasses(t *testing.T, w *httptest.ResponseRecorder, classes []Class, score func(Class) float64) {
+func wantClasses(t *testing.T, w *httptest.ResponseRecorder, classes []infer.Class, score func(infer.Class) float64) {
 	t.Helper()
 	var want []predictionJSON
 	for _, c := range classes {
@@ -127,24 +128,24 @@ func wantClasses(t *testing.T, w *httptest.ResponseRecorder, classes []Class, sc
 	}
 }
 
-func probabilityOf(c Class) float64 { return c.Probability }
+func probabilityOf(c infer.Class) float64 { return c.Probability }
 
 func TestHandlerAnswersAsPredict(t *testing.T) {
-	m, file := servedModel(t, Options{}), noiseFile(1, 300, 250) // more than a chunk
-	h, a, coded := handlerOf(t, m, HandlerOptions{}), predicted(t, m, file), base64.StdEncoding.EncodeToString([]byte(file))
+	m, file := servedModel(t, infer.Options{}), noiseFile(1, 300, 250) // more than a chunk
+	h, a, coded := handlerOf(t, m, Options{}), predicted(t, m, file), base64.StdEncoding.EncodeToString([]byte(file))
 	for name, c := range map[string]struct {
 		r     *http.Request
 		top   int
-		score func(Class) float64
+		score func(infer.Class) float64
 	}{
 		"body":     {posting("/predict", file), 5, probabilityOf},
 		"curl":     {withHeader(posting("/predict?top_k=99", file), "Content-Type", "application/x-www-form-urlencoded"), 7, probabilityOf},
-		"base URL": {posting("/?function_to_apply=none", file), 5, func(c Class) float64 { return float64(c.Score) }},
+		"base URL": {posting("/?function_to_apply=none", file), 5, func(c infer.Class) float64 { return float64(c.Score) }},
 		"form":     {postingForm("/predict", "note", "x", "class", "", "file", file, "top_k", "2"), 2, probabilityOf},
 		"data URL": {posting("/", ` {"inputs": "data:image/png;base64,`+coded+`", "parameters": {"top_k": null}}`), 5, probabilityOf},
 		"JSON": {
 			posting("/", `{"inputs": "`+coded+`", "parameters": {"top_k": 3, "function_to_apply": "sigmoid"}}`), 3,
-			func(c Class) float64 { return measure.Probability(c.Score) },
+			func(c infer.Class) float64 { return measure.Probability(c.Score) },
 		},
 	} {
 		t.Run(name, func(t *testing.T) { wantClasses(t, record(h, c.r), a.Top(c.top), c.score) })
@@ -153,9 +154,9 @@ func TestHandlerAnswersAsPredict(t *testing.T) {
 
 func TestHandlerListsAllLabels(t *testing.T) {
 	file, thresholds := noiseFile(1, 9, 9), slices.Repeat([]float32{1000}, 7)
-	last := predicted(t, servedModel(t, Options{}), file).Top(7)[6]
+	last := predicted(t, servedModel(t, infer.Options{}), file).Top(7)[6]
 	thresholds[last.Index] = -1000
-	h := handlerOf(t, servedModel(t, Options{}, thresholds...), HandlerOptions{})
+	h := handlerOf(t, servedModel(t, infer.Options{}, thresholds...), Options{})
 	list := answerOf[[]predictionJSON](t, record(h, posting("/predict", file)))
 	if len(list) != 6 || *list[0].AboveThreshold || *list[0].Threshold != 1 ||
 		!*list[5].AboveThreshold || list[5].Label != last.Name || list[5].Score != measure.Probability(last.Score) {
@@ -178,7 +179,7 @@ func wantRefusal(t *testing.T, w *httptest.ResponseRecorder, status int, cause s
 }
 
 func TestHandlerRefusesWithTheCause(t *testing.T) {
-	h, file := handlerOf(t, servedModel(t, Options{MaxPixels: 100}), HandlerOptions{MaxBytes: 10_000}), noiseFile(1, 10, 10)
+	h, file := handlerOf(t, servedModel(t, infer.Options{MaxPixels: 100}), Options{MaxBytes: 10_000}), noiseFile(1, 10, 10)
 	unannounced, cut := posting("/predict", strings.Repeat("x", 10_001)), postingForm("/predict", "file", file)
 	unannounced.ContentLength, cut.Body = -1, io.NopCloser(io.LimitReader(cut.Body, cut.ContentLength-80))
 	for _, c := range []struct {
@@ -210,13 +211,13 @@ func TestHandlerRefusesWithTheCause(t *testing.T) {
 		wantRefusal(t, record(h, c.r), c.status, c.cause)
 	}
 	answerOf[[]predictionJSON](t, record(h, posting("/predict", file)))
-	if _, err := NewHandler(h.model, HandlerOptions{MaxBytes: 1 << 62}); err == nil {
+	if _, err := New(h.model, Options{MaxBytes: 1 << 62}); err == nil {
 		t.Error("a limit that overflows is accepted")
 	}
 }
 
 func TestHandlerAuthorizes(t *testing.T) {
-	h := handlerOf(t, servedModel(t, Options{}), HandlerOptions{Authorize: func(*http.Request) error { return errors.New("a stranger") }})
+	h := handlerOf(t, servedModel(t, infer.Options{}), Options{Authorize: func(*http.Request) error { return errors.New("a stranger") }})
 	for _, r := range []*http.Request{posting("/", "x"), posting("/predict/", "x"), posting("/explain", "x"), httptest.NewRequest(http.MethodGet, "/model", nil)} {
 		wantRefusal(t, record(h, r), http.StatusUnauthorized, "a stranger")
 	}
@@ -228,12 +229,12 @@ func TestHandlerAuthorizes(t *testing.T) {
 }
 
 func TestHandlerUnderAPrefix(t *testing.T) {
-	h := handlerOf(t, servedModel(t, Options{}), HandlerOptions{})
+	h := handlerOf(t, servedModel(t, infer.Options{}), Options{})
 	for _, prefix := range []string{"/a/pets", "/a/pets/"} {
 		under := http.StripPrefix(prefix, h)
 		answerOf[[]predictionJSON](t, record(under, posting("/a/pets/predict", noiseFile(1, 9, 9))))
 		d := answerOf[descriptionJSON](t, record(under, httptest.NewRequest(http.MethodGet, "/a/pets/model", nil)))
-		if len(d.Classes) != 7 || d.Input.Fit != job.FitCrop || d.MaxBytes != DefaultMaxBytes {
+		if len(d.Classes) != 7 || !strings.Contains(string(d.Input), `"fit":"crop"`) || d.MaxBytes != DefaultMaxBytes {
 			t.Errorf("description %+v", d)
 		}
 		page := record(under, httptest.NewRequest(http.MethodGet, "/a/pets/?x=y", nil))
@@ -254,9 +255,9 @@ func TestHandlerExplainsAnUprightPhoto(t *testing.T) {
 		t.Fatal(err)
 	}
 	const turned = "\xff\xd8\xff\xe1\x00\x22Exif\x00\x00MM\x00*\x00\x00\x00\x08\x00\x01\x01\x12\x00\x03\x00\x00\x00\x01\x00\x06\x00\x00\x00\x00\x00\x00"
-	photo, m := turned+file.String()[2:], servedModel(t, Options{})
-	h, top := handlerOf(t, m, HandlerOptions{}), predicted(t, m, photo).Top(2)
-	for path, want := range map[string]Class{"/explain": top[0], fmt.Sprint("/explain?class=", top[1].Index): top[1]} {
+	photo, m := turned+file.String()[2:], servedModel(t, infer.Options{})
+	h, top := handlerOf(t, m, Options{}), predicted(t, m, photo).Top(2)
+	for path, want := range map[string]infer.Class{"/explain": top[0], fmt.Sprint("/explain?class=", top[1].Index): top[1]} {
 		e := answerOf[explanationJSON](t, record(h, posting(path, photo)))
 		if second := e.Predictions[1]; e.Label != want.Name || e.Class != want.Index || *second.Class != top[1].Index || second.Score != top[1].Probability {
 			t.Errorf("%s explains %d %s, with %v", path, e.Class, e.Label, e.Predictions)
@@ -274,7 +275,7 @@ func TestHandlerExplainsAnUprightPhoto(t *testing.T) {
 }
 
 func FuzzHandler(f *testing.F) {
-	h := handlerOf(f, servedModel(f, Options{Threads: 1, MaxPixels: 1 << 12}), HandlerOptions{})
+	h := handlerOf(f, servedModel(f, infer.Options{Threads: 1, MaxPixels: 1 << 12}), Options{})
 	f.Add("", noiseFile(1, 3, 2))
 	f.Add("", `{"inputs": "UDUgMSAxIDI1NQp4", "parameters": {"top_k": 1}}`)
 	f.Add("multipart/form-data; boundary=b", "--b\r\nContent-Disposition: form-data; name=f; filename=f\r\n\r\nP5 1 1 255\nx\r\n--b--")

@@ -1,4 +1,4 @@
-package infer
+package inferhttp
 
 import (
 	"bufio"
@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"convoy/infer"
 )
 
 // A crowd sends requests to a handler with one core. The first batch waits until release is called.
@@ -22,7 +24,7 @@ type crowd struct {
 	held    chan struct{}
 }
 
-func newCrowd(t *testing.T, o HandlerOptions, onBatch func(call int)) *crowd {
+func newCrowd(t *testing.T, o Options, onBatch func(call int)) *crowd {
 	c := &crowd{held: make(chan struct{})}
 	o.OnBatch = func(n int) {
 		c.batches = append(c.batches, n)
@@ -30,7 +32,7 @@ func newCrowd(t *testing.T, o HandlerOptions, onBatch func(call int)) *crowd {
 			onBatch(len(c.batches))
 		}
 	}
-	c.Handler = handlerOf(t, servedModel(t, Options{Threads: 1}), o)
+	c.Handler = handlerOf(t, servedModel(t, infer.Options{Threads: 1}), o)
 	return c
 }
 
@@ -54,8 +56,8 @@ func (c *crowd) release(t *testing.T, batches ...int) {
 
 func TestWaitingRequestsShareABatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, began := newCrowd(t, HandlerOptions{MaxWaiting: 7}, nil), time.Now()
-		c.model.batch = 4
+		c, began := newCrowd(t, Options{MaxWaiting: 7}, nil), time.Now()
+		c.about.Batch = 4
 		var answers []*httptest.ResponseRecorder
 		for seed := range uint64(6) {
 			answers = append(answers, c.send(posting("/predict", noiseFile(seed, 9, 9))))
@@ -74,7 +76,7 @@ func TestWaitingRequestsShareABatch(t *testing.T) {
 
 func TestAClientThatLeavesCostsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, file := newCrowd(t, HandlerOptions{MaxWaiting: 2}, nil), noiseFile(1, 9, 9)
+		c, file := newCrowd(t, Options{MaxWaiting: 2}, nil), noiseFile(1, 9, 9)
 		ctx, leave := context.WithCancel(t.Context())
 		computed, queued := c.send(posting("/predict", file).WithContext(ctx)), c.send(posting("/predict", file).WithContext(ctx))
 		leave()
@@ -89,7 +91,7 @@ func TestAClientThatLeavesCostsNothing(t *testing.T) {
 func TestAPanicCostsOneRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failures []error
-		c := newCrowd(t, HandlerOptions{OnAnswer: func(o Outcome) {
+		c := newCrowd(t, Options{OnAnswer: func(o Outcome) {
 			if o.Err != nil {
 				failures = append(failures, o.Err)
 			}
@@ -113,7 +115,7 @@ func TestAPanicCostsOneRequest(t *testing.T) {
 func TestSlowUploadsKeepOutOnlyLargeOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 8 * chunkLen
-		c, large := newCrowd(t, HandlerOptions{MaxBytes: limit, MaxWaiting: 1}, nil), strings.Repeat("x", limit-1)
+		c, large := newCrowd(t, Options{MaxBytes: limit, MaxWaiting: 1}, nil), strings.Repeat("x", limit-1)
 		var slow []*httptest.ResponseRecorder
 		var senders []*io.PipeWriter
 		for range 2 * roomInUploads { // half of each is in the shared room
@@ -136,9 +138,9 @@ func TestSlowUploadsKeepOutOnlyLargeOnes(t *testing.T) {
 
 // exchange sends a whole request to a real server before it reads, as simple clients do. It returns the
 // first status.
-func exchange(t *testing.T, o HandlerOptions, header string, body io.Reader) int {
+func exchange(t *testing.T, o Options, header string, body io.Reader) int {
 	t.Helper()
-	server := httptest.NewServer(handlerOf(t, servedModel(t, Options{}), o))
+	server := httptest.NewServer(handlerOf(t, servedModel(t, infer.Options{}), o))
 	defer server.Close()
 	conn, err := net.Dial("tcp", server.Listener.Addr().String())
 	if err != nil {
@@ -160,9 +162,9 @@ func exchange(t *testing.T, o HandlerOptions, header string, body io.Reader) int
 
 func TestRefusedUploadsGetTheirAnswer(t *testing.T) {
 	large := strings.Repeat("x", 24<<20) // more than the system buffers
-	length, small := fmt.Sprint("Content-Length: ", len(large)), HandlerOptions{MaxBytes: 1000, UploadTimeout: time.Hour}
+	length, small := fmt.Sprint("Content-Length: ", len(large)), Options{MaxBytes: 1000, UploadTimeout: time.Hour}
 	for name, c := range map[string]struct {
-		options      HandlerOptions
+		options      Options
 		header, body string
 		status       int
 	}{
@@ -170,7 +172,7 @@ func TestRefusedUploadsGetTheirAnswer(t *testing.T) {
 		"in chunks":   {small, "Transfer-Encoding: chunked", fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(large), large), 413},
 		"asked first": {small, length + "\r\nExpect: 100-continue", "", 413},
 		"invited":     {small, "Content-Length: 1000\r\nExpect: 100-continue", "", 100},
-		"stalled":     {HandlerOptions{UploadTimeout: time.Millisecond}, "Content-Length: 9", "x", 408},
+		"stalled":     {Options{UploadTimeout: time.Millisecond}, "Content-Length: 9", "x", 408},
 	} {
 		if status := exchange(t, c.options, c.header, strings.NewReader(c.body)); status != c.status {
 			t.Errorf("%s: status %d, want %d", name, status, c.status)

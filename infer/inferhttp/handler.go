@@ -1,4 +1,6 @@
-package infer
+// Package inferhttp serves a model of package infer over HTTP. It is a package of its own because
+// importing net/http adds 2 MB to a program.
+package inferhttp
 
 import (
 	"cmp"
@@ -13,19 +15,20 @@ import (
 	"sync/atomic"
 	"time"
 
+	"convoy/infer"
 	"convoy/internal/system/panics"
 )
 
-// The defaults of HandlerOptions.
+// The defaults of Options.
 const (
 	DefaultMaxBytes      = 32 << 20
 	DefaultMaxWaiting    = 256
 	DefaultUploadTimeout = 30 * time.Second
 )
 
-// HandlerOptions are a Handler's settings. The zero value lets everyone in, with the default limits.
+// Options are a Handler's settings. The zero value lets everyone in, with the default limits.
 // The Model's Options limit pixels and threads.
-type HandlerOptions struct {
+type Options struct {
 	// MaxBytes limits a request's body. All bodies together may have 16 times as much in memory, not
 	// counting the first 256 KiB of each.
 	MaxBytes int64
@@ -65,23 +68,25 @@ const statusGone = 499
 // batch to fill. A Handler has no goroutines while it is idle. docs/guides/serve-a-model.md describes
 // the requests.
 type Handler struct {
-	model   *Model
-	options HandlerOptions
+	model   *infer.Model
+	about   infer.Description
+	options Options
 	room    atomic.Int64 // bytes that uploads may still take
 	queue   queue
 }
 
-// NewHandler returns the handler of a model. It fails if a limit is out of range.
-func NewHandler(m *Model, o HandlerOptions) (*Handler, error) {
+// New returns the handler of a model. It fails if a limit is out of range.
+func New(m *infer.Model, o Options) (*Handler, error) {
 	switch {
-	case o.MaxBytes < 0 || o.MaxBytes > maxImageFile:
-		return nil, fmt.Errorf("a limit of %d bytes: want at most %d MiB", o.MaxBytes, maxImageFile>>20)
+	case o.MaxBytes < 0 || o.MaxBytes > infer.MaxFileBytes:
+		return nil, fmt.Errorf("a limit of %d bytes: want at most %d MiB", o.MaxBytes, infer.MaxFileBytes>>20)
 	case o.MaxWaiting < 0 || o.UploadTimeout < 0:
 		return nil, errors.New("a limit is negative: want more, or 0 for its default")
 	}
 	o.MaxBytes, o.MaxWaiting = cmp.Or(o.MaxBytes, DefaultMaxBytes), cmp.Or(o.MaxWaiting, DefaultMaxWaiting)
 	o.UploadTimeout = cmp.Or(o.UploadTimeout, DefaultUploadTimeout)
-	h := &Handler{model: m, options: o, queue: queue{places: o.MaxWaiting, idle: m.cores.all()}}
+	about := m.Describe()
+	h := &Handler{model: m, about: about, options: o, queue: queue{places: o.MaxWaiting, idle: about.Threads}}
 	h.room.Store(roomInUploads * o.MaxBytes)
 	return h, nil
 }
@@ -95,7 +100,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if route == "" && r.Method == http.MethodPost { // InferenceClient posts to the URL as it is given
 		route = "predict"
 	}
-	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("X-Content-Type-infer.Options", "nosniff")
 	body := h.startUpload(w, r)
 	var answer response
 	err := catching(func() (err error) {
@@ -163,14 +168,14 @@ func (h *Handler) classify(r *http.Request, explain bool, body *upload) (respons
 	}
 	t := &ticket{ctx: r.Context(), question: q, explain: explain, contentType: r.Header.Get("Content-Type"), body: body, done: make(chan struct{})}
 	switch err := h.await(t); {
-	case errors.Is(err, ErrNotImage) && t.contentType == "application/x-www-form-urlencoded": // -d drops line ends
+	case errors.Is(err, infer.ErrNotImage) && t.contentType == "application/x-www-form-urlencoded": // -d drops line ends
 		return response{}, fmt.Errorf("%w; to send a file, write `curl --data-binary @FILE`", err)
 	case err != nil:
 		return response{}, err
 	case explain:
 		return asJSON(t.explanation)
 	}
-	return asJSON(t.predictions(t.answer))
+	return asJSON(t.predictions(t.answer, h.about.Several))
 }
 
 func (h *Handler) busy() error {
@@ -206,9 +211,9 @@ func responseTo(err error) response {
 	switch refused, is := errors.AsType[refusal](err); {
 	case is:
 		status = refused.status
-	case errors.Is(err, ErrTooLarge):
+	case errors.Is(err, infer.ErrTooLarge):
 		status = http.StatusRequestEntityTooLarge
-	case errors.Is(err, ErrNotImage):
+	case errors.Is(err, infer.ErrNotImage):
 		status = http.StatusBadRequest
 	case errors.Is(err, context.Canceled):
 		status = statusGone

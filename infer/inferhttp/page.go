@@ -1,4 +1,4 @@
-package infer
+package inferhttp
 
 import (
 	_ "embed"
@@ -6,7 +6,6 @@ import (
 	"strings"
 )
 
-// The linker leaves these out of a program that has no Handler.
 var (
 	//go:embed page/index.html
 	pageHTML string

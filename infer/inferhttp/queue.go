@@ -1,4 +1,4 @@
-package infer
+package inferhttp
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"convoy/infer"
 	"convoy/internal/system/panics"
 )
 
@@ -18,8 +19,8 @@ type ticket struct {
 	contentType string
 	body        *upload
 
-	input       *Input
-	answer      Answer
+	input       *infer.Input
+	answer      infer.Answer
 	explanation explanationJSON
 	err         error
 	done        chan struct{}
@@ -105,7 +106,7 @@ func (h *Handler) await(t *ticket) error {
 	return t.err
 }
 
-// work is one core's loop, as in Model.stream: it decodes the images that wait, up to a batch, and
+// work is one core's loop: it decodes the images that wait, up to a batch, and
 // computes them together. So a lone request is computed immediately, on all cores, and at most one
 // image a core is being decoded.
 func (h *Handler) work() {
@@ -115,7 +116,7 @@ func (h *Handler) work() {
 			if h.prepare(t) {
 				batch = append(batch, t)
 			}
-			if t = nil; taken < h.model.batch {
+			if t = nil; taken < h.about.Batch/h.about.Threads {
 				t = h.queue.next(false)
 			}
 		}
@@ -131,11 +132,10 @@ func (h *Handler) prepare(t *ticket) bool {
 	defer scratches.Put(scratch)
 	scratch.Reset()
 	scratch.Grow(t.body.size + bytes.MinRead)
-	t.input = h.model.spareInput()
 	err := catching(func() error {
 		file, err := t.unpack(t.contentType, t.body.reader(), scratch)
 		if t.body.release(); err == nil {
-			err = h.model.prepare(t.ctx, Bytes(file), t.input)
+			t.input, err = h.model.Prepare(t.ctx, infer.Bytes(file))
 		}
 		if err == nil && t.explain {
 			t.explanation, err = h.explain(t, file)
@@ -154,7 +154,7 @@ func (h *Handler) score(all []*ticket) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var batch []*ticket
-	var inputs []*Input
+	var inputs []*infer.Input
 	for _, t := range all {
 		if err := t.ctx.Err(); err != nil {
 			h.finish(t, err)
@@ -173,7 +173,7 @@ func (h *Handler) score(all []*ticket) {
 			}
 		})()
 	}
-	var answers []Answer
+	var answers []infer.Answer
 	err := catching(func() (err error) {
 		if h.options.OnBatch != nil {
 			h.options.OnBatch(len(inputs))
@@ -197,7 +197,6 @@ func (h *Handler) score(all []*ticket) {
 }
 
 func (h *Handler) finish(t *ticket, err error) {
-	h.model.keepInput(t.input)
 	t.input, t.err = nil, err
 	close(t.done)
 }

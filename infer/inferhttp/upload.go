@@ -1,4 +1,4 @@
-package infer
+package inferhttp
 
 import (
 	"errors"
@@ -46,7 +46,7 @@ func (h *Handler) startUpload(w http.ResponseWriter, r *http.Request) *upload {
 }
 
 // receive reads the whole body.
-func (u *upload) receive(o HandlerOptions) error {
+func (u *upload) receive(o Options) error {
 	for u.pending = true; u.pending; {
 		if u.size == len(u.chunks)*chunkLen && !u.grow() {
 			return refuse(http.StatusTooManyRequests, "other uploads fill the server's memory: try again later")
