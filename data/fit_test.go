@@ -1,7 +1,6 @@
 package data
 
 import (
-	"image"
 	"math"
 	"slices"
 	"testing"
@@ -80,20 +79,16 @@ func TestCentreBetweenTwoPixels(t *testing.T) {
 }
 
 func TestOrderAndOwnMoments(t *testing.T) {
-	m := image.NewNRGBA(image.Rect(0, 0, 1, 1))
-	copy(m.Pix, []byte{200, 100, 10, 255})
 	caffe := job.Input{Normalize: job.NormalizeCustom, Mean: [3]float32{104. / 255, 117. / 255, 123. / 255}, Std: [3]float32{1. / 255, 1. / 255, 1. / 255}}
-	if _, err := PrepareFile(datafiles.PNG(t, m), caffe); err == nil {
-		t.Error("an input without a size is prepared")
-	}
 	for in, want := range map[job.Input][]float32{
 		caffe:                              {10 - 104, 100 - 117, 200 - 123},
 		{Normalize: job.NormalizeImageNet}: {(10./255 - 0.406) / 0.225, (100./255 - 0.456) / 0.224, (200./255 - 0.485) / 0.229},
 	} {
 		in.Height, in.Width, in.Fit, in.Order = 1, 1, job.FitCrop, job.OrderBGR
-		got, err := PrepareFile(datafiles.PNG(t, m), in)
-		if err != nil || !slices.EqualFunc(got, want, func(a, b float32) bool { return math.Abs(float64(a-b)) < 1e-4 }) {
-			t.Errorf("%s: %v, want %v: %v", in.Normalize, got, want, err)
+		got := make([]float32, 3)
+		prepared(t, Manifest{Channels: 3, Height: 1, Width: 1}, in, job.Augment{}).Image([]byte{200, 100, 10}, got)
+		if !slices.EqualFunc(got, want, func(a, b float32) bool { return math.Abs(float64(a-b)) < 1e-4 }) {
+			t.Errorf("%s: %v, want %v", in.Normalize, got, want)
 		}
 	}
 }
