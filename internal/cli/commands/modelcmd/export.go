@@ -25,7 +25,7 @@ type exportFlags struct {
 }
 
 func exportCommand() *cobra.Command {
-	var f exportFlags
+	f := exportFlags{networkFlags: networkFlags{plainUnreachable: true}}
 	c := &cobra.Command{
 		Use:   "export RUN|JOB|FILE",
 		Short: "Write a trained network for ONNX runtimes or PyTorch",

@@ -58,6 +58,8 @@ type networkFlags struct {
 	published  publishedFlags
 	data       inputs.DataFlags
 	cluster    remote.Flags
+	// plainUnreachable leaves the exit code at 1 if no cluster answers, as `model export` has it.
+	plainUnreachable bool
 }
 
 func (f *networkFlags) flags(c *cobra.Command) {
@@ -96,7 +98,7 @@ func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspe
 	switch {
 	case (unreachable || !found && runs.NotFound(err)) && source.PinOf(name) != "":
 		return f.withPublished(c, name, do)
-	case unreachable: // most likely a mistyped path
+	case unreachable && !f.plainUnreachable: // most likely a mistyped path
 		return failure.Usagef("%s is not a file or folder%s, and %w", platform.Quote(name), pinHint(name), err)
 	}
 	return err
