@@ -80,14 +80,16 @@ func (c *correlation) panel(b *block, o int) {
 	}
 	for i := range c.pieces {
 		f, in, toC := c.setPiece(b, o, width, i)
+		sums := c.call.shortcut.V != nil && i == len(c.pieces)-1
 		for _, line := range b.lines {
+			a, out := unsafe.Add(line.in, in), unsafe.Add(line.out, 4*(o-b.firstOutput))
 			for j := range b.tiles.parts {
 				q, n := b.tiles.part(j)
-				t.a, t.c = unsafe.Add(line.in, in+q*b.inPixel), unsafe.Add(line.out, 4*(o-b.firstOutput)+q*b.outPixel)
+				t.a, t.c = unsafe.Add(a, q*b.inPixel), unsafe.Add(out, q*b.outPixel)
 				if toC {
 					t.init = t.c
 				}
-				if line.shortcut != nil && i == len(c.pieces)-1 {
+				if sums {
 					t.shortcut = unsafe.Add(line.shortcut, 4*o+q*b.shortcutPixel)
 				}
 				if narrow {

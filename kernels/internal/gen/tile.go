@@ -93,11 +93,13 @@ func newTileKernel(a *asm, rows, columns16 int, form tileForm) *tileKernel {
 func (k *tileKernel) fuses() bool { return k.form != ofLongRows && k.form != ofColumns }
 
 func (k *tileKernel) emit() {
-	k.eachShortcut(func(_ vec, m mem) {
-		if m.offset%cacheLine == 0 {
-			k.prefetch(m)
-		}
-	})
+	if k.form != ofChannels { // its few products would not hide the wait
+		k.eachShortcut(func(_ vec, m mem) {
+			if m.offset%cacheLine == 0 {
+				k.prefetch(m)
+			}
+		})
+	}
 	for _, v := range k.sums {
 		k.zero(v)
 	}
