@@ -2,6 +2,7 @@ package kernels
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"runtime"
 	"testing"
@@ -124,6 +125,24 @@ func TestLargeInvertedResidual(t *testing.T) {
 	checkInverted(t, invertedCase{2, 27, 45, 1, 1, 100, 3, 1, 2, FusedReLU6, FusedIdentity, true}, 1, 1, 1, 2)
 	checkInverted(t, invertedCase{2, 41, 75, 3, 1, 70, 5, 2, 3, FusedReLU, FusedIdentity, false}, 1, 2, 1)
 	checkInverted(t, invertedCase{70, 31, 40, 0, 0, 70, 3, 1, 3, FusedReLU6, FusedIdentity, false}, 2, 3, 1, 3)
+}
+
+// A sum of −0 becomes +0 exactly where a Channelwise would follow the convolution.
+func TestInvertedResidualHasTheSignsOfZeros(t *testing.T) {
+	const tiny = -math.SmallestNonzeroFloat32
+	p, minus := newPool(t, 1), float32(math.Copysign(0, -1))
+	for _, c := range []struct {
+		last FusedKind
+		sums bool
+		want float32
+	}{{FusedIdentity, false, minus}, {FusedReLU, false, minus}, {FusedReLU6, false, 0}, {FusedIdentity, true, 0}} {
+		r := NewInvertedResidual(invertedCase{2, 1, 1, 0, 0, 2, 3, 1, 1, FusedReLU, c.last, c.sums}.stages(), c.sums)
+		r.Pack(p, 0, Floats(18), []float32{0.25, 0.25})
+		r.Pack(p, 1, []float32{tiny, tiny}, []float32{minus})
+		y := stale(1)
+		r.Forward(p, 1, Maps{Floats(2), 2}, Maps{[]float32{minus}, 1}, Maps{y, 1})
+		sameBits(t, name(c), y, []float32{c.want})
+	}
 }
 
 func TestOtherStagesAreNoInvertedResidual(t *testing.T) {
