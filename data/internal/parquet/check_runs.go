@@ -18,6 +18,7 @@ func bitsOf(level int) int { return bits.Len(uint(level)) }
 // checkValues returns an error if a few bytes of a page stand for far more than its n values.
 func checkValues(b []byte, encoding format.Encoding, n int64) error {
 	switch encoding {
+	//lint:ignore SA1019 Files of Parquet 1 use it.
 	case format.RLEDictionary, format.PlainDictionary:
 		if len(b) > 0 {
 			return checkRuns(b[1:], int(b[0]), n)

@@ -46,8 +46,10 @@ func TestFiles(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	n := 0
-	for range Files(ctx, []string{"top", "empty", "absent"}, nil) {
-		n++
+	for _, err := range Files(ctx, []string{"top", "empty", "absent"}, nil) {
+		if n++; err != nil {
+			t.Error(err)
+		}
 		cancel()
 	}
 	if n != 1 {

@@ -38,7 +38,7 @@ type EvaluationJSON struct {
 	Cautions      []runs.Caution `json:"cautions,omitempty"`
 	Mistakes      []mistakeJSON  `json:"mistakes"` // the most confident first
 	Classes       []scoreJSON    `json:"classes" common:"class_scores"`
-	Confusion     [][]int        `json:"confusion,omitempty"` // [class][class predicted]; none with several labels
+	Confusion     [][]int        `json:"confusion"` // [class][class predicted]; empty with several labels
 }
 
 type scoreJSON struct {

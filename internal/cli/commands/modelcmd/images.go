@@ -141,7 +141,8 @@ func startSurvey(c *cobra.Command, m classifier, what string, paths []string) *s
 	if !progress.Off(c) { // beside the work, because a large tree takes minutes on a slow disk
 		counting.Go(func() {
 			n := int64(0)
-			for range imagetree.Files(ctx, paths, func(string) {}) {
+			for _, err := range imagetree.Files(ctx, paths, func(string) {}) {
+				_ = err // the walk that reads the files reports it
 				n++
 			}
 			s.total.Store(n)
