@@ -14,6 +14,7 @@ var All = []Model{
 	leNet, leNetReLU, leNet5, leNet5Trained, alexNet, alexNet2012, vgg11, vgg13, vgg16, vgg19, nin, googLeNet,
 	leNetBN, vgg11BN, vgg13BN, vgg16BN, vgg19BN,
 	resNet18, resNet34, resNet50, resNet20, resNet32, resNet56, bookResNet18, denseNet121, bookDenseNet, mobileNetV2,
+	mobileNetV4Small, mobileNetV4Medium,
 }
 
 // Find returns the model with a name.
