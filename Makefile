@@ -201,6 +201,7 @@ interop: build ## weights and exported models against PyTorch, timm, onnxruntime
 	bench/torch/python bench/torch/interop_metadata.py --coordinator "$(CURDIR)/bin/coordinator"
 	bench/torch/python bench/torch/interop_published.py --coordinator "$(CURDIR)/bin/coordinator"
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestConverter ./data/internal/formats
+	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run TestAgainstTimm ./weights
 
 .PHONY: images
 images: ## the images convoy-coordinator and convoy-worker
