@@ -43,6 +43,7 @@
 //	linear                      fully connected layers, and updates by factors
 //	normalisation, channelwise  normalisation, residual sum and activation in one pass;
 //	columns, fused_activation   their inner loops and activations
+//	gate                        factors for each example: squeeze-and-excitation, stochastic depth
 //	update                      what an optimizer does to each element
 //	tile.go, tree_tile.go       the arguments of the inner loops for products of matrices
 //	prefetch.go                 how these loops fetch the operands of later ones

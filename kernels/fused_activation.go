@@ -13,16 +13,19 @@ type FusedActivation struct {
 // FusedKind names the function of a FusedActivation. internal/gen depends on the order.
 type FusedKind uint8
 
-// The kinds of activations. At a corner, the derivative is that of the flatter side.
+// The kinds of activations. At a corner, the derivative is that of the flatter side, and for
+// FusedHardSwish that of the straight side.
 const (
-	FusedIdentity FusedKind = iota
-	FusedReLU               // max(u, 0)
-	FusedReLU6              // min(max(u, 0), 6)
-	FusedLeaky              // u if u > 0, else Slope·u
-	FusedSiLU               // u·sigmoid(u)
-	FusedGELU               // u·Φ(u), with the normal distribution Φ
-	FusedGELUTanh           // u·(1 + tanh(√(2/π)·(u + 0.044715·u³)))/2
-	fusedKinds    = iota
+	FusedIdentity    FusedKind = iota
+	FusedReLU                  // max(u, 0)
+	FusedReLU6                 // min(max(u, 0), 6)
+	FusedLeaky                 // u if u > 0, else Slope·u
+	FusedSiLU                  // u·sigmoid(u)
+	FusedGELU                  // u·Φ(u), with the normal distribution Φ
+	FusedGELUTanh              // u·(1 + tanh(√(2/π)·(u + 0.044715·u³)))/2
+	FusedHardSigmoid           // min(max(u + 3, 0), 6)/6
+	FusedHardSwish             // u·FusedHardSigmoid(u)
+	fusedKinds       = iota
 )
 
 // clamp returns the low and high of a tile that computes the activation, if a tile can.
@@ -53,6 +56,9 @@ func (c FusedActivation) at(u float32) float32 {
 		return c.backward(u, u)
 	}
 	gate, _ := c.gate(u)
+	if c.Kind == FusedHardSigmoid {
+		return gate
+	}
 	return u * gate
 }
 
@@ -72,15 +78,23 @@ func (c FusedActivation) backward(u, g float32) float32 {
 		return float32(c.Slope * g)
 	}
 	gate, slope := c.gate(u)
+	if c.Kind == FusedHardSigmoid {
+		return float32(g * slope)
+	}
 	return float32(g * fma(u, slope, gate))
 }
 
-// gate returns the factor of u in a smooth activation, and that factor's derivative.
+// gate returns the factor of u in an activation u·gate(u), and that factor's derivative.
 func (c FusedActivation) gate(u float32) (gate, slope float32) {
 	switch c.Kind {
 	case FusedSiLU:
 		gate = sigmoid(u, 0)
 		return gate, gate * (1 - gate)
+	case FusedHardSigmoid, FusedHardSwish:
+		if u > -3 && u < 3 {
+			slope = 1.0 / 6
+		}
+		return float32(FusedActivation{Kind: FusedReLU6}.at(u+3) * (1.0 / 6)), slope
 	case FusedGELUTanh:
 		square := float32(u * u)
 		gate = sigmoid(float32(u*fma(geluCubic, square, geluLinear)), 0)

@@ -20,7 +20,7 @@ type Cut struct {
 }
 
 // Cut returns the last Cut before the first layer that is trained. For training it also lies
-// before the first dropout.
+// before the first dropout, or stochastic depth that drops examples.
 func (n *Net) Cut(training bool) Cut { return n.mustBind(newBinder(n.options, false)).cut(training) }
 
 func (c *chain) cut(training bool) (cut Cut) {

@@ -44,10 +44,13 @@ func (p *planner) operator(op operator, buffers *depthBuffers) {
 	var inner []*chain
 	switch op := op.(type) {
 	case *residual:
+		op.dropDepth()
 		inner, op.buffer = []*chain{op.main}, &buffers.shortcut
 		if op.shortcut != nil {
 			inner = append(inner, op.shortcut)
 		}
+	case *squeezeExcite:
+		inner = []*chain{op.excitation}
 	case *branches:
 		inner = op.chains
 	case *dense:

@@ -57,6 +57,9 @@ func (l Residual) bind(b *binder, in Shape) (operator, error) {
 			b.name(), l, in, main.out(), added)
 	}
 	main.plan(b)
+	if !b.apart {
+		res.evaluated = withoutDepth(main)
+	}
 	b.list(l, Info{Out: added, Algorithm: "fused"})
 	return res, nil
 }
@@ -73,6 +76,7 @@ func (l Residual) shortcut() Chain {
 // shortcut's gradient in gy. Without a shortcut, main can add its own gradient right there.
 type residual struct {
 	main, shortcut *chain // shortcut may be nil
+	evaluated      *chain // replaces main in evaluations, or nil; see withoutDepth
 	sum            *epilogue
 	buffer         *[]float32 // the shortcut's output
 }
@@ -98,7 +102,13 @@ func (s *residual) forward(r *run, x, y kernels.Maps) {
 		s.sum.shortcut = r.maps(s.buffer, s.out())
 		s.shortcut.forward(r, x, s.sum.shortcut)
 	}
-	s.main.forward(r, x, y)
+	main := s.main
+	if s.evaluated != nil && !r.training {
+		e := epilogueOf(s.evaluated.last())
+		defer func(own epilogue) { *e = own }(*e)
+		main, *e = s.evaluated, *s.sum
+	}
+	main.forward(r, x, y)
 }
 
 func (s *residual) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {

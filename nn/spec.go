@@ -14,6 +14,7 @@ var forms = []form{
 	flattenForm, reluForm, sigmoidForm, tanhForm, scaledTanhForm, subsampleForm,
 	batchNormForm, groupNormForm, geluForm, siluForm, leakyReLUForm, relu6Form, multiplyForm,
 	blockForm, residualForm, widenForm, denseForm, whitenForm,
+	hardSwishForm, hardSigmoidForm, squeezeExciteForm, stochasticDepthForm,
 }
 
 // A Spec is a layer as a job file writes it: a type, and attributes with names.

@@ -41,6 +41,9 @@ func (g *graph) layer(l nn.Layer, x value) value {
 			op = "Sum"
 		}
 		return g.apply(op, y, g.maps(g.layer(l.Shortcut, x)).name)
+	case nn.SqueezeExcite:
+		x = g.maps(x)
+		return g.apply("Mul", x, g.layer(nn.Chain{nn.GlobalAvgPool{}, l.Excitation(x.C)}, x).name)
 	case nn.DenseBlock:
 		return g.grow(l.Layers, x)
 	}
@@ -108,7 +111,7 @@ func (g *graph) single(l nn.Layer, x value) value {
 // elementwise has the rules for layers that take each value by itself.
 func (g *graph) elementwise(l nn.Layer, x value) value {
 	switch l := l.(type) {
-	case nn.Dropout:
+	case nn.Dropout, nn.StochasticDepth:
 		return x
 	case nn.ReLU:
 		return g.apply("Relu", x)
@@ -120,6 +123,10 @@ func (g *graph) elementwise(l nn.Layer, x value) value {
 		return g.apply("Sigmoid", x)
 	case nn.SiLU:
 		return g.apply("Mul", g.apply("Sigmoid", x), x.name)
+	case nn.HardSigmoid:
+		return g.node("HardSigmoid", x, nil, number("alpha", 1./6), number("beta", 0.5))
+	case nn.HardSwish:
+		return g.apply("HardSwish", x)
 	case nn.Tanh:
 		return g.apply("Tanh", x)
 	case nn.ScaledTanh:

@@ -33,7 +33,7 @@ func example(kind string) nn.Layer {
 // TestEveryTypeHasARule also pins the files. If they change on purpose, run
 // bench/torch/interop.py, which checks their results.
 func TestEveryTypeHasARule(t *testing.T) {
-	const want = "802b12d1f83a6062e673e977795a309cf360bc901c4a0551f7f664bcb234ba5f"
+	const want = "b69b5121841598736bd304734fc61adfd1b767d1ec97aa1aa8db8d3bf336c239"
 	var all []byte
 	for _, kind := range nn.Types() {
 		model, in := nn.Chain{example(kind), nn.Flatten{}, nn.Linear{Out: 2}}, nn.Shape{C: 2, H: 5, W: 4}

@@ -25,7 +25,17 @@ var fusedActivations = []fusedActivation{
 	gated("SiLU", sigmoidConstants, (*fusedKernel).logistic),
 	gated("GELU", append([]string{"sign", "one", "minusHalf", "normalLow", "density", "b1", "b2", "b3", "b4"}, partsConstants...), (*fusedKernel).gaussian),
 	gated("GELUTanh", append([]string{"geluLinear"}, sigmoidConstants...), (*fusedKernel).cubicLogistic),
+	{"HardSigmoid", rampConstants, func(k *fusedKernel) {
+		k.ramp(false)
+		k.copy(k.u, k.gate)
+	}, func(k *fusedKernel) {
+		k.rampSlope()
+		k.mulv(k.g, k.g, k.gateSlope)
+	}},
+	gated("HardSwish", rampConstants, (*fusedKernel).ramp),
 }
+
+var rampConstants = []string{"three", "minusThree", "six", "sixth"}
 
 const geluLinear = 2 * math.Sqrt2 / math.SqrtPi
 
@@ -43,6 +53,9 @@ var fusedConstants = []any{
 	"b3", float32(1.781477937),
 	"b2", float32(-0.356563782),
 	"b1", float32(0.319381530),
+	"three", float32(3),
+	"minusThree", float32(-3),
+	"sixth", float32(1.0 / 6),
 }
 
 // A fusedKernel is the registers of a fused activation.
@@ -90,6 +103,24 @@ func gated(name string, constants []string, f func(k *fusedKernel, slope bool)) 
 		k.fma(k.gate, k.u, k.gateSlope)
 		k.mulv(k.g, k.g, k.gate)
 	}}
+}
+
+// ramp is the gate of the hard sigmoid.
+func (k *fusedKernel) ramp(slope bool) {
+	k.addv(k.gate, k.u, k.get(k.t[0], "three"))
+	k.atLeast(k.gate, k.nought, k.t[0])
+	k.atMost(k.gate, k.get(k.t[0], "six"), k.t[1])
+	k.mulv(k.gate, k.gate, k.get(k.t[0], "sixth"))
+	if slope {
+		k.rampSlope()
+	}
+}
+
+func (k *fusedKernel) rampSlope() {
+	k.compare(k.holds, "gt", k.u, k.get(k.t[0], "minusThree"))
+	k.keep(k.gateSlope, k.holds, k.get(k.t[0], "sixth"))
+	k.compare(k.holds, "gt", k.get(k.t[0], "three"), k.u)
+	k.keep(k.gateSlope, k.holds, k.gateSlope)
 }
 
 func (k *fusedKernel) logistic(slope bool) {

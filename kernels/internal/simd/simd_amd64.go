@@ -319,6 +319,12 @@ func ColumnValueGELUAVX512(a unsafe.Pointer)
 func ColumnValueGELUTanhAVX512(a unsafe.Pointer)
 
 //go:noescape
+func ColumnValueHardSigmoidAVX512(a unsafe.Pointer)
+
+//go:noescape
+func ColumnValueHardSwishAVX512(a unsafe.Pointer)
+
+//go:noescape
 func ColumnValueOfSumAVX512(a unsafe.Pointer)
 
 //go:noescape
@@ -338,6 +344,12 @@ func ColumnValueOfSumGELUAVX512(a unsafe.Pointer)
 
 //go:noescape
 func ColumnValueOfSumGELUTanhAVX512(a unsafe.Pointer)
+
+//go:noescape
+func ColumnValueOfSumHardSigmoidAVX512(a unsafe.Pointer)
+
+//go:noescape
+func ColumnValueOfSumHardSwishAVX512(a unsafe.Pointer)
 
 //go:noescape
 func ColumnSlopeAVX512(a unsafe.Pointer)
@@ -361,6 +373,12 @@ func ColumnSlopeGELUAVX512(a unsafe.Pointer)
 func ColumnSlopeGELUTanhAVX512(a unsafe.Pointer)
 
 //go:noescape
+func ColumnSlopeHardSigmoidAVX512(a unsafe.Pointer)
+
+//go:noescape
+func ColumnSlopeHardSwishAVX512(a unsafe.Pointer)
+
+//go:noescape
 func ColumnSlopeOfSumAVX512(a unsafe.Pointer)
 
 //go:noescape
@@ -380,6 +398,12 @@ func ColumnSlopeOfSumGELUAVX512(a unsafe.Pointer)
 
 //go:noescape
 func ColumnSlopeOfSumGELUTanhAVX512(a unsafe.Pointer)
+
+//go:noescape
+func ColumnSlopeOfSumHardSigmoidAVX512(a unsafe.Pointer)
+
+//go:noescape
+func ColumnSlopeOfSumHardSwishAVX512(a unsafe.Pointer)
 
 //go:noescape
 func ColumnInputAVX512(a unsafe.Pointer)
@@ -412,6 +436,12 @@ func ColumnValueGELUAVX2(a unsafe.Pointer)
 func ColumnValueGELUTanhAVX2(a unsafe.Pointer)
 
 //go:noescape
+func ColumnValueHardSigmoidAVX2(a unsafe.Pointer)
+
+//go:noescape
+func ColumnValueHardSwishAVX2(a unsafe.Pointer)
+
+//go:noescape
 func ColumnValueOfSumAVX2(a unsafe.Pointer)
 
 //go:noescape
@@ -431,6 +461,12 @@ func ColumnValueOfSumGELUAVX2(a unsafe.Pointer)
 
 //go:noescape
 func ColumnValueOfSumGELUTanhAVX2(a unsafe.Pointer)
+
+//go:noescape
+func ColumnValueOfSumHardSigmoidAVX2(a unsafe.Pointer)
+
+//go:noescape
+func ColumnValueOfSumHardSwishAVX2(a unsafe.Pointer)
 
 //go:noescape
 func ColumnSlopeAVX2(a unsafe.Pointer)
@@ -454,6 +490,12 @@ func ColumnSlopeGELUAVX2(a unsafe.Pointer)
 func ColumnSlopeGELUTanhAVX2(a unsafe.Pointer)
 
 //go:noescape
+func ColumnSlopeHardSigmoidAVX2(a unsafe.Pointer)
+
+//go:noescape
+func ColumnSlopeHardSwishAVX2(a unsafe.Pointer)
+
+//go:noescape
 func ColumnSlopeOfSumAVX2(a unsafe.Pointer)
 
 //go:noescape
@@ -473,6 +515,12 @@ func ColumnSlopeOfSumGELUAVX2(a unsafe.Pointer)
 
 //go:noescape
 func ColumnSlopeOfSumGELUTanhAVX2(a unsafe.Pointer)
+
+//go:noescape
+func ColumnSlopeOfSumHardSigmoidAVX2(a unsafe.Pointer)
+
+//go:noescape
+func ColumnSlopeOfSumHardSwishAVX2(a unsafe.Pointer)
 
 //go:noescape
 func ColumnInputAVX2(a unsafe.Pointer)

@@ -142,6 +142,12 @@ func ColumnValueGELUNEON(a unsafe.Pointer)
 func ColumnValueGELUTanhNEON(a unsafe.Pointer)
 
 //go:noescape
+func ColumnValueHardSigmoidNEON(a unsafe.Pointer)
+
+//go:noescape
+func ColumnValueHardSwishNEON(a unsafe.Pointer)
+
+//go:noescape
 func ColumnValueOfSumNEON(a unsafe.Pointer)
 
 //go:noescape
@@ -161,6 +167,12 @@ func ColumnValueOfSumGELUNEON(a unsafe.Pointer)
 
 //go:noescape
 func ColumnValueOfSumGELUTanhNEON(a unsafe.Pointer)
+
+//go:noescape
+func ColumnValueOfSumHardSigmoidNEON(a unsafe.Pointer)
+
+//go:noescape
+func ColumnValueOfSumHardSwishNEON(a unsafe.Pointer)
 
 //go:noescape
 func ColumnSlopeNEON(a unsafe.Pointer)
@@ -184,6 +196,12 @@ func ColumnSlopeGELUNEON(a unsafe.Pointer)
 func ColumnSlopeGELUTanhNEON(a unsafe.Pointer)
 
 //go:noescape
+func ColumnSlopeHardSigmoidNEON(a unsafe.Pointer)
+
+//go:noescape
+func ColumnSlopeHardSwishNEON(a unsafe.Pointer)
+
+//go:noescape
 func ColumnSlopeOfSumNEON(a unsafe.Pointer)
 
 //go:noescape
@@ -203,6 +221,12 @@ func ColumnSlopeOfSumGELUNEON(a unsafe.Pointer)
 
 //go:noescape
 func ColumnSlopeOfSumGELUTanhNEON(a unsafe.Pointer)
+
+//go:noescape
+func ColumnSlopeOfSumHardSigmoidNEON(a unsafe.Pointer)
+
+//go:noescape
+func ColumnSlopeOfSumHardSwishNEON(a unsafe.Pointer)
 
 //go:noescape
 func ColumnInputNEON(a unsafe.Pointer)
