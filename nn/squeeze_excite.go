@@ -1,6 +1,7 @@
 package nn
 
 import (
+	"cmp"
 	"fmt"
 
 	"convoy/kernels"
@@ -18,6 +19,8 @@ type SqueezeExcite struct {
 	SiLU   bool // the activation is SiLU, as in EfficientNet; unset: ReLU
 	Hard   bool // the gate is HardSigmoid, as in MobileNetV3; unset: Sigmoid
 	Init   Init // unset: Xavier
+
+	FC1, FC2 string // other names for these layers
 }
 
 func (l SqueezeExcite) String() string {
@@ -56,9 +59,9 @@ func (l SqueezeExcite) functions() (activation, gate Layer) {
 func (l SqueezeExcite) Excitation(channels int) Chain {
 	activation, gate := l.functions()
 	return Chain{
-		Named{"fc1", Conv{Out: l.Hidden, Kernel: 1, Init: l.Init}},
+		Named{cmp.Or(l.FC1, "fc1"), Conv{Out: l.Hidden, Kernel: 1, Init: l.Init}},
 		Named{"activation", activation},
-		Named{"fc2", Conv{Out: channels, Kernel: 1, Init: l.Init}},
+		Named{cmp.Or(l.FC2, "fc2"), Conv{Out: channels, Kernel: 1, Init: l.Init}},
 		Named{"gate", gate},
 	}
 }
