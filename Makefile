@@ -156,6 +156,7 @@ race: ## what goroutines share under the race detector, long tests shortened
 .PHONY: networks
 networks: ## the large models too learn, and have one digest on clusters; some minutes
 	TEST_LARGE=1 go test -vet=off -p 1 -parallel 2 -timeout 30m -run 'TestDefaultsLearn|TestNormalisedNetworks' ./internal/test/learning ./internal/test/onehash
+	TEST_LARGE=1 TEST_LONG=1 go test -vet=off -run TestMobileNetworks ./models
 
 .PHONY: browser
 browser: build ## the page in Chromium, on a cluster whose leader is killed; needs Linux

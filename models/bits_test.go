@@ -42,6 +42,31 @@ func TestEveryModelHasOneDigest(t *testing.T) {
 	}
 }
 
+// TestMobileNetworksHaveOneDigest pins three steps, for one worker and three, with any kernels.
+func TestMobileNetworksHaveOneDigest(t *testing.T) {
+	skip.Long(t)
+	skip.Under(t, skip.Race|skip.Emulation, "computes for minutes there; the golden tests pin the bits")
+	for name, golden := range map[string]string{
+		"mobilenet-v3-small":  "017042cd3075d61a121353c344e7bd5f3df97b5916601b0f1a6f44f56e1789fe",
+		"mobilenet-v3-large":  "ed105c881ab498acfd2fd7a2333a06e3962c4322920d0ebd465961d26554a292",
+		"mobilenet-v4-small":  "ab5a9d7d7ca0b13e2a7403cf15a2d11be71520e723242f9ff099b5b3aa276877",
+		"mobilenet-v4-medium": "e3e1e91d3a36f56af32879fd27e2af23f55083c6bbe277ad322bece4c10bcf09",
+		"efficientnet-b0":     "89df3a20028a3f39bed287012429d2ed854ae250a577379808fbda6369ffb2ff",
+	} {
+		t.Run(name, func(t *testing.T) {
+			if name == "mobilenet-v3-large" || name == "mobilenet-v4-medium" {
+				skip.Large(t)
+			}
+			workers, initial := newWorkers(t, name, 36, 3)
+			for _, shares := range [][][2]int{{{0, 8}}, {{0, 3}, {3, 4}, {4, 8}}} {
+				if got := threeSteps(workers, initial, shares, false); got != golden {
+					t.Errorf("%d workers end at %s, want %s", len(shares), got, golden)
+				}
+			}
+		})
+	}
+}
+
 // newWorkers returns workers that compute steps of 13 examples, number i with i+1 threads,
 // and a model's first parameters.
 func newWorkers(t *testing.T, name string, side, n int) (workers []*step, initial []float32) {

@@ -43,16 +43,21 @@ type plan struct {
 	taken  pairs // those of paired that fit
 	size   int   // the values that they get
 
+	extraEpsilon float32 // see zoo.Names
+
 	adapted, head, misfit, missing []string // for the notes
 }
 
 func planOf(t target, from part) (*plan, error) {
-	spell(from.file, from.prefix)
+	extraEpsilon := spell(from.file, from.prefix)
 	paired, how, err := match(t.net, t.layers, from.file, from.ordered)
 	if err != nil {
 		return nil, err
 	}
 	p := &plan{target: t, part: from, how: how, paired: paired, taken: pairs{}}
+	if how == matchedByName { // a list of layers has no such names, and states its own epsilon
+		p.extraEpsilon = extraEpsilon
+	}
 	for _, l := range t.layers {
 		switch from := paired[l]; {
 		case t.sketched && !l.main:
@@ -171,6 +176,12 @@ func (l *layer) checkValues(a array) error {
 // apply writes the values of a usable plan into the target's layers.
 func (p *plan) apply() error {
 	return p.each(func(to array, from *layer, a array) error {
+		if to.name == "running_var" && p.extraEpsilon > 0 {
+			for i, v := range a.values {
+				to.values[i] = v + p.extraEpsilon
+			}
+			return nil
+		}
 		if len(a.values) == len(to.values) {
 			copy(to.values, a.values)
 			return nil

@@ -13,7 +13,7 @@ import (
 type layer struct {
 	name    string
 	tensors []array
-	spelled string // the name of a file's layer as torchvision has it
+	spelled string // the name of a file's layer as the models have it
 
 	// These describe the layers of a network.
 	first       bool // a convolution that sees all channels of the image
@@ -187,6 +187,8 @@ func (l *layer) takes(to, from []int) bool {
 	switch {
 	case len(from) == 4 && len(to) == 2: // timm writes VGG's fully connected layers as convolutions
 		return to[0] == from[0] && to[1] == from[1]*from[2]*from[3]
+	case len(from) == 2 && len(to) == 4 && !numbered(l.name): // and MobileNetV3's, unlike torchvision
+		return slices.Equal(to, []int{from[0], from[1], 1, 1})
 	case len(from) == 4 && len(to) == 4 && l.first && (from[1] == 1 || from[1] == 3 || l.anyChannels):
 		return to[0] == from[0] && slices.Equal(to[2:], from[2:])
 	}

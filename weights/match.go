@@ -21,6 +21,8 @@ func (p pairs) fitting() (n int) {
 	return n
 }
 
+const matchedByName = "name"
+
 // match pairs layers by name. It pairs them by order instead if more layers fit that way and
 // no name contradicts it. The names of the file must be spelled.
 func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how string, err error) {
@@ -44,13 +46,13 @@ func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how strin
 	inOrder := byOrder(layers, file, ordered)
 	for to, from := range p {
 		if !numbered(to.name) && to.fits(from) && inOrder[to] != from {
-			return p, "name", nil
+			return p, matchedByName, nil
 		}
 	}
 	if inOrder.fitting() > p.fitting() {
 		return inOrder, "order and shape", nil
 	}
-	return p, "name", nil
+	return p, matchedByName, nil
 }
 
 // prefixes returns "" and the beginnings that more than half of a file's layers share. A

@@ -37,31 +37,34 @@ func unwrapped(name string) string { return wrappers.ReplaceAllString(name, "$1"
 
 // A dialect is how another program names the layers of a model.
 type dialect struct {
-	marker *regexp.Regexp
-	rules  []rule
+	marker       *regexp.Regexp
+	rules        []rule
+	extraEpsilon float32
 }
 
 var dialects = sync.OnceValue(func() (all []dialect) {
 	var seen [][]zoo.Rename
 	for _, m := range zoo.All {
 		if r := m.Names.Renames; !slices.ContainsFunc(seen, func(s []zoo.Rename) bool { return slices.Equal(s, r) }) {
-			seen, all = append(seen, r), append(all, dialect{regexp.MustCompile(m.Names.Marker), compile(r)})
+			seen, all = append(seen, r), append(all, dialect{regexp.MustCompile(m.Names.Marker), compile(r), m.Names.ExtraEpsilon})
 		}
 	}
 	return all
 })
 
-// spell gives the layers of a file the names that torchvision has for them, without a prefix.
-func spell(file []*layer, prefix string) {
+// spell gives the layers of a file the names that the models have for them, without a prefix. It
+// returns the zoo.Names.ExtraEpsilon of the file's network.
+func spell(file []*layer, prefix string) (extraEpsilon float32) {
 	var rules []rule
 	for _, d := range dialects() {
 		if slices.ContainsFunc(file, func(l *layer) bool { return d.marker.MatchString(l.name) }) {
-			rules = append(rules, d.rules...)
+			rules, extraEpsilon = append(rules, d.rules...), max(extraEpsilon, d.extraEpsilon)
 		}
 	}
 	for _, l := range file {
 		l.spelled = rewrite(strings.TrimPrefix(unwrapped(l.name), prefix), rules)
 	}
+	return extraEpsilon
 }
 
 var token = regexp.MustCompile(`\d+|[^\d.]+`)

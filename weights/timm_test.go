@@ -129,6 +129,8 @@ func steady(l nn.Layer) nn.Layer {
 		return nn.Residual{Layers: steady(l.Layers).(nn.Chain), Shortcut: l.Shortcut}
 	case nn.Dropout:
 		return nn.Dropout{}
+	case nn.StochasticDepth:
+		return nn.StochasticDepth{}
 	}
 	return l
 }

@@ -107,6 +107,11 @@ CASES = {
     "mobilenet-v2": both("mobilenet-v2", 48, vision("mobilenet_v2")),
     "mobilenet-v2-small": both("mobilenet-v2", 32, vision("mobilenet_v2")),  # its last maps have one pixel
     "mobilenet-v2-timm": Case("mobilenet-v2", 48, of_timm("mobilenetv2_100")),
+    "mobilenet-v3-small": both("mobilenet-v3-small", 48, of_timm("mobilenetv3_small_100")),
+    "mobilenet-v3-vision": Case("mobilenet-v3-large", 32, vision("mobilenet_v3_large"), of_timm("mobilenetv3_large_100"), "pt"),
+    "mobilenet-v4-small": both("mobilenet-v4-small", 32, of_timm("mobilenetv4_conv_small")),
+    "mobilenet-v4-medium": both("mobilenet-v4-medium", 48, of_timm("mobilenetv4_conv_medium")),
+    "efficientnet-b0": both("efficientnet-b0", 48, of_timm("efficientnet_b0")),
     "vgg11-bn": both("vgg11-bn", 32, small_vgg),
     "nin-d2l": Case("nin", 67, nested_nin, nin),
     "googlenet-d2l": Case("googlenet", 80, lambda: models.googlenet(3, CLASSES), flags=["--auxiliary"]),

@@ -20,6 +20,9 @@ CLASSES, EXAMPLES, SIDE = 10, 6, 72  # the last maps have 3×3 pixels, and some 
 
 # Convoy's model: its names in timm and in torchvision
 MODELS: dict[str, tuple[str, str | None]] = {
+    "mobilenet-v3-small": ("mobilenetv3_small_100", "mobilenet_v3_small"),
+    "mobilenet-v3-large": ("mobilenetv3_large_100", "mobilenet_v3_large"),
+    "efficientnet-b0": ("efficientnet_b0", "efficientnet_b0"),
     "mobilenet-v4-small": ("mobilenetv4_conv_small", None),
     "mobilenet-v4-medium": ("mobilenetv4_conv_medium", None),
 }

@@ -19,6 +19,8 @@ var mobileNetV2 = Model{
 		{`^(blocks\.0\.0\.conv)_pw$`, "${1}3"},
 		{`\.conv_pw$`, ".conv1"},
 		{`\.conv_dw$`, ".conv2"},
+		{`\.se\.conv_reduce$`, ".conv2.1"}, // of its successors
+		{`\.se\.conv_expand$`, ".conv2.2"},
 		{`\.conv_pwl$`, ".conv3"},
 		{`^blocks\.`, "1."},
 	}},

@@ -50,3 +50,41 @@ func channelwise(channels, kernel, stride int) nn.Conv {
 }
 
 var globalPool = named("global_pool", nn.GlobalAvgPool{})
+
+// excitation gives squeeze-and-excitation its names.
+func excitation(l nn.SqueezeExcite) nn.Chain {
+	l.FC1, l.FC2 = "conv_reduce", "conv_expand"
+	return nn.Chain{named("se", l)}
+}
+
+// mbConv is MobileNetV2's block with a gate, which may be empty. It expands the channels if the
+// depthwise convolution has more than the input. timm names the layers differently if it does not.
+func mbConv(in int, depthwise nn.Conv, activation nn.Layer, gate nn.Chain, out int) nn.Chain {
+	if depthwise.Out == in {
+		return nn.Chain{convNorm("conv_dw", depthwise, "bn1", activation), gate, convNorm("conv_pw", conv(out, 1, 1), "bn2")}
+	}
+	return nn.Chain{
+		convNorm("conv_pw", conv(depthwise.Out, 1, 1), "bn1", activation),
+		convNorm("conv_dw", depthwise, "bn2", activation),
+		gate,
+		convNorm("conv_pwl", conv(out, 1, 1), "bn3"),
+	}
+}
+
+// torchvisionMBConv renames torchvision's stem, and the numbered layers of blocks that have timm's
+// names already. Only the first block does not expand.
+var torchvisionMBConv = []Rename{
+	{`\bfeatures\.0\.0$`, "conv_stem"},
+	{`\bfeatures\.0\.1$`, "bn1"},
+	{`\.\d\.fc1$`, ".se.conv_reduce"},
+	{`\.\d\.fc2$`, ".se.conv_expand"},
+	{`(\bblocks\.0\.0)\.0\.0$`, "$1.conv_dw"},
+	{`(\bblocks\.0\.0)\.[12]\.0$`, "$1.conv_pw"},
+	{`(\bblocks\.0\.0)\.[12]\.1$`, "$1.bn2"},
+	{`(\bblocks\.\d\.\d)\.0\.0$`, "$1.conv_pw"},
+	{`(\bblocks\.\d\.\d)\.0\.1$`, "$1.bn1"},
+	{`(\bblocks\.\d\.\d)\.1\.0$`, "$1.conv_dw"},
+	{`(\bblocks\.\d\.\d)\.1\.1$`, "$1.bn2"},
+	{`(\bblocks\.\d\.\d)\.[23]\.0$`, "$1.conv_pwl"},
+	{`(\bblocks\.\d\.\d)\.[23]\.1$`, "$1.bn3"},
+}

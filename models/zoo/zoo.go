@@ -14,7 +14,7 @@ var All = []Model{
 	leNet, leNetReLU, leNet5, leNet5Trained, alexNet, alexNet2012, vgg11, vgg13, vgg16, vgg19, nin, googLeNet,
 	leNetBN, vgg11BN, vgg13BN, vgg16BN, vgg19BN,
 	resNet18, resNet34, resNet50, resNet20, resNet32, resNet56, bookResNet18, denseNet121, bookDenseNet, mobileNetV2,
-	mobileNetV4Small, mobileNetV4Medium,
+	mobileNetV3Small, mobileNetV3Large, mobileNetV4Small, mobileNetV4Medium, efficientNetB0,
 }
 
 // Find returns the model with a name.
@@ -94,11 +94,14 @@ type Names struct {
 	Timm, Transformers string
 	// Sections says that torchvision names the numbered layers features.N and classifier.N.
 	Sections bool
-	// Renames turn other names into torchvision's.
+	// Renames turn other names into the model's own.
 	Renames []Rename
 	// Marker is a regular expression. If it is set, Renames apply only to files in which the
 	// name of a layer matches it.
 	Marker string
+	// ExtraEpsilon is how much larger the epsilon of batch normalisation is in the network whose
+	// names need Renames. It is added to that network's running variances.
+	ExtraEpsilon float32
 	// Order replaces words by numbers that sort the layers, in files that have a layer First.
 	First string
 	Order []Rename

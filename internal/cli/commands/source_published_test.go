@@ -47,9 +47,11 @@ func amongFiles(t *testing.T, files ...string) {
 func TestPublishedWeightsAreRefusedEarly(t *testing.T) {
 	s := hubtest.Start(t, "org/net", map[string][]byte{"config.json": []byte(hubtest.ResNet18), "model.safetensors": {1}})
 	amongFiles(t, "d/config.json", strings.Replace(hubtest.ResNet18, "resnet18", "resnet18d", 1),
+		"tf/config.json", strings.Replace(hubtest.ResNet18, "resnet18", "tf_efficientnet_b0", 1),
 		"l/config.json", strings.Replace(hubtest.ResNet18, "bicubic", "lanczos", 1),
 		"job.yaml", "model: {weights: org/net}\ndata: digits", "org/local/model.safetensors", "")
 	wantAll(t, 2, "train --data ./absent --weights d", "resnet18d, which Convoy does not have", "resnet18, resnet34")
+	wantAll(t, 2, "train --data ./absent --weights tf", "asymmetrically", ", efficientnet_b0")
 	wantAll(t, 2, "train --data ./absent --weights l", "lanczos", "give input.filter yourself")
 	wantAll(t, 2, "train --data ./absent --pretrained --model lenet", "choose resnet18")
 	wantAll(t, 2, "train --weights org/local", filepath.Join("org", "local", "model.safetensors"))

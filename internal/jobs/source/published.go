@@ -180,8 +180,12 @@ func (g *given) contradiction(f *job.File) error {
 	switch model := g.config.Model; {
 	case f.Model == job.Listed: // it may be any network
 	case model == "":
-		return fmt.Errorf("%s has the architecture %s, which Convoy does not have: choose weights of timm's %s, or of Transformers' ResNet-18, 34 or 50",
-			g.model.Name, g.config.Architecture, strings.Join(hub.Architectures(), ", "))
+		cause := ""
+		if strings.HasPrefix(g.config.Architecture, "tf_") {
+			cause = ", because timm's tf_ networks pad their maps asymmetrically"
+		}
+		return fmt.Errorf("%s has the architecture %s, which Convoy does not have%s: choose weights of timm's %s, or of Transformers' ResNet-18, 34 or 50",
+			g.model.Name, g.config.Architecture, cause, strings.Join(hub.Architectures(), ", "))
 	case f.NamesModel() && f.Model != model:
 		return fmt.Errorf("%s has weights of %s, but the job's model is %s: choose model %[2]s, or other weights", g.model.Name, model, f.Model)
 	}

@@ -58,6 +58,9 @@ func TestDefaultsLearn(t *testing.T) {
 		{"densenet-d2l", 32, 50},
 		{"densenet121", 32, 50},
 		{"mobilenet-v2", 32, 150},
+		{"mobilenet-v3-small", 32, 150},
+		{"mobilenet-v3-large", 32, 150},
+		{"efficientnet-b0", 32, 150},
 		{"mobilenet-v4-small", 32, 150},
 		{"mobilenet-v4-medium", 32, 150},
 	}

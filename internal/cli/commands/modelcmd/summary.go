@@ -36,7 +36,8 @@ func listCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List the models",
 		Long: `Lists the models with the images that they were made for, their parameters for
-ten classes, the default learning rate, and the weights that --pretrained takes.`,
+ten classes, the multiply-adds for one such image (MACS), the default learning
+rate, and the weights that --pretrained takes.`,
 		Example: "  coordinator model list",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

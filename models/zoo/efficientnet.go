@@ -1,0 +1,57 @@
+package zoo
+
+import (
+	"fmt"
+
+	"convoy/nn"
+)
+
+// EfficientNet-B0 (Tan and Le, "EfficientNet: rethinking model scaling for convolutional neural
+// networks", 2019). Names and the convolutions' initial weights are timm's. The rates of stochastic
+// depth are torchvision's.
+var efficientNetB0 = Model{
+	Name:     "efficientnet-b0",
+	Doc:      "EfficientNet-B0 (2019), as in timm; 224×224 images",
+	Defaults: batchNormalised(0.1, 20),
+	Input:    imageNet,
+	Names:    Names{Timm: "efficientnet_b0", Marker: `features\.1\.0\.block\.1\.fc1$`, Renames: torchvisionEfficientNet()},
+	Layers: func(classes int) nn.Chain {
+		const stem, blocks = 32, 16
+		stages, in, depth := timmStages{}, stem, 0
+		for _, row := range efficientNetTable {
+			for i, stride := 0, row.stride; i < row.repeats; i, stride = i+1, 1 {
+				gate := excitation(nn.SqueezeExcite{Hidden: in / 4, SiLU: true})
+				layers := mbConv(in, channelwise(in*row.expansion, row.kernel, stride), nn.SiLU{}, gate, row.out)
+				if i > 0 {
+					layers = append(layers, named("drop_path", nn.StochasticDepth{Rate: 0.2 * float32(depth) / blocks}))
+				}
+				stages.add(i == 0, i > 0, layers)
+				in, depth = row.out, depth+1
+			}
+		}
+		head := nn.Chain{convNorm("conv_head", conv(1280, 1, 1), "bn2", nn.SiLU{}), globalPool}
+		return stages.network(stem, nn.SiLU{}, head, classes)
+	},
+}
+
+var efficientNetTable = []struct{ expansion, kernel, out, repeats, stride int }{ // table 1
+	{1, 3, 16, 1, 1},
+	{6, 3, 24, 2, 2},
+	{6, 5, 40, 2, 2},
+	{6, 3, 80, 3, 2},
+	{6, 5, 112, 3, 1},
+	{6, 5, 192, 4, 2},
+	{6, 3, 320, 1, 1},
+}
+
+// torchvisionEfficientNet renames torchvision's layers, whose stage 0 is the stem.
+func torchvisionEfficientNet() (renames []Rename) {
+	for stage := range efficientNetTable {
+		renames = append(renames, Rename{fmt.Sprintf(`\bfeatures\.%d\.(\d+)\.block\.`, stage+1), fmt.Sprintf("blocks.%d.$1.", stage)})
+	}
+	return append(append(renames, torchvisionMBConv...),
+		Rename{`\bfeatures\.8\.0$`, "conv_head"},
+		Rename{`\bfeatures\.8\.1$`, "bn2"},
+		Rename{`\bclassifier\.1$`, "classifier"},
+	)
+}
