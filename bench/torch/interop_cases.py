@@ -94,6 +94,29 @@ LAYERS = listed(f"""whiten, kernel: 2; gelu; groupnorm, groups: 3, epsilon: 0.01
     conv, out: 8, kernel: 3, groups: 2; batchnorm, scale: false; leaky_relu, slope: 0.2; lrn, size: 3, alpha: 2, beta: 0.5, k: 2;
     avgpool, kernel: 3, stride: 2, padding: 1; gelu, tanh: true; tanh; flatten; linear, out: {CLASSES}, bias: false; multiply, factor: 0.5""")
 
+
+class DroppedResidual(nn.Sequential):
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
+        return x + torchvision.ops.stochastic_depth(super().forward(x), 0.3, "row", self.training)
+
+
+def gates(timms: bool = False) -> nn.Sequential:
+    def excite(hidden: int, activation: type[nn.Module], gate: type[nn.Module]) -> nn.Module:
+        if timms:
+            return timm.models._efficientnet_blocks.SqueezeExcite(8, rd_channels=hidden, act_layer=activation, gate_layer=gate)
+        return torchvision.ops.SqueezeExcitation(8, hidden, activation, gate)
+
+    return nn.Sequential(
+        nn.Conv2d(3, 8, 3), nn.BatchNorm2d(8), nn.Hardswish(), excite(8, nn.ReLU, nn.Hardsigmoid),
+        DroppedResidual(nn.Conv2d(8, 8, 1), nn.BatchNorm2d(8), excite(3, nn.SiLU, nn.Sigmoid)), nn.Hardsigmoid(),
+        nn.Conv2d(8, 8, 4), excite(2, nn.SiLU, nn.Hardsigmoid), nn.Flatten(), nn.Linear(8, CLASSES))
+
+
+GATES = listed(f"""conv, out: 8, kernel: 3; batchnorm; hard_swish; squeeze_excite, hidden: 8, hard: true;
+    residual, layers: [{{type: conv, out: 8, kernel: 1}}, {{type: batchnorm}}, {{type: squeeze_excite, hidden: 3, silu: true}},
+        {{type: stochastic_depth, rate: 0.3}}]; hard_sigmoid;
+    conv, out: 8, kernel: 4; squeeze_excite, hidden: 2, silu: true, hard: true; flatten; linear, out: {CLASSES}""")
+
 # PyTorch has no such layers, or does not mix vectors and maps.
 ODD_LAYERS = listed(f"""conv, out: 3, kernel: 3, table: XX./.XX/X..; subsample; scaled_tanh; subsample, max: true; flatten;
     residual, layers: [{{type: conv, out: 15, kernel: 1}}], shortcut: [{{type: widen, out: 15}}];
@@ -117,6 +140,9 @@ CASES = {
     "googlenet-d2l": Case("googlenet", 80, lambda: models.googlenet(3, CLASSES), flags=["--auxiliary"]),
     "resnet18-d2l": Case("resnet18-d2l", 48, numbered_resnet, saved="pt"),
     "layers": both(LAYERS, 12, layers),
+    "gates": both(GATES, 6, gates),
+    "gates-timm": Case(GATES, 6, functools.partial(gates, timms=True)),
+    "gates-flat": Case(listed(f"flatten; linear, out: 6; squeeze_excite, hidden: 2; hard_swish; linear, out: {CLASSES}"), 4),
     "odd-layers": Case(ODD_LAYERS, 12, flags=["--normalize", "imagenet"]),
     "resnet20": Case("resnet20", 17),
     "densenet-d2l": Case("densenet-d2l", 32),

@@ -124,7 +124,8 @@ func (g *graph) elementwise(l nn.Layer, x value) value {
 	case nn.SiLU:
 		return g.apply("Mul", g.apply("Sigmoid", x), x.name)
 	case nn.HardSigmoid:
-		return g.node("HardSigmoid", x, nil, number("alpha", 1./6), number("beta", 0.5))
+		// OpenCV 4 takes any Mul directly after this operator for a hard swish, whatever its other factor.
+		return g.apply("Identity", g.node("HardSigmoid", x, nil, number("alpha", 1./6), number("beta", 0.5)))
 	case nn.HardSwish:
 		return g.apply("HardSwish", x)
 	case nn.Tanh:

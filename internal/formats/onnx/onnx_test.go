@@ -33,7 +33,7 @@ func example(kind string) nn.Layer {
 // TestEveryTypeHasARule also pins the files. If they change on purpose, run
 // bench/torch/interop.py, which checks their results.
 func TestEveryTypeHasARule(t *testing.T) {
-	const want = "b69b5121841598736bd304734fc61adfd1b767d1ec97aa1aa8db8d3bf336c239"
+	const want = "5f0510936e408a88b776a0d47478ceeffee503283003e97d84350e2ef5cad6c7"
 	var all []byte
 	for _, kind := range nn.Types() {
 		model, in := nn.Chain{example(kind), nn.Flatten{}, nn.Linear{Out: 2}}, nn.Shape{C: 2, H: 5, W: 4}
@@ -144,6 +144,8 @@ func TestAvoidsWhatOpenCV4GetsWrong(t *testing.T) {
 		{depthwise, 2, "Pad", false},
 		{nn.Residual{Layers: point, Shortcut: point}, 5, "Sum", true},
 		{nn.Residual{Layers: point}, 5, "Sum", false},
+		{nn.SqueezeExcite{Hidden: 1, Hard: true}, 5, "Identity", true},
+		{nn.SqueezeExcite{Hidden: 1}, 5, "Identity", false},
 	} {
 		file, _, _ := encoded(t, nn.Chain{c.layer, nn.Flatten{}, nn.Linear{Out: 2}}, nn.Shape{C: 2, H: c.height, W: 4})
 		if got := bytes.Contains(file, []byte(c.op+"_")); got != c.want || bytes.Contains(file, []byte("count_include_pad")) {
