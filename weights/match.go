@@ -23,6 +23,9 @@ func (p pairs) fitting() (n int) {
 
 const matchedByName = "name"
 
+// timmsExcitation gives the convolutions of a listed squeeze_excite the names that timm has for them.
+var timmsExcitation = strings.NewReplacer(".fc1", ".conv_reduce", ".fc2", ".conv_expand")
+
 // match pairs layers by name. It pairs them by order instead if more layers fit that way and
 // no name contradicts it. The names of the file must be spelled.
 func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how string, err error) {
@@ -34,7 +37,7 @@ func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how strin
 		}
 		named[name] = l
 	}
-	forms := []func(string) string{strings.Clone, export.Sectioned(net)}
+	forms := []func(string) string{strings.Clone, export.Sectioned(net), timmsExcitation.Replace}
 	for _, prefix := range prefixes(file) {
 		for _, form := range forms {
 			next := byName(layers, func(name string) *layer { return named[prefix+form(name)] })
