@@ -139,8 +139,8 @@ func parametersOf(net *nn.Net, layer string, params []float32) (weights, biases 
 }
 
 // canBalance returns an error if balance does not support a network: one that ends in
-// penalties, one that keeps its scale by normalisation, one that lacks biases, or one with
-// tables, where outputs have different numbers of inputs.
+// penalties, one that keeps its scale by normalisation, one that lacks biases, one whose
+// scale depends on gates, or one with tables, where outputs have different numbers of inputs.
 func canBalance(net *nn.Net) error {
 	tensors := map[string]bool{}
 	for _, t := range net.Tensors() {
@@ -152,6 +152,9 @@ func canBalance(net *nn.Net) error {
 		}
 		if l.Type == "batchnorm" || l.Type == "groupnorm" || l.MACs > 0 && !tensors[l.Name+".bias"] {
 			return fmt.Errorf("init %s is for networks with biases and without normalisation: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitHe)
+		}
+		if l.Type == "squeeze_excite" {
+			return fmt.Errorf("init %s is for networks without squeeze_excite: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitHe)
 		}
 		if l.Sparse {
 			return fmt.Errorf("init %s is for convolutions without a table: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitLeCun)

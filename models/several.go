@@ -26,7 +26,7 @@ func head(net *nn.Net) (last nn.Info, after []nn.Info) {
 func canDeny(net *nn.Net) error {
 	_, after := head(net)
 	for _, l := range after {
-		if slices.Contains([]string{"relu", "relu6", "sigmoid"}, l.Type) {
+		if slices.Contains([]string{"relu", "relu6", "sigmoid", "hard_sigmoid"}, l.Type) {
 			return fmt.Errorf("several labels need negative outputs for absent classes, but layer %s (%s) gives none: take a network that ends in a linear layer, such as resnet18", l.Name, l.Type)
 		}
 	}

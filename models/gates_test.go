@@ -1,0 +1,21 @@
+package models
+
+import (
+	"strings"
+	"testing"
+
+	"convoy/nn"
+)
+
+func TestGatesRuleOutSomeSettings(t *testing.T) {
+	net, err := nn.Build(nn.Chain{nn.SqueezeExcite{Hidden: 2}, nn.Linear{Out: 2}, nn.HardSigmoid{}}, nn.Shape{C: 3, H: 1, W: 1}, nn.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := canBalance(net); err == nil || !strings.Contains(err.Error(), "without squeeze_excite") {
+		t.Errorf("init balanced: %v", err)
+	}
+	if err := canDeny(net); err == nil || !strings.Contains(err.Error(), "(hard_sigmoid) gives none") {
+		t.Errorf("several labels: %v", err)
+	}
+}
