@@ -203,7 +203,7 @@ func (g *generator) network(in nn.Shape, classes, batch int) list {
 	linear := func(out int) string { return fmt.Sprintf("{type: linear, out: %d}", out) }
 	switch n := g.IntN(40); {
 	case n == 0:
-	case n < 4 && batch > 256: // sends factors, because that saves the link
+	case n < 12 && batch > 256: // sends factors, because that saves the link
 		l.texts = append(l.texts, "{type: gap}", linear(800), "{type: relu}", linear(1100), linear(classes))
 	case n < 3: // sends factors if the batch is small
 		l.texts = append(l.texts, "{type: gap}", linear(257), "{type: relu}", linear(260), linear(classes))
