@@ -47,11 +47,11 @@ func TestMobileNetworksHaveOneDigest(t *testing.T) {
 	skip.Long(t)
 	skip.Under(t, skip.Race|skip.Emulation, "computes for minutes there; the golden tests pin the bits")
 	for name, golden := range map[string]string{
-		"mobilenet-v3-small":  "017042cd3075d61a121353c344e7bd5f3df97b5916601b0f1a6f44f56e1789fe",
-		"mobilenet-v3-large":  "ed105c881ab498acfd2fd7a2333a06e3962c4322920d0ebd465961d26554a292",
-		"mobilenet-v4-small":  "ab5a9d7d7ca0b13e2a7403cf15a2d11be71520e723242f9ff099b5b3aa276877",
-		"mobilenet-v4-medium": "e3e1e91d3a36f56af32879fd27e2af23f55083c6bbe277ad322bece4c10bcf09",
-		"efficientnet-b0":     "89df3a20028a3f39bed287012429d2ed854ae250a577379808fbda6369ffb2ff",
+		"mobilenet-v3-small":  "975d712391a81aaea1ee7706af41608f39aef73867d8ee098e4826e54e078f92",
+		"mobilenet-v3-large":  "1d9532d8fbe978c7694fc705777702b9325954fd061523373d7679725c496b3e",
+		"mobilenet-v4-small":  "2be638f08c31e6c5cb7ad00874be0bea9674709d79dc49cd50042d54a2c22d2a",
+		"mobilenet-v4-medium": "a5622a1c0af954d90d2dd2149f530f23a4c19ab0d6c71becb25ce0b5750c134c",
+		"efficientnet-b0":     "7a2749bc1ab0bc41563f16b2dcb8cb03c2cf6012cbb253393d6ca92c2fa1c1c5",
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name == "mobilenet-v3-large" || name == "mobilenet-v4-medium" {

@@ -7,12 +7,12 @@ import (
 )
 
 // EfficientNet-B0 (Tan and Le, "EfficientNet: rethinking model scaling for convolutional neural
-// networks", 2019). Names and the convolutions' initial weights are timm's. The rates of stochastic
-// depth are torchvision's.
+// networks", 2019). Names are timm's. The convolutions' initial weights and the rates of
+// stochastic depth are torchvision's.
 var efficientNetB0 = Model{
 	Name:     "efficientnet-b0",
 	Doc:      "EfficientNet-B0 (2019), as in timm; 224×224 images",
-	Defaults: batchNormalised(0.1, 20),
+	Defaults: batchNormalised(0.05, 20),
 	Input:    imageNet,
 	Names:    Names{Timm: "efficientnet_b0", Marker: `features\.1\.0\.block\.1\.fc1$`, Renames: torchvisionEfficientNet()},
 	Layers: func(classes int) nn.Chain {

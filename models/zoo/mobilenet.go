@@ -59,8 +59,14 @@ func inverted(in, expansion, out, stride int) nn.Chain {
 	if expansion > 1 {
 		expand = nn.Chain{clipped(conv(in*expansion, 1, 1))}
 	}
-	depthwise := conv(in*expansion, 3, stride)
-	depthwise.Groups = depthwise.Out
-	depthwise.Init = nn.Gaussian(math.Sqrt(2/float64(9*depthwise.Out)), 0) // PyTorch's fan-out ignores groups
+	depthwise := channelwise(in*expansion, 3, stride)
 	return nn.Chain{named("conv", block(expand, clipped(depthwise), conv(out, 1, 1), nn.BatchNorm{}))}
+}
+
+// channelwise is a convolution that filters each channel by itself. Its initial weights are
+// torchvision's, whose fan-out ignores groups. With timm's larger ones, short trainings learn less.
+func channelwise(channels, kernel, stride int) nn.Conv {
+	c := conv(channels, kernel, stride)
+	c.Groups, c.Init = channels, nn.Gaussian(math.Sqrt(2/float64(kernel*kernel*channels)), 0)
+	return c
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // MobileNetV3 (Howard, Sandler, Chu, Chen, Chen, Tan, Wang, Zhu, Pang, Vasudevan, Le and Adam,
-// "Searching for MobileNetV3", 2019). Names, epsilon and the convolutions' initial weights are timm's.
+// "Searching for MobileNetV3", 2019). Names and epsilon are timm's, initial weights torchvision's.
 var (
 	mobileNetV3Small = mobileNetV3("small", `features\.1\.block\.1\.fc1$`, 576, 1024, []bneck{ // table 2
 		{3, 16, 16, 8, nn.ReLU{}, 2},

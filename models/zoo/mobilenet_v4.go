@@ -4,7 +4,7 @@ import "convoy/nn"
 
 // MobileNetV4 (Qin, Leichner, Delakis, Fornoni, Luo, Yang, Wang, Banbury, Ye, Akin, Aggarwal, Zhu,
 // Moro and Howard, "MobileNetV4: universal models for the mobile ecosystem", 2024): Conv-S and
-// Conv-M, which have no attention. Names and the convolutions' initial weights are timm's.
+// Conv-M, which have no attention. Names are timm's.
 var (
 	mobileNetV4Small = mobileNetV4("small", [][]universal{{
 		{plainConv, 3, 0, 0, 32, 2},
@@ -72,7 +72,7 @@ func mobileNetV4(size string, table [][]universal) Model {
 	return Model{
 		Name:     "mobilenet-v4-" + size,
 		Doc:      "MobileNetV4 (2024), " + size + ", without attention, as in timm; 224×224 images",
-		Defaults: batchNormalised(0.1, 20),
+		Defaults: batchNormalised(0.05, 20),
 		Input:    imageNet,
 		Names:    Names{Timm: "mobilenetv4_conv_" + size},
 		Layers: func(classes int) nn.Chain {

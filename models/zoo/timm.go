@@ -42,13 +42,6 @@ func convNorm(name string, c nn.Conv, norm string, activation ...nn.Layer) nn.Ch
 	return nn.Chain{named(name, c), named(norm, append(nn.Chain{nn.BatchNorm{}}, activation...))}
 }
 
-// channelwise is a convolution that filters each channel by itself.
-func channelwise(channels, kernel, stride int) nn.Conv {
-	c := conv(channels, kernel, stride)
-	c.Groups = channels
-	return c
-}
-
 var globalPool = named("global_pool", nn.GlobalAvgPool{})
 
 // excitation gives squeeze-and-excitation its names.
