@@ -44,6 +44,7 @@
 //	normalisation, channelwise  normalisation, residual sum and activation in one pass;
 //	columns, fused_activation   their inner loops and activations
 //	gate                        factors for each example: squeeze-and-excitation, stochastic depth
+//	layer_norm                  normalisation of each pixel, whose sums have 16 parts on all targets
 //	update                      what an optimizer does to each element
 //	tile.go, tree_tile.go       the arguments of the inner loops for products of matrices
 //	prefetch.go                 how these loops fetch the operands of later ones

@@ -38,6 +38,6 @@ func machineImplementations() []*isa {
 }
 
 var (
-	avx512Vectors = vectors{avx512Transforms, avx512Elements, avx512Pooling, avx512Linear, avx512LRN, avx512ColumnLoops, avx512Copies, avx512Lanes, avx512Depthwise}
-	avx2Vectors   = vectors{avx2Transforms, avx2Elements, avx2Pooling, avx2Linear, avx2LRN, avx2ColumnLoops, avx2Copies, avx2Lanes, avx2Depthwise}
+	avx512Vectors = vectors{avx512Transforms, avx512Elements, avx512Pooling, avx512Linear, avx512LRN, avx512ColumnLoops, avx512PixelLoops, avx512Copies, avx512Lanes, avx512Depthwise}
+	avx2Vectors   = vectors{avx2Transforms, avx2Elements, avx2Pooling, avx2Linear, avx2LRN, avx2ColumnLoops, avx2PixelLoops, avx2Copies, avx2Lanes, avx2Depthwise}
 )

@@ -11,4 +11,4 @@ func machineImplementations() []*isa {
 	}}
 }
 
-var neonVectors = vectors{neonTransforms, neonElements, neonPooling, neonLinear, neonLRN, neonColumnLoops, neonCopies, neonLanes, neonDepthwise}
+var neonVectors = vectors{neonTransforms, neonElements, neonPooling, neonLinear, neonLRN, neonColumnLoops, neonPixelLoops, neonCopies, neonLanes, neonDepthwise}

@@ -156,6 +156,10 @@ var avx2ColumnLoops = columnVectors{[columnForms][fusedKinds]func(a *columns){
 	formInputAdded: {typed[columns](simd.ColumnInputAddedAVX2)},
 }}
 
+var avx512PixelLoops = pixelVectors{typed[pixelRows](simd.NormalisePixelsAVX512), typed[pixelRows](simd.DifferentiatePixelsAVX512)}
+
+var avx2PixelLoops = pixelVectors{typed[pixelRows](simd.NormalisePixelsAVX2), typed[pixelRows](simd.DifferentiatePixelsAVX2)}
+
 var avx512Copies = copyVectors{typed[transposed](simd.PlanesToMapsAVX512), typed[transposed](simd.MapsToPlanesAVX512)}
 
 var avx2Copies = copyVectors{typed[transposed](simd.PlanesToMapsAVX2), typed[transposed](simd.MapsToPlanesAVX2)}

@@ -69,6 +69,8 @@ var neonColumnLoops = columnVectors{[columnForms][fusedKinds]func(a *columns){
 	formInputAdded: {typed[columns](simd.ColumnInputAddedNEON)},
 }}
 
+var neonPixelLoops = pixelVectors{typed[pixelRows](simd.NormalisePixelsNEON), typed[pixelRows](simd.DifferentiatePixelsNEON)}
+
 var neonCopies = copyVectors{typed[transposed](simd.PlanesToMapsNEON), typed[transposed](simd.MapsToPlanesNEON)}
 
 var neonPeak = peakLoops{fma: typed[uintptr](simd.PeakFMANEON), flops: 96, clock: typed[uintptr](simd.PeakClockNEON), cycles: 64}

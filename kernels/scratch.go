@@ -47,6 +47,7 @@ type local struct {
 	transform transform
 	rows      rows
 	columns   columns
+	pixels    pixelRows
 	depthwise depthwiseRow
 	lanes     laneThread
 	matrices  matrices

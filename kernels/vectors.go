@@ -10,9 +10,10 @@ type vectors struct {
 	linearVectors
 	lrnVectors
 	columnVectors
+	pixelVectors
 	copyVectors
 	lanesVectors
 	depthwiseVectors
 }
 
-var genericVectors = vectors{genericTransforms, genericElements, genericPooling, genericLinear, genericLRN, genericColumnLoops, genericCopies, genericLanes, genericDepthwise}
+var genericVectors = vectors{genericTransforms, genericElements, genericPooling, genericLinear, genericLRN, genericColumnLoops, genericPixelLoops, genericCopies, genericLanes, genericDepthwise}

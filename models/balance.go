@@ -150,7 +150,7 @@ func canBalance(net *nn.Net) error {
 		if l.Type == "rbf" {
 			return fmt.Errorf("init %s is for networks that end in logits: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitLeCun)
 		}
-		if l.Type == "batchnorm" || l.Type == "groupnorm" || l.MACs > 0 && !tensors[l.Name+".bias"] {
+		if l.Type == "batchnorm" || l.Type == "groupnorm" || l.Type == "layernorm" || l.MACs > 0 && !tensors[l.Name+".bias"] {
 			return fmt.Errorf("init %s is for networks with biases and without normalisation: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitHe)
 		}
 		if l.Type == "squeeze_excite" {

@@ -24,6 +24,9 @@ type Conv struct {
 	Table  Table
 	NoBias bool // as usual before a normalisation
 	Init   Init // unset: Xavier
+	// Matrix gives the weights of a 1×1 kernel the dimensions [Out][C/Groups], as in a
+	// torch.nn.Linear that is applied to each pixel.
+	Matrix bool
 }
 
 func (l Conv) String() string {
@@ -94,7 +97,11 @@ func (l Conv) params(b *binder, in Shape) (p convParams) {
 		if l.Init == Identity && groups == 1 {
 			w.passes = passing{in.C, l.Kernel}
 		}
-		p.weights = b.param("weight", gradient.Weight, w, l.Out, c, l.Kernel, l.Kernel)
+		dims := []int{l.Out, c, l.Kernel, l.Kernel}
+		if l.Matrix && l.Kernel == 1 {
+			dims = dims[:2]
+		}
+		p.weights = b.param("weight", gradient.Weight, w, dims...)
 	}
 	if !l.NoBias {
 		p.bias = b.param("bias", gradient.Bias, z, l.Out)

@@ -51,6 +51,8 @@ func TestGradients(t *testing.T) {
 		{Chain{Sigmoid{}, Residual{Layers: Chain{Conv{Out: 2, Kernel: 1}, BatchNorm{}, StochasticDepth{Rate: 0.4}}}, SiLU{}}, Shape{2, 3, 3}},
 		{Residual{Chain{Conv{Out: 3, Kernel: 1}, StochasticDepth{Rate: 0.4}}, Chain{Conv{Out: 3, Kernel: 1}}}, Shape{2, 2, 3}},
 		{DenseBlock{Chain{SqueezeExcite{Hidden: 2, SiLU: true}, StochasticDepth{Rate: 0.4}}}, Shape{2, 2, 3}},
+		{Chain{Residual{Layers: Chain{LayerNorm{Epsilon: 0.1}, Conv{Out: 4, Kernel: 1, Matrix: true}, LayerScale{OfBlock: true}}}, SiLU{}}, Shape{4, 2, 3}},
+		{Branches{{LayerNorm{Epsilon: 0.1}}, {LayerScale{}, GELU{}}, {Tanh{}, LayerNorm{Epsilon: 0.1}}}, Shape{17, 1, 1}},
 		{Auxiliary{Chain{Linear{Out: 2}}, 0.3}, Shape{5, 1, 1}},
 		{Chain{Sigmoid{}, Auxiliary{Chain{AvgPool{Kernel: 2}, Conv{Out: 3, Kernel: 1}, ReLU{}, Flatten{}, Dropout{Rate: 0.4}, Linear{Out: 2}}, 0.5}, ReLU{}}, Shape{2, 4, 4}},
 		{Branches{{Auxiliary{Chain{GlobalAvgPool{}}, 0.3}}, {Conv{Out: 3, Kernel: 1}, Auxiliary{Chain{Flatten{}, Linear{Out: 2}}, 2}}}, Shape{2, 2, 3}},

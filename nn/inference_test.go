@@ -73,6 +73,8 @@ func randomLayers(r *rand.Rand, c, depth int) (layers Chain) {
 			Chain{conv, BatchNorm{}, ReLU6{}},
 			BatchNorm{},
 			GroupNorm{Groups: 2},
+			LayerNorm{},
+			LayerScale{Initial: 0.5},
 			ReLU{},
 			Tanh{},
 			SiLU{},

@@ -100,6 +100,10 @@ func (g *graph) single(l nn.Layer, x value) value {
 		plain := []string{g.filled(l.Groups, 1), g.filled(l.Groups, 0)}
 		x = g.node("InstanceNormalization", g.reshape(x, l.Groups, x.Len()/l.Groups), plain, number("epsilon", cmp.Or(l.Epsilon, defaultEpsilon)))
 		return g.affine(g.reshape(x, x.C, x.H, x.W))
+	case nn.LayerNorm:
+		return g.layerNorm(l, g.maps(x))
+	case nn.LayerScale:
+		return g.apply("Mul", g.maps(x), g.parameter(x.C, 1, 1))
 	case nn.LRN:
 		return g.lrn(l, g.maps(x))
 	case nn.RBF:
@@ -198,18 +202,18 @@ func (g *graph) conv(l nn.Conv, x value) value {
 	if l.Kernel == 3 && cmp.Or(l.Groups, 1) == x.C && min(x.H, x.W) == 1 {
 		x, l.Pad = g.padded(x, l.Pad, l.Pad, l.Pad, l.Pad), 0
 	}
-	x = g.window("Conv", x, l.Kernel, cmp.Or(l.Stride, 1), l.Pad, g.withBias(g.kernels(l), l.NoBias), integer("group", cmp.Or(l.Groups, 1)))
+	x = g.window("Conv", x, l.Kernel, cmp.Or(l.Stride, 1), l.Pad, g.withBias(g.kernels(l, x.C), l.NoBias), integer("group", cmp.Or(l.Groups, 1)))
 	x.C = l.Out
 	return x
 }
 
 // kernels stores the weights of a convolution. Those that its table leaves out are zeros.
-func (g *graph) kernels(l nn.Conv) string {
+func (g *graph) kernels(l nn.Conv, in int) string {
 	if l.Table == nil {
-		return g.parameter()
+		return g.parameter(l.Out, in/cmp.Or(l.Groups, 1), l.Kernel, l.Kernel)
 	}
 	t, connected := g.next()
-	in, area := len(l.Table), l.Kernel*l.Kernel
+	area := l.Kernel * l.Kernel
 	all := make([]float32, l.Out*in*area)
 	var used [][]float32
 	for i := range l.Out * in {
@@ -235,6 +239,13 @@ func (g *graph) batchNorm(l nn.BatchNorm, x value) value {
 		tensors = append(tensors, g.parameter())
 	}
 	return g.node("BatchNormalization", x, tensors, number("epsilon", cmp.Or(l.Epsilon, defaultEpsilon)))
+}
+
+// layerNorm puts the channels last, because ONNX's operator normalises the last axes.
+func (g *graph) layerNorm(l nn.LayerNorm, x value) value {
+	x = g.node("Transpose", x, nil, integers("perm", 0, 2, 3, 1))
+	x = g.node("LayerNormalization", x, []string{g.parameter(), g.parameter()}, integer("axis", 3), number("epsilon", cmp.Or(l.Epsilon, defaultEpsilon)))
+	return g.node("Transpose", x, nil, integers("perm", 0, 3, 1, 2))
 }
 
 // lrn uses ONNX's operator where runtimes accept it. For even sizes its window is not PyTorch's.

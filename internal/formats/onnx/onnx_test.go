@@ -33,7 +33,7 @@ func example(kind string) nn.Layer {
 // TestEveryTypeHasARule also pins the files. If they change on purpose, run
 // bench/torch/interop.py, which checks their results.
 func TestEveryTypeHasARule(t *testing.T) {
-	const want = "5f0510936e408a88b776a0d47478ceeffee503283003e97d84350e2ef5cad6c7"
+	const want = "96bb607612a7a9240ca4f1380ad5a6b1a7c8d467b4dd5911fac3605c68fe3093"
 	var all []byte
 	for _, kind := range nn.Types() {
 		model, in := nn.Chain{example(kind), nn.Flatten{}, nn.Linear{Out: 2}}, nn.Shape{C: 2, H: 5, W: 4}

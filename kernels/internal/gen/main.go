@@ -29,6 +29,7 @@ var groups = []group{
 	{"pooling", poolings},
 	{"lrn", normalisations},
 	{"columns", columnLoops},
+	{"pixels", pixelLoops},
 	{"copies", copies},
 	{"peak", peaks},
 	{"tile", tiles},

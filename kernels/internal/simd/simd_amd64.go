@@ -529,6 +529,18 @@ func ColumnInputAVX2(a unsafe.Pointer)
 func ColumnInputAddedAVX2(a unsafe.Pointer)
 
 //go:noescape
+func NormalisePixelsAVX512(a unsafe.Pointer)
+
+//go:noescape
+func DifferentiatePixelsAVX512(a unsafe.Pointer)
+
+//go:noescape
+func NormalisePixelsAVX2(a unsafe.Pointer)
+
+//go:noescape
+func DifferentiatePixelsAVX2(a unsafe.Pointer)
+
+//go:noescape
 func PlanesToMapsAVX512(a unsafe.Pointer)
 
 //go:noescape

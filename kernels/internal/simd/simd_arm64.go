@@ -235,6 +235,12 @@ func ColumnInputNEON(a unsafe.Pointer)
 func ColumnInputAddedNEON(a unsafe.Pointer)
 
 //go:noescape
+func NormalisePixelsNEON(a unsafe.Pointer)
+
+//go:noescape
+func DifferentiatePixelsNEON(a unsafe.Pointer)
+
+//go:noescape
 func PlanesToMapsNEON(a unsafe.Pointer)
 
 //go:noescape
