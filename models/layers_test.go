@@ -12,7 +12,7 @@ import (
 
 // A tableHead is the line of testdata/layers.txt that a network's table begins
 // with; then comes a line for each layer: its name, type, output, parameters and
-// multiplications. Tables of networks with batch normalisation only have the layers that multiply.
+// multiplications. Tables of networks with normalisation only have the layers that multiply.
 type tableHead struct {
 	model        string
 	in           nn.Shape
@@ -44,8 +44,9 @@ func (h tableHead) table(t *testing.T) []string {
 	}
 	h.params, h.macs = net.NumParams()-net.NumStatistics(), net.MACs()
 	lines := []string{h.String()}
+	normalises := net.NumStatistics() > 0 || slices.ContainsFunc(net.Layers(), func(l nn.Info) bool { return l.Type == "layernorm" })
 	for _, l := range net.Layers() {
-		if l.MACs == 0 && net.NumStatistics() > 0 {
+		if l.MACs == 0 && normalises {
 			continue
 		}
 		lines = append(lines, fmt.Sprintf("%s %s %v %d %d", l.Name, l.Type, l.Out, l.Params, l.MACs))

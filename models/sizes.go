@@ -135,6 +135,11 @@ func (s sizes) workSpace() int64 {
 			largest = max(largest, t.Len())
 		}
 	}
+	for _, l := range s.net.Layers() {
+		if l.Conv != nil && l.Conv.KH == 1 { // its weights may be a matrix
+			largest = max(largest, l.Conv.Weights())
+		}
+	}
 	return 2<<20 + 4*floatBytes*int64(largest)
 }
 

@@ -86,6 +86,7 @@ var measured = []struct {
 	{"resnet20", 32, 128, 16},
 	{"densenet-d2l", 32, 32, 32},
 	{"mobilenet-v2", 64, 32, 40},
+	{"convnext-atto", 64, 32, 32},
 }
 
 // TestStepAllocatesNothing, once the buffers have grown.

@@ -20,6 +20,7 @@ type layer struct {
 	anyChannels bool // their number is not known yet
 	main        bool // see markMain
 	head        bool // this and all later layers have an output for each class
+	convolves   bool // also if its weights are a matrix
 	whitens     bool
 	auxiliary   bool
 }
@@ -56,6 +57,9 @@ func layersIn(w checkpoint.Weights) (layers []*layer) {
 		var name string
 		if name, a.name = split(full); a.name == counter {
 			return
+		}
+		if a.name == "layer_scale" && len(a.dims) == 3 && a.len() == a.dims[0] { // as torchvision has it
+			a.name, a.dims = "gamma", a.dims[:1]
 		}
 		if named[name] == nil {
 			named[name] = &layer{name: name}
@@ -113,6 +117,7 @@ func layersOf(net *nn.Net, params []float32) (layers []*layer) {
 		dims := l.dims()
 		head = head && dims[0] == net.Classes()
 		l.head, l.whitens, l.auxiliary = head, infos[l.name].Type == "whiten", infos[l.name].Auxiliary
+		l.convolves = len(dims) == 4 || infos[l.name].Conv != nil
 		l.first = i == 0 && len(dims) == 4 && dims[1] == net.Input().C
 		head = head && len(dims) != 2 // nothing before a fully connected layer belongs to classes
 	}
@@ -127,11 +132,11 @@ func markMain(layers []*layer) {
 	own := slices.DeleteFunc(slices.Clone(layers), func(l *layer) bool { return l.head || l.auxiliary || l.whitens })
 	end := len(own)
 	for i, l := range slices.Backward(own) {
-		if rank := len(l.dims()); rank == 2 {
-			end = i
-		} else if rank == 4 {
+		if l.convolves {
 			own = own[:end]
 			break
+		} else if len(l.dims()) == 2 {
+			end = i
 		}
 	}
 	for _, l := range own {

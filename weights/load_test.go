@@ -230,3 +230,39 @@ func TestNamesOfTransformers(t *testing.T) {
 		}
 	}
 }
+
+// TestNamesOfConvNeXt: torchvision's layer scale has another name and shape than timm's, and timm's
+// head.fc is not renamed as in its VGG.
+func TestNamesOfConvNeXt(t *testing.T) {
+	m, err := models.Lookup("convnext-tiny")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ours, _ := sketch(m)
+	rename := strings.NewReplacer("stem", "features.0", "stages.0.blocks", "features.1", "stages.1.downsample", "features.2",
+		"stages.1.blocks", "features.3", "stages.2.downsample", "features.4", "stages.2.blocks", "features.5",
+		"stages.3.downsample", "features.6", "stages.3.blocks", "features.7", "conv_dw", "block.0", "head.norm", "classifier.0",
+		"norm", "block.2", "mlp.fc1", "block.3", "mlp.fc2", "block.5", "head.fc", "classifier.2", "gamma", "layer_scale")
+	zeros, timm, torchvision := make([]float32, 4*768*768), &Source{}, &Source{}
+	for _, l := range ours.layers {
+		if l.main == l.head {
+			t.Errorf("%s: main is %t", l.name, l.main)
+		}
+		for _, a := range l.tensors {
+			timm.Tensors = append(timm.Tensors, checkpoint.NewNamed(l.fullName(a), a.dims, zeros[:a.len()]))
+			if a.name == "gamma" {
+				a.dims = []int{a.len(), 1, 1}
+			}
+			torchvision.Tensors = append(torchvision.Tensors, checkpoint.NewNamed(rename.Replace(l.fullName(a)), a.dims, zeros[:a.len()]))
+		}
+	}
+	for _, s := range []*Source{timm, torchvision} {
+		c, err := s.choices(target{net: ours.net, layers: ours.layers}, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p := c.all[0]; p.size != ours.net.NumParams() || p.how != "name" {
+			t.Errorf("a file that begins with %s: %v", s.Tensors[0].Name, c.notes(p))
+		}
+	}
+}

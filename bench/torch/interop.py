@@ -62,11 +62,14 @@ def randomised(net, images):
     for m in net.modules():
         if isinstance(m, (nn.Conv2d, nn.Linear)):
             nn.init.kaiming_uniform_(m.weight)
-        elif isinstance(m, (nn.BatchNorm2d, nn.GroupNorm)):
+        elif isinstance(m, (nn.BatchNorm2d, nn.GroupNorm, nn.LayerNorm)):
             m.momentum = 0.9
             m.bias.uniform_(-0.2, 0.2)
             if m.weight.requires_grad:
                 m.weight.uniform_(0.5, 1)
+    for name, p in net.named_parameters():
+        if name.endswith(("gamma", "layer_scale")):
+            p.uniform_(0.5, 1)
     net.train()(images)
     return net.eval()
 

@@ -117,6 +117,16 @@ GATES = listed(f"""conv, out: 8, kernel: 3; batchnorm; hard_swish; squeeze_excit
         {{type: stochastic_depth, rate: 0.3}}]; hard_sigmoid;
     conv, out: 8, kernel: 4; squeeze_excite, hidden: 2, silu: true, hard: true; flatten; linear, out: {CLASSES}""")
 
+
+def layer_norm() -> nn.Sequential:
+    """Of maps and of vectors."""
+    return nn.Sequential(
+        nn.Conv2d(3, 20, 3), timm.layers.LayerNorm2d(20, 0.01), timm.layers.LayerScale2d(20), nn.Flatten(),
+        nn.LayerNorm(720), timm.layers.LayerScale(720), nn.Linear(720, CLASSES))
+
+
+LAYER_NORM = listed(f"conv, out: 20, kernel: 3; layernorm, epsilon: 0.01; layer_scale; flatten; layernorm; layer_scale; linear, out: {CLASSES}")
+
 # PyTorch has no such layers, or does not mix vectors and maps.
 ODD_LAYERS = listed(f"""conv, out: 3, kernel: 3, table: XX./.XX/X..; subsample; scaled_tanh; subsample, max: true; flatten;
     residual, layers: [{{type: conv, out: 15, kernel: 1}}], shortcut: [{{type: widen, out: 15}}];
@@ -135,6 +145,9 @@ CASES = {
     "mobilenet-v4-small": both("mobilenet-v4-small", 32, of_timm("mobilenetv4_conv_small")),
     "mobilenet-v4-medium": both("mobilenet-v4-medium", 48, of_timm("mobilenetv4_conv_medium")),
     "efficientnet-b0": both("efficientnet-b0", 48, of_timm("efficientnet_b0")),
+    "convnext-atto": both("convnext-atto", 48, of_timm("convnext_atto")),
+    "convnext-tiny": both("convnext-tiny", 64, of_timm("convnext_tiny")),
+    "convnext-tiny-vision": Case("convnext-tiny", 32, vision("convnext_tiny"), saved="pt"),
     "vgg11-bn": both("vgg11-bn", 32, small_vgg),
     "nin-d2l": Case("nin", 67, nested_nin, nin),
     "googlenet-d2l": Case("googlenet", 80, lambda: models.googlenet(3, CLASSES), flags=["--auxiliary"]),
@@ -144,6 +157,7 @@ CASES = {
     "gates-timm": Case(GATES, 6, functools.partial(gates, timms=True)),
     "gates-flat": Case(listed(f"flatten; linear, out: 6; squeeze_excite, hidden: 2; hard_swish; linear, out: {CLASSES}"), 4),
     "odd-layers": Case(ODD_LAYERS, 12, flags=["--normalize", "imagenet"]),
+    "layernorm": both(LAYER_NORM, 8, layer_norm),
     "resnet20": Case("resnet20", 17),
     "densenet-d2l": Case("densenet-d2l", 32),
     "lenet-bn": Case("lenet-bn", 28),

@@ -23,6 +23,8 @@ MODELS: dict[str, tuple[str, str | None]] = {
     "mobilenet-v3-small": ("mobilenetv3_small_100", "mobilenet_v3_small"),
     "mobilenet-v3-large": ("mobilenetv3_large_100", "mobilenet_v3_large"),
     "efficientnet-b0": ("efficientnet_b0", "efficientnet_b0"),
+    "convnext-atto": ("convnext_atto", None),
+    "convnext-tiny": ("convnext_tiny", "convnext_tiny"),
     "mobilenet-v4-small": ("mobilenetv4_conv_small", None),
     "mobilenet-v4-medium": ("mobilenetv4_conv_medium", None),
 }

@@ -26,6 +26,11 @@ func GoldenResNet(c golden.Case) nn.Chain {
 	}
 }
 
+// SmallConvNeXt is the network of bench/torch/golden_convnext.py.
+func SmallConvNeXt() nn.Chain {
+	return convNeXt{width: 9, depths: []int{1, 1}, matrices: true}.layers(4)
+}
+
 // OtherLayers has the layers without a golden case of their own. bench/torch/golden_layers.py
 // has the same network.
 func OtherLayers() nn.Chain {

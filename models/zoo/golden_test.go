@@ -23,6 +23,9 @@ func listOf(t *testing.T, c golden.Case) nn.Chain {
 	if c.Name == "model_other_layers" {
 		return zoo.OtherLayers()
 	}
+	if c.Name == "model_convnext" {
+		return zoo.SmallConvNeXt()
+	}
 	if c.Meta["layers"] == nil {
 		return zoo.GoldenResNet(c)
 	}
@@ -91,6 +94,7 @@ func TestEveryLayerHasAGoldenCase(t *testing.T) {
 		"nn/testdata/act_hard_sigmoid":                "hard_sigmoid",
 		"nn/testdata/squeeze_excite_hard":             "squeeze_excite",
 		"nn/testdata/stochastic_depth":                "stochastic_depth",
+		"models/zoo/testdata/model_convnext":          "layernorm layer_scale",
 		"models/zoo/testdata/model_inception_block":   "inception",
 		"models/zoo/testdata/model_resnet_bottleneck": "residual block",
 		"models/zoo/testdata/model_other_layers":      "whiten groupnorm multiply relu6 subsample dense_block widen flatten",
@@ -134,7 +138,7 @@ func pyTorchName(name string) string {
 	for from, to := range map[string]string{
 		".0.0.": ".b1_1.", ".1.0.": ".b2_1.", ".1.2.": ".b2_2.", ".2.0.": ".b3_1.", ".2.2.": ".b3_2.", ".3.1.": ".b4_2.",
 	} {
-		if i := strings.Index(name, from); i > 0 && !strings.HasPrefix(name, "layer") {
+		if i := strings.Index(name, from); i > 0 && !strings.HasPrefix(name, "layer") && !strings.HasPrefix(name, "stages") {
 			return name[:i] + to + name[i+len(from):]
 		}
 	}

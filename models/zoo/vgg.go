@@ -46,7 +46,7 @@ func vggWith(name string, activation nn.Layer, classifier nn.Init, n []int) Mode
 		Layers:   func(classes int) nn.Chain { return divided(1, classes) },
 		Divisors: []int{2, 4, 8, 16, 32, 64},
 		Divided:  divided,
-		Names: Names{Sections: true, Renames: []Rename{ // timm's
+		Names: Names{Sections: true, Marker: `(^|\.)(features\.0|pre_logits\.fc1)$`, Renames: []Rename{ // timm's
 			{`^pre_logits\.fc1$`, "classifier.0"},
 			{`^pre_logits\.fc2$`, "classifier.3"},
 			{`^head\.fc$`, "classifier.6"},

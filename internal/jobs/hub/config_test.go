@@ -32,6 +32,8 @@ func TestConfig(t *testing.T) {
 		{`{"architecture": "mobilenetv4_conv_medium"}`, "{}", "mobilenet-v4-medium", ""},
 		{`{"architecture": "efficientnet_b0"}`, "{}", "efficientnet-b0", ""},
 		{`{"architecture": "tf_efficientnet_b0"}`, "{}", "", ""},
+		{`{"architecture": "convnext_tiny.in12k_ft_in1k"}`, "{}", "convnext-tiny", ""},
+		{`{"architecture": "convnext_atto_ols"}`, "{}", "", ""},
 		{`{"architecture": "resnet18d"}`, "{}", "", ""},
 		{`{"architecture": "resnet18", "model_args": {"num_classes": 3}}`, "{}", "resnet18", ""},
 		{`{"architecture": "resnet18", "model_args": {"act_layer": "silu"}}`, "{}", "", ""},

@@ -57,6 +57,8 @@ func TestDefaultsLearn(t *testing.T) {
 		{"resnet18-d2l", 28, 50},
 		{"densenet-d2l", 32, 50},
 		{"densenet121", 32, 50},
+		{"convnext-atto", 32, 30},
+		{"convnext-tiny", 32, 30},
 		{"mobilenet-v2", 32, 150},
 		{"mobilenet-v3-small", 32, 150},
 		{"mobilenet-v3-large", 32, 150},
