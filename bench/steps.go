@@ -13,7 +13,7 @@ import (
 var batches = map[string]int{
 	"lenet": 256, "lenet-relu": 256, "alexnet": 32, "vgg11/4": 32, "vgg11": 8, "nin": 32, "googlenet": 32,
 	"resnet20": 128, "resnet18": 32, "resnet50": 16, "mobilenet-v2": 32, "densenet121": 16,
-	"mobilenet-v3-small": 32, "mobilenet-v3-large": 32, "mobilenet-v4-small": 32, "mobilenet-v4-medium": 32, "efficientnet-b0": 32,
+	"mobilenet-v3-small": 32, "mobilenet-v3-large": 32, "mobilenet-v4-small": 32, "mobilenet-v4-medium": 32, "efficientnet-b0": 32, "convnext-tiny": 16,
 }
 
 // torchModel returns the flags with which bench/torch's programs get a model and its batch.
@@ -37,7 +37,7 @@ func stepsPart() part {
 	return part{
 		name: "steps", heading: "Training step, images/s", measure: steps,
 		subjects: strings.Fields("lenet lenet-relu alexnet vgg11/4 vgg11 nin googlenet resnet20 resnet18 resnet50 mobilenet-v2 densenet121 " +
-			"mobilenet-v3-small mobilenet-v3-large mobilenet-v4-small mobilenet-v4-medium efficientnet-b0"),
+			"mobilenet-v3-small mobilenet-v3-large mobilenet-v4-small mobilenet-v4-medium efficientnet-b0 convnext-tiny"),
 		columns: append(labels("model", "batch"),
 			figure("Convoy", "convoy"), figure("PyTorch NCHW", "nchw"), figure("NHWC", "nhwc"), figure("compiled", "compiled"),
 			column{"Convoy ÷ the best", func(r row) string { return ratios(r.Figures["convoy"], bestTorch(r)) }}),
