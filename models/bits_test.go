@@ -18,8 +18,8 @@ func TestEveryModelHasOneDigest(t *testing.T) {
 	skip.Under(t, skip.Race|skip.Emulation, "computes for minutes there; the golden tests pin the bits")
 	one, three := [][2]int{{0, 8}}, [][2]int{{0, 3}, {3, 4}, {4, 8}}
 	for _, m := range measured {
-		if m.name == "vgg11" {
-			continue // vgg11/4 has the same layers
+		if m.name == "vgg11" || m.name == "convnext-atto" {
+			continue // vgg11/4 has the same layers, and the next test pins convnext-atto
 		}
 		t.Run(m.name, func(t *testing.T) {
 			if strings.HasPrefix(m.name, "alexnet") || strings.HasPrefix(m.name, "vgg") {
@@ -52,6 +52,7 @@ func TestMobileNetworksHaveOneDigest(t *testing.T) {
 		"mobilenet-v4-small":  "2be638f08c31e6c5cb7ad00874be0bea9674709d79dc49cd50042d54a2c22d2a",
 		"mobilenet-v4-medium": "a5622a1c0af954d90d2dd2149f530f23a4c19ab0d6c71becb25ce0b5750c134c",
 		"efficientnet-b0":     "7a2749bc1ab0bc41563f16b2dcb8cb03c2cf6012cbb253393d6ca92c2fa1c1c5",
+		"convnext-atto":       "9fe5b29fb231a318b75e008c7afe5fa8ee40942dae733ff38c45f59db1783107",
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name == "mobilenet-v3-large" || name == "mobilenet-v4-medium" {
