@@ -66,8 +66,9 @@ func nameOf(table []string, worker uint32) string {
 
 // RecordChain returns the head of the record chain after an entry. It is the SHA-256 of the
 // previous head (nil before the first entry), the proposer's clock, and the entry's steps,
-// sums, metrics, digests, times, audits and shares with the names of the workers. It does not
-// cover the job's ID, so it can be recomputed from the rows.
+// sums, digests, times, audits and shares with the names of the workers. It does not cover
+// the job's ID, so it can be recomputed from the rows. Nor does it cover Measured, which released
+// clients do not know.
 func RecordChain(prev []byte, entry *api.StepCommit, unixNanos int64) []byte {
 	r := newRecord(prev, entry.First, entry.ChainBefore, unixNanos)
 	var shares []*api.Share
@@ -103,7 +104,6 @@ type figures interface {
 	GetStateDigest() []byte
 	GetAudited() uint32
 	GetPublishedUs() uint32
-	GetMeasured() *api.Measured
 }
 
 func (r *record) add(row figures, workers []string, shares []*api.Share) {
@@ -121,27 +121,6 @@ func (r *record) add(row figures, workers []string, shares []*api.Share) {
 	}
 	r.named("audited", row.GetAudited())
 	r.named("published", row.GetPublishedUs())
-	if m := row.GetMeasured(); m != nil {
-		r.measured(m)
-	}
-}
-
-// measured adds m field by field, because protobuf has no canonical bytes.
-func (r *record) measured(m *api.Measured) {
-	r.bytes([]byte("measured"))
-	r.uint(uint64(len(m.Metrics)))
-	for _, metric := range m.Metrics {
-		r.bytes([]byte(metric.GetName()))
-		r.uint(math.Float64bits(metric.GetValue()))
-	}
-	counts := []uint32{m.Commonest, m.CommonestExamples, m.RarestExamples, m.Occurring, m.Labels, m.Unpredicted, uint32(len(m.SomeUnpredicted))}
-	for _, n := range append(counts, m.SomeUnpredicted...) {
-		r.uint(uint64(n))
-	}
-	r.uint(uint64(len(m.Thresholds)))
-	for _, threshold := range m.Thresholds {
-		r.uint(uint64(math.Float32bits(threshold)))
-	}
 }
 
 // named adds a figure that most rows, or those of older releases, do not have.

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"convoy/api"
 	"convoy/digest"
@@ -57,33 +56,6 @@ func TestChecked(t *testing.T) {
 			t.Errorf("%s: ends with %v, want %v", name, end, c.end)
 		case c.chain != "" && (!errors.As(end, &broken) || broken.Step != c.step || broken.Chain != c.chain || len(broken.Held) != 32 || len(broken.Computed) != 32):
 			t.Errorf("%s: ends with %v (%+v), want %s broken at step %d", name, end, broken, c.chain, c.step)
-		}
-	}
-}
-
-func TestRecordChainCoversMeasured(t *testing.T) {
-	changes := map[string]func(*api.Measured){
-		"nothing":              func(*api.Measured) {},
-		"a name":               func(m *api.Measured) { m.Metrics[0].Name = "micro_f1" },
-		"a value":              func(m *api.Measured) { m.Metrics[0].Value = 0.75 },
-		"an unpredicted class": func(m *api.Measured) { m.SomeUnpredicted[0]++ },
-		"a threshold":          func(m *api.Measured) { m.Thresholds[1]++ },
-		"fewer thresholds":     func(m *api.Measured) { m.Thresholds = m.Thresholds[:1] },
-	}
-	fields := (&api.Measured{}).ProtoReflect().Descriptor().Fields()
-	for i := range fields.Len() { // so that a new count is not forgotten
-		if f := fields.Get(i); !f.IsList() {
-			changes[string(f.Name())] = func(m *api.Measured) { m.ProtoReflect().Set(f, protoreflect.ValueOfUint32(7)) }
-		}
-	}
-	for name, change := range changes {
-		m := &api.Measured{Metrics: []*api.Metric{{Name: "macro_f1", Value: 0.5}}, Unpredicted: 1, SomeUnpredicted: []uint32{0}, Thresholds: []float32{1, 0}}
-		c := &api.StepCommit{ChainBefore: start[:], Rows: []*api.CommittedRow{{GradientDigest: make([]byte, 16), Measured: m}}}
-		head := RecordChain(nil, c, 1)
-		change(m)
-		at := chains{result: start}
-		if err := at.next(FromCommit(seq, c, 1, head)[0]); err != nil || (at.entry == nil) != (name == "nothing") {
-			t.Errorf("with %s changed, the row gives its record chain: %v; %v", name, at.entry == nil, err)
 		}
 	}
 }

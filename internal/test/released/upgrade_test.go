@@ -251,6 +251,11 @@ func testRollingUpgrade(t *testing.T, old *release) {
 	one, other := r.command(now, adam...), r.command(now, adam...)
 	r.await("two jobs side by side", func() bool { return r.job(one).Committed > 0 && r.job(other).Committed > 0 })
 	r.await("the metrics of a new job", func() bool { return r.job(one).TestMeasured != nil })
+	measured := r.job(one).Step
+	r.await("their commit", func() bool { return r.job(one).Committed >= measured })
+	if old.format >= 2 { // a client that is not upgraded accepts the chains of rows with metrics
+		r.command(old.programs, "job", "verify", one, "--steps", "0")
+	}
 	r.command(now, "job", "delete", queued, "--yes")
 	for id := range r.addr {
 		r.await("the deletion on "+id, func() bool {
