@@ -43,6 +43,7 @@
 //	linear                      fully connected layers, and updates by factors
 //	normalisation, channelwise  normalisation, residual sum and activation in one pass;
 //	columns, fused_activation   their inner loops and activations
+//	shared_moments              one measurement for the normalisations of a dense block
 //	gate                        factors for each example: squeeze-and-excitation, stochastic depth
 //	layer_norm                  normalisation of each pixel, whose sums have 16 parts on all targets
 //	update                      what an optimizer does to each element

@@ -17,7 +17,8 @@ type isa struct {
 	tileRows, tileLongRows, tileColumns, tileChannels, tileHalves micros
 	vectors
 	sparseVectors
-	peak peakLoops
+	peak    peakLoops
+	moments func(s *stripSums)
 	// wider are the same implementation with tiles of more columns and fewer rows.
 	wider []*isa
 }
@@ -55,7 +56,7 @@ const maxRows = 14
 var generic = newGeneric()
 
 func newGeneric() *isa {
-	g := &isa{name: "generic", rows: 6, cols: 32, vectors: genericVectors, peak: genericPeak}
+	g := &isa{name: "generic", rows: 6, cols: 32, vectors: genericVectors, peak: genericPeak, moments: (*stripSums).compute}
 	for nv := 1; nv < len(g.tileRows); nv++ {
 		for rows := 1; rows <= maxRows; rows++ {
 			g.tileRows[nv][rows] = func(t *tile) { genericTile(t, rows, 16*nv, t.aRow, 4, 0) }

@@ -17,6 +17,7 @@ func machineImplementations() []*isa {
 			name: "avx512", rows: 14, cols: 32,
 			tileRows: avx512TileRows, tileColumns: avx512TileColumns, vectors: avx512Vectors,
 			tileLongRows: avx512TileLongRows, tileChannels: avx512TileChannels, tileHalves: avx512TileHalves, peak: avx512Peak,
+			moments: avx512StripMoments,
 		})
 		// With less first-level cache for a thread, skipping zeros takes twice as long as not to.
 		if x.HasBMI1 && cpuid.CPU.Cache.L1D >= 48<<10 && cpuid.CPU.ThreadsPerCore == 1 {
@@ -32,6 +33,7 @@ func machineImplementations() []*isa {
 			name: "avx2", rows: 6, cols: 16,
 			tileRows: avx2TileRows, tileColumns: avx2TileColumns, vectors: avx2Vectors,
 			tileLongRows: avx2TileLongRows, tileChannels: avx2TileChannels, tileHalves: avx2TileHalves, peak: avx2Peak,
+			moments: avx2StripMoments,
 		})
 	}
 	return list

@@ -8,6 +8,7 @@ func machineImplementations() []*isa {
 		name: "neon", rows: 6, cols: 16,
 		tileRows: neonTileRows, tileColumns: neonTileColumns, vectors: neonVectors,
 		tileLongRows: neonTileLongRows, tileChannels: neonTileChannels, tileHalves: neonTileHalves, peak: neonPeak,
+		moments: neonStripMoments,
 	}}
 }
 

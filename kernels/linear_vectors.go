@@ -22,6 +22,23 @@ type panelGather struct {
 	rows, panels, width uintptr // at least 1 each
 }
 
+// gatherPanel copies c channels of some pixels of m to dst, at a pitch of width, which is a multiple
+// of 16. It fills the pixels with zeros.
+func (i *isa) gatherPanel(l *local, dst []float32, m Maps, pixels, c, width int) {
+	if c < width || pixels == 0 {
+		for p := range pixels {
+			packRow(plane(dst, p, width), m.V[p*m.Pitch:], c, 1)
+		}
+		return
+	}
+	l.gather = panelGather{
+		src: m.at(0, 0), srcRow: uintptr(4 * m.Pitch), dst: unsafe.Pointer(&dst[0]),
+		rows: uintptr(pixels), panels: 1, width: uintptr(width / 16),
+	}
+	i.gather(&l.gather)
+	l.gather = panelGather{}
+}
+
 // linearVectors are the inner loops of fully connected layers, except for the tiles.
 type linearVectors struct {
 	transpose func(m *matrices)

@@ -168,6 +168,10 @@ var avx512Peak = peakLoops{fma: typed[uintptr](simd.PeakFMAAVX512), flops: 384, 
 
 var avx2Peak = peakLoops{fma: typed[uintptr](simd.PeakFMAAVX2), flops: 192, clock: typed[uintptr](simd.PeakClockAVX2), cycles: 64}
 
+var avx512StripMoments = typed[stripSums](simd.StripMomentsAVX512)
+
+var avx2StripMoments = typed[stripSums](simd.StripMomentsAVX2)
+
 var avx512TileRows = micros{
 	1: {
 		1:  typed[tile](simd.TileRows1x16AVX512),

@@ -75,6 +75,8 @@ var neonCopies = copyVectors{typed[transposed](simd.PlanesToMapsNEON), typed[tra
 
 var neonPeak = peakLoops{fma: typed[uintptr](simd.PeakFMANEON), flops: 96, clock: typed[uintptr](simd.PeakClockNEON), cycles: 64}
 
+var neonStripMoments = typed[stripSums](simd.StripMomentsNEON)
+
 var neonTileRows = micros{
 	1: {
 		1: typed[tile](simd.TileRows1x16NEON),

@@ -30,6 +30,8 @@ type Normalisation struct {
 	folding
 	cuts  []int
 	units []normUnit
+	// measured says that MeasureChannels has summed the units' pieces for the next Forward.
+	measured bool
 
 	// Of the call.
 	pool           *Pool
@@ -72,6 +74,7 @@ func (n *Normalisation) Forward(p *Pool, cuts []int, scale, shift []float32, c F
 	n.summing = columnPass{folding: n.folding, form: formMoments, maps: [columnMaps]Maps{x}}
 	n.final, n.scale, n.shift = n.forward(c, x, z, y), scale, shift
 	n.run(p, op)
+	n.measured = false
 }
 
 // Backward follows a Forward with the same c, x and z. It replaces gy by the gradient of

@@ -46,7 +46,9 @@ func (u *normUnit) compute(each func(pieces int)) {
 	if forward {
 		u.guessMeans()
 	}
-	run(n.summing)
+	if !forward || !n.measured {
+		run(n.summing)
+	}
 	u.addPieces()
 	size := 1 // channels that are measured together
 	if n.s.Groups > 0 {
@@ -96,16 +98,17 @@ func (u *normUnit) computeGiven(thread, i int) {
 // "Algorithms for computing the sample variance", 1983, section 3). The places avoid the
 // corners of images, whose values are the least typical.
 func (u *normUnit) guessMeans() {
-	n := u.n
-	pixel := func(percent int) []float32 {
-		return n.summing.maps[columnX].from(u.low + (u.high-u.low)*percent/101).V[:n.c]
-	}
+	u.guess(u.n.summing.maps[columnX], u.n.of(u.table, planeMean))
+	u.n.repeat(u.table, planeMean, planeMean)
+}
+
+// guess writes the guesses for the first channels of x to mean.
+func (u *normUnit) guess(x Maps, mean []float32) {
+	pixel := func(percent int) []float32 { return x.from(u.low + (u.high-u.low)*percent/101).V[:len(mean)] }
 	a, b, c, d := pixel(17), pixel(41), pixel(59), pixel(83)
-	mean := n.of(u.table, planeMean)
 	for i := range mean {
 		mean[i] = ((a[i] + b[i]) + (c[i] + d[i])) / 4
 	}
-	n.repeat(u.table, planeMean, planeMean)
 }
 
 // addPieces adds the sums of all pieces and of all pixels of a row.

@@ -26,6 +26,7 @@ type operations struct {
 	rbf           rbfJob
 	affine        affineJob
 	inverted      invertedJob
+	moments       momentsJob
 }
 
 // parts returns into how many parts, at most limit, to cut each of some tasks
@@ -53,5 +54,6 @@ type local struct {
 	matrices  matrices
 	tree      treeTile
 	gather    panelGather
+	strip     stripSums
 	_         [alignment]byte // no cache line belongs to two threads
 }

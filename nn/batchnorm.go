@@ -68,6 +68,9 @@ func (n *batchNorm) follow(previous operator) {
 	if c, ok := previous.(*conv); ok && !c.relu && !n.apart {
 		n.conv, c.norm = c, n
 	}
+	if d, ok := previous.(*dense); ok {
+		d.norms = append(d.norms, n)
+	}
 }
 
 func (n *batchNorm) measures(r *run) bool { return r.training && !n.mean.frozen }

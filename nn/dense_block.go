@@ -32,6 +32,9 @@ func (l DenseBlock) bind(b *binder, in Shape) (operator, error) {
 		if epilogueOf(c.links[0].op) == nil { // other operators take no window
 			c.links = slices.Insert(c.links, 0, identity(d.shape))
 		}
+		if n, ok := c.links[0].op.(*batchNorm); ok {
+			d.norms = append(d.norms, n)
+		}
 		c.plan(b)
 		s := c.out()
 		if s.H != in.H || s.W != in.W {
@@ -51,6 +54,8 @@ func (l DenseBlock) bind(b *binder, in Shape) (operator, error) {
 type dense struct {
 	chains    []*chain
 	in, shape Shape
+	norms     []*batchNorm             // that read the output's first channels: in the chains, and behind the block
+	plans     []*kernels.Normalisation // for measure
 }
 
 func (d *dense) out() Shape     { return d.shape }
@@ -60,9 +65,26 @@ func (d *dense) memory(cuts []int) (packed, activations int) { return memoryOf(c
 
 func (d *dense) forward(r *run, x, y kernels.Maps) {
 	kernels.CopyMaps(r.pool, r.n*d.in.pixels(), d.in.C, x, y)
+	d.measure(r, y, 0, d.in.C)
 	for _, c := range d.chains {
-		c.forward(r, y, y.Window(c.links[0].in.C))
+		first := c.links[0].in.C
+		c.forward(r, y, y.Window(first))
+		d.measure(r, y, first, first+c.out().C)
 	}
+}
+
+// measure measures new channels for all normalisations that will read them.
+func (d *dense) measure(r *run, y kernels.Maps, first, end int) {
+	if r.labels == nil { // Features may stop before the last normalisation
+		return
+	}
+	d.plans = d.plans[:0]
+	for _, n := range d.norms {
+		if n.s.C >= end && n.measures(r) {
+			d.plans = append(d.plans, n.plan)
+		}
+	}
+	kernels.MeasureChannels(r.pool, d.plans, r.cuts, y, first, end)
 }
 
 func (d *dense) backward(r *run, _, y, gy, gx kernels.Maps, _ bool) {

@@ -32,6 +32,7 @@ var groups = []group{
 	{"pixels", pixelLoops},
 	{"copies", copies},
 	{"peak", peaks},
+	{"moments", stripMoments},
 	{"tile", tiles},
 	{"winograd", transforms},
 	{"sparse", sparse},

@@ -565,6 +565,12 @@ func PeakFMAAVX2(n unsafe.Pointer)
 func PeakClockAVX2(n unsafe.Pointer)
 
 //go:noescape
+func StripMomentsAVX512(s unsafe.Pointer)
+
+//go:noescape
+func StripMomentsAVX2(s unsafe.Pointer)
+
+//go:noescape
 func TileRows1x16AVX512(t unsafe.Pointer)
 
 //go:noescape

@@ -253,6 +253,9 @@ func PeakFMANEON(n unsafe.Pointer)
 func PeakClockNEON(n unsafe.Pointer)
 
 //go:noescape
+func StripMomentsNEON(s unsafe.Pointer)
+
+//go:noescape
 func TileRows1x16NEON(t unsafe.Pointer)
 
 //go:noescape
