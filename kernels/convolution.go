@@ -13,6 +13,7 @@ import "fmt"
 type Convolution struct {
 	s Conv
 	algorithm
+	activator activator // for ForwardFused
 }
 
 // An algorithm computes the three directions of a convolution. Its caller has checked all
@@ -31,10 +32,10 @@ type algorithm interface {
 func NewConvolution(s Conv, direct bool) *Convolution {
 	must(s.Check())
 	if s.depthwise() {
-		return &Convolution{s, newDirect(s)}
+		return &Convolution{s: s, algorithm: newDepthwise(s)}
 	}
 	choose := func(s Conv) algorithm { return chooseAlgorithm(s, direct) }
-	return &Convolution{s, newGroups(s, choose)}
+	return &Convolution{s: s, algorithm: newGroups(s, choose)}
 }
 
 // chooseAlgorithm looks only at the geometry of one example, because all machines must make
@@ -52,7 +53,7 @@ func (c *Convolution) Algorithm() string { return c.name() }
 // Direct reports whether the plan computes the convolution by its definition, and not group by group.
 func (c *Convolution) Direct() bool {
 	_, ok := c.algorithm.(*direct)
-	return ok
+	return ok || c.s.depthwise()
 }
 
 // Bytes returns how many bytes of memory the plan holds for micro-batches with the boundaries
@@ -87,13 +88,15 @@ func (c *Convolution) Fuses(a FusedActivation) bool {
 	switch c.algorithm.(type) {
 	case *direct:
 		return clamps
+	case *depthwise:
+		return true
 	case *winograd:
 		return clamps && high == 0 && c.s.O%16 == 0
 	}
 	return false
 }
 
-// ForwardFused computes y = activation(Forward + z) while the sums are in registers. It has the
+// ForwardFused computes y = activation(Forward + z) while the sums are in the cache. It has the
 // bits of Forward without relu, followed by a Channelwise of scale 1. z is empty if there is no
 // sum, and must not overlap y. It panics unless the plan Fuses the activation.
 func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedActivation, z, y Maps) {
@@ -105,10 +108,17 @@ func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedA
 	if !c.Fuses(a) {
 		panic(fmt.Sprintf("kernels: %s: the algorithm %s cannot apply %+v", op, c.name(), a))
 	}
-	low, high, _ := a.clamp()
+	low, high, clamps := a.clamp()
 	switch with := c.algorithm.(type) {
 	case *direct:
 		with.forth.run(p, n, correlationCall{in: x, out: y, shortcut: z, bias: with.forth.widen(b, true), low: low, high: high})
+	case *depthwise:
+		if clamps && z.V == nil {
+			with.forwardTo(p, n, Source{Maps: x}, ending{bias: widen(&with.bias, round16(c.s.O), b, true), low: low, high: high}, Sink{Maps: y})
+			return
+		}
+		defer c.activator.end()
+		with.forwardStrips(p, n, Source{Maps: x}, b, false, c.activator.sink(c.s.O, a, z, y))
 	case *winograd:
 		with.fused(p, n, x, b, low, z, y)
 	}

@@ -5,12 +5,10 @@ package kernels
 //	out[r][q][o] = init + Σ in[top+r·strideH+i][left+q·strideW+j][c] · w[o][c][i][j]
 //
 // over (i, j, c) in that order. in is inH×inW, and zero outside. Forward is one correlation,
-// and backward-data is one for each phase of a stride. In a depthwise correlation, the only c
-// of output o is o.
+// and backward-data is one for each phase of a stride.
 type correlation struct {
 	isa               *isa
 	channels, outputs int
-	depthwise         bool
 	sparse            bool // it may skip zeros: see sparse.go
 	kh, kw            int
 	inH, inW          int
@@ -21,7 +19,7 @@ type correlation struct {
 	weights           weightOrder
 
 	pieces []kernelPiece // unset: those of kernelPieces, from the first pack on
-	panels []float32     // [outputs/cols][kh][kw][summed][cols], zeros for missing outputs
+	panels []float32     // [outputs/cols][kh][kw][channels][cols], zeros for missing outputs
 	bias   []float32     // as wide as the panels
 	call   correlationCall
 }
@@ -63,16 +61,8 @@ func (c *correlation) plan() {
 	c.isa = active.shaped(line, c.outputs)
 }
 
-// summed is the number of channels in a sum.
-func (c *correlation) summed() int {
-	if c.depthwise {
-		return 1
-	}
-	return c.channels
-}
-
 // depth is the number of products in a sum.
-func (c *correlation) depth() int { return c.kh * c.kw * c.summed() }
+func (c *correlation) depth() int { return c.kh * c.kw * c.channels }
 
 func (c *correlation) floats() int {
 	return padded(c.outputs, c.isa.cols)*(c.depth()+1) + c.isa.rows*c.isa.cols
@@ -80,7 +70,7 @@ func (c *correlation) floats() int {
 
 func (c *correlation) pack(p *Pool, w []float32) {
 	if c.pieces == nil {
-		c.pieces = kernelPieces(c.kh, c.kw*c.summed())
+		c.pieces = kernelPieces(c.kh, c.kw*c.channels)
 	}
 	c.panels = grow(c.panels, padded(c.outputs, c.isa.cols)*c.depth())
 	c.call.pool, c.call.bias = p, w
@@ -102,14 +92,14 @@ func (j *packJob) do(thread, task int) {
 		if present < width {
 			clear(panel)
 		}
-		c.call.pool.transposeTo(c.isa, thread, present, c.summed(), w[o*c.weights.output:], c.weights.output, panel, width)
+		c.call.pool.transposeTo(c.isa, thread, present, c.channels, w[o*c.weights.output:], c.weights.output, panel, width)
 		return
 	}
 	at := 0
 	for row := range c.kh {
 		for column := range c.kw {
 			from := c.weights.first + o*c.weights.output + row*c.weights.row + column*c.weights.column
-			for channel := range c.summed() {
+			for channel := range c.channels {
 				packRow(panel[at:][:width], w[from+channel*c.weights.channel:], present, c.weights.output)
 				at += width
 			}
@@ -129,18 +119,23 @@ func packRow(dst, w []float32, n, step int) {
 	}
 }
 
-// widen returns a bias that is as wide as the panels, or nil for none. A Channelwise turns −0
-// into +0. With positive, the bias has that effect instead: it has +0 for −0 and for none.
+// widen returns a bias that is as wide as the panels.
 func (c *correlation) widen(bias []float32, positive bool) []float32 {
+	return widen(&c.bias, padded(c.outputs, c.isa.cols), bias, positive)
+}
+
+// widen returns a bias of n values in memory, or nil for none. A Channelwise turns −0 into +0. With
+// positive, the bias has that effect instead: it has +0 for −0 and for none.
+func widen(memory *[]float32, n int, bias []float32, positive bool) []float32 {
 	if bias == nil && !positive {
 		return nil
 	}
-	c.bias = grow(c.bias, padded(c.outputs, c.isa.cols))
-	clear(c.bias[copy(c.bias, bias):])
-	if positive {
-		positiveZeros(c.bias)
+	wide := grow(*memory, n)
+	clear(wide[copy(wide, bias):])
+	if *memory = wide; positive {
+		positiveZeros(wide)
 	}
-	return c.bias
+	return wide
 }
 
 // positiveZeros replaces −0 by +0.

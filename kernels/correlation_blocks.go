@@ -55,7 +55,7 @@ func (c *correlation) dense() bool { return c.out == lattice{c.rows, c.width, 0,
 func (c *correlation) divide(p *Pool, n, phases int) {
 	call := &c.call
 	inside := c.top >= 0 && c.left >= 0 && c.top+c.inRows(c.rows) <= c.inH && c.left+c.inWidth() <= c.inW
-	call.padded = !inside || c.kw > 1 && call.in.Pitch != c.channels || c.depthwise && c.channels%16 != 0
+	call.padded = !inside || c.kw > 1 && call.in.Pitch != c.channels
 	call.flat = !call.padded && c.dense() && c.rows == c.inH && c.width == c.inW
 	call.pixels, call.tileRows = n*c.rows*c.width, c.isa.rows
 	if call.in.Pitch*c.strideW%1024 == 0 { // all rows of a tile fall into one set of the cache
@@ -122,8 +122,7 @@ func (c *correlation) blockPixels(i int) (first, end int) {
 	return call.blocks.from(i) * unit, min(call.blocks.from(i+1)*unit, call.pixels)
 }
 
-// take sets b to block i. The narrow tile lies behind the padded rows in scratch, so that a
-// depthwise tile may read more channels than the last pixel has.
+// take sets b to block i.
 func (c *correlation) take(b *block, i int, scratch []float32) {
 	call, o := &c.call, &c.out
 	b.narrow, b.lines = scratch[len(scratch)-c.narrowFloats():], b.memory[:0]

@@ -19,7 +19,7 @@ func (j *correlationJob) do(thread, task int) {
 		c.take(b, i, scratch)
 		for panel := range panels {
 			if panel == panels-last && i+1 < end {
-				c.prefetch(b.tile, i+1, last*c.rounds(b, c.kh, c.kw*c.summed()))
+				c.prefetch(b.tile, i+1, last*c.rounds(b, c.kh, c.kw*c.channels))
 			}
 			c.panel(b, (first+panel)*c.isa.cols)
 		}
@@ -29,10 +29,7 @@ func (j *correlationJob) do(thread, task int) {
 
 // rounds returns how many rounds all tiles of b take for segments of k products.
 func (c *correlation) rounds(b *block, segments, k int) int {
-	if !c.depthwise {
-		k = c.isa.rounds(k)
-	}
-	return len(b.lines) * b.tiles.parts * segments * k
+	return len(b.lines) * b.tiles.parts * segments * c.isa.rounds(k)
 }
 
 // setPiece sets b's tile to piece i of the sums for the panel of outputs from o on. It returns
@@ -40,18 +37,17 @@ func (c *correlation) rounds(b *block, segments, k int) int {
 // that init must be C.
 func (c *correlation) setPiece(b *block, o, width, i int) (f *[maxRows + 1]micro, in int, toC bool) {
 	t, k := b.tile, c.pieces[i]
-	weights := c.panels[o*c.depth()+(k.row*c.kw*c.summed()+k.first)*width:]
+	weights := c.panels[o*c.depth()+(k.row*c.kw*c.channels+k.first)*width:]
 	t.b, t.bStep = unsafe.Pointer(&weights[0]), uintptr(4*width)
 	if size := k.rows * k.n * width; b.cold || !c.cached() {
 		t.fetch[1].spread(weights[size:min(2*size, len(weights))], c.rounds(b, k.rows, k.n))
 	}
-	f, step := &c.isa.tileRows[width/16], 4
-	if c.depthwise {
-		f, step, in = &c.isa.tileChannels[width/16], 4*c.channels, 4*o
-	} else if c.halves(o, width) {
+	const step = 4
+	f = &c.isa.tileRows[width/16]
+	if c.halves(o, width) {
 		f = &c.isa.tileHalves[width/16]
 	}
-	t.aRow, t.aStep, t.aSeg = uintptr(b.inPixel), uintptr(step), uintptr(b.inLine-step*k.n)
+	t.aRow, t.aStep, t.aSeg = uintptr(b.inPixel), step, uintptr(b.inLine-step*k.n)
 	t.k, t.segs = uintptr(k.n), uintptr(k.rows)
 	t.init, t.initRow, t.shortcut, t.low, t.high = nil, 0, nil, noLow, 0
 	if i == len(c.pieces)-1 {
@@ -62,12 +58,12 @@ func (c *correlation) setPiece(b *block, o, width, i int) (f *[maxRows + 1]micro
 	} else if c.call.bias != nil {
 		t.init = unsafe.Pointer(&c.call.bias[o])
 	}
-	return f, in + k.row*b.inLine + step*k.first, toC
+	return f, k.row*b.inLine + step*k.first, toC
 }
 
 // halves reports whether the panel from output o on has tiles of that form.
 func (c *correlation) halves(o, width int) bool {
-	return o+width-8 == c.outputs && !c.depthwise && c.isa.tileHalves[width/16][1] != nil
+	return o+width-8 == c.outputs && c.isa.tileHalves[width/16][1] != nil
 }
 
 // panel computes the panel of outputs from o on.

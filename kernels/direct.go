@@ -5,9 +5,6 @@ package kernels
 // of KW·C numbers, so the micro-kernels read the image in place (after Georganas et al.,
 // "Anatomy of high-performance deep learning convolutions on SIMD architectures", 2018).
 //
-// A depthwise convolution has its channels in the lanes of the vectors. Each rounds like a
-// convolution with C = O = 1.
-//
 // How it rounds: Forward sums over (kh, kw, c) in that order. BackwardData sums over (oh, ow,
 // o), for the kernel rows and columns that reach the input pixel. A run is KW·C products long
 // in Forward, and in BackwardData the pixel's kernel columns times O. If a run has at most 256
@@ -38,7 +35,7 @@ func newDirect(s Conv) *direct {
 
 func newForwardCorrelation(s Conv) correlation {
 	c := correlation{
-		depthwise: s.depthwise(), channels: s.C, outputs: s.O, kh: s.KH, kw: s.KW,
+		channels: s.C, outputs: s.O, kh: s.KH, kw: s.KW,
 		inH: s.H, inW: s.W, top: -s.PadH, left: -s.PadW, strideH: s.StrideH, strideW: s.StrideW,
 		rows: s.OutH(), width: s.OutW(), out: lattice{s.OutH(), s.OutW(), 0, 0, 1, 1},
 		weights: weightOrder{0, s.Weights() / s.O, s.KH * s.KW, s.KW, 1},
@@ -48,9 +45,6 @@ func newForwardCorrelation(s Conv) correlation {
 }
 
 func (d *direct) name() string {
-	if d.s.depthwise() {
-		return "depthwise"
-	}
 	if d.s.KH*d.s.KW == 1 {
 		return "1×1"
 	}

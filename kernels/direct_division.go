@@ -51,9 +51,6 @@ func (g *weightGradient) divide(threads int) (best division) {
 func (g *weightGradient) largest(d division) (channels, outputs, weights int) {
 	channels, outputs = min(16*d.channels.longest(), g.s.C), d.panels.longest()*g.isa.cols
 	taps := d.kernelRows.longest() * g.s.KW
-	if g.s.depthwise() {
-		return outputs, outputs, taps
-	}
 	return channels, outputs, taps * channels
 }
 
@@ -91,9 +88,6 @@ func (g *weightGradient) take(b *weightBlock, task int) {
 	first, n := g.panels.part(panel)
 	b.output = first * g.isa.cols
 	b.outputs = min(n*g.isa.cols, g.s.O-b.output)
-	if g.s.depthwise() {
-		b.channel, b.channels = b.output, b.outputs
-	}
 }
 
 // panelWidth returns the width of the next panel if left outputs remain.

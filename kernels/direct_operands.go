@@ -33,7 +33,7 @@ func (g *weightGradient) panel(b *weightBlock, q pixelPiece, o, width, tiles int
 // inputsInPlace reports whether tiles read x itself. Wide maps whose pitch is a multiple of
 // a large power of two would use few sets of the cache.
 func (g *weightGradient) inputsInPlace() bool {
-	return g.s.pointwise() && !g.s.depthwise() && (g.call.x.Pitch%256 != 0 || g.call.x.Pitch <= 512)
+	return g.s.pointwise() && (g.call.x.Pitch%256 != 0 || g.call.x.Pitch <= 512)
 }
 
 // gatherPixels copies the inputs of a piece under a kernel of 1×1, and returns their pitch.
@@ -117,12 +117,9 @@ func (g *weightGradient) byPanels(b *weightBlock) bool {
 // prefetch has the tiles of q fetch the operands of as many pixels behind it.
 func (g *weightGradient) prefetch(b *weightBlock, q pixelPiece) {
 	s, t, next := &g.s, &b.l.tile, q.p+q.pixels()
-	n, rounds := min(q.pixels(), b.end-next), q.pixels()
+	n, rounds := min(q.pixels(), b.end-next), g.isa.rounds(q.pixels())
 	if n == 0 {
 		return
-	}
-	if !s.depthwise() {
-		rounds = g.isa.rounds(rounds)
 	}
 	rounds *= b.rows * b.tiles.parts * newPartition(b.outputs, g.isa.cols).parts
 	if low, high := g.inputEnd(next), g.inputEnd(next+n); low < high && s.StrideH <= s.KH {

@@ -37,7 +37,7 @@ func phaseFloats(s Conv, rows, columns []phaseOf) (floats int) {
 // stride 1 over gy. v is the phase of a, and h that of b.
 func phase(s Conv, v, h phaseOf) correlation {
 	c := correlation{
-		depthwise: s.depthwise(), channels: s.O, outputs: s.C, kh: v.taps, kw: h.taps,
+		channels: s.O, outputs: s.C, kh: v.taps, kw: h.taps,
 		inH: s.OutH(), inW: s.OutW(), top: v.first, left: h.first, strideH: 1, strideW: 1,
 		rows: v.n, width: h.n, out: lattice{s.H, s.W, v.to, h.to, s.StrideH, s.StrideW},
 		weights: weightOrder{
@@ -127,7 +127,7 @@ func (all *phases) do(thread, task int) {
 func (all phases) prefetch(b *block, i int) {
 	c, rounds := &all[0], 0
 	for j := range all {
-		rounds += c.rounds(b, all[j].kh, all[j].kw*c.summed())
+		rounds += c.rounds(b, all[j].kh, all[j].kw*c.channels)
 	}
 	rounds *= newPartition(c.outputs, c.isa.cols).parts
 	c.prefetch(b.tile, i, rounds)

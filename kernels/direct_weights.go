@@ -8,7 +8,7 @@ import "unsafe"
 // sums of micro-batches that wait for their siblings in the tree.
 //
 // The rows of a tile are numbers of the run (kw, c) under a kernel row, its columns are
-// outputs, and its products are over pixels. In a depthwise convolution the run is only kw.
+// outputs, and its products are over pixels.
 type weightGradient struct {
 	s       Conv
 	isa     *isa
@@ -174,16 +174,13 @@ func (g *weightGradient) addRows(b *weightBlock, q pixelPiece, first, rows int, 
 		width := panelWidth(b.outputs-o, g.isa.cols)
 		t.b, t.bStep = g.panel(b, q, o, width, rows*b.tiles.parts)
 		g.prefetchPanel(b, q, o)
-		f, a := &g.isa.tileColumns[width/16], x.at
+		f := &g.isa.tileColumns[width/16]
 		t.aRow, t.cRow, t.initRow = 4, uintptr(4*width), uintptr(4*width)
-		if g.s.depthwise() {
-			f, a, t.aRow = &g.isa.tileChannels[width/16], unsafe.Add(a, 4*o), uintptr(4*b.channels)
-		}
 		for row := range rows {
 			sums := b.sums[(o*b.rows+(first+row)*width)*b.run:]
 			for i := range b.tiles.parts {
 				r, n := b.tiles.part(i)
-				t.a = unsafe.Add(a, 4*row*x.row+r*int(t.aRow))
+				t.a = unsafe.Add(x.at, 4*row*x.row+r*int(t.aRow))
 				b.addTile(f[n], &sums[r*width])
 			}
 		}

@@ -34,11 +34,12 @@
 // Where to look:
 //
 //	convolution.go, groups.go   the plan of a convolution, and how it chooses an algorithm
-//	direct, correlation         convolution by its definition, also 1×1 and depthwise
+//	direct, correlation         convolution by its definition, also 1×1
+//	depthwise                   a group for each channel, in strips of rows
 //	winograd                    F(4×4,3×3) and F(2×2,5×5), in all three directions
 //	share, pooled_convolution   for inference: shared weights, and a stem in strips
 //	sparse                      for inference: convolutions that skip the zeros behind a ReLU
-//	inverted, depthwise_row     inverted residual blocks with fixed weights, in strips of rows
+//	inverted                    inverted residual blocks with fixed weights, in strips of rows
 //	lanes                       16 images in the lanes of the vectors
 //	linear                      fully connected layers, and updates by factors
 //	normalisation, channelwise  normalisation, residual sum and activation in one pass;

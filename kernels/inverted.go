@@ -2,8 +2,6 @@ package kernels
 
 import (
 	"fmt"
-	"math"
-	"unsafe"
 )
 
 // A Stage is one convolution of an InvertedResidual, with the activation that follows it.
@@ -29,10 +27,9 @@ type InvertedResidual struct {
 
 	expansion, projection *correlation // their calls have the bias and the bounds
 	depthwise             Stage
-	width                 int       // the expanded channels, rounded up to 16s
-	taps                  []float32 // [1+KH·KW][width]: the bias, then the weights
-	loops                 *depthwiseLoops
-	zeros                 []float32  // a row outside of the image
+	width                 int // the expanded channels, rounded up to 16s
+	filter                depthwisePass
+	ending                ending
 	smooth                columnPass // for activations that are not clamps
 }
 
@@ -50,7 +47,7 @@ func NewInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
 	}
 	d, last := stages[len(stages)-2], stages[len(stages)-1]
 	_, _, clamps := last.Activation.clamp()
-	if len(stages) == 3 && stages[0].groups() > 1 || !d.hasDepthwiseLoops() || !last.pointwise() || last.groups() > 1 || !clamps {
+	if len(stages) == 3 && stages[0].groups() > 1 || !d.filtersStrips() || !last.pointwise() || last.groups() > 1 || !clamps {
 		return nil
 	}
 	return &InvertedResidual{stages: stages, sums: sums, depthwise: d, width: round16(d.C)}
@@ -59,7 +56,7 @@ func NewInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
 // feeds reports whether the output of s has the shape of the input of next.
 func (s Conv) feeds(next Conv) bool { return s.O == next.C && s.OutH() == next.H && s.OutW() == next.W }
 
-func (s Conv) hasDepthwiseLoops() bool {
+func (s Conv) filtersStrips() bool {
 	return s.depthwise() && (s.KH == 3 || s.KH == 5) && s.StrideH <= maxDepthwiseStride &&
 		s.KW == s.KH && s.StrideW == s.StrideH && s.PadH == s.KH/2 && s.PadW == s.PadH
 }
@@ -91,16 +88,10 @@ func (r *InvertedResidual) Pack(p *Pool, stage int, w, b []float32) {
 
 func (r *InvertedResidual) packDepthwise(w, b []float32, positive bool) {
 	s := r.depthwise
-	taps := s.KH * s.KW
-	r.taps = Floats((1 + taps) * r.width)
-	if copy(r.taps, b); positive {
-		positiveZeros(r.taps)
-	}
-	for i := range taps {
-		packRow(plane(r.taps, 1+i, r.width), w[i:], s.C, taps)
-	}
-	r.loops = &active.depthwise[s.KH][s.StrideH]
-	r.zeros = Floats((s.W + 2*s.PadW) * oddPitch(r.width))
+	r.filter = newForwardPass(s.Conv)
+	r.filter.pack(s.Conv, w)
+	widen(&r.ending.bias, r.width, b, positive)
+	r.ending.low, r.ending.high, _ = s.Activation.clamp()
 	identity := NewChannelwise(r.width, 1)
 	identity.prepare()
 	r.smooth = columnPass{folding: identity.folding, form: formValue, table: identity.table}
@@ -116,7 +107,7 @@ func (r *InvertedResidual) Forward(p *Pool, n int, x, z, y Maps) {
 	first, last := r.stages[0], r.stages[len(r.stages)-1]
 	x.check(op, "x", n*first.H*first.W, first.C)
 	y.check(op, "y", n*last.H*last.W, last.O)
-	if r.taps == nil || r.projection == nil || len(r.stages) == 3 && r.expansion == nil {
+	if r.filter.weights == nil || r.projection == nil || len(r.stages) == 3 && r.expansion == nil {
 		panic(fmt.Sprintf("kernels: %s: call Pack for each of the %d stages first", op, len(r.stages)))
 	}
 	if r.sums {
@@ -132,30 +123,6 @@ func (r *InvertedResidual) Forward(p *Pool, n int, x, z, y Maps) {
 		j.run(min(some, n-low))
 	}
 	*j = invertedJob{}
-}
-
-// filter computes some channels of an output row of the depthwise convolution. a has the input rows.
-func (r *InvertedResidual) filter(l *local, channel, channels int, out Maps) {
-	s, a := &r.depthwise, &l.depthwise
-	a.weights, a.tap, a.channels = unsafe.Pointer(&r.taps[channel]), uintptr(4*r.width), uintptr(channels)
-	a.out, a.outPixel = out.at(0, 0), uintptr(4*out.Pitch)
-	if a.low, a.high, _ = s.Activation.clamp(); a.high == 0 {
-		a.high = float32(math.Inf(1))
-	}
-	width := r.projection.width
-	tiles := newTiling(width, maxDepthwiseTile)
-	if tiles.longer > 0 {
-		a.tiles = uintptr(tiles.longer)
-		r.loops[tiles.short+1](a)
-		done, _ := tiles.part(tiles.longer)
-		a.out = out.at(done, 0)
-		for i := range s.KH {
-			a.in[i] = unsafe.Add(a.in[i], done*s.StrideW*int(a.inPixel))
-		}
-	}
-	a.tiles = uintptr(tiles.parts - tiles.longer)
-	r.loops[tiles.short](a)
-	r.activate(l, s.Activation, out, width, channels)
 }
 
 // activate applies an activation to a row, unless the loops have done it.

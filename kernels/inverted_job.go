@@ -23,7 +23,7 @@ type invertedJob struct {
 	panel       int       // its channels
 	tiles       tiling    // of an expanded row
 	strip, step int       // their output rows
-	ring        int       // the expanded rows that a step reads
+	ring        rowRing   // for the expanded rows that a step reads
 	pitch       int       // of a group's maps
 }
 
@@ -34,7 +34,7 @@ func (j *invertedJob) run(n int) {
 		p.shared = grow(p.shared, j.rows.n*s.OutW()*oddPitch(j.width))
 		j.filtered = Maps{p.shared, oddPitch(j.width)}
 	}
-	p.reserve(j.ringFloats() + j.stripFloats() + j.paddedFloats() + j.project.narrowFloats())
+	p.reserve(offsetFloats(j.lines()) + j.ring.floats() + j.stripFloats() + j.paddedFloats() + j.project.narrowFloats())
 	p.run(j.rows.parts*j.groups.parts, j)
 	if j.groups.parts > 1 {
 		call := j.project.call
@@ -79,7 +79,7 @@ func (j *invertedJob) divide(n int) {
 	j.strip = newPartition(s.OutH(), max(mapFloats/(s.OutW()*j.pitch), 1)).longest()
 	limit := min(stepFloats/(s.StrideH*s.W*j.panel), (maxLines-s.KH)/s.StrideH+1)
 	j.step = newPartition(j.strip, max(limit, 1)).longest()
-	j.ring = j.reads(j.step)
+	j.ring = newRowRing(s.H, s.W, -s.PadW, s.W+2*s.PadW, j.reads(j.step), j.pitch)
 }
 
 // reads returns how many expanded rows some output rows read at most.
@@ -88,10 +88,8 @@ func (j *invertedJob) reads(rows int) int {
 	return min((rows-1)*s.StrideH+s.KH, s.H)
 }
 
-// line is the length of an expanded row, with the zeros on both sides.
-func (j *invertedJob) line() int { return (j.depthwise.W + 2*j.depthwise.PadW) * j.pitch }
-
-func (j *invertedJob) ringFloats() int { return j.ring * j.line() }
+// lines is how many lines the filter of a step reads.
+func (j *invertedJob) lines() int { return (j.step-1)*j.depthwise.StrideH + j.depthwise.KH }
 
 func (j *invertedJob) stripFloats() int { return j.strip * j.projection.width * j.pitch }
 

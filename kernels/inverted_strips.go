@@ -1,7 +1,5 @@
 package kernels
 
-import "unsafe"
-
 // strips is the state of one task.
 type strips struct {
 	*invertedJob
@@ -13,33 +11,31 @@ type strips struct {
 	inRow, inWidth int  // the expanded row with which in begins, and the pixels of in's rows
 
 	padded        []float32
-	expanded      []float32 // row h is at h modulo ring
+	expanded      rowRing
 	filteredStrip Maps
 }
 
 func (j *invertedJob) do(thread, task int) {
-	s, l, scratch := &j.depthwise, &j.pool.locals[thread], j.pool.scratch[thread]
+	l, scratch := &j.pool.locals[thread], j.pool.scratch[thread]
 	take := func(n int) (v []float32) {
 		v, scratch = scratch[:n], scratch[n:]
 		return v
 	}
-	t := strips{invertedJob: j, l: l, expanded: take(j.ringFloats()), filteredStrip: Maps{take(j.stripFloats()), j.pitch}}
+	t := strips{invertedJob: j, l: l, expanded: j.ring}
+	l.depthwise.table, scratch = takeOffsets(scratch, j.lines())
+	scratch = t.expanded.begin(scratch)
+	t.filteredStrip = Maps{take(j.stripFloats()), j.pitch}
 	l.block.tile, l.block.narrow, t.padded = &l.tile, take(j.project.narrowFloats()), take(j.paddedFloats())
 	first, panels := j.groups.part(task / j.rows.parts)
 	t.group = first * j.panel
 	t.groupWidth = min(panels*j.panel, j.width-t.group)
-	for h := range j.ring {
-		row := plane(t.expanded, h, j.line())
-		clear(row[:s.PadW*j.pitch])
-		clear(row[(s.PadW+s.W)*j.pitch:])
-	}
 	height := j.projection.rows
 	for row, end := j.rows.from(task%j.rows.parts), j.rows.from(task%j.rows.parts+1); row < end; {
 		n := min(end-row, height-row%height)
 		t.compute(row/height, row%height, row%height+n)
 		row += n
 	}
-	l.tile, l.block, l.depthwise = tile{}, block{}, depthwiseRow{}
+	l.tile, l.block, l.depthwise.filtering = tile{}, block{}, filtering{}
 }
 
 // compute computes the output rows [low, high) of an example.
@@ -57,7 +53,7 @@ func (t *strips) compute(example, low, high int) {
 		t.locateInput(example, next, end)
 		for t.channel = 0; t.channel < t.groupWidth; t.channel += t.panel {
 			t.channels = min(t.panel, t.groupWidth-t.channel)
-			t.filterStrip(row, row+rows, next, out.Window(t.channel))
+			t.filterStrip(row, row+rows, next, out)
 		}
 		next = end
 		if t.groups.parts == 1 {
@@ -81,9 +77,7 @@ func (t *strips) filterStrip(low, high, next int, out Maps) {
 			t.expand(next, end)
 			next = end
 		}
-		for i := row; i < last; i++ {
-			t.filterRow(i, out.from((i-low)*t.projection.width))
-		}
+		t.filterRows(row, last-row, out.from((row-low)*t.projection.width))
 	}
 }
 
@@ -101,9 +95,7 @@ func (t *strips) locateInput(example, low, high int) {
 }
 
 // row returns the panel's pixels of expanded row h, without the zeros around them.
-func (t *strips) row(h int) Maps {
-	return Maps{t.expanded[h%t.ring*t.line()+t.channel:], t.pitch}.from(t.depthwise.PadW)
-}
+func (t *strips) row(h int) Maps { return t.expanded.row(h).Window(t.channel) }
 
 // expand computes the panel's expanded rows [low, high), or copies them if there is no expansion.
 func (t *strips) expand(low, high int) {
@@ -132,18 +124,13 @@ func (t *strips) expand(low, high int) {
 	}
 }
 
-// filterRow computes the panel's part of an output row of the depthwise convolution.
-func (t *strips) filterRow(row int, out Maps) {
-	s, a := &t.depthwise, &t.l.depthwise
-	a.inPixel = uintptr(4 * t.pitch)
-	for i := range s.KH {
-		if h := row*s.StrideH - s.PadH + i; h >= 0 && h < s.H {
-			a.in[i] = unsafe.Pointer(&t.expanded[h%t.ring*t.line()+t.channel])
-		} else {
-			a.in[i] = unsafe.Pointer(&t.zeros[0])
-		}
-	}
-	t.filter(t.l, t.group+t.channel, t.channels, out)
+// filterRows computes the panel's part of n output rows of the depthwise convolution. out has the
+// channels of the group.
+func (t *strips) filterRows(low, n int, out Maps) {
+	f := &t.l.depthwise.filtering
+	rows := t.filter.locate(f, &t.filter.phases[0], &t.expanded, low, n, out)
+	t.filter.filter(f, &rows, &t.ending, t.group+t.channel, t.channel, t.channels)
+	t.activate(t.l, t.depthwise.Activation, out.Window(t.channel), n*t.projection.width, t.channels)
 }
 
 // projectStrip computes some pixels of y, from one on.

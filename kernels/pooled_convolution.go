@@ -38,7 +38,7 @@ func NewPooledConvolution(c *Convolution, s Pool2D) *PooledConvolution {
 	if s.C != c.s.O || s.H != c.s.OutH() || s.W != c.s.OutW() {
 		panic(fmt.Sprintf("kernels: NewPooledConvolution: %+v does not pool the output of %+v", s, c.s))
 	}
-	if !c.Direct() || s.wide() || s.In() <= 2*stripFloats {
+	if _, ok := c.algorithm.(*direct); !ok || s.wide() || s.In() <= 2*stripFloats {
 		return nil
 	}
 	return &PooledConvolution{conv: c, s: s, rows: max(1, stripFloats/(s.StrideH*s.W*s.C))}

@@ -26,6 +26,7 @@ type operations struct {
 	rbf           rbfJob
 	affine        affineJob
 	inverted      invertedJob
+	depthwise     depthwiseJob
 	moments       momentsJob
 }
 
@@ -49,7 +50,7 @@ type local struct {
 	rows      rows
 	columns   columns
 	pixels    pixelRows
-	depthwise depthwiseRow
+	depthwise depthwiseTask
 	lanes     laneThread
 	matrices  matrices
 	tree      treeTile

@@ -29,6 +29,8 @@ func (c *Convolution) Share(from *Convolution) {
 			a.forth.share(&packed[i].(*winograd).forth)
 		case *direct:
 			a.forth.share(&packed[i].(*direct).forth)
+		case *depthwise:
+			a.forth = packed[i].(*depthwise).forth
 		}
 	}
 }

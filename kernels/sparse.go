@@ -21,7 +21,7 @@ const (
 
 // planSparse lets c skip zeros if its geometry and the implementation allow it. Call it before pack.
 func (c *correlation) planSparse() {
-	if active.multiply == nil || c.depthwise || c.channels%sparseDepth != 0 || c.outputs%sparseOutputs != 0 {
+	if active.multiply == nil || c.channels%sparseDepth != 0 || c.outputs%sparseOutputs != 0 {
 		return
 	}
 	whole := !slices.ContainsFunc(kernelPieces(c.kh, c.kw*c.channels), func(k kernelPiece) bool { return k.n%sparseDepth != 0 })

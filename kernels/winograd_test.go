@@ -34,7 +34,7 @@ var winogradConvs = []Conv{
 // newWinogradPlan forces Winograd, with tasks of whole micro-batches or small blocks
 // where asked.
 func newWinogradPlan(s Conv, batches, small bool) *Convolution {
-	return &Convolution{s, newGroups(s, func(s Conv) algorithm { return winogradPlan(s, batches, small) })}
+	return &Convolution{s: s, algorithm: newGroups(s, func(s Conv) algorithm { return winogradPlan(s, batches, small) })}
 }
 
 func winogradPlan(s Conv, batches, small bool) *winograd {

@@ -5,140 +5,272 @@ import (
 	"strings"
 )
 
-// depthwiseTile is maxDepthwiseTile of package kernels.
-const depthwiseTile = 7
+// These are maxDepthwiseTile and maxDepthwiseLines of package kernels.
+const (
+	depthwiseTile  = 8
+	depthwiseLines = 5
+)
 
-// depthwiseRows emits the loops of depthwiseRow.
-func depthwiseRows(w *writer) string {
+// depthwise emits the loops of depthwise convolutions. Even numbers of columns are for the phases of
+// backward-data with a stride of 2.
+func depthwise(w *writer) string {
 	var table strings.Builder
-	fmt.Fprintf(&table, "\nvar %sDepthwise = depthwiseVectors{[maxDepthwise + 1][maxDepthwiseStride + 1]depthwiseLoops{\n", w.name)
-	for _, kernel := range []int{3, 5} {
-		fmt.Fprintf(&table, "%d: {\n", kernel)
-		for stride := 1; stride <= 2; stride++ {
-			fmt.Fprintf(&table, "%d: {\n", stride)
-			for pixels := 1; pixels <= depthwiseTile; pixels++ {
-				f := w.kernel(fmt.Sprintf("depthwise%dStride%dTile%d", kernel, stride, pixels), "a *depthwiseRow", func(a *asm) {
-					newDepthwiseKernel(a, kernel, stride, pixels).emit()
-				})
-				fmt.Fprintf(&table, "%d: %s,\n", pixels, f)
-			}
-			table.WriteString("},\n")
+	fmt.Fprintf(&table, "\nvar %sDepthwise = depthwiseVectors{%d, %s, [maxDepthwiseColumns + 1][maxDepthwiseStride + 1]depthwiseLoops{\n",
+		w.name, w.lanes, w.kernel("fetchPixels", "a *pixelFetch", fetchPixels))
+	for _, columns := range []int{1, 2, 3, 4, 5, 7} {
+		fmt.Fprintf(&table, "%d: {\n1: %s,\n", columns, depthwiseLoops(w, columns, 1))
+		if columns > 1 && columns%2 == 1 {
+			fmt.Fprintf(&table, "2: %s,\n", depthwiseLoops(w, columns, 2))
 		}
 		table.WriteString("},\n")
 	}
 	return table.String() + "}}\n"
 }
 
-// A depthwiseKernel is the registers of one loop. It computes all tiles for one vector of
-// channels after the other.
-type depthwiseKernel struct {
+func depthwiseLoops(w *writer, columns, stride int) string {
+	name := fmt.Sprintf("depthwise%dStride%d", columns, stride)
+	table := "{\nfilter: [...]func(a *depthwiseFilter){\nnil,\n"
+	for pixels := 1; pixels <= depthwiseTile; pixels++ {
+		table += w.kernel(fmt.Sprintf("%sTile%d", name, pixels), "a *depthwiseFilter", func(a *asm) {
+			newFilterKernel(a, columns, stride, pixels).emit()
+		}) + ",\n"
+	}
+	if columns%2 == 0 {
+		return table + "},\n}"
+	}
+	table += "},\nsums: []func(a *depthwiseSums){\n"
+	for lines := 1; lines <= depthwiseLines && (columns == 1 || lines <= columns); lines++ {
+		if tile := sumsTile(w.target, columns, stride, lines); tile > 0 {
+			table += w.kernel(fmt.Sprintf("%sSums%d", name, lines), "a *depthwiseSums", func(a *asm) {
+				newSumsKernel(a, columns, stride, lines).emit(tile)
+			}) + ",\n"
+		}
+	}
+	return table + "},\n}"
+}
+
+func fetchPixels(a *asm) {
+	pixel, p, lines := a.argument(offsetOf("pixelFetch.at")), a.pointer(), a.pointer()
+	a.loop(a.argument(offsetOf("pixelFetch.pixels")), func() {
+		a.move(p, pixel)
+		a.loadPointer(lines, a.args, offsetOf("pixelFetch.lines"))
+		a.loop(lines, func() {
+			a.prefetchSecond(at(p, 0))
+			a.addConst(p, cacheLine)
+		})
+		a.addArgument(pixel, offsetOf("pixelFetch.pitch"))
+	})
+}
+
+// A filterKernel is the registers of a loop of depthwiseFilter. It computes all rows for one vector
+// of channels after the other.
+type filterKernel struct {
 	*asm
-	kernel, stride int
-	sums           []vec
-	x, low, high   vec
-	// kept says that weights has the bias and all taps. Otherwise it has one kernel row at a time.
-	kept    bool
-	weights []vec
+	stride     int
+	sums, taps []vec
+	x          vec
 
-	channel                ptr // in bytes
-	in, out, p, w          ptr // in is the tile's offset in each row
-	inPixel, outPixel, tap ptr
+	channel, weights  ptr // of the vector; channel is in bytes
+	lines             ptr // of the row
+	in, out           ptr // of the tile
+	p                 ptr
+	inPixel, outPixel ptr
 }
 
-func newDepthwiseKernel(a *asm, kernel, stride, pixels int) *depthwiseKernel {
-	k := &depthwiseKernel{
-		asm: a, kernel: kernel, stride: stride, sums: a.take(pixels), x: a.vector(), low: a.vector(), high: a.vector(),
-		channel: a.pointer(), in: a.pointer(), out: a.pointer(), p: a.pointer(), w: a.pointer(),
-		inPixel: a.argument(offsetOf("depthwiseRow.inPixel")), outPixel: a.argument(offsetOf("depthwiseRow.outPixel")),
-		tap: a.argument(offsetOf("depthwiseRow.tap")),
+func filterField(name string) int { return offsetOf("depthwiseFilter." + name) }
+
+func newFilterKernel(a *asm, columns, stride, pixels int) *filterKernel {
+	return &filterKernel{
+		asm: a, stride: stride, sums: a.take(pixels), taps: a.take(columns), x: a.vector(),
+		channel: a.pointer(), weights: a.argument(filterField("weights")), lines: a.pointer(),
+		in: a.pointer(), out: a.pointer(), p: a.pointer(),
+		inPixel: a.argument(filterField("inPixel")), outPixel: a.argument(filterField("outPixel")),
 	}
-	if k.kept = len(a.freeVectors) > kernel*kernel; k.kept {
-		k.weights = a.take(1 + kernel*kernel)
-	} else {
-		k.weights = a.take(kernel)
-	}
-	return k
 }
 
-func (k *depthwiseKernel) emit() {
-	k.broadcast(k.low, at(k.args, offsetOf("depthwiseRow.low")))
-	k.broadcast(k.high, at(k.args, offsetOf("depthwiseRow.high")))
-	channels, tiles, again := k.argument(offsetOf("depthwiseRow.channels")), k.pointer(), k.label()
+func (k *filterKernel) emit() {
+	rows, tiles, again := k.pointer(), k.pointer(), k.label()
 	k.sub(k.channel, k.channel)
 	k.place(again)
-	if k.kept {
-		k.address(k.w, offsetOf("depthwiseRow.weights"), k.channel)
-		k.loadWeights(k.weights)
-	}
-	k.move(k.in, k.channel)
-	k.address(k.out, offsetOf("depthwiseRow.out"), k.channel)
-	k.loadPointer(tiles, k.args, offsetOf("depthwiseRow.tiles"))
-	k.loop(tiles, k.tile)
+	k.ofChannel(k.out, "out")
+	k.loadPointer(k.lines, k.args, filterField("lines"))
+	k.loadPointer(rows, k.args, filterField("rows"))
+	k.loop(rows, func() {
+		k.ofChannel(k.in, "in")
+		k.loadPointer(tiles, k.args, filterField("tiles"))
+		k.loop(tiles, func() {
+			k.multiply()
+			k.finish()
+			k.addArgument(k.in, filterField("inTile"))
+		})
+		k.addArgument(k.out, filterField("outSkip"))
+		k.addArgument(k.lines, filterField("linesRow"))
+	})
+	k.addArgument(k.weights, filterField("vector"))
 	k.addConst(k.channel, k.bytes())
-	k.countDown(channels, k.lanes, again, true)
+	k.ifBelow(k.channel, filterField("channels"), func() { k.jump(again) })
 }
 
-// address sets p to the pointer at an offset of the argument struct, plus some bytes.
-func (k *depthwiseKernel) address(p ptr, offset int, bytes ptr) {
-	k.loadPointer(p, k.args, offset)
-	k.add(p, bytes)
+// ofChannel sets p to the present vector of the maps in a field.
+func (k *filterKernel) ofChannel(p ptr, field string) {
+	k.loadPointer(p, k.args, filterField(field))
+	k.add(p, k.channel)
 }
 
-// loadWeights loads the next taps.
-func (k *depthwiseKernel) loadWeights(taps []vec) {
-	for _, v := range taps {
-		k.load(v, at(k.w, 0))
-		k.add(k.w, k.tap)
-	}
-}
-
-func (k *depthwiseKernel) tile() {
+// multiply computes the sums of a tile.
+func (k *filterKernel) multiply() {
+	w, line, depth := k.pointer(), k.pointer(), k.argument(filterField("depth"))
+	defer k.free(w, line, depth)
+	k.move(w, k.weights)
+	k.move(line, k.lines)
 	for _, v := range k.sums {
 		k.zero(v)
 	}
-	if !k.kept {
-		k.address(k.w, offsetOf("depthwiseRow.weights"), k.channel)
-		k.add(k.w, k.tap)
+	k.loop(depth, func() {
+		k.loadPointer(k.p, line, 0)
+		k.add(k.p, k.in)
+		for column := range (len(k.sums)-1)*k.stride + len(k.taps) {
+			if column > 0 {
+				k.add(k.p, k.inPixel)
+			}
+			if column < len(k.taps) {
+				k.load(k.taps[column], at(w, column*k.bytes()))
+			}
+			k.load(k.x, at(k.p, 0))
+			for q, sum := range k.sums {
+				if j := column - q*k.stride; j >= 0 && j < len(k.taps) {
+					k.fma(sum, k.x, k.taps[j])
+				}
+			}
+		}
+		k.addConst(w, len(k.taps)*k.bytes())
+		k.addConst(line, 8)
+	})
+}
+
+// finish adds init to the sums, applies the bounds, and stores them.
+func (k *filterKernel) finish() {
+	t, bias, bounds, store := k.taps[0], k.label(), k.label(), k.label()
+	skipWithout := func(field, label string) {
+		k.loadPointer(k.p, k.args, filterField(field))
+		k.jumpIfZero(k.p, label)
 	}
-	for i := range k.kernel {
-		k.kernelRow(i)
-	}
-	if !k.kept {
-		k.address(k.w, offsetOf("depthwiseRow.weights"), k.channel)
-		k.load(k.weights[0], at(k.w, 0))
-	}
+	skipWithout("add", bias)
+	k.move(k.p, k.out)
 	for _, v := range k.sums {
-		k.addv(v, k.weights[0], v)
-		k.atLeast(v, k.low, k.x)
-		k.atMost(v, k.high, k.x)
+		k.addMem(v, v, at(k.p, 0), t)
+		k.add(k.p, k.outPixel)
+	}
+	k.jump(bounds)
+	k.place(bias)
+	skipWithout("bias", bounds)
+	k.add(k.p, k.channel)
+	k.load(t, at(k.p, 0))
+	for _, v := range k.sums {
+		k.addv(v, v, t)
+	}
+	k.place(bounds)
+	skipWithout("bounded", store)
+	k.broadcast(t, at(k.args, filterField("low")))
+	for _, v := range k.sums {
+		k.atLeast(v, t, k.x)
+	}
+	k.broadcast(t, at(k.args, filterField("high")))
+	for _, v := range k.sums {
+		k.atMost(v, t, k.x)
+	}
+	k.place(store)
+	for _, v := range k.sums {
 		k.store(v, at(k.out, 0))
 		k.add(k.out, k.outPixel)
 	}
 }
 
-// kernelRow adds the products of kernel row i. The last one also advances in to the next tile.
-func (k *depthwiseKernel) kernelRow(i int) {
-	taps, step := k.weights, len(k.sums)*k.stride
-	if k.kept {
-		taps = k.weights[1+i*k.kernel:][:k.kernel]
-	} else {
-		k.loadWeights(taps)
+// A sumsKernel is the registers of a loop of depthwiseSums.
+type sumsKernel struct {
+	*asm
+	columns, stride int
+	sums            []vec
+	bias, x         vec
+	g               []vec // the gradients that a column of x meets, in turn
+
+	lines           []ptr
+	gy              ptr
+	xPixel, gyPixel ptr
+}
+
+func sumsField(name string) int { return offsetOf("depthwiseSums." + name) }
+
+// sumsTile returns how many pixels a tile of sums has, or 0 if the registers are too few.
+func sumsTile(t *target, columns, stride, lines int) int {
+	switch free := t.vectors - lines*columns - 2; {
+	case free >= (columns+stride-1)/stride:
+		return 7
+	case free >= 4:
+		return free
 	}
-	row := offsetOf("depthwiseRow.in") + 8*i
-	k.address(k.p, row, k.in)
-	for column := range step - k.stride + k.kernel {
-		if column > 0 {
-			k.add(k.p, k.inPixel)
+	return 0
+}
+
+func newSumsKernel(a *asm, columns, stride, lines int) *sumsKernel {
+	k := &sumsKernel{
+		asm: a, columns: columns, stride: stride, sums: a.take(lines * columns), bias: a.vector(), x: a.vector(),
+		gy: a.pointer(), xPixel: a.argument(sumsField("xPixel")), gyPixel: a.argument(sumsField("gyPixel")),
+	}
+	k.g = a.take(min(len(a.freeVectors), columns))
+	for range lines {
+		k.lines = append(k.lines, a.pointer())
+	}
+	return k
+}
+
+func (k *sumsKernel) emit(tile int) {
+	k.eachSum(k.load)
+	lines, gyLines, pixels := k.argument(sumsField("lines")), k.argument(sumsField("gyLines")), k.pointer()
+	k.loop(k.argument(sumsField("rows")), func() {
+		for i, p := range k.lines {
+			k.loadPointer(p, lines, 8*i)
+			k.addArgument(p, sumsField("x"))
 		}
-		if column == step && i == k.kernel-1 {
-			k.move(k.in, k.p)
-			k.loadPointer(k.w, k.args, row)
-			k.sub(k.in, k.w)
+		k.loadPointer(k.gy, gyLines, 0)
+		k.addArgument(k.gy, sumsField("gy"))
+		k.loadPointer(pixels, k.args, sumsField("pixels"))
+		k.unrolledAs(pixels, tile, func() { k.tile(tile) }, func(int) { k.tile(1) }, func(int) {
+			for _, p := range k.lines {
+				k.addArgument(p, sumsField("xBack"))
+			}
+		})
+		k.addArgument(lines, sumsField("linesRow"))
+		k.addConst(gyLines, 8)
+	})
+	k.eachSum(k.store)
+}
+
+func (k *sumsKernel) eachSum(f func(v vec, m mem)) {
+	k.loadPointer(k.gy, k.args, sumsField("sums"))
+	for i, v := range k.sums {
+		f(v, at(k.gy, i*k.bytes()))
+	}
+	k.loadPointer(k.gy, k.args, sumsField("bias"))
+	f(k.bias, at(k.gy, 0))
+}
+
+// tile adds the products of some pixels. It takes all lines column by column, so that all chains
+// advance together.
+func (k *sumsKernel) tile(pixels int) {
+	for column := range (pixels-1)*k.stride + k.columns {
+		if q := column / k.stride; column%k.stride == 0 && q < pixels {
+			k.load(k.g[q%len(k.g)], at(k.gy, 0))
+			k.add(k.gy, k.gyPixel)
+			k.addv(k.bias, k.bias, k.g[q%len(k.g)])
 		}
-		k.load(k.x, at(k.p, 0))
-		for q, sum := range k.sums {
-			if j := column - q*k.stride; j >= 0 && j < k.kernel {
-				k.fma(sum, k.x, taps[j])
+		for i, p := range k.lines {
+			k.load(k.x, at(p, 0))
+			k.add(p, k.xPixel)
+			for q := range pixels {
+				if j := column - q*k.stride; j >= 0 && j < k.columns {
+					k.fma(k.sums[i*k.columns+j], k.x, k.g[q%len(k.g)])
+				}
 			}
 		}
 	}

@@ -37,7 +37,7 @@ var groups = []group{
 	{"winograd", transforms},
 	{"sparse", sparse},
 	{"lanes", lanes},
-	{"depthwise", depthwiseRows},
+	{"depthwise", depthwise},
 }
 
 func main() {

@@ -1597,6 +1597,72 @@ func LaneFold8AVX2(f unsafe.Pointer)
 func LaneFold16AVX2(f unsafe.Pointer)
 
 //go:noescape
+func FetchPixelsAVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile6AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile8AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile6AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile8AVX512(a unsafe.Pointer)
+
+//go:noescape
 func Depthwise3Stride1Tile1AVX512(a unsafe.Pointer)
 
 //go:noescape
@@ -1616,6 +1682,18 @@ func Depthwise3Stride1Tile6AVX512(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise3Stride1Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile8AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Sums1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Sums2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Sums3AVX512(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise3Stride2Tile1AVX512(a unsafe.Pointer)
@@ -1639,6 +1717,42 @@ func Depthwise3Stride2Tile6AVX512(a unsafe.Pointer)
 func Depthwise3Stride2Tile7AVX512(a unsafe.Pointer)
 
 //go:noescape
+func Depthwise3Stride2Tile8AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Sums1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Sums2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Sums3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile6AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile8AVX512(a unsafe.Pointer)
+
+//go:noescape
 func Depthwise5Stride1Tile1AVX512(a unsafe.Pointer)
 
 //go:noescape
@@ -1658,6 +1772,24 @@ func Depthwise5Stride1Tile6AVX512(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise5Stride1Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Tile8AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Sums1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Sums2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Sums3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Sums4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Sums5AVX512(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise5Stride2Tile1AVX512(a unsafe.Pointer)
@@ -1681,6 +1813,156 @@ func Depthwise5Stride2Tile6AVX512(a unsafe.Pointer)
 func Depthwise5Stride2Tile7AVX512(a unsafe.Pointer)
 
 //go:noescape
+func Depthwise5Stride2Tile8AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Sums1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Sums2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Sums3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Sums4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Sums5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile6AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile8AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Sums1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Sums2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Sums3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile6AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile8AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Sums1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Sums2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Sums3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func FetchPixelsAVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile4AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile5AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile7AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile8AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums4AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums5AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile4AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile5AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile7AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile8AVX2(a unsafe.Pointer)
+
+//go:noescape
 func Depthwise3Stride1Tile1AVX2(a unsafe.Pointer)
 
 //go:noescape
@@ -1700,6 +1982,18 @@ func Depthwise3Stride1Tile6AVX2(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise3Stride1Tile7AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile8AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Sums1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Sums2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Sums3AVX2(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise3Stride2Tile1AVX2(a unsafe.Pointer)
@@ -1723,6 +2017,42 @@ func Depthwise3Stride2Tile6AVX2(a unsafe.Pointer)
 func Depthwise3Stride2Tile7AVX2(a unsafe.Pointer)
 
 //go:noescape
+func Depthwise3Stride2Tile8AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Sums1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Sums2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Sums3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile4AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile5AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile7AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile8AVX2(a unsafe.Pointer)
+
+//go:noescape
 func Depthwise5Stride1Tile1AVX2(a unsafe.Pointer)
 
 //go:noescape
@@ -1744,6 +2074,15 @@ func Depthwise5Stride1Tile6AVX2(a unsafe.Pointer)
 func Depthwise5Stride1Tile7AVX2(a unsafe.Pointer)
 
 //go:noescape
+func Depthwise5Stride1Tile8AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Sums1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Sums2AVX2(a unsafe.Pointer)
+
+//go:noescape
 func Depthwise5Stride2Tile1AVX2(a unsafe.Pointer)
 
 //go:noescape
@@ -1763,3 +2102,66 @@ func Depthwise5Stride2Tile6AVX2(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise5Stride2Tile7AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile8AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Sums1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Sums2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile4AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile5AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile7AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile8AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Sums1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile4AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile5AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile7AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile8AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Sums1AVX2(a unsafe.Pointer)

@@ -556,6 +556,72 @@ func LaneFold8NEON(f unsafe.Pointer)
 func LaneFold16NEON(f unsafe.Pointer)
 
 //go:noescape
+func FetchPixelsNEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile6NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile7NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Tile8NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise1Stride1Sums5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile6NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile7NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise2Stride1Tile8NEON(a unsafe.Pointer)
+
+//go:noescape
 func Depthwise3Stride1Tile1NEON(a unsafe.Pointer)
 
 //go:noescape
@@ -575,6 +641,18 @@ func Depthwise3Stride1Tile6NEON(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise3Stride1Tile7NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Tile8NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Sums1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Sums2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride1Sums3NEON(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise3Stride2Tile1NEON(a unsafe.Pointer)
@@ -598,6 +676,42 @@ func Depthwise3Stride2Tile6NEON(a unsafe.Pointer)
 func Depthwise3Stride2Tile7NEON(a unsafe.Pointer)
 
 //go:noescape
+func Depthwise3Stride2Tile8NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Sums1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Sums2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise3Stride2Sums3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile6NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile7NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise4Stride1Tile8NEON(a unsafe.Pointer)
+
+//go:noescape
 func Depthwise5Stride1Tile1NEON(a unsafe.Pointer)
 
 //go:noescape
@@ -619,6 +733,24 @@ func Depthwise5Stride1Tile6NEON(a unsafe.Pointer)
 func Depthwise5Stride1Tile7NEON(a unsafe.Pointer)
 
 //go:noescape
+func Depthwise5Stride1Tile8NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Sums1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Sums2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Sums3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Sums4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride1Sums5NEON(a unsafe.Pointer)
+
+//go:noescape
 func Depthwise5Stride2Tile1NEON(a unsafe.Pointer)
 
 //go:noescape
@@ -638,3 +770,87 @@ func Depthwise5Stride2Tile6NEON(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise5Stride2Tile7NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Tile8NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Sums1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Sums2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Sums3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Sums4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise5Stride2Sums5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile6NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile7NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Tile8NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Sums1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Sums2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride1Sums3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile6NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile7NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Tile8NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Sums1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Sums2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise7Stride2Sums3NEON(a unsafe.Pointer)

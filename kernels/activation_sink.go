@@ -1,0 +1,37 @@
+package kernels
+
+// An activator is a listener that adds a shortcut to finished strips and applies an activation, as a
+// Channelwise of scale 1 does.
+type activator struct {
+	identity *Channelwise // from the first use on
+	pass     columnPass
+}
+
+// sink returns y, of c channels, with the activator as its listener. z may be empty. Call end when y
+// is written.
+func (a *activator) sink(c int, f FusedActivation, z, y Maps) Sink {
+	if a.identity == nil {
+		a.identity = NewChannelwise(c, 1)
+		a.identity.prepare()
+	}
+	a.pass = a.identity.forward(f, y, z, y)
+	a.pass.table = a.identity.table
+	return Sink{Maps: y, read: z, listener: a}
+}
+
+func (a *activator) end() { a.pass = columnPass{} }
+
+func (a *activator) begin() {}
+
+func (a *activator) finished(l *local, s strip) {
+	pass := a.pass
+	if s.channels < pass.c {
+		pass.c, pass.pixels = s.channels, 1
+		for i, m := range pass.maps {
+			if m.V != nil {
+				pass.maps[i] = m.Window(s.channel)
+			}
+		}
+	}
+	pass.run(&l.columns, s.pixel, s.pixel+s.pixels, nil)
+}

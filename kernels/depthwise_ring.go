@@ -1,0 +1,149 @@
+package kernels
+
+import "unsafe"
+
+// A rowRing holds the last rows of some channels of a map, with the zeros around the map. A row
+// is loaded once, however many strips read it. The ring begins with a row of zeros, and neighbouring
+// rows share the zeros between them.
+type rowRing struct {
+	height, width int // of the map
+	left, span    int // the first column that is read, which may be negative, and how many
+	rows, pitch   int
+
+	v              []float32
+	before, inside int // of the columns: those left of the map, and those in it
+	gap            int // pixels of zeros between rows
+	example, end   int // the rows before end are loaded
+}
+
+func newRowRing(height, width, left, span, rows, pitch int) rowRing {
+	r := rowRing{height: height, width: width, left: left, span: span, rows: min(rows, height), pitch: pitch}
+	r.before = min(max(-left, 0), span)
+	r.inside = max(min(span-r.before, width-max(left, 0)), 0)
+	r.gap = max(r.before, span-r.before-r.inside)
+	return r
+}
+
+// slot returns the first pixel of the map's own in slot i.
+func (r *rowRing) slot(i int) int { return r.span + r.gap + i*(r.inside+r.gap) }
+
+// floats is the memory of the ring. A vector may reach beyond the channels of the last pixel.
+func (r *rowRing) floats() int { return round16(r.slot(r.rows)*r.pitch) + vectorGroup }
+
+// begin makes an empty ring in the first floats of scratch, and returns the others.
+func (r *rowRing) begin(scratch []float32) []float32 {
+	r.v, r.example = scratch[:r.floats()], -1
+	clear(r.v[:r.slot(0)*r.pitch])
+	for i := range r.rows {
+		clear(r.v[(r.slot(i)+r.inside)*r.pitch:][:r.gap*r.pitch])
+	}
+	return scratch[len(r.v):]
+}
+
+// row returns the pixels of row h, without the zeros around them.
+func (r *rowRing) row(h int) Maps { return Maps{r.v, r.pitch}.from(r.slot(h % r.rows)) }
+
+// load brings the rows of b into the ring. Within an example, neither end of the rows may go back.
+func (r *rowRing) load(t *depthwiseTask, from *Source, b band) {
+	if b.example != r.example {
+		r.example, r.end = b.example, 0
+	}
+	for r.end = max(r.end, b.low); r.end < min(b.high, r.height) && r.inside > 0; r.end++ {
+		pixel := (b.example*r.height+r.end)*r.width + max(r.left, 0)
+		from.load(t.l, r.row(r.end), strip{pixel, r.inside, t.channel, t.channels})
+		t.ahead.step()
+	}
+}
+
+// lines fills a table with the offsets of the rows from top on. Each row has some lines, for
+// successive columns from left on.
+func (r *rowRing) lines(table []uintptr, top, left, lines int) {
+	slot := max(top, 0) % r.rows
+	for h := top; len(table) > 0; h++ {
+		pixel := left - r.left
+		if h >= 0 && h < r.height {
+			pixel += r.slot(slot) - r.before
+			if slot++; slot == r.rows {
+				slot = 0
+			}
+		}
+		for j := range lines {
+			table[j] = uintptr(4 * (pixel + j) * r.pitch)
+		}
+		table = table[lines:]
+	}
+}
+
+// takeOffsets returns a table of n offsets at the start of scratch, and the rest of scratch.
+func takeOffsets(scratch []float32, n int) ([]uintptr, []float32) {
+	return unsafe.Slice((*uintptr)(unsafe.Pointer(&scratch[0])), n), scratch[offsetFloats(n):]
+}
+
+func offsetFloats(n int) int { return round16(2 * n) }
+
+// A band is the rows [low, high) of an example. They may reach beyond the map.
+type band struct{ example, low, high int }
+
+// after returns the rows of b that an earlier band does not have.
+func (b band) after(earlier band) band {
+	if b.example == earlier.example {
+		b.low = max(b.low, earlier.high)
+	}
+	return b
+}
+
+// pixels returns the first pixel of b within maps of a size, and how many it has there.
+func (b band) pixels(height, width int) (first, n int) {
+	low := min(max(b.low, 0), height)
+	return (b.example*height + low) * width, max(min(b.high, height)-low, 0) * width
+}
+
+// A lookahead prefetches the maps of the next strip in small bursts between the loops of this one,
+// so that memory and arithmetic work at the same time.
+type lookahead struct {
+	loop  func(a *pixelFetch)
+	maps  [6]fetchedMaps
+	n     int // of the maps
+	steps int // since begin
+	// bursts is how many steps the last strip had. The next will have about as many.
+	bursts int
+}
+
+// fetchedMaps are the pixels of one operand that are left to fetch, and those of a burst.
+type fetchedMaps struct {
+	pixelFetch
+	left, burst uintptr
+}
+
+// begin ends the last strip, and forgets its maps.
+func (a *lookahead) begin() {
+	a.bursts, a.steps, a.n = max(a.steps, 4), 0, 0
+}
+
+// add adds some channels of a band of m, which may be empty.
+func (a *lookahead) add(m Maps, b band, height, width, channel, channels int) {
+	first, n := b.pixels(height, width)
+	if m.V == nil || n == 0 {
+		return
+	}
+	f := pixelFetch{at: uintptr(m.at(first, channel)), pitch: uintptr(4 * m.Pitch)}
+	if f.lines = uintptr(round16(channels) / 16); m.Pitch == channels {
+		const run = 4 // lines
+		f.pitch, f.lines, n = run*alignment, run, (n*channels+16*run-1)/(16*run)
+	}
+	a.maps[a.n] = fetchedMaps{f, uintptr(n), uintptr((n + a.bursts - 1) / a.bursts)}
+	a.n++
+}
+
+// step prefetches one burst of each of the maps.
+func (a *lookahead) step() {
+	a.steps++
+	for i := range a.n {
+		m := &a.maps[i]
+		if m.pixels = min(m.left, m.burst); m.pixels > 0 {
+			a.loop(&m.pixelFetch)
+			m.at += m.pixels * m.pitch
+			m.left -= m.pixels
+		}
+	}
+}

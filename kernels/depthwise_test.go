@@ -1,0 +1,139 @@
+package kernels
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"convoy/internal/test/skip"
+)
+
+func depthwiseConv(c, h, w, kernel, stride, pad int) Conv {
+	return Conv{c, h, w, c, kernel, kernel, stride, stride, pad, pad, c, false}
+}
+
+// doubling is a formula that doubles maps, and a listener that negates them.
+type doubling struct {
+	Maps
+	begun   func()
+	started atomic.Bool
+}
+
+func (d *doubling) fill(_ *local, dst Maps, s strip) {
+	for q := range s.pixels {
+		for c := range s.channels {
+			dst.V[q*dst.Pitch+c] = 2 * d.V[(s.pixel+q)*d.Pitch+s.channel+c]
+		}
+	}
+}
+
+func (d *doubling) begin() {
+	d.begun()
+	d.started.Store(true)
+}
+
+func (d *doubling) finished(_ *local, s strip) {
+	if !d.started.Load() {
+		panic("a report before begin")
+	}
+	for q := range s.pixels {
+		for c := range s.channels {
+			d.V[(s.pixel+q)*d.Pitch+s.channel+c] *= -1
+		}
+	}
+}
+
+// checkDepthwiseStrips compares sources, sinks and both gradients in one call with the definition.
+func checkDepthwiseStrips(t *testing.T, s Conv, n int, seed uint32, threads int) {
+	z, in, out, add := noise(seed), n*s.H*s.W, n*s.OutH()*s.OutW(), seed%2 == 0
+	x, gy := doubling{Maps: maps(z.sparse, in, s.C, 0)}, doubling{Maps: maps(z.floats, out, s.C, int(seed%3))}
+	w, b, cuts := z.floats(s.Weights()), z.floats(s.C), cutsFrom(n, seed)
+	w[0] = float32(math.Inf(1)) // shows whether the zeros around the image count
+	y0, gx0 := maps(z.floats, out, s.C, int(seed%4)), maps(z.floats, in, s.C, int(seed%5))
+	x2, gy2, gw, gb := x.clone(), gy.clone(), stale(len(w)), stale(s.C)
+	x.fill(nil, x2, strip{0, in, 0, s.C})
+	gy.fill(nil, gy2, strip{0, out, 0, s.C})
+	y, gx := doubling{Maps: y0.clone()}, doubling{Maps: gx0.clone()}
+	reference := convolutionReference{nil, referenceForward, referenceBackwardData, referenceBackwardWeights}.inGroups()
+	reference.forward(s, n, x2, w, b, false, y.Maps)
+	reference.backwardData(s, n, gy2, w, gx.Maps, add)
+	reference.backwardWeights(s, x2, gy2, cuts, gw, gb)
+	samples, plain := []int{0, out / 3, out - 1}, y.clone()
+	samples = slices.Compact(samples)
+	y.started.Store(true)
+	gx.started.Store(true)
+	y.finished(nil, strip{0, out, 0, s.C})
+	gx.finished(nil, strip{0, in, 0, s.C})
+	same := func(t *testing.T, what string, got, want []float32) {
+		sameBits(t, fmt.Sprintf("%s of %+v×%d, seed %d", what, s, n, seed), oneNaN(got), oneNaN(want))
+	}
+	eachImpl(t, func(t *testing.T) {
+		p, d := newPool(t, threads), newDepthwise(s)
+		d.pack(p, w, true)
+		got := &doubling{Maps: y0.clone()}
+		got.begun = func() {
+			for _, q := range samples {
+				same(t, "a sample", got.from(q).V[:s.C], plain.from(q).V[:s.C])
+			}
+		}
+		d.forwardStrips(p, n, Source{Maps: x.Maps, formula: &x}, b, false, Sink{Maps: got.Maps, samples: samples, listener: got})
+		same(t, "y", got.V, y.V)
+		got = &doubling{Maps: gx0.clone(), begun: func() {}}
+		gotW, gotB := stale(len(w)), stale(s.C)
+		d.backwardStrips(p, Source{Maps: x.Maps, formula: &x}, Source{Maps: gy.Maps, formula: &gy}, cuts, gotW, gotB, Sink{Maps: got.Maps, listener: got}, add)
+		same(t, "gx", got.V, gx.V)
+		same(t, "gw", gotW, gw)
+		same(t, "gb", gotB, gb)
+	})
+}
+
+// oneNaN returns a copy in which all NaNs have the same bits.
+func oneNaN(v []float32) []float32 {
+	v = slices.Clone(v)
+	for i := range v {
+		if math.IsNaN(float64(v[i])) {
+			v[i] = float32(math.NaN())
+		}
+	}
+	return v
+}
+
+func TestDepthwiseStrips(t *testing.T) {
+	for i, s := range []Conv{
+		depthwiseConv(24, 5, 9, 3, 1, 1),
+		depthwiseConv(17, 6, 15, 3, 2, 1),
+		depthwiseConv(3, 7, 8, 5, 1, 2),
+		depthwiseConv(3, 7, 16, 5, 2, 2),
+		depthwiseConv(2, 4, 8, 7, 1, 3),
+		depthwiseConv(2, 9, 15, 7, 2, 3),
+		depthwiseConv(2, 19, 16, 3, 1, 0), // more steps than rows of gy
+		depthwiseConv(2, 3, 3, 2, 3, 4),   // fewer, and pixels that nothing reaches
+		depthwiseConv(2, 2, 260, 3, 1, 1), // pieces within a row
+	} {
+		checkDepthwiseStrips(t, s, 1+i%3, uint32(i), []int{1, 3, 16, 2}[i%4])
+	}
+}
+
+// Every loop, with sizes, channels and threads by chance.
+func TestDepthwiseByChance(t *testing.T) {
+	skip.Long(t)
+	r := rand.New(rand.NewPCG(1, 2))
+	for i := range 8 * 3 * 9 {
+		s := depthwiseConv(2+r.IntN(20), 1+r.IntN(8), 0, 1+i%8, 1+i/8%3, r.IntN(5))
+		s.KH, s.StrideH, s.PadH = 1+r.IntN(7), 1+r.IntN(3), r.IntN(4)
+		s.H, s.W = max(s.H, s.KH-2*s.PadH), max(i/24*s.StrideW+s.KW-2*s.PadW+r.IntN(s.StrideW), 1)
+		checkDepthwiseStrips(t, s, 1+r.IntN(3), uint32(i), 1+r.IntN(5))
+	}
+}
+
+// These have several blocks of channels, strips in a piece, and rounds of pieces.
+func TestLargeDepthwise(t *testing.T) {
+	skip.Long(t)
+	skip.Under(t, skip.Emulation, "jobs are the same everywhere")
+	checkDepthwiseStrips(t, depthwiseConv(200, 14, 17, 3, 1, 1), 2, 0, 1)
+	checkDepthwiseStrips(t, depthwiseConv(128, 20, 40, 5, 2, 2), 2, 1, 3)
+	checkDepthwiseStrips(t, depthwiseConv(650, 1, 1, 17, 1, 8), 5, 7, 2)
+}
