@@ -5,11 +5,12 @@ import "unsafe"
 // A prefetch is memory that micro-kernels load into the second-level cache while they compute,
 // for later calls. A core that computes and then waits for memory takes the sum of both times.
 //
-// In each round of its loop, if at is below end, a micro-kernel prefetches roundBytes from at
-// on and advances at by step. The next call continues there. The zero value fetches nothing.
+// In each round of its loop, if at is below end, a micro-kernel prefetches 1+more times
+// roundBytes from at on and advances at by step. The next call continues there. The zero value fetches nothing.
 // internal/gen depends on the layout.
 type prefetch struct {
 	at, step, end uintptr
+	more          uintptr // below maxPairs
 
 	// A window of wider maps is fetched in strips of roundBytes of each pixel.
 	strip  uintptr // where the current one begins
@@ -19,12 +20,15 @@ type prefetch struct {
 // roundBytes is two cache lines.
 const roundBytes = 2 * alignment
 
-// spread fetches v evenly during some rounds. If they are too few, it skips up to every other
-// pair of lines, which the processor then fetches by itself.
+// maxPairs is how many pairs of lines a round fetches at most. Short sums need several.
+const maxPairs = 4
+
+// spread fetches v evenly during some rounds, as far as they suffice.
 func (f *prefetch) spread(v []float32, rounds int) {
 	f.at, f.strips = uintptr(unsafe.Pointer(unsafe.SliceData(v))), 0
 	f.end = f.at + uintptr(4*len(v))
-	f.step = uintptr(min(4*len(v)/rounds+1, 2*roundBytes))
+	f.step = uintptr(min(4*len(v)/rounds+1, maxPairs*roundBytes))
+	f.more = (max(f.step, 2) - 2) / roundBytes // step is rounded up
 }
 
 // maps fetches the first c channels of some pixels of m during some rounds, or sooner if they
@@ -32,7 +36,7 @@ func (f *prefetch) spread(v []float32, rounds int) {
 func (f *prefetch) maps(m Maps, pixels, c, rounds int) {
 	f.spread(m.V[:(pixels-1)*m.Pitch+c], rounds)
 	if 4*c < 3*m.Pitch {
-		f.step, f.strip, f.strips = uintptr(4*m.Pitch), f.at, (4*c-1)/roundBytes
+		f.step, f.more, f.strip, f.strips = uintptr(4*m.Pitch), 0, f.at, (4*c-1)/roundBytes
 	}
 }
 

@@ -83,8 +83,9 @@ func checkTiles(t *testing.T, fast, slow *micros, columns, fuses bool) {
 // A prefetch changes no result, so only its position shows that it keeps pace with the tiles.
 func TestPrefetchEndsWithItsRounds(t *testing.T) {
 	const k, calls = 21, 5
-	a, c, later := Floats(k), Floats(16), Floats(400)
+	a, c := Floats(k), Floats(16)
 	for _, impl := range implementations[:len(implementations)-1] {
+		later := Floats(calls*impl.rounds(k)*3*roundBytes/4 - 1) // three pairs of lines in a round
 		arg := tile{a: unsafe.Pointer(&a[0]), b: unsafe.Pointer(&a[0]), c: unsafe.Pointer(&c[0]), k: k, segs: 1}
 		f := &arg.fetch[1]
 		f.spread(later, calls*impl.rounds(k))

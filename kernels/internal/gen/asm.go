@@ -147,6 +147,19 @@ func (a *asm) ifBelow(p ptr, offset int, body func()) {
 	a.place(skip)
 }
 
+// jumpIfBelow jumps to label if the unsigned integer at an offset of the argument struct is below n.
+func (a *asm) jumpIfBelow(offset, n int, label string) {
+	if a.arm() {
+		p := a.argument(offset)
+		a.line("CMP $%d, %s", n, p)
+		a.line("BLO %s", label)
+		a.free(p)
+		return
+	}
+	a.line("CMPQ %v, $%d", at(a.args, offset), n)
+	a.line("JCS %s", label)
+}
+
 // unlessBits emits body, to run if none of two bits of p, both below 31, is set.
 func (a *asm) unlessBits(p ptr, i, j int, body func()) {
 	skip := a.label()

@@ -7,6 +7,9 @@ import (
 
 const cacheLine = 64
 
+// maxPairs is that of package kernels.
+const maxPairs = 4
+
 // A tileForm says how a micro-kernel reads A.
 type tileForm string
 
@@ -295,8 +298,14 @@ func (k *tileKernel) fetches() {
 	for i, p := range k.fetch {
 		f := offsetOf("tile.fetch") + i*sizeOf("prefetch")
 		k.ifBelow(p, f+offsetOf("prefetch.end"), func() {
-			k.prefetchSecond(at(p, 0))
-			k.prefetchSecond(at(p, cacheLine))
+			done := k.label()
+			for pair := range maxPairs {
+				if pair > 0 {
+					k.jumpIfBelow(f+offsetOf("prefetch.more"), pair, done)
+				}
+				each(2, func(line int) { k.prefetchSecond(at(p, (2*pair+line)*cacheLine)) })
+			}
+			k.place(done)
 			k.addArgument(p, f+offsetOf("prefetch.step"))
 		})
 	}
