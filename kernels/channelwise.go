@@ -15,6 +15,9 @@ type Channelwise struct {
 	pool   *Pool
 	all    int // pixels
 	passes []columnPass
+
+	whole  span // of the source
+	output stripPass
 }
 
 // NewChannelwise returns the plan for c channels, with mean and shift 0 and the same scale for
@@ -48,6 +51,16 @@ func (w *Channelwise) Forward(p *Pool, pixels int, c FusedActivation, x, z, y Ma
 	y.check("Channelwise.Forward", "y", pixels, w.c)
 	w.passes = append(w.passes, w.forward(c, x, z, y))
 	w.run(p, "Channelwise.Forward", pixels)
+}
+
+// Output is Forward without a sum, but it does not store y. The source is valid while x and the
+// constants are, until the next Output.
+func (w *Channelwise) Output(pixels int, c FusedActivation, x Maps) Source {
+	x.check("Channelwise.Output", "x", pixels, w.c)
+	w.prepare()
+	w.whole = span{high: pixels, table: w.table}
+	w.output = stripPass{w.forward(c, x, Maps{}, Maps{}), append(w.output.spans[:0], &w.whole)}
+	return w.output.source()
 }
 
 // Backward replaces gy by the gradient of z, and writes the gradient of x to gx unless gx is

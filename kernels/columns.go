@@ -155,6 +155,11 @@ type columnPass struct {
 // run computes pixels [low, high), and overwrites sums, which has two planes or is nil.
 func (p *columnPass) run(a *columns, low, high int, sums []float32) {
 	clear(sums)
+	p.add(a, low, high, sums)
+}
+
+// add is run, but continues the sums. low is the first pixel of a row.
+func (p *columnPass) add(a *columns, low, high int, sums []float32) {
 	dense := true
 	for _, m := range p.maps {
 		dense = dense && (m.V == nil || m.Pitch == p.c)
@@ -201,6 +206,11 @@ func (p *columnPass) check(op string, pixels int) {
 			m.check(op, name, pixels, p.c)
 		}
 	}
+}
+
+// moments is the pass that sums x.
+func (f folding) moments(x Maps) columnPass {
+	return columnPass{folding: f, form: formMoments, maps: [columnMaps]Maps{x}}
 }
 
 // forward is the pass that computes y. z may be empty.

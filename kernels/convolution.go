@@ -78,7 +78,7 @@ func (c *Convolution) Pack(p *Pool, w []float32, backward bool) {
 // y). b is [O], or nil for no bias. Each group is a convolution of its own: in all three
 // directions, o and c count within the group.
 func (c *Convolution) Forward(p *Pool, n int, x Maps, b []float32, relu bool, y Maps) {
-	c.checkForward("Convolution.Forward", n, x, b, y)
+	c.checkForward("Convolution.Forward", n, Source{Maps: x}, b, y)
 	c.forward(p, n, x, b, relu, y)
 }
 
@@ -101,7 +101,7 @@ func (c *Convolution) Fuses(a FusedActivation) bool {
 // sum, and must not overlap y. It panics unless the plan Fuses the activation.
 func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedActivation, z, y Maps) {
 	const op = "Convolution.ForwardFused"
-	c.checkForward(op, n, x, b, y)
+	c.checkForward(op, n, Source{Maps: x}, b, y)
 	if z.V != nil {
 		z.check(op, "z", n*c.s.OutH()*c.s.OutW(), c.s.O)
 	}
@@ -111,7 +111,7 @@ func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedA
 	low, high, clamps := a.clamp()
 	switch with := c.algorithm.(type) {
 	case *direct:
-		with.forth.run(p, n, correlationCall{in: x, out: y, shortcut: z, bias: with.forth.widen(b, true), low: low, high: high})
+		with.forth.run(p, n, correlationCall{in: Source{Maps: x}, out: Sink{Maps: y}, shortcut: z, bias: with.forth.widen(b, true), low: low, high: high})
 	case *depthwise:
 		if clamps && z.V == nil {
 			with.forwardTo(p, n, Source{Maps: x}, ending{bias: widen(&with.bias, round16(c.s.O), b, true), low: low, high: high}, Sink{Maps: y})
@@ -124,7 +124,7 @@ func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedA
 	}
 }
 
-func (c *Convolution) checkForward(op string, n int, x Maps, b []float32, y Maps) {
+func (c *Convolution) checkForward(op string, n int, x Source, b []float32, y Maps) {
 	c.checkInput(op, n, x)
 	y.check(op, "y", n*c.s.OutH()*c.s.OutW(), c.s.O)
 	if b != nil {
@@ -141,10 +141,13 @@ func (c *Convolution) checkForward(op string, n int, x Maps, b []float32, y Maps
 // iw+PadW−kw have integer solutions. gy is zero outside of the output. With add, the sum is
 // added to gx.
 func (c *Convolution) BackwardData(p *Pool, n int, gy, gx Maps, add bool) {
-	const op = "Convolution.BackwardData"
+	c.checkData("Convolution.BackwardData", n, gy, gx)
+	c.backwardData(p, n, gy, gx, add)
+}
+
+func (c *Convolution) checkData(op string, n int, gy, gx Maps) {
 	gy.check(op, "gy", n*c.s.OutH()*c.s.OutW(), c.s.O)
 	gx.check(op, "gx", n*c.s.H*c.s.W, c.s.C)
-	c.backwardData(p, n, gy, gx, add)
 }
 
 // BackwardWeights computes the gradients of the weights and the bias, summed over all
@@ -159,19 +162,22 @@ func (c *Convolution) BackwardData(p *Pool, n int, gy, gx Maps, add bool) {
 // is nil if there is no bias.
 func (c *Convolution) BackwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []float32) {
 	const op = "Convolution.BackwardWeights"
-	n := lastCut(op, cuts)
+	c.checkWeights(op, lastCut(op, cuts), Source{Maps: x}, gy, gw, gb)
+	c.backwardWeights(p, x, gy, cuts, gw, gb)
+}
+
+func (c *Convolution) checkWeights(op string, n int, x Source, gy Maps, gw, gb []float32) {
 	c.checkInput(op, n, x)
 	gy.check(op, "gy", n*c.s.OutH()*c.s.OutW(), c.s.O)
 	length(op, "gw", len(gw), c.s.Weights())
 	if gb != nil {
 		length(op, "gb", len(gb), c.s.O)
 	}
-	c.backwardWeights(p, x, gy, cuts, gw, gb)
 }
 
-func (c *Convolution) checkInput(op string, n int, x Maps) {
+func (c *Convolution) checkInput(op string, n int, x Source) {
 	x.check(op, "x", n*c.s.H*c.s.W, c.s.C)
-	if c.s.KH*c.s.KW > 1 && x.Pitch != c.s.C {
+	if c.s.KH*c.s.KW > 1 && x.stored() && x.Pitch != c.s.C {
 		panic(fmt.Sprintf("kernels: %s: x has a pitch of %d, want only its %d channels under a kernel of %d×%d",
 			op, x.Pitch, c.s.C, c.s.KH, c.s.KW))
 	}

@@ -34,8 +34,9 @@ type weightOrder struct{ first, output, channel, row, column int }
 
 // A correlationCall holds the arguments of one run.
 type correlationCall struct {
-	pool    *Pool
-	in, out Maps
+	pool *Pool
+	in   Source
+	out  Sink
 	// The sums begin with the bias from widen, or with the contents of out if add is set, or with
 	// nothing. They end with the shortcut, unless that is empty, and with the bounds of a tile.
 	bias      []float32
@@ -159,6 +160,8 @@ func (c *correlation) run(p *Pool, n int, call correlationCall) {
 	} else {
 		c.divide(p, n, 1)
 		p.reserve(c.scratch())
+		p.run(len(call.out.samples), (*samplesJob)(c))
+		call.out.begin()
 		p.run(c.call.tasks.parts*c.call.panels.parts, (*correlationJob)(c))
 	}
 	c.call = correlationCall{}

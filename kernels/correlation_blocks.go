@@ -9,6 +9,9 @@ const cacheFloats = 96 << 10
 // mapFloats is about how many inputs and outputs a block has if the weights stay in the cache.
 const mapFloats = 48 << 10
 
+// loadFloats is about how many inputs a flat block loads: half of a first-level cache.
+const loadFloats = 6 << 10
+
 // copyFloats is about how many inputs a block copies at most, unless one row reads more.
 const copyFloats = 1 << 22
 
@@ -26,7 +29,8 @@ type block struct {
 	firstOutput       int  // the one that a line's out points to
 	cold              bool // the weights are not in the cache yet, however few they are
 	tile              *tile
-	narrow            []float32 // the sums and the shortcut of a tile for which the maps have too few outputs
+	ahead             *fetchQueue // of the tile, or nil
+	narrow            []float32   // the sums and the shortcut of a tile for which the maps have too few outputs
 	memory            [maxLines]blockLine
 }
 
@@ -57,9 +61,10 @@ func (c *correlation) divide(p *Pool, n, phases int) {
 	inside := c.top >= 0 && c.left >= 0 && c.top+c.inRows(c.rows) <= c.inH && c.left+c.inWidth() <= c.inW
 	call.padded = !inside || c.kw > 1 && call.in.Pitch != c.channels
 	call.flat = !call.padded && c.dense() && c.rows == c.inH && c.width == c.inW
-	call.pixels, call.tileRows = n*c.rows*c.width, c.isa.rows
-	if call.in.Pitch*c.strideW%1024 == 0 { // all rows of a tile fall into one set of the cache
-		call.tileRows = min(call.tileRows, 8)
+	call.padded = call.padded || !call.flat && !call.in.stored()
+	call.pixels, call.tileRows = n*c.rows*c.width, c.tileRows(call.in.Pitch)
+	if c.loads() {
+		call.tileRows = c.isa.rows
 	}
 	units, pixels := n*c.rows, c.width
 	if call.flat {
@@ -72,6 +77,9 @@ func (c *correlation) divide(p *Pool, n, phases int) {
 	if c.cached() {
 		limit = mapFloats / (inputs + phases*pixels*c.outputs)
 	}
+	if c.loads() && c.cached() {
+		limit = min(limit, loadFloats/inputs)
+	}
 	limit = min(max(limit, (4*maxRows+pixels-1)/pixels), maxLines)
 	if call.padded {
 		limit = min(limit, max(copyFloats/(max(c.strideH, c.kh)*c.inWidth()*c.channels), 1))
@@ -80,6 +88,17 @@ func (c *correlation) divide(p *Pool, n, phases int) {
 	threads := p.threads / call.panels.parts
 	call.blocks = partition{units, min(units, newPartition(units, limit*threads).parts*threads)}
 	call.tasks = partition{call.blocks.parts, min(call.blocks.parts, 8*threads)}
+}
+
+// loads reports whether a task loads the inputs of each flat block.
+func (c *correlation) loads() bool { return c.call.flat && !c.call.in.stored() }
+
+// tileRows returns the pixels of the largest tile for inputs with a pitch.
+func (c *correlation) tileRows(pitch int) int {
+	if pitch*c.strideW%1024 == 0 { // all rows of a tile fall into one set of the cache
+		return min(c.isa.rows, 8)
+	}
+	return c.isa.rows
 }
 
 // dividePanels divides the panels among threads if there are few units of some pixels, as in the
@@ -105,6 +124,9 @@ func (c *correlation) inWidth() int { return (c.width-1)*c.strideW + c.kw }
 // scratch returns how many floats a task needs.
 func (c *correlation) scratch() int {
 	n := c.narrowFloats()
+	if c.loads() {
+		n += c.call.blocks.longest() * c.call.tileRows * loadedPitch(c.channels)
+	}
 	if c.call.padded {
 		rows := c.call.blocks.longest()
 		examples := min(rows, rows/c.rows+2)
@@ -122,15 +144,20 @@ func (c *correlation) blockPixels(i int) (first, end int) {
 	return call.blocks.from(i) * unit, min(call.blocks.from(i+1)*unit, call.pixels)
 }
 
-// take sets b to block i.
-func (c *correlation) take(b *block, i int, scratch []float32) {
-	call, o := &c.call, &c.out
+// take sets l's block to output pixels [first, end), which are whole rows unless the call is flat.
+func (c *correlation) take(l *local, first, end int, scratch []float32) {
+	call, o, b := &c.call, &c.out, &l.block
+	b.tile, b.ahead = &l.tile, &l.ahead
 	b.narrow, b.lines = scratch[len(scratch)-c.narrowFloats():], b.memory[:0]
 	b.outPixel, b.inPixel, b.shortcutPixel = 4*call.out.Pitch, 4*call.in.Pitch, 4*call.shortcut.Pitch
 	if call.flat {
-		first, end := c.blockPixels(i)
-		b.tiles = newTiling(end-first, call.tileRows)
-		b.lines = append(b.lines, call.line(call.in.at(first, 0), first))
+		in := call.in.from(first)
+		if c.loads() {
+			in = Maps{scratch, loadedPitch(c.channels)}
+			call.in.load(l, in, strip{first, end - first, 0, c.channels})
+		}
+		b.tiles, b.inPixel = newTiling(end-first, call.tileRows), 4*in.Pitch
+		b.lines = append(b.lines, call.line(in.at(0, 0), first))
 		return
 	}
 	b.tiles, b.inLine = newTiling(c.width, call.tileRows), c.inW*b.inPixel
@@ -139,13 +166,13 @@ func (c *correlation) take(b *block, i int, scratch []float32) {
 	}
 	b.inPixel *= c.strideW
 	b.outPixel *= o.strideW
-	for row, end := call.blocks.from(i), call.blocks.from(i+1); row < end; {
+	for row, end := first/c.width, end/c.width; row < end; {
 		example, low := row/c.rows, row%c.rows
 		rows, top := min(end-row, c.rows-low), c.top+low*c.strideH
 		in := unsafe.Pointer(&scratch[0])
 		if call.padded {
 			size := c.inRows(rows) * b.inLine / 4
-			c.pad(scratch[:size], call.in, example, top)
+			c.pad(l, scratch[:size], &call.in, example, top)
 			scratch = scratch[size:]
 		} else {
 			in = call.in.at((example*c.inH+top)*c.inW+c.left, 0)
@@ -160,7 +187,7 @@ func (c *correlation) take(b *block, i int, scratch []float32) {
 
 // pad copies the rows of an example from row top and column left on, with zeros outside of the
 // image.
-func (c *correlation) pad(dst []float32, in Maps, example, top int) {
+func (c *correlation) pad(l *local, dst []float32, in *Source, example, top int) {
 	line := c.inWidth() * c.channels
 	for h := top; len(dst) > 0; h++ {
 		row := dst[:line]
@@ -168,7 +195,7 @@ func (c *correlation) pad(dst []float32, in Maps, example, top int) {
 		if h < 0 || h >= c.inH {
 			clear(row)
 		} else {
-			copyRow(row, in.from((example*c.inH+h)*c.inW), 0, c.channels, c.left, c.inW)
+			in.loadRow(l, row, strip{(example*c.inH + h) * c.inW, c.inW, 0, c.channels}, c.left)
 		}
 	}
 }
@@ -182,14 +209,15 @@ func (c *correlation) inputEnd(end int) int {
 	return (row/c.rows*c.inH + min(max(c.top+c.inRows(row%c.rows+1), 0), c.inH)) * c.inW
 }
 
-// prefetch has t fetch the maps of block i, which is not the first, during some rounds.
-func (c *correlation) prefetch(t *tile, i, rounds int) {
+// prefetch has b fetch the maps of block i, which is not the first, during some rounds.
+func (c *correlation) prefetch(b *block, i, rounds int) {
+	in, out := &c.call.in, &c.call.out
 	first, end := c.blockPixels(i)
 	skips := c.strideH > c.kh
 	if low, high := c.inputEnd(first), c.inputEnd(end); low < high && !skips {
-		t.fetch[0].maps(c.call.in.from(low), high-low, c.channels, rounds)
+		b.ahead.fetch(b.tile, 0, in.Maps, in.second, strip{low, high - low, 0, c.channels}, rounds)
 	}
 	if c.cached() && c.dense() {
-		t.fetch[1].maps(c.call.out.from(first), end-first, c.outputs, rounds)
+		b.ahead.fetch(b.tile, 1, out.Maps, out.read, strip{first, end - first, 0, c.outputs}, rounds)
 	}
 }

@@ -10,21 +10,47 @@ func (j *correlationJob) do(thread, task int) {
 	call := &c.call
 	l, scratch := &call.pool.locals[thread], call.pool.space(thread, c.scratch())
 	b := &l.block
-	b.tile = &l.tile
 	// The last panels of a block prefetch the next. The weights of more would evict it again.
 	first, panels := call.panels.part(task % call.panels.parts)
 	task /= call.panels.parts
 	last := min(panels, max(cacheFloats/(c.isa.cols*c.depth()), 2))
 	for i, end := call.tasks.from(task), call.tasks.from(task+1); i < end; i++ {
-		c.take(b, i, scratch)
+		low, high := c.blockPixels(i)
+		c.take(l, low, high, scratch)
 		for panel := range panels {
 			if panel == panels-last && i+1 < end {
-				c.prefetch(b.tile, i+1, last*c.rounds(b, c.kh, c.kw*c.channels))
+				c.prefetch(b, i+1, last*c.rounds(b, c.kh, c.kw*c.channels))
 			}
 			c.panel(b, (first+panel)*c.isa.cols)
 		}
+		if o := first * c.isa.cols; c.dense() {
+			call.out.finished(l, strip{low, high - low, o, min(panels*c.isa.cols, c.outputs-o)})
+		}
 	}
-	*b.tile, *b = tile{}, block{}
+	l.release()
+}
+
+// release drops the addresses that a task's tiles had.
+func (l *local) release() { l.tile, l.block, l.ahead = tile{}, block{}, fetchQueue{} }
+
+// A samplesJob computes a sample of the sink per task, with its row unless the call is flat.
+type samplesJob correlation
+
+func (j *samplesJob) do(thread, task int) {
+	c, n := (*correlation)(j), j.width
+	if c.call.flat {
+		n = 1
+	}
+	samples := c.call.out.samples
+	if task > 0 && samples[task-1]/n == samples[task]/n {
+		return
+	}
+	l, first := &c.call.pool.locals[thread], samples[task]/n*n
+	c.take(l, first, first+n, c.call.pool.space(thread, c.scratch()))
+	for o := 0; o < c.outputs; o += c.isa.cols {
+		c.panel(&l.block, o)
+	}
+	l.release()
 }
 
 // rounds returns how many rounds all tiles of b take for segments of k products.
@@ -93,8 +119,7 @@ func (c *correlation) panel(b *block, o int) {
 				} else {
 					f[n](t)
 				}
-				t.fetch[0].renew()
-				t.fetch[1].renew()
+				b.ahead.renew(t)
 			}
 		}
 	}

@@ -65,6 +65,10 @@ func (d *direct) pack(p *Pool, w []float32, backward bool) {
 }
 
 func (d *direct) forward(p *Pool, n int, x Maps, b []float32, relu bool, y Maps) {
+	d.forwardStrips(p, n, Source{Maps: x}, b, relu, Sink{Maps: y})
+}
+
+func (d *direct) forwardStrips(p *Pool, n int, x Source, b []float32, relu bool, y Sink) {
 	low := noLow
 	if relu {
 		low = 0
@@ -73,8 +77,12 @@ func (d *direct) forward(p *Pool, n int, x Maps, b []float32, relu bool, y Maps)
 }
 
 func (d *direct) backwardData(p *Pool, n int, gy, gx Maps, add bool) {
+	d.dataStrips(p, n, Source{Maps: gy}, Sink{Maps: gx}, add)
+}
+
+func (d *direct) dataStrips(p *Pool, n int, gy Source, gx Sink, add bool) {
 	if reached := len(d.back) == min(d.s.StrideH, d.s.H)*min(d.s.StrideW, d.s.W); !reached && !add {
-		d.filler = zeroJob{gx, d.s.H * d.s.W, d.s.C}
+		d.filler = zeroJob{gx.Maps, d.s.H * d.s.W, d.s.C}
 		p.run(n, &d.filler)
 		d.filler = zeroJob{}
 	}
@@ -82,7 +90,29 @@ func (d *direct) backwardData(p *Pool, n int, gy, gx Maps, add bool) {
 }
 
 func (d *direct) backwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []float32) {
-	d.weights.run(p, x, gy, cuts, gw, gb)
+	d.backwardStrips(p, Source{Maps: x}, Source{Maps: gy}, cuts, gw, gb, Sink{}, false)
+}
+
+func (d *direct) backwardStrips(p *Pool, x, gy Source, cuts []int, gw, gb []float32, gx Sink, add bool) {
+	if len(d.back) > 1 && gx.V != nil && gy.store != nil { // each phase would load it again
+		gy = Source{Maps: gy.store.run(p)}
+	}
+	if gw != nil {
+		g := &d.weights
+		g.prepare(weightCall{pool: p, x: x, gy: gy, cuts: cuts, gw: gw, gb: gb})
+		if gx.V != nil && g.carries(d.back) {
+			c := &d.back[0]
+			g.call.data, c.call = c, correlationCall{out: gx, low: noLow, add: add}
+			gx.begin()
+			g.run()
+			c.call = correlationCall{}
+			return
+		}
+		g.run()
+	}
+	if gx.V != nil {
+		d.dataStrips(p, cuts[len(cuts)-1], gy, gx, add)
+	}
 }
 
 func (d *direct) bytes([]int) int {

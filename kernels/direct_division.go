@@ -119,5 +119,5 @@ func (g *weightGradient) gyFloats() int {
 
 func (g *weightGradient) scratch() int {
 	_, outputs, weights := g.largest(g.division)
-	return g.xFloats(g.division) + g.gyFloats() + stackDepth(g.call.cuts)*outputs*(weights+1)
+	return g.xFloats(g.division) + g.gyFloats() + g.dataFloats() + stackDepth(g.call.cuts)*outputs*(weights+1)
 }

@@ -11,8 +11,16 @@ const fewTiles = 16
 // panel returns the gradients of a piece for width outputs from o on, and the bytes from pixel
 // to pixel. tiles is how many tiles will read them.
 func (g *weightGradient) panel(b *weightBlock, q pixelPiece, o, width, tiles int) (unsafe.Pointer, uintptr) {
-	gy, n := g.call.gy.from(q.p).Window(b.output+o), q.pixels()
-	switch {
+	gy, n := b.held, q.pixels()
+	if gy.V == nil {
+		gy = g.call.gy.from(q.p)
+	}
+	switch gy = gy.Window(b.output + o); {
+	case g.loadsPanels(): // whole vectors, also if they begin before the panel
+		end := b.output + min(o+width, b.outputs)
+		first := min(b.output+o, max(end-vectorGroup, 0))
+		g.call.gy.load(b.l, Maps{b.gy, end - first}, strip{q.p, n, first, end - first})
+		return unsafe.Pointer(&b.gy[b.output+o-first]), uintptr(4 * (end - first))
 	case (n-1)*gy.Pitch+width > len(gy.V): // elsewhere, columns without an output read what follows
 		for i := range n {
 			packRow(plane(b.gy, i, width), gy.V[i*gy.Pitch:], b.outputs-o, 1)
@@ -30,16 +38,23 @@ func (g *weightGradient) panel(b *weightBlock, q pixelPiece, o, width, tiles int
 	return unsafe.Pointer(&b.gy[0]), uintptr(4 * width)
 }
 
+// loadsPanels reports whether a formula computes each panel of gradients.
+func (g *weightGradient) loadsPanels() bool { return g.call.data == nil && !g.call.gy.stored() }
+
 // inputsInPlace reports whether tiles read x itself. Wide maps whose pitch is a multiple of
 // a large power of two would use few sets of the cache.
 func (g *weightGradient) inputsInPlace() bool {
-	return g.s.pointwise() && (g.call.x.Pitch%256 != 0 || g.call.x.Pitch <= 512)
+	return g.s.pointwise() && g.call.x.stored() && (g.call.x.Pitch%256 != 0 || g.call.x.Pitch <= 512)
 }
 
 // gatherPixels copies the inputs of a piece under a kernel of 1×1, and returns their pitch.
 func (g *weightGradient) gatherPixels(b *weightBlock, q pixelPiece) (pitch int) {
-	s, x := &g.s, g.call.x
-	pitch = round16(b.channels) | 16
+	s, x := &g.s, &g.call.x
+	pitch = loadedPitch(b.channels)
+	if s.pointwise() {
+		x.load(b.l, Maps{b.x, pitch}, strip{q.p, q.pixels(), b.channel, b.channels})
+		return pitch
+	}
 	outH, outW := s.OutH(), s.OutW()
 	for i := range q.lines {
 		line := q.p/outW + i
@@ -48,7 +63,7 @@ func (g *weightGradient) gatherPixels(b *weightBlock, q pixelPiece) (pitch int) 
 			if dst := b.x[(i*q.width+j)*pitch:][:b.channels]; h < 0 || h >= s.H || w < 0 || w >= s.W {
 				clear(dst)
 			} else {
-				copy(dst, x.V[((example*s.H+h)*s.W+w)*x.Pitch+b.channel:])
+				x.load(b.l, Maps{dst, b.channels}, strip{(example*s.H+h)*s.W + w, 1, b.channel, b.channels})
 			}
 			w += s.StrideW
 		}
@@ -82,52 +97,33 @@ func (g *weightGradient) gatherRow(b *weightBlock, dst []float32, example, row, 
 		clear(dst)
 		return
 	}
-	copyRow(dst, g.call.x.from((example*s.H+row)*s.W), b.channel, b.channels, left, s.W)
-}
-
-// copyRow fills dst with the pixels of a row of w pixels from left on, which may be negative.
-// Pixels outside of the row are zeros. It copies n channels of each pixel, from channel on.
-func copyRow(dst []float32, row Maps, channel, n, left, w int) {
-	pixels := len(dst) / n
-	before := min(max(-left, 0), pixels)
-	from := max(left, 0)
-	inside := max(0, min(pixels-before, w-from))
-	clear(dst[:before*n])
-	clear(dst[(before+inside)*n:])
-	if inside == 0 {
-		return
-	}
-	dst = dst[before*n:][:inside*n]
-	if row.Pitch == n {
-		copy(dst, row.V[from*n:])
-		return
-	}
-	src := row.V[from*row.Pitch+channel:]
-	for q := range inside {
-		copy(dst[q*n:][:n], src[q*row.Pitch:])
-	}
+	g.call.x.loadRow(b.l, dst, strip{(example*s.H + row) * s.W, s.W, b.channel, b.channels}, left)
 }
 
 // byPanels reports whether each panel of gradients is prefetched during the one before it,
 // which saves room in the cache. This needs enough tiles. Otherwise whole pieces are.
 func (g *weightGradient) byPanels(b *weightBlock) bool {
-	return b.outputs > 128 && b.rows*b.run > 64
+	return g.call.data == nil && b.outputs > 128 && b.rows*b.run > 64
 }
 
 // prefetch has the tiles of q fetch the operands of as many pixels behind it.
 func (g *weightGradient) prefetch(b *weightBlock, q pixelPiece) {
-	s, t, next := &g.s, &b.l.tile, q.p+q.pixels()
-	n, rounds := min(q.pixels(), b.end-next), g.isa.rounds(q.pixels())
+	s, l, gy, next := &g.s, b.l, &g.call.gy, q.p+q.pixels()
+	n, rounds := min(q.pixels(), b.end-next), g.rounds(b, q)
 	if n == 0 {
 		return
 	}
-	rounds *= b.rows * b.tiles.parts * newPartition(b.outputs, g.isa.cols).parts
 	if low, high := g.inputEnd(next), g.inputEnd(next+n); low < high && s.StrideH <= s.KH {
-		t.fetch[0].maps(g.call.x.from(low).Window(b.channel), high-low, b.channels, rounds)
+		l.ahead.fetch(&l.tile, 0, g.call.x.Maps, Maps{}, strip{low, high - low, b.channel, b.channels}, rounds)
 	}
 	if !g.byPanels(b) {
-		t.fetch[1].maps(g.call.gy.from(next).Window(b.output), n, b.outputs, rounds)
+		l.ahead.fetch(&l.tile, 1, gy.Maps, gy.second, strip{next, n, b.output, b.outputs}, rounds)
 	}
+}
+
+// rounds returns how many rounds all tiles of a piece take.
+func (g *weightGradient) rounds(b *weightBlock, q pixelPiece) int {
+	return g.isa.rounds(q.pixels()) * b.rows * b.tiles.parts * newPartition(b.outputs, g.isa.cols).parts
 }
 
 // inputEnd returns the input pixel behind the rows that the output pixels before end read.
@@ -140,14 +136,14 @@ func (g *weightGradient) inputEnd(end int) int {
 // prefetchPanel has the tiles of the outputs from o on fetch the gradients of the next panel,
 // or of the next two if they are narrow.
 func (g *weightGradient) prefetchPanel(b *weightBlock, q pixelPiece, o int) {
-	strip := max(g.isa.cols, roundBytes/4)
-	if o%strip != 0 || !g.byPanels(b) {
+	width := max(g.isa.cols, roundBytes/4)
+	if o%width != 0 || !g.byPanels(b) {
 		return
 	}
-	if o += strip; o >= b.outputs {
+	if o += width; o >= b.outputs {
 		o, q.p = 0, q.p+q.pixels()
 	}
 	if n := min(q.pixels(), b.end-q.p); n > 0 {
-		b.l.tile.fetch[1].maps(g.call.gy.from(q.p).Window(b.output+o), n, min(strip, b.outputs-o), n)
+		b.l.ahead.fetch(&b.l.tile, 1, g.call.gy.Maps, g.call.gy.second, strip{q.p, n, b.output + o, min(width, b.outputs-o)}, n)
 	}
 }

@@ -67,7 +67,7 @@ func phaseLines(size, kernel, stride, pad int) (lines []phaseOf) {
 }
 
 // run computes gx from gy, or adds to it.
-func (all *phases) run(p *Pool, n int, gy, gx Maps, add bool) {
+func (all *phases) run(p *Pool, n int, gy Source, gx Sink, add bool) {
 	list := *all
 	if n == 0 || !list.together() {
 		for i := range list {
@@ -107,11 +107,11 @@ func (all *phases) do(thread, task int) {
 	call := &(*all)[0].call
 	l := &call.pool.locals[thread]
 	b := &l.block
-	b.tile = &l.tile
 	for i, end := call.tasks.from(task), call.tasks.from(task+1); i < end; i++ {
+		low, high := (*all)[0].blockPixels(i)
 		for j := range *all {
 			c := &(*all)[j]
-			c.take(b, i, call.pool.space(thread, c.scratch()))
+			c.take(l, low, high, call.pool.space(thread, c.scratch()))
 			if j == 0 && i+1 < end {
 				all.prefetch(b, i+1)
 			}
@@ -119,8 +119,17 @@ func (all *phases) do(thread, task int) {
 				c.panel(b, o)
 			}
 		}
+		call.out.finished(l, all.outputs(i))
 	}
-	*b.tile, *b = tile{}, block{}
+	l.release()
+}
+
+// outputs returns what all phases of block i write.
+func (all phases) outputs(i int) strip {
+	c := &all[0]
+	first, end := c.blockPixels(i)
+	area := c.out.strideH * c.out.strideW
+	return strip{first * area, (end - first) * area, 0, c.outputs}
 }
 
 // prefetch has the tiles of all phases of b fetch the maps of block i.
@@ -130,8 +139,6 @@ func (all phases) prefetch(b *block, i int) {
 		rounds += c.rounds(b, all[j].kh, all[j].kw*c.channels)
 	}
 	rounds *= newPartition(c.outputs, c.isa.cols).parts
-	c.prefetch(b.tile, i, rounds)
-	first, end := c.blockPixels(i)
-	area := c.out.strideH * c.out.strideW
-	b.tile.fetch[1].maps(c.call.out.from(first*area), (end-first)*area, c.outputs, rounds)
+	c.prefetch(b, i, rounds)
+	b.ahead.fetch(b.tile, 1, c.call.out.Maps, c.call.out.read, all.outputs(i), rounds)
 }

@@ -20,23 +20,29 @@ type weightGradient struct {
 
 type weightCall struct {
 	pool   *Pool
-	x, gy  Maps
+	x, gy  Source
 	cuts   []int
 	gw, gb []float32
-	nodes  int // of the tree, which have tasks of their own
+	nodes  int          // of the tree, which have tasks of their own
+	data   *correlation // backward-data, if the tasks compute it too
 }
 
 func newWeightGradient(s Conv) weightGradient {
 	return weightGradient{s: s, isa: active.shaped(s.KW*s.group().C, s.O), pieces: newPixelPieces(s)}
 }
 
-func (g *weightGradient) run(p *Pool, x, gy Maps, cuts []int, gw, gb []float32) {
-	nodes, threads := divideTree(g.s, cuts, p.threads)
+// prepare divides the next call of run.
+func (g *weightGradient) prepare(call weightCall) {
+	nodes, threads := divideTree(g.s, call.cuts, call.pool.threads)
 	if g.threads != threads {
 		g.threads, g.division = threads, g.divide(threads)
 	}
-	g.call = weightCall{p, x, gy, cuts, gw, gb, nodes}
-	p.shared = grow(p.shared, (nodes-1)*(len(gw)+len(gb)))
+	g.call, g.call.nodes = call, nodes
+}
+
+func (g *weightGradient) run() {
+	p, nodes := g.call.pool, g.call.nodes
+	p.shared = grow(p.shared, (nodes-1)*(len(g.call.gw)+len(g.call.gb)))
 	p.reserve(g.scratch())
 	p.run(nodes*g.tasks(), (*weightJob)(g))
 	g.call.addNodes()
@@ -79,6 +85,8 @@ type weightBlock struct {
 	end               int    // the pixel behind the task's last
 	l                 *local
 	x, gy             []float32 // gathered operands of a piece: gy has one panel
+	held              Maps      // all gradients of a piece, if the task computes backward-data too
+	data              []float32 // memory for that
 	sums              []float32 // [panel][row][run][cols] and, if bias, [panel][cols]
 	add               bool      // whether to add to sums or overwrite it
 }
@@ -91,11 +99,12 @@ func (j *weightJob) do(thread, task int) {
 	g.take(b, task%g.tasks())
 	node, batches := task/g.tasks(), (len(call.cuts)-1)/call.nodes
 	space := call.pool.space(thread, g.scratch())
-	x, gy := g.xFloats(g.division), g.gyFloats()
-	b.l, b.x, b.gy = l, space[:x], space[x:][:gy]
-	g.sum(b, call.cuts[node*batches:][:batches+1], space[x+gy:])
+	x, gy, data := g.xFloats(g.division), g.gyFloats(), g.dataFloats()
+	b.l, b.x, b.gy, b.data = l, space[:x], space[x:][:gy], space[x+gy:][:data]
+	g.sum(b, call.cuts[node*batches:][:batches+1], space[x+gy+data:])
 	g.write(b, thread, node)
-	l.tile, *b = tile{}, weightBlock{}
+	l.release()
+	*b = weightBlock{}
 }
 
 // sum sets b.sums to the gradients of the micro-batches between cuts.
@@ -117,7 +126,12 @@ func (g *weightGradient) sum(b *weightBlock, cuts []int, stack []float32) {
 		}
 		for p := low; p < high; b.add = true {
 			q := g.pieces.next(p, high)
-			g.addPiece(b, q)
+			if g.call.data != nil {
+				g.addBoth(b, q)
+			} else {
+				g.prefetch(b, q)
+				g.addPiece(b, q)
+			}
 			p += q.pixels()
 		}
 		for range additions {
@@ -131,7 +145,6 @@ func (g *weightGradient) sum(b *weightBlock, cuts []int, stack []float32) {
 // addPiece adds the products of a piece's pixels to the sums.
 func (g *weightGradient) addPiece(b *weightBlock, q pixelPiece) {
 	s := &g.s
-	g.prefetch(b, q)
 	line := ((q.width-1)*s.StrideW + s.KW) * b.channels
 	x := pieceInputs{unsafe.Pointer(&b.x[0]), s.StrideW * b.channels, line, line}
 	switch {
@@ -194,8 +207,7 @@ func (b *weightBlock) addTile(f micro, c *float32) {
 		t.init = t.c
 	}
 	f(t)
-	t.fetch[0].renew()
-	t.fetch[1].renew()
+	b.l.ahead.renew(t)
 }
 
 // one is a factor that turns sums of products into plain sums.
@@ -209,6 +221,9 @@ func (g *weightGradient) addBias(b *weightBlock, q pixelPiece) {
 	t.aRow, t.cRow, t.initRow = 4*16, 4*16, 4*16
 	for o := 0; o < b.outputs; {
 		rows := min(max((b.outputs-o)/16, 1), g.isa.rows)
+		if g.loadsPanels() {
+			rows = min(rows, g.isa.cols/16)
+		}
 		t.a, t.aStep = g.panel(b, q, o, 16*rows, 1)
 		b.addTile(g.isa.tileChannels[1][rows], &sums[o])
 		o += 16 * rows

@@ -36,7 +36,7 @@ func (g *Gate) Bytes(n int) int {
 
 // Means computes means[n][c] = Σ x / pixels.
 func (g *Gate) Means(p *Pool, x Maps, means []float32) {
-	g.pass, g.totals = columnPass{folding: g.folding, form: formMoments, maps: [columnMaps]Maps{x}}, means
+	g.pass, g.totals = g.moments(x), means
 	g.run(p, "Gate.Means", len(means))
 	Divide(means, means, float32(g.area))
 }

@@ -116,7 +116,7 @@ func (r *InvertedResidual) Forward(p *Pool, n int, x, z, y Maps) {
 	j, some := &p.ops.inverted, r.atOnce(n, p.threads)
 	for low := 0; low < n; low += some {
 		*j = invertedJob{InvertedResidual: r, pool: p, x: x.from(low * first.H * first.W), project: *r.projection}
-		j.project.call.out = y.from(low * last.H * last.W)
+		j.project.call.out = Sink{Maps: y.from(low * last.H * last.W)}
 		if r.sums {
 			j.project.call.shortcut = z.from(low * last.H * last.W)
 		}

@@ -38,7 +38,7 @@ func (j *invertedJob) run(n int) {
 	p.run(j.rows.parts*j.groups.parts, j)
 	if j.groups.parts > 1 {
 		call := j.project.call
-		call.in = j.filtered
+		call.in = Source{Maps: j.filtered}
 		j.project.run(p, n, call)
 	}
 }

@@ -90,7 +90,7 @@ func (t *strips) locateInput(example, low, high int) {
 		t.in, t.inWidth = t.x.from((example*s.H+low)*s.W), s.W
 	default:
 		t.in, t.inWidth = Maps{t.padded, c.channels}, c.inWidth()
-		c.pad(t.padded[:c.inRows(high-low)*t.inWidth*c.channels], t.x, example, c.top+low*c.strideH)
+		c.pad(t.l, t.padded[:c.inRows(high-low)*t.inWidth*c.channels], &Source{Maps: t.x}, example, c.top+low*c.strideH)
 	}
 }
 

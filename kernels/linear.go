@@ -98,7 +98,7 @@ func (l *FullyConnected) Forward(p *Pool, n int, x, w, b []float32, relu bool, y
 		low = 0
 	}
 	if l.small != nil {
-		l.small.run(p, n, correlationCall{in: Maps{x, l.s.I}, out: Maps{y, l.s.O}, bias: l.small.widen(b, false), low: low})
+		l.small.run(p, n, correlationCall{in: Source{Maps: Maps{x, l.s.I}}, out: Sink{Maps: Maps{y, l.s.O}}, bias: l.small.widen(b, false), low: low})
 		return
 	}
 	l.call = linearCall{pool: p, n: n, x: x, w: w, b: b, y: y, low: low}

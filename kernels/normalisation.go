@@ -30,15 +30,23 @@ type Normalisation struct {
 	folding
 	cuts  []int
 	units []normUnit
+	spans []*span // of the units
 	// measured says that MeasureChannels has summed the units' pieces for the next Forward.
 	measured bool
 
 	// Of the call.
-	pool           *Pool
-	scale, shift   []float32
-	summing, final columnPass
-	shared         *normUnit // the unit that all threads work on
-	given          []float32 // the coefficients of given statistics, or nil
+	pool         *Pool
+	scale, shift []float32
+	summing      stripPass
+	final        columnPass
+	shared       *normUnit // the unit that all threads work on
+	given        []float32 // the coefficients of given statistics, or nil
+
+	// Of the sinks and sources.
+	listens bool // a sink has begun the summing pass of the next call
+	samples []int
+	output  stripPass
+	input   storeJob
 
 	total []float64
 	stack []float32
@@ -66,15 +74,35 @@ func (n *Normalisation) Bytes(cuts []int) int {
 func (n *Normalisation) Forward(p *Pool, cuts []int, scale, shift []float32, c FusedActivation, x, z, y Maps) {
 	const op = "Normalisation.Forward"
 	y.check(op, "y", lastCut(op, cuts)*n.s.Pixels, n.c)
+	n.normalise(p, op, cuts, scale, shift, n.forward(c, x, z, y))
+}
+
+// normalise measures, and then runs the final pass if that has a y.
+func (n *Normalisation) normalise(p *Pool, op string, cuts []int, scale, shift []float32, final columnPass) {
+	lastCut(op, cuts)
 	length(op, "shift", len(shift), n.c)
 	if scale != nil {
 		length(op, "scale", len(scale), n.c)
 	}
 	n.divide(cuts)
-	n.summing = columnPass{folding: n.folding, form: formMoments, maps: [columnMaps]Maps{x}}
-	n.final, n.scale, n.shift = n.forward(c, x, z, y), scale, shift
+	n.resume(n.moments(final.maps[columnX]))
+	n.final, n.scale, n.shift = final, scale, shift
 	n.run(p, op)
 	n.measured = false
+}
+
+// sums begins a summing pass.
+func (n *Normalisation) sums(pass columnPass) {
+	n.summing = stripPass{pass, n.spans}
+	n.summing.restart()
+}
+
+// resume is sums, unless a sink has begun the pass.
+func (n *Normalisation) resume(pass columnPass) {
+	if !n.listens || n.summing.form != pass.form {
+		n.sums(pass)
+	}
+	n.listens = false
 }
 
 // Backward follows a Forward with the same c, x and z. It replaces gy by the gradient of
@@ -83,7 +111,9 @@ func (n *Normalisation) Forward(p *Pool, cuts []int, scale, shift []float32, c F
 func (n *Normalisation) Backward(p *Pool, c FusedActivation, x, z, gy, gx Maps, add bool) {
 	const op = "Normalisation.Backward"
 	gy.check(op, "gy", lastCut(op, n.cuts)*n.s.Pixels, n.c)
-	n.summing, n.final = n.backward(c, x, z, gy, gx, add)
+	slope, input := n.backward(c, x, z, gy, gx, add)
+	n.resume(slope)
+	n.final = input
 	n.run(p, op)
 }
 
@@ -101,7 +131,7 @@ func (n *Normalisation) BackwardGiven(p *Pool, cuts []int, forward *Channelwise,
 	for i := range n.units {
 		copy(n.units[i].inverse, inverse)
 	}
-	n.summing, n.final = n.backward(c, x, z, gy, gx, add)
+	n.summing.columnPass, n.final = n.backward(c, x, z, gy, gx, add)
 	n.given = forward.table
 	n.run(p, op)
 	n.given = nil
@@ -164,6 +194,10 @@ func (n *Normalisation) divide(cuts []int) {
 			n.units[i].place(n, low*n.s.Pixels, (low+size)*n.s.Pixels)
 		}
 	}
+	n.spans = n.spans[:0]
+	for i := range n.units {
+		n.spans = append(n.spans, &n.units[i].span)
+	}
 }
 
 // run gives each thread whole units, as long as there is one for each. All threads share each
@@ -182,7 +216,7 @@ func (n *Normalisation) run(p *Pool, op string) {
 		n.shared = &n.units[i]
 		n.shared.compute(func(pieces int) { p.run(pieces, (*sharedUnitJob)(n)) })
 	}
-	n.pool, n.scale, n.shift, n.summing, n.final = nil, nil, nil, columnPass{}, columnPass{}
+	n.pool, n.scale, n.shift, n.summing, n.final = nil, nil, nil, stripPass{}, columnPass{}
 }
 
 // A unitsJob computes one unit per task.

@@ -4,11 +4,9 @@ import "math"
 
 // A normUnit is the pixels over which a Normalisation measures, with what it measured.
 type normUnit struct {
-	n         *Normalisation
-	low, high int // pixels
-	pass      columnPass
-	table     []float32 // of the coefficients
-	pieces    []float32 // two planes of sums for each piece
+	n *Normalisation
+	span
+	summed bool // the call's summing pass is done
 
 	// For each channel:
 	sums, products    []float64 // of the last summing pass
@@ -25,8 +23,7 @@ func (u *normUnit) place(n *Normalisation, low, high int) {
 		u.sums, u.products, u.variance, u.inverse = plane(v, 0, n.c), plane(v, 1, n.c), plane(v, 2, n.c), plane(v, 3, n.c)
 		u.n, u.table = n, Floats(columnPlanes*n.plane)
 	}
-	u.low, u.high = low, high
-	u.pieces = grow(u.pieces, 2*n.plane*n.pieces(high-low))
+	u.span.place(n.folding, low, high)
 }
 
 // compute runs both passes of the plan's call. each calls computePiece for all pieces.
@@ -37,18 +34,14 @@ func (u *normUnit) compute(each func(pieces int)) {
 		u.addPieces()
 		return
 	}
-	run := func(pass columnPass) {
-		u.pass, u.pass.table = pass, u.table
-		each(n.pieces(u.high - u.low))
-		u.pass = columnPass{}
-	}
 	forward := n.summing.form == formMoments
 	if forward {
 		u.guessMeans()
 	}
-	if !forward || !n.measured {
-		run(n.summing)
+	if u.summed = false; !forward || !n.measured {
+		each(len(u.progress))
 	}
+	u.summed = true
 	u.addPieces()
 	size := 1 // channels that are measured together
 	if n.s.Groups > 0 {
@@ -60,7 +53,7 @@ func (u *normUnit) compute(each func(pieces int)) {
 		u.differentiate(size)
 	}
 	if n.final.maps[columnY].V != nil {
-		run(n.final)
+		each(len(u.progress))
 	}
 }
 
@@ -72,20 +65,21 @@ func (u *normUnit) computePiece(thread, i int) {
 		u.computeGiven(thread, i)
 		return
 	}
-	var sums []float32
-	if u.pass.form == n.summing.form {
-		i = n.pieces(u.high-u.low) - 1 - i
-		sums = plane(u.pieces, i, 2*n.plane)
+	l := &n.pool.locals[thread]
+	if !u.summed {
+		n.summing.advance(l, &u.span, len(u.progress)-1-i, n.piece)
+		return
 	}
-	low := u.low + i*n.piece
-	u.pass.run(&n.pool.locals[thread].columns, low, min(low+n.piece, u.high), sums)
+	low, final := u.low+i*n.piece, n.final
+	final.table = u.table
+	final.run(&l.columns, low, min(low+n.piece, u.high), nil)
 }
 
 // computeGiven runs both passes over a piece, while it is in the cache.
 func (u *normUnit) computeGiven(thread, i int) {
 	n := u.n
 	low, loop := u.low+i*n.piece, &n.pool.locals[thread].columns
-	high, summing, final := min(low+n.piece, u.high), n.summing, n.final
+	high, summing, final := min(low+n.piece, u.high), n.summing.columnPass, n.final
 	summing.table, final.table = n.given, n.given
 	summing.run(loop, low, high, plane(u.pieces, i, 2*n.plane))
 	if final.maps[columnY].V != nil {
@@ -102,10 +96,19 @@ func (u *normUnit) guessMeans() {
 	u.n.repeat(u.table, planeMean, planeMean)
 }
 
+// samples returns the pixels of the guess.
+func (u *normUnit) samples() (pixels [4]int) {
+	for i, percent := range [...]int{17, 41, 59, 83} {
+		pixels[i] = u.low + (u.high-u.low)*percent/101
+	}
+	return pixels
+}
+
 // guess writes the guesses for the first channels of x to mean.
 func (u *normUnit) guess(x Maps, mean []float32) {
-	pixel := func(percent int) []float32 { return x.from(u.low + (u.high-u.low)*percent/101).V[:len(mean)] }
-	a, b, c, d := pixel(17), pixel(41), pixel(59), pixel(83)
+	samples := u.samples()
+	pixel := func(i int) []float32 { return x.from(samples[i]).V[:len(mean)] }
+	a, b, c, d := pixel(0), pixel(1), pixel(2), pixel(3)
 	for i := range mean {
 		mean[i] = ((a[i] + b[i]) + (c[i] + d[i])) / 4
 	}

@@ -48,7 +48,7 @@ func NewPooledConvolution(c *Convolution, s Pool2D) *PooledConvolution {
 // Convolution.Forward.
 func (q *PooledConvolution) Forward(p *Pool, n int, x Maps, b []float32, relu bool, y Maps) {
 	const op = "PooledConvolution.Forward"
-	q.conv.checkInput(op, n, x)
+	q.conv.checkInput(op, n, Source{Maps: x})
 	y.check(op, "y", n*q.s.OutH()*q.s.OutW(), q.s.C)
 	if b != nil {
 		length(op, "b", len(b), q.s.C)
@@ -103,5 +103,5 @@ func (q *PooledConvolution) convolve(t *pooledThread, x Maps, first, end int, y 
 	c, bias := &t.conv, t.conv.bias
 	*c = q.conv.algorithm.(*direct).forth
 	c.bias, c.top, c.rows, c.out.h = bias, c.top+first*c.strideH, end-first, end-first
-	c.run(t.alone, 1, correlationCall{in: x, out: y, bias: c.widen(q.b, false), low: q.low})
+	c.run(t.alone, 1, correlationCall{in: Source{Maps: x}, out: Sink{Maps: y}, bias: c.widen(q.b, false), low: q.low})
 }

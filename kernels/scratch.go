@@ -45,6 +45,7 @@ type local struct {
 	tile      tile
 	sparse    sparseRows
 	block     block
+	ahead     fetchQueue
 	weights   weightBlock
 	transform transform
 	rows      rows

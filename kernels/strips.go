@@ -9,9 +9,10 @@ type strip struct{ pixel, pixels, channel, channels int }
 // A Source is maps that a convolution reads. They are stored, or a formula computes each strip
 // from stored maps when it is loaded. Source{Maps: m} is m itself.
 type Source struct {
-	Maps            // the values, or the formula's operand, which has the same shape
-	second  Maps    // the formula's second operand, or empty; an algorithm may prefetch both
-	formula formula // nil if the values are stored
+	Maps              // the values, or the formula's operand, which has the same shape
+	second  Maps      // the formula's second operand, or empty; an algorithm may prefetch both
+	formula formula   // nil if the values are stored
+	store   *storeJob // of a gradient's formula: computes all values at once
 }
 
 // A formula computes the values of a Source. Several threads call it at a time.
@@ -41,13 +42,27 @@ func (x *Source) load(l *local, dst Maps, s strip) {
 	}
 }
 
+// loadRow fills dst with the pixels of a row from pixel left on, which may be negative. Pixels
+// outside of the row are zeros.
+func (x *Source) loadRow(l *local, dst []float32, row strip, left int) {
+	n := row.channels
+	pixels, from := len(dst)/n, max(left, 0)
+	before := min(max(-left, 0), pixels)
+	inside := max(0, min(pixels-before, row.pixels-from))
+	clear(dst[:before*n])
+	clear(dst[(before+inside)*n:])
+	if inside > 0 {
+		x.load(l, Maps{dst[before*n:], n}, strip{row.pixel + from, inside, row.channel, n})
+	}
+}
+
 // A Sink is maps that a convolution writes, and perhaps a listener that works on finished strips
 // while they are in the cache. Sink{Maps: m} has no listener.
 //
 // Reports are optional: the listener's owner later works on all that was not reported.
 type Sink struct {
 	Maps
-	// samples are a few pixels that the listener needs before the first report. An algorithm that
+	// samples are a few ascending pixels that the listener needs before the first report. An algorithm that
 	// reports writes all their channels first, for example by computing their rows, and then calls
 	// begin. It computes and reports them again with the others. Gradients have no samples.
 	samples  []int
@@ -85,4 +100,31 @@ type stripAlgorithm interface {
 	// backwardStrips is backwardWeights, unless gw is nil, and backwardData, unless gx is empty. It
 	// is one call so that both can use a strip of gy that is loaded once. gx overlaps neither source.
 	backwardStrips(p *Pool, x, gy Source, cuts []int, gw, gb []float32, gx Sink, add bool)
+}
+
+// A fetchQueue lets each prefetch of a tile fetch two maps, one after the other.
+type fetchQueue struct{ then [2]prefetch }
+
+// fetch has prefetch i of t fetch a strip of some maps and then of others, during some rounds.
+// Any of these may be empty.
+func (a *fetchQueue) fetch(t *tile, i int, first, second Maps, s strip, rounds int) {
+	t.fetch[i], a.then[i] = prefetch{}, prefetch{}
+	if s.pixels <= 0 || first.V == nil {
+		return
+	}
+	if second.V != nil {
+		rounds = (rounds + 1) / 2
+		a.then[i].maps(second.from(s.pixel).Window(s.channel), s.pixels, s.channels, rounds)
+	}
+	t.fetch[i].maps(first.from(s.pixel).Window(s.channel), s.pixels, s.channels, rounds)
+}
+
+// renew continues the prefetches of t that are finished. Call it between micro-kernels. a may be nil.
+func (a *fetchQueue) renew(t *tile) {
+	for i := range t.fetch {
+		f := &t.fetch[i]
+		if f.renew(); f.at >= f.end && a != nil && a.then[i].end != 0 {
+			*f, a.then[i] = a.then[i], prefetch{}
+		}
+	}
 }

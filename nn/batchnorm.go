@@ -125,28 +125,51 @@ func (n *batchNorm) fold(r *run) []float32 {
 	return r.scratch
 }
 
+func (n *batchNorm) input(r *run, x kernels.Maps) kernels.Sink {
+	if n.measures(r) {
+		return n.norm.input(r, x)
+	}
+	return kernels.Sink{Maps: x}
+}
+
 func (n *batchNorm) forward(r *run, x, y kernels.Maps) {
-	pixels := r.n * n.s.Pixels
-	switch {
+	switch pixels := r.n * n.s.Pixels; {
 	case n.measures(r):
 		n.norm.forward(r, x, y)
-	case n.folds(r):
-		relu := n.activation.Kind == kernels.FusedReLU && !n.sums
-		finishes := n.sums || !relu && n.activation.Kind != kernels.FusedIdentity
-		if finishes && n.conv.plan.Fuses(n.activation) {
-			n.conv.plan.ForwardFused(r.pool, r.n, n.conv.x, n.bias, n.activation, n.shortcut, y)
-			return
-		}
-		n.conv.plan.Forward(r.pool, r.n, n.conv.x, n.bias, relu, y)
-		if finishes {
-			n.folded.Forward(r.pool, pixels, n.activation, y, n.shortcut, y)
-		}
+	case n.folds(r): // a supplier's y is the convolution's, which is free
+		n.convolve(r, y)
+		n.y = kernels.Source{Maps: y}
+	case n.supplies:
+		n.y = n.running.Output(pixels, n.activation, x)
 	default:
 		n.running.Forward(r.pool, pixels, n.activation, x, n.shortcut, y)
 	}
 }
 
+// convolve computes the folded convolution and the epilogue.
+func (n *batchNorm) convolve(r *run, y kernels.Maps) {
+	c := n.conv
+	relu := n.activation.Kind == kernels.FusedReLU && !n.sums
+	finishes := n.sums || !relu && n.activation.Kind != kernels.FusedIdentity
+	if finishes && c.x.Stored() && c.plan.Fuses(n.activation) {
+		c.plan.ForwardFused(r.pool, r.n, c.x.Maps, n.bias, n.activation, n.shortcut, y)
+		return
+	}
+	c.plan.ForwardStrips(r.pool, r.n, c.x, n.bias, relu, kernels.Sink{Maps: y})
+	if finishes {
+		n.folded.Forward(r.pool, r.n*n.s.Pixels, n.activation, y, n.shortcut, y)
+	}
+}
+
+func (n *batchNorm) outputGradient(r *run, x, gy kernels.Maps) kernels.Sink {
+	if n.measures(r) {
+		return n.norm.outputGradient(r, x, gy)
+	}
+	return kernels.Sink{Maps: gy}
+}
+
 func (n *batchNorm) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {
+	n.gx = kernels.Source{Maps: gx}
 	switch {
 	case n.measures(r):
 		n.norm.backward(r, x, y, gy, gx, add)

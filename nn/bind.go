@@ -16,6 +16,7 @@ type binder struct {
 	depth   int             // chains that contain it
 	below   bool            // the gradient of its input is needed
 	apart   bool            // fuse nothing: every layer's output is observed
+	stores  bool            // no operator is a supplier
 	field   field           // of its input
 	frozen  map[string]bool // by the names of layers, or of statistics
 

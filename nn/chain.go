@@ -120,7 +120,7 @@ type link struct {
 	in, out Shape
 	learns  bool
 	first   int  // its first parameter
-	over    bool // its output overwrites its input
+	over    bool // its output overwrites its input, or is not stored
 	side    int  // the buffer for its input's gradient, or inPlace
 
 	packer int  // its first one among the network's
@@ -183,6 +183,9 @@ func (c *chain) plan(b *binder) {
 	}
 	if c.first < len(c.links) {
 		c.planGradients(b)
+	}
+	if !b.apart && !b.stores {
+		c.join()
 	}
 }
 

@@ -162,8 +162,9 @@ type conv struct {
 	relu   bool // a ReLU is fused
 	masked bool // the next operator applies the derivative of the ReLU
 
-	norm *batchNorm   // the next operator, if it can fold itself into the weights
-	x    kernels.Maps // of this pass, for norm
+	norm *batchNorm     // the next operator, if it can fold itself into the weights
+	x    kernels.Source // of this pass
+	neighbours
 }
 
 func (c *conv) out() Shape         { return Shape{c.s.O, c.s.OutH(), c.s.OutW()} }
@@ -205,8 +206,8 @@ func (c *conv) pack(r *run) {
 }
 
 func (c *conv) forward(r *run, x, y kernels.Maps) {
-	if c.x = x; !c.norm.folds(r) {
-		c.plan.Forward(r.pool, r.n, x, c.bias.of(r.params), c.relu, y)
+	if c.x = source(c.supplied, x); !c.norm.folds(r) {
+		c.plan.ForwardStrips(r.pool, r.n, c.x, c.bias.of(r.params), c.relu, c.output(r, y))
 	}
 }
 
@@ -214,11 +215,16 @@ func (c *conv) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {
 	if c.relu && !c.masked {
 		kernels.ReLUBackward(r.pool, r.n*c.out().pixels(), c.s.O, y, gy, gy)
 	}
+	var gw, gb []float32
 	if !c.weights.frozen {
-		c.plan.BackwardWeights(r.pool, x, gy, r.cuts, c.gradient(r), r.gradientOf(c.bias))
-		c.gathered(r)
+		gw, gb = c.gradient(r), r.gradientOf(c.bias)
 	}
+	var to kernels.Sink
 	if c.below {
-		c.plan.BackwardData(r.pool, r.n, gy, gx, add)
+		to = c.inputGradient(r, gx)
+	}
+	c.plan.BackwardStrips(r.pool, source(c.supplied, x), source(c.received, gy), r.cuts, gw, gb, to, add)
+	if !c.weights.frozen {
+		c.gathered(r)
 	}
 }

@@ -5,7 +5,9 @@ import "convoy/kernels"
 // bindInference binds the network for the forward pass alone. It returns the chain, and the
 // operators that prepare weights, in the same order in every call.
 func (n *Net) bindInference() (*chain, []packer) {
-	op := n.mustBind(newBinder(n.options, false))
+	b := newBinder(n.options, false)
+	b.stores = true // a convolution that skips zeros reads its input in place
+	op := n.mustBind(b)
 	var p planner
 	p.chain(op)
 	return op, p.packers
@@ -87,7 +89,7 @@ func foldNorms(links []link) (joined []link) {
 type foldedConv struct{ *batchNorm }
 
 func (f foldedConv) forward(r *run, x, y kernels.Maps) {
-	f.conv.x = x
+	f.conv.x = kernels.Source{Maps: x}
 	f.batchNorm.forward(r, x, y)
 }
 

@@ -19,6 +19,7 @@ func epsilon[L Layer](field func(*L) *float32) attribute[L] {
 // norm normalises by statistics that it measures, with an epilogue.
 type norm struct {
 	epilogue
+	unstored
 	s            kernels.Norm
 	plan         *kernels.Normalisation
 	scale, shift window // scale is empty if there is none
@@ -40,11 +41,26 @@ func bindNorm(b *binder, in Shape, groups int, epsilon float32, scaled bool) (*n
 
 func (n *norm) memory(cuts []int) (packed, activations int) { return n.plan.Bytes(cuts), 0 }
 
+func (n *norm) input(r *run, x kernels.Maps) kernels.Sink { return n.plan.Input(r.microBatches(), x) }
+
 func (n *norm) forward(r *run, x, y kernels.Maps) {
-	n.plan.Forward(r.pool, r.microBatches(), n.scale.of(r.params), n.shift.of(r.params), n.activation, x, n.shortcut, y)
+	scale, shift := n.scale.of(r.params), n.shift.of(r.params)
+	if n.supplies {
+		n.y = n.plan.Output(r.pool, r.microBatches(), scale, shift, n.activation, x)
+	} else {
+		n.plan.Forward(r.pool, r.microBatches(), scale, shift, n.activation, x, n.shortcut, y)
+	}
+}
+
+func (n *norm) outputGradient(_ *run, x, gy kernels.Maps) kernels.Sink {
+	return n.plan.OutputGradient(n.activation, x, gy)
 }
 
 func (n *norm) backward(r *run, x, _, gy, gx kernels.Maps, add bool) {
-	n.plan.Backward(r.pool, n.activation, x, n.shortcut, gy, gx, add)
+	if n.receives {
+		n.gx = n.plan.InputGradient(r.pool, n.activation, x, n.shortcut, gy, gx)
+	} else {
+		n.plan.Backward(r.pool, n.activation, x, n.shortcut, gy, gx, add)
+	}
 	n.plan.Gradients(r.gradientOf(n.scale), r.gradientOf(n.shift))
 }

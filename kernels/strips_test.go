@@ -1,0 +1,98 @@
+package kernels
+
+import (
+	"math"
+	"slices"
+	"testing"
+)
+
+// A sandwich is a convolution between two normalisations.
+type sandwich struct {
+	s      Conv
+	cuts   []int
+	groups int // of the first normalisation
+	gap    int // between the pixels of its x, and of the second one's gy
+	kind   FusedKind
+	add    bool
+}
+
+// compute returns all results of a forward and a backward pass, in strips or pass by pass.
+func (c sandwich) compute(p *Pool, strips bool) (results [][]float32) {
+	s, z, a, n := c.s, noise(c.s.C), FusedActivation{c.kind, 0.1}, c.cuts[len(c.cuts)-1]
+	in, out := n*s.H*s.W, n*s.OutH()*s.OutW()
+	first := NewNormalisation(Norm{C: s.C, Pixels: in / n, Groups: c.groups, Epsilon: 1e-3})
+	second, conv := NewNormalisation(Norm{C: s.O, Pixels: out / n, Epsilon: 1e-3}), NewConvolution(s, false)
+	conv.Pack(p, z.floats(s.Weights()), true)
+	scale, shift, b := z.floats(max(s.C, s.O)), z.floats(max(s.C, s.O)), z.floats(s.O)
+	x, gx, gz := maps(z.sparse, in, s.C, c.gap), maps(z.floats, in, s.C, 0), maps(z.sparse, out, s.O, c.gap)
+	activated, y, gy, last := maps(stale, in, s.C, 0), maps(stale, out, s.O, 0), maps(stale, out, s.O, 0), maps(stale, out, s.O, 0)
+	gw, gb := stale(s.Weights()), stale(s.O)
+	if strips {
+		source := first.Output(p, c.cuts, scale[:s.C], shift[:s.C], a, x)
+		conv.ForwardStrips(p, n, source, b, false, second.Input(c.cuts, y))
+		second.Forward(p, c.cuts, scale[:s.O], shift[:s.O], a, y, Maps{}, last)
+		conv.BackwardStrips(p, source, second.InputGradient(p, a, y, Maps{}, gz, gy), c.cuts, gw, gb, first.OutputGradient(a, x, gx), c.add)
+	} else {
+		first.Forward(p, c.cuts, scale[:s.C], shift[:s.C], a, x, Maps{}, activated)
+		conv.Forward(p, n, activated, b, false, y)
+		second.Forward(p, c.cuts, scale[:s.O], shift[:s.O], a, y, Maps{}, last)
+		second.Backward(p, a, y, Maps{}, gz, gy, false)
+		conv.BackwardWeights(p, activated, gy, c.cuts, gw, gb)
+		conv.BackwardData(p, n, gy, gx, c.add)
+	}
+	first.Backward(p, a, x, Maps{}, gx, gx, false)
+	gscale, gshift := stale(s.C), stale(s.C)
+	first.Gradients(gscale, gshift)
+	return [][]float32{last.V, gw, gb, gx.V, gscale, gshift}
+}
+
+func TestStrips(t *testing.T) {
+	depthwise := squareConv(40, 9, 40, 3, 2, 1)
+	depthwise.Groups = 40
+	for i, c := range []sandwich{
+		{s: squareConv(16, 33, 24, 1, 1, 0), cuts: []int{0, 2, 4}, kind: FusedReLU6}, // has samples
+		{s: squareConv(3, 92, 8, 3, 2, 1), cuts: []int{0, 0, 1, 1, 2}, kind: FusedReLU},
+		{s: squareConv(72, 17, 19, 1, 1, 0), cuts: []int{0, 1, 3}, kind: FusedSiLU, gap: 5, add: true},
+		{s: squareConv(5, 7, 200, 1, 1, 0), cuts: []int{0, 3}, kind: FusedHardSwish, gap: 3},
+		{s: squareConv(330, 2, 312, 1, 1, 0), cuts: []int{0, 1, 2}, groups: 3}, // threads divide the outputs
+		{s: squareConv(20, 8, 36, 3, 2, 1), cuts: []int{0, 2, 2}, kind: FusedLeaky, groups: 4, gap: 1},
+		{s: squareConv(17, 7, 6, 1, 2, 1), cuts: []int{0, 1, 3}, kind: FusedReLU},
+		{s: squareConv(7, 6, 33, 3, 1, 0), cuts: []int{0, 9}, kind: FusedReLU, add: true},
+		{s: depthwise, cuts: []int{0, 2, 3}, kind: FusedReLU6},
+	} {
+		want := c.compute(newPool(t, 1), false)
+		eachImpl(t, func(t *testing.T) {
+			counts := []int{1, 2, 3, 16}
+			if active == generic || testing.Short() {
+				counts = counts[i%4:][:1]
+			}
+			for _, threads := range counts {
+				for j, got := range c.compute(newPool(t, threads), true) {
+					sameBits(t, name([]any{c, threads, j}), got, want[j])
+				}
+			}
+		})
+	}
+}
+
+// TestSinkInAnyOrder reports some strips of gradients that are not all finite, and leaves others out.
+func TestSinkInAnyOrder(t *testing.T) {
+	const c, pixels = 24, 1501
+	z, p, cuts, a := noise(1), newPool(t, 1), []int{0, 1, 3}, FusedActivation{Kind: FusedReLU6}
+	x, gy, vector := maps(z.floats, 3*pixels, c, 0), maps(z.sparse, 3*pixels, c, 0), z.floats(c)
+	gy.V[40*c+1], gy.V[700*c+2] = float32(math.Inf(1)), float32(math.NaN())
+	backward := func(strips ...strip) []float32 {
+		n, g := NewNormalisation(Norm{C: c, Pixels: pixels, Epsilon: 1e-5}), Maps{slices.Clone(gy.V), c}
+		n.Output(p, cuts, vector, vector, a, x)
+		sink := n.OutputGradient(a, x, g)
+		for _, s := range strips {
+			sink.finished(&p.locals[0], s)
+		}
+		n.Backward(p, a, x, Maps{}, g, g, false)
+		return g.V
+	}
+	sameBits(t, "gx", backward(
+		strip{0, 1, 0, c}, strip{1, 6, 0, c}, strip{300, 1400, 0, c}, strip{7, 293, 0, c},
+		strip{2000, 2000, 16, 8}, strip{2000, 1900, 0, 16}, strip{1700, 3, 0, c},
+	), backward())
+}

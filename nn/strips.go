@@ -1,0 +1,84 @@
+package nn
+
+import "convoy/kernels"
+
+// A supplier is an operator whose output the convolution behind it can compute strip by strip,
+// while it loads its input. The convolution also begins the supplier's backward pass.
+type supplier interface {
+	// supply stops the operator from storing its output, and returns where forward leaves it instead.
+	supply() *kernels.Source
+	outputGradient(r *run, x, gy kernels.Maps) kernels.Sink
+}
+
+// A receiver is an operator whose forward pass the convolution before it can begin, and whose
+// backward pass that convolution can finish.
+type receiver interface {
+	// receive stops the operator from storing gx, and returns where backward leaves it instead.
+	receive() *kernels.Source
+	input(r *run, x kernels.Maps) kernels.Sink
+}
+
+// neighbours are the operators whose passes a convolution runs. Each may be nil.
+type neighbours struct {
+	supplier supplier
+	before   *link // the supplier's
+	supplied *kernels.Source
+	receiver receiver
+	received *kernels.Source
+}
+
+// join lets convolutions run the passes of their neighbours. No Cut lies behind c.first, so none
+// parts such a pair.
+func (c *chain) join() {
+	for i := c.first + 1; i < len(c.links); i++ {
+		before, op := &c.links[i-1], c.links[i].op
+		if next, ok := op.(*conv); ok && next.plan.Strips() {
+			if s, ok := before.op.(supplier); ok {
+				next.supplier, next.before, next.supplied, before.over = s, before, s.supply(), true
+			}
+		}
+		if previous, ok := before.op.(*conv); ok && !previous.relu {
+			if r, ok := op.(receiver); ok {
+				previous.receiver, previous.received = r, r.receive()
+			}
+		}
+	}
+}
+
+// source returns what a neighbour left in place of m, if there is a neighbour.
+func source(left *kernels.Source, m kernels.Maps) kernels.Source {
+	if left != nil {
+		return *left
+	}
+	return kernels.Source{Maps: m}
+}
+
+func (n *neighbours) output(r *run, y kernels.Maps) kernels.Sink {
+	if n.receiver != nil {
+		return n.receiver.input(r, y)
+	}
+	return kernels.Sink{Maps: y}
+}
+
+func (n *neighbours) inputGradient(r *run, gx kernels.Maps) kernels.Sink {
+	if n.supplier != nil {
+		return n.supplier.outputGradient(r, n.before.x, gx)
+	}
+	return kernels.Sink{Maps: gx}
+}
+
+// unstored has the results that an operator leaves to the convolutions around it.
+type unstored struct {
+	supplies, receives bool
+	y, gx              kernels.Source // of this pass
+}
+
+func (u *unstored) supply() *kernels.Source {
+	u.supplies = true
+	return &u.y
+}
+
+func (u *unstored) receive() *kernels.Source {
+	u.receives = true
+	return &u.gx
+}
