@@ -459,28 +459,35 @@ var avx2TileHalves = micros{
 	},
 }
 
-var avx512Transforms = [transformForms]func(t *transform){
-	inputs6:  typed[transform](simd.TransformInputs6AVX512),
-	outputs2: typed[transform](simd.TransformOutputs2AVX512),
-	kernel2:  typed[transform](simd.TransformKernel2AVX512),
-	outputs3: typed[transform](simd.TransformOutputs3AVX512),
-	kernel3:  typed[transform](simd.TransformKernel3AVX512),
-	outputs4: typed[transform](simd.TransformOutputs4AVX512),
-	kernel4:  typed[transform](simd.TransformKernel4AVX512),
-	outputs5: typed[transform](simd.TransformOutputs5AVX512),
-	kernel5:  typed[transform](simd.TransformKernel5AVX512),
+var avx512Transforms = winogradVectors{
+	squareRows:    typed[tile](simd.SquareRowsAVX512),
+	squareColumns: typed[tile](simd.SquareColumnsAVX512),
+	transforms: [transformForms]func(t *transform){
+		inputs6:  typed[transform](simd.TransformInputs6AVX512),
+		outputs2: typed[transform](simd.TransformOutputs2AVX512),
+		kernel2:  typed[transform](simd.TransformKernel2AVX512),
+		outputs3: typed[transform](simd.TransformOutputs3AVX512),
+		kernel3:  typed[transform](simd.TransformKernel3AVX512),
+		outputs4: typed[transform](simd.TransformOutputs4AVX512),
+		kernel4:  typed[transform](simd.TransformKernel4AVX512),
+		outputs5: typed[transform](simd.TransformOutputs5AVX512),
+		kernel5:  typed[transform](simd.TransformKernel5AVX512),
+	},
 }
 
-var avx2Transforms = [transformForms]func(t *transform){
-	inputs6:  typed[transform](simd.TransformInputs6AVX2),
-	outputs2: typed[transform](simd.TransformOutputs2AVX2),
-	kernel2:  typed[transform](simd.TransformKernel2AVX2),
-	outputs3: typed[transform](simd.TransformOutputs3AVX2),
-	kernel3:  typed[transform](simd.TransformKernel3AVX2),
-	outputs4: typed[transform](simd.TransformOutputs4AVX2),
-	kernel4:  typed[transform](simd.TransformKernel4AVX2),
-	outputs5: typed[transform](simd.TransformOutputs5AVX2),
-	kernel5:  typed[transform](simd.TransformKernel5AVX2),
+var avx2Transforms = winogradVectors{
+	squareRows: typed[tile](simd.SquareRowsAVX2),
+	transforms: [transformForms]func(t *transform){
+		inputs6:  typed[transform](simd.TransformInputs6AVX2),
+		outputs2: typed[transform](simd.TransformOutputs2AVX2),
+		kernel2:  typed[transform](simd.TransformKernel2AVX2),
+		outputs3: typed[transform](simd.TransformOutputs3AVX2),
+		kernel3:  typed[transform](simd.TransformKernel3AVX2),
+		outputs4: typed[transform](simd.TransformOutputs4AVX2),
+		kernel4:  typed[transform](simd.TransformKernel4AVX2),
+		outputs5: typed[transform](simd.TransformOutputs5AVX2),
+		kernel5:  typed[transform](simd.TransformKernel5AVX2),
+	},
 }
 
 var avx512Sparse = sparseVectors{typed[sparseRows](simd.SparseMarkAVX512), typed[sparseRows](simd.SparseMultiplyAVX512)}

@@ -132,16 +132,19 @@ var neonTileHalves = micros{
 	},
 }
 
-var neonTransforms = [transformForms]func(t *transform){
-	inputs6:  typed[transform](simd.TransformInputs6NEON),
-	outputs2: typed[transform](simd.TransformOutputs2NEON),
-	kernel2:  typed[transform](simd.TransformKernel2NEON),
-	outputs3: typed[transform](simd.TransformOutputs3NEON),
-	kernel3:  typed[transform](simd.TransformKernel3NEON),
-	outputs4: typed[transform](simd.TransformOutputs4NEON),
-	kernel4:  typed[transform](simd.TransformKernel4NEON),
-	outputs5: typed[transform](simd.TransformOutputs5NEON),
-	kernel5:  typed[transform](simd.TransformKernel5NEON),
+var neonTransforms = winogradVectors{
+	squareRows: typed[tile](simd.SquareRowsNEON),
+	transforms: [transformForms]func(t *transform){
+		inputs6:  typed[transform](simd.TransformInputs6NEON),
+		outputs2: typed[transform](simd.TransformOutputs2NEON),
+		kernel2:  typed[transform](simd.TransformKernel2NEON),
+		outputs3: typed[transform](simd.TransformOutputs3NEON),
+		kernel3:  typed[transform](simd.TransformKernel3NEON),
+		outputs4: typed[transform](simd.TransformOutputs4NEON),
+		kernel4:  typed[transform](simd.TransformKernel4NEON),
+		outputs5: typed[transform](simd.TransformOutputs5NEON),
+		kernel5:  typed[transform](simd.TransformKernel5NEON),
+	},
 }
 
 var neonLanes = lanesVectors{

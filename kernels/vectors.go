@@ -4,7 +4,7 @@ package kernels
 // generic version. A generated one computes only whole vectors, and the caller
 // gives the rest of a row to the generic one.
 type vectors struct {
-	transforms [transformForms]func(t *transform) // Winograd's, by form
+	winogradVectors
 	elementVectors
 	poolingVectors
 	linearVectors
@@ -16,4 +16,4 @@ type vectors struct {
 	depthwiseVectors
 }
 
-var genericVectors = vectors{genericTransforms, genericElements, genericPooling, genericLinear, genericLRN, genericColumnLoops, genericPixelLoops, genericCopies, genericLanes, genericDepthwise}
+var genericVectors = vectors{winogradVectors{transforms: genericTransforms}, genericElements, genericPooling, genericLinear, genericLRN, genericColumnLoops, genericPixelLoops, genericCopies, genericLanes, genericDepthwise}

@@ -37,6 +37,17 @@ type winograd struct {
 	gradient winogradGradient
 }
 
+// winogradVectors are the inner loops of winograd, besides the tiles.
+type winogradVectors struct {
+	transforms [transformForms]func(t *transform)
+	// The square products are tiles for layers with 16 channels and 16 outputs, or nil. There,
+	// other tiles spend as many instructions on loops and addresses as on products.
+	//
+	// squareRows multiplies t.k dense rows of 16 by a dense B of 16×16. It uses only a, b, c and
+	// fetch, with two rounds for 6 or 8 rows. squareColumns is the form of columns with 16 rows.
+	squareRows, squareColumns micro
+}
+
 // channelChain and tileChain are how many products a chain over channels, and one over tiles,
 // has at most. They are less than the direct algorithm's, because the transform of the output
 // magnifies the errors of the chains.

@@ -133,7 +133,7 @@ func (j *winogradBatch) do(thread, task int) {
 // first of some pieces.
 func (g *winogradGradient) prefetch(t *tile, pieces []winogradPiece, o int) {
 	p := pieces[0]
-	rounds := winogradPoints * newPartition(g.s.C, g.isa.rows).parts * g.isa.rounds(p.tiles)
+	rounds := winogradPoints * g.rowTiles(g.s.C, min(g.isa.cols, round16(g.s.O-o))).parts * g.isa.rounds(p.tiles)
 	if o += g.isa.cols; o >= g.s.O {
 		if len(pieces) == 1 {
 			return

@@ -40,31 +40,51 @@ func (j *winogradBlocks) do(thread, task int) {
 func (q *winogradPass) products(t *tile, b *winogradBlock) {
 	*t = tile{aRow: uintptr(4 * b.v.pitch), cRow: uintptr(4 * b.m.pitch), initRow: uintptr(4 * b.m.pitch), segs: 1, low: noLow}
 	panelRounds := newPartition(b.tiles, q.isa.rows).parts * q.isa.rounds(q.k)
+	if q.square() {
+		panelRounds = max(1, b.tiles/8*2)
+	}
 	rounds := panelRounds * newPartition(b.end-b.o, q.isa.cols).parts
 	middle := max(1, winogradPoints*(b.end-b.o)/(b.end-b.o+q.k))
 	for point := range winogradPoints {
 		switch {
 		case !q.few():
 			t.fetch[1].spread(plane(b.v.v, min(point+1, winogradPoints-1), b.v.size), rounds)
-		case point == 0:
-			out := q.out.window(b.o, b.end-b.o)
-			if q.shortcut.V != nil { // a load that misses the cache holds up more than a store
-				out.maps = q.shortcut.Window(b.o)
+		case q.tiny():
+			if point == 0 {
+				q.prefetchOutputs(&t.fetch[1], b, winogradPoints*rounds)
+				q.prefetchInputs(&t.fetch[0], b, winogradPoints*rounds)
 			}
-			out.prefetch(&t.fetch[1], b.first, b.first+b.tiles, middle*rounds)
-		case point == middle && b.following > 0:
-			q.in.prefetch(&t.fetch[1], b.first+b.tiles, b.first+b.tiles+b.following, (winogradPoints-middle)*rounds)
+		case point == 0:
+			q.prefetchOutputs(&t.fetch[1], b, middle*rounds)
+		case point == middle:
+			q.prefetchInputs(&t.fetch[1], b, (winogradPoints-middle)*rounds)
 		}
 		for o := b.o; o < b.end; o += q.isa.cols {
-			if next := o + q.isa.cols; next < b.end {
+			switch next := o + q.isa.cols; {
+			case q.tiny():
+			case next < b.end:
 				t.fetch[0].spread(q.weights(point, next), panelRounds)
-			} else if len(q.u) > cacheFloats/2 {
+			case len(q.u) > cacheFloats/2:
 				t.fetch[0].spread(q.weights((point+1)%winogradPoints, b.o), panelRounds)
 			}
 			q.multiply(t, b, point, o)
 		}
 	}
 	*t = tile{}
+}
+
+// prefetchOutputs has f fetch the maps that the transform of b's outputs touches.
+func (q *winogradPass) prefetchOutputs(f *prefetch, b *winogradBlock, rounds int) {
+	out := q.out.window(b.o, b.end-b.o)
+	if q.shortcut.V != nil { // a load that misses the cache holds up more than a store
+		out.maps = q.shortcut.Window(b.o)
+	}
+	out.prefetch(f, b.first, b.first+b.tiles, rounds)
+}
+
+// prefetchInputs has f fetch the inputs of the block after b.
+func (q *winogradPass) prefetchInputs(f *prefetch, b *winogradBlock, rounds int) {
+	q.in.prefetch(f, b.first+b.tiles, b.first+b.tiles+b.following, rounds)
 }
 
 // weights returns the panel of outputs from o on at a point.
@@ -80,6 +100,13 @@ func (q *winogradPass) multiply(t *tile, b *winogradBlock, point, o int) {
 	}
 	u, width := q.weights(point, o), q.panelWidth(o)
 	chains, c := q.chains(), b.m.at(point, first, o-b.o)
+	if q.square() {
+		t.a, t.b, t.c, t.k = b.v.at(point, first, 0), unsafe.Pointer(&u[0]), c, uintptr(tiles)
+		q.isa.squareRows(t)
+		t.fetch[0].renew()
+		t.fetch[1].renew()
+		return
+	}
 	t.bStep = uintptr(4 * width)
 	for i := range chains.parts {
 		k, n := chains.part(i)
@@ -100,6 +127,7 @@ func (q *winogradPass) multiplyRows(t *tile, width, tiles int, a, c unsafe.Point
 			t.init = t.c
 		}
 		f[height](t)
+		t.fetch[0].renew()
 		t.fetch[1].renew()
 	}
 }
@@ -115,7 +143,7 @@ func (q *winogradPass) output(t *transform, scratch []float32, b *winogradBlock)
 	patch, whole, w := scratch[transformTemp:][:patchSize], min(b.end, q.o&^15), b.walk
 	for w.next() {
 		pixel := (w.example*y.h+w.y)*y.w + w.x
-		t.outside = outside(step, w.y, w.x, y.h, y.w)
+		t.outside = outside(step, w.y, y.h) | outside(step, w.x, y.w)<<8
 		if whole > b.o {
 			t.dst, t.dstRow, t.dstColumn = y.maps.at(pixel, b.o), uintptr(4*y.w*y.maps.Pitch), uintptr(4*y.maps.Pitch)
 			t.src, t.groups = b.m.at(0, w.slot, 0), uintptr((whole-b.o)/16)

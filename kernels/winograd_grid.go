@@ -46,6 +46,10 @@ func (g *grid) walk(first, n int) walk {
 
 // sorted returns w with slots in the order of the tiles' kinds.
 func (w walk) sorted() walk {
+	if g := w.grid; g.h%g.step == 0 && g.w%g.step == 0 {
+		w.slots[overBottom], w.slots[overBoth] = w.left, w.left
+		return w
+	}
 	w.byKind = true
 	count := w
 	for count.next() {

@@ -40,12 +40,12 @@ type winogradPass struct {
 }
 
 // If the weights are few, they come fast enough from the third-level cache. Then a block has
-// few transformed tiles, most of which stay in the second-level cache. If the weights are
-// many, there are as few blocks as possible, because each reads all weights again. Then a
-// block has up to a quarter more floats than the weights.
+// few transformed tiles, which stay in the second-level cache beside the maps that are prefetched.
+// If the weights are many, there are as few blocks as possible, because each reads all weights
+// again. Then a block has up to a quarter more floats than the weights.
 const (
 	fewWeights  = 5 << 18
-	blockFloats = 108 << 10
+	blockFloats = 36 << 10
 )
 
 func (q *winogradPass) plan() {
@@ -62,6 +62,12 @@ func (q *winogradPass) plan() {
 }
 
 func (q *winogradPass) few() bool { return winogradPoints*q.uSize <= fewWeights }
+
+// tiny reports whether the weights stay in the second-level cache, and need no prefetching.
+func (q *winogradPass) tiny() bool { return winogradPoints*q.uSize <= cacheFloats/2 }
+
+// square reports whether isa.squareRows computes the products.
+func (q *winogradPass) square() bool { return q.k == 16 && q.o <= 16 && q.isa.squareRows != nil }
 
 func (q *winogradPass) panels() int { return (q.o + q.isa.cols - 1) / q.isa.cols }
 

@@ -29,6 +29,7 @@ var winogradConvs = []Conv{
 	{C: 2, H: 7, W: 11, O: 65, KH: 3, KW: 3, StrideH: 1, StrideW: 1, PadH: 1, PadW: 1, NoBias: true},
 	{C: 3, H: 3, W: 3, O: 4, KH: 3, KW: 3, StrideH: 1, StrideW: 1, PadH: 1, PadW: 1, NoBias: true},
 	{C: 1, H: 17, W: 15, O: 2, KH: 5, KW: 5, StrideH: 1, StrideW: 1, PadH: 2, PadW: 2, NoBias: true},
+	{C: 16, H: 13, W: 10, O: 9, KH: 3, KW: 3, StrideH: 1, StrideW: 1, PadH: 1, PadW: 1, NoBias: true},
 }
 
 // newWinogradPlan forces Winograd, with tasks of whole micro-batches or small blocks

@@ -95,7 +95,7 @@ func (q *patches) transform(isa *isa, l *local, scratch []float32, w walk, to *p
 			first := ((w.example*q.h+y)*q.w+x)*pitch + c
 			valid := min(max(first, 0), len(q.maps.V)-1)
 			t.src, t.srcRow, t.srcColumn = unsafe.Pointer(&q.maps.V[valid]), uintptr(4*q.w*pitch), uintptr(4*pitch)
-			t.outside, t.origin = outside(q.size, y, x, q.h, q.w), uintptr(4*(first-valid))
+			t.outside, t.origin = outside(q.size, y, q.h)|outside(q.size, x, q.w)<<8, uintptr(4*(first-valid))
 			t.dst, t.groups = b.at(0, w.slot, 0), uintptr(width/16)
 			// Lanes without a channel read what follows in the maps, unless they end there.
 			if c+width > q.c && first+(q.size-1)*(q.w+1)*pitch+width > len(q.maps.V) {

@@ -40,17 +40,18 @@ type transform struct {
 
 func (t *transform) inside(i, j int) bool { return t.outside&(1<<i|1<<(8+j)) == 0 }
 
-// outside returns the bits of a transform for size×size pixels from (y, x) on of an h×w image.
-func outside(size, y, x, h, w int) uintptr {
-	line := func(first, n int) uintptr {
-		before, end := uint(min(max(-first, 0), size)), uint(min(max(n-first, 0), size))
-		return (1<<before - 1) | (1<<uint(size) - 1<<end)
+// outside returns a bit for each of size rows or columns from first on that is not one of an
+// image's n.
+func outside(size, first, n int) uintptr {
+	if first >= 0 && first+size <= n {
+		return 0
 	}
-	return line(y, h) | line(x, w)<<8
+	before, end := min(max(-first, 0), size)&7, min(max(n-first, 0), size)&7
+	return (1<<before - 1) | (1<<(size&7) - 1<<end)
 }
 
 // transformTemp is how many floats a transform needs for the results of its
-// first pass.
+// first pass, if they do not stay in registers.
 const transformTemp = 36 * 16
 
 // The sequences. Each turns inputs or taps into values at six points, or these

@@ -165,10 +165,18 @@ type winogradSum struct {
 	temp     []float32 // of transforms
 }
 
+// rowTiles divides rows × width sums into tiles. Only a square one has more than maxRows.
+func (g *winogradGradient) rowTiles(rows, width int) tiling {
+	if rows == 16 && width == 16 && g.isa.squareColumns != nil {
+		return newTiling(rows, rows)
+	}
+	return newTiling(rows, g.isa.rows)
+}
+
 // multiply adds pieces of a micro-batch to the sums at all points. v and d hold the
 // transformed tiles from tile first on.
 func (g *winogradGradient) multiply(t *tile, s *winogradSum, v, d planeBlock, first int, pieces []winogradPiece) {
-	size, rows, f := g.sumSize(), newTiling(s.rows, g.isa.rows), &g.isa.tileColumns[s.width/16]
+	size, rows, f := g.sumSize(), g.rowTiles(s.rows, s.width), &g.isa.tileColumns[s.width/16]
 	t.aStep, t.bStep = uintptr(4*v.pitch), uintptr(4*d.pitch)
 	t.cRow, t.initRow, t.low = uintptr(4*s.width), uintptr(4*s.width), noLow
 	tiles := tilesOf(pieces)
@@ -192,7 +200,11 @@ func (g *winogradGradient) multiply(t *tile, s *winogradSum, v, d planeBlock, fi
 				if !p.opens {
 					t.init = t.c
 				}
-				f[n](t)
+				if n > maxRows {
+					g.isa.squareColumns(t)
+				} else {
+					f[n](t)
+				}
 				t.fetch[0].renew()
 			}
 		}

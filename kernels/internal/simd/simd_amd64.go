@@ -1216,6 +1216,12 @@ func TileHalves5x16AVX2(t unsafe.Pointer)
 func TileHalves6x16AVX2(t unsafe.Pointer)
 
 //go:noescape
+func SquareRowsAVX512(t unsafe.Pointer)
+
+//go:noescape
+func SquareColumnsAVX512(t unsafe.Pointer)
+
+//go:noescape
 func TransformInputs6AVX512(t unsafe.Pointer)
 
 //go:noescape
@@ -1241,6 +1247,9 @@ func TransformOutputs5AVX512(t unsafe.Pointer)
 
 //go:noescape
 func TransformKernel5AVX512(t unsafe.Pointer)
+
+//go:noescape
+func SquareRowsAVX2(t unsafe.Pointer)
 
 //go:noescape
 func TransformInputs6AVX2(t unsafe.Pointer)

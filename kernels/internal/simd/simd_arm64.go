@@ -346,6 +346,9 @@ func TileHalves5x16NEON(t unsafe.Pointer)
 func TileHalves6x16NEON(t unsafe.Pointer)
 
 //go:noescape
+func SquareRowsNEON(t unsafe.Pointer)
+
+//go:noescape
 func TransformInputs6NEON(t unsafe.Pointer)
 
 //go:noescape
