@@ -23,8 +23,12 @@ func OpenRemains(dir string) (*Remains, error) {
 	if err != nil {
 		return nil, err
 	}
-	if id.Replica == "" || !raftnode.HasLog(dir) {
-		return nil, fmt.Errorf("%s is not the data folder of a coordinator that others could join: name the folder that `coordinator serve` had as --store", dir)
+	switch {
+	case !raftnode.HasLog(dir):
+		return nil, fmt.Errorf("%s has no log of a coordinator: name the folder that `coordinator serve` had as --store", dir)
+	case id.Replica == "":
+		return nil, fmt.Errorf("%s does not say which cluster it belongs to: if its coordinator stopped before it had joined, take the folder of one that voted; "+
+			"one that ran without --raft-listen needs no recovery", dir)
 	}
 	node, err := raftnode.OpenStopped(dir)
 	if err != nil {
