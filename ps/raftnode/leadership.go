@@ -39,8 +39,12 @@ func (n *Node) Follow(ctx context.Context, look func(), changed func(Role)) {
 	endWatch := func() {}
 	defer func() { endWatch() }()
 	var last Role
-	for {
+	for ledIn := n.Term(); ; {
 		now := n.role(ctx, last)
+		if now.Leader != "" {
+			ledIn = now.Term
+		}
+		n.prolongElections(now.Term - ledIn)
 		look()
 		if now.Leader != "" && now.Leader != last.Leader { // without a leader, the last watch may still call an election
 			endWatch()
@@ -56,6 +60,22 @@ func (n *Node) Follow(ctx context.Context, look func(), changed func(Role)) {
 		case <-observed:
 		case <-ticker.C:
 		}
+	}
+}
+
+// longestElection is the most election timeouts that a candidate waits for votes.
+const longestElection = 8
+
+// prolongElections gives candidates more time for each term that has had no leader. A voter writes
+// term and vote to its disk before it answers. With a fixed timeout, slow disks would fail every
+// election.
+func (n *Node) prolongElections(terms uint64) {
+	timeout := n.election() * time.Duration(min(max(terms, 1), longestElection))
+	if c := n.raft.ReloadableConfig(); c.ElectionTimeout == timeout || c.ElectionTimeout == never {
+		return
+	}
+	if err := n.reload(func(c *raft.ReloadableConfig) { c.ElectionTimeout = timeout }); err != nil {
+		n.host.Log.Debug("elections keep their timeout", zap.Error(err))
 	}
 }
 

@@ -1,8 +1,10 @@
 package raftnode
 
 import (
+	"context"
 	"fmt"
 	"net"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,45 +29,88 @@ func (slow) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.Appen
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
+// slowDisk takes some time to store a term or a vote.
+type slowDisk struct {
+	raft.StableStore
+	write time.Duration
+}
+
+func (s slowDisk) Set(key, value []byte) error {
+	time.Sleep(s.write)
+	return s.StableStore.Set(key, value)
+}
+
+func (s slowDisk) SetUint64(key []byte, value uint64) error {
+	time.Sleep(s.write)
+	return s.StableStore.SetUint64(key, value)
+}
+
+// slowNodes starts three nodes with the product's settings.
+func slowNodes(t *testing.T, by, write time.Duration) (nodes []*Node) {
+	var group raft.Configuration
+	var transports []slow
+	for i := range 3 {
+		address, transport := raft.NewInmemTransportWithTimeout("", 10*time.Second)
+		group.Servers = append(group.Servers, raft.Server{ID: raft.ServerID(fmt.Sprint("r", i+1)), Address: address})
+		transports = append(transports, slow{transport, by})
+	}
+	for i, s := range group.Servers {
+		for _, to := range transports {
+			transports[i].Connect(to.LocalAddr(), to.InmemTransport)
+		}
+		n := &Node{cfg: Config{Listener: noListener{}}, host: Host{ID: string(s.ID), Log: zap.NewNop()}, addresses: &addressBook{}}
+		settings := n.settings(newHCLog(zap.NewNop()))
+		store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		err := raft.BootstrapCluster(settings, store, store, snapshots, transports[i], group)
+		if err == nil {
+			n.raft, err = raft.NewRaft(settings, &lines{}, store, slowDisk{store, write}, snapshots, transports[i])
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() {
+			if err := n.raft.Shutdown().Error(); err != nil {
+				t.Error(err)
+			}
+		})
+		nodes = append(nodes, n)
+	}
+	return nodes
+}
+
 // TestBusyLeaderStays: a leader that sees each answer late, but within an election timeout,
 // stays the leader. Each change of leader would cost a job the time in which the new one
 // asks the others what they hold.
 func TestBusyLeaderStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var group raft.Configuration
-		var transports []slow
-		for i := range 3 {
-			address, transport := raft.NewInmemTransport("")
-			group.Servers = append(group.Servers, raft.Server{ID: raft.ServerID(fmt.Sprint("r", i+1)), Address: address})
-			transports = append(transports, slow{transport, 350 * time.Millisecond})
-		}
-		var nodes []*raft.Raft
-		for i, s := range group.Servers {
-			for _, to := range transports {
-				transports[i].Connect(to.LocalAddr(), to.InmemTransport)
-			}
-			node := &Node{cfg: Config{Listener: noListener{}}, host: Host{ID: string(s.ID)}}
-			settings := node.settings(newHCLog(zap.NewNop()))
-			store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-			if err := raft.BootstrapCluster(settings, store, store, snapshots, transports[i], group); err != nil {
-				t.Fatal(err)
-			}
-			n, err := raft.NewRaft(settings, &lines{}, store, store, snapshots, transports[i])
-			if err != nil {
-				t.Fatal(err)
-			}
-			nodes = append(nodes, n)
-		}
+		nodes := slowNodes(t, 350*time.Millisecond, 0)
 		time.Sleep(10 * time.Second) // until the votes no longer split
-		term := nodes[0].CurrentTerm()
+		term := nodes[0].Term()
 		time.Sleep(10 * time.Minute)
-		if now := nodes[0].CurrentTerm(); now != term {
+		if now := nodes[0].Term(); now != term {
 			t.Errorf("%d elections in 10 minutes", now-term)
 		}
+	})
+}
+
+// TestSlowVotersElect: a voter writes three times, which takes longer than a first election.
+func TestSlowVotersElect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := slowNodes(t, 0, 600*time.Millisecond)
+		ctx, elected := context.WithTimeout(t.Context(), time.Minute)
+		defer elected()
+		var all sync.WaitGroup
 		for _, n := range nodes {
-			if err := n.Shutdown().Error(); err != nil {
-				t.Error(err)
-			}
+			all.Go(func() {
+				n.Follow(ctx, func() {}, func(r Role) {
+					if r.Leading {
+						elected()
+					}
+				})
+			})
+		}
+		if all.Wait(); ctx.Err() != context.Canceled {
+			t.Errorf("no leader in %d terms", nodes[0].Term())
 		}
 	})
 }
