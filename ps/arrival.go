@@ -39,6 +39,8 @@ const (
 	arrivalPause = 50 * time.Millisecond // between two rounds at least
 	quietFor     = 2 * time.Second       // a start may wait this long without a warning
 	remindEvery  = time.Minute
+	// A round counts at most this long as listening: a process that stood still has heard nobody.
+	longestRound = protocol.ListenFor / 4
 	replaceLimit = 15 * time.Second // for two changes of members
 )
 
@@ -66,11 +68,13 @@ func (a *arrival) run(ctx context.Context) error {
 	}
 	a.learn(a.cfg.Raft.Members)
 	var d protocol.Decision
+	var running, listened time.Duration
 	for started := time.Now(); a.node.Newcomer() && ctx.Err() == nil; {
-		running := time.Since(started)
+		now := time.Since(started)
+		running, listened = now, listened+min(now-running, longestRound)
 		a.learn(a.members.read())
 		peers, silence := a.ask(ctx, d.Course == protocol.Confirm)
-		d = a.rule.Decide(running, a.node.LogState(), peers)
+		d = a.rule.Decide(listened, a.node.LogState(), peers)
 		switch d.Course {
 		case protocol.Found:
 			return a.found(ctx)

@@ -146,6 +146,10 @@ func (l *leadership) handOver() {
 	}
 }
 
+// handOverTries is how often a leader asks its successor. Raft waits for one election timeout,
+// which one slow write to the successor's disk can take.
+const handOverTries = 6
+
 // transfer hands leadership to the voter id, or with "" to the fittest. It returns once
 // this replica knows that another one leads.
 func (l *leadership) transfer(ctx context.Context, id string) error {
@@ -160,7 +164,11 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 		return err
 	}
 	l.log.Info("handing leadership over", zap.String("peer", to.ID))
-	err = l.node.HandOverTo(ctx, to)
+	for range handOverTries {
+		if err = l.node.HandOverTo(ctx, to); err == nil || errors.Is(err, raftnode.ErrNotLeader) || ctx.Err() != nil {
+			break
+		}
+	}
 	switch {
 	case err == nil, errors.Is(err, raftnode.ErrNotLeader):
 	case ctx.Err() != nil:

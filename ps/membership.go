@@ -101,7 +101,7 @@ func (c *membership) checkMajority(ctx context.Context, id string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, knowLimit)
 	defer cancel()
-	for need := len(left)/2 + 1; ; {
+	for need, missed := len(left)/2+1, false; ; {
 		var silent, behind []string
 		for i, answer := range c.members.askAll(ctx, left, &api.HeldRequest{}) {
 			if answer == nil {
@@ -111,15 +111,15 @@ func (c *membership) checkMajority(ctx context.Context, id string) error {
 			}
 		}
 		running := len(left) - len(silent)
-		if running < need {
+		if running < need && missed { // a busy machine may miss one question
 			return status.Errorf(codes.FailedPrecondition, "without coordinator %s, %d of the %d voters left would be running and a majority is %d: start %s first, or remove what is down before what runs",
 				id, running, len(left), need, strings.Join(silent, ", "))
 		}
 		if running-len(behind) >= need {
 			return nil
 		}
-		if !sleep(ctx, 100*time.Millisecond) {
-			return status.Errorf(codes.FailedPrecondition, "without coordinator %s no leader could be elected: the log of %s does not have the last change of members yet; see that Raft's addresses reach each other, and ask again", id, strings.Join(behind, ", "))
+		if missed = running < need; !sleep(ctx, 100*time.Millisecond) {
+			return status.Errorf(codes.FailedPrecondition, "without coordinator %s no leader could be elected: the log of %s does not have the last change of members yet; see that Raft's addresses reach each other, and ask again", id, strings.Join(append(behind, silent...), ", "))
 		}
 	}
 }
