@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"convoy/models"
 )
 
-func TestSample(t *testing.T) {
+func TestSample(t *testing.T) { synctest.Test(t, testSample) }
+
+func testSample(t *testing.T) {
 	calls := 0
 	seconds, err := sample(t.Context(), 20*time.Millisecond, func() { calls++; time.Sleep(2 * time.Millisecond) })
 	if err != nil || len(seconds) != measurements || calls <= measurements || seconds[0] < 0.002 || seconds[0] > seconds[len(seconds)-1] {
