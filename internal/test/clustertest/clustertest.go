@@ -8,11 +8,8 @@ package clustertest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -46,6 +43,7 @@ type Config struct {
 	Beside      *Cluster // shares its name and its NATS server with this one, nothing else
 	Links       bool     // replicas reach NATS over links that CutNATS cuts
 	Keys        bool     // all processes have keys of Cluster.Authority under their names
+	Steady      bool     // a busy machine causes no election, but the first one takes seconds
 	Threads     int      // of each worker; 0 means 1
 	ChunkFloats int      // of a chunk on the wire; 0 means the default
 	DataMemory  int64    // bytes of shards that a worker holds, and keeps on disk; 0 means the default
@@ -70,6 +68,7 @@ type Cluster struct {
 
 	cfg      Config
 	log      *zap.Logger
+	pace     pace
 	natsPort int
 	natsKey  *keys.Ring
 	clients  []*client.Client
@@ -79,24 +78,13 @@ type Cluster struct {
 	started  int                        // workers, for their names
 }
 
-// Process is a replica or a worker.
-type Process struct {
-	Ended   chan struct{} // closed once it has ended, with Err
-	Err     error
-	Metrics *metrics.Process
-
-	kill    context.CancelCauseFunc
-	carrier bus.Carrier // a worker's own, to close; nil otherwise
-	server  *coordinator.Server
-}
-
-// Start brings a cluster up and waits until it has a leader.
+// Start brings a cluster up and waits until it has a leader and nothing is missing.
 func Start(t testing.TB, cfg Config) *Cluster {
 	t.Helper()
 	cfg.Replicas, cfg.Threads = max(cfg.Replicas, 1), max(cfg.Threads, 1)
 	c := &Cluster{
 		T: t, cfg: cfg, Dir: t.TempDir(), log: zap.NewNop(), joined: map[string]raftnode.Member{}, links: map[string]*link.Proxy{},
-		Replicas: map[string]*Process{}, Workers: map[string]*Process{},
+		Replicas: map[string]*Process{}, Workers: map[string]*Process{}, pace: pace{awaited: map[string]int{}},
 	}
 	if os.Getenv("CLUSTERTEST_LOG") != "" {
 		c.log = zaptest.NewLogger(t)
@@ -114,7 +102,7 @@ func Start(t testing.TB, cfg Config) *Cluster {
 	for range cfg.Workers {
 		c.AddWorker()
 	}
-	c.Leader()
+	c.waitWhole()
 	return c
 }
 
@@ -155,6 +143,9 @@ func (c *Cluster) StartReplica(cfg coordinator.Config, apiListener, raftListener
 	cfg.Listener, cfg.RaftListener = apiListener, raftListener
 	cfg.NATS, cfg.Log, cfg.ChunkFloats = []string{c.natsFor(cfg.ID)}, c.log, c.cfg.ChunkFloats
 	cfg.Metrics, cfg.Keys = metrics.NewReplica(), c.Authority.Key(keys.Coordinator, cfg.ID)
+	if c.cfg.Steady {
+		cfg.Election = 3 * time.Second
+	}
 	server, err := coordinator.Open(cfg)
 	c.Must(err, "open replica %s", cfg.ID)
 	c.Replicas[cfg.ID] = run(server.Run)
@@ -208,7 +199,7 @@ func (c *Cluster) AddWorkerWith(change func(*worker.Config)) string {
 	} else {
 		nats, err := bus.Dial(context.Background(), bus.Options{URLs: []string{c.NATS.ClientURL()}, Name: id, Keys: cfg.Keys, Worker: id, Log: c.log})
 		c.Must(err, "dial NATS")
-		own, cfg.Carrier, cfg.Listen = nats, &paced{NATS: nats}, "127.0.0.1:0"
+		own, cfg.Carrier, cfg.Listen = nats, &paced{NATS: nats, pace: &c.pace}, "127.0.0.1:0"
 	}
 	if c.cfg.Wrap != nil {
 		cfg.Carrier = c.cfg.Wrap(id, cfg.Carrier)
@@ -375,29 +366,4 @@ func (c *Cluster) stop() {
 	if c.NATS != nil && c.cfg.Beside == nil {
 		c.NATS.Shutdown()
 	}
-}
-
-func run(f func(context.Context) error) *Process {
-	ctx, kill := context.WithCancelCause(context.Background())
-	p := &Process{kill: kill, Ended: make(chan struct{})}
-	go func() {
-		defer close(p.Ended)
-		p.Err = f(ctx)
-	}()
-	return p
-}
-
-func (p *Process) stop(cause error) {
-	p.kill(cause)
-	<-p.Ended
-	if p.carrier != nil {
-		p.Err = errors.Join(p.Err, p.carrier.Close())
-	}
-}
-
-// Scrape returns the process's page of metrics.
-func (p *Process) Scrape() string {
-	page := httptest.NewRecorder()
-	p.Metrics.Page().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	return page.Body.String()
 }

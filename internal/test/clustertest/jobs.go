@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -28,6 +29,7 @@ func (c *Cluster) Submit(file string, set *data.Set) string {
 // WaitStep waits until a job has done n steps; it must not have ended before.
 func (c *Cluster) WaitStep(job string, n int) {
 	c.T.Helper()
+	c.pace.await(job, n)
 	c.WaitFor(job, func(s *api.JobStatus) bool { return s.Step >= uint64(n) })
 }
 
@@ -50,6 +52,7 @@ func (c *Cluster) WaitDone(job string) *api.JobStatus {
 // WaitEnd waits until a job has ended.
 func (c *Cluster) WaitEnd(job string) *api.JobStatus {
 	c.T.Helper()
+	c.pace.await(job, math.MaxInt)
 	return c.Watch(job, func(*api.JobStatus) bool { return false })
 }
 

@@ -9,14 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/grpc"
-
 	"convoy/api"
 	"convoy/coordinator"
 	"convoy/internal/lab/local/link"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testports"
-	"convoy/keys"
 	"convoy/ps"
 	"convoy/ps/raftnode"
 )
@@ -57,11 +54,10 @@ func (c *Cluster) Move(fresh int) {
 	}
 }
 
-// Recover has one replica go on alone, and returns its name. The others are dead, and
-// their disks are lost unless keep is set.
-func (c *Cluster) Recover(keep bool) string {
+// Recover has one replica go on alone. The others are dead, and their
+// disks are lost unless keep is set.
+func (c *Cluster) Recover(id string, keep bool) {
 	c.T.Helper()
-	id := c.Follower()
 	for other := range c.Replicas {
 		c.Kill(other)
 		if other != id && !keep {
@@ -76,16 +72,12 @@ func (c *Cluster) Recover(keep bool) string {
 		return r.Recover(dir)
 	}), "recover %s", id)
 	c.Restart(id)
-	return id
 }
 
 // SeenBy is the cluster as one replica sees it.
 func (c *Cluster) SeenBy(ctx context.Context, id string) (*api.ClusterStatus, error) {
 	i := slices.IndexFunc(c.Members, func(p raftnode.Member) bool { return p.ID == id })
-	conn, err := grpc.NewClient(c.Members[i].Address, grpc.WithTransportCredentials(c.Authority.Key(keys.Admin, Admin).Credentials(nil)))
-	if err != nil {
-		return nil, err
-	}
+	conn := c.connect(c.Members[i].Address)
 	defer func() { c.Must(conn.Close(), "hang up") }()
 	return api.NewJobsClient(conn).Cluster(ctx, &api.ClusterRequest{})
 }
@@ -99,15 +91,6 @@ func (c *Cluster) joining(p raftnode.Member) coordinator.Config {
 		}
 	}
 	return cfg
-}
-
-// WaitVoter waits until a replica that was added has its vote.
-func (c *Cluster) WaitVoter(id string) {
-	c.T.Helper()
-	c.Eventually("vote of "+id, func(ctx context.Context) bool {
-		s, err := c.Client.Cluster(ctx)
-		return err == nil && slices.ContainsFunc(s.Replicas, func(r *api.ReplicaStatus) bool { return r.Id == id && r.Stage == "voter" })
-	})
 }
 
 // WaitLevel waits until a replica holds the job's state about as far as the leader
@@ -136,19 +119,11 @@ func (c *Cluster) WaitLevel(id, job string) {
 func (c *Cluster) RemoveReplica(id string) {
 	c.T.Helper()
 	c.change("remove "+id, func(ctx context.Context) (*api.ClusterStatus, error) { return c.Client.RemoveReplica(ctx, id) })
-	if p := c.Replicas[id]; p != nil {
-		c.Eventually("end of "+id, func(context.Context) bool {
-			select {
-			case <-p.Ended:
-				return true
-			default:
-				return false
-			}
-		})
-		if !errors.Is(p.Err, ps.ErrRemoved) {
-			c.T.Errorf("removed replica %s ended with %v", id, p.Err)
-		}
-		delete(c.Replicas, id)
+	if c.Replicas[id] == nil {
+		return
+	}
+	if err := c.WaitStopped(id); !errors.Is(err, ps.ErrRemoved) {
+		c.T.Errorf("removed replica %s ended with %v", id, err)
 	}
 }
 
@@ -163,7 +138,7 @@ func (c *Cluster) TransferLeader(id string) {
 		if id == "" || after.Leader == id {
 			return
 		}
-		if after.Term <= before.Term+1 {
+		if after.Term == before.Term || after.Term == before.Term+1 && before.Leader != id {
 			c.T.Fatalf("%s leads, want %s", after.Leader, id)
 		}
 	}

@@ -6,15 +6,12 @@ import (
 	"runtime"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
 	"convoy/api"
 	"convoy/data"
-	"convoy/internal/cluster/bus"
 	"convoy/internal/test/skip"
 )
 
@@ -160,21 +157,3 @@ type first struct {
 }
 
 func (f first) Len() int { return f.n }
-
-// stepTime is the least time that a worker on NATS takes for a step.
-const stepTime = 4 * time.Millisecond
-
-// paced is the carrier of a worker that is slow without using a core. Most stories wait for an
-// election or a timeout while their job runs. A job at full speed would fill the cores
-// meanwhile, or end before its fault strikes.
-type paced struct {
-	*bus.NATS
-	step atomic.Uint64 // the last one that it has waited in
-}
-
-func (p *paced) Publish(subject string, m bus.Message) error {
-	if partial := m.GetPartial(); partial != nil && p.step.Swap(partial.Step) != partial.Step {
-		time.Sleep(stepTime)
-	}
-	return p.NATS.Publish(subject, m)
-}

@@ -108,12 +108,9 @@ func TestDamagedFilesAreMended(t *testing.T) {
 			job := c.Submit(clustertest.FaultJob(), clustertest.Small())
 			c.WaitStep(job, 20)
 			id := c.Follower()
-			c.Eventually("checkpoint on "+id, func(context.Context) bool {
-				list, err := filepath.Glob(filepath.Join(c.Dir, id, kinds["checkpoint"]))
-				return err == nil && len(list) > 0
-			})
-			content := content(c, id)
+			c.WaitFiles(id, job, clustertest.Small())
 			c.Kill(id)
+			content := content(c, id)
 			for _, pattern := range kinds {
 				spoil(c, id, pattern, way.do)
 			}
@@ -213,19 +210,16 @@ func TestFullDiskStopsOneReplica(t *testing.T) {
 			if who == "follower" {
 				id = c.Follower()
 			}
-			// A folder that takes no file, whoever this test runs as.
+			c.WaitFiles(id, job, clustertest.Small())
+			// A folder that takes no file, whoever this test runs as. The replica may create it again.
 			folder := filepath.Join(c.Dir, id, "jobs", job, "checkpoints")
 			c.Must(os.Rename(folder, folder+".old"), "take the folder away")
-			c.Must(os.WriteFile(folder, nil, 0o600), "put a file in its place")
-			p := c.Replicas[id]
-			select {
-			case <-p.Ended:
-			case <-t.Context().Done():
+			c.Eventually("file in its place", func(context.Context) bool {
+				return os.RemoveAll(folder) == nil && os.WriteFile(folder, nil, 0o600) == nil
+			})
+			if err := c.WaitStopped(id); err == nil || !strings.Contains(err.Error(), folder) || !strings.Contains(err.Error(), "repair the disk, and start this coordinator again") {
+				t.Errorf("the replica stopped with %v: want the file, and what to do", err)
 			}
-			if p.Err == nil || !strings.Contains(p.Err.Error(), folder) || !strings.Contains(p.Err.Error(), "repair the disk, and start this coordinator again") {
-				t.Errorf("the replica stopped with %v: want the file, and what to do", p.Err)
-			}
-			delete(c.Replicas, id)
 			c.Must(os.Remove(folder), "remove the file")
 			c.Must(os.Rename(folder+".old", folder), "put the folder back")
 			c.Restart(id)

@@ -138,8 +138,8 @@ func TestAPanicEndsOnlyItsJob(t *testing.T) {
 func TestAJobThatKillsItsWorkersFails(t *testing.T) {
 	t.Parallel()
 	skip.Long(t)
-	c := clustertest.Start(t, clustertest.Config{Replicas: 3})
-	id := c.Submit(tiny("deadly", 1)+"simulate_compute_ms: 2000\n", clustertest.Small())
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Steady: true})
+	id := c.Submit(tiny("deadly", 1)+"simulate_compute_ms: 4000\n", clustertest.Small())
 	for n := range 3 {
 		w := c.AddWorker()
 		shows := func(what string, is func(*api.WorkerStatus) bool) {
@@ -155,6 +155,7 @@ func TestAJobThatKillsItsWorkersFails(t *testing.T) {
 		c.KillWorker(w)
 		shows("is lost", func(k *api.WorkerStatus) bool { return strings.HasPrefix(k.Problem, "lost") })
 		if n == 1 {
+			c.Status(id) // its answer waits until the log has the loss
 			c.Kill(c.Leader())
 		}
 	}

@@ -171,7 +171,7 @@ func TestGarbageChangesNothing(t *testing.T) {
 	skip.LongStory(t)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.FaultJob())
-	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, Steady: true, ChunkFloats: 4096})
 	r := newRogue(t, c.NATS.ClientURL())
 	begun := time.Now()
 	c.WaitDone(c.Submit(clustertest.FaultJob(), clustertest.Small()))

@@ -82,7 +82,7 @@ func TestAWorkerThatComputesWrongly(t *testing.T) {
 	skip.LongStory(t)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.FaultJob())
-	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 4, Wrap: func(id string, c bus.Carrier) bus.Carrier {
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 4, Steady: true, Wrap: func(id string, c bus.Carrier) bus.Carrier {
 		if id == "w2" {
 			return spoils{c}
 		}

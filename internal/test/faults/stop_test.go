@@ -3,6 +3,7 @@ package faults
 import (
 	"context"
 	"runtime/pprof"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,11 +16,16 @@ import (
 func TestAWorkerStopsWithinAStep(t *testing.T) {
 	skip.LongStory(t)
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1})
-	computing := func(context.Context) bool { // no other test of this package simulates
+	var c *clustertest.Cluster
+	pprof.Do(t.Context(), pprof.Labels("test", t.Name()), func(context.Context) { // other tests simulate too
+		c = clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1})
+	})
+	computing := func(context.Context) bool {
 		var stacks strings.Builder
 		c.Must(pprof.Lookup("goroutine").WriteTo(&stacks, 1), "list the goroutines")
-		return strings.Contains(stacks.String(), "(*Computer).simulated")
+		return slices.ContainsFunc(strings.Split(stacks.String(), "\n\n"), func(stack string) bool {
+			return strings.Contains(stack, `"test":"`+t.Name()) && strings.Contains(stack, "(*Computer).simulated")
+		})
 	}
 	c.Submit("model: lenet-relu\ndata: digits\nbatch: 8\nmicro_batches: 1\nsimulate_compute_ms: 5000\n", nil)
 	c.Eventually("the worker computes", computing)

@@ -66,13 +66,18 @@ func waitSaying(c *clustertest.Cluster, id, text string) {
 
 // wantHolder wants a replica to vote, and to hold a job's state near a step.
 func wantHolder(c *clustertest.Cluster, id, job string, step uint64) {
-	s, err := c.Client.Cluster(c.T.Context())
-	c.Must(err, "status")
-	for _, r := range s.Replicas {
-		if r.Id == id && (r.Stage != "voter" || r.Job != job || r.Step+state.MaxAhead < step) {
+	c.Eventually("answer of "+id, func(ctx context.Context) bool {
+		s, err := c.Client.Cluster(ctx)
+		c.Must(err, "status")
+		i := slices.IndexFunc(s.Replicas, func(r *api.ReplicaStatus) bool { return r.Id == id && r.Reachable })
+		if i < 0 {
+			return false
+		}
+		if r := s.Replicas[i]; r.Stage != "voter" || r.Job != job || r.Step+state.MaxAhead < step {
 			c.T.Errorf("healthy, with %d steps committed: %v", step, r)
 		}
-	}
+		return true
+	})
 }
 
 // TestHealthWaitsForTheState: a replica that restarts knows its leader long before it has the
@@ -124,9 +129,6 @@ func TestEmptyFoldersWait(t *testing.T) {
 	skip.LongStory(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3})
-	for _, m := range c.Members {
-		waitHealthy(c, m.ID)
-	}
 	c.Kill("r3")
 	job := c.Submit(clustertest.Job(1, 1), clustertest.Small())
 	c.Kill("r1")
@@ -165,6 +167,7 @@ func TestFirstOfAClusterLosesItsDisk(t *testing.T) {
 	c.WaitVoter(added)
 	first := c.Members[0]
 	lose(c, first.ID)
+	c.Leader() // on a slow disk, an election takes longer than a newcomer listens
 	c.StartReplica(coordinator.Config{ID: first.ID, Members: c.Members[:1]}, c.Listen(first.Address), c.Listen(first.RaftAddress))
 	waitHealthy(c, first.ID)
 	if s, err := c.SeenBy(t.Context(), first.ID); err != nil || len(s.Replicas) != 3 {

@@ -3,6 +3,7 @@ package members
 import (
 	"bytes"
 	"context"
+	"errors"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -82,7 +83,9 @@ func TestMembersChangeNothing(t *testing.T) {
 		}},
 		{"a majority is lost, and one replica goes on alone until another joins", func(c *clustertest.Cluster, job string) {
 			skip.Under(c.T, skip.Race, raftRace)
-			c.Recover(false)
+			id := c.Follower()
+			c.WaitFiles(id, job, clustertest.Small())
+			c.Recover(id, false)
 			c.WaitMore(job)
 			c.WaitVoter(c.AddReplica())
 		}},
@@ -123,25 +126,20 @@ func TestMembersChangeNothing(t *testing.T) {
 }
 
 // TestLeftOutReplicasComeBack: a majority that was taken for lost starts again with its
-// old folders. It goes on as a cluster of its own, and leaves alone the replica that went
-// on without it.
+// old folders. It leaves alone the replica that went on without it. It goes on as a cluster of its
+// own, unless its election is so slow that it first learns of its removal.
 func TestLeftOutReplicasComeBack(t *testing.T) {
 	skip.Under(t, skip.Race, raftRace)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3})
-	var before, uid string // of the cluster, and of the replica that goes on alone
-	c.Eventually("identities in the folders", func(context.Context) bool {
-		return !slices.ContainsFunc(c.Members, func(p raftnode.Member) bool {
-			folder, err := ps.ReadIdentity(filepath.Join(c.Dir, p.ID))
-			before = folder.UID
-			return err != nil || folder.UID == ""
-		})
-	})
-	id := c.Recover(true)
+	id, uid := c.Follower(), ""
+	before, err := ps.ReadIdentity(filepath.Join(c.Dir, id))
+	c.Must(err, "read the identity")
+	c.Recover(id, true)
 	c.Eventually("a new identity", func(ctx context.Context) bool {
 		s, err := c.SeenBy(ctx, id)
 		uid = s.GetUid()
-		return err == nil && s.Leader == id && uid != "" && uid != before
+		return err == nil && s.Leader == id && uid != "" && uid != before.UID
 	})
 	for _, p := range c.Members {
 		if p.ID != id {
@@ -150,6 +148,9 @@ func TestLeftOutReplicasComeBack(t *testing.T) {
 	}
 	for _, p := range c.Members {
 		c.Eventually("leader of "+p.ID, func(ctx context.Context) bool {
+			if left := c.Replicas[p.ID]; p.ID != id && left.HasEnded() {
+				return errors.Is(left.Err, ps.ErrRemoved)
+			}
 			s, err := c.SeenBy(ctx, p.ID)
 			return err == nil && s.Leader != "" && (s.Leader == id) == (p.ID == id) && (s.Uid == uid) == (p.ID == id)
 		})
@@ -178,6 +179,7 @@ func WaitListed(c *clustertest.Cluster) {
 // record lets a job commit n steps, cancels it, and returns its ledger.
 func record(c *clustertest.Cluster, job string, n int) []*api.LedgerRow {
 	c.T.Helper()
+	c.WaitStep(job, n)
 	c.Watch(job, func(s *api.JobStatus) bool { return s.Committed >= uint64(n) })
 	c.Cancel(job)
 	done := c.WaitEnd(job)

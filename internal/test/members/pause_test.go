@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -70,13 +72,14 @@ func TestPausesChangeNothing(t *testing.T) {
 		{"another job runs", func(c *clustertest.Cluster, job string) {
 			c.Pause(job)
 			c.WaitDone(c.Submit(other, clustertest.Small()))
+			c.WaitPaused(job) // they may have run side by side
 		}},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})
 			job := c.Submit(clustertest.FaultJob(), clustertest.Small())
-			c.WaitStep(job, 20)
+			c.WaitStep(job, 21) // the last step may be lost with the leader
 			s.pause(c, job)
 			rests := c.Status(job)
 			if rests.Phase != api.Phase_PHASE_PAUSED || rests.Committed < 20 || rests.Step != rests.Committed || rests.CheckpointStep != rests.Committed {
@@ -162,7 +165,11 @@ func TestJobWaitsForItsWorkers(t *testing.T) {
 		}
 		c.AddWorker()
 	}
-	c.WaitFor(job, func(s *api.JobStatus) bool { return s.Step >= 10 && s.Workers == 3 }) // a slow one may have been passed over
+	c.WaitStep(job, 10)
+	first := regexp.MustCompile(`^step 0: plan \d+: .*w1.*w2.*w3`) // a later one may pass over a slow worker
+	c.Eventually("first plan with three workers", func(ctx context.Context) bool {
+		return slices.ContainsFunc(logOf(ctx, c, job), func(l *api.LogLine) bool { return first.MatchString(l.Text) })
+	})
 	c.KillWorker("w1")
 	c.StopWorker("w3")
 	c.Kill(c.Leader()) // the next one does not wait for three either

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,6 +37,16 @@ func waitSign(c *clustertest.Cluster, worker, text string) {
 		}
 		return false
 	})
+}
+
+// logOf returns a job's log. A line reaches it some time after its event.
+func logOf(ctx context.Context, c *clustertest.Cluster, job string) (lines []*api.LogLine) {
+	c.T.Helper()
+	c.Must(c.Client.Logs(ctx, job, false, func(l *api.LogLine) error {
+		lines = append(lines, l)
+		return nil
+	}), "logs")
+	return lines
 }
 
 // TestTwoClustersOfOneName: both use one NATS server, and have replicas and workers of the
@@ -112,20 +123,18 @@ func TestOneNameOneWorker(t *testing.T) {
 func TestALostWorkerIsTold(t *testing.T) {
 	skip.LongStory(t)
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
-	id := c.Submit(clustertest.Job(2000, 1), clustertest.Small())
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, Steady: true}) // only this leader knows its plans
+	id := c.Submit(clustertest.OnWorkers(2, clustertest.Job(2000, 1)), clustertest.Small())
 	c.WaitFor(id, func(s *api.JobStatus) bool { return s.Workers == 2 && s.Step > 3 })
 	c.KillWorker("w2")
 	waitSign(c, "w2", "went to w1")
-	var told []string
-	c.Must(c.Client.Logs(t.Context(), id, false, func(l *api.LogLine) error {
-		if strings.Contains(l.Text, "w2 is lost") {
-			told = append(told, l.Text)
-		}
-		return nil
-	}), "logs")
+	var told []*api.LogLine
+	c.Eventually("line about the loss", func(ctx context.Context) bool {
+		told = slices.DeleteFunc(logOf(ctx, c, id), func(l *api.LogLine) bool { return !strings.Contains(l.Text, "w2 is lost") })
+		return len(told) > 0
+	})
 	if len(told) != 1 {
-		t.Errorf("the job's log says of the loss %q, want one line", told)
+		t.Errorf("the job's log says of the loss %v, want one line", told)
 	}
 	_, err := c.Client.Cancel(t.Context(), id)
 	c.Must(err, "cancel")
@@ -140,14 +149,13 @@ func TestAGapInTheLogIsNamed(t *testing.T) {
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
 	id := c.Submit(clustertest.Job(2000, 1), clustertest.Small())
 	c.WaitStep(id, 2)
+	for _, m := range c.Members { // the next leader must have seen who led the job
+		c.WaitLevel(m.ID, id)
+	}
 	gone := c.Leader()
 	c.Kill(gone)
-	hole := func(ctx context.Context) (found bool) {
-		c.Must(c.Client.Logs(ctx, id, false, func(l *api.LogLine) error {
-			found = found || l.Replica == gone && strings.Contains(l.Text, "are missing")
-			return nil
-		}), "logs")
-		return found
+	hole := func(ctx context.Context) bool {
+		return slices.ContainsFunc(logOf(ctx, c, id), func(l *api.LogLine) bool { return l.Replica == gone && strings.Contains(l.Text, "are missing") })
 	}
 	c.Eventually("line about the gap", hole)
 	c.Restart(gone)

@@ -151,10 +151,8 @@ func TestDifferentBackupsDoNotMix(t *testing.T) {
 	start("x", earlier)
 	start("y", earlier)
 	start("z", later)
-	z := c.Replicas["z"]
-	delete(c.Replicas, "z")
-	if <-z.Ended; z.Err == nil || !strings.Contains(z.Err.Error(), "restore the same file") {
-		t.Errorf("z ends with %v", z.Err)
+	if err := c.WaitStopped("z"); err == nil || !strings.Contains(err.Error(), "restore the same file") {
+		t.Errorf("z ends with %v", err)
 	}
 }
 

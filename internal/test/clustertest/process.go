@@ -1,0 +1,58 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+
+	"convoy/coordinator"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/metrics"
+)
+
+// Process is a replica or a worker.
+type Process struct {
+	Ended   chan struct{} // closed once it has ended, with Err
+	Err     error
+	Metrics *metrics.Process
+
+	kill    context.CancelCauseFunc
+	carrier bus.Carrier // a worker's own, to close; nil otherwise
+	server  *coordinator.Server
+}
+
+func run(f func(context.Context) error) *Process {
+	ctx, kill := context.WithCancelCause(context.Background())
+	p := &Process{kill: kill, Ended: make(chan struct{})}
+	go func() {
+		defer close(p.Ended)
+		p.Err = f(ctx)
+	}()
+	return p
+}
+
+func (p *Process) stop(cause error) {
+	p.kill(cause)
+	<-p.Ended
+	if p.carrier != nil {
+		p.Err = errors.Join(p.Err, p.carrier.Close())
+	}
+}
+
+// Scrape returns the process's page of metrics.
+func (p *Process) Scrape() string {
+	page := httptest.NewRecorder()
+	p.Metrics.Page().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	return page.Body.String()
+}
+
+// HasEnded reports whether the process has ended. Then Err says why.
+func (p *Process) HasEnded() bool {
+	select {
+	case <-p.Ended:
+		return true
+	default:
+		return false
+	}
+}
