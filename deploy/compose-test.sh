@@ -100,14 +100,17 @@ past() {
 
 finished() { past 1000000000; }
 
+# chosen FUNCTION succeeds once the function names one container, and sets id to it.
+chosen() { id=$($1) && [[ $id =~ ^[0-9a-f]+$ ]]; }
+
 # kill_at PERCENT WHAT CONTAINER-FUNCTION kills what the function names at that
-# point of the run.
+# point of the run. The job is paused while the container starts again: that may take
+# longer than all of its steps.
 kill_at() {
 	local percent=$1 what=$2 choose=$3 at id
 	await "step at $percent %" past $((steps * percent / 100))
-	id=$($choose)
-	[ -n "$id" ] || die "no container for the $what"
-	status >"$work/status" || die "no status before the kill"
+	await "container for the $what" chosen "$choose"
+	await "status before the kill" past 0
 	at=$(field step <"$work/status")
 	[ "$(field phase <"$work/status")" = running ] || die "the job ended before the $what could be killed: raise EPOCHS"
 	date -u +%s%N >>"$work/kills"
@@ -115,12 +118,18 @@ kill_at() {
 	say "killed the $what ($(docker inspect --format '{{.Name}}' "$id")) at step $at of $steps"
 	if [ "$what" = NATS ]; then
 		sleep 2 # nothing can be computed meanwhile
+		docker start "$id" >/dev/null
+		await "cluster that is whole again" ready
 	else
 		await "progress without the $what" past $((at + 5))
+		await "pause" coordinator job pause "$job" >/dev/null
+		docker start "$id" >/dev/null
+		await "cluster that is whole again" ready
+		await "status during the pause" past 0
+		at=$(field step <"$work/status")
+		await "resumption" coordinator job resume "$job" >/dev/null
 	fi
-	docker start "$id" >/dev/null
 	await "progress after the $what was started again" past $((at + 10))
-	await "cluster that is whole again" ready
 }
 
 a_worker() { # one that has a share of the work: its name has its container's id

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"convoy/internal/runs/rundir"
 	"convoy/internal/test/binaries"
 )
 
@@ -63,18 +64,30 @@ func testStoredSweeps(t *testing.T, old *release) {
 	succeed(t, now, "coordinator", dir, "model", "eval", "whole/trial-1")
 }
 
+// awaitCheckpoint returns as soon as a process begins to write a checkpoint into its folder. Until a
+// slow disk has stored the file, a short job may have ended.
+func awaitCheckpoint(t *testing.T, p *exec.Cmd, dir string) {
+	t.Helper()
+	awaitFile(t, p, filepath.Join(rundir.Checkpoints(rundir.Job(dir, "*")), "*"))
+}
+
+func awaitFile(t *testing.T, p *exec.Cmd, pattern string) {
+	t.Helper()
+	for again := time.Tick(2 * time.Millisecond); ; <-again {
+		found, err := filepath.Glob(pattern)
+		if err != nil || p.Process.Signal(syscall.Signal(0)) != nil {
+			t.Fatalf("no file %s: %v", pattern, err)
+		}
+		if len(found) > 0 {
+			return
+		}
+	}
+}
+
 // killAtCheckpoint kills a process as soon as a job in its folder has a checkpoint.
 func killAtCheckpoint(t *testing.T, p *exec.Cmd, dir string) {
 	t.Helper()
-	for again := time.Tick(2 * time.Millisecond); ; <-again {
-		found, err := filepath.Glob(filepath.Join(dir, "jobs", "*", "*", "*.safetensors"))
-		if err != nil || p.Process.Signal(syscall.Signal(0)) != nil {
-			t.Fatalf("no checkpoint in %s: %v", dir, err)
-		}
-		if len(found) > 0 {
-			break
-		}
-	}
+	awaitFile(t, p, filepath.Join(dir, "jobs", "*", "*", "*.safetensors"))
 	if err := p.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}

@@ -85,12 +85,7 @@ func interrupt(t *testing.T, old *release, dir string, flags ...string) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	// The first epoch's line in the history shows that there is something to go on from.
-	for ask(t, old.programs, "coordinator", dir, "model", "eval", "run").code != 0 {
-		if t.Context().Err() != nil {
-			t.Fatal("the run stores nothing")
-		}
-	}
+	awaitCheckpoint(t, c, filepath.Join(dir, "run"))
 	if err := c.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
