@@ -73,9 +73,9 @@ func compareWith(t *testing.T, folder, model string, gradients bool) {
 	compareGradients(t, net, got, paramsIn(t, filepath.Join(folder, "gradients.safetensors"), model))
 }
 
-// compareGradients compares tensor by tensor. The bound allows for a value that rounds to the other
+// compareGradients compares tensor by tensor. The case has no value that could round to the other
 // side of a ReLU's bend. A shift before another normalisation has no gradient but rounding errors, so
-// the median tensor sets a floor.
+// these are measured against the median tensor.
 func compareGradients(t *testing.T, net *nn.Net, got, want []float32) {
 	var tensors []nn.Tensor
 	var norms []float64
@@ -84,10 +84,13 @@ func compareGradients(t *testing.T, net *nn.Net, got, want []float32) {
 			tensors, norms = append(tensors, x), append(norms, norm(want[x.Offset:][:x.Len]))
 		}
 	}
-	floor, worst := slices.Sorted(slices.Values(norms))[len(norms)/2]/100, 0.0
+	median, worst := slices.Sorted(slices.Values(norms))[len(norms)/2], 0.0
 	for i, x := range tensors {
-		off := distance(got[x.Offset:][:x.Len], want[x.Offset:][:x.Len]) / max(norms[i], floor)
-		if worst = max(worst, off); !(off < 0.02) {
+		if norms[i] < 1e-9*median {
+			norms[i] = median
+		}
+		off := distance(got[x.Offset:][:x.Len], want[x.Offset:][:x.Len]) / norms[i]
+		if worst = max(worst, off); !(off < 1e-4) {
 			t.Errorf("the gradient of %s differs by %.1e", x.Name, off)
 		}
 	}

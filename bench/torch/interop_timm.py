@@ -35,6 +35,12 @@ def pictures() -> torch.Tensor:
     return coarse + 0.5 * torch.randn_like(coarse)
 
 
+def set_momentum(net: nn.Module, momentum: float) -> None:
+    for m in net.modules():
+        if isinstance(m, nn.BatchNorm2d):
+            m.momentum = momentum
+
+
 @torch.no_grad()
 def randomise(net: nn.Module) -> None:
     """Gives each tensor its own values, with which the logits depend on every layer and on the image."""
@@ -45,17 +51,37 @@ def randomise(net: nn.Module) -> None:
             p.uniform_(-0.2, 0.2)
         else:
             p.uniform_(0.5, 1)
-    for m in net.modules():
-        if isinstance(m, nn.BatchNorm2d):
-            m.momentum = 0.9
+    set_momentum(net, 0.9)
     net.train()(pictures())
+    set_momentum(net, 0)
+
+
+@torch.no_grad()
+def avoid_bends(net: nn.Module, images: torch.Tensor) -> None:
+    """Moves each bias a little, so that no value of its channel lies near a bend of ReLU, hard swish or hard sigmoid
+    in training. Among millions of values some would round to the other side, and one changes gradients by 1 %."""
+    def move(m: nn.Module, inputs: tuple[torch.Tensor]) -> None:
+        plain = nn.BatchNorm2d if isinstance(m, nn.BatchNorm2d) else nn.Conv2d  # timm's include the activation
+        z, shifts = plain.forward(m, inputs[0]), torch.linspace(-0.05, 0.05, 16)
+        sizes = ((z + shift).abs() for shift in shifts)
+        margins = torch.stack([torch.minimum(size, (size - 3).abs()).amin((0, 2, 3)) for size in sizes])
+        m.bias += shifts[margins.argmax(0)]
+
+    layers = [m for m in net.modules() if isinstance(m, (nn.BatchNorm2d, nn.Conv2d)) and m.bias is not None]
+    hooks = [m.register_forward_pre_hook(move) for m in layers]
+    net.train()(images)
+    for hook in hooks:
+        hook.remove()
 
 
 def write(net: nn.Module, folder: pathlib.Path, gradients: bool) -> None:
     """The results are computed in float64."""
     folder.mkdir(parents=True)
     randomise(net)
-    images, state = pictures(), {name: t.clone() for name, t in net.state_dict().items()}
+    images = pictures()
+    if gradients:
+        avoid_bends(net, images)
+    state = {name: t.clone() for name, t in net.state_dict().items()}
     save_file(state, folder / "weights.safetensors")
     logits = net.double().eval()(images.double())
     save_file({"images": images, "logits": logits.detach().float()}, folder / "batch.safetensors")
