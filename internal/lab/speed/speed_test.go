@@ -84,3 +84,16 @@ func TestStepTrains(t *testing.T) {
 		t.Errorf("first %+v, later %+v", first, later)
 	}
 }
+
+// The networks have the inputs of bench/torch/models.py.
+func TestInputsAreGreyOnlyInEarlyNetworks(t *testing.T) {
+	for name, want := range map[string]int{"nin": 1, "resnet20": 3, "convnext-atto": 3} {
+		net, err := build(name, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := net.Input().C; got != want {
+			t.Errorf("%s: %d channels, want %d", name, got, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"convoy/digest"
@@ -123,14 +124,15 @@ const (
 )
 
 // build returns the model for ten classes and images of its usual size. They are grey for the
-// networks from before batch normalisation, as in the course that compares those.
+// networks from before batch normalisation, as in the course that compares those. Of the later
+// ones only ConvNeXt has no batch normalisation, and so no size of micro-batches.
 func build(name string, direct bool) (*nn.Net, error) {
 	model, err := models.Lookup(name)
 	if err != nil {
 		return nil, err
 	}
 	input := model.Input
-	if job.DefaultsFor(name, job.Data{}).MicroBatch == 0 {
+	if job.DefaultsFor(name, job.Data{}).MicroBatch == 0 && !strings.HasPrefix(name, "convnext") {
 		input.C = 1
 	}
 	return model.Build(classes, input, nn.Options{Direct: direct})
