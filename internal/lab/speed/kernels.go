@@ -22,8 +22,9 @@ type KernelOptions struct {
 type Peak struct {
 	Implementation string  `json:"implementation"`
 	Threads        int     `json:"threads"`
-	GFLOPS         float64 `json:"peak_gflops"` // of all threads
-	GHz            float64 `json:"gigahertz"`   // 0 if it cannot be measured
+	GFLOPS         float64 `json:"peak_gflops"`      // of all threads
+	GHz            float64 `json:"gigahertz"`        // 0 if it cannot be measured
+	BytesPerSecond float64 `json:"bytes_per_second"` // reading MemoryBytes; 0 if they do not fit
 }
 
 // Rate is the result for one direction of a layer.
@@ -33,6 +34,7 @@ type Rate struct {
 	MaxMS   float64 `json:"max_ms" common:"max_seconds"`
 	GFLOPS  float64 `json:"gflops"`                      // of the direct algorithm, over the median
 	Percent float64 `json:"percent" common:"peak_share"` // of the peak
+	Limit   *Limit  `json:"limit,omitempty"`             // only of a layer
 }
 
 // LayerResult is the result for one layer. Layers that run in the lanes compute both gradients
@@ -78,7 +80,7 @@ func (o KernelOptions) Check() error {
 	return checkRun(o.Threads, o.Time)
 }
 
-// Kernels measures the peak, then each layer, then the networks' forward passes.
+// Kernels measures the peak and the memory, then each layer, then the networks' forward passes.
 func Kernels(ctx context.Context, o KernelOptions, report Report) error {
 	if err := o.Check(); err != nil {
 		return err
@@ -93,12 +95,16 @@ func Kernels(ctx context.Context, o KernelOptions, report Report) error {
 		}
 	}
 	p := Peak{Implementation: kernels.Implementation(), Threads: o.Threads}
-	p.GFLOPS, p.GHz = kernels.Peak(o.Threads, time.Second)
+	p.GFLOPS, p.GHz = kernels.Peak(o.Threads, 800*time.Millisecond)
+	pool := kernels.NewPool(o.Threads)
+	defer pool.Close()
+	var err error
+	if p.BytesPerSecond, err = memoryBandwidth(ctx, pool); err != nil {
+		return err
+	}
 	if err := report.Peak(p); err != nil {
 		return err
 	}
-	pool := kernels.NewPool(o.Threads)
-	defer pool.Close()
 	list, err := Layers(o.Model, o.Batch)
 	if err != nil {
 		return err
@@ -153,29 +159,24 @@ const (
 
 // measure measures all directions of one layer.
 func measure(ctx context.Context, pool *kernels.Pool, l Layer, o KernelOptions, p Peak) (LayerResult, error) {
-	r := LayerResult{Layer: l, Algorithm: "matrix product"}
-	var calls [directions]func()
-	switch {
-	case l.Conv != nil:
-		c := kernels.NewConvolution(*l.Conv, o.Direct)
-		r.Algorithm = c.Algorithm()
-		calls = convolutionCalls(pool, c, l)
-	case l.Linear != nil:
-		calls = fullyConnectedCalls(pool, l)
-	default:
-		r.Algorithm = "lanes"
-		calls = laneCalls(pool, l)
-	}
+	r := LayerResult{Layer: l, Algorithm: l.ChosenAlgorithm(o.Direct)}
 	var rates [directions]Rate
-	for i, f := range calls {
-		if f == nil {
+	for i, c := range l.calls(pool, o.Direct) {
+		if c.run == nil {
 			continue
 		}
-		seconds, err := sample(ctx, o.Time, f)
+		seconds, err := sample(ctx, o.Time, c.run)
 		if err != nil {
 			return r, err
 		}
-		rates[i] = rate(seconds, l.flops(i), p)
+		if rates[i] = rate(seconds, l.flops(i), p); i == pack {
+			continue
+		}
+		bandwidth, err := c.bandwidth(ctx, pool, o.Time/5)
+		if err != nil {
+			return r, err
+		}
+		rates[i].Limit = newLimit(c.operations, c.bytes(), p.GFLOPS, bandwidth, rates[i].MS/1e3)
 	}
 	r.PackMS = rates[pack].MS
 	r.Forward, r.BackwardData, r.BackwardWeights = rates[forward], rates[backwardData], rates[backwardWeights]
@@ -188,59 +189,6 @@ func rate(seconds []float64, flops int, p Peak) Rate {
 	return Rate{
 		MS: 1e3 * median, MinMS: 1e3 * seconds[0], MaxMS: 1e3 * seconds[len(seconds)-1],
 		GFLOPS: gflops, Percent: 100 * gflops / p.GFLOPS,
-	}
-}
-
-func convolutionCalls(pool *kernels.Pool, c *kernels.Convolution, l Layer) [directions]func() {
-	s, n := *l.Conv, l.Batch
-	x := kernels.Maps{V: activations(n * s.In()), Pitch: s.C}
-	gy := kernels.Maps{V: noise(n * s.Out()), Pitch: s.O}
-	gx := kernels.Maps{V: kernels.Floats(n * s.In()), Pitch: s.C}
-	y := kernels.Maps{V: kernels.Floats(n * s.Out()), Pitch: s.O}
-	w, b := noise(s.Weights()), noise(s.O)
-	gw, gb := kernels.Floats(s.Weights()), kernels.Floats(s.O)
-	if s.NoBias {
-		b, gb = nil, nil
-	}
-	cuts := cuts(n, l.microBatches())
-	return [directions]func(){
-		pack:            func() { c.Pack(pool, w, true) },
-		forward:         func() { c.Forward(pool, n, x, b, false, y) },
-		backwardData:    func() { c.BackwardData(pool, n, gy, gx, false) },
-		backwardWeights: func() { c.BackwardWeights(pool, x, gy, cuts, gw, gb) },
-	}
-}
-
-func fullyConnectedCalls(pool *kernels.Pool, l Layer) [directions]func() {
-	s, n := *l.Linear, l.Batch
-	c := kernels.NewFullyConnected(s)
-	x, gy := activations(n*s.I), noise(n*s.O)
-	gx, y := kernels.Floats(n*s.I), kernels.Floats(n*s.O)
-	w, b := noise(s.Weights()), noise(s.O)
-	gw, gb := kernels.Floats(s.Weights()), kernels.Floats(s.O)
-	cuts := cuts(n, l.microBatches())
-	return [directions]func(){
-		pack:            func() { c.Pack(pool, w) },
-		forward:         func() { c.Forward(pool, n, x, w, b, false, y) },
-		backwardData:    func() { c.BackwardData(pool, n, gy, w, gx) },
-		backwardWeights: func() { c.BackwardWeights(pool, x, gy, cuts, gw, gb) },
-	}
-}
-
-func laneCalls(pool *kernels.Pool, l Layer) [directions]func() {
-	plan, n := kernels.NewLanes(l.Stages), l.Batch
-	o, h, w := l.Stages[len(l.Stages)-1].Out()
-	x, gy, y := noise(n*l.Stages[0].Conv.In()), noise(n*o*h*w), kernels.Floats(n*o*h*w)
-	var weights, biases, gw, gb [][]float32
-	for _, s := range l.Stages {
-		weights, biases = append(weights, noise(s.Conv.Weights())), append(biases, noise(s.Conv.O))
-		gw, gb = append(gw, kernels.Floats(s.Conv.Weights())), append(gb, kernels.Floats(s.Conv.O))
-	}
-	cuts := cuts(n, l.microBatches())
-	return [directions]func(){
-		pack:            func() { plan.Pack(weights, true) },
-		forward:         func() { plan.Forward(pool, cuts, x, biases, y) },
-		backwardWeights: func() { plan.Backward(pool, gy, gw, gb) },
 	}
 }
 

@@ -23,7 +23,7 @@ type Layer struct {
 	Stages []kernels.LaneStage `json:"stages,omitempty"`
 }
 
-// Shape describes the layer for a table: 96×26×26 → 256, 5×5.
+// Shape describes the layer for a table: 96×26×26 → 256, 5×5. A depthwise layer has no arrow.
 func (l Layer) Shape() string {
 	switch {
 	case l.Linear != nil:
@@ -34,17 +34,32 @@ func (l Layer) Shape() string {
 		return fmt.Sprintf("%d×%d×%d → %d×%d×%d", s.C, s.H, s.W, o, h, w)
 	}
 	s := l.Conv
-	text := fmt.Sprintf("%d×%d×%d → %d, %d×%d", s.C, s.H, s.W, s.O, s.KH, s.KW)
+	text, depthwise := fmt.Sprintf("%d×%d×%d", s.C, s.H, s.W), s.Groups == s.C && s.Groups == s.O
+	if !depthwise {
+		text += fmt.Sprintf(" → %d", s.O)
+	}
+	text += fmt.Sprintf(", %d×%d", s.KH, s.KW)
 	if s.StrideH > 1 {
 		text += fmt.Sprintf("/%d", s.StrideH)
 	}
-	if s.Groups > 1 {
+	if s.Groups > 1 && !depthwise {
 		text += fmt.Sprintf(", %d groups", s.Groups)
 	}
 	return text
 }
 
-// flops returns the operations of a direction for the whole batch.
+// ChosenAlgorithm names the algorithm that computes the layer.
+func (l Layer) ChosenAlgorithm(direct bool) string {
+	switch {
+	case l.Conv != nil:
+		return kernels.NewConvolution(*l.Conv, direct).Algorithm()
+	case l.Linear != nil:
+		return "matrix product"
+	}
+	return "lanes"
+}
+
+// flops returns the direct algorithm's operations of a direction for the whole batch.
 func (l Layer) flops(direction int) int {
 	switch {
 	case l.Linear != nil:

@@ -1,11 +1,11 @@
 // Package speed measures how fast this machine trains: a worker's whole training step
-// (Step), and the kernels of each layer compared with the machine's peak (Kernels). Infer
+// (Step), and the kernels of each layer compared with the machine's limits (Kernels). Infer
 // measures how fast it predicts.
 //
 // Results are medians of several measurements of equal length, with the lowest and the highest
 // one, because a single measurement means little on a shared machine (Hoefler and Belli,
-// "Scientific benchmarking of parallel computing systems", 2015). FLOP counts are always those
-// of the direct algorithm.
+// "Scientific benchmarking of parallel computing systems", 2015). FLOP counts are those
+// of the direct algorithm, except in a Limit.
 package speed
 
 import (
