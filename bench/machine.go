@@ -104,22 +104,35 @@ func call(ctx context.Context, into any, args ...string) (others float64, err er
 
 // timed is call, and also returns the program's CPU time.
 func timed(ctx context.Context, into any, args ...string) (own time.Duration, others float64, err error) {
-	line := strings.Join(args, " ")
-	if taskset, err := exec.LookPath("taskset"); err == nil && runtime.NumCPU() > cores {
-		args = append([]string{taskset, "--cpu-list", fmt.Sprintf("0-%d", cores-1)}, args...)
-	}
-	c := exec.CommandContext(ctx, args[0], args[1:]...)
-	c.Stderr, c.Env = os.Stderr, append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
-	begin := time.Now()
-	before, _ := host.Busy(cores)
+	c, watch := pinned(ctx, args...), startWatch()
 	out, err := c.Output()
 	if err == nil {
 		err = json.Unmarshal(bytes.TrimSpace(out), into)
 	}
 	if err != nil {
-		return 0, 0, fmt.Errorf("%s: %w", line, err)
+		return 0, 0, fmt.Errorf("%s: %w", strings.Join(args, " "), err)
 	}
-	after, _ := host.Busy(cores) // without both, others count as idle
 	own = c.ProcessState.UserTime() + c.ProcessState.SystemTime()
-	return own, max(0, (after-before-own).Seconds()/time.Since(begin).Seconds()), nil
+	return own, watch(own), nil
+}
+
+// pinned returns a program that runs on the first cores.
+func pinned(ctx context.Context, args ...string) *exec.Cmd {
+	if taskset, err := exec.LookPath("taskset"); err == nil && runtime.NumCPU() > cores {
+		args = append([]string{taskset, "--cpu-list", fmt.Sprintf("0-%d", cores-1)}, args...)
+	}
+	c := exec.CommandContext(ctx, args[0], args[1:]...)
+	c.Stderr, c.Env = os.Stderr, append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
+	return c
+}
+
+// startWatch returns a function that takes the measured program's CPU time since this call, and
+// returns how many of the first cores other processes used meanwhile.
+func startWatch() func(own time.Duration) float64 {
+	begin := time.Now()
+	before, _ := host.Busy(cores)
+	return func(own time.Duration) float64 {
+		after, _ := host.Busy(cores) // without both, others count as idle
+		return max(0, (after-before-own).Seconds()/time.Since(begin).Seconds())
+	}
 }

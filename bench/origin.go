@@ -49,10 +49,10 @@ func firstLine(name string, args ...string) string {
 
 // cpu names the processor. Virtual machines give several kinds one name, so family and model follow it.
 func cpu() string {
-	b, _ := os.ReadFile("/proc/cpuinfo") // only Linux has it
+	info := cpuinfo()
 	value := func(key string) string {
-		if m := regexp.MustCompile(`(?m)^` + key + `\s*:\s*(.*)$`).FindSubmatch(b); m != nil {
-			return string(m[1])
+		if m := regexp.MustCompile(`(?m)^` + key + `\s*:\s*(.*)$`).FindStringSubmatch(info); m != nil {
+			return m[1]
 		}
 		return ""
 	}
@@ -60,4 +60,9 @@ func cpu() string {
 		return "unknown, " + runtime.GOARCH
 	}
 	return fmt.Sprintf("%s, family %s, model %s", value("model name"), value("cpu family"), value("model"))
+}
+
+func cpuinfo() string {
+	b, _ := os.ReadFile("/proc/cpuinfo") // only Linux has it
+	return string(b)
 }

@@ -24,15 +24,15 @@ func TestPagesAreCurrent(t *testing.T) {
 func TestPage(t *testing.T) {
 	results, p := folder(t.TempDir()), stepsPart()
 	p.page = "neon"
-	r := row{[]string{"vgg11/4", "32"}, map[string][]float64{"convoy": {80, 90, 70}, "nchw": {60}, "nhwc": {45, 40, 50}}}
+	r := row{[]string{"vgg11/4", "32"}, map[string][]float64{"convoy": {80, 90, 70}, "nchw": {60}, "nhwc": {45, 40, 50}, "bfloat16": {100, 100, 100}}}
 	path := filepath.Join(string(results), "neon.md")
 	err := errors.Join(os.WriteFile(path, []byte("A note.\n"), 0o644), results.write(p, "vgg11/4", record{origin{Revision: "abc"}, []row{r}}), results.writePages())
 	page, failed := os.ReadFile(path)
 	if err := errors.Join(err, failed); err != nil {
 		t.Fatal(err)
 	}
-	// NCHW is faster, but was not measured in all turns.
-	for _, want := range []string{"A note.\n", "| vgg11/4 | 32 | 80.0 (70.0–90.0) | 60.0 | 45.0 (40.0–50.0) | – | **1.78 (1.40–2.25)** |", "| steps |  | abc |"} {
+	// NCHW is faster, but was not measured in all turns, and bfloat16 has a ratio of its own.
+	for _, want := range []string{"A note.\n", "| vgg11/4 | 32 | 80.0 (70.0–90.0) | 60.0 | 45.0 (40.0–50.0) | – | **1.78 (1.40–2.25)** | 100 (100–100) | **0.80 (0.70–0.90)** |", "| steps |  | abc |"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%q is missing in\n%s", want, page)
 		}
@@ -67,5 +67,28 @@ func TestDisturbedMeasurementsAreRepeated(t *testing.T) {
 	m.disturbed = true
 	if err := m.quietly(busy); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestTorchSettings(t *testing.T) {
+	for _, c := range []struct {
+		implementation, flags string
+		want                  bool
+	}{
+		{"avx512", "avx512f avx512_bf16 clzero", true},
+		{"avx512", "avx512f avx512_vnni", false},
+		{"avx2", "avx2 avx512_bf16", false},
+		{"neon", "asimd i8mm bf16\n", true},
+		{"neon", "asimd asimdhp", false},
+	} {
+		if got := slices.Contains(torchSettings(c.implementation, c.flags), autocast); got != c.want {
+			t.Errorf("%+v: autocast %t", c, got)
+		}
+	}
+	r := row{Figures: map[string][]float64{"nchw": {70}, "nhwc": {70}, "compiled": {70, 85}, "bfloat16": {10}}}
+	for _, s := range torchSettings("neon", "bf16") {
+		if got := s.hopeless(r, 100); got != (s.name == "nchw") || s.hopeless(row{}, 100) {
+			t.Errorf("%s: hopeless %t", s.name, got)
+		}
 	}
 }

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
+
+	"convoy/kernels"
 )
 
 // batches has the batch at which each model is compared.
@@ -21,16 +24,34 @@ func torchModel(model string) []string {
 	return []string{"--model", strings.NewReplacer("-", "_", "/4", "_small").Replace(model), "--batch", fmt.Sprint(batches[model])}
 }
 
-// stepSeconds is the time of one measurement: some steps of the slower program.
-const stepSeconds = 2.4
+// stepSeconds is the time of one measurement, unless its steps take longer. The shorter a turn is,
+// the less the machine drifts within it.
+const stepSeconds = 1.2
 
 func stepCommand(model string) []string {
 	return strings.Fields(fmt.Sprintf("%s bench step --model %s --batch %d --threads %d --seconds %g -o json", coordinator, model, batches[model], cores, stepSeconds))
 }
 
-// torchSettings are the ways to run PyTorch's step.
-var torchSettings = []struct{ name, flags string }{
-	{"nchw", "--layout nchw"}, {"nhwc", "--layout nhwc"}, {"compiled", "--layout nhwc --compile"},
+// A torchSetting is a way to run PyTorch's step. Its JSON has arguments of prepare in torch/step.py.
+type torchSetting struct {
+	name     string
+	Layout   string `json:"layout"`
+	Compiled bool   `json:"compiled"`
+	BFloat16 bool   `json:"bfloat16"`
+}
+
+var (
+	float32Settings = []torchSetting{{name: "nchw", Layout: "nchw"}, {name: "nhwc", Layout: "nhwc"}, {name: "compiled", Layout: "nhwc", Compiled: true}}
+	autocast        = torchSetting{name: "bfloat16", Layout: "nhwc", BFloat16: true}
+)
+
+// torchSettings returns the settings to measure beside an implementation of the kernels. Autocast
+// needs instructions for bfloat16, which do not belong to AVX2.
+func torchSettings(implementation, cpuinfo string) []torchSetting {
+	if implementation != "avx2" && regexp.MustCompile(`\b(avx512_|amx_)?bf16\b`).MatchString(cpuinfo) {
+		return append(slices.Clone(float32Settings), autocast)
+	}
+	return float32Settings
 }
 
 func stepsPart() part {
@@ -40,38 +61,57 @@ func stepsPart() part {
 			"mobilenet-v3-small mobilenet-v3-large mobilenet-v4-small mobilenet-v4-medium efficientnet-b0 convnext-tiny"),
 		columns: append(labels("model", "batch"),
 			figure("Convoy", "convoy"), figure("PyTorch NCHW", "nchw"), figure("NHWC", "nhwc"), figure("compiled", "compiled"),
-			column{"Convoy ÷ the best", func(r row) string { return ratios(r.Figures["convoy"], bestTorch(r)) }}),
+			column{"Convoy ÷ the best float32", func(r row) string { return ratios(r.Figures["convoy"], bestTorch(r)) }},
+			figure("PyTorch bfloat16", autocast.name), ratio("Convoy ÷ bfloat16", "convoy", autocast.name)),
 	}
 }
 
-// hopeless is the share of the best setting's speed below which a setting is not measured again.
-// NHWC always is: it is usually the best, and one measurement can be unlucky.
-const hopeless = 0.8
+// hopeless reports whether a setting has reached less than 0.8 of the best one's speed, and is not
+// measured again. Eager NHWC never is: it is usually the best, and one measurement can be unlucky.
+func (s torchSetting) hopeless(r row, best float64) bool {
+	seen := r.Figures[s.name]
+	return (s.Layout != "nhwc" || s.Compiled) && len(seen) > 0 && slices.Max(seen) < 0.8*best
+}
 
 // steps measures a model's training step, ours and PyTorch's in turn.
-func steps(ctx context.Context, m *machine, model string) ([]row, error) {
-	r := newRow(model, batches[model])
+func steps(ctx context.Context, m *machine, model string) (_ []row, err error) {
+	torch, err := startResident(ctx, m.pyTorch("bench_resident.py", torchModel(model)...)...)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, torch.close()) }()
+	r, settings := newRow(model, batches[model]), torchSettings(kernels.Implementation(), cpuinfo())
+	for _, s := range settings {
+		if _, _, err := torch.step(s, 0); err != nil {
+			return nil, err
+		}
+	}
 	return []row{r}, m.inTurn(func() error {
 		best := median(bestTorch(r))
 		if err := m.speed(ctx, r, "convoy", stepCommand(model)...); err != nil {
 			return err
 		}
-		for _, s := range torchSettings {
-			if seen := r.Figures[s.name]; s.name != "nhwc" && len(seen) > 0 && slices.Max(seen) < hopeless*best {
+		for _, s := range settings {
+			if s.hopeless(r, best) {
 				continue
 			}
-			flags := strings.Fields(fmt.Sprintf("%s --reps 3 --seconds %g", s.flags, stepSeconds/3))
-			if err := m.speed(ctx, r, s.name, m.pyTorch("bench_train.py", append(torchModel(model), flags...)...)...); err != nil {
+			var speed float64
+			err := m.quietly(func() (others float64, err error) {
+				speed, others, err = torch.step(s, stepSeconds)
+				return others, err
+			})
+			if err != nil {
 				return err
 			}
+			r.add(s.name, speed)
 		}
 		return nil
 	})
 }
 
-// bestTorch returns the samples with the greatest median, among the settings of all turns.
+// bestTorch returns the samples with the greatest median, among the float32 settings of all turns.
 func bestTorch(r row) (best []float64) {
-	for _, s := range torchSettings {
+	for _, s := range float32Settings {
 		if samples := r.Figures[s.name]; len(samples) == len(r.Figures["convoy"]) && median(samples) > median(best) {
 			best = samples
 		}

@@ -52,6 +52,9 @@ func ratio(heading, ours, theirs string) column {
 
 func ratios(ours, theirs []float64) string {
 	each := make([]float64, min(len(ours), len(theirs)))
+	if len(each) == 0 {
+		return spread(nil)
+	}
 	for i := range each {
 		each[i] = ours[i] / theirs[i]
 	}

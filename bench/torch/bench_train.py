@@ -20,52 +20,20 @@ ap.add_argument("--reps", type=int, default=3)
 ap.add_argument("--mode", default="train", choices=["train", "infer"])
 ap.add_argument("--layout", default="nchw", choices=["nchw", "nhwc"])
 ap.add_argument("--compile", action="store_true", help="with torch.compile, which needs a C++ compiler")
+ap.add_argument("--bfloat16", action="store_true", help="with autocast")
 ap.add_argument("--profile", action="store_true")
 a = ap.parse_args()
 tune(a.threads)
 
 import torch
-from torch import nn
 
 import models
+from step import measure, network, prepare, start, warm_up
 
-torch.set_flush_denormal(True)
-torch.set_num_threads(a.threads)
-torch.manual_seed(1)
-
-ctor, shape = models.MODELS[a.model]
-net = models.init_xavier(ctor())
-params, forward_macs, train_macs = models.count(net, shape)
-x = torch.randn(a.batch, *shape)
-y = torch.randint(0, 10, (a.batch,))
-if a.layout == "nhwc":
-    net = net.to(memory_format=torch.channels_last)
-    x = x.contiguous(memory_format=torch.channels_last)
-if a.compile:
-    net = torch.compile(net)
-loss = nn.CrossEntropyLoss()
-sgd = torch.optim.SGD(net.parameters(), lr=0.001, momentum=0)
-
-
-def infer():
-    with torch.inference_mode():
-        return net(x)
-
-
-def train():
-    sgd.zero_grad(set_to_none=True)
-    loss(net(x), y).backward()
-    sgd.step()
-
-
-net.train(a.mode == "train")
-step = train if a.mode == "train" else infer
-
-step()
-begin = time.perf_counter()
-for _ in range(3):  # warm up
-    if time.perf_counter() - begin < 0.5:
-        step()
+start(a.threads)
+params, forward_macs, train_macs = models.count(network(a.model), models.MODELS[a.model][1])
+step = prepare(a.model, a.batch, a.layout, a.compile, a.bfloat16, a.mode == "train")
+warm_up(step)
 if a.profile:
     with torch.profiler.profile() as prof:
         for _ in range(3):
@@ -74,13 +42,10 @@ if a.profile:
 
 rates, other = [], []
 for _ in range(a.reps):
-    machine, own, n, begin = busy(), time.process_time(), 0, time.perf_counter()
-    while n == 0 or time.perf_counter() - begin < a.seconds:
-        step()
-        n += 1
-    took = time.perf_counter() - begin
-    rates.append(n * a.batch / took)
-    other.append(round(max(0, busy() - machine - (time.process_time() - own)) / took, 3))
+    machine, own = busy(), time.process_time()
+    seconds = measure(step, a.seconds)
+    rates.append(len(seconds) * a.batch / sum(seconds))
+    other.append(round(max(0, busy() - machine - (time.process_time() - own)) / sum(seconds), 3))
 
 median = statistics.median(rates)
 flops = 2 * (train_macs if a.mode == "train" else forward_macs)
