@@ -16,7 +16,8 @@ type Stage struct {
 //   - an expansion, which may be missing: a convolution without groups, usually of 1×1,
 //   - a depthwise convolution of 3×3 or 5×5, with a stride of 1 or 2 and the padding that keeps
 //     the size,
-//   - a projection of 1×1, to which a shortcut may be added before its activation.
+//   - a projection of 1×1, to which a shortcut may be added before its activation. It may be
+//     missing behind an expansion, as before squeeze-and-excitation.
 //
 // It computes strips of rows, so that the expanded maps stay in the cache. Each stage has the bits
 // of a direct Convolution, followed by a Channelwise of scale 1 if it has a sum or an activation
@@ -24,6 +25,7 @@ type Stage struct {
 type InvertedResidual struct {
 	stages []Stage
 	sums   bool
+	middle int // the depthwise stage
 
 	expansion, projection *correlation // their calls have the bias and the bounds
 	depthwise             Stage
@@ -45,13 +47,22 @@ func NewInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
 			return nil
 		}
 	}
-	d, last := stages[len(stages)-2], stages[len(stages)-1]
-	_, _, clamps := last.Activation.clamp()
-	if len(stages) == 3 && stages[0].groups() > 1 || !d.filtersStrips() || !last.pointwise() || last.groups() > 1 || !clamps {
+	middle := 0
+	if len(stages) == 3 || stages[0].groups() == 1 {
+		middle = 1
+	}
+	d, last := stages[middle], stages[len(stages)-1]
+	r := &InvertedResidual{stages: stages, sums: sums, middle: middle, depthwise: d, width: round16(d.C)}
+	if middle == 1 && stages[0].groups() > 1 || !d.filtersStrips() || sums && !r.projects() {
 		return nil
 	}
-	return &InvertedResidual{stages: stages, sums: sums, depthwise: d, width: round16(d.C)}
+	if _, _, clamps := last.Activation.clamp(); r.projects() && (!last.pointwise() || last.groups() > 1 || !clamps) {
+		return nil
+	}
+	return r
 }
+
+func (r *InvertedResidual) projects() bool { return r.middle+1 < len(r.stages) }
 
 // feeds reports whether the output of s has the shape of the input of next.
 func (s Conv) feeds(next Conv) bool { return s.O == next.C && s.OutH() == next.H && s.OutW() == next.W }
@@ -68,18 +79,18 @@ func (r *InvertedResidual) Pack(p *Pool, stage int, w, b []float32) {
 	length("InvertedResidual.Pack", "w", len(w), s.Weights())
 	length("InvertedResidual.Pack", "b", len(b), s.O)
 	positive := s.Activation.Kind != FusedIdentity && s.Activation.Kind != FusedReLU || stage == last && r.sums
-	if stage == last-1 {
+	if stage == r.middle {
 		r.packDepthwise(w, b, positive)
 		return
 	}
 	c := newForwardCorrelation(s.Conv)
-	if stage < last { // its tiles end with the rows
+	if stage < r.middle { // its tiles end with the rows
 		c.isa = active.shaped(c.width, c.outputs)
 	}
 	c.pack(p, w)
 	c.call.bias = c.widen(b, positive)
 	c.call.low, c.call.high, _ = s.Activation.clamp()
-	if stage < last {
+	if stage < r.middle {
 		c.outputs, r.expansion = r.width, &c
 	} else {
 		r.projection = &c
@@ -105,20 +116,24 @@ func oddPitch(channels int) int { return channels | 16 }
 func (r *InvertedResidual) Forward(p *Pool, n int, x, z, y Maps) {
 	const op = "InvertedResidual.Forward"
 	first, last := r.stages[0], r.stages[len(r.stages)-1]
+	pixels := last.OutH() * last.OutW()
 	x.check(op, "x", n*first.H*first.W, first.C)
-	y.check(op, "y", n*last.H*last.W, last.O)
-	if r.filter.weights == nil || r.projection == nil || len(r.stages) == 3 && r.expansion == nil {
+	y.check(op, "y", n*pixels, last.O)
+	if r.filter.weights == nil || r.projects() && r.projection == nil || r.middle == 1 && r.expansion == nil {
 		panic(fmt.Sprintf("kernels: %s: call Pack for each of the %d stages first", op, len(r.stages)))
 	}
 	if r.sums {
-		z.check(op, "z", n*last.H*last.W, last.O)
+		z.check(op, "z", n*pixels, last.O)
 	}
 	j, some := &p.ops.inverted, r.atOnce(n, p.threads)
 	for low := 0; low < n; low += some {
-		*j = invertedJob{InvertedResidual: r, pool: p, x: x.from(low * first.H * first.W), project: *r.projection}
-		j.project.call.out = Sink{Maps: y.from(low * last.H * last.W)}
+		*j = invertedJob{InvertedResidual: r, pool: p, x: x.from(low * first.H * first.W), y: y.from(low * pixels)}
+		if r.projects() {
+			j.project = *r.projection
+			j.project.call.out = Sink{Maps: j.y}
+		}
 		if r.sums {
-			j.project.call.shortcut = z.from(low * last.H * last.W)
+			j.project.call.shortcut = z.from(low * pixels)
 		}
 		j.run(min(some, n-low))
 	}

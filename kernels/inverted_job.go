@@ -11,12 +11,13 @@ const stepFloats = 2 << 10
 // channels for some output rows, strip by strip. In a strip it takes one panel of channels after the
 // other, and expands and filters it in steps of a few rows. If there is only one group, the task
 // projects each strip at once. Otherwise the tasks fill filtered, and the projection follows.
+// Without a projection they fill y.
 type invertedJob struct {
 	*InvertedResidual
 	pool     *Pool
-	x        Maps
+	x, y     Maps
 	project  correlation // with this call's maps
-	filtered Maps
+	filtered Maps        // empty if the tasks filter into strips of their own
 
 	rows        partition // of all examples
 	groups      partition // of the panels
@@ -30,13 +31,15 @@ type invertedJob struct {
 func (j *invertedJob) run(n int) {
 	j.divide(n)
 	p, s := j.pool, &j.depthwise
-	if j.groups.parts > 1 {
+	if !j.projects() && s.C == j.width {
+		j.filtered = j.y
+	} else if j.projects() && j.groups.parts > 1 {
 		p.shared = grow(p.shared, j.rows.n*s.OutW()*oddPitch(j.width))
 		j.filtered = Maps{p.shared, oddPitch(j.width)}
 	}
-	p.reserve(offsetFloats(j.lines()) + j.ring.floats() + j.stripFloats() + j.paddedFloats() + j.project.narrowFloats())
+	p.reserve(offsetFloats(j.lines()) + j.ring.floats() + j.stripFloats() + j.paddedFloats() + j.narrowFloats())
 	p.run(j.rows.parts*j.groups.parts, j)
-	if j.groups.parts > 1 {
+	if j.projects() && j.groups.parts > 1 {
 		call := j.project.call
 		call.in = Source{Maps: j.filtered}
 		j.project.run(p, n, call)
@@ -47,9 +50,11 @@ func (j *invertedJob) run(n int) {
 // read all weights, and expand the rows between them twice. That costs too much for small maps with
 // many channels.
 func (r *InvertedResidual) grouped(n, threads int) bool {
-	weights := len(r.projection.panels)
-	if r.expansion != nil {
-		weights += len(r.expansion.panels)
+	weights := 0
+	for _, c := range [...]*correlation{r.expansion, r.projection} {
+		if c != nil {
+			weights += len(c.panels)
+		}
 	}
 	return weights > cacheFloats*3/2 || weights*threads > n*r.depthwise.Out()
 }
@@ -91,7 +96,14 @@ func (j *invertedJob) reads(rows int) int {
 // lines is how many lines the filter of a step reads.
 func (j *invertedJob) lines() int { return (j.step-1)*j.depthwise.StrideH + j.depthwise.KH }
 
-func (j *invertedJob) stripFloats() int { return j.strip * j.projection.width * j.pitch }
+func (j *invertedJob) stripFloats() int { return j.strip * j.depthwise.OutW() * j.pitch }
+
+func (j *invertedJob) narrowFloats() int {
+	if !j.projects() {
+		return 0
+	}
+	return j.project.narrowFloats()
+}
 
 // paddedFloats is the room for a copy of the input rows that the expansion of a strip reads.
 func (j *invertedJob) paddedFloats() int {

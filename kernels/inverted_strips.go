@@ -25,11 +25,11 @@ func (j *invertedJob) do(thread, task int) {
 	l.depthwise.table, scratch = takeOffsets(scratch, j.lines())
 	scratch = t.expanded.begin(scratch)
 	t.filteredStrip = Maps{take(j.stripFloats()), j.pitch}
-	l.block.tile, l.block.narrow, t.padded = &l.tile, take(j.project.narrowFloats()), take(j.paddedFloats())
+	l.block.tile, l.block.narrow, t.padded = &l.tile, take(j.narrowFloats()), take(j.paddedFloats())
 	first, panels := j.groups.part(task / j.rows.parts)
 	t.group = first * j.panel
 	t.groupWidth = min(panels*j.panel, j.width-t.group)
-	height := j.projection.rows
+	height := j.depthwise.OutH()
 	for row, end := j.rows.from(task%j.rows.parts), j.rows.from(task%j.rows.parts+1); row < end; {
 		n := min(end-row, height-row%height)
 		t.compute(row/height, row%height, row%height+n)
@@ -40,13 +40,13 @@ func (j *invertedJob) do(thread, task int) {
 
 // compute computes the output rows [low, high) of an example.
 func (t *strips) compute(example, low, high int) {
-	s, width := &t.depthwise, t.projection.width
+	s, height, width := &t.depthwise, t.depthwise.OutH(), t.depthwise.OutW()
 	next := max(low*s.StrideH-s.PadH, 0) // the first row that is not expanded yet
 	for row := low; row < high; row += t.strip {
-		rows, pixel := min(t.strip, high-row), (example*t.projection.rows+row)*width
+		rows, pixel := min(t.strip, high-row), (example*height+row)*width
 		t.l.block.cold = row == low
 		out := t.filteredStrip
-		if t.groups.parts > 1 {
+		if t.filtered.V != nil {
 			out = t.filtered.from(pixel).Window(t.group)
 		}
 		end := t.inputEnd(row + rows)
@@ -56,8 +56,13 @@ func (t *strips) compute(example, low, high int) {
 			t.filterStrip(row, row+rows, next, out)
 		}
 		next = end
-		if t.groups.parts == 1 {
+		switch {
+		case t.filtered.V != nil:
+		case t.projects():
 			t.projectStrip(pixel, rows*width)
+		default: // y has no room for whole vectors
+			filtered := Source{Maps: t.filteredStrip}
+			filtered.load(t.l, t.y.from(pixel).Window(t.group), strip{0, rows * width, 0, min(t.groupWidth, s.C-t.group)})
 		}
 	}
 }
@@ -77,7 +82,7 @@ func (t *strips) filterStrip(low, high, next int, out Maps) {
 			t.expand(next, end)
 			next = end
 		}
-		t.filterRows(row, last-row, out.from((row-low)*t.projection.width))
+		t.filterRows(row, last-row, out.from((row-low)*t.filter.out.w))
 	}
 }
 
@@ -130,7 +135,7 @@ func (t *strips) filterRows(low, n int, out Maps) {
 	f := &t.l.depthwise.filtering
 	rows := t.filter.locate(f, &t.filter.phases[0], &t.expanded, low, n, out)
 	t.filter.filter(f, &rows, &t.ending, t.group+t.channel, t.channel, t.channels)
-	t.activate(t.l, t.depthwise.Activation, out.Window(t.channel), n*t.projection.width, t.channels)
+	t.activate(t.l, t.depthwise.Activation, out.Window(t.channel), n*t.filter.out.w, t.channels)
 }
 
 // projectStrip computes some pixels of y, from one on.

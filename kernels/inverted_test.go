@@ -14,7 +14,7 @@ import (
 type invertedCase struct {
 	c, h, w                  int
 	first, firstStride       int // the expansion's kernel, or 0 if there is none
-	mid, kernel, stride, out int
+	mid, kernel, stride, out int // out is 0 if there is no projection
 	inner, last              FusedKind
 	sums                     bool
 }
@@ -30,7 +30,9 @@ func (c invertedCase) stages() []Stage {
 		add(c.mid, c.first, c.firstStride, 0, c.inner)
 	}
 	add(c.mid, c.kernel, c.stride, c.mid, c.inner)
-	add(c.out, 1, 1, 0, c.last)
+	if c.out > 0 {
+		add(c.out, 1, 1, 0, c.last)
+	}
 	return stages
 }
 
@@ -91,6 +93,10 @@ func TestInvertedResidual(t *testing.T) {
 		{2, 37, 1, 1, 1, 3, 5, 1, 2, FusedReLU6, FusedIdentity, true}, // several steps
 		{24, 3, 5, 1, 1, 2, 3, 1, 24, FusedReLU6, FusedReLU6, true},   // tiles of halves
 		{2, 67, 2, 3, 1, 3, 3, 2, 2, FusedReLU, FusedIdentity, false},
+		{3, 6, 5, 1, 1, 72, 3, 2, 0, FusedHardSwish, FusedIdentity, false},
+		{2, 5, 9, 3, 2, 32, 5, 1, 0, FusedSiLU, FusedIdentity, false},
+		{20, 1, 2, 1, 1, 200, 3, 1, 0, FusedReLU, FusedIdentity, false},
+		{20, 2, 1, 1, 1, 208, 3, 1, 0, FusedReLU6, FusedIdentity, false},
 	} {
 		checkInverted(t, c, 1+i%2, uint32(i), 1, 3)
 	}
@@ -111,6 +117,8 @@ func TestInvertedResidualsByChance(t *testing.T) {
 		}
 		if c.sums = c.stride == 1 && r.IntN(2) == 0; c.sums {
 			c.out = c.c
+		} else if c.first > 0 && r.IntN(3) == 0 {
+			c.out = 0
 		}
 		checkInverted(t, c, 1+r.IntN(2), uint32(i), 1+r.IntN(5))
 	}
@@ -160,6 +168,9 @@ func TestOtherStagesAreNoInvertedResidual(t *testing.T) {
 		if change(stages); NewInvertedResidual(stages, false) != nil {
 			t.Errorf("there is a plan for %s", what)
 		}
+	}
+	if NewInvertedResidual(invertedCase{4, 5, 5, 1, 1, 4, 3, 1, 0, FusedReLU6, FusedIdentity, true}.stages(), true) != nil {
+		t.Error("there is a plan for a sum without a projection")
 	}
 }
 

@@ -1,6 +1,7 @@
 package nn
 
 import (
+	"cmp"
 	"slices"
 
 	"convoy/kernels"
@@ -18,9 +19,10 @@ func joinInverted(links []link, depth int) (joined []link) {
 			}
 		}
 	}
+	blocks := findInverted(links[:end])
 	for i := 0; i < end; {
 		l, n := links[i], 1
-		if op := longestInverted(links[i:end]); op != nil {
+		if op := blocks[i]; op != nil {
 			n = len(op.layers)
 			l.op, l.out, l.traits = op, op.out(), links[i+n-1].traits
 			for _, next := range links[i+1 : i+n] {
@@ -32,21 +34,46 @@ func joinInverted(links []link, depth int) (joined []link) {
 	return slices.Concat(joined, links[end:])
 }
 
-// longestInverted returns the block with which the links begin, or nil.
-func longestInverted(links []link) *inverted {
+// findInverted returns the block that begins with each link, or nil. If two depthwise layers compete
+// for the convolution between them, that with the larger input gets it: its maps gain most by staying
+// in the cache.
+func findInverted(links []link) []*inverted {
+	var filters []int
+	for i, l := range links {
+		if f, ok := l.op.(foldedConv); ok && f.conv.s.Groups > 1 {
+			filters = append(filters, i)
+		}
+	}
+	slices.SortStableFunc(filters, func(i, j int) int { return cmp.Compare(links[j].in.Len(), links[i].in.Len()) })
+	blocks, taken := make([]*inverted, len(links)), make([]bool, len(links))
+	for _, i := range filters {
+		for _, span := range [][2]int{{i - 1, i + 2}, {i - 1, i + 1}, {i, i + 2}} {
+			first, end := span[0], span[1]
+			if first < 0 || end > len(links) || slices.Contains(taken[first:end], true) {
+				continue
+			}
+			if blocks[first] = newInverted(links[first:end]); blocks[first] != nil {
+				copy(taken[first:end], []bool{true, true, true})
+			}
+		}
+	}
+	return blocks
+}
+
+// newInverted returns the block that the links form, or nil.
+func newInverted(links []link) *inverted {
 	var layers []foldedConv
 	var stages []kernels.Stage
-	for _, l := range links[:min(len(links), 3)] {
+	for _, l := range links {
 		f, ok := l.op.(foldedConv)
 		if !ok || !f.conv.plan.Direct() { // another algorithm has other bits
-			break
+			return nil
 		}
 		layers, stages = append(layers, f), append(stages, kernels.Stage{Conv: f.conv.s, Activation: f.activation})
 	}
-	for n := len(layers); n >= 2; n-- {
-		if plan := kernels.NewInvertedResidual(stages[:n], layers[n-1].sums); plan != nil {
-			return &inverted{layers[n-1], layers[:n], plan}
-		}
+	last := layers[len(layers)-1]
+	if plan := kernels.NewInvertedResidual(stages, last.sums); plan != nil {
+		return &inverted{last, layers, plan}
 	}
 	return nil
 }

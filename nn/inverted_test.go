@@ -43,9 +43,15 @@ func TestInvertedResidualsHaveTheBitsOfEvaluations(t *testing.T) {
 			Shape{3, 17, 13},
 			[]int{3, 3, 3, 3},
 		},
+		"a depthwise layer before the expansion": {Chain{conv(4, 1, 1, 1), conv(4, 3, 1, 4), block(9, 3, 1, 3, ReLU{}), head}, Shape{2, 3, 5}, []int{2, 3}},
+		"squeeze-and-excitation": {
+			Chain{conv(20, 1, 1, 1), SiLU{}, conv(20, 5, 2, 20), SiLU{}, SqueezeExcite{Hidden: 2}, conv(3, 1, 1, 1), head},
+			Shape{2, 5, 4},
+			[]int{2},
+		},
 		"no expansion":             {Chain{conv(4, 3, 1, 4), ReLU{}, conv(6, 1, 1, 1), ReLU{}, head}, Shape{4, 3, 5}, []int{2}},
 		"an expansion by Winograd": {Chain{conv(16, 3, 1, 1), conv(16, 3, 1, 16), conv(2, 1, 1, 1), head}, Shape{16, 4, 4}, []int{2}},
-		"the features are inside":  {Chain{block(6, 3, 1, 3, ReLU{}), GlobalAvgPool{}}, Shape{2, 3, 3}, nil},
+		"the features are inside":  {Chain{block(6, 3, 1, 3, ReLU{}), GlobalAvgPool{}}, Shape{2, 3, 3}, []int{2}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			net := build(t, c.layers, c.in)
