@@ -5,10 +5,11 @@ package kernels
 type activator struct {
 	identity *Channelwise // from the first use on
 	pass     columnPass
+	reported bool
 }
 
-// sink returns y, of c channels, with the activator as its listener. z may be empty. Call end when y
-// is written.
+// sink returns y, of c channels, with the activator as its listener. z may be empty. Call finish when y
+// is written, and then forget.
 func (a *activator) sink(c int, f FusedActivation, z, y Maps) Sink {
 	if a.identity == nil {
 		a.identity = NewChannelwise(c, 1)
@@ -19,9 +20,16 @@ func (a *activator) sink(c int, f FusedActivation, z, y Maps) Sink {
 	return Sink{Maps: y, read: z, listener: a}
 }
 
-func (a *activator) end() { a.pass = columnPass{} }
+// finish works on all pixels if the algorithm has reported none. One that begins reports all.
+func (a *activator) finish(p *Pool, pixels int) {
+	if m := &a.pass.maps; !a.reported {
+		a.identity.Forward(p, pixels, a.pass.activation, m[columnX], m[columnZ], m[columnY])
+	}
+}
 
-func (a *activator) begin() {}
+func (a *activator) forget() { a.pass, a.reported = columnPass{}, false }
+
+func (a *activator) begin() { a.reported = true }
 
 func (a *activator) finished(l *local, s strip) {
 	pass := a.pass

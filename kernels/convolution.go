@@ -86,9 +86,7 @@ func (c *Convolution) Forward(p *Pool, n int, x Maps, b []float32, relu bool, y 
 func (c *Convolution) Fuses(a FusedActivation) bool {
 	_, high, clamps := a.clamp()
 	switch c.algorithm.(type) {
-	case *direct:
-		return clamps
-	case *depthwise:
+	case *direct, *depthwise:
 		return true
 	case *winograd:
 		return clamps && high == 0 && c.s.O%16 == 0
@@ -109,16 +107,17 @@ func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedA
 		panic(fmt.Sprintf("kernels: %s: the algorithm %s cannot apply %+v", op, c.name(), a))
 	}
 	low, high, clamps := a.clamp()
+	if !clamps || c.s.depthwise() && z.V != nil {
+		defer c.activator.forget()
+		c.ForwardStrips(p, n, Source{Maps: x}, b, false, c.activator.sink(c.s.O, a, z, y))
+		c.activator.finish(p, n*c.s.OutH()*c.s.OutW())
+		return
+	}
 	switch with := c.algorithm.(type) {
 	case *direct:
 		with.forth.run(p, n, correlationCall{in: Source{Maps: x}, out: Sink{Maps: y}, shortcut: z, bias: with.forth.widen(b, true), low: low, high: high})
 	case *depthwise:
-		if clamps && z.V == nil {
-			with.forwardTo(p, n, Source{Maps: x}, ending{bias: widen(&with.bias, round16(c.s.O), b, true), low: low, high: high}, Sink{Maps: y})
-			return
-		}
-		defer c.activator.end()
-		with.forwardStrips(p, n, Source{Maps: x}, b, false, c.activator.sink(c.s.O, a, z, y))
+		with.forwardTo(p, n, Source{Maps: x}, ending{bias: widen(&with.bias, round16(c.s.O), b, true), low: low, high: high}, Sink{Maps: y})
 	case *winograd:
 		with.fused(p, n, x, b, low, z, y)
 	}

@@ -39,28 +39,44 @@ func (l layer) inTwoPasses(p *Pool, n int, x, z, y Maps) {
 
 func TestForwardFused(t *testing.T) {
 	manyWeights := squareConv(300, 1, 340, 1, 1, 0) // the threads divide its panels
-	for i, s := range append(slices.Clone(convs), manyWeights) {
-		if s.groups() > 1 && !s.depthwise() || s.FLOPs() > 210e3 {
-			continue
+	manyChannels, sparse := depthwiseConv(200, 1, 2, 3, 1, 1), squareConv(128, 2, 128, 1, 1, 0)
+	all := append(slices.Clone(convs), manyWeights, manyChannels, sparse)
+	for i := range 2 * len(all) {
+		s, kind := all[i/2], FusedKind(i/2%3)
+		if i%2 == 1 {
+			kind = FusedLeaky + FusedKind(i/2)%(fusedKinds-FusedLeaky)
 		}
-		z, pixels := noise(i), s.OutH()*s.OutW()
-		l := newLayer(&z, s, FusedKind(i%3))
-		if i%5 == 4 {
-			l.b = nil
-		}
-		x, before, shortcut := maps(z.floats, s.H*s.W, s.C, 0), maps(z.floats, pixels, s.O, i%2*5), Maps{}
-		if i%4 != 2 {
-			shortcut = maps(z.sparse, pixels, s.O, i%3)
-		}
-		want, p := before.clone(), newPool(t, 1+i%3)
-		if s == manyWeights {
-			p = newPool(t, 3)
-		}
-		l.inTwoPasses(newPool(t, 1), 1, x, shortcut, want)
-		eachImpl(t, func(t *testing.T) {
-			got := before.clone()
-			l.plan(p).ForwardFused(p, 1, x, l.b, l.activation, shortcut, got)
-			sameBits(t, name(s), got.V, want.V)
-		})
+		checkForwardFused(t, s, kind, i/2, s == manyWeights || s == manyChannels)
 	}
+}
+
+func checkForwardFused(t *testing.T, s Conv, kind FusedKind, i int, divided bool) {
+	if s.groups() > 1 && !s.depthwise() || s.FLOPs() > 210e3 {
+		return
+	}
+	z, pixels := noise(i), s.OutH()*s.OutW()
+	l := newLayer(&z, s, kind)
+	if i%5 == 4 {
+		l.b = nil
+	}
+	x, before, shortcut := maps(z.floats, s.H*s.W, s.C, 0), maps(z.floats, pixels, s.O, i%2*5), Maps{}
+	if i%4 != 2 {
+		shortcut = maps(z.sparse, pixels, s.O, i%3)
+	}
+	if s.C == 128 { // so that a plan may skip zeros
+		clear(x.V[s.C:])
+	}
+	want, p := before.clone(), newPool(t, 1+i%3)
+	if divided {
+		p = newPool(t, 3)
+	}
+	l.inTwoPasses(newPool(t, 1), 1, x, shortcut, want)
+	eachImpl(t, func(t *testing.T) {
+		got := before.clone()
+		c := NewConvolution(s, true)
+		c.Compact()
+		c.Pack(p, l.w, false)
+		c.ForwardFused(p, 1, x, l.b, l.activation, shortcut, got)
+		sameBits(t, name(s), got.V, want.V)
+	})
 }

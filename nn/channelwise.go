@@ -43,11 +43,12 @@ func (e *epilogue) fuse(l Layer) bool {
 // channelwise multiplies by constants, with an epilogue.
 type channelwise struct {
 	epilogue
-	plan *kernels.Channelwise
+	plan   *kernels.Channelwise
+	factor float32
 }
 
 func newChannelwise(in Shape, factor float32, c kernels.FusedActivation) *channelwise {
-	return &channelwise{epilogue{shape: in, activation: c}, kernels.NewChannelwise(in.C, factor)}
+	return &channelwise{epilogue{shape: in, activation: c}, kernels.NewChannelwise(in.C, factor), factor}
 }
 
 // identity returns a link that only has an epilogue.

@@ -31,7 +31,7 @@ func (p *planner) chain(c *chain) {
 	for len(p.buffers) <= c.depth {
 		p.buffers = append(p.buffers, &depthBuffers{})
 	}
-	c.links = poolStrips(joinInverted(foldNorms(c.links), c.depth))
+	c.links = poolStrips(joinInverted(joinActivations(foldNorms(c.links), c.depth), c.depth))
 	buffers, side := p.buffers[c.depth], 0
 	for i := range c.links {
 		if c.buffers(i) {
@@ -58,6 +58,8 @@ func (p *planner) operator(op operator, buffers *depthBuffers) {
 	case *dense:
 		inner = op.chains
 	case *conv:
+		op.plan.Compact()
+	case activatedConv:
 		op.plan.Compact()
 	case foldedConv:
 		op.conv.plan.Compact()
@@ -91,6 +93,45 @@ type foldedConv struct{ *batchNorm }
 func (f foldedConv) forward(r *run, x, y kernels.Maps) {
 	f.conv.x = kernels.Source{Maps: x}
 	f.batchNorm.forward(r, x, y)
+}
+
+// joinable returns how many of the first links may be joined. At depth 0 the last layer with weights
+// stays apart, because its input is the features.
+func joinable(links []link, depth int) int {
+	for i := len(links) - 1; i >= 0 && depth == 0; i-- {
+		if links[i].weighs {
+			return i
+		}
+	}
+	return len(links)
+}
+
+// joinActivations joins each convolution without a normalisation and the activation or sum behind it.
+func joinActivations(links []link, depth int) (joined []link) {
+	end := joinable(links, depth)
+	for i, l := range links {
+		if next, ok := l.op.(*channelwise); ok && next.factor == 1 && i > 0 && i < end {
+			before := &joined[len(joined)-1]
+			if c, ok := before.op.(*conv); ok && !c.relu && c.plan.Fuses(next.activation) {
+				before.op, before.traits = activatedConv{c, &next.epilogue}, l.traits
+				continue
+			}
+		}
+		joined = append(joined, l)
+	}
+	return joined
+}
+
+// activatedConv is a convolution that applies an epilogue while its output is in the cache.
+type activatedConv struct {
+	*conv
+	then *epilogue
+}
+
+func (a activatedConv) share(from packer) { a.conv.share(from.(activatedConv).conv) }
+
+func (a activatedConv) forward(r *run, x, y kernels.Maps) {
+	a.plan.ForwardFused(r.pool, r.n, x, a.bias.of(r.params), a.then.activation, a.then.shortcut, y)
 }
 
 // poolStrips joins each folded convolution and a max pooling behind it, if the kernels gain by that.

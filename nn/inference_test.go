@@ -71,6 +71,7 @@ func randomLayers(r *rand.Rand, c, depth int) (layers Chain) {
 			conv,
 			Chain{conv, BatchNorm{}},
 			Chain{conv, BatchNorm{}, ReLU6{}},
+			Chain{conv, GELU{}},
 			BatchNorm{},
 			GroupNorm{Groups: 2},
 			LayerNorm{},

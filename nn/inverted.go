@@ -8,17 +8,9 @@ import (
 )
 
 // joinInverted joins the folded convolutions of each inverted residual block into one link.
-// kernels.InvertedResidual says which layers form such a block. At depth 0 the last layer with
-// weights stays apart, because its input is the features.
+// kernels.InvertedResidual says which layers form such a block.
 func joinInverted(links []link, depth int) (joined []link) {
-	end := len(links)
-	if depth == 0 {
-		for i, l := range links {
-			if l.weighs {
-				end = i
-			}
-		}
-	}
+	end := joinable(links, depth)
 	blocks := findInverted(links[:end])
 	for i := 0; i < end; {
 		l, n := links[i], 1
