@@ -152,6 +152,11 @@ type columnPass struct {
 	table      []float32
 }
 
+// sums reports whether the pass has sums.
+func (p *columnPass) sums() bool {
+	return p.form == formMoments || p.form == formSlope || p.form == formSlopeOfSum
+}
+
 // run computes pixels [low, high), and overwrites sums, which has two planes or is nil.
 func (p *columnPass) run(a *columns, low, high int, sums []float32) {
 	clear(sums)

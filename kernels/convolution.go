@@ -176,7 +176,7 @@ func (c *Convolution) checkWeights(op string, n int, x Source, gy Maps, gw, gb [
 
 func (c *Convolution) checkInput(op string, n int, x Source) {
 	x.check(op, "x", n*c.s.H*c.s.W, c.s.C)
-	if c.s.KH*c.s.KW > 1 && x.stored() && x.Pitch != c.s.C {
+	if c.s.KH*c.s.KW > 1 && x.Stored() && x.Pitch != c.s.C {
 		panic(fmt.Sprintf("kernels: %s: x has a pitch of %d, want only its %d channels under a kernel of %d×%d",
 			op, x.Pitch, c.s.C, c.s.KH, c.s.KW))
 	}

@@ -2,9 +2,6 @@ package kernels
 
 import "unsafe"
 
-// Stored reports whether x.Maps has the values.
-func (x *Source) Stored() bool { return x.stored() }
-
 // Strips reports whether the plan takes sources that are not stored, and reports to sinks.
 func (c *Convolution) Strips() bool {
 	_, ok := c.algorithm.(stripAlgorithm)
@@ -14,7 +11,7 @@ func (c *Convolution) Strips() bool {
 // strips returns the algorithm if it takes sources, and otherwise panics unless x is stored.
 func (c *Convolution) strips(op string, x Source) (_ stripAlgorithm, ok bool) {
 	a, ok := c.algorithm.(stripAlgorithm)
-	if !ok && !x.stored() {
+	if !ok && !x.Stored() {
 		panic("kernels: " + op + ": the algorithm " + c.name() + " needs an x that is stored")
 	}
 	return a, ok
@@ -43,7 +40,7 @@ func (c *Convolution) BackwardStrips(p *Pool, x, gy Source, cuts []int, gw, gb [
 		c.checkData(op, n, gy.Maps, gx.Maps)
 	}
 	a, ok := c.strips(op, x)
-	if !gy.stored() && (!ok || overlap(gy.V, gx.V)) {
+	if !gy.Stored() && (!ok || overlap(gy.V, gx.V)) {
 		gy = Source{Maps: gy.store.run(p)}
 	}
 	if ok {

@@ -61,7 +61,7 @@ func (c *correlation) divide(p *Pool, n, phases int) {
 	inside := c.top >= 0 && c.left >= 0 && c.top+c.inRows(c.rows) <= c.inH && c.left+c.inWidth() <= c.inW
 	call.padded = !inside || c.kw > 1 && call.in.Pitch != c.channels
 	call.flat = !call.padded && c.dense() && c.rows == c.inH && c.width == c.inW
-	call.padded = call.padded || !call.flat && !call.in.stored()
+	call.padded = call.padded || !call.flat && !call.in.Stored()
 	call.pixels, call.tileRows = n*c.rows*c.width, c.tileRows(call.in.Pitch)
 	if c.loads() {
 		call.tileRows = c.isa.rows
@@ -91,7 +91,7 @@ func (c *correlation) divide(p *Pool, n, phases int) {
 }
 
 // loads reports whether a task loads the inputs of each flat block.
-func (c *correlation) loads() bool { return c.call.flat && !c.call.in.stored() }
+func (c *correlation) loads() bool { return c.call.flat && !c.call.in.Stored() }
 
 // tileRows returns the pixels of the largest tile for inputs with a pitch.
 func (c *correlation) tileRows(pitch int) int {

@@ -29,7 +29,7 @@ func loadedPitch(channels int) int {
 // addBoth is addPiece and backward-data for the same pixels.
 func (g *weightGradient) addBoth(b *weightBlock, q pixelPiece) {
 	call, c, l, n := &g.call, g.call.data, b.l, q.pixels()
-	if b.held = call.gy.from(q.p); !call.gy.stored() {
+	if b.held = call.gy.from(q.p); !call.gy.Stored() {
 		b.held = Maps{b.data, loadedPitch(g.s.O)}
 		call.gy.load(l, b.held, strip{q.p, n, 0, g.s.O})
 	}

@@ -39,12 +39,12 @@ func (g *weightGradient) panel(b *weightBlock, q pixelPiece, o, width, tiles int
 }
 
 // loadsPanels reports whether a formula computes each panel of gradients.
-func (g *weightGradient) loadsPanels() bool { return g.call.data == nil && !g.call.gy.stored() }
+func (g *weightGradient) loadsPanels() bool { return g.call.data == nil && !g.call.gy.Stored() }
 
 // inputsInPlace reports whether tiles read x itself. Wide maps whose pitch is a multiple of
 // a large power of two would use few sets of the cache.
 func (g *weightGradient) inputsInPlace() bool {
-	return g.s.pointwise() && g.call.x.stored() && (g.call.x.Pitch%256 != 0 || g.call.x.Pitch <= 512)
+	return g.s.pointwise() && g.call.x.Stored() && (g.call.x.Pitch%256 != 0 || g.call.x.Pitch <= 512)
 }
 
 // gatherPixels copies the inputs of a piece under a kernel of 1×1, and returns their pitch.

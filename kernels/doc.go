@@ -44,6 +44,7 @@
 //	linear                      fully connected layers, and updates by factors
 //	normalisation, channelwise  normalisation, residual sum and activation in one pass;
 //	columns, fused_activation   their inner loops and activations
+//	strips, *_strips            these passes within convolutions, on strips that are in the cache
 //	shared_moments              one measurement for the normalisations of a dense block
 //	gate                        factors for each example: squeeze-and-excitation, stochastic depth
 //	layer_norm                  normalisation of each pixel, whose sums have 16 parts on all targets

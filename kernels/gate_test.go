@@ -31,7 +31,7 @@ func gateResults(p *Pool, c, pixels, gap int) (got []float32, want []float64) {
 	g.Means(p, x, means)
 	g.Forward(p, factors, a, x, z, y)
 	g.BackwardFactors(p, factors, a, x, z, gy, gfactors)
-	g.BackwardData(p, factors, lifts, gy, gx, true)
+	g.BackwardData(p, factors, lifts, gy, Sink{Maps: gx}, true)
 
 	m, gf := make([]float64, n*c), make([]float64, n*c)
 	var ys, sums []float64

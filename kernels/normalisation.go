@@ -91,16 +91,16 @@ func (n *Normalisation) normalise(p *Pool, op string, cuts []int, scale, shift [
 	n.measured = false
 }
 
-// sums begins a summing pass.
-func (n *Normalisation) sums(pass columnPass) {
+// beginSums begins a summing pass.
+func (n *Normalisation) beginSums(pass columnPass) {
 	n.summing = stripPass{pass, n.spans}
 	n.summing.restart()
 }
 
-// resume is sums, unless a sink has begun the pass.
+// resume is beginSums, unless a sink has begun the pass.
 func (n *Normalisation) resume(pass columnPass) {
 	if !n.listens || n.summing.form != pass.form {
-		n.sums(pass)
+		n.beginSums(pass)
 	}
 	n.listens = false
 }

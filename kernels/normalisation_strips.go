@@ -14,7 +14,7 @@ func (n *Normalisation) Input(cuts []int, x Maps) Sink {
 	if n.listens = pixels >= sampledPixels*len(n.units); !n.listens {
 		return Sink{Maps: x}
 	}
-	n.sums(n.moments(x))
+	n.beginSums(n.moments(x))
 	n.samples = n.samples[:0]
 	for i := range n.units {
 		samples := n.units[i].samples()
@@ -48,7 +48,7 @@ func (n *Normalisation) Output(p *Pool, cuts []int, scale, shift []float32, c Fu
 func (n *Normalisation) OutputGradient(c FusedActivation, x, gy Maps) Sink {
 	slope, _ := n.backward(c, x, Maps{}, gy, Maps{}, false)
 	slope.check("Normalisation.OutputGradient", n.units[len(n.units)-1].high)
-	n.sums(slope)
+	n.beginSums(slope)
 	n.listens = true
 	return Sink{Maps: gy, read: x, listener: &n.summing}
 }

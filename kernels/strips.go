@@ -20,15 +20,15 @@ type formula interface {
 	fill(l *local, dst Maps, s strip)
 }
 
-// stored reports whether an algorithm may read x.Maps in place. Otherwise it must call load.
-func (x *Source) stored() bool { return x.formula == nil }
+// Stored reports whether x.Maps has the values. Otherwise an algorithm must load them.
+func (x *Source) Stored() bool { return x.formula == nil }
 
 // load writes a strip to the first channels of the first pixels of dst, and nothing else. dst
 // overlaps no operand. l belongs to the calling thread. A strip may span rows and examples, and
 // may be loaded any number of times. Strips with fewer than 16 channels can be slow, unless they
 // have all channels and no maps have a gap between their pixels.
 func (x *Source) load(l *local, dst Maps, s strip) {
-	if !x.stored() {
+	if !x.Stored() {
 		x.formula.fill(l, dst, s)
 		return
 	}

@@ -81,6 +81,8 @@ func (l SqueezeExcite) bind(b *binder, in Shape) (operator, error) {
 
 type squeezeExcite struct {
 	epilogue
+	unstored
+	upstream
 	plan       *kernels.Gate
 	excitation *chain
 
@@ -102,7 +104,15 @@ func (s *squeezeExcite) forward(r *run, x, y kernels.Maps) {
 	means, factors := s.vectors(r, &s.means), s.vectors(r, &s.factors)
 	s.plan.Means(r.pool, x, means.V)
 	s.excitation.forward(r, means, factors)
-	s.plan.Forward(r.pool, factors.V, s.activation, x, s.shortcut, y)
+	if s.supplies {
+		s.y = s.plan.Output(factors.V, s.activation, x)
+	} else {
+		s.plan.Forward(r.pool, factors.V, s.activation, x, s.shortcut, y)
+	}
+}
+
+func (s *squeezeExcite) outputGradient(r *run, x, gy kernels.Maps) kernels.Sink {
+	return s.plan.OutputGradient(s.vectors(r, &s.factors).V, s.activation, x, gy)
 }
 
 func (s *squeezeExcite) backward(r *run, x, _, gy, gx kernels.Maps, add bool) {
@@ -112,6 +122,6 @@ func (s *squeezeExcite) backward(r *run, x, _, gy, gx kernels.Maps, add bool) {
 	s.excitation.backward(r, means, factors, gfactors, gmeans, false)
 	if gx.V != nil && s.excitation.wantsInput {
 		kernels.Divide(gmeans.V, gmeans.V, float32(s.shape.pixels()))
-		s.plan.BackwardData(r.pool, factors.V, gmeans.V, gy, gx, add)
+		s.plan.BackwardData(r.pool, factors.V, gmeans.V, gy, s.inputGradient(r, gx), add)
 	}
 }

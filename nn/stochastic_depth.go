@@ -52,7 +52,7 @@ type stochasticDepth struct {
 }
 
 func (d *stochasticDepth) memory(cuts []int) (packed, activations int) {
-	return 0, floatBytes * cuts[len(cuts)-1] * d.shape.C
+	return d.plan.Bytes(cuts[len(cuts)-1]), floatBytes * cuts[len(cuts)-1] * d.shape.C
 }
 
 // factor returns what an example is multiplied by.
@@ -84,7 +84,7 @@ func (d *stochasticDepth) backward(r *run, x, _, gy, gx kernels.Maps, add bool) 
 		d.plan.BackwardFactors(r.pool, d.factors, d.activation, x, d.shortcut, gy, nil)
 	}
 	if gx.V != nil {
-		d.plan.BackwardData(r.pool, d.factors, nil, gy, gx, add)
+		d.plan.BackwardData(r.pool, d.factors, nil, gy, kernels.Sink{Maps: gx}, add)
 	}
 }
 

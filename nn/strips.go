@@ -18,10 +18,15 @@ type receiver interface {
 	input(r *run, x kernels.Maps) kernels.Sink
 }
 
+// An upstream is the supplier before an operator, if there is one.
+type upstream struct {
+	supplier supplier
+	link     *link
+}
+
 // neighbours are the operators whose passes a convolution runs. Each may be nil.
 type neighbours struct {
-	supplier supplier
-	before   *link // the supplier's
+	upstream
 	supplied *kernels.Source
 	receiver receiver
 	received *kernels.Source
@@ -32,9 +37,14 @@ type neighbours struct {
 func (c *chain) join() {
 	for i := c.first + 1; i < len(c.links); i++ {
 		before, op := &c.links[i-1], c.links[i].op
-		if next, ok := op.(*conv); ok && next.plan.Strips() {
-			if s, ok := before.op.(supplier); ok {
-				next.supplier, next.before, next.supplied, before.over = s, before, s.supply(), true
+		if s, ok := before.op.(supplier); ok {
+			switch next := op.(type) {
+			case *conv:
+				if next.plan.Strips() {
+					next.upstream, next.supplied, before.over = upstream{s, before}, s.supply(), true
+				}
+			case *squeezeExcite: // it reads its input too often to compute it each time
+				next.upstream = upstream{s, before}
 			}
 		}
 		if previous, ok := before.op.(*conv); ok && !previous.relu {
@@ -60,9 +70,9 @@ func (n *neighbours) output(r *run, y kernels.Maps) kernels.Sink {
 	return kernels.Sink{Maps: y}
 }
 
-func (n *neighbours) inputGradient(r *run, gx kernels.Maps) kernels.Sink {
-	if n.supplier != nil {
-		return n.supplier.outputGradient(r, n.before.x, gx)
+func (u *upstream) inputGradient(r *run, gx kernels.Maps) kernels.Sink {
+	if u.supplier != nil {
+		return u.supplier.outputGradient(r, u.link.x, gx)
 	}
 	return kernels.Sink{Maps: gx}
 }
