@@ -66,7 +66,8 @@ func (n *Normalisation) Bytes(cuts []int) int {
 	if n.s.Groups > 0 {
 		units = examples
 	}
-	return 4*n.plane*(units*(columnPlanes+2)+2*n.pieces(examples*n.s.Pixels)) + 8*units*unitVectors*n.c
+	sums := 2 * n.c * (8 + 4*stackDepth(cuts)) // total and stack
+	return 4*n.plane*(units*(columnPlanes+2)+2*n.pieces(examples*n.s.Pixels)) + 8*units*unitVectors*n.c + sums
 }
 
 // Forward computes y for the micro-batches with the boundaries cuts. scale is [C], or nil for
