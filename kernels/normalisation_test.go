@@ -48,6 +48,9 @@ func TestNormalisationHasOneResult(t *testing.T) {
 	for kind := range FusedKind(fusedKinds) {
 		check(Norm{C: 24, Pixels: 7, Epsilon: 1e-5}, FusedActivation{kind, 0.1}, false)
 		check(Norm{C: 33, Pixels: 9, Groups: 3, Epsilon: 1e-5}, FusedActivation{kind, 0.1}, true)
+		for _, sum := range []bool{false, true} { // groups of rows, and rows that are left
+			check(Norm{C: 64, Pixels: 7, Epsilon: 1e-5}, FusedActivation{kind, 0.1}, sum)
+		}
 	}
 	check(Norm{C: 64, Pixels: 170, Epsilon: 1e-5}, FusedActivation{Kind: FusedReLU}, true) // several pieces
 }

@@ -20,21 +20,21 @@ func columnLoops(w *writer) string {
 	for _, f := range []struct {
 		name, operands   string
 		fusedActivations []fusedActivation
-		body             func(k *columnKernel)
+		body             func(g rowGroup)
 	}{
-		{"Moments", "x", fusedActivations[:1], func(k *columnKernel) { k.sum(k.d) }},
-		{"Value", "xy", fusedActivations, (*columnKernel).value},
-		{"ValueOfSum", "xzy", fusedActivations, (*columnKernel).value},
-		{"Slope", "xgy", fusedActivations, (*columnKernel).slope},
-		{"SlopeOfSum", "xzgy", fusedActivations, (*columnKernel).slope},
-		{"Input", "xgy", fusedActivations[:1], func(k *columnKernel) { k.input(false) }},
-		{"InputAdded", "xgy", fusedActivations[:1], func(k *columnKernel) { k.input(true) }},
+		{"Moments", "x", fusedActivations[:1], rowGroup.moments},
+		{"Value", "xy", fusedActivations, rowGroup.value},
+		{"ValueOfSum", "xzy", fusedActivations, rowGroup.value},
+		{"Slope", "xgy", fusedActivations, rowGroup.slope},
+		{"SlopeOfSum", "xzgy", fusedActivations, rowGroup.slope},
+		{"Input", "xgy", fusedActivations[:1], func(g rowGroup) { g.input(false) }},
+		{"InputAdded", "xgy", fusedActivations[:1], func(g rowGroup) { g.input(true) }},
 	} {
 		fmt.Fprintf(&table, "\tform%s: {", f.name)
 		for _, c := range f.fusedActivations {
 			table.WriteString(w.kernel("column"+f.name+c.name, "a *columns", func(a *asm) {
-				k := &columnKernel{fusedKernel: newFusedKernel(a, constants, c), maps: map[rune]ptr{}}
-				k.emit(f.operands, f.body)
+				k := &columnKernel{fusedKernel: newFusedKernel(a, constants, c), operands: f.operands, body: f.body}
+				k.emit()
 			}) + ", ")
 		}
 		table.WriteString("},\n")
@@ -45,44 +45,124 @@ func columnLoops(w *writer) string {
 // A columnKernel is the registers of one loop. An iteration computes 16 columns.
 type columnKernel struct {
 	*fusedKernel
-	maps                         map[rune]ptr
-	coefficients, sums, plane, p ptr
-	offset                       int // bytes of the present vector in the iteration
-	d                            vec // x − mean
+	operands                            string
+	body                                func(g rowGroup)
+	maps, pitches                       map[rune]ptr
+	coefficients, sums, plane, p, count ptr
+	offset                              int // bytes of the present vector in the iteration
+	row                                 int // in its group
+	d                                   vec // x − mean
 }
 
-func (k *columnKernel) emit(operands string, body func(k *columnKernel)) {
-	for _, o := range operands {
-		k.maps[o] = k.argument(offsetOf("columns.maps") + 8*strings.IndexRune(columnOperands, o))
+// A rowGroup is successive rows that are computed together, each with its own registers. They share
+// the loads of coefficients, constants and sums, and hide each other's latencies. Only long activations
+// have groups of several rows, on AVX2, which has no registers to keep their constants. The other loops
+// wait for memory, which delivers one row after the other faster.
+type rowGroup []*columnKernel
+
+// maxGroup is how many rows an address can reach with a pitch and its double.
+const maxGroup = 3
+
+func operandField(field string, o rune) int {
+	return offsetOf("columns."+field) + 8*strings.IndexRune(columnOperands, o)
+}
+
+func (k *columnKernel) emit() {
+	k.maps, k.pitches = map[rune]ptr{}, map[rune]ptr{}
+	for _, o := range k.operands {
+		k.maps[o] = k.argument(operandField("maps", o))
 	}
-	rows, count := k.argument(offsetOf("columns.rows")), k.pointer()
-	k.coefficients, k.sums, k.plane, k.p, k.d = k.pointer(), k.pointer(), k.argument(offsetOf("columns.plane")), k.pointer(), k.vector()
-	k.loop(rows, func() {
-		k.loadPointer(k.coefficients, k.args, offsetOf("columns.table"))
-		k.loadPointer(k.sums, k.args, offsetOf("columns.sums"))
-		k.loadPointer(count, k.args, offsetOf("columns.n"))
-		k.shiftRight(count, 4)
-		k.loop(count, func() {
-			for k.offset = 0; k.offset < 64; k.offset += k.bytes() {
-				k.load(k.d, k.operand('x'))
-				k.load(k.t[0], k.inPlane(k.coefficients, 0))
-				k.subv(k.d, k.d, k.t[0])
-				body(k)
-			}
-			for _, o := range operands {
-				k.prefetch(at(k.maps[o], columnsAhead))
-				k.addConst(k.maps[o], 64)
-			}
-			k.addConst(k.coefficients, 64)
-			k.addConst(k.sums, 64)
-		})
-		for _, o := range operands {
-			k.addArgument(k.maps[o], offsetOf("columns.skips")+8*strings.IndexRune(columnOperands, o))
-		}
-	})
+	rows := k.argument(offsetOf("columns.rows"))
+	k.count, k.coefficients, k.sums = k.pointer(), k.pointer(), k.pointer()
+	k.plane, k.p, k.d = k.argument(offsetOf("columns.plane")), k.pointer(), k.vector()
+	if k.target.name != "avx2" || !k.long() || len(k.freePointers) < len(k.operands) {
+		k.loop(rows, func() { k.rows(1) })
+		return
+	}
+	for _, o := range k.operands {
+		k.pitches[o] = k.argument(offsetOf("columns.n"))
+		k.shiftLeft(k.pitches[o], 2)
+		k.addArgument(k.pitches[o], operandField("skips", o))
+	}
+	n := maxGroup
+	for !k.fits(n) {
+		n--
+	}
+	k.unrolledAs(rows, n, func() { k.rows(n) }, func(int) { k.rows(1) }, func(int) {})
 }
 
-func (k *columnKernel) operand(o rune) mem { return at(k.maps[o], k.offset) }
+// fits reports whether the registers suffice for a group of n rows.
+func (k *columnKernel) fits(n int) bool {
+	before := k.text.String()
+	fits := k.vectorOfRows(n)
+	k.text.Reset()
+	k.text.WriteString(before)
+	return fits
+}
+
+// rows computes a group of n rows, and advances to the next.
+func (k *columnKernel) rows(n int) {
+	k.loadPointer(k.coefficients, k.args, offsetOf("columns.table"))
+	k.loadPointer(k.sums, k.args, offsetOf("columns.sums"))
+	k.loadPointer(k.count, k.args, offsetOf("columns.n"))
+	k.shiftRight(k.count, 4)
+	k.loop(k.count, func() {
+		for k.offset = 0; k.offset < 64; k.offset += k.bytes() {
+			k.vectorOfRows(n)
+		}
+		for _, o := range k.operands {
+			k.fetchAhead(o, n)
+			k.addConst(k.maps[o], 64)
+		}
+		k.addConst(k.coefficients, 64)
+		k.addConst(k.sums, 64)
+	})
+	for _, o := range k.operands {
+		k.addArgument(k.maps[o], operandField("skips", o))
+		each(n-1, func(int) { k.add(k.maps[o], k.pitches[o]) })
+	}
+}
+
+// fetchAhead prefetches a line of an operand for each of n rows.
+func (k *columnKernel) fetchAhead(o rune, n int) {
+	if n == 1 {
+		k.prefetch(at(k.maps[o], columnsAhead))
+		return
+	}
+	k.line("LEAQ %v, %s", mem{base: k.maps[o], index: k.pitches[o], scale: maxGroup + 1}, k.p)
+	each(n, func(row int) { k.prefetch(k.inRow(k.p, o, row, 0)) })
+}
+
+// vectorOfRows computes the present vector of n rows, if the registers suffice.
+func (k *columnKernel) vectorOfRows(n int) bool {
+	if n == 1 {
+		k.body(rowGroup{k})
+		return true
+	}
+	g := make(rowGroup, n)
+	for i := range g {
+		row := *k
+		row.fusedKernel, row.row, row.d = k.virtual(i), i, virtual(k.d, i)
+		g[i] = &row
+	}
+	var free []vec
+	for v := range vec(k.vectors) {
+		if v != k.nought {
+			free = append(free, v)
+		}
+	}
+	return k.allocated(free, func() { k.body(g) })
+}
+
+func (k *columnKernel) operand(o rune) mem { return k.inRow(k.maps[o], o, k.row, k.offset) }
+
+// inRow returns a place some rows of an operand behind base.
+func (k *columnKernel) inRow(base ptr, o rune, row, offset int) mem {
+	if row == 0 {
+		return at(base, offset)
+	}
+	return mem{base, k.pitches[o], row, offset}
+}
 
 // inPlane returns the place of the present vector in a plane. It is valid until the next call.
 func (k *columnKernel) inPlane(base ptr, plane int) mem {
@@ -107,42 +187,76 @@ func (k *columnKernel) affine(plane int) {
 	}
 }
 
-// sum adds v and v·d to the sums.
-func (k *columnKernel) sum(v vec) {
-	s := k.t[0]
-	k.addMem(s, v, k.inPlane(k.sums, 0), s)
+// difference computes d.
+func (k *columnKernel) difference() {
+	k.load(k.d, k.operand('x'))
+	k.load(k.t[0], k.inPlane(k.coefficients, 0))
+	k.subv(k.d, k.d, k.t[0])
+}
+
+// each computes d and then f, for all rows in turn.
+func (g rowGroup) each(f func(k *columnKernel)) {
+	g[0].interleaved(len(g), func(i int) {
+		g[i].difference()
+		f(g[i])
+	})
+}
+
+// sum adds v and v·d of the rows to the sums, in order.
+func (g rowGroup) sum(v func(k *columnKernel) vec) {
+	k, s := g[0], g[0].t[0]
+	k.addMem(s, v(k), k.inPlane(k.sums, 0), s)
+	for _, row := range g[1:] {
+		k.addv(s, v(row), s)
+	}
 	k.store(s, k.inPlane(k.sums, 0))
 	products := k.inPlane(k.sums, 1)
 	k.load(s, products)
-	k.fma(s, v, k.d)
+	for _, row := range g {
+		k.fma(s, v(row), row.d)
+	}
 	k.store(s, products)
 }
 
-func (k *columnKernel) value() {
-	k.affine(1)
-	if k.fusedActivation.at != nil {
-		k.fusedActivation.at(k.fusedKernel)
-	}
-	k.store(k.u, k.operand('y'))
+func (g rowGroup) moments() {
+	g.each(func(*columnKernel) {})
+	g.sum(func(k *columnKernel) vec { return k.d })
 }
 
-func (k *columnKernel) slope() {
-	k.load(k.g, k.operand('g'))
-	if k.fusedActivation.backward != nil {
+func (g rowGroup) value() {
+	g.each(func(k *columnKernel) {
 		k.affine(1)
-		k.fusedActivation.backward(k.fusedKernel)
-		k.store(k.g, k.operand('y'))
-	}
-	k.sum(k.g)
+		if k.fusedActivation.at != nil {
+			k.fusedActivation.at(k.fusedKernel)
+		}
+		k.store(k.u, k.operand('y'))
+	})
 }
 
-func (k *columnKernel) input(add bool) {
-	k.affine(3)
-	k.load(k.g, k.operand('g'))
-	k.load(k.t[0], k.inPlane(k.coefficients, 1))
-	k.fma(k.u, k.g, k.t[0])
-	if add {
-		k.addMem(k.u, k.u, k.operand('y'), k.t[0])
+func (g rowGroup) slope() {
+	g.each(func(k *columnKernel) {
+		k.load(k.g, k.operand('g'))
+		if k.fusedActivation.backward != nil {
+			k.affine(1)
+			k.fusedActivation.backward(k.fusedKernel)
+			k.store(k.g, k.operand('y'))
+		}
+	})
+	if len(g) > 1 {
+		g.each(func(*columnKernel) {}) // the formulas leave no registers to keep d
 	}
-	k.store(k.u, k.operand('y'))
+	g.sum(func(k *columnKernel) vec { return k.g })
+}
+
+func (g rowGroup) input(add bool) {
+	g.each(func(k *columnKernel) {
+		k.affine(3)
+		k.load(k.g, k.operand('g'))
+		k.load(k.t[0], k.inPlane(k.coefficients, 1))
+		k.fma(k.u, k.g, k.t[0])
+		if add {
+			k.addMem(k.u, k.u, k.operand('y'), k.t[0])
+		}
+		k.store(k.u, k.operand('y'))
+	})
 }

@@ -1,6 +1,9 @@
 package main
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // A fusedActivation emits the methods of FusedActivation in package kernels. at replaces u by
 // the value. backward multiplies g by the derivative at u. Both are nil for the identity.
@@ -75,6 +78,19 @@ func newFusedKernel(a *asm, constants *pool, c fusedActivation) *fusedKernel {
 	}
 	k.zero(k.nought)
 	return k
+}
+
+// long reports whether the activation is a long formula, not a bound or two.
+func (k *fusedKernel) long() bool { return len(k.fusedActivation.constants) > 1 }
+
+// virtual returns copy i of k, with virtual registers.
+func (k *fusedKernel) virtual(i int) *fusedKernel {
+	c := *k
+	c.t, c.holds = slices.Clone(k.t), mask(virtual(vec(k.holds), i))
+	for _, v := range []*vec{&c.u, &c.g, &c.gate, &c.gateSlope, &c.t[0], &c.t[1], &c.t[2], &c.t[3]} {
+		*v = virtual(*v, i)
+	}
+	return &c
 }
 
 func (k *fusedKernel) rectify() { k.atLeast(k.u, k.nought, k.t[0]) }
