@@ -84,6 +84,9 @@ func (j *depthwiseJob) divide() {
 	s, threads := j.s, j.pool.threads
 	vectors, row := round16(s.C)/16, max(s.W*s.StrideH, s.OutW()) // the pixels of a step
 	j.blocks = newPartition(vectors, max(depthwiseFloats/(row*min(s.OutH(), 8)), depthwiseChannels)/16)
+	if row*s.C <= active.wholeRow {
+		j.blocks.parts = 1
+	}
 	units := j.n * s.OutH()
 	if j.gw != nil {
 		units = newPartition(units*s.OutW(), piece).parts
@@ -165,6 +168,7 @@ func (j *depthwiseJob) begin(thread, block int) (*depthwiseTask, []float32) {
 	t := &l.depthwise
 	*t = depthwiseTask{depthwiseJob: j, l: l, channel: 16 * j.blocks.from(block), ins: j.inRing, xs: j.xRing}
 	t.channels, t.ahead.loop = min(16*j.blocks.from(block+1), j.s.C)-t.channel, active.fetchPixels
+	t.a.fetch, t.sums.fetch = &t.ahead.run, &t.ahead.run
 	t.table, scratch = takeOffsets(scratch, j.lines)
 	t.xTable, scratch = takeOffsets(scratch, j.xLines)
 	t.narrow = scratch[:j.narrow]

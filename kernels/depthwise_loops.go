@@ -27,6 +27,7 @@ type depthwiseFilter struct {
 	linesRow, vector   uintptr // from row to row in lines, and from vector to vector in weights
 	add, bounded       uintptr // 0 or 1; without bounded, low and high do not apply
 	low, high          float32
+	fetch              *lineFetch // or nil
 }
 
 // A depthwiseSums is the argument of a loop that continues the FMA chains of the gradients of one
@@ -43,7 +44,12 @@ type depthwiseSums struct {
 	xPixel, gyPixel uintptr
 	xBack           uintptr // (stride − columns)·xPixel
 	linesRow        uintptr
+	fetch           *lineFetch // or nil
 }
+
+// A lineFetch is contiguous memory of which the loops of AVX2 prefetch a few cache lines in each tile,
+// at about the rate of memory. They advance at while it is below end.
+type lineFetch struct{ at, end uintptr }
 
 // A pixelFetch is the argument of a loop that prefetches the first cache lines of some pixels into the
 // second-level cache.

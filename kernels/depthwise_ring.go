@@ -99,7 +99,8 @@ func (b band) pixels(height, width int) (first, n int) {
 }
 
 // A lookahead prefetches the maps of the next strip in small bursts between the loops of this one,
-// so that memory and arithmetic work at the same time.
+// so that memory and arithmetic work at the same time. A core with few line buffers waits for most of
+// a burst, so loops that can prefetch contiguous maps themselves get these instead.
 type lookahead struct {
 	loop  func(a *pixelFetch)
 	maps  [6]fetchedMaps
@@ -107,6 +108,10 @@ type lookahead struct {
 	steps int // since begin
 	// bursts is how many steps the last strip had. The next will have about as many.
 	bursts int
+
+	run     lineFetch    // that the loops advance
+	runs    [6]lineFetch // that follow it, from the last to the first
+	waiting int          // of the runs
 }
 
 // fetchedMaps are the pixels of one operand that are left to fetch, and those of a burst.
@@ -118,6 +123,7 @@ type fetchedMaps struct {
 // begin ends the last strip, and forgets its maps.
 func (a *lookahead) begin() {
 	a.bursts, a.steps, a.n = max(a.steps, 4), 0, 0
+	a.run, a.waiting = lineFetch{}, 0
 }
 
 // add adds some channels of a band of m, which may be empty.
@@ -127,6 +133,11 @@ func (a *lookahead) add(m Maps, b band, height, width, channel, channels int) {
 		return
 	}
 	f := pixelFetch{at: uintptr(m.at(first, channel)), pitch: uintptr(4 * m.Pitch)}
+	if m.Pitch == channels && active.wholeRow > 0 {
+		a.runs[a.waiting] = lineFetch{f.at, f.at + uintptr(4*n*channels)}
+		a.waiting++
+		return
+	}
 	if f.lines = uintptr(round16(channels) / 16); m.Pitch == channels {
 		const run = 4 // lines
 		f.pitch, f.lines, n = run*alignment, run, (n*channels+16*run-1)/(16*run)
@@ -135,9 +146,12 @@ func (a *lookahead) add(m Maps, b band, height, width, channel, channels int) {
 	a.n++
 }
 
-// step prefetches one burst of each of the maps.
+// step prefetches one burst of each of the maps, and gives the loops their next run if they need one.
 func (a *lookahead) step() {
-	a.steps++
+	if a.steps++; a.run.at >= a.run.end && a.waiting > 0 {
+		a.waiting--
+		a.run = a.runs[a.waiting]
+	}
 	for i := range a.n {
 		m := &a.maps[i]
 		if m.pixels = min(m.left, m.burst); m.pixels > 0 {

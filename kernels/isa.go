@@ -19,6 +19,9 @@ type isa struct {
 	sparseVectors
 	peak    peakLoops
 	moments func(s *stripSums)
+	// wholeRow is up to how many floats of a step depthwise tasks take all channels. It is 0 unless
+	// their loops advance a lineFetch, which needs whole rows.
+	wholeRow int
 	// wider are the same implementation with tiles of more columns and fewer rows.
 	wider []*isa
 }

@@ -33,7 +33,7 @@ func machineImplementations() []*isa {
 			name: "avx2", rows: 6, cols: 16,
 			tileRows: avx2TileRows, tileColumns: avx2TileColumns, vectors: avx2Vectors,
 			tileLongRows: avx2TileLongRows, tileChannels: avx2TileChannels, tileHalves: avx2TileHalves, peak: avx2Peak,
-			moments: avx2StripMoments,
+			moments: avx2StripMoments, wholeRow: 24 << 10,
 		})
 	}
 	return list

@@ -62,6 +62,25 @@ func fetchPixels(a *asm) {
 	})
 }
 
+// fetchLines advances the lineFetch that an argument points to, after a tile of some pixels. The loops
+// with the most lines have no registers for it.
+func (a *asm) fetchLines(field, pixels int) {
+	if a.target.name != "avx2" || len(a.freePointers) < 2 {
+		return
+	}
+	f, p, done := a.argument(field), a.pointer(), a.label()
+	defer a.free(f, p)
+	a.jumpIfZero(f, done)
+	a.loadPointer(p, f, offsetOf("lineFetch.at"))
+	a.line("CMPQ %s, %v", p, at(f, offsetOf("lineFetch.end")))
+	a.line("JCC %s", done)
+	lines := 3 * ((pixels + 3) / 4)
+	each(lines, func(i int) { a.prefetchSecond(at(p, i*cacheLine)) })
+	a.addConst(p, lines*cacheLine)
+	a.line("MOVQ %s, %v", p, at(f, offsetOf("lineFetch.at")))
+	a.place(done)
+}
+
 // A filterKernel is the registers of a loop of depthwiseFilter. It computes all rows for one vector
 // of channels after the other.
 type filterKernel struct {
@@ -100,6 +119,7 @@ func (k *filterKernel) emit() {
 		k.loadPointer(tiles, k.args, filterField("tiles"))
 		k.loop(tiles, func() {
 			k.multiply()
+			k.fetchLines(filterField("fetch"), len(k.sums))
 			k.finish()
 			k.addArgument(k.in, filterField("inTile"))
 		})
@@ -235,7 +255,10 @@ func (k *sumsKernel) emit(tile int) {
 		k.loadPointer(k.gy, gyLines, 0)
 		k.addArgument(k.gy, sumsField("gy"))
 		k.loadPointer(pixels, k.args, sumsField("pixels"))
-		k.unrolledAs(pixels, tile, func() { k.tile(tile) }, func(int) { k.tile(1) }, func(int) {
+		k.unrolledAs(pixels, tile, func() {
+			k.tile(tile)
+			k.fetchLines(sumsField("fetch"), tile)
+		}, func(int) { k.tile(1) }, func(int) {
 			for _, p := range k.lines {
 				k.addArgument(p, sumsField("xBack"))
 			}
