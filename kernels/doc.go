@@ -35,16 +35,19 @@
 //
 //	convolution.go, groups.go   the plan of a convolution, and how it chooses an algorithm
 //	direct, correlation         convolution by its definition, also 1×1
-//	depthwise                   a group for each channel, in strips of rows
+//	direct_both                 both gradients of a small 1×1 layer from one strip
+//	depthwise                   a group for each channel, in a ring of rows that prefetches the next strip
 //	winograd                    F(4×4,3×3) and F(2×2,5×5), in all three directions
 //	share, pooled_convolution   for inference: shared weights, and a stem in strips
+//	activation_sink             for inference: activations on outputs that are in the cache
 //	sparse                      for inference: convolutions that skip the zeros behind a ReLU
 //	inverted                    inverted residual blocks with fixed weights, in strips of rows
 //	lanes                       16 images in the lanes of the vectors
 //	linear                      fully connected layers, and updates by factors
 //	normalisation, channelwise  normalisation, residual sum and activation in one pass;
 //	columns, fused_activation   their inner loops and activations
-//	strips, *_strips            these passes within convolutions, on strips that are in the cache
+//	strips, *_strips            these passes within direct and depthwise convolutions, on strips
+//	                            that are in the cache; Winograd layers read and write stored maps
 //	shared_moments              one measurement for the normalisations of a dense block
 //	gate                        factors for each example: squeeze-and-excitation, stochastic depth
 //	layer_norm                  normalisation of each pixel, whose sums have 16 parts on all targets
