@@ -57,7 +57,7 @@ func (r Recipe) LastBatchWarning(layout []gradient.Tensor) string {
 	if !s.lastIsTiny() || !r.measures(layout) {
 		return ""
 	}
-	last := s.At(s.TrainingPerEpoch() - 1).Examples
+	last := s.Trained() - s.firstOfBatch(s.BatchesPerEpoch()-1)
 	return fmt.Sprintf("the last batch of each epoch has %d of %d examples, so batch normalisation measures as few as %d at a time, which costs accuracy: set share_last: true, which gives another model",
 		last, r.Batch, s.leastInLast())
 }
@@ -72,10 +72,10 @@ func (s Sequence) lastIsTiny() bool {
 
 // leastInLast returns the examples in the smallest micro-batch of an epoch's last step that has any.
 func (s Sequence) leastInLast() int {
-	least := s.Batch
+	least, last := s.Batch, s.TrainingPerEpoch()-1
 	for m := range s.MicroBatches {
-		if low, high := s.Positions(s.TrainingPerEpoch()-1, m); low < high {
-			least = min(least, high-low)
+		if low, high := s.Positions(last, m); low < high {
+			least = min(least, max(1, (high-low)/s.longestRound()))
 		}
 	}
 	return least

@@ -66,19 +66,22 @@ func (f File) checkTraining() (key string, err error) {
 	if key, err := f.EarlyStop.check(f.Evaluation); err != nil {
 		return key, err
 	}
+	if err := f.checkOuter(); err != nil {
+		return "outer", err
+	}
 	return f.Optimizer.check()
 }
 
 // checkTraining checks the same keys of a recipe, which may come from another process.
 func (r Recipe) checkTraining() error {
 	f := FileOf(r)
-	for _, prefix := range []string{"label_smoothing", "class_weights", "sampling", "evaluation.", "early_stop.", "optimizer.", "average."} {
+	for _, prefix := range []string{"label_smoothing", "class_weights", "sampling", "evaluation.", "early_stop.", "optimizer.", "average.", "outer."} {
 		if err := f.checkKeys(prefix); err != nil {
 			return err
 		}
 	}
-	if every := r.Optimizer.Average.Every; every > r.trainingSteps() {
-		return fmt.Errorf("average.every %d of %d training steps: the average would never change: give fewer", every, r.trainingSteps())
+	if every := r.Optimizer.Average.Every; every > r.batches() {
+		return fmt.Errorf("average.every %d of %d training steps: the average would never change: give fewer", every, r.batches())
 	}
 	if r.Sampling == SamplingUniform {
 		return errors.New("sampling uniform: a recipe leaves it out")

@@ -22,7 +22,7 @@ const defaultMicroBatches = 8
 // those of DefaultsFor.
 func Default() File {
 	return File{
-		Epochs: defaultEpochs, Batch: defaultBatch, MicroBatches: defaultMicroBatches, Seed: 1, Algorithm: AlgorithmAuto, Loss: LossAuto, Init: InitAuto,
+		Epochs: defaultEpochs, Batch: defaultBatch, MicroBatches: defaultMicroBatches, LocalSteps: 1, Seed: 1, Algorithm: AlgorithmAuto, Loss: LossAuto, Init: InitAuto,
 		Input:      Input{Normalize: NormalizeAuto},
 		Optimizer:  Optimizer{LR: plain.LR, DecayBiases: true},
 		Schedule:   Schedule{Type: ScheduleConstant, Gamma: defaultGamma},

@@ -1,6 +1,10 @@
 package job
 
-import "convoy/gradient"
+import (
+	"math"
+
+	"convoy/gradient"
+)
 
 // FactorsByLink is the Factors of a recipe whose form is that of
 // gradient.ForLinks. Other recipes have that of gradient.New. The form enters
@@ -14,6 +18,9 @@ const smallBatch = 256
 
 // Form returns the form of the recipe's gradients. layout is its network's.
 func (r Recipe) Form(layout []gradient.Tensor) *gradient.Form {
+	if r.Local() { // a replica's change is no product of factors
+		return gradient.New(layout, math.MaxInt)
+	}
 	if r.Factors == FactorsByLink {
 		return gradient.ForLinks(layout, r.Batch)
 	}
@@ -25,7 +32,7 @@ func (r Recipe) Form(layout []gradient.Tensor) *gradient.Form {
 // on the form that it has.
 func (r Recipe) WithFactors(layout []gradient.Tensor) Recipe {
 	r.Factors = ""
-	if r.Batch > smallBatch && gradient.ForLinks(layout, r.Batch).Row != r.Form(layout).Row {
+	if r.Batch > smallBatch && !r.Local() && gradient.ForLinks(layout, r.Batch).Row != r.Form(layout).Row {
 		r.Factors = FactorsByLink
 	}
 	return r

@@ -32,6 +32,8 @@ type File struct {
 	Schedule     Schedule  // default constant
 	Stages       []Stage   // default: none
 	Wire         Wire      // default fp32
+	LocalSteps   int       // batches in a round; 1, the default, means no rounds
+	Outer        Outer     // default: by the optimizer and the length of a round
 	// LabelSmoothing is the share of the target that cross-entropy spreads over all classes.
 	LabelSmoothing float32
 	ClassWeights   ClassWeights // default: none
@@ -171,6 +173,7 @@ func (f *File) Set(override string) error {
 		return fmt.Errorf("%s: %w", override, err)
 	}
 	changed.leaveOptimizer(f.Optimizer)
+	changed.leaveRounds(f.LocalSteps)
 	*f = changed
 	return nil
 }
@@ -271,7 +274,7 @@ func (f File) Recipe(d Data) Recipe {
 		LabelSmoothing: f.LabelSmoothing, Evaluation: f.Evaluation.canonical(), EarlyStop: f.EarlyStop.canonical(f.leadingMetric(d)),
 		ClassWeights: f.ClassWeights, Sampling: f.sampling(),
 		Optimizer: f.Optimizer.canonical(), Schedule: f.Schedule, Stages: f.Stages, Wire: f.Wire.Format, WireUnit: f.Wire.unit(), SimulateComputeMS: f.SimulateComputeMS, ArithmeticVersion: ArithmeticVersion,
-	}
+	}.withLocalSteps(f.LocalSteps, f.Outer)
 }
 
 // init returns the recipe's init: "" for the model's own method.

@@ -53,7 +53,7 @@ func (f *File) fineTune(d Data) {
 	}
 	f.chooseOptimizer()
 
-	perEpoch := max(1, f.Recipe(d).Sequence().TrainingPerEpoch())
+	perEpoch := max(1, f.Recipe(d).Sequence().BatchesPerEpoch())
 	head := float64(min((firstSteps+perEpoch-1)/perEpoch, headEpochs))
 	switch {
 	case headOnly:
@@ -126,7 +126,7 @@ func (f *File) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
 	if f.defaultLR {
 		f.Optimizer.LR = twoDigits(rate)
 	}
-	if !headOnly && (d.Train == 0 || float64(f.Epochs)*perEpoch > 1) {
+	if !headOnly && (d.Train == 0 || f.Recipe(d).trainingSteps() > 1) {
 		probe.Epochs, probe.Freeze, probe.Augment = float32(head), []string{nn.Backbone}, AugmentNone
 		probe.LRFactor = twoDigits(first / float64(f.Optimizer.LR))
 		stages = []Stage{probe, tuning}

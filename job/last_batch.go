@@ -38,8 +38,11 @@ func (s Sequence) MeanBatch() float64 {
 
 // First returns the number of examples that an epoch trains on before its training step index,
 // for 0 ≤ index ≤ TrainingPerEpoch. It is also the position of that step's first example.
-func (s Sequence) First(index int) int {
-	steps := s.TrainingPerEpoch()
+func (s Sequence) First(index int) int { return s.firstOfBatch(s.batchesIn(index)) }
+
+// firstOfBatch is First for an epoch's batches.
+func (s Sequence) firstOfBatch(index int) int {
+	steps := s.BatchesPerEpoch()
 	full := max(0, steps-sharingSteps)
 	if !s.Last.Share || index <= full {
 		return min(index*s.Batch, s.Trained())
@@ -51,7 +54,8 @@ func (s Sequence) First(index int) int {
 func (s Sequence) cut(step Step, m int) int {
 	used := s.MicroBatches
 	if s.Last.Share {
-		used = (step.Examples*s.MicroBatches + s.Batch - 1) / s.Batch
+		full := s.Batch * (s.batchesIn(step.Index+1) - s.batchesIn(step.Index))
+		used = (step.Examples*s.MicroBatches + full - 1) / full
 	}
 	return s.First(step.Index) + m*used/s.MicroBatches*step.Examples/used
 }

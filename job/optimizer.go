@@ -184,11 +184,11 @@ func (a Average) write(line func(string, ...any)) {
 // Missed returns Start.Missed for a job of recipe r that continues one of recipe former after
 // some epochs.
 func (r Recipe) Missed(former Recipe, epochs int) int {
-	if !r.Optimizer.adam() || len(r.Stages) > 0 {
+	if !r.Optimizer.adam() || len(r.Stages) > 0 || r.Local() {
 		return 0
 	}
 	seen := 0
-	if former.Optimizer.adam() && len(former.Stages) == 0 {
+	if former.Optimizer.adam() && len(former.Stages) == 0 && !former.Local() {
 		seen = epochs*former.Sequence().TrainingPerEpoch() - former.Schedule.Start.Missed
 	}
 	return epochs*r.Sequence().TrainingPerEpoch() - seen

@@ -45,6 +45,8 @@ type Recipe struct {
 	Optimizer         Optimizer    `json:"optimizer"`
 	Schedule          Schedule     `json:"schedule"`
 	Stages            []Stage      `json:"stages,omitempty"`
+	LocalSteps        int          `json:"local_steps,omitempty"` // batches in a round, at most; 0: no rounds
+	Outer             Outer        `json:"outer,omitzero"`
 	Wire              string       `json:"wire"`                          // format of the gradients on the wire: "fp32" or "bf16"
 	WireUnit          int          `json:"wire_unit,omitempty"`           // micro-batches in the smallest sum that travels as bf16
 	Factors           string       `json:"factors,omitempty"`             // which layers send factors: "" or FactorsByLink
@@ -117,6 +119,7 @@ func (r Recipe) Sequence() Sequence {
 	return Sequence{
 		Train: r.Data.Train, Val: r.Data.Val, Test: r.Data.Test,
 		Epochs: r.Epochs, Before: r.Schedule.Start.Epochs, Batch: r.Batch, MicroBatches: r.MicroBatches, Last: r.LastBatch,
+		LocalSteps: r.LocalSteps,
 	}
 }
 
@@ -240,7 +243,10 @@ func (r Recipe) Check() error {
 	if r.Window < 0 || r.Window > maxDataWindow {
 		return fmt.Errorf("a window of %d shards: want 0, for all, to %d", r.Window, maxDataWindow)
 	}
-	if r.Sequence().TrainingPerEpoch() >= maxSteps/r.Epochs {
+	if err := r.checkLocalSteps(); err != nil {
+		return err
+	}
+	if r.Sequence().BatchesPerEpoch() >= maxSteps/r.Epochs {
 		return fmt.Errorf("%d epochs of %d examples in batches of %d are more than %d steps: raise the batch", r.Epochs, r.Data.Train, r.Batch, maxSteps)
 	}
 	if err := r.checkTraining(); err != nil {

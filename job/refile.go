@@ -17,5 +17,6 @@ func FileOf(r Recipe) File {
 	f.LabelSmoothing, f.Evaluation, f.EarlyStop = r.LabelSmoothing, r.Evaluation, r.EarlyStop
 	f.Data.Validation, f.Data.Background = r.Data.ValShare, r.Data.Photos.Background
 	f.LastBatch, f.ClassWeights, f.Sampling = r.LastBatch, r.ClassWeights, r.Sampling
+	f.LocalSteps, f.Outer = max(1, r.LocalSteps), r.Outer
 	return f
 }

@@ -65,14 +65,25 @@ type Schedule struct {
 // 1/(W+1) or f, and total_iters = W.
 //
 // With stages, e, n, N and W are counted within the stage, and the rate is
-// multiplied by its lr_factor.
+// multiplied by its lr_factor. With local steps, n, N and W count those, and a
+// round has the rate of its last one.
 func (r Recipe) LearningRate(t int) float32 {
-	s, stage := r.Schedule, r.StageAt(t)
-	n, steps, warm := r.trainingStep(t)-stage.First, stage.End-stage.First, r.warmup(stage)
+	return r.rate(r.StageAt(t), r.Sequence().batchesIn(r.trainingStep(t)+1)-1)
+}
+
+// LocalRate returns the learning rate of local step k of round t.
+func (r Recipe) LocalRate(t, k int) float32 {
+	return r.rate(r.StageAt(t), r.Sequence().BatchesBefore(t)+k)
+}
+
+// rate returns the learning rate of a batch, which is counted as by Sequence.BatchesBefore.
+func (r Recipe) rate(stage StageSpan, batch int) float32 {
+	first, steps := r.BatchesOf(stage)
+	s, n, warm := r.Schedule, batch-first, r.warmup(stage)
 	lr := s.peak(r.Optimizer.LR, r.Batch)
 	switch {
 	case s.Type == ScheduleStep:
-		lr *= fmath.Power(float64(s.Gamma), s.drops(n/r.Sequence().TrainingPerEpoch()))
+		lr *= fmath.Power(float64(s.Gamma), s.drops(n/r.Sequence().BatchesPerEpoch()))
 	case s.Type == ScheduleCosine && n >= warm:
 		final := float64(s.FinalLR)
 		angle := math.Pi * float64(n-warm) / float64(steps-warm)
@@ -92,13 +103,16 @@ func (r Recipe) LearningRate(t int) float32 {
 
 func (r Recipe) trainingSteps() int { return r.Epochs * r.Sequence().TrainingPerEpoch() }
 
-// warmup returns the number of training steps in a stage's warm-up. At least one follows it.
+func (r Recipe) batches() int { return r.Epochs * r.Sequence().BatchesPerEpoch() }
+
+// warmup returns the number of batches in a stage's warm-up. At least one follows it.
 func (r Recipe) warmup(s StageSpan) int {
-	steps := r.Schedule.WarmupSteps + r.Schedule.WarmupEpochs*r.Sequence().TrainingPerEpoch()
+	_, batches := r.BatchesOf(s)
+	steps := r.Schedule.WarmupSteps + r.Schedule.WarmupEpochs*r.Sequence().BatchesPerEpoch()
 	if s.Warmup > 0 {
-		steps = int(math.Round(float64(s.Warmup) * float64(s.End-s.First)))
+		steps = int(math.Round(float64(s.Warmup) * float64(batches)))
 	}
-	return min(steps, s.End-s.First-1)
+	return min(steps, batches-1)
 }
 
 func (s Schedule) peak(lr float32, batch int) float64 {
@@ -179,11 +193,11 @@ func (r Recipe) checkSchedule() error {
 	if _, err := checkSchedule(r.Schedule, r.Optimizer, r.Batch, r.Epochs); err != nil {
 		return err
 	}
-	if missed, before := r.Schedule.Start.Missed, r.Sequence().TrainingBefore(0); missed > before {
+	if missed, before := r.Schedule.Start.Missed, r.Sequence().BatchesBefore(0); missed > before {
 		return fmt.Errorf("schedule.start.missed %d of %d training steps before the start: `coordinator train --resume RUN --epochs N` writes it", missed, before)
 	}
-	if r.Schedule.WarmupSteps >= r.trainingSteps() {
-		return fmt.Errorf("schedule.warmup_steps %d of %d training steps: leave at least one after the warm-up", r.Schedule.WarmupSteps, r.trainingSteps())
+	if r.Schedule.WarmupSteps >= r.batches() {
+		return fmt.Errorf("schedule.warmup_steps %d of %d training steps: leave at least one after the warm-up", r.Schedule.WarmupSteps, r.batches())
 	}
 	return r.checkStages()
 }

@@ -13,6 +13,8 @@ import "cmp"
 // A job that continues another one also starts at step 0. But its epochs and
 // training steps are counted from the beginning of the training, so that both
 // jobs together do the same as one longer job.
+//
+// With LocalSteps, a training step is a round of several batches: see Batches.
 type Sequence struct {
 	Train, Test  int // examples
 	Epochs       int // epochs in the whole training; the job runs those after Before
@@ -24,6 +26,8 @@ type Sequence struct {
 	// Stop is the state at the end of an epoch at which the job stops early, or 0. The recipe
 	// does not have it: evaluations decide it.
 	Stop int
+	// LocalSteps is the largest number of batches in a training step; 0 means 1.
+	LocalSteps int
 }
 
 // Step is one element of a Sequence.
@@ -40,7 +44,12 @@ type Step struct {
 func (s Sequence) PerEpoch() int { return s.TrainingPerEpoch() + 1 }
 
 // TrainingPerEpoch returns the number of training steps in an epoch.
-func (s Sequence) TrainingPerEpoch() int { return (s.Trained() + s.Batch - 1) / s.Batch }
+func (s Sequence) TrainingPerEpoch() int {
+	if s.LocalSteps > 1 {
+		return (s.BatchesPerEpoch() + s.LocalSteps - 1) / s.LocalSteps
+	}
+	return s.BatchesPerEpoch()
+}
 
 // Len returns the number of steps in the job.
 func (s Sequence) Len() int { return s.ModelStep() + min(1, s.Val) }
@@ -111,8 +120,8 @@ func (s Sequence) DigestDue(t int) bool {
 }
 
 // CheckpointDue reports whether state t, for 0 ≤ t ≤ Len, is written to disk.
-// The model always is. If every > 0, so is the state after every that many
-// training steps. If every == 0, so is the state at the end of each epoch.
+// The model always is. If every > 0, so is the first state after every that many
+// batches. If every == 0, so is the state at the end of each epoch.
 // State 0 never is, because it follows from the recipe, and neither is the state
 // after a final test, which equals the model.
 func (s Sequence) CheckpointDue(every, t int) bool {
@@ -124,7 +133,5 @@ func (s Sequence) CheckpointDue(every, t int) bool {
 	case every == 0:
 		return s.EndsEpoch(t)
 	}
-	// An evaluation does not change the state, so only the state right after a
-	// training step counts.
-	return !s.At(t-1).Evaluation && s.TrainingBefore(t)%every == 0
+	return s.BatchesBefore(t)/every > s.BatchesBefore(t-1)/every
 }

@@ -78,6 +78,14 @@ func (r Recipe) stageOf(n int) StageSpan {
 	return StageSpan{r.Stages[last], last, first, r.trainingSteps()}
 }
 
+// BatchesOf returns the number of batches before a stage, as Sequence.BatchesBefore counts them,
+// and the number in it.
+func (r Recipe) BatchesOf(s StageSpan) (before, count int) {
+	seq := r.Sequence()
+	before = seq.batchesIn(s.First)
+	return before, seq.batchesIn(s.End) - before
+}
+
 // BetweenStages reports whether state t of a recipe with stages lies before the first training
 // step of a stage, or after the last of the job. The optimizer has no slots then.
 func (r Recipe) BetweenStages(t int) bool {
@@ -240,10 +248,13 @@ func (r Recipe) checkStages() error {
 		return err
 	}
 	if steps := r.trainingSteps() - r.Sequence().TrainingBefore(0); steps < len(r.Stages) {
+		if r.Local() {
+			return fmt.Errorf("each of the %d stages needs a round, and the job has %d: raise epochs or lower local_steps", len(r.Stages), steps)
+		}
 		return fmt.Errorf("each of the %d stages needs a training step, and the job has %d: raise epochs or lower batch", len(r.Stages), steps)
 	}
-	if every, last := r.Optimizer.Average.Every, r.LastStage(); every > last.End-last.First {
-		return fmt.Errorf("average.every %d of %d training steps in the last stage: the average would never change: give fewer", every, last.End-last.First)
+	if _, last := r.BatchesOf(r.LastStage()); r.Optimizer.Average.Every > last {
+		return fmt.Errorf("average.every %d of %d training steps in the last stage: the average would never change: give fewer", r.Optimizer.Average.Every, last)
 	}
 	return nil
 }

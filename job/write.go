@@ -35,6 +35,7 @@ func (f File) YAML() []byte {
 	f.Optimizer.write(line)
 	f.Schedule.write(line)
 	f.writeStages(line)
+	f.writeLocalSteps(line)
 	if f.Wire != (Wire{Format: WireFloat32}) {
 		line("wire:\n  format: %s\n  unit: %d", f.Wire.Format, f.Wire.Unit)
 	}

@@ -1,0 +1,125 @@
+package job
+
+import (
+	"errors"
+	"math"
+
+	"convoy/internal/numeric/fmath"
+)
+
+// This file has what local_steps changes. A training step of the Sequence is then a round, which
+// takes the place of several batches. Each micro-batch is a replica: it starts from the round's
+// state with an optimizer of zeros, takes one local step for each batch, and returns by how much its
+// parameters fell. The outer optimizer applies the mean (Douillard et al., "DiLoCo: distributed
+// low-communication training of language models", 2023, whose replicas keep their optimizers).
+
+const maxLocalSteps = 4096
+
+// Outer holds the settings of the outer optimizer, which is SGD with Nesterov's momentum. A recipe
+// with local steps has both, and any other has none.
+type Outer struct {
+	LR       Optional `json:"lr,omitzero"`
+	Momentum Optional `json:"momentum,omitzero"`
+}
+
+// Local reports whether the recipe's training steps are rounds of local steps.
+func (r Recipe) Local() bool { return r.LocalSteps > 1 }
+
+// withLocalSteps returns r with a file's local steps. One local step is the synchronous job.
+func (r Recipe) withLocalSteps(steps int, o Outer) Recipe {
+	if steps > 1 {
+		r.LocalSteps = steps
+		r.Outer = Outer{Given(o.LR.Or(1)), Given(o.Momentum.Or(r.outerMomentum()))}
+	}
+	return r
+}
+
+// adamOuterMomentum is the default with Adam, whose replicas take steps of full length.
+const adamOuterMomentum = 0.6
+
+// outerMomentum returns the default, with which the job's learning rate keeps its meaning. A
+// velocity with momentum μ that starts at 0 lacks the share μᵏ in step k. An outer momentum of
+// the mean of these shares gives that distance back in later rounds.
+func (r Recipe) outerMomentum() float32 {
+	if r.Optimizer.adam() {
+		return adamOuterMomentum
+	}
+	mu, steps := float64(r.Optimizer.Momentum), r.Sequence().longestRound()
+	lost := mu * (1 - fmath.Power(mu, steps)) / (1 - mu) / float64(steps)
+	return float32(math.Floor(100*lost) / 100)
+}
+
+func (f File) writeLocalSteps(line func(string, ...any)) {
+	if f.LocalSteps > 1 {
+		line("local_steps: %d", f.LocalSteps)
+	}
+	if f.Outer != (Outer{}) {
+		line("outer:")
+		f.Outer.LR.write(line, "  lr")
+		f.Outer.Momentum.write(line, "  momentum")
+	}
+}
+
+// leaveRounds drops the outer optimizer after an override has turned rounds off. Settings from
+// overrides stay, so that Check rejects them.
+func (f *File) leaveRounds(former int) {
+	if former > 1 && f.LocalSteps == 1 && !f.Overridden("outer.lr") && !f.Overridden("outer.momentum") {
+		f.Outer = Outer{}
+	}
+}
+
+func (f File) checkOuter() error {
+	if f.LocalSteps <= 1 && f.Outer != (Outer{}) {
+		return errors.New("outer is for rounds of local steps: set local_steps, for example to 8, or leave outer out")
+	}
+	return nil
+}
+
+// checkLocalSteps checks the keys of a recipe, which may come from another process.
+func (r Recipe) checkLocalSteps() error {
+	switch {
+	case r.LocalSteps == 0 && r.Outer == Outer{}:
+		return nil
+	case r.LocalSteps < 2 || !r.Outer.LR.given || !r.Outer.Momentum.given || r.Factors != "":
+		return errors.New("local_steps: a recipe has 2 or more, with outer.lr and outer.momentum and without factors")
+	}
+	return inRange("local_steps", r.LocalSteps, 2, maxLocalSteps)
+}
+
+// BatchesPerEpoch returns the number of batches in an epoch. Each is one step of the job's
+// optimizer, and is what people count as a training step.
+func (s Sequence) BatchesPerEpoch() int { return (s.Trained() + s.Batch - 1) / s.Batch }
+
+// BatchesBefore returns the number of batches before step t in the whole training.
+func (s Sequence) BatchesBefore(t int) int { return s.batchesIn(s.TrainingBefore(t)) }
+
+// Batches returns the number of batches in step t: 0 in an evaluation, 1 in a training step, and
+// up to LocalSteps in a round.
+func (s Sequence) Batches(t int) int { return s.BatchesBefore(t+1) - s.BatchesBefore(t) }
+
+// batchesIn returns the number of batches in the first n training steps. An epoch's rounds differ
+// by at most one batch, and its last round is a long one.
+func (s Sequence) batchesIn(n int) int {
+	if s.LocalSteps <= 1 || n == 0 {
+		return n
+	}
+	batches, rounds := s.BatchesPerEpoch(), s.TrainingPerEpoch()
+	return n/rounds*batches + n%rounds*batches/rounds
+}
+
+// longestRound returns the largest number of batches in a training step.
+func (s Sequence) longestRound() int {
+	if s.Batch < 1 || s.Train < 1 { // a file before its checks, or before its data
+		return max(1, s.LocalSteps)
+	}
+	rounds := s.TrainingPerEpoch()
+	return (s.BatchesPerEpoch() + rounds - 1) / rounds
+}
+
+// LocalPositions returns the part of Positions(t, m) that replica m takes in its local step k, for
+// 0 ≤ k < Batches(t). If low == high, the replica leaves that step out.
+func (s Sequence) LocalPositions(t, m, k int) (low, high int) {
+	first, end := s.Positions(t, m)
+	steps := s.Batches(t)
+	return first + k*(end-first)/steps, first + (k+1)*(end-first)/steps
+}
