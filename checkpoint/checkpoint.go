@@ -164,7 +164,7 @@ func layout(s *optim.State, m Meta) (*safetensors.Header, error) {
 	if err := optim.Check(m.Recipe.Optimizer); err != nil {
 		return nil, err
 	}
-	slots := optim.RuleOf(m.Recipe.Optimizer).Slots()
+	slots := optim.RuleFor(m.Recipe).Slots()
 	if m.Recipe.BetweenStages(m.Step) {
 		slots = nil
 	}

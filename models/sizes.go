@@ -6,6 +6,7 @@ import (
 	"convoy/data/builtin"
 	"convoy/job"
 	"convoy/nn"
+	"convoy/optim"
 )
 
 const floatBytes = 4
@@ -104,11 +105,29 @@ func (s sizes) computing(width int) int64 {
 		return s.state + s.gradient + results
 	}
 	examples := s.examples(width)
-	m := s.net.Memory(examples, width)
+	m := s.net.Memory(examples, s.atOnce(width))
 	next := int64(examples) * s.input() // prepared meanwhile
 	// A fifth more covers the work space of two threads, an evaluation of a quarter as many
 	// examples, and garbage.
-	return (s.state+s.gradient+int64(m.Packed+m.Activations+m.Gradients))/5*6 + results + next
+	return (s.state+s.replica(width)+s.gradient+int64(m.Packed+m.Activations+m.Gradients))/5*6 + results + next
+}
+
+// atOnce is how many of a node's micro-batches pass the network together. Replicas take turns.
+func (s sizes) atOnce(width int) int {
+	if s.recipe.Local() {
+		return 1
+	}
+	return width
+}
+
+// replica is what the local steps of some micro-batches need: a copy of the parameters, the slots
+// of its optimizer, and a change for each level of their tree.
+func (s sizes) replica(width int) int64 {
+	if !s.recipe.Local() {
+		return 0
+	}
+	vectors := len(optim.ReplicaRule(s.recipe).Slots()) + bits.Len(uint(width)) - 1
+	return floatBytes*int64(s.net.NumParams()) + int64(vectors)*s.partial
 }
 
 // company is what a worker needs because others work too: the nodes of an uneven share, the
@@ -119,9 +138,9 @@ func (s sizes) company() int64 {
 	return int64(uneven+addends)*s.partial + leastAhead*s.gradient
 }
 
-// examples is the number of examples in some micro-batches.
+// examples is the number of examples that a node of some micro-batches computes at a time.
 func (s sizes) examples(width int) int {
-	return max(1, (s.recipe.Batch*width+s.recipe.MicroBatches-1)/s.recipe.MicroBatches)
+	return max(1, (s.recipe.Batch*s.atOnce(width)+s.recipe.MicroBatches-1)/s.recipe.MicroBatches)
 }
 
 func (s sizes) input() int64 { return floatBytes * int64(s.net.Input().Len()) }

@@ -63,7 +63,7 @@ func forAllStages(net *nn.Net, stages []job.Stage) *nn.Net {
 
 // stateFloats is the size of a recipe's largest state. form is that of forAllStages.
 func stateFloats(form *gradient.Form, r job.Recipe) int64 {
-	params, slots := int64(form.Params), int64(len(optim.RuleOf(r.Optimizer).Slots()))
+	params, slots := int64(form.Params), int64(len(optim.RuleFor(r).Slots()))
 	if len(r.Stages) == 0 {
 		return params * (1 + slots)
 	}

@@ -48,6 +48,13 @@ type averaged struct {
 	job.Average
 }
 
+func withAverage(r Rule, a job.Average) Rule {
+	if a == (job.Average{}) {
+		return r
+	}
+	return averaged{r, a}
+}
+
 func (a averaged) Slots() []string { return append(a.Rule.Slots(), averageSlot) }
 
 // averaging is what one step does with the average. The zero value does nothing.
@@ -64,10 +71,15 @@ func averagingOf(r Rule, s *State, at Step) averaging {
 		return averaging{}
 	}
 	a := averaging{begin: !begun(s.Slots[len(s.Slots)-1]), lookahead: rule.Lookahead}
-	if n := at.Before + 1; n%max(1, rule.Every) == 0 {
-		ramp := fmath.Power(float64(n)/float64(max(n, at.Steps)), rule.Ramp)
-		a.share = float32(1 - float64(float64(rule.Decay)*ramp))
+	// A round makes all updates that are due in it at once. Lookahead would take back a share of
+	// each stretch between them, which is that share of the round.
+	n, every := at.Before+max(1, at.Round), max(1, rule.Every)
+	due := n/every - at.Before/every
+	if rule.Lookahead {
+		due = min(due, 1)
 	}
+	ramp := fmath.Power(float64(n)/float64(max(n, at.Steps)), rule.Ramp)
+	a.share = float32(1 - fmath.Power(float64(float64(rule.Decay)*ramp), due))
 	return a
 }
 

@@ -54,6 +54,27 @@ func TestAverageAndRoles(t *testing.T) {
 	}
 }
 
+// A round moves the average as far as its local steps would, had they all ended at its parameters.
+func TestAverageOfRounds(t *testing.T) {
+	for _, c := range []struct {
+		average       job.Average
+		before, round int
+		want          float32
+	}{
+		{job.Average{Decay: 0.5}, 0, 3, 0.875},
+		{job.Average{Decay: 0.5, Every: 4}, 3, 5, 0.75},
+		{job.Average{Decay: 0.5, Every: 4}, 4, 3, 0},
+		{job.Average{Decay: 0.5, Lookahead: true}, 0, 3, 0.5},
+	} {
+		rule := RuleFor(job.Recipe{LocalSteps: 5, Optimizer: job.Optimizer{Average: c.average}})
+		s := StateOf(rule, []Tensor{{Role: gradient.Weight}}, []float32{1})
+		New(rule, nil).Apply(s, gradient.Summed([]float32{-1}), Step{Before: c.before, Steps: 10, Round: c.round}, false)
+		if got := s.Model()[0] - 1; got != c.want {
+			t.Errorf("%+v: the average has moved by %v", c, got)
+		}
+	}
+}
+
 // BenchmarkManyTensors updates 600 tensors with 8 million parameters, like densenet121's.
 func BenchmarkManyTensors(b *testing.B) {
 	var layout []Tensor

@@ -116,29 +116,31 @@ func (o *Optimizer) Gradient(g gradient.Vector, sums digest.Sums) (sum digest.Gr
 	count := digest.Leaves(len(g.Data))
 	o.leaves[0] = floats.Grown(o.leaves[0], count)
 	o.run(count, 1, o.gradientTask)
-	clip = 1
-	if norm := o.rule.MaxNorm(); norm != 0 && count > 0 {
-		o.factors.take(g)
-		o.squares = floats.Grown(o.squares, digest.Leaves(g.Params))
-		o.run(len(o.squares), o.factors.span(), o.squaresTask)
-		clip = clipFactor(norm, o.squares)
-	}
 	o.grad = gradient.Vector{}
-	return digest.OfGradientLeaves(o.leaves[0], sums), clip
+	return digest.OfGradientLeaves(o.leaves[0], sums), o.clip(g, 1)
 }
 
-// clipFactor scales a gradient down to a norm. squares are the sums of its leaves, which it
-// adds in order:
+// clip returns the factor that scales the gradient g ÷ divisor down to the rule's norm. It adds the
+// squares of g's leaves in order:
 //
-//	min(1, norm/(√Σ + 10⁻⁶))
+//	min(1, norm/(√Σ/divisor + 10⁻⁶))
 //
 // in float64, rounded to float32.
-func clipFactor(norm float32, squares []float64) float32 {
+func (o *Optimizer) clip(g gradient.Vector, divisor int) float32 {
+	norm := o.rule.MaxNorm()
+	if norm == 0 || len(g.Data) == 0 {
+		return 1
+	}
+	o.grad = g
+	o.factors.take(g)
+	o.squares = floats.Grown(o.squares, digest.Leaves(g.Params))
+	o.run(len(o.squares), o.factors.span(), o.squaresTask)
+	o.grad = gradient.Vector{}
 	total := 0.0
-	for _, s := range squares {
+	for _, s := range o.squares {
 		total += s
 	}
-	return float32(min(1, float64(norm)/(math.Sqrt(total)+1e-6)))
+	return float32(min(1, float64(norm)/(math.Sqrt(total)/float64(divisor)+1e-6)))
 }
 
 // Mean divides the sums of a step's gradient by the number of examples, writes the mean to

@@ -40,6 +40,9 @@ type Step struct {
 	Steps    int     // training steps of the whole training or the stage, for the ramp of an average
 	Missed   int     // steps of Before that Adam's moments have not seen
 	LR, Clip float32 // the learning rate, and the factor that Gradient returned
+	// Round is the number of local steps behind a mean of Replica.Change, and 0 for a gradient.
+	// Before and Steps count local steps.
+	Round int
 }
 
 // rules are the optimizers by the type that a job file names.
@@ -57,16 +60,13 @@ func Check(o job.Optimizer) error {
 	return nil
 }
 
-// RuleOf returns the rule that a recipe asks for. o must have passed Check.
+// RuleOf returns the rule of an optimizer, which must have passed Check. For a job use RuleFor.
 func RuleOf(o job.Optimizer) Rule {
 	r := rules[cmp.Or(o.Type, job.OptimizerSGD)](o)
 	if o.Bias != (job.Role{}) || o.Scale != (job.Role{}) {
 		r = byRole{r, o.Bias, o.Scale}
 	}
-	if o.Average != (job.Average{}) {
-		r = averaged{r, o.Average}
-	}
-	return r
+	return withAverage(r, o.Average)
 }
 
 // byRole is a rule in which biases and scales have their own learning rate and decay.

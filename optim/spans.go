@@ -34,6 +34,8 @@ func (o *Optimizer) plan(at Step) {
 		switch {
 		case t.Frozen:
 			s.frozen = true
+		case t.Role == gradient.Statistic && at.Round > 0: // the replicas have averaged it
+			s.statistic, s.scalars.LR = true, 1
 		case t.Role == gradient.Statistic:
 			s.statistic, s.scalars.LR = true, t.Momentum
 		default:

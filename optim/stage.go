@@ -19,7 +19,7 @@ type stage struct {
 // StateFor is StateOf for a recipe. With stages the state has no slots until Enter.
 func StateFor(r job.Recipe, layout []Tensor, params []float32) *State {
 	if len(r.Stages) == 0 {
-		return StateOf(RuleOf(r.Optimizer), layout, params)
+		return StateOf(RuleFor(r), layout, params)
 	}
 	s := StateOf(SGD{}, layout, params)
 	s.recipe = &r
@@ -47,7 +47,7 @@ func (s *State) enter(t int) error {
 	for _, t := range layout {
 		s.stage.layout = append(s.stage.layout, Tensor(t))
 	}
-	s.Names = RuleOf(s.recipe.Optimizer).Slots()
+	s.Names = RuleFor(*s.recipe).Slots()
 	for range s.Names {
 		s.Slots = append(s.Slots, floats.Make(s.slotAt(len(s.Params))))
 	}

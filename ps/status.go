@@ -71,7 +71,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	seq := control.Sequence(record, recipe.Sequence())
 	j.RecipeHash = recipe.Hash().String()
 	j.Steps, j.Epochs = uint64(seq.Len()), uint32(seq.Epochs)
-	j.TrainingStepsTotal = uint64(seq.TrainingBefore(int(j.Steps)))
+	j.TrainingStepsTotal = uint64(seq.BatchesBefore(int(j.Steps)))
 	switch now := s.activity.Load(); {
 	case record.Phase == api.Phase_PHASE_FINISHED:
 		j.Steps, j.Reason = record.Committed, remarks(record, recipe.EarlyStop) // a trial that its sweep stops is not tested
@@ -95,7 +95,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	if j.Step > 0 {
 		j.Epoch = uint32(seq.At(int(j.Step)-1).Epoch) + 1
 	}
-	j.TrainingSteps = uint64(seq.TrainingBefore(int(j.Step)))
+	j.TrainingSteps = uint64(seq.BatchesBefore(int(j.Step)))
 	if took := time.Duration(j.EndedUnixNanos - j.StartedUnixNanos - record.IdleNanos); j.EndedUnixNanos > 0 && j.StartedUnixNanos > 0 && took > 0 {
 		j.ImagesPerSecond = float64(imagesBefore(seq, int(j.Step))) / took.Seconds()
 	}

@@ -167,11 +167,11 @@ func readPreviousRun(run, path string) (p *previousRun, err error) {
 		}
 	}
 	seq := p.about.Recipe.Sequence()
-	behind := seq.TrainingBefore(p.about.Step)
-	if behind == 0 || behind%seq.TrainingPerEpoch() != 0 {
-		return nil, fmt.Errorf("%s holds a state from the middle of an epoch, after %d training steps of %d an epoch: name a checkpoint from the end of one", platform.Quote(path), behind, seq.TrainingPerEpoch())
+	behind := seq.BatchesBefore(p.about.Step)
+	if behind == 0 || behind%seq.BatchesPerEpoch() != 0 {
+		return nil, fmt.Errorf("%s holds a state from the middle of an epoch, after %d training steps of %d an epoch: name a checkpoint from the end of one", platform.Quote(path), behind, seq.BatchesPerEpoch())
 	}
-	p.epochs = behind / seq.TrainingPerEpoch()
+	p.epochs = behind / seq.BatchesPerEpoch()
 	return p, nil
 }
 

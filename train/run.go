@@ -110,7 +110,7 @@ func (r *run) follow(ctx context.Context, c localCluster) (*Result, error) {
 		return nil, err
 	}
 	steps := r.file.Recipe(job.Data{Train: r.about.TrainExamples}).Sequence()
-	result, err := r.result(c, r.Dir, last, speed.ImagesPerSecond(steps.MeanBatch()))
+	result, err := r.result(c, r.Dir, last, speed.ImagesPerSecond(float64(steps.Trained())/float64(max(1, steps.BatchesPerEpoch()))))
 	if err != nil {
 		return nil, err
 	}

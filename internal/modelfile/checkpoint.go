@@ -42,7 +42,7 @@ func readCheckpoint(f io.ReaderAt, h *safetensors.Header) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
-	vectors, ok := vectorsOf(h.Tensors, net, optim.RuleOf(meta.Recipe.Optimizer).Slots())
+	vectors, ok := vectorsOf(h.Tensors, net, optim.RuleFor(meta.Recipe).Slots())
 	if !ok {
 		return nil, statefile.OtherTensors(meta.Recipe)
 	}

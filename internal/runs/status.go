@@ -218,9 +218,9 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 	seq := h.recipe.Sequence()
 	if n := len(recent); n > 0 && recent[n-1].Final { // it may have stopped early
 		seq.Stop = int(recent[n-1].Step)
-		s.Steps, s.TrainingStepsTotal = s.Step, uint64(seq.TrainingBefore(seq.Len()))
+		s.Steps, s.TrainingStepsTotal = s.Step, uint64(seq.BatchesBefore(seq.Len()))
 	}
-	o.epochs, s.TrainingSteps = h.JSON(), uint64(seq.TrainingBefore(int(s.Step)))
+	o.epochs, s.TrainingSteps = h.JSON(), uint64(seq.BatchesBefore(int(s.Step)))
 	if n := len(h.epochs); n > 0 && o.measured == nil {
 		o.measured = r.measuredIn(h.epochs[n-1], s.Phase.Ended())
 	}
@@ -259,7 +259,7 @@ func (o *reading) takeRecipe(source []byte) (job.Recipe, error) {
 		s.Recipe, s.RecipeHash = string(r.Canonical()), r.Hash().String()
 	}
 	s.Epochs = uint32(r.Epochs)
-	s.Steps, s.TrainingStepsTotal = uint64(seq.Len()), uint64(seq.TrainingBefore(seq.Len()))
+	s.Steps, s.TrainingStepsTotal = uint64(seq.Len()), uint64(seq.BatchesBefore(seq.Len()))
 	return r, nil
 }
 

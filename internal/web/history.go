@@ -46,7 +46,7 @@ type epoch struct {
 func newHistory(j *api.JobStatus) *history {
 	h := &history{metric: leadingOf(j), evaluated: map[string]picture.Trace{}}
 	if recipe, err := job.ParseRecipe([]byte(j.Recipe)); err == nil {
-		h.recipe = &recipe
+		h.recipe, h.tally.Sequence = &recipe, recipe.Sequence()
 	}
 	if file, err := job.Parse([]byte(j.JobFile), "job file"); err == nil {
 		h.metric = cmp.Or(file.BestBy(), h.metric)

@@ -155,7 +155,7 @@ func (r run) Left() string {
 	if err != nil || r.Phase != api.Phase_PHASE_RUNNING || r.Workers == 0 || r.ImagesPerSecond <= 0 {
 		return ""
 	}
-	epochs := (float64(r.TrainingStepsTotal) - float64(r.TrainingSteps)) / float64(recipe.Sequence().TrainingPerEpoch())
+	epochs := (float64(r.TrainingStepsTotal) - float64(r.TrainingSteps)) / float64(recipe.Sequence().BatchesPerEpoch())
 	seconds := min(epochs*float64(recipe.Sequence().Trained())/r.ImagesPerSecond, 1e9)
 	return text.Roughly(time.Duration(seconds * float64(time.Second)))
 }

@@ -124,7 +124,7 @@ func checkSize(j *api.JobStatus) error {
 		return err
 	}
 	pass := net.Memory(inspect.SamplesAtOnce, 1)
-	state := pass.Parameters * (1 + len(optim.RuleOf(r.Optimizer).Slots()))
+	state := pass.Parameters * (1 + len(optim.RuleFor(r).Slots()))
 	examples := inspect.MaxSamples * (r.Data.Channels*r.Data.Height*r.Data.Width + 4*net.Input().Len())
 	need, err := models.NeedOf(r)
 	if err != nil {

@@ -30,9 +30,10 @@ func NeedsMeasured(e *api.Entry) bool {
 }
 
 // needsMeasured reports whether a job has several labels, or anything is decided by a metric that
-// does not follow from sums. sweep may be nil.
+// does not follow from sums. Local steps count too, because a release that does not measure cannot
+// read their recipe. sweep may be nil.
 func needsMeasured(s *api.JobSubmit, sweep *api.SweepPlan) bool {
 	recipe, err := job.ParseRecipe(s.Recipe)
 	deciding := []string{s.CheckpointBest, recipe.EarlyStop.Metric, sweep.GetMetric()}
-	return err == nil && (recipe.Data.Several() || slices.ContainsFunc(deciding, func(m string) bool { return m != "" && !measure.Summed(m) }))
+	return err == nil && (recipe.Data.Several() || recipe.Local() || slices.ContainsFunc(deciding, func(m string) bool { return m != "" && !measure.Summed(m) }))
 }

@@ -30,6 +30,7 @@ func TestMeasuringIsDecidedAtSubmission(t *testing.T) {
 		"the stop by macro F1": {submit("", stopBy(job.MetricMacroF1)), true},
 		"a sweep by macro F1":  {partEntry("s", job.MetricMacroF1, 0, 6), true},
 		"several labels, loss": {submit(job.MetricLoss, toyjob.SeveralLabels), true},
+		"local steps":          {submit("", func(r *job.Recipe) { r.LocalSteps, r.Outer = 2, job.Outer{LR: job.Given(1), Momentum: job.Given(0)} }), true},
 	} {
 		want := map[bool]api.Measuring{false: api.Measuring_MEASURING_OPTIONAL, true: api.Measuring_MEASURING_REQUIRED}[c.required]
 		if got := sweepFSM(c.entry).Job("s1").GetMeasuring(); got != want || NeedsMeasured(c.entry) != c.required {

@@ -47,7 +47,7 @@ func (w *Worker) Unfit() string {
 }
 
 // upgradeWorker is the problem of a worker that is tooOld.
-const upgradeWorker = "it has an earlier release, which cannot compute the job's metrics: upgrade it"
+const upgradeWorker = "it has an earlier release, which cannot compute this job: upgrade it"
 
 // tooOld reports whether a job needs answers, and the worker's release sends none.
 func (w *Worker) tooOld(how api.Measuring) bool {

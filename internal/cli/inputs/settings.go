@@ -55,6 +55,7 @@ func settings() []*setting {
 		{flag: "epochs", key: "epochs", kind: "n", usage: "passes over the training examples (default 3)"},
 		{flag: "batch", key: "batch", kind: "n", usage: "examples of a step (default 256, less for small data sets)"},
 		{flag: "micro-batches", key: "micro_batches", kind: "n", usage: "slices of a batch, a power of two; part of the recipe (default 8)"},
+		{flag: "local-steps", key: "local_steps", kind: "n", usage: "steps between two exchanges, for slow networks; part of the recipe (default 1)"},
 		{flag: "optimizer", key: "optimizer.type", kind: "name", usage: "sgd, adam or adamw (default sgd)"},
 		{flag: "lr", key: "optimizer.lr", kind: "x", usage: "learning rate (default the model's own)"},
 		{flag: "momentum", key: "optimizer.momentum", kind: "x", usage: "momentum (default the model's own, 0 with --lr)"},

@@ -66,18 +66,24 @@ func isNew(s, before *api.Scores) bool {
 
 func (l *lines) Close() error { return nil }
 
-// stage writes the stage of the job's last step, "" unless it has several.
-func stage(s *api.JobStatus) string {
-	r, err := job.ParseRecipe([]byte(s.GetRecipe()))
-	if err != nil || len(r.Stages) < 2 {
-		return ""
+// position writes the job's epoch and its step or round, and the stage of its last step if it has
+// several.
+func position(s *api.JobStatus) string {
+	r, _ := job.ParseRecipe([]byte(s.GetRecipe())) // another release's has neither rounds nor stages here
+	unit := "step"
+	if r.Local() {
+		unit = "round"
 	}
-	return "  stage " + text.Of(uint32(r.StageAt(max(0, int(s.GetStep())-1)).Index+1), uint32(len(r.Stages)))
+	out := fmt.Sprintf("epoch %s  %s %s", text.Of(s.GetEpoch(), s.GetEpochs()), unit, text.Of(s.GetStep(), s.GetSteps()))
+	if len(r.Stages) > 1 {
+		out += "  stage " + text.Of(uint32(r.StageAt(max(0, int(s.GetStep())-1)).Index+1), uint32(len(r.Stages)))
+	}
+	return out
 }
 
 // line writes how far the training is.
 func line(s *api.JobStatus, left time.Duration) string {
-	out := fmt.Sprintf("epoch %s  step %s", text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps())) + stage(s)
+	out := position(s)
 	out += text.If(s.GetHasTrainLoss(), "  loss "+text.TrainLoss(s))
 	if t := text.Rate(s.GetImagesPerSecond()); t != "" {
 		out += "  " + t + " images/s"

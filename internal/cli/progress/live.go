@@ -118,7 +118,7 @@ func (v *view) lines(width int) [][]span {
 	if s == nil {
 		return [][]span{{{faint, "starting"}}}
 	}
-	head := "  epoch " + text.Of(s.GetEpoch(), s.GetEpochs()) + "  step " + text.Of(s.GetStep(), s.GetSteps()) + stage(s)
+	head := "  " + position(s)
 	if s.GetPhase() != api.Phase_PHASE_RUNNING {
 		head += "  " + text.Phase(s.GetPhase())
 	}

@@ -49,8 +49,11 @@ type Computer struct {
 	labels   []int32
 
 	planned  int         // micro-batches in the plan
-	halves   [][]float32 // right halves of sums that are rounded
+	halves   [][]float32 // right halves of sums that are rounded, or of a round
 	unitCuts []int
+
+	layout  []gradient.Tensor // of the whole network
+	replica *optim.Replica    // of the stage; nil until a round needs it
 }
 
 // New returns a Computer for a job's nodes. Nobody else may use pool during
@@ -80,7 +83,7 @@ func New(ctx context.Context, j *state.Job, net *nn.Net, set *data.Set, lazy *da
 }
 
 func assemble(j *state.Job, net *nn.Net, set *data.Set, inputs *data.Preparation, pool *kernels.Pool) *Computer {
-	c := &Computer{job: j, form: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), feed: newFeed(j.Recipe, set, inputs, pool)}
+	c := &Computer{job: j, layout: net.Layout(), form: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), feed: newFeed(j.Recipe, set, inputs, pool)}
 	c.answers, c.scored = answers{form: j.Recipe.Data.Answers(), manifest: &set.Manifest}, c.answers.put
 	return c
 }
@@ -135,7 +138,8 @@ func (c *Computer) Params(s *optim.State, t int) []float32 {
 // gradients to grad, in the job's form and without dividing it. grad must have
 // length GradientLen. If final is not nil, Node calls it during the computation
 // with the index from which on grad is final. If the recipe rounds sums, that
-// happens during the node's last unit.
+// happens during the node's last unit. A round of local steps writes its
+// replicas' changes instead, and does not call final.
 //
 // An evaluation writes its answers to grad, which is empty or has length
 // AnswersLen. It does not call final.
@@ -149,6 +153,9 @@ func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, fi
 		return digest.Sums(c.evaluate(params, t, n, grad))
 	}
 	failpoint.PassIn(c.job.ID, failpoint.Compute)
+	if c.job.Recipe.Local() {
+		return c.round(params, t, n, grad, 0)
+	}
 	if c.job.Recipe.Rounds() {
 		return c.rounded(params, t, n, grad, final)
 	}

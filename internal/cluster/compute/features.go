@@ -21,7 +21,7 @@ func (c *Computer) Keep(k *Kept, bytes int64) {
 // state may have been damaged.
 func (c *Computer) Forget() {
 	c.Stop()
-	c.feed.now.block = block{}
+	c.feed.now.block, c.replica = block{}, nil
 	c.pass.HoldFrozen()
 	if s := c.feed.store; s != nil {
 		s.empty(func(*shelf) bool { return true })

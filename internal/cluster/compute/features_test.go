@@ -109,6 +109,7 @@ func TestKeptFeatures(t *testing.T) {
 		"backbone":      {func(r *job.Recipe) { r.Weights.Freeze = head }, 1, 1},
 		"middle":        {func(r *job.Recipe) { r.Weights.Freeze = middle }, 1, 1},
 		"rounded":       {func(r *job.Recipe) { r.Weights.Freeze, r.Wire = head, job.WireBFloat16 }, 1, 1},
+		"local steps":   {func(r *job.Recipe) { r.Weights.Freeze, r.LocalSteps = middle, 2 }, 1, 1},
 		"mirror images": {func(r *job.Recipe) { r.Weights.Freeze, r.Augment = head, job.Augment{Flip: true, Alternate: true} }, 2, 1},
 		"augmented":     {func(r *job.Recipe) { r.Weights.Freeze, r.Augment = head, job.Augment{Flip: true, Shift: 1} }, 6, 1},
 		"mixed":         {func(r *job.Recipe) { r.Weights.Freeze, r.Augment = head, job.Augment{Mixup: 1} }, 6, 1},
@@ -119,6 +120,9 @@ func TestKeptFeatures(t *testing.T) {
 		"the head's pass serves the next stage": {func(r *job.Recipe) { r.Stages = []job.Stage{{Epochs: 1.5, Freeze: head}, {Freeze: middle}} }, 1, 1},
 		"a stage changes the frozen layers": {func(r *job.Recipe) {
 			r.Stages = []job.Stage{{Epochs: 2, Freeze: head}, {Epochs: 2, Freeze: middle}, {Freeze: head}}
+		}, 2, 2},
+		"local steps after the frozen layers have changed": {func(r *job.Recipe) {
+			r.LocalSteps, r.Stages = 2, []job.Stage{{Epochs: 2, Freeze: head}, {Epochs: 2, Freeze: middle}, {Freeze: head}}
 		}, 2, 2},
 		"a stage without the job's mixing": {func(r *job.Recipe) {
 			r.Augment, r.Stages = job.Augment{Mixup: 1}, []job.Stage{{Epochs: 5, Freeze: head, Augment: job.AugmentNone}, {}}

@@ -47,7 +47,7 @@ type feed struct {
 }
 
 // A block is the unit of preparation and computation: examples [low, high) of a
-// node. In training, a block has all examples of its node.
+// node. In training, a block has all examples of its node, or of one local step.
 type block struct {
 	step      int
 	node      tree.Node
@@ -111,6 +111,10 @@ func (f *feed) follow(t int, nodes []tree.Node, piece int) {
 }
 
 func (f *feed) add(t int, n tree.Node, piece int) {
+	if f.recipe.Local() && !f.sequence.At(t).Evaluation {
+		f.addRound(t, n)
+		return
+	}
 	first, end := f.positions(t, n)
 	count := end - first
 	size := count

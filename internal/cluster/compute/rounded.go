@@ -62,10 +62,11 @@ func (r *rounding) sum(n tree.Node, dst []float32, lefts [][]float32, depth int)
 	sums := r.sum(left, dst, nil, depth)
 	low, high := r.examples(right)
 	second := r.sum(right, r.c.halfOf(depth, r.c.form.Len(high-low)), append(lefts, dst), depth+1)
-	return digest.Sums{
-		Loss: sums.Loss + second.Loss, Correct: sums.Correct + second.Correct,
-		Top5: sums.Top5 + second.Top5, Examples: sums.Examples + second.Examples,
-	}
+	return added(sums, second)
+}
+
+func added(a, b digest.Sums) digest.Sums {
+	return digest.Sums{Loss: a.Loss + b.Loss, Correct: a.Correct + b.Correct, Top5: a.Top5 + b.Top5, Examples: a.Examples + b.Examples}
 }
 
 // unit computes the gradient of one unit, the smallest that is rounded, and

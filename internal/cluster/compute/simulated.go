@@ -9,11 +9,15 @@ import (
 )
 
 // simulated replaces Node if the recipe says so. It only sleeps: for all nodes
-// of a plan together, as long as the recipe says. The gradient is zeros, the
-// loss is 0 and no example is correct. This measures what a cluster costs
-// besides the arithmetic.
+// of a plan together, as long as the recipe says, and in a round that long for
+// each local step. The gradient is zeros, the loss is 0 and no example is
+// correct. This measures what a cluster costs besides the arithmetic.
 func (c *Computer) simulated(t int, n tree.Node, grad []float32) digest.Sums {
-	time.Sleep(c.job.Recipe.Simulated() * time.Duration(n.High-n.Low) / time.Duration(max(c.planned, 1)))
+	whole := c.job.Recipe.Simulated() * time.Duration(max(1, c.job.Sequence.Batches(t)))
+	select {
+	case <-time.After(whole * time.Duration(n.High-n.Low) / time.Duration(max(c.planned, 1))):
+	case <-c.done:
+	}
 	clear(grad)
 	return digest.Sums{Examples: state.Examples(c.job.Sequence, t, n.Low, n.High)}
 }

@@ -48,6 +48,7 @@ func (c *Computer) enter(t int) {
 		return
 	}
 	c.stage, c.form, c.pass = i, c.stages[i].form, c.stages[i].net.NewPass(c.feed.pool)
+	c.replica = nil
 	c.pass.AbandonWhen(c.done)
 	c.pass.SetTargets(c.targets)
 	c.pass.HoldFrozen()

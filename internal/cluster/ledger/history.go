@@ -59,6 +59,8 @@ func History(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]Epoch, erro
 
 // A Tally sums up rows by epoch in fixed memory. The zero value is ready for step 0.
 type Tally struct {
+	// Sequence is needed only if the rows may be rounds, which count as their local steps.
+	Sequence      job.Sequence
 	TrainingSteps int    // of all epochs
 	train         totals // of the current epoch
 }
@@ -70,7 +72,7 @@ func (t *Tally) Add(row *api.LedgerRow) (e Epoch, ended bool) {
 		return e, false
 	}
 	if !row.GetEvaluation() {
-		t.TrainingSteps++
+		t.TrainingSteps += t.stepsIn(row)
 		t.train.add(row)
 		return e, false
 	}
@@ -82,6 +84,13 @@ func (t *Tally) Add(row *api.LedgerRow) (e Epoch, ended bool) {
 	}
 	t.train = totals{}
 	return e, true
+}
+
+func (t *Tally) stepsIn(row *api.LedgerRow) int {
+	if t.Sequence.LocalSteps == 0 {
+		return 1
+	}
+	return t.Sequence.Batches(int(row.GetStep()))
 }
 
 // MeanLoss returns the mean loss of a step's examples.

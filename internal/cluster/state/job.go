@@ -20,22 +20,26 @@ type Job struct {
 	Recipe   job.Recipe
 	Hash     digest.Sum // R
 	Sequence job.Sequence
-	Rule     optim.Rule // of the optimizer
+	Rule     optim.Rule // of the optimizer; with local steps, of the outer one
 }
 
 // NewJob derives a job from its recipe.
 func NewJob(id string, r job.Recipe) *Job {
-	return &Job{ID: id, Recipe: r, Hash: r.Hash(), Sequence: r.Sequence(), Rule: optim.RuleOf(r.Optimizer)}
+	return &Job{ID: id, Recipe: r, Hash: r.Hash(), Sequence: r.Sequence(), Rule: optim.RuleFor(r)}
 }
 
 // update describes step t to the optimizer.
 func (j *Job) update(t int, lr, clip float32) optim.Step {
 	s := j.Sequence
+	at := optim.Step{Before: s.BatchesBefore(t), Steps: s.BatchesBefore(s.Len()), Missed: j.Recipe.Schedule.Start.Missed, LR: lr, Clip: clip}
 	if len(j.Recipe.Stages) > 0 {
-		stage := j.Recipe.StageAt(t)
-		return optim.Step{Before: s.TrainingBefore(t) - stage.First, Steps: stage.End - stage.First, LR: lr, Clip: clip}
+		before, count := j.Recipe.BatchesOf(j.Recipe.StageAt(t))
+		at.Before, at.Steps, at.Missed = at.Before-before, count, 0
 	}
-	return optim.Step{Before: s.TrainingBefore(t), Steps: s.TrainingBefore(s.Len()), Missed: j.Recipe.Schedule.Start.Missed, LR: lr, Clip: clip}
+	if j.Recipe.Local() {
+		at.Round = s.Batches(t)
+	}
+	return at
 }
 
 // ChunkFloats is the default size of a chunk on the wire: 512 kB, well below the payload

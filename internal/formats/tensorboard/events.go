@@ -121,5 +121,5 @@ func stepEvent(r *job.Recipe, recent []*api.LedgerRow) []byte {
 			values = append(values, scalar("train/images_per_second", rate))
 		}
 	}
-	return event(row.DoneUnixNanos(), r.Sequence().TrainingBefore(done), summary(values...))
+	return event(row.DoneUnixNanos(), r.Sequence().BatchesBefore(done), summary(values...))
 }

@@ -123,7 +123,7 @@ func memorised(e ledger.Epoch, d job.Data) bool {
 // a tenth of its average.
 func lags(e ledger.Epoch, r job.Recipe) bool {
 	a := r.Optimizer.Average
-	updates := e.Epoch * r.Sequence().TrainingPerEpoch() / max(1, a.Every)
+	updates := e.Epoch * r.Sequence().BatchesPerEpoch() / max(1, a.Every)
 	return a.Decay > 0 && a.Ramp == 0 && !a.Lookahead && math.Pow(float64(a.Decay), float64(updates)) > 0.1 && memorised(e, r.Data)
 }
 
@@ -132,7 +132,7 @@ const fewSteps = 100
 
 // remedy advises on a network that learned nothing.
 func remedy(r job.Recipe, again string) string {
-	steps := r.Epochs * r.Sequence().TrainingPerEpoch()
+	steps := r.Epochs * r.Sequence().BatchesPerEpoch()
 	if steps < fewSteps {
 		return fmt.Sprintf("It took only %d steps. Take more: %s", steps, with(again, moreSteps(r)...))
 	}
@@ -150,7 +150,7 @@ func moreSteps(r job.Recipe) (sets []string) {
 		sets = append(sets, "batch=32")
 	}
 	sets = append(sets, r.DefaultOverrides()...)
-	if each := r.Sequence().TrainingPerEpoch(); r.Epochs*each < 2*fewSteps {
+	if each := r.Sequence().BatchesPerEpoch(); r.Epochs*each < 2*fewSteps {
 		sets = append(sets, fmt.Sprintf("epochs=%d", (2*fewSteps+each-1)/each))
 	}
 	return sets

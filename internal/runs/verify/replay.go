@@ -39,8 +39,12 @@ func afford(r job.Recipe) error {
 		return err
 	}
 	m := net.Memory(r.Batch, max(1, r.MicroBatches))
-	state := m.Parameters * (1 + len(optim.RuleOf(r.Optimizer).Slots()))
-	bytes := int64(2*state+m.Total())/5*6 + max(need.Data, min(need.Set, host.Memory()/4))
+	state := m.Parameters * (1 + len(optim.RuleFor(r).Slots()))
+	computing := int64(2*state+m.Total()) / 5 * 6
+	if r.Local() { // a replica has its own state
+		computing = max(computing, need.Worker-need.Data+int64(state))
+	}
+	bytes := computing + max(need.Data, min(need.Set, host.Memory()/4))
 	return host.Afford("computing a whole batch", bytes, "")
 }
 
@@ -54,6 +58,7 @@ func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum,
 		return nil, err
 	}
 	computer.LimitEvaluation(j.Recipe.Batch) // so that afford covers it
+	computer.AbandonWhen(ctx.Done())         // a round can take minutes
 	keeper := state.NewKeeper(j, from.state, from.step, chain)
 	keeper.Share(pool)
 	return &machine{

@@ -147,4 +147,5 @@ var settings = []choice{
 		"stages: [{epochs: 0.5, freeze: backbone, augment: false}, {statistics: given, warmup: 0.5}]",
 		`stages: [{epochs: 0.1, augment: flip}, {freeze: "*0", lr_factor: 2}]`,
 	}},
+	{4, []string{"local_steps: 2", "local_steps: 3\nouter: {lr: 0.7, momentum: 0.9}", "local_steps: 4096\nouter: {momentum: 0}"}},
 }

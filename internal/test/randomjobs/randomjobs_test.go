@@ -75,7 +75,7 @@ func TestRandomJobs(t *testing.T) {
 var features = []string{
 	"lanes", "direct", "1×1", "depthwise", "Winograd F(4×4,3×3)", "Winograd F(2×2,5×5)", "a table",
 	"a wide maxpool", "factors", "factors by link", "bf16", "frozen layers", "stages", "views", "augment",
-	"resized_crop", "trivial", "mixing", "drop_last", "share_last",
+	"resized_crop", "trivial", "mixing", "drop_last", "share_last", "local_steps",
 }
 
 // try takes the job of a seed as far as it goes, and counts in ran what it trained with.
@@ -169,6 +169,7 @@ func used(r job.Recipe, net *nn.Net) []string {
 		"factors": r.Form(net.Layout()).Row > 0, "factors by link": r.Factors == job.FactorsByLink, "bf16": r.Rounds(),
 		"frozen layers": len(r.Weights.Freeze) > 0, "stages": len(r.Stages) > 1, "views": r.Evaluation != job.Evaluation{}, "augment": r.Augment != job.Augment{},
 		"resized_crop": r.Augment.ResizedCrop > 0, "trivial": r.Augment.Trivial, "mixing": r.Augment.Mixes(), "drop_last": r.LastBatch.Drop, "share_last": r.LastBatch.Share,
+		"local_steps": r.Local(),
 	}
 	for _, l := range net.Layers() {
 		has[l.Algorithm], has["a table"] = l.Algorithm != "", has["a table"] || l.Sparse

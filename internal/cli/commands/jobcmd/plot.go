@@ -18,6 +18,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
+	"convoy/job"
 )
 
 func plotCommand(r *remote.Flags) *cobra.Command {
@@ -80,6 +81,13 @@ func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.
 	}
 	curves.Name = filepath.Base(run.ID())
 	var tally ledger.Tally
+	canonical, err := run.Recipe()
+	if err != nil {
+		return curves, nil, err
+	}
+	if recipe, err := job.ParseRecipe(canonical); err == nil { // else each row is one step
+		tally.Sequence = recipe.Sequence()
+	}
 	for row, err := range run.Rows(ctx, 0) {
 		if err != nil {
 			return curves, nil, err
@@ -120,7 +128,7 @@ func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run, met
 		if n := len(r.Accuracy); n > 0 {
 			accuracy = text.Percent(r.Accuracy[n-1].Y)
 		}
-		rows = append(rows, []string{r.Name, fmt.Sprint(len(r.Loss)), text.Loss(last.Y), fmt.Sprint(len(r.Accuracy)), accuracy})
+		rows = append(rows, []string{r.Name, fmt.Sprint(int(last.X)), text.Loss(last.Y), fmt.Sprint(len(r.Accuracy)), accuracy})
 	}
 	if err := cli.Table(c.OutOrStdout(), rows); err != nil {
 		return err

@@ -22,6 +22,7 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
 func statusCommand(r *remote.Flags) *cobra.Command {
@@ -64,6 +65,12 @@ func showStatus(c *cobra.Command, from runs.Source, o cli.Output, s *api.JobStat
 	return out.Err
 }
 
+// rounds says how the steps of a job with local steps relate to its training steps.
+func rounds(s *api.JobStatus) string {
+	r, err := job.ParseRecipe([]byte(s.GetRecipe()))
+	return text.If(err == nil && r.Local(), ", in rounds; training step "+text.Of(s.GetTrainingSteps(), s.GetTrainingStepsTotal()))
+}
+
 func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 	phase := text.Phase(s.GetPhase())
 	if s.GetReason() != "" {
@@ -74,7 +81,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 		{"phase", printable.Text(phase)},
 		{"data", about.String()},
 		{"epoch", text.Of(s.GetEpoch(), s.GetEpochs())},
-		{"step", text.Of(s.GetStep(), s.GetSteps())},
+		{"step", text.Of(s.GetStep(), s.GetSteps()) + rounds(s)},
 		{"committed", fmt.Sprint(s.GetCommitted())},
 		{"loss", text.TrainLoss(s)}, // of the last step; an epoch's mean is its train loss
 	}
