@@ -110,8 +110,8 @@ lint: ## staticcheck and errcheck
 	for name in staticcheck errcheck; do tool=$$($(TOOL) -n $$name) && (cd tools/browser && "$$tool" .) || exit 1; done
 
 .PHONY: sim
-sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks
-	GOGC=400 go test ./ps/protocol -count=1 -timeout 0 -v -run '^TestSimulated(Faults|LostDisks)$$' -sim.first $(FIRST) -sim.seeds $(SEEDS) -sim.disks $(SEEDS)
+sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks and with rounds
+	GOGC=400 go test ./ps/protocol -count=1 -timeout 0 -v -run '^TestSimulated(Faults|LostDisks|Rounds)$$' -sim.first $(FIRST) -sim.seeds $(SEEDS) -sim.disks $(SEEDS) -sim.rounds $(SEEDS)
 
 .PHONY: random-jobs
 random-jobs: ## SEEDS random job files from seed FIRST on: each is rejected, or trains, evaluates and exports

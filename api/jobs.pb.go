@@ -1221,12 +1221,14 @@ type WorkerStatus struct {
 	Job            string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
 	Step           uint64                 `protobuf:"varint,3,opt,name=step,proto3" json:"step,omitempty"`
 	Threads        uint32                 `protobuf:"varint,4,opt,name=threads,proto3" json:"threads,omitempty"`
-	Low            uint32                 `protobuf:"varint,5,opt,name=low,proto3" json:"low,omitempty"` // the micro-batches [low, high) in the current plan
+	Low            uint32                 `protobuf:"varint,5,opt,name=low,proto3" json:"low,omitempty"` // the first of ranges
 	High           uint32                 `protobuf:"varint,6,opt,name=high,proto3" json:"high,omitempty"`
 	Problem        string                 `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`
 	UpSeconds      float64                `protobuf:"fixed64,8,opt,name=up_seconds,json=upSeconds,proto3" json:"up_seconds,omitempty"`                // since the worker's process started
 	ComputeSeconds float64                `protobuf:"fixed64,9,opt,name=compute_seconds,json=computeSeconds,proto3" json:"compute_seconds,omitempty"` // part of up_seconds spent computing
 	WaitSeconds    float64                `protobuf:"fixed64,10,opt,name=wait_seconds,json=waitSeconds,proto3" json:"wait_seconds,omitempty"`         // under this leader, time in which its share was complete and another worker's was not
+	Ranges         []*Block               `protobuf:"bytes,11,rep,name=ranges,proto3" json:"ranges,omitempty"`                                        // its micro-batches in the current plan
+	Reserve        bool                   `protobuf:"varint,12,opt,name=reserve,proto3" json:"reserve,omitempty"`                                     // it has no state, and takes no gradients
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1329,6 +1331,20 @@ func (x *WorkerStatus) GetWaitSeconds() float64 {
 		return x.WaitSeconds
 	}
 	return 0
+}
+
+func (x *WorkerStatus) GetRanges() []*Block {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+func (x *WorkerStatus) GetReserve() bool {
+	if x != nil {
+		return x.Reserve
+	}
+	return false
 }
 
 // JobStatus is a job as the leader sees it: the state in Raft and the progress
@@ -2999,7 +3015,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\aWebPage\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x14\n" +
 	"\x05local\x18\x02 \x01(\bR\x05local\x12 \n" +
-	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\x89\x02\n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xcd\x02\n" +
 	"\fWorkerStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -3012,7 +3028,9 @@ const file_jobs_proto_rawDesc = "" +
 	"up_seconds\x18\b \x01(\x01R\tupSeconds\x12'\n" +
 	"\x0fcompute_seconds\x18\t \x01(\x01R\x0ecomputeSeconds\x12!\n" +
 	"\fwait_seconds\x18\n" +
-	" \x01(\x01R\vwaitSeconds\"\xc0\x0e\n" +
+	" \x01(\x01R\vwaitSeconds\x12(\n" +
+	"\x06ranges\x18\v \x03(\v2\x10.convoy.v1.BlockR\x06ranges\x12\x18\n" +
+	"\areserve\x18\f \x01(\bR\areserve\"\xc0\x0e\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -3274,21 +3292,22 @@ var file_jobs_proto_goTypes = []any{
 	nil,                            // 41: convoy.v1.HeldResponse.StepsEntry
 	(*Copies)(nil),                 // 42: convoy.v1.Copies
 	(*Ending)(nil),                 // 43: convoy.v1.Ending
-	(Phase)(0),                     // 44: convoy.v1.Phase
-	(*Evaluated)(nil),              // 45: convoy.v1.Evaluated
-	(*Timing)(nil),                 // 46: convoy.v1.Timing
-	(Cause)(0),                     // 47: convoy.v1.Cause
-	(*Scores)(nil),                 // 48: convoy.v1.Scores
-	(*Measured)(nil),               // 49: convoy.v1.Measured
-	(*StepRow)(nil),                // 50: convoy.v1.StepRow
-	(*JobLabel)(nil),               // 51: convoy.v1.JobLabel
-	(*SubmitSweepRequest)(nil),     // 52: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 53: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 54: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 55: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 56: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 57: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 58: convoy.v1.ListSweepsResponse
+	(*Block)(nil),                  // 44: convoy.v1.Block
+	(Phase)(0),                     // 45: convoy.v1.Phase
+	(*Evaluated)(nil),              // 46: convoy.v1.Evaluated
+	(*Timing)(nil),                 // 47: convoy.v1.Timing
+	(Cause)(0),                     // 48: convoy.v1.Cause
+	(*Scores)(nil),                 // 49: convoy.v1.Scores
+	(*Measured)(nil),               // 50: convoy.v1.Measured
+	(*StepRow)(nil),                // 51: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 52: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 53: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 54: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 55: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 56: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 57: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 58: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 59: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
 	42, // 0: convoy.v1.SubmitRequest.copies:type_name -> convoy.v1.Copies
@@ -3299,94 +3318,95 @@ var file_jobs_proto_depIdxs = []int32{
 	17, // 5: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
 	19, // 6: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
 	18, // 7: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
-	44, // 8: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
-	39, // 9: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
-	45, // 10: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
-	46, // 11: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
-	47, // 12: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
-	48, // 13: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
-	49, // 14: convoy.v1.JobStatus.test_measured:type_name -> convoy.v1.Measured
-	40, // 15: convoy.v1.JobStatus.class_names:type_name -> convoy.v1.JobStatus.ClassNamesEntry
-	42, // 16: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
-	26, // 17: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	41, // 18: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	0,  // 19: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
-	18, // 20: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
-	50, // 21: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	50, // 22: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	1,  // 23: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	3,  // 24: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	6,  // 25: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	6,  // 26: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	8,  // 27: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	6,  // 28: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	7,  // 29: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	7,  // 30: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	6,  // 31: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	11, // 32: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	12, // 33: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	14, // 34: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	15, // 35: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	16, // 36: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	21, // 37: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	23, // 38: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	51, // 39: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
-	52, // 40: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	53, // 41: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
-	53, // 42: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
-	54, // 43: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	53, // 44: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
-	25, // 45: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	29, // 46: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	31, // 47: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	55, // 48: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	11, // 49: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	6,  // 50: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	28, // 51: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	34, // 52: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	36, // 53: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	38, // 54: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	23, // 55: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	21, // 56: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	2,  // 57: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	5,  // 58: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	20, // 59: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	20, // 60: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	9,  // 61: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	20, // 62: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	20, // 63: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	20, // 64: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	10, // 65: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	56, // 66: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	13, // 67: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	13, // 68: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 69: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 70: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	22, // 71: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	24, // 72: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	20, // 73: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
-	57, // 74: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	57, // 75: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
-	57, // 76: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
-	58, // 77: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	57, // 78: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
-	27, // 79: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	30, // 80: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	32, // 81: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	33, // 82: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	56, // 83: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	9,  // 84: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	10, // 85: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	35, // 86: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	37, // 87: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	24, // 88: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	24, // 89: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	22, // 90: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	57, // [57:91] is the sub-list for method output_type
-	23, // [23:57] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	44, // 8: convoy.v1.WorkerStatus.ranges:type_name -> convoy.v1.Block
+	45, // 9: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
+	39, // 10: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
+	46, // 11: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
+	47, // 12: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
+	48, // 13: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
+	49, // 14: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
+	50, // 15: convoy.v1.JobStatus.test_measured:type_name -> convoy.v1.Measured
+	40, // 16: convoy.v1.JobStatus.class_names:type_name -> convoy.v1.JobStatus.ClassNamesEntry
+	42, // 17: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
+	26, // 18: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	41, // 19: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	0,  // 20: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
+	18, // 21: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
+	51, // 22: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	51, // 23: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	1,  // 24: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	3,  // 25: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	6,  // 26: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	6,  // 27: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	8,  // 28: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	6,  // 29: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	7,  // 30: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	7,  // 31: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	6,  // 32: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	11, // 33: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	12, // 34: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	14, // 35: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	15, // 36: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	16, // 37: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	21, // 38: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	23, // 39: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	52, // 40: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	53, // 41: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	54, // 42: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	54, // 43: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	55, // 44: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	54, // 45: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	25, // 46: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	29, // 47: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	31, // 48: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	56, // 49: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	11, // 50: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	6,  // 51: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	28, // 52: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	34, // 53: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	36, // 54: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	38, // 55: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	23, // 56: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	21, // 57: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	2,  // 58: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	5,  // 59: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	20, // 60: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	20, // 61: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	9,  // 62: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	20, // 63: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	20, // 64: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	20, // 65: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	10, // 66: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	57, // 67: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	13, // 68: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	13, // 69: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 70: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 71: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	22, // 72: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	24, // 73: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	20, // 74: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	58, // 75: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	58, // 76: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	58, // 77: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	59, // 78: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	58, // 79: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	27, // 80: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	30, // 81: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	32, // 82: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	33, // 83: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	57, // 84: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	9,  // 85: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	10, // 86: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	35, // 87: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	37, // 88: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	24, // 89: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	24, // 90: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	22, // 91: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	58, // [58:92] is the sub-list for method output_type
+	24, // [24:58] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }

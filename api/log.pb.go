@@ -1815,6 +1815,59 @@ func (x *Share) GetHigh() uint32 {
 	return 0
 }
 
+// Block is the micro-batches [low, high).
+type Block struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Low           uint32                 `protobuf:"varint,1,opt,name=low,proto3" json:"low,omitempty"`
+	High          uint32                 `protobuf:"varint,2,opt,name=high,proto3" json:"high,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Block) Reset() {
+	*x = Block{}
+	mi := &file_log_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Block) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Block) ProtoMessage() {}
+
+func (x *Block) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Block.ProtoReflect.Descriptor instead.
+func (*Block) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Block) GetLow() uint32 {
+	if x != nil {
+		return x.Low
+	}
+	return 0
+}
+
+func (x *Block) GetHigh() uint32 {
+	if x != nil {
+		return x.High
+	}
+	return 0
+}
+
 // CheckpointRecord records that a majority has this file on disk, after fsync.
 // If a later checkpoint is recorded already, it records the file of the best
 // state, which at least one replica has. The others fetch it.
@@ -1829,7 +1882,7 @@ type CheckpointRecord struct {
 
 func (x *CheckpointRecord) Reset() {
 	*x = CheckpointRecord{}
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1841,7 +1894,7 @@ func (x *CheckpointRecord) String() string {
 func (*CheckpointRecord) ProtoMessage() {}
 
 func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1854,7 +1907,7 @@ func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRecord.ProtoReflect.Descriptor instead.
 func (*CheckpointRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{16}
+	return file_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CheckpointRecord) GetJob() string {
@@ -1889,7 +1942,7 @@ type JobCancel struct {
 
 func (x *JobCancel) Reset() {
 	*x = JobCancel{}
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +1954,7 @@ func (x *JobCancel) String() string {
 func (*JobCancel) ProtoMessage() {}
 
 func (x *JobCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1914,7 +1967,7 @@ func (x *JobCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancel.ProtoReflect.Descriptor instead.
 func (*JobCancel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{17}
+	return file_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JobCancel) GetJob() string {
@@ -1935,7 +1988,7 @@ type JobFinished struct {
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1947,7 +2000,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1960,7 +2013,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{18}
+	return file_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *JobFinished) GetJob() string {
@@ -1996,7 +2049,7 @@ type JobFailed struct {
 
 func (x *JobFailed) Reset() {
 	*x = JobFailed{}
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2061,7 @@ func (x *JobFailed) String() string {
 func (*JobFailed) ProtoMessage() {}
 
 func (x *JobFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2074,7 @@ func (x *JobFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFailed.ProtoReflect.Descriptor instead.
 func (*JobFailed) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{19}
+	return file_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JobFailed) GetJob() string {
@@ -2065,7 +2118,7 @@ type Ending struct {
 
 func (x *Ending) Reset() {
 	*x = Ending{}
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2077,7 +2130,7 @@ func (x *Ending) String() string {
 func (*Ending) ProtoMessage() {}
 
 func (x *Ending) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2090,7 +2143,7 @@ func (x *Ending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ending.ProtoReflect.Descriptor instead.
 func (*Ending) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20}
+	return file_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Ending) GetPhase() Phase {
@@ -2124,7 +2177,7 @@ type JobEnd struct {
 
 func (x *JobEnd) Reset() {
 	*x = JobEnd{}
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2136,7 +2189,7 @@ func (x *JobEnd) String() string {
 func (*JobEnd) ProtoMessage() {}
 
 func (x *JobEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2149,7 +2202,7 @@ func (x *JobEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEnd.ProtoReflect.Descriptor instead.
 func (*JobEnd) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{21}
+	return file_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobEnd) GetJob() string {
@@ -2172,7 +2225,7 @@ type JobLosses struct {
 
 func (x *JobLosses) Reset() {
 	*x = JobLosses{}
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2184,7 +2237,7 @@ func (x *JobLosses) String() string {
 func (*JobLosses) ProtoMessage() {}
 
 func (x *JobLosses) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2197,7 +2250,7 @@ func (x *JobLosses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLosses.ProtoReflect.Descriptor instead.
 func (*JobLosses) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22}
+	return file_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JobLosses) GetJob() string {
@@ -2232,7 +2285,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2244,7 +2297,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2257,7 +2310,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23}
+	return file_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Loss) GetWorker() string {
@@ -2295,7 +2348,7 @@ type JobLabel struct {
 
 func (x *JobLabel) Reset() {
 	*x = JobLabel{}
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2307,7 +2360,7 @@ func (x *JobLabel) String() string {
 func (*JobLabel) ProtoMessage() {}
 
 func (x *JobLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2320,7 +2373,7 @@ func (x *JobLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLabel.ProtoReflect.Descriptor instead.
 func (*JobLabel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{24}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *JobLabel) GetJob() string {
@@ -2364,7 +2417,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2429,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,7 +2442,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -2426,7 +2479,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2438,7 +2491,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2451,7 +2504,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *JobPause) GetJob() string {
@@ -2482,7 +2535,7 @@ type JobPaused struct {
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2494,7 +2547,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2507,7 +2560,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -2543,7 +2596,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2608,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2568,7 +2621,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JobResume) GetJob() string {
@@ -2598,7 +2651,7 @@ type ClusterBegin struct {
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2610,7 +2663,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2623,7 +2676,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -2657,7 +2710,7 @@ type KeysRevoke struct {
 
 func (x *KeysRevoke) Reset() {
 	*x = KeysRevoke{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2669,7 +2722,7 @@ func (x *KeysRevoke) String() string {
 func (*KeysRevoke) ProtoMessage() {}
 
 func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2682,7 +2735,7 @@ func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRevoke.ProtoReflect.Descriptor instead.
 func (*KeysRevoke) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *KeysRevoke) GetList() []byte {
@@ -2702,7 +2755,7 @@ type WebhookSwitch struct {
 
 func (x *WebhookSwitch) Reset() {
 	*x = WebhookSwitch{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2767,7 @@ func (x *WebhookSwitch) String() string {
 func (*WebhookSwitch) ProtoMessage() {}
 
 func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2780,7 @@ func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSwitch.ProtoReflect.Descriptor instead.
 func (*WebhookSwitch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *WebhookSwitch) GetOn() bool {
@@ -2747,7 +2800,7 @@ type WebhookDone struct {
 
 func (x *WebhookDone) Reset() {
 	*x = WebhookDone{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2759,7 +2812,7 @@ func (x *WebhookDone) String() string {
 func (*WebhookDone) ProtoMessage() {}
 
 func (x *WebhookDone) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2772,7 +2825,7 @@ func (x *WebhookDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDone.ProtoReflect.Descriptor instead.
 func (*WebhookDone) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WebhookDone) GetJob() string {
@@ -2792,7 +2845,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2804,7 +2857,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2817,7 +2870,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -2850,7 +2903,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2862,7 +2915,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2875,7 +2928,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -3023,7 +3076,7 @@ type JobRecord struct {
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3035,7 +3088,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3048,7 +3101,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -3371,7 +3424,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3383,7 +3436,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3396,7 +3449,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -3435,7 +3488,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3447,7 +3500,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3460,7 +3513,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -3532,7 +3585,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3544,7 +3597,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3557,7 +3610,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -3699,7 +3752,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3711,7 +3764,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3724,7 +3777,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Ack) GetJob() string {
@@ -3825,7 +3878,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3837,7 +3890,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3850,7 +3903,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -4138,7 +4191,10 @@ const file_log_proto_rawDesc = "" +
 	"\x05Share\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\rR\x06worker\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
-	"\x04high\x18\x03 \x01(\rR\x04high\"P\n" +
+	"\x04high\x18\x03 \x01(\rR\x04high\"-\n" +
+	"\x05Block\x12\x10\n" +
+	"\x03low\x18\x01 \x01(\rR\x03low\x12\x12\n" +
+	"\x04high\x18\x02 \x01(\rR\x04high\"P\n" +
 	"\x10CheckpointRecord\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\x04R\x04step\x12\x16\n" +
@@ -4389,7 +4445,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_log_proto_goTypes = []any{
 	(Cause)(0),               // 0: convoy.v1.Cause
 	(Phase)(0),               // 1: convoy.v1.Phase
@@ -4410,110 +4466,111 @@ var file_log_proto_goTypes = []any{
 	(*StepCommit)(nil),       // 16: convoy.v1.StepCommit
 	(*CommittedRow)(nil),     // 17: convoy.v1.CommittedRow
 	(*Share)(nil),            // 18: convoy.v1.Share
-	(*CheckpointRecord)(nil), // 19: convoy.v1.CheckpointRecord
-	(*JobCancel)(nil),        // 20: convoy.v1.JobCancel
-	(*JobFinished)(nil),      // 21: convoy.v1.JobFinished
-	(*JobFailed)(nil),        // 22: convoy.v1.JobFailed
-	(*Ending)(nil),           // 23: convoy.v1.Ending
-	(*JobEnd)(nil),           // 24: convoy.v1.JobEnd
-	(*JobLosses)(nil),        // 25: convoy.v1.JobLosses
-	(*Loss)(nil),             // 26: convoy.v1.Loss
-	(*JobLabel)(nil),         // 27: convoy.v1.JobLabel
-	(*JobSuspect)(nil),       // 28: convoy.v1.JobSuspect
-	(*JobPause)(nil),         // 29: convoy.v1.JobPause
-	(*JobPaused)(nil),        // 30: convoy.v1.JobPaused
-	(*JobResume)(nil),        // 31: convoy.v1.JobResume
-	(*ClusterBegin)(nil),     // 32: convoy.v1.ClusterBegin
-	(*KeysRevoke)(nil),       // 33: convoy.v1.KeysRevoke
-	(*WebhookSwitch)(nil),    // 34: convoy.v1.WebhookSwitch
-	(*WebhookDone)(nil),      // 35: convoy.v1.WebhookDone
-	(*ClusterUpgrade)(nil),   // 36: convoy.v1.ClusterUpgrade
-	(*Control)(nil),          // 37: convoy.v1.Control
-	(*JobRecord)(nil),        // 38: convoy.v1.JobRecord
-	(*Standing)(nil),         // 39: convoy.v1.Standing
-	(*Evaluated)(nil),        // 40: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 41: convoy.v1.StepRow
-	(*Ack)(nil),              // 42: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 43: convoy.v1.LedgerRow
-	nil,                      // 44: convoy.v1.Control.SetsEntry
-	nil,                      // 45: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),      // 46: convoy.v1.SweepCancel
-	(*Copies)(nil),           // 47: convoy.v1.Copies
-	(*SweepRecord)(nil),      // 48: convoy.v1.SweepRecord
-	(*Measured)(nil),         // 49: convoy.v1.Measured
-	(*Scores)(nil),           // 50: convoy.v1.Scores
+	(*Block)(nil),            // 19: convoy.v1.Block
+	(*CheckpointRecord)(nil), // 20: convoy.v1.CheckpointRecord
+	(*JobCancel)(nil),        // 21: convoy.v1.JobCancel
+	(*JobFinished)(nil),      // 22: convoy.v1.JobFinished
+	(*JobFailed)(nil),        // 23: convoy.v1.JobFailed
+	(*Ending)(nil),           // 24: convoy.v1.Ending
+	(*JobEnd)(nil),           // 25: convoy.v1.JobEnd
+	(*JobLosses)(nil),        // 26: convoy.v1.JobLosses
+	(*Loss)(nil),             // 27: convoy.v1.Loss
+	(*JobLabel)(nil),         // 28: convoy.v1.JobLabel
+	(*JobSuspect)(nil),       // 29: convoy.v1.JobSuspect
+	(*JobPause)(nil),         // 30: convoy.v1.JobPause
+	(*JobPaused)(nil),        // 31: convoy.v1.JobPaused
+	(*JobResume)(nil),        // 32: convoy.v1.JobResume
+	(*ClusterBegin)(nil),     // 33: convoy.v1.ClusterBegin
+	(*KeysRevoke)(nil),       // 34: convoy.v1.KeysRevoke
+	(*WebhookSwitch)(nil),    // 35: convoy.v1.WebhookSwitch
+	(*WebhookDone)(nil),      // 36: convoy.v1.WebhookDone
+	(*ClusterUpgrade)(nil),   // 37: convoy.v1.ClusterUpgrade
+	(*Control)(nil),          // 38: convoy.v1.Control
+	(*JobRecord)(nil),        // 39: convoy.v1.JobRecord
+	(*Standing)(nil),         // 40: convoy.v1.Standing
+	(*Evaluated)(nil),        // 41: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 42: convoy.v1.StepRow
+	(*Ack)(nil),              // 43: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 44: convoy.v1.LedgerRow
+	nil,                      // 45: convoy.v1.Control.SetsEntry
+	nil,                      // 46: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),      // 47: convoy.v1.SweepCancel
+	(*Copies)(nil),           // 48: convoy.v1.Copies
+	(*SweepRecord)(nil),      // 49: convoy.v1.SweepRecord
+	(*Measured)(nil),         // 50: convoy.v1.Measured
+	(*Scores)(nil),           // 51: convoy.v1.Scores
 }
 var file_log_proto_depIdxs = []int32{
 	4,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
 	12, // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
 	15, // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
 	16, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
-	19, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
-	20, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
-	21, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
-	22, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	29, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	30, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	31, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	28, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	32, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	36, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	20, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
+	21, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
+	22, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
+	23, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
+	30, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	31, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	32, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	29, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	33, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	37, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
 	8,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
 	9,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
 	6,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	46, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	47, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
 	10, // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	33, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
-	27, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	34, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
+	28, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
 	13, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
 	11, // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	34, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
-	35, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
-	24, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
-	25, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
+	35, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
+	36, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
+	25, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
+	26, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
 	7,  // 27: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	47, // 28: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
+	48, // 28: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
 	5,  // 29: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
-	48, // 30: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	49, // 30: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
 	4,  // 31: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
 	11, // 32: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
 	11, // 33: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
 	17, // 34: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
 	18, // 35: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	49, // 36: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
+	50, // 36: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
 	0,  // 37: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
 	1,  // 38: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
 	0,  // 39: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
-	26, // 40: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
-	48, // 41: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	27, // 40: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
+	49, // 41: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
 	6,  // 42: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	38, // 43: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	44, // 44: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	39, // 43: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	45, // 44: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
 	11, // 45: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	38, // 46: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	39, // 46: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
 	4,  // 47: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
 	1,  // 48: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
 	15, // 49: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	19, // 50: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	45, // 51: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	39, // 52: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	40, // 53: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	19, // 54: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	23, // 55: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
-	25, // 56: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
+	20, // 50: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	46, // 51: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	40, // 52: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	41, // 53: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	20, // 54: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	24, // 55: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	26, // 56: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
 	0,  // 57: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	50, // 58: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
-	49, // 59: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
+	51, // 58: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	50, // 59: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
 	2,  // 60: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
-	40, // 61: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	40, // 62: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	50, // 63: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	49, // 64: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	41, // 61: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	41, // 62: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	51, // 63: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	50, // 64: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
 	18, // 65: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	49, // 66: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
-	19, // 67: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	50, // 66: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	20, // 67: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
 	18, // 68: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	49, // 69: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	50, // 69: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
 	14, // 70: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
 	71, // [71:71] is the sub-list for method output_type
 	71, // [71:71] is the sub-list for method input_type
@@ -4558,14 +4615,14 @@ func file_log_proto_init() {
 		(*Entry_JobEnd)(nil),
 		(*Entry_JobLosses)(nil),
 	}
-	file_log_proto_msgTypes[24].OneofWrappers = []any{}
+	file_log_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   43,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -389,6 +389,10 @@ type Hello struct {
 	Unreached         []string               `protobuf:"bytes,17,rep,name=unreached,proto3" json:"unreached,omitempty"`                            // inboxes of some peers of its Exchange to which it has no connection
 	Panicked          bool                   `protobuf:"varint,18,opt,name=panicked,proto3" json:"panicked,omitempty"`                             // the problem is that the job's computation has panicked repeatedly
 	Answers           bool                   `protobuf:"varint,19,opt,name=answers,proto3" json:"answers,omitempty"`                               // it sends answers if a plan asks for them; earlier releases do not
+	Ranges            bool                   `protobuf:"varint,20,opt,name=ranges,proto3" json:"ranges,omitempty"`                                 // it knows Plan.ranges, Plan.reserve and Exchange.weights; earlier releases do not
+	Reserve           bool                   `protobuf:"varint,21,opt,name=reserve,proto3" json:"reserve,omitempty"`                               // it has given up its state in reserve, and not fetched one since
+	OwnSum            bool                   `protobuf:"varint,22,opt,name=own_sum,json=ownSum,proto3" json:"own_sum,omitempty"`                   // it knows Plan.alone, and gradients cost it a transfer
+	Alone             bool                   `protobuf:"varint,23,opt,name=alone,proto3" json:"alone,omitempty"`                                   // it takes no gradients, and needs rows and heads at its inbox
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -556,19 +560,51 @@ func (x *Hello) GetAnswers() bool {
 	return false
 }
 
+func (x *Hello) GetRanges() bool {
+	if x != nil {
+		return x.Ranges
+	}
+	return false
+}
+
+func (x *Hello) GetReserve() bool {
+	if x != nil {
+		return x.Reserve
+	}
+	return false
+}
+
+func (x *Hello) GetOwnSum() bool {
+	if x != nil {
+		return x.OwnSum
+	}
+	return false
+}
+
+func (x *Hello) GetAlone() bool {
+	if x != nil {
+		return x.Alone
+	}
+	return false
+}
+
 // Plan is valid until a plan with a higher term or version replaces it, even
 // one of another job.
 type Plan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Leader        string                 `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"` // ID of the replica that receives partials
-	Low           uint32                 `protobuf:"varint,3,opt,name=low,proto3" json:"low,omitempty"`      // micro-batches [low, high), empty for a reserve worker
+	Low           uint32                 `protobuf:"varint,3,opt,name=low,proto3" json:"low,omitempty"`      // micro-batches [low, high): the first of ranges
 	High          uint32                 `protobuf:"varint,4,opt,name=high,proto3" json:"high,omitempty"`
 	RecipeHash    []byte                 `protobuf:"bytes,5,opt,name=recipe_hash,json=recipeHash,proto3" json:"recipe_hash,omitempty"`
-	Step          uint64                 `protobuf:"varint,6,opt,name=step,proto3" json:"step,omitempty"`              // the first step of the plan; the gradients before it are published or will be
-	Incarnation   string                 `protobuf:"bytes,7,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // incarnation of the worker that the plan is for, since another process may have its name
-	Exchange      *Exchange              `protobuf:"bytes,8,opt,name=exchange,proto3" json:"exchange,omitempty"`       // unset if the leader adds all sums
-	Answers       bool                   `protobuf:"varint,9,opt,name=answers,proto3" json:"answers,omitempty"`        // the partials of evaluations should have answers; the same in all plans of a job
+	Step          uint64                 `protobuf:"varint,6,opt,name=step,proto3" json:"step,omitempty"`                             // the first step of the plan; the gradients before it are published or will be
+	Incarnation   string                 `protobuf:"bytes,7,opt,name=incarnation,proto3" json:"incarnation,omitempty"`                // incarnation of the worker that the plan is for, since another process may have its name
+	Exchange      *Exchange              `protobuf:"bytes,8,opt,name=exchange,proto3" json:"exchange,omitempty"`                      // unset if the leader adds all sums
+	Answers       bool                   `protobuf:"varint,9,opt,name=answers,proto3" json:"answers,omitempty"`                       // the partials of evaluations should have answers; the same in all plans of a job
+	Ranges        []*Block               `protobuf:"bytes,10,rep,name=ranges,proto3" json:"ranges,omitempty"`                         // the worker's micro-batches; earlier releases send only low and high
+	Reserve       bool                   `protobuf:"varint,11,opt,name=reserve,proto3" json:"reserve,omitempty"`                      // the worker takes no gradients, and fetches the state under a later plan
+	Alone         bool                   `protobuf:"varint,12,opt,name=alone,proto3" json:"alone,omitempty"`                          // its one node is the whole sum: after the first step it takes no gradients
+	EvenShare     uint32                 `protobuf:"varint,13,opt,name=even_share,json=evenShare,proto3" json:"even_share,omitempty"` // micro-batches of the largest share if all are even; simulate_compute_ms is their time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -666,17 +702,47 @@ func (x *Plan) GetAnswers() bool {
 	return false
 }
 
+func (x *Plan) GetRanges() []*Block {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+func (x *Plan) GetReserve() bool {
+	if x != nil {
+		return x.Reserve
+	}
+	return false
+}
+
+func (x *Plan) GetAlone() bool {
+	if x != nil {
+		return x.Alone
+	}
+	return false
+}
+
+func (x *Plan) GetEvenShare() uint32 {
+	if x != nil {
+		return x.EvenShare
+	}
+	return 0
+}
+
 // Exchange spreads the sums of training steps over the workers. The sums of a
 // gradient are divided into chunks, and chunk i belongs to worker i mod owners.
 // Each source sends each chunk to its owner as an Addend. The owner sends the
 // mean to all workers and replicas as a Part.
 type Exchange struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Workers       []*Peer                `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"` // the owners first
-	Replicas      []string               `protobuf:"bytes,2,rep,name=replicas,proto3" json:"replicas,omitempty"`
-	Owners        uint32                 `protobuf:"varint,3,opt,name=owners,proto3" json:"owners,omitempty"` // 0: the workers only try to connect, and the leader adds
-	Chunks        uint32                 `protobuf:"varint,4,opt,name=chunks,proto3" json:"chunks,omitempty"`
-	Sources       []*Share               `protobuf:"bytes,5,rep,name=sources,proto3" json:"sources,omitempty"` // the nodes that are added, in order; worker is an index into workers
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Workers  []*Peer                `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"` // the owners first
+	Replicas []string               `protobuf:"bytes,2,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	Owners   uint32                 `protobuf:"varint,3,opt,name=owners,proto3" json:"owners,omitempty"` // 0: the workers only try to connect, and the leader adds
+	Chunks   uint32                 `protobuf:"varint,4,opt,name=chunks,proto3" json:"chunks,omitempty"`
+	Sources  []*Share               `protobuf:"bytes,5,rep,name=sources,proto3" json:"sources,omitempty"` // the nodes that are added, in order; worker is an index into workers
+	// By owner: the sizes of their chunks relative to each other. Without weights they are equal.
+	Weights       []uint32 `protobuf:"varint,6,rep,packed,name=weights,proto3" json:"weights,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -742,6 +808,13 @@ func (x *Exchange) GetChunks() uint32 {
 func (x *Exchange) GetSources() []*Share {
 	if x != nil {
 		return x.Sources
+	}
+	return nil
+}
+
+func (x *Exchange) GetWeights() []uint32 {
+	if x != nil {
+		return x.Weights
 	}
 	return nil
 }
@@ -1621,7 +1694,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04body\"5\n" +
 	"\x05Exact\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\x02R\x06values\"\x8c\x04\n" +
+	"\x06values\x18\x02 \x03(\x02R\x06values\"\xed\x04\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12-\n" +
 	"\x12arithmetic_version\x18\x02 \x01(\rR\x11arithmeticVersion\x12\x18\n" +
@@ -1642,7 +1715,11 @@ const file_wire_proto_rawDesc = "" +
 	"\aaddress\x18\x10 \x01(\tR\aaddress\x12\x1c\n" +
 	"\tunreached\x18\x11 \x03(\tR\tunreached\x12\x1a\n" +
 	"\bpanicked\x18\x12 \x01(\bR\bpanicked\x12\x18\n" +
-	"\aanswers\x18\x13 \x01(\bR\aanswers\"\x80\x02\n" +
+	"\aanswers\x18\x13 \x01(\bR\aanswers\x12\x16\n" +
+	"\x06ranges\x18\x14 \x01(\bR\x06ranges\x12\x18\n" +
+	"\areserve\x18\x15 \x01(\bR\areserve\x12\x17\n" +
+	"\aown_sum\x18\x16 \x01(\bR\x06ownSum\x12\x14\n" +
+	"\x05alone\x18\x17 \x01(\bR\x05alone\"\xf9\x02\n" +
 	"\x04Plan\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x10\n" +
@@ -1653,13 +1730,20 @@ const file_wire_proto_rawDesc = "" +
 	"\x04step\x18\x06 \x01(\x04R\x04step\x12 \n" +
 	"\vincarnation\x18\a \x01(\tR\vincarnation\x12/\n" +
 	"\bexchange\x18\b \x01(\v2\x13.convoy.v1.ExchangeR\bexchange\x12\x18\n" +
-	"\aanswers\x18\t \x01(\bR\aanswers\"\xad\x01\n" +
+	"\aanswers\x18\t \x01(\bR\aanswers\x12(\n" +
+	"\x06ranges\x18\n" +
+	" \x03(\v2\x10.convoy.v1.BlockR\x06ranges\x12\x18\n" +
+	"\areserve\x18\v \x01(\bR\areserve\x12\x14\n" +
+	"\x05alone\x18\f \x01(\bR\x05alone\x12\x1d\n" +
+	"\n" +
+	"even_share\x18\r \x01(\rR\tevenShare\"\xc7\x01\n" +
 	"\bExchange\x12)\n" +
 	"\aworkers\x18\x01 \x03(\v2\x0f.convoy.v1.PeerR\aworkers\x12\x1a\n" +
 	"\breplicas\x18\x02 \x03(\tR\breplicas\x12\x16\n" +
 	"\x06owners\x18\x03 \x01(\rR\x06owners\x12\x16\n" +
 	"\x06chunks\x18\x04 \x01(\rR\x06chunks\x12*\n" +
-	"\asources\x18\x05 \x03(\v2\x10.convoy.v1.ShareR\asources\"0\n" +
+	"\asources\x18\x05 \x03(\v2\x10.convoy.v1.ShareR\asources\x12\x18\n" +
+	"\aweights\x18\x06 \x03(\rR\aweights\"0\n" +
 	"\x04Peer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\"t\n" +
@@ -1766,7 +1850,8 @@ var file_wire_proto_goTypes = []any{
 	(*Credit)(nil),      // 14: convoy.v1.Credit
 	(*StepRow)(nil),     // 15: convoy.v1.StepRow
 	(*Ack)(nil),         // 16: convoy.v1.Ack
-	(*Share)(nil),       // 17: convoy.v1.Share
+	(*Block)(nil),       // 17: convoy.v1.Block
+	(*Share)(nil),       // 18: convoy.v1.Share
 }
 var file_wire_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.Envelope.hello:type_name -> convoy.v1.Hello
@@ -1783,15 +1868,16 @@ var file_wire_proto_depIdxs = []int32{
 	7,  // 11: convoy.v1.Envelope.part:type_name -> convoy.v1.Part
 	1,  // 12: convoy.v1.Envelope.exact:type_name -> convoy.v1.Exact
 	4,  // 13: convoy.v1.Plan.exchange:type_name -> convoy.v1.Exchange
-	5,  // 14: convoy.v1.Exchange.workers:type_name -> convoy.v1.Peer
-	17, // 15: convoy.v1.Exchange.sources:type_name -> convoy.v1.Share
-	15, // 16: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
-	13, // 17: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	17, // 14: convoy.v1.Plan.ranges:type_name -> convoy.v1.Block
+	5,  // 15: convoy.v1.Exchange.workers:type_name -> convoy.v1.Peer
+	18, // 16: convoy.v1.Exchange.sources:type_name -> convoy.v1.Share
+	15, // 17: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
+	13, // 18: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }

@@ -12,6 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/bus"
+	"convoy/internal/numeric/tree"
 	"convoy/ps/protocol"
 	"convoy/ps/wire"
 )
@@ -164,16 +165,20 @@ func (f *fleet) logLost(log func(worker, text string)) {
 // status returns the workers that are heard, and then those that should be, each with the
 // reason. assigned says which micro-batches a worker has, and how long its results have
 // waited for those of others.
-func (f *fleet) status(assigned func(worker string) (low, high int, waited time.Duration)) []*api.WorkerStatus {
+func (f *fleet) status(assigned func(worker string) (ranges []tree.Node, waited time.Duration)) []*api.WorkerStatus {
 	var all []*api.WorkerStatus
 	for _, name := range slices.Sorted(maps.Keys(f.workers)) {
 		w := f.workers[name]
-		low, high, waited := assigned(name)
-		all = append(all, &api.WorkerStatus{
+		ranges, waited := assigned(name)
+		status := &api.WorkerStatus{
 			Id: name, Job: w.Job, Step: w.Hello.Step, Threads: w.Hello.Threads, Problem: cmp.Or(f.unfit(name, w), w.Hello.Warning),
 			UpSeconds: time.Duration(w.Hello.UpNanos).Seconds(), ComputeSeconds: time.Duration(w.Hello.ComputeNanos).Seconds(),
-			Low: uint32(low), High: uint32(high), WaitSeconds: waited.Seconds(),
-		})
+			Ranges: wire.Blocks(ranges), Reserve: w.Hello.Reserve, WaitSeconds: waited.Seconds(),
+		}
+		if len(ranges) > 0 {
+			status.Low, status.High = status.Ranges[0].Low, status.Ranges[0].High
+		}
+		all = append(all, status)
 	}
 	for _, key := range slices.Sorted(maps.Keys(f.reports)) {
 		all = append(all, &api.WorkerStatus{Id: f.reports[key].worker, Problem: f.reports[key].problem})

@@ -11,6 +11,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/bus"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/system/logs"
 	"convoy/internal/system/panics"
 	"convoy/ps/control"
@@ -201,13 +202,13 @@ func (j *jobs) lacks() string {
 	return ""
 }
 
-// assigned returns the micro-batches [low, high) of a worker, and how long its results have
+// assigned returns the ranges of micro-batches of a worker, and how long its results have
 // waited for those of others.
-func (j *jobs) assigned(worker string) (low, high int, waited time.Duration) {
+func (j *jobs) assigned(worker string) (ranges []tree.Node, waited time.Duration) {
 	if m := j.machine(j.dispatcher.JobOf(worker)); m != nil {
 		return m.Assigned(worker)
 	}
-	return 0, 0, 0
+	return nil, 0
 }
 
 // handedOver says who has the micro-batches of a lost worker.

@@ -19,10 +19,17 @@ const (
 )
 
 // scrape returns the cluster's metrics, nil unless this replica leads. It asks no other process,
-// and the loop only counts the workers.
+// and the loop only looks at the workers.
 func (s *clusterStatus) scrape() *metrics.Cluster {
 	var workers metrics.Workers
-	if !s.leadership.IsLeader() || s.loop.call(s.loop.ctx, func() { workers = s.fleet.count(s.jobs.dispatcher.JobOf) }) != nil {
+	computing := map[string]bool{}
+	look := func() {
+		workers = s.fleet.count(s.jobs.dispatcher.JobOf)
+		for id, shell := range s.jobs.shells {
+			computing[id] = shell.machine.Computing()
+		}
+	}
+	if !s.leadership.IsLeader() || s.loop.call(s.loop.ctx, look) != nil {
 		return nil
 	}
 	voters, _ := s.members.byVote()
@@ -31,7 +38,7 @@ func (s *clusterStatus) scrape() *metrics.Cluster {
 	c := &metrics.Cluster{Phases: phases, Workers: workers, Voters: len(voters), Webhook: reports.On, Unreported: reports.Pending}
 	for _, r := range shown {
 		j := s.StatusOf(r)
-		c.Jobs = append(c.Jobs, metrics.Job{JobStatus: j, Displaced: allocator.Displaced(j.Reason)})
+		c.Jobs = append(c.Jobs, metrics.Job{JobStatus: j, Displaced: allocator.Displaced(j.Reason), InRound: computing[j.Job]})
 	}
 	return c
 }

@@ -51,9 +51,24 @@ func (w *Worker) carryOut(a Action) {
 		w.counts.begins(a.Step)
 		current := w.current
 		w.task(func(context.Context) { w.work(current, a) })
+	case Listen:
+		w.listenTo(w.current, a.On)
 	default:
 		panic(fmt.Sprintf("worker: unknown action %T", a))
 	}
+}
+
+// listenTo subscribes to a job's gradients, or unsubscribes.
+func (w *Worker) listenTo(a *assignment, on bool) {
+	if a == nil {
+		return
+	}
+	a.gradients.unwanted.Store(!on)
+	w.task(func(context.Context) {
+		if err := a.gradients.settle(); err != nil {
+			w.cfg.Log.Debug("message lost, it will be repaired", zap.Error(err)) // fetchState tries again
+		}
+	})
 }
 
 func (w *Worker) send(a Send) {

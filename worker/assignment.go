@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -26,13 +27,13 @@ import (
 // assignment is what a worker has of its job: the data, the bound network, and the
 // subscription to the gradients.
 type assignment struct {
-	job         *state.Job
-	net         *nn.Net
-	computer    *compute.Computer
-	budget      models.Budget
-	differed    int // see Compute; poolLock guards it
-	unsubscribe func()
-	drop        func() // ends the reuse of buffers
+	job       *state.Job
+	net       *nn.Net
+	computer  *compute.Computer
+	budget    models.Budget
+	differed  int // see Compute; poolLock guards it
+	gradients subscription
+	drop      func() // ends the reuse of buffers
 
 	ctx    context.Context // of the job
 	cancel context.CancelFunc
@@ -54,7 +55,7 @@ func (w *Worker) assign(ctx context.Context, j *state.Job, net *nn.Net, set *dat
 // close returns once the job computes and loads nothing more.
 func (a *assignment) close() {
 	a.cancel()
-	a.unsubscribe()
+	a.gradients.end()
 	a.poolLock.acquire()
 	defer a.poolLock.release()
 	a.computer.Close()
@@ -134,8 +135,9 @@ func (w *Worker) prepare(ctx context.Context, id string) (*assignment, error) {
 		a.computer.LimitEvaluation(budget.Evaluated)
 	}
 	a.computer.AbandonWhen(life.Done()) // the next job waits for the cores
-	if a.unsubscribe, err = w.cfg.Carrier.Subscribe(bus.Gradients(w.cfg.Cluster, id), w.receive); err != nil {
-		return nil, fmt.Errorf("subscribe to the gradients: %w", err)
+	a.gradients.subscribe = func() (func(), error) { return w.cfg.Carrier.Subscribe(bus.Gradients(w.cfg.Cluster, id), w.receive) }
+	if err := a.gradients.settle(); err != nil {
+		return nil, err
 	}
 	a.computer.Keep(w.cfg.Features, budget.Features)
 	a.drop, done = floats.Keep(), true
@@ -196,7 +198,7 @@ func (w *Worker) sets(bytes int64) client.Sets {
 
 // fetchState gets the job's state from one replica. It gives up if the job is dropped.
 func (a *assignment) fetchState(ctx context.Context, from api.ReplicasClient) (*state.Copy, error) {
-	if err := a.ctx.Err(); err != nil {
+	if err := cmp.Or(a.ctx.Err(), a.gradients.settle()); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)

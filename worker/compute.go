@@ -64,6 +64,7 @@ func (w *Worker) work(a *assignment, c Compute) {
 	defer a.poolLock.release()
 	w.onPool(a, func() {
 		a.computer.StopAt(c.Stop)
+		a.computer.SimulateFor(c.EvenShare)
 		if c.Differed != a.differed {
 			a.differed = c.Differed
 			a.computer.Forget()

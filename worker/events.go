@@ -92,6 +92,8 @@ type (
 	Join struct{ Job string }
 	// Drop ends the work on the job.
 	Drop struct{}
+	// Listen subscribes to the job's gradients again, or ends that subscription.
+	Listen struct{ On bool }
 	// FetchState gets the state from any replica.
 	FetchState struct{ Job string }
 	// FetchGradient gets one gradient from any replica.
@@ -108,6 +110,7 @@ type (
 		ChunkFloats int  // of a chunk: whole chunks are worth a Computed
 		Differed    int  // how many earlier states differed from the leader's
 		Answers     bool // the step is an evaluation, and its results have the answers as Data
+		EvenShare   int  // see api.Plan
 	}
 	// Locate asks any replica who leads.
 	Locate struct{ Job string }

@@ -11,6 +11,7 @@ import (
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
+	"convoy/ps/wire"
 )
 
 // exchange is a worker's part in the sums of one step under one plan: a reduce-scatter and
@@ -49,14 +50,20 @@ func peers(cluster string, x *api.Exchange) (all []mesh.Peer) {
 	return all
 }
 
+// maxWeight keeps the products of weights and sizes within 64 bits.
+const maxWeight = 1 << 16
+
 // checkExchange returns an error unless x fits a job with the given micro-batches and sums.
 func checkExchange(x *api.Exchange, microBatches, sums int) error {
 	if int(x.Owners) > len(x.Workers) || x.Chunks == 0 || int(x.Chunks) > min(sums, state.MaxChunks) {
 		return fmt.Errorf("%d of %d workers own %d chunks of %d floats", x.Owners, len(x.Workers), x.Chunks, sums)
 	}
+	if w := x.Weights; len(w) > 0 && (len(w) != int(x.Owners) || x.Chunks%x.Owners != 0 || slices.Max(w) == 0 || slices.Max(w) > maxWeight) {
+		return fmt.Errorf("%d owners of %d chunks have %d weights of up to %d", x.Owners, x.Chunks, len(w), slices.Max(w))
+	}
 	end := 0
 	for _, s := range x.Sources {
-		n := nodeOf(s)
+		n := wire.Node(s)
 		if int(s.Worker) >= len(x.Workers) || !n.Valid(microBatches) || n.Low < end {
 			return fmt.Errorf("worker %d of %d is the source of %v, after micro-batch %d", s.Worker, len(x.Workers), n, end)
 		}
@@ -64,8 +71,6 @@ func checkExchange(x *api.Exchange, microBatches, sums int) error {
 	}
 	return nil
 }
-
-func nodeOf(s *api.Share) tree.Node { return tree.Node{Low: int(s.Low), High: int(s.High)} }
 
 // nextExchange begins another exchange if the state or the plan has changed.
 func (m *Machine) nextExchange() {
@@ -102,7 +107,7 @@ func (m *Machine) beginExchange(x *api.Exchange) {
 	}
 	for i, s := range x.Sources {
 		if int(s.Worker) == e.self {
-			e.sources = append(e.sources, source{index: i, node: nodeOf(s), unsent: int(x.Chunks)})
+			e.sources = append(e.sources, source{index: i, node: wire.Node(s), unsent: int(x.Chunks)})
 		}
 	}
 }
@@ -122,11 +127,13 @@ func (m *Machine) scatter() {
 			m.sendRows(d)
 		}
 		for ; s.unsent > 0; s.unsent-- {
-			low, high := state.Chunk(sums, int(e.plan.Chunks), s.unsent-1)
+			low, high := wire.Chunk(e.plan, sums, s.unsent-1)
 			if low < d.From && !m.cfg.Rules.SendEarly {
 				break
 			}
-			m.sendAddend(s.index, s.unsent-1, low, d.Data[low:high], d.Buffer)
+			if low < high {
+				m.sendAddend(s.index, s.unsent-1, low, d.Data[low:high], d.Buffer)
+			}
 		}
 	}
 }

@@ -81,9 +81,12 @@ func (m *Machine) gradientChunk(msg bus.Message, c *api.Gradient) error {
 	return err
 }
 
-// located follows a cluster whose terms have started again. Its leader would look like an
-// old one forever.
+// located notes a new leader, and follows a cluster whose terms have started again. Its leader
+// would look like an old one forever.
 func (m *Machine) located(r *api.HeldResponse) {
+	if r.Leader != "" && r.Term > m.out.Term { // a leader of an earlier release would never call this worker back
+		m.plan.reserve, m.plan.alone = false, false
+	}
 	if r.Leader != "" && r.Term < m.out.Term && m.out.Now-m.heardAt >= locateAfter {
 		m.out.Do(logs.Event("following a leader of an earlier term", zap.String("leader", r.Leader), zap.Uint64("term", r.Term)))
 		m.out.Term, m.plan = r.Term, plan{}

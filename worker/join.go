@@ -67,7 +67,7 @@ func (m *Machine) planned(term uint64, jobID string, p *api.Plan) error {
 	}
 	m.heardAt = m.out.Now
 	m.out.Term = term
-	m.plan = plan{p.Version, p.Leader, int(p.Low), int(p.High), int(p.Step), p.Exchange, p.Answers}
+	m.plan = planOf(p)
 	if now := peers(m.cfg.Cluster, p.Exchange); !slices.Equal(now, m.peers) {
 		if m.keeper != nil && len(now) < len(m.peers) {
 			m.missing.Broken(m.keeper.Step())
@@ -92,10 +92,15 @@ func (m *Machine) drop() {
 	if m.out.Job != "" {
 		m.out.Do(Drop{})
 	}
-	m.out.Job, m.job, m.keeper, m.early, m.fetched = "", nil, nil, nil, nil
-	m.joining, m.fetching, m.refetch, m.problem, m.differs = false, false, false, "", 0
-	m.headStep, m.headSent, m.headStop, m.panics, m.ofPanic = 0, 0, 0, 0, false
-	m.missing = wire.Missing{}
+	m.out.Job, m.job, m.reserved, m.deaf = "", nil, false, false
+	m.joining, m.fetching, m.problem, m.differs, m.panics, m.ofPanic = false, false, "", 0, 0, false
+	m.dropState()
+}
+
+// dropState forgets the state, and all that belongs to its step.
+func (m *Machine) dropState() {
+	m.keeper, m.early, m.fetched, m.refetch = nil, nil, nil, false
+	m.headStep, m.headSent, m.headStop, m.missing = 0, 0, 0, wire.Missing{}
 	m.results, m.requests, m.exchange, m.addends = results{}, nil, exchange{}, nil
 }
 
@@ -150,7 +155,7 @@ func (m *Machine) fetchedState(ev FetchedState) {
 
 func (m *Machine) takeState() {
 	c := m.fetched
-	m.fetched, m.joining = nil, false
+	m.fetched, m.joining, m.reserved = nil, false, false
 	if m.keeper == nil {
 		m.keeper, m.joinedAt = state.NewKeeper(m.job, c.State, c.Step, c.Chain), c.Step
 		m.keeper.Share(m.cfg.Runner)

@@ -33,6 +33,7 @@ type MachineConfig struct {
 	Threads     int
 	Memory      uint64 // bytes that this process may have
 	ChunkFloats int    // of a chunk on the wire; 0 means state.ChunkFloats
+	OwnSum      bool   // it should not be sent gradients that it has computed alone
 	// Runner computes on whole states in parallel, for this machine only. Nil computes in the
 	// machine's goroutine.
 	Runner optim.Runner
@@ -60,6 +61,8 @@ type Machine struct {
 	out wire.Outbox // Job is the one that was joined, or is being joined
 
 	plan     plan
+	reserved bool          // it has given up its state in reserve, and has not fetched one since
+	deaf     bool          // it has ended its subscription to the job's gradients
 	joining  bool          // a Join, or the first FetchState, is under way
 	retryAt  time.Duration // when to try joining again
 	job      *state.Job    // nil until Joined
@@ -99,17 +102,6 @@ type Machine struct {
 	askedAt      time.Duration // when a replica was last asked who leads
 	confirmed    int           // t+1 if a replica has confirmed the row of gradient t
 	differs      int           // states so far that differed from the leader's
-}
-
-// plan is what the leader has given this worker to compute in every step, until the next
-// plan.
-type plan struct {
-	version   uint64
-	leader    string // replica id
-	low, high int    // micro-batches
-	step      int    // the first one: the gradients before it have been sent
-	exchange  *api.Exchange
-	answers   bool // evaluations send them
 }
 
 // NewMachine returns a worker without a job.
@@ -157,6 +149,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		panic(fmt.Sprintf("worker: unknown event %T", ev))
 	}
 	m.advance()
+	m.listen()
 	return m.out.Actions()
 }
 
@@ -185,6 +178,7 @@ func (m *Machine) hello(leaving bool) {
 		Plan: m.plan.version, Leaving: leaving, Problem: m.problem, Panicked: m.ofPanic && m.problem != "", Warning: m.warning,
 		UpNanos: uint64(m.out.Now), ComputeNanos: uint64(spent), Memory: m.cfg.Memory,
 		Received: m.bytesIn + m.links.Received, Widest: uint32(m.widest), Answers: true,
+		Ranges: true, OwnSum: m.cfg.OwnSum, Alone: m.alone(), Reserve: m.reserved, Idle: m.reserved && m.plan.reserve,
 		Address: m.cfg.Address, Unreached: m.links.Unreached[:min(len(m.links.Unreached), wire.MaxUnreached)],
 	}
 	if m.keeper != nil {
@@ -235,11 +229,15 @@ func (m *Machine) advance() {
 		m.sendResults()
 		return
 	}
+	if m.standBy() {
+		return
+	}
 	if m.out.Job != "" && m.keeper == nil && !m.joining && m.out.Now >= m.retryAt {
 		m.joining = true
 		if m.job == nil {
 			m.out.Do(Join{m.out.Job})
 		} else {
+			m.listen() // so that no gradient after the state is missed
 			m.out.Do(FetchState{m.out.Job})
 		}
 	}
@@ -267,13 +265,13 @@ func (m *Machine) compute() {
 	if t >= seq.Len() || m.plan.leader == "" || m.problem != "" || t < m.plan.step {
 		return
 	}
-	nodes := m.results.due(seq, m.plan.low, m.plan.high, m.job.Recipe.Unit(), m.widest)
+	nodes := m.results.due(seq, m.plan.ranges, m.job.Recipe.Unit(), m.widest)
 	if len(nodes) == 0 {
 		return
 	}
 	m.computing, m.computeBegun = nodes, m.out.Now
 	c := Compute{Step: t, Stop: seq.Stop, Nodes: nodes, State: m.keeper.State(), ChunkFloats: m.cfg.ChunkFloats, Differed: m.differs}
-	c.Answers = m.plan.answers && seq.At(t).Evaluation
+	c.Answers, c.EvenShare = m.plan.answers && seq.At(t).Evaluation, m.plan.evenShare
 	if m.refetch {
 		c.Differed-- // it still has the last of them
 	}
@@ -286,6 +284,7 @@ func (m *Machine) computed(ev Computed) {
 	}
 	m.results.add(ev, m.out.Now-m.computeBegun)
 	m.sendResults()
+	m.takeOwnSum(ev)
 }
 
 // wanted handles a leader's request: to send lost results again, or to compute a node that

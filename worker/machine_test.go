@@ -208,7 +208,7 @@ func TestPlansOfOldAreIgnored(t *testing.T) {
 	d.step(computed(0, 0, 4), Idle{})
 	d.step(planFor(1, 0, 0, 1))
 	d.step(planFor(0, 9, 0, 1))
-	if d.m.plan.high != 4 {
+	if d.m.plan.ranges[0].High != 4 {
 		t.Errorf("the plan is %+v", d.m.plan)
 	}
 	if p := partials(d.step(planFor(2, 1, 0, 4))); len(p) != 1 {

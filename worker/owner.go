@@ -9,6 +9,7 @@ import (
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
+	"convoy/ps/wire"
 )
 
 // owner adds the chunks that belong to this worker. It adds element by element in the fixed
@@ -42,10 +43,10 @@ func (o *owner) add(msg bus.Message) (mean *floats.Buffer, first int, err error)
 	case a.Chunk >= o.plan.Chunks:
 		return nil, 0, fmt.Errorf("chunk %d of %d", a.Chunk, o.plan.Chunks)
 	}
-	first, end := state.Chunk(o.keeper.Form().Sums, int(o.plan.Chunks), int(a.Chunk))
+	first, end := wire.Chunk(o.plan, o.keeper.Form().Sums, int(a.Chunk))
 	addends, begun := o.chunks[int(a.Chunk)]
 	switch {
-	case len(msg.Data) != end-first:
+	case len(msg.Data) != end-first || first == end:
 		return nil, 0, fmt.Errorf("chunk %d has %d floats, want %d", a.Chunk, len(msg.Data), end-first)
 	case !begun:
 		addends = make([]bus.Message, len(o.needed))

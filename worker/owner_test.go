@@ -10,6 +10,7 @@ import (
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
+	"convoy/ps/wire"
 )
 
 // randomCover divides n into nodes.
@@ -54,7 +55,7 @@ func TestOwnerAddsInTheTree(t *testing.T) {
 		x := &api.Exchange{Workers: []*api.Peer{{Id: "w2"}}, Owners: 1, Chunks: 1 + r.Uint32N(5), Sources: randomCover(r, root)}
 		o, chunks, got := newOwner(k, x, Rules{}), int(x.Chunks), make([]float32, testFloats)
 		for _, i := range r.Perm(len(x.Sources) * chunks) {
-			sum := treeSum(k, seed, nodeOf(x.Sources[i/chunks]))
+			sum := treeSum(k, seed, wire.Node(x.Sources[i/chunks]))
 			if sum == nil {
 				continue
 			}

@@ -58,16 +58,13 @@ func (r *results) add(c Computed, took time.Duration) {
 	}
 }
 
-// due returns the nodes to compute: those of [low, high) and those that were wanted,
+// due returns the nodes to compute: those of the ranges and those that were wanted,
 // without the ones that are done or have no examples. They are whole units of micro-
 // batches, and none is wider than widest.
-func (r *results) due(seq job.Sequence, low, high, unit, widest int) []tree.Node {
+func (r *results) due(seq job.Sequence, ranges []tree.Node, unit, widest int) []tree.Node {
 	open := make([]bool, seq.MicroBatches)
-	for i := range open {
-		open[i] = i >= low && i < high
-	}
-	for _, n := range r.wanted {
-		for i := n.Low; i < n.High; i++ {
+	for _, n := range slices.Concat(ranges, r.wanted) {
+		for i := n.Low; i < min(n.High, len(open)); i++ {
 			open[i] = true
 		}
 	}
@@ -121,7 +118,7 @@ func (r *results) wantCopy(n tree.Node) {
 // resend sends results that overlap with a range again. What is missing of the range will
 // be computed.
 func (r *results) resend(n tree.Node) {
-	r.prioritise(func(d *result) bool { return d.Node.Low < n.High && n.Low < d.Node.High })
+	r.prioritise(func(d *result) bool { return d.Node.Overlaps(n) })
 	within := func(a, b tree.Node) bool { return b.Low <= a.Low && a.High <= b.High }
 	if slices.ContainsFunc(r.wanted, func(e tree.Node) bool { return within(n, e) }) {
 		return

@@ -40,7 +40,7 @@ func TestDue(t *testing.T) {
 		for _, n := range c.done {
 			r.add(Computed{Step: c.step, Node: n}, 0)
 		}
-		if got := r.due(seq, c.low, c.high, 1, widest); !slices.Equal(got, c.want) {
+		if got := r.due(seq, []tree.Node{{Low: c.low, High: c.high}}, 1, widest); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
 		}
 	}

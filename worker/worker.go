@@ -152,7 +152,7 @@ func New(cfg Config) (*Worker, error) {
 	w.machine = NewMachine(MachineConfig{
 		Memory:  uint64(cfg.Memory),
 		Cluster: cfg.Cluster, Self: cfg.ID, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
-		Incarnation: w.gate.Incarnation, Address: cmp.Or(cfg.Advertise, w.mesh.Address()),
+		Incarnation: w.gate.Incarnation, Address: cmp.Or(cfg.Advertise, w.mesh.Address()), OwnSum: bus.Copies(cfg.Carrier),
 	})
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	return w, nil

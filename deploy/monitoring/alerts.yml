@@ -12,6 +12,7 @@ groups:
           )
           unless on (cluster, job_id) max_over_time(convoy_job_phase{phase!~"running|pausing"}[3m])
           unless on (cluster, job_id) max_over_time(convoy_job_displaced[3m]) == 1
+          unless on (cluster, job_id) max_over_time(convoy_job_in_round[3m]) == 1
         for: 7m
         labels: {severity: warning}
         annotations:

@@ -20,7 +20,7 @@ tests:
         eval_time: 16m
         exp_samples: []
 
-  - name: slow, paused, queued, displaced and ended jobs are quiet
+  - name: slow, paused, queued, displaced and ended jobs and long rounds are quiet
     interval: 1m
     input_series:
       - {series: 'convoy_job_step{instance="a", job_id="slow"}', values: 1x7 2x7 3x7}
@@ -36,6 +36,9 @@ tests:
       - {series: 'convoy_job_step{instance="a", job_id="low"}', values: 5x30}
       - {series: 'convoy_job_phase{instance="a", job_id="low", phase="running"}', values: 1x30}
       - {series: 'convoy_job_displaced{instance="a", job_id="low"}', values: 1x30}
+      - {series: 'convoy_job_step{instance="a", job_id="round"}', values: 5x30}
+      - {series: 'convoy_job_phase{instance="a", job_id="round", phase="running"}', values: 1x30}
+      - {series: 'convoy_job_in_round{instance="a", job_id="round"}', values: 1x30}
     promql_expr_test:
       - expr: *firing
         eval_time: 15m

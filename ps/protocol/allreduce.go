@@ -62,8 +62,7 @@ func (l *leader) dropParts() {
 // expects reports whether a worker was asked for any of a node. One whose new plan came after the
 // gradient has computed its old block. If that result won, the exchange would begin again.
 func (l *leader) expects(worker string, n tree.Node) bool {
-	low, high, _ := l.m.Assigned(worker)
-	return low < n.High && n.Low < high || slices.Contains(l.checks.due(worker), n)
+	return slices.ContainsFunc(l.schedule.plan.assigned.Of(worker), n.Overlaps) || slices.Contains(l.checks.due(worker), n)
 }
 
 // part takes a part of the gradient, or says why it is of no use.
@@ -148,7 +147,7 @@ func (m *Machine) connect() {
 		return
 	}
 	for id := range sorted(m.workers) {
-		if w := m.workers[id]; w.Job == m.job.ID && w.Hello.Address != "" && m.out.Now-w.At < connectedFor {
+		if w := m.workers[id]; w.Job == m.job.ID && w.Hello.Address != "" && !w.standsBy() && m.out.Now-w.At < connectedFor {
 			peers = append(peers, mesh.Peer{Name: bus.WorkerIn(m.cfg.Cluster, id), Address: w.Hello.Address})
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
+	"convoy/ps/division"
 )
 
 // collection gathers the results of one step in the tree over its micro-batches. The root is
@@ -20,6 +21,7 @@ import (
 type collection struct {
 	seq       job.Sequence
 	step      int
+	before    []int // the step's examples before each micro-batch, and all of them
 	form      *gradient.Form
 	unit      int  // micro-batches of the smallest node that is accepted
 	round     bool // sums are rounded to bfloat16
@@ -64,15 +66,19 @@ func (in *incoming) arrived(now time.Duration) {
 }
 
 func newCollection(seq job.Sequence, step int, form *gradient.Form) *collection {
+	before := make([]int, seq.MicroBatches+1)
+	for m := range seq.MicroBatches {
+		before[m+1] = before[m] + state.Examples(seq, step, m, m+1)
+	}
 	return &collection{
-		seq: seq, step: step, form: form,
+		seq: seq, step: step, form: form, before: before,
 		nodes: map[tree.Node]*node{}, parts: map[part]*incoming{}, wanted: map[part]bool{}, copies: map[part]*node{},
 	}
 }
 
 func (c *collection) root() tree.Node { return tree.Node{Low: 0, High: c.seq.MicroBatches} }
 
-func (c *collection) examples(n tree.Node) int { return state.Examples(c.seq, c.step, n.Low, n.High) }
+func (c *collection) examples(n tree.Node) int { return c.before[n.High] - c.before[n.Low] }
 
 // floats is the length of a node's gradient, 0 in an evaluation or an all-reduce.
 func (c *collection) floats(n tree.Node) int {
@@ -313,11 +319,11 @@ func (c *collection) total() (root *node, shares []share) {
 
 // partly returns the total while the workers of a plan still compute. It is known from
 // element from on; root is nil if no part of it is.
-func (c *collection) partly(plan []assignment) (root *node, from int) {
+func (c *collection) partly(plan division.Plan) (root *node, from int) {
 	under := map[tree.Node]*node{}
 	for _, a := range plan {
-		for _, n := range tree.Cover(a.low, a.high) {
-			in := c.parts[part{a.worker, n}]
+		for _, n := range a.Blocks {
+			in := c.parts[part{a.Worker, n}]
 			if in != nil && in.From() <= c.form.Sums { // the rows of one node are elsewhere in the total
 				under[n] = &node{data: in.Data(), sums: digest.Sums{Examples: c.examples(n)}}
 				from = max(from, in.From())

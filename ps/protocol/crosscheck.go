@@ -53,6 +53,7 @@ type check struct {
 	must    bool          // not even if there is no second worker
 	differs bool          // results do
 	since   time.Duration // when it began, or the results were found to differ
+	awaited time.Duration // when a worker that was asked last could still answer
 	agreed  bool          // two workers have computed the same
 	over    bool          // agreed, or given up
 }
@@ -67,7 +68,7 @@ func (c *check) asks(id string) bool {
 func (x *crosscheck) begin(c *collection) {
 	x.collect, x.checks, x.doubted = c, nil, false
 	for _, a := range x.schedule.plan.assigned {
-		for _, n := range tree.Cover(a.low, a.high) {
+		for _, n := range a.Blocks {
 			if c.examples(n) > 0 && x.audited(n) {
 				x.audit(n)
 			}
@@ -125,7 +126,7 @@ func (x *crosscheck) helper(c *check, idle bool) string {
 func (x *crosscheck) answering(c *check) bool {
 	eligible := x.schedule.eligible()
 	return slices.ContainsFunc(c.asked, func(r request) bool {
-		return (x.out.Now < r.until || x.schedule.queued(r.worker)) && x.collect.of(r.worker, c.node) == nil && slices.Contains(eligible, r.worker)
+		return x.schedule.inTime(r) && x.collect.of(r.worker, c.node) == nil && slices.Contains(eligible, r.worker)
 	})
 }
 
@@ -204,6 +205,7 @@ func (x *crosscheck) advance() {
 // await asks one more worker if none that was asked may still answer in time.
 func (x *crosscheck) await(c *check) {
 	if x.answering(c) {
+		c.awaited = x.out.Now
 		return
 	}
 	if id := x.helper(c, false); id != "" {
@@ -218,7 +220,9 @@ func (x *crosscheck) await(c *check) {
 	case !c.must:
 		c.over = true // an audit holds up the step no longer than a second result takes
 	case slow: // retransmit asks for what was lost
-	case x.out.Now-c.since <= thirdTimeout:
+		c.awaited = x.out.Now
+	case x.out.Now-max(c.since, c.awaited) <= thirdTimeout:
+	case x.schedule.finishesRound(c.since):
 	case c.differs:
 		x.suspect(fmt.Sprintf("%s, and there was no third worker to decide", differing(c.node, x.collect.votes(c.node))))
 	case x.doubted:
@@ -311,7 +315,7 @@ func (x *crosscheck) waiting() string {
 		case c.over || !c.waits || x.out.Now-c.since < time.Second:
 		case c.differs:
 			return differing(c.node, x.collect.votes(c.node)) + ": waiting for a third worker to decide"
-		case c.must:
+		case c.must && !(x.schedule.inRound(x.collect.step) && x.out.Now-c.awaited < time.Second):
 			return fmt.Sprintf("waiting for a second worker to compute micro-batches %v of step %d too", c.node, x.collect.step)
 		}
 	}

@@ -140,7 +140,7 @@ func TestTheOddOneIsQuarantined(t *testing.T) {
 	s.expect("a third worker is asked", wants(got, third), []string{"[0,1)*"})
 	s.publishesNothing("before it has answered", got)
 	got = s.sends(third, 0, 1)
-	if got := describe(s.m.lead.schedule.plan.assigned); strings.Contains(got, "w1") {
+	if got := s.m.lead.schedule.plan.assigned.String(); strings.Contains(got, "w1") {
 		t.Errorf("the plan still has w1: %s", got)
 	}
 	if why, is := s.m.cfg.Quarantined.Has("w1", s.m.workers["w1"]); !is || !strings.Contains(why, "its sum of micro-batches [0,1) of step 1 differs from that of w2 and w3") {

@@ -18,8 +18,8 @@ func (d *Dispatcher) describe(records map[string]*api.JobRecord) allocator.Clust
 		}
 		own := d.supply(id)
 		if m := d.seats[id]; m != nil {
-			low, high, _ := m.Assigned(id)
-			own.Job, own.Spare = m.job.ID, low == high
+			ranges, _ := m.Assigned(id)
+			own.Job, own.Spare = m.job.ID, len(ranges) == 0
 		}
 		c.Workers = append(c.Workers, own)
 	}

@@ -25,7 +25,8 @@
 //   - stopwatch: where the time of the last steps went.
 //   - proposals: the next entry for Raft's log.
 //
-// To change how blocks are scheduled, read scheduler.go, progress.go and speeds.go.
+// To change how blocks are scheduled, read scheduler.go, progress.go and speeds.go. Package
+// division has the arithmetic, and rounds.go what differs if a step takes minutes.
 //
 // A replica has one machine for each active job, and one Dispatcher, which gives each worker to
 // one of them.

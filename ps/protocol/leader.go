@@ -270,6 +270,9 @@ func (l *leader) publish() {
 	g, t := l.ready, l.m.keeper.Step()
 	l.ready, l.pending = nil, g
 	l.timeStep()
+	for _, inbox := range l.schedule.inboxes() {
+		l.m.out.SendRow(inbox, g.Row)
+	}
 	l.schedule.retune(t + 1)
 	if l.schedule.plan.version > 0 {
 		l.arrange(t + 1)
@@ -303,7 +306,7 @@ func (l *leader) partial(msg bus.Message, p *api.Partial) error {
 	if fresh {
 		l.movedAt = l.m.out.Now
 		l.live.moved(l.m.workers[worker])
-		l.schedule.received(worker, time.Duration(p.ComputeNanos))
+		l.schedule.received(worker, wire.Node(p), time.Duration(p.ComputeNanos))
 	} else {
 		err = bus.Duplicate
 	}
@@ -382,10 +385,13 @@ func (l *leader) invite() {
 func (l *leader) sendHead() {
 	l.headAt = l.m.out.Now
 	chain := l.m.keeper.Chain()
-	l.m.out.Send(bus.Gradients(l.m.cfg.Cluster, l.m.job.ID), &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{
+	head := &api.Head{
 		RecipeHash: l.m.job.Hash[:], Leader: l.m.cfg.Self,
 		Step: uint64(l.m.keeper.Step()), Chain: chain[:], Unsent: uint32(l.fan.unsent(l.m.keeper.Step())), UpNanos: uint64(l.m.out.Now),
 		Plan: l.schedule.plan.version, Committed: l.m.record.Committed, Quarantined: l.m.cfg.Quarantined.list(l.m.workers),
 		StopStep: uint64(l.m.sequence().Stop),
-	}}})
+	}
+	for _, subject := range append(l.schedule.inboxes(), bus.Gradients(l.m.cfg.Cluster, l.m.job.ID)) {
+		l.m.out.Send(subject, &api.Envelope{Body: &api.Envelope_Head{Head: head}})
+	}
 }

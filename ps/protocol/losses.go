@@ -135,7 +135,7 @@ func (d *Dispatcher) followAttempts(m *Machine, l *losses) {
 			l.attempts[id] = a
 		}
 		a.holds = w.Job == m.job.ID && w.Hello.Ready
-		if !a.holds || !w.Hello.Idle {
+		if (!a.holds || !w.Hello.Idle) && !w.standsBy() {
 			if !a.isBusy() {
 				a.began = w.At
 			}

@@ -8,7 +8,9 @@ import (
 	"convoy/api"
 	"convoy/gradient"
 	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
+	"convoy/ps/division"
 )
 
 const (
@@ -67,7 +69,8 @@ func (o *owners) exchange(step int) *api.Exchange {
 		x.Workers = append(x.Workers, &api.Peer{Id: id, Address: address})
 	}
 	if o.why = o.obstacle(x, step); o.why == "" && setSources(x, o.planned()) {
-		x.Owners, x.Chunks = uint32(len(healthy)), uint32(o.chunks(len(healthy), form.Sums))
+		x.Owners = uint32(len(healthy))
+		o.cut(x, form)
 	}
 	return x
 }
@@ -76,7 +79,7 @@ func (o *owners) exchange(step int) *api.Exchange {
 func (o *owners) catchingUp(healthy []string) (ids []string) {
 	for id := range sorted(o.m.workers) {
 		w := o.m.workers[id]
-		if _, is := slices.BinarySearch(healthy, id); !is && w.Job == o.m.job.ID && w.Unfit() == "" && !o.schedule.live.gone(w) {
+		if _, is := slices.BinarySearch(healthy, id); !is && w.Job == o.m.job.ID && w.Unfit() == "" && !o.schedule.live.gone(w) && !o.schedule.standsBy(id) {
 			ids = append(ids, id)
 		}
 	}
@@ -121,21 +124,45 @@ func (o *owners) receiver(x *api.Exchange, inbox string) string {
 func (o *owners) planned() (all []share) {
 	for _, a := range o.schedule.plan.assigned {
 		widest := o.m.job.Recipe.MicroBatches
-		for w := o.m.workers[a.worker]; w != nil && !w.fits(tree.Node{High: widest}); {
+		for w := o.m.workers[a.Worker]; w != nil && !w.fits(tree.Node{High: widest}); {
 			widest /= 2
 		}
-		for _, n := range tree.CoverUpTo(a.low, a.high, widest) {
-			all = append(all, share{a.worker, n})
+		for _, block := range a.Blocks {
+			for _, n := range tree.CoverUpTo(block.Low, block.High, widest) {
+				all = append(all, share{a.Worker, n})
+			}
 		}
 	}
+	slices.SortFunc(all, func(a, b share) int { return a.node.Low - b.node.Low })
 	return all
 }
 
-// chunks is the number of chunks of the sums, the same for each owner.
-func (o *owners) chunks(owners, sums int) int {
+// cut divides the sums into chunks, equally many for each owner. An owner that sends more nodes
+// gets smaller ones, so that no link carries much more than the others.
+func (o *owners) cut(x *api.Exchange, form *gradient.Form) {
+	r, owners := o.m.job.Recipe, int(x.Owners)
+	sources := make([]division.Source, owners)
+	rows := float64(form.Len(r.Batch)-form.Sums) / float64(form.Sums)
+	for i, p := range x.Workers[:owners] {
+		sources[i].Rows = rows * float64(division.Share{Blocks: o.schedule.plan.assigned.Of(p.Id)}.Len()) / float64(r.MicroBatches)
+	}
+	for _, s := range x.Sources {
+		if s.Worker < x.Owners {
+			sources[s.Worker].Nodes++
+		}
+	}
+	x.Weights = division.Weights(sources, len(x.Workers)+len(x.Replicas)-1)
+	chunks := owners * o.turns(int(slices.Max(division.Parts(x.Weights, owners))*float64(form.Sums)))
+	if chunks > min(form.Sums, state.MaxChunks) || slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return !o.m.workers[p.Id].Hello.Ranges }) {
+		x.Weights, chunks = nil, min(form.Sums, owners*o.turns(form.Sums/owners))
+	}
+	x.Chunks = uint32(chunks)
+}
+
+// turns is the number of chunks for an owner of some floats.
+func (o *owners) turns(floats int) int {
 	most := o.m.cfg.ChunkFloats
-	each := max((sums/owners+most)/most, min(turns, sums/owners/max(1, most/turns)))
-	return min(sums, each*owners)
+	return max((floats+most)/most, min(turns, floats/max(1, most/turns)))
 }
 
 // setSources makes shares the sources of x. It reports false if there are none, or one of

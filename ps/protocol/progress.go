@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"convoy/internal/numeric/tree"
+	"convoy/ps/division"
 )
 
 // progress is how far the workers are with one step.
 type progress struct {
 	begun      time.Duration
 	arithmetic time.Duration            // the longest that a worker has computed
+	each       time.Duration            // the longest that an example has taken
 	computed   map[string]time.Duration // by each
 	heard      map[string]time.Duration // when a worker last sent something new
 	done       map[string]bool          // workers that have sent their whole block
@@ -43,20 +45,17 @@ func (s *scheduler) restart() { clear(s.step.done) }
 // sent, and the plan.
 func (s *scheduler) began() time.Duration { return max(s.step.begun, s.lastSent(), s.plan.at) }
 
-// received notes that a worker has sent something new, and measures it once its whole block
+// received notes that a worker has sent something new of a node, and measures it once its whole share
 // is here. computed is how long it says that it has computed, or 0.
-func (s *scheduler) received(id string, computed time.Duration) {
+func (s *scheduler) received(id string, n tree.Node, computed time.Duration) {
 	s.step.heard[id], s.step.arithmetic = s.out.Now, max(s.step.arithmetic, computed)
 	s.step.computed[id] = max(s.step.computed[id], computed)
-	i := slices.IndexFunc(s.plan.assigned, func(a assignment) bool { return a.worker == id })
-	if i < 0 || s.step.done[id] {
-		return
+	a := division.Share{Worker: id, Blocks: s.plan.assigned.Of(id)}
+	if s.collect.of(id, n) != nil { // computed may include other nodes, so this is an upper bound
+		s.step.each = max(s.step.each, computed/time.Duration(s.collect.examples(n)))
 	}
-	a := s.plan.assigned[i]
-	for _, n := range tree.Cover(a.low, a.high) {
-		if !s.collect.has(id, n) {
-			return
-		}
+	if a.Blocks == nil || s.step.done[id] || slices.ContainsFunc(a.Blocks, func(b tree.Node) bool { return !s.collect.has(id, b) }) {
+		return
 	}
 	s.step.done[id] = true
 	if w := s.workers[id]; w != nil && s.step.helped[id] {
@@ -68,17 +67,20 @@ func (s *scheduler) received(id string, computed time.Duration) {
 // finished ends the step. Workers whose blocks helpers have computed meanwhile are measured
 // too: they have taken at least until now.
 func (s *scheduler) finished() {
+	if !s.evaluates() {
+		s.arithmetic = s.step.arithmetic
+	}
 	for id, at := range s.step.heard {
 		s.waited[id] += s.out.Now - at
 	}
 	for _, a := range s.plan.assigned {
-		if s.step.done[a.worker] {
+		if s.step.done[a.Worker] {
 			continue
 		}
-		if w := s.workers[a.worker]; w != nil && s.step.helped[a.worker] {
+		if w := s.workers[a.Worker]; w != nil && s.step.helped[a.Worker] {
 			w.speed.patience = max(w.speed.patience-1, 0)
 		}
-		if s.out.Now-s.began() > s.expected(a.worker, a.low, a.high) {
+		if s.out.Now-s.began() > s.expected(a.Worker, a.Blocks) {
 			s.measure(a, 0)
 		}
 	}
@@ -88,13 +90,20 @@ func (s *scheduler) finished() {
 type request struct {
 	worker string
 	until  time.Duration
+	blind  bool // no speed was known
+}
+
+// inTime reports whether a worker may still answer a request in time.
+func (s *scheduler) inTime(r request) bool {
+	return s.out.Now < r.until || r.blind && s.out.Now < r.until+s.roundTakes(r.worker) || s.queued(r.worker)
 }
 
 // planned returns the requests for a node that the plan makes.
 func (s *scheduler) planned(n tree.Node) (all []request) {
 	for _, a := range s.plan.assigned {
-		if a.low <= n.Low && n.High <= a.high {
-			all = append(all, request{a.worker, s.began() + s.patience(a.worker, s.expected(a.worker, a.low, a.high))})
+		if slices.ContainsFunc(a.Blocks, func(b tree.Node) bool { return b.Low <= n.Low && n.High <= b.High }) {
+			takes := s.expected(a.Worker, a.Blocks)
+			all = append(all, request{a.Worker, s.began() + s.patience(a.Worker, takes), takes == 0})
 		}
 	}
 	return all
@@ -103,17 +112,18 @@ func (s *scheduler) planned(n tree.Node) (all []request) {
 // request has a worker compute a node beside its own block, or send it again.
 func (s *scheduler) request(id string, n tree.Node) request {
 	s.want(id, n, true)
-	done := max(s.out.Now, s.free(id)) + s.expected(id, n.Low, n.High)
+	takes := s.expected(id, []tree.Node{n})
+	done := max(s.out.Now, s.free(id)) + takes
 	s.step.busy[id], s.step.asked[id] = done, s.out.Now
-	return request{id, s.out.Now + s.patience(id, done-s.out.Now)}
+	return request{id, s.out.Now + s.patience(id, done-s.out.Now), takes == 0}
 }
 
 // free is when a worker should be done with all that it was asked for.
 func (s *scheduler) free(id string) time.Duration {
 	free := s.step.busy[id]
 	for _, a := range s.plan.assigned {
-		if a.worker == id && !s.step.done[id] {
-			free = max(free, s.began()+s.expected(id, a.low, a.high))
+		if a.Worker == id && !s.step.done[id] {
+			free = max(free, s.began()+s.expected(id, a.Blocks))
 		}
 	}
 	return free
@@ -128,7 +138,7 @@ func (s *scheduler) helper(n tree.Node, idle bool, except func(id string) bool) 
 		if except(id) || !s.workers[id].fits(n) || idle && (free > s.out.Now || s.owesBlock(id)) {
 			continue
 		}
-		if done := max(s.out.Now, free) + s.expected(id, n.Low, n.High); best == "" || done < at {
+		if done := max(s.out.Now, free) + s.expected(id, []tree.Node{n}); best == "" || done < at {
 			best, at = id, done
 		}
 	}
@@ -137,5 +147,5 @@ func (s *scheduler) helper(n tree.Node, idle bool, except func(id string) bool) 
 
 // owesBlock reports whether a worker has not sent all that the plan gives it.
 func (s *scheduler) owesBlock(id string) bool {
-	return !s.step.done[id] && slices.ContainsFunc(s.plan.assigned, func(a assignment) bool { return a.worker == id })
+	return !s.step.done[id] && s.plan.assigned.Of(id) != nil
 }

@@ -10,13 +10,15 @@ import (
 	"convoy/api"
 	"convoy/internal/system/logs"
 	"convoy/job"
+	"convoy/ps/division"
 )
 
 // auditors is how many workers a job with audits keeps: the third one decides.
 const auditors = 3
 
-// reserve are the healthy workers that get no blocks, because they would not help. Unless
-// another job needs them, they follow this one, and can replace a lost worker immediately.
+// reserve are the healthy workers that get no blocks, because they would not help. During a
+// trial they follow the job. After it they stand by: they keep its data, but no state, and take no
+// gradients. To replace a lost worker they fetch the state.
 type reserve struct {
 	sizing  sizing
 	fleet   []string // the workers that it was measured for
@@ -57,14 +59,17 @@ func (r *reserve) active(fleet []string) []string {
 }
 
 // resize measures the step that is being published, and reports whether other workers get
-// blocks from the next one on. The slowest ones go into the reserve.
+// blocks or stand by from the next one on. The slowest ones go into the reserve.
 func (s *scheduler) resize() (changed bool) {
 	if s.evaluates() || s.publishedAt <= s.plan.at || s.step.arithmetic == 0 {
 		return false
 	}
 	r, z := &s.reserve, &s.reserve.sizing
 	s.eligible() // the fleet may have changed since the last tick
-	before := z.limit
+	if slices.ContainsFunc(r.fleet, func(id string) bool { return s.workers[id].Hello.Reserve && !slices.Contains(r.resting, id) }) {
+		return false // it still fetches the state
+	}
+	before, tried := z.limit, z.trying
 	if z.add(cost{len(s.plan.assigned), s.out.Now - s.publishedAt, s.step.arithmetic}) {
 		s.out.Note(logs.Event("scaling measured", zap.Int("step", s.collect.step)), "step %d: %s", s.collect.step, z)
 	}
@@ -72,15 +77,41 @@ func (s *scheduler) resize() (changed bool) {
 		r.enough, r.foundAt = z.limit, s.out.Now
 	}
 	if z.limit == before {
-		return false
+		return z.trying != tried
 	}
 	workers, _ := s.rate(r.fleet)
-	slices.SortStableFunc(workers, func(a, b rated) int { return cmp.Compare(a.each, b.each) })
+	slices.SortStableFunc(workers, func(a, b division.Worker) int { return cmp.Compare(a.Each, b.Each) })
 	r.resting = nil
 	for i, w := range workers {
 		if z.limit > 0 && i >= z.limit {
-			r.resting = append(r.resting, w.id)
+			r.resting = append(r.resting, w.ID)
 		}
 	}
 	return true
+}
+
+// setStandby revises the plan if other workers stand by from a step on. Those of earlier releases
+// cannot.
+func (s *scheduler) setStandby(step int) {
+	var ids []string
+	for _, id := range s.reserve.resting {
+		if !s.reserve.sizing.trying && s.workers[id].Hello.Ranges {
+			ids = append(ids, id)
+		}
+	}
+	if !slices.Equal(ids, s.plan.standby) {
+		s.revise(step)
+		s.plan.standby = ids
+	}
+}
+
+func (s *scheduler) standsBy(id string) bool { return slices.Contains(s.plan.standby, id) }
+
+// recall ends the reserve if a late worker has held up the step for long. It may hang, and have no
+// other worker beside it.
+func (s *scheduler) recall(late string) {
+	limit := behindAfter + 2*s.patience(late, s.expected(late, s.plan.assigned.Of(late)))
+	if len(s.reserve.resting) > 0 && s.live.passed(s.began(), limit) {
+		s.reserve.fleet, s.reserve.enough = nil, 0
+	}
 }

@@ -51,15 +51,10 @@ func (s *scheduler) requestAgain(id string, copies []tree.Node) bool {
 		s.want(id, n, true)
 	}
 	owes := len(copies) > 0
-	for _, a := range s.plan.assigned {
-		if a.worker != id {
-			continue
-		}
-		for _, n := range s.missing(a) {
-			if !slices.Contains(copies, n) {
-				s.want(id, n, false)
-				owes = true
-			}
+	for _, n := range s.missing(s.plan.assigned.Of(id)) {
+		if !slices.Contains(copies, n) {
+			s.want(id, n, false)
+			owes = true
 		}
 	}
 	return owes

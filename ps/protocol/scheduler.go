@@ -12,8 +12,10 @@ import (
 	"convoy/api"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/system/logs"
 	"convoy/job"
+	"convoy/ps/division"
 	"convoy/ps/wire"
 )
 
@@ -43,6 +45,7 @@ type scheduler struct {
 	reassigned  map[string]string        // who got the blocks of workers that are gone, for people
 	waited      map[string]time.Duration // how long workers' results have waited for those of others
 	interval    time.Duration            // smoothed time between two publications
+	arithmetic  time.Duration            // of the last training step, on its slowest worker
 	publishedAt time.Duration
 }
 
@@ -51,7 +54,9 @@ type scheduler struct {
 type plan struct {
 	version  uint64 // 0: there is none
 	revised  bool   // workers have not been sent this version
-	assigned []assignment
+	assigned division.Plan
+	begun    division.Plan // with which a round began, if assigned mends it; else nil
+	standby  []string      // workers that take no gradients
 	exchange *api.Exchange // who adds the sums; nil: the leader
 	workers  []string      // for whom it was made
 	step     int           // the first one
@@ -59,28 +64,29 @@ type plan struct {
 	retuned  time.Duration // when it was last compared with the workers' speeds
 	waiting  string        // why there are no workers, or ""
 	lacking  time.Duration // since when
-}
-
-// assignment gives micro-batches [low, high) to a worker.
-type assignment struct {
-	worker    string
-	low, high int
+	unready  time.Duration // when no worker was ready for the first plan last
 }
 
 // isHealthy reports whether a worker follows the job and can compute.
 func (s *scheduler) isHealthy(id string) bool {
 	w := s.workers[id]
-	if w == nil || s.live.gone(w) || w.At-w.caughtUp > max(behindAfter, 4*s.interval) {
+	return s.isFit(id) && w.Hello.Ready && w.At-w.caughtUp <= max(behindAfter, 4*s.interval)
+}
+
+// isFit reports whether a worker is heard, has the job, and could compute it with a state.
+func (s *scheduler) isFit(id string) bool {
+	w := s.workers[id]
+	if w == nil || s.live.gone(w) {
 		return false
 	}
 	_, quarantined := s.quarantine.Has(id, w)
-	return w.Job == s.job.ID && w.Hello.Ready && w.Unfit() == "" && !w.tooOld(s.measuring) && !quarantined
+	return w.Job == s.job.ID && w.Unfit() == "" && !w.tooOld(s.measuring) && !quarantined
 }
 
-// healthy are those workers, in order.
-func (s *scheduler) healthy() (ids []string) {
-	for id := range s.workers {
-		if s.isHealthy(id) {
+// fleet are the workers that are healthy, or lack a state only because they were in reserve, in order.
+func (s *scheduler) fleet() (ids []string) {
+	for id, w := range s.workers {
+		if s.isHealthy(id) || w.Hello.Reserve && s.isFit(id) {
 			ids = append(ids, id)
 		}
 	}
@@ -88,13 +94,18 @@ func (s *scheduler) healthy() (ids []string) {
 	return ids
 }
 
+// healthy are the healthy workers that take gradients under the plan, in order.
+func (s *scheduler) healthy() []string {
+	return slices.DeleteFunc(s.fleet(), func(id string) bool { return s.workers[id].Hello.Reserve || s.standsBy(id) })
+}
+
 // eligible are the workers that may be given blocks, in order.
 func (s *scheduler) eligible() []string {
-	ids := s.healthy()
+	ids := s.fleet()
 	if most := int(s.submit.WorkersMax); most > 0 && len(ids) > most {
 		ids = ids[:most]
 	}
-	return s.reserve.active(ids)
+	return slices.DeleteFunc(s.reserve.active(ids), func(id string) bool { return s.workers[id].Hello.Reserve })
 }
 
 // replan replaces the plan if the eligible workers have changed. If there are none, the old
@@ -102,9 +113,10 @@ func (s *scheduler) eligible() []string {
 // committed the number of steps that are.
 func (s *scheduler) replan(step, committed int) {
 	ids := s.eligible()
+	s.setStandby(step)
 	least := 1
 	if s.plan.version == 0 && committed == 0 && step == 0 { // a job that has begun goes on with the workers that are left
-		least = max(least, int(s.submit.WorkersMin))
+		least = max(least, int(s.submit.WorkersMin), s.gathering(len(ids)))
 	}
 	if len(ids) < least {
 		if s.plan.waiting == "" {
@@ -120,8 +132,22 @@ func (s *scheduler) replan(step, committed int) {
 	if text := job.Uneven(s.job.Recipe.MicroBatches, len(ids)); text != "" && len(ids) != len(s.plan.workers) {
 		s.out.Note(logs.Event("shares are uneven", zap.Int("step", step)), "%s", text)
 	}
-	even, _ := s.rate(ids)
-	s.setPlan(ids, s.faster(ids, evenly(even, s.job.Recipe.MicroBatches, s.job.Recipe.Unit())), step)
+	if s.inRound(step) && len(s.plan.assigned) > 0 {
+		s.mend(ids, step)
+	} else {
+		s.divide(ids, step)
+	}
+}
+
+// divide makes a plan from a step on that does not depend on the standing one.
+func (s *scheduler) divide(ids []string, step int) {
+	workers, _ := s.rate(ids)
+	s.plan.begun = nil
+	s.setPlan(ids, s.faster(ids, s.batch().Evenly(workers)), step)
+}
+
+func (s *scheduler) batch() division.Batch {
+	return division.Batch{MicroBatches: s.job.Recipe.MicroBatches, Unit: s.job.Recipe.Unit()}
 }
 
 // unable says what keeps the first worker that has a problem from the job, or "".
@@ -149,6 +175,9 @@ func (s *scheduler) unable() string {
 func (s *scheduler) retune(next int) {
 	switch {
 	case next == s.job.Sequence.Len():
+	case s.plan.begun != nil:
+		s.plan.workers = nil // so that the mended plan is replaced
+		s.replan(next, 0)
 	case s.resize():
 		s.replan(next, 0)
 	case s.out.Now-s.plan.retuned >= retuneEvery && slices.Equal(s.eligible(), s.plan.workers):
@@ -165,29 +194,30 @@ func (s *scheduler) published() {
 }
 
 // faster returns the given plan, or another one if that makes a step shorter by enough.
-func (s *scheduler) faster(ids []string, given []assignment) []assignment {
+func (s *scheduler) faster(ids []string, given division.Plan) division.Plan {
 	workers, known := s.rate(ids)
 	if !known || s.collect == nil {
 		return given
 	}
-	node := s.transferTimeOfSums()
-	if better := divide(workers, s.job.Recipe.MicroBatches, s.job.Recipe.Unit(), node); slowest(better, workers, node) <= retuneGain*slowest(given, workers, node) {
+	b := s.batch()
+	b.Node = s.transferTimeOfSums()
+	if better := b.Fastest(workers); b.Seconds(better, workers) <= retuneGain*b.Seconds(given, workers) {
 		return better
 	}
 	return given
 }
 
 // setPlan makes assigned the standing plan from a step on.
-func (s *scheduler) setPlan(ids []string, assigned []assignment, step int) {
+func (s *scheduler) setPlan(ids []string, assigned division.Plan, step int) {
 	s.plan.workers, s.plan.retuned = ids, s.out.Now
-	if slices.Equal(assigned, s.plan.assigned) {
+	if assigned.Equal(s.plan.assigned) {
 		return
 	}
 	s.revise(step)
 	s.noteReassigned(assigned)
 	s.plan.assigned = assigned
 	s.out.Note(logs.Event("new plan", zap.Int("step", step), zap.Int("count", len(assigned))),
-		"step %d: plan %d: %s", step, s.plan.version, describe(assigned))
+		"step %d: plan %d: %s", step, s.plan.version, assigned)
 }
 
 // setExchange changes who adds the sums from a step on.
@@ -228,59 +258,55 @@ func (s *scheduler) announce() {
 }
 
 // noteReassigned notes who gets the blocks of workers that the next plan leaves out.
-func (s *scheduler) noteReassigned(next []assignment) {
+func (s *scheduler) noteReassigned(next division.Plan) {
 	if len(s.reassigned) >= maxWorkers {
 		clear(s.reassigned)
 	}
 	for _, old := range s.plan.assigned {
-		if slices.ContainsFunc(next, func(a assignment) bool { return a.worker == old.worker }) {
+		if next.Of(old.Worker) != nil {
 			continue
 		}
 		var heirs []string
 		for _, a := range next {
-			if a.low < old.high && old.low < a.high {
-				heirs = append(heirs, a.worker)
+			if slices.ContainsFunc(a.Blocks, func(n tree.Node) bool { return slices.ContainsFunc(old.Blocks, n.Overlaps) }) {
+				heirs = append(heirs, a.Worker)
 			}
 		}
-		s.reassigned[old.worker] = fmt.Sprintf("its micro-batches %d-%d went to %s", old.low, old.high-1, strings.Join(heirs, ", "))
+		s.reassigned[old.Worker] = fmt.Sprintf("its micro-batches %s went to %s", spans(old.Blocks), strings.Join(heirs, ", "))
 	}
 }
 
 // reassignedTo says who has the micro-batches of a worker that is lost.
 func (s *scheduler) reassignedTo(id string) string {
-	for _, a := range s.plan.assigned {
-		if a.worker == id {
-			return fmt.Sprintf("its micro-batches %d-%d wait for another worker", a.low, a.high-1)
-		}
+	if blocks := s.plan.assigned.Of(id); blocks != nil {
+		return fmt.Sprintf("its micro-batches %s wait for another worker", spans(blocks))
 	}
 	return cmp.Or(s.reassigned[id], "it had no share of the job")
+}
+
+// spans lists micro-batches for people.
+func spans(blocks []tree.Node) string {
+	var all []string
+	for _, r := range division.Ranges(blocks) {
+		all = append(all, fmt.Sprintf("%d-%d", r.Low, r.High-1))
+	}
+	return strings.Join(all, ",")
 }
 
 // listeners are the workers that take the job's gradients.
 func (s *scheduler) listeners() (all []listener) {
 	for id, w := range s.workers {
-		if w.Job == s.job.ID && w.Hello.Ready && !s.live.gone(w) {
+		if w.Job == s.job.ID && w.Hello.Ready && !s.live.gone(w) && !s.standsBy(id) && !s.takesRows(id) {
 			all = append(all, listener{id, w.Hello.Step})
 		}
 	}
 	return all
 }
 
-func describe(assigned []assignment) string {
-	var b strings.Builder
-	for i, a := range assigned {
-		if i > 0 {
-			b.WriteString(", ")
-		}
-		fmt.Fprintf(&b, "%s [%d,%d)", a.worker, a.low, a.high)
-	}
-	return b.String()
-}
-
 // greet sends the plan to a worker whose hello shows that it does not know the job or the
 // plan.
 func (s *scheduler) greet(id string, step int) {
-	if w := s.workers[id]; w != nil && (w.Job != s.job.ID || s.plan.version > 0 && (w.Hello.Plan != s.plan.version || w.Term != s.out.Term)) {
+	if w := s.workers[id]; w != nil && (w.Job != s.job.ID || (s.plan.version > 0 || w.Hello.Reserve) && (w.Hello.Plan != s.version || w.Term != s.out.Term)) {
 		s.sendPlan(id, step)
 	}
 }
@@ -289,14 +315,16 @@ func (s *scheduler) sendPlan(id string, step int) {
 	p := &api.Plan{
 		Version: s.version, Leader: s.out.From, Exchange: s.plan.exchange, Answers: s.measuring != api.Measuring_MEASURING_NEVER,
 		RecipeHash: s.job.Hash[:], Step: uint64(max(s.plan.step, step)),
+		Ranges: wire.Blocks(division.Ranges(s.plan.assigned.Of(id))), Reserve: s.standsBy(id), Alone: s.alone(id),
 	}
 	if w := s.workers[id]; w != nil {
 		p.Incarnation = w.Hello.Incarnation
 	}
-	for _, a := range s.plan.assigned {
-		if a.worker == id {
-			p.Low, p.High = uint32(a.low), uint32(a.high)
-		}
+	if len(p.Ranges) > 0 {
+		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batch().EvenShare(max(len(s.plan.workers), len(s.plan.assigned))))
+	}
+	if p.Reserve {
+		p.Exchange = nil
 	}
 	s.out.Send(bus.WorkerIn(s.out.Cluster, id), &api.Envelope{Body: &api.Envelope_Plan{Plan: p}})
 }

@@ -5,36 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/cluster/state"
 	"convoy/internal/test/toyjob"
 	"convoy/ps/wire"
 )
-
-// Ranges are contiguous, cover everything, and their lengths differ by at most one.
-func TestEvenPlansAreFair(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		m := 1 << rapid.IntRange(0, 10).Draw(t, "log M")
-		var workers []rated
-		for i := range rapid.IntRange(1, 70).Draw(t, "workers") {
-			workers = append(workers, rated{id: fmt.Sprint("w", i)})
-		}
-		at, least, most := 0, m, 0
-		for i, a := range evenly(workers, m, 1) {
-			if a.low != at || a.worker != workers[i].id {
-				t.Fatalf("range %d is %+v, want it to begin at %d", i, a, at)
-			}
-			at = a.high
-			least, most = min(least, a.high-a.low), max(most, a.high-a.low)
-		}
-		if at != m || least < 1 || most > least+1 {
-			t.Fatalf("ranges end at %d of %d, widths %d to %d", at, m, least, most)
-		}
-	})
-}
 
 // Workers that were heard of before a job are invited when it begins.
 func TestWorkersAreCalled(t *testing.T) {
@@ -64,7 +40,7 @@ func TestPlanFollowsTheWorkers(t *testing.T) {
 		m.Step(now, Tick{})
 		var have []string
 		for _, a := range m.lead.schedule.plan.assigned {
-			have = append(have, a.worker)
+			have = append(have, a.Worker)
 		}
 		if fmt.Sprint(have) != fmt.Sprint(workers) {
 			t.Errorf("%s: the plan has %v, want %v", what, have, workers)
@@ -117,7 +93,7 @@ func TestWorkersThatStayBehindAreLeftOut(t *testing.T) {
 		m.Step(now, hello("w2", 1))
 		m.Step(now, Tick{})
 	}
-	if p := m.lead.schedule.plan.assigned; len(p) != 1 || p[0].worker != "w2" {
+	if p := m.lead.schedule.plan.assigned; len(p) != 1 || p[0].Worker != "w2" {
 		t.Errorf("after 3 s the plan is %+v", p)
 	}
 	m.Step(now, hello("w1", 1))

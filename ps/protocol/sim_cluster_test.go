@@ -287,7 +287,7 @@ func (p *process) publish(subject string, m bus.Message) {
 		}
 	}
 	for _, k := range sim.workers {
-		if subject == k.inbox || (gradients && k.job != nil && k.job.ID == m.Job) {
+		if subject == k.inbox || (gradients && k.job != nil && k.job.ID == m.Job && !k.unsubscribed) {
 			sim.deliver(p, &k.process, subject, m, func() { k.received(m) })
 		}
 	}

@@ -65,7 +65,7 @@ func (v *invariants) state(r *simShell) {
 	r.held = max(r.held, k.Step())
 	v.out(r, k.Step()-1) // a gradient waits in memory while the one before is being sent
 	want := r.job.truth[k.Step()]
-	same := bytes.Equal(beginning(k.State()), want.first)
+	same := begins(k.State(), want.first)
 	if r.digested != k.State() || r.digestedAt != k.Step() {
 		same, r.digested, r.digestedAt = k.State().Digest() == want.digest, k.State(), k.Step()
 	}
@@ -213,7 +213,7 @@ func (v *invariants) progress() {
 		still = min(still, v.sim.now-v.sim.repairedAt)
 	}
 	v.longest = max(v.longest, still)
-	if still > stall {
+	if still > stall+v.sim.roundsAtMost() {
 		v.sim.violated("I6: nothing has moved for %v:\n%s", still, v.sim)
 	}
 }

@@ -38,6 +38,9 @@ func (sim *simulation) addJob(epochs, microBatches int) *simJob {
 	n := len(sim.jobs) + 1
 	j := &simJob{sim: sim, id: fmt.Sprint("job-", n), recipe: toyjob.Recipe(microBatches), voters: map[int][]simMember{}}
 	j.recipe.Epochs = epochs
+	if sim.scenario.roundTime > 0 || sim.scenario.drawsRounds {
+		toyjob.LocalSteps(&j.recipe, 2+sim.rng.IntN(3))
+	}
 	j.recipe.Optimizer.LR /= float32(n)
 	j.submit = &api.JobSubmit{Job: j.id, CheckpointEvery: uint64(sim.rng.IntN(4)), CheckpointBest: job.MetricLoss, Needs: &api.Needs{Coordinator: 1}}
 	sim.jobs = append(sim.jobs, j)
@@ -83,6 +86,7 @@ func randomJobs(sim *simulation) {
 	for range sim.rng.IntN(4) {
 		sim.after(sim.between(time.Second, 2*simFaulty), sim.deleteAll)
 	}
+	randomReserves(sim)
 }
 
 // addSweep adds three trials, of which one continues after the first epoch. The toy job's

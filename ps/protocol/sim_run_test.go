@@ -52,6 +52,8 @@ type scenario struct {
 	together                               bool          // the job waits for all workers
 	floatTime                              time.Duration // that a link takes for a float; 0: none
 	audit                                  float32
+	roundTime                              time.Duration // that one worker takes for a whole round; 0: the jobs have no rounds
+	drawsRounds                            bool          // the seed decides roundTime
 	rules                                  rules
 	logRules                               control.Rules
 	workerRules                            worker.Rules
@@ -72,7 +74,11 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 		}
 		return settled
 	}
-	sim.simJob = sim.addJob(4+sim.rng.IntN(5), pick(p.microBatches, 4, 8, 16))
+	counts, epochs := []int{1, 2, 3, 4}, 4+sim.rng.IntN(5)
+	if p.drawsRounds {
+		counts, epochs = []int{1, 2, 3, 3, 5, 6, 7}, epochs/2
+	}
+	sim.simJob = sim.addJob(epochs, pick(p.microBatches, 4, 8, 16))
 	if p.adders == 0 && !p.calm && sim.chance(0.6) {
 		sim.scenario.adders = workersAdd
 	}
@@ -83,7 +89,7 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	if sim.chance(0.25) {
 		sim.recipe.Wire, sim.recipe.WireUnit = job.WireBFloat16, 1<<sim.rng.IntN(3)
 	}
-	if sim.chance(0.15) && p.floatTime == 0 && !p.staged {
+	if sim.chance(0.15) && p.floatTime == 0 && !p.staged && !sim.recipe.Local() {
 		sim.recipe.Model = toyjob.Wide
 		sim.chunk *= 128 // since its gradients are longer
 	}
@@ -93,13 +99,16 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	} else if p.stopsEarly || !p.calm && p.script == nil && seed%3 == 0 {
 		sim.recipe.EarlyStop = simStops[seed/3%uint64(len(simStops))].rule
 	}
-	for i := range pick(p.workers, 1, 2, 3, 4) {
+	for i := range pick(p.workers, counts...) {
 		sim.workers = append(sim.workers, newSimWorker(sim, fmt.Sprintf("w%d", i+1)))
+	}
+	if p.drawsRounds {
+		sim.scenario.roundTime = drawRoundTime(sim)
 	}
 	switch random := !p.calm && p.script == nil; {
 	case p.several || random && seed%5 < 2:
 		toyjob.SeveralLabels(&sim.recipe)
-	case random && seed%5 == 2:
+	case random && seed%5 == 2 && !sim.recipe.Local(): // which earlier releases cannot compute
 		sim.workers[0].earlier = true
 	}
 	if !p.calm && p.audit == 0 && sim.chance(0.2) {
@@ -193,6 +202,9 @@ func (sim *simulation) planFaults() {
 func (sim *simulation) run() string {
 	const perStep = 16 * toyjob.Floats // more than any link carries
 	patience := simPatience + time.Duration(len(sim.truth))*perStep*sim.scenario.floatTime
+	for _, j := range sim.jobs {
+		patience += time.Duration(len(j.truth)) * sim.roundsAtMost()
+	}
 	for len(sim.invariants.violations) == 0 && sim.now < sim.repairedAt+patience && len(sim.queue) > 0 {
 		t := heap.Pop(&sim.queue).(task)
 		sim.now = t.at

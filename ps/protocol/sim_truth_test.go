@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"bytes"
 	"slices"
 	"sync"
 
@@ -29,6 +30,15 @@ func beginning(s *optim.State) []byte {
 		first = append(first, slot[:min(len(slot), toyjob.Floats)]...)
 	}
 	return floats.Bytes(first)
+}
+
+// begins reports whether first is the beginning of a state.
+func begins(s *optim.State, first []byte) bool {
+	first, same := bytes.CutPrefix(first, floats.Bytes(s.Params[:toyjob.Floats]))
+	for i := 0; same && i < len(s.Slots); i++ {
+		first, same = bytes.CutPrefix(first, floats.Bytes(s.Slots[i][:min(len(s.Slots[i]), toyjob.Floats)]))
+	}
+	return same && len(first) == 0
 }
 
 // truths are computed once for all simulations.

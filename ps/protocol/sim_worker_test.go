@@ -7,9 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
 	"convoy/ps/wire"
 	"convoy/worker"
@@ -18,23 +20,26 @@ import (
 // simWorker is a worker's shell around its machine.
 type simWorker struct {
 	process
-	machine     *worker.Machine
-	gate        *worker.Gate
-	job         *state.Job // nil without one
-	wants       string     // the job that it has joined, or is joining
-	joins       int
-	computes    *state.Job // of the last Compute
-	truth       []truth    // of that job
-	refuses     string     // a job that it cannot join
-	joinsOther  bool       // the next state that it fetches has another history
-	onOther     bool       // it continues from such a state
-	slow        int        // how many times slower than others; 0: not
-	errorRate   float64    // share of its results with a flipped bit
-	errors      int        // number of those
-	addsWrongly bool       // as an owner
-	hangs       bool       // its next gradient is wrong, and the last element takes a second
-	earlier     bool       // its release knows no answers
-	bane        *bane      // what a job does to it, or nil
+	machine      *worker.Machine
+	gate         *worker.Gate
+	job          *state.Job // nil without one
+	wants        string     // the job that it has joined, or is joining
+	unsubscribed bool       // from its gradients
+	joins        int
+	computes     *state.Job // of the last Compute
+	truth        []truth    // of that job
+	refuses      string     // a job that it cannot join
+	joinsOther   bool       // the next state that it fetches has another history
+	onOther      bool       // it continues from such a state
+	slow         int        // how many times slower than others; 0: not
+	errorRate    float64    // share of its results with a flipped bit
+	errors       int        // number of those
+	addsWrongly  bool       // as an owner
+	hangs        bool       // its next gradient is wrong, and the last element takes a second
+	earlier      bool       // its release knows no answers, ranges or weights
+	stuck        bool       // its next computation never ends
+	computed     int        // examples of rounds
+	bane         *bane      // what a job does to it, or nil
 }
 
 func newSimWorker(sim *simulation, id string) *simWorker {
@@ -46,13 +51,13 @@ func newSimWorker(sim *simulation, id string) *simWorker {
 
 func (k *simWorker) start() {
 	k.begin()
-	k.job, k.wants, k.onOther = nil, "", false
+	k.job, k.wants, k.onOther, k.unsubscribed = nil, "", false, false
 	incarnation := fmt.Sprintf("%s %08d", k.id, k.lives)
 	k.address = incarnation
 	k.gate = &worker.Gate{Cluster: simCluster, Self: k.id, Incarnation: incarnation, Rules: k.sim.scenario.workerRules}
 	k.machine = worker.NewMachine(worker.MachineConfig{
 		Cluster: simCluster, Self: k.id, Incarnation: incarnation, Threads: 1, ChunkFloats: k.sim.chunk,
-		Rules: k.sim.scenario.workerRules, Address: k.address,
+		Rules: k.sim.scenario.workerRules, Address: k.address, OwnSum: true,
 	})
 	k.locate()
 	k.every(wire.TickEvery, func() {
@@ -74,6 +79,13 @@ func (k *simWorker) leave(back time.Duration) {
 
 // received handles a message from the bus if it is of this cluster.
 func (k *simWorker) received(m bus.Message) {
+	if p := m.GetPlan(); p != nil && k.earlier {
+		x := p.Exchange
+		weighted := len(x.GetWeights()) > 0 && slices.ContainsFunc(x.Workers, func(w *api.Peer) bool { return w.Id == k.id })
+		if len(p.Ranges) > 1 || p.Reserve || p.Alone || weighted {
+			k.sim.violated("%s has an earlier release, and cannot follow %v", k.id, p)
+		}
+	}
 	if k.gate.In(k.clock(), m) == nil {
 		k.step(worker.Received{Message: m})
 	}
@@ -108,7 +120,7 @@ func (k *simWorker) carryOut(a worker.Action) {
 	switch a := a.(type) {
 	case worker.Send:
 		if h := a.Message.GetHello(); h != nil && k.earlier {
-			h.Answers = false
+			h.Answers, h.Ranges, h.OwnSum = false, false, false
 		}
 		if k.gate.Out(k.clock(), a.Message) {
 			k.publish(a.Subject, a.Message)
@@ -131,7 +143,9 @@ func (k *simWorker) carryOut(a worker.Action) {
 			k.join(a.Job)
 		}
 	case worker.Drop:
-		k.job, k.wants = nil, ""
+		k.job, k.wants, k.unsubscribed = nil, "", false
+	case worker.Listen:
+		k.unsubscribed = !a.On
 	case worker.FetchState:
 		k.fetchState(a)
 	case worker.FetchGradient:
@@ -228,8 +242,11 @@ func (k *simWorker) compute(c worker.Compute, i int) {
 		k.step(worker.Idle{})
 		return
 	}
+	if k.stuck {
+		return
+	}
 	j := k.computes
-	k.later(time.Duration(max(k.slow, 1))*k.sim.between(time.Millisecond, 40*time.Millisecond), func() {
+	k.later(k.takes(j.StoppedAt(c.Stop), c.Step, c.Nodes[i]), func() {
 		data, sums := toyjob.Partial(j.StoppedAt(c.Stop), c.Step, c.Nodes[i], c.State.Params)
 		if c.Answers && !k.earlier {
 			data = toyjob.Answers(j.StoppedAt(c.Stop), c.Step, c.Nodes[i], c.State.Params)
@@ -252,6 +269,18 @@ func (k *simWorker) compute(c worker.Compute, i int) {
 		known := slices.Repeat([]float32{float32(math.NaN())}, len(data))
 		k.backward(c, i, worker.Computed{Step: c.Step, Node: c.Nodes[i], Data: known, From: len(data)}, data, sums)
 	})
+}
+
+// takes is how long the forward pass of a node takes.
+func (k *simWorker) takes(j *state.Job, t int, n tree.Node) time.Duration {
+	takes := k.sim.between(time.Millisecond, 40*time.Millisecond)
+	if step := j.Sequence.At(t); j.Recipe.Local() && !step.Evaluation {
+		examples := state.Examples(j.Sequence, t, n.Low, n.High)
+		k.computed += examples
+		whole := k.sim.scenario.roundTime * time.Duration(examples) / time.Duration(step.Examples)
+		takes += k.sim.between(whole*3/4, whole*5/4)
+	}
+	return time.Duration(max(k.slow, 1)) * takes
 }
 
 // backward computes a node from its end to its beginning, in pieces of random sizes.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/numeric/tree"
 )
 
 // runFor runs steps for some time. Their arithmetic takes 80 ms, divided among the workers,
@@ -18,8 +17,8 @@ func (s *story) runFor(d, overhead time.Duration) {
 		n := time.Duration(len(plan))
 		s.pass(80*time.Millisecond/n + n*overhead)
 		for _, a := range plan {
-			for _, node := range tree.Cover(a.low, a.high) {
-				r := s.result(a.worker, node, false)
+			for _, node := range a.Blocks {
+				r := s.result(a.Worker, node, false)
 				r.GetPartial().ComputeNanos = uint64(8*time.Millisecond) * uint64(r.GetPartial().Examples)
 				s.step(r)
 			}
@@ -71,7 +70,7 @@ func TestTheReserveIsForOtherJobs(t *testing.T) {
 func TestTheReserveReplacesALostWorker(t *testing.T) {
 	s := newStory(t, 4, nil)
 	s.runFor(25*time.Second, 50*time.Millisecond)
-	only := s.m.lead.schedule.plan.assigned[0].worker
+	only := s.m.lead.schedule.plan.assigned[0].Worker
 	s.workers = slices.DeleteFunc(s.workers, func(id string) bool { return id == only })
 	s.pass(400 * time.Millisecond)
 	if got := s.m.lead.schedule.plan.workers; !slices.Equal(got, s.workers) {

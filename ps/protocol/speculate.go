@@ -39,15 +39,15 @@ type lateNode struct {
 // late returns the nodes that are overdue.
 func (s *scheduler) late() (all []lateNode) {
 	for _, a := range s.plan.assigned {
-		expected, began := s.expected(a.worker, a.low, a.high), s.began()
-		if w := s.workers[a.worker]; w != nil {
+		expected, began := s.expected(a.Worker, a.Blocks), s.began()
+		if w := s.workers[a.Worker]; w != nil {
 			began = max(began, w.since)
 		}
-		if s.step.done[a.worker] || expected == 0 || !s.live.passed(began, s.patience(a.worker, expected)) || s.queued(a.worker) {
+		if s.step.done[a.Worker] || expected == 0 || !s.live.passed(began, s.patience(a.Worker, expected)) || s.queued(a.Worker) {
 			continue
 		}
-		for _, n := range s.missing(a) {
-			all = append(all, lateNode{n, a.worker})
+		for _, n := range s.missing(a.Blocks) {
+			all = append(all, lateNode{n, a.Worker})
 		}
 	}
 	return all
@@ -64,9 +64,9 @@ func (s *scheduler) queued(id string) bool {
 		!s.live.unheard(w, lateFloor) && !s.live.still(max(behindAfter, s.interval))
 }
 
-// missing are the largest nodes of a worker's block of which nothing is here.
-func (s *scheduler) missing(a assignment) (nodes []tree.Node) {
-	for _, n := range tree.Cover(a.low, a.high) {
+// missing are the largest nodes of some blocks of which nothing is here.
+func (s *scheduler) missing(blocks []tree.Node) (nodes []tree.Node) {
+	for _, n := range blocks {
 		nodes = s.collect.missing(n, nodes)
 	}
 	return nodes
@@ -89,5 +89,6 @@ func (l *leader) speculate() {
 		if helper := l.checks.speculate(late.Node); helper != "" {
 			l.schedule.helped(late, helper)
 		}
+		l.schedule.recall(late.worker)
 	}
 }

@@ -1,10 +1,12 @@
 package protocol
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
-	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
+	"convoy/ps/division"
 )
 
 const (
@@ -14,6 +16,10 @@ const (
 	// speedLasts is how long a measurement is used for a worker that is given no blocks.
 	// After that it is tried again.
 	speedLasts = 30 * time.Second
+	// speedSteps is how many long steps it is used for at least.
+	speedSteps = 16
+	// guessAtLeast is the shortest time that is guessed: a first step also loads and allocates.
+	guessAtLeast = time.Second
 )
 
 // speed is how fast a worker has been lately: the seconds that an example costs it, in
@@ -47,6 +53,14 @@ func (s *speed) add(now time.Duration, evaluation bool, each float64) {
 
 func (s *scheduler) evaluates() bool { return s.collect.seq.At(s.collect.step).Evaluation }
 
+// examples is the number of the step's examples in some blocks.
+func (s *scheduler) examples(blocks []tree.Node) (n int) {
+	for _, b := range blocks {
+		n += s.collect.examples(b)
+	}
+	return n
+}
+
 // transferTime is how many seconds a node of the step takes to arrive.
 func (s *scheduler) transferTime() float64 {
 	if s.evaluates() {
@@ -70,7 +84,7 @@ func (s *scheduler) transferTimeOfSums() float64 {
 func (s *scheduler) exchanged(took time.Duration) {
 	most := 0
 	for _, a := range s.plan.assigned {
-		most = max(most, nodes(a.low, a.high))
+		most = max(most, len(a.Blocks))
 	}
 	if took > 0 && s.plan.at <= s.step.begun {
 		s.collect.addSpeed(float64(4*s.collect.form.Sums*(most+1)) / took.Seconds())
@@ -79,25 +93,26 @@ func (s *scheduler) exchanged(took time.Duration) {
 
 // measure takes the time that a worker has computed as what it needs for its block. If that
 // is 0, the time since the step began stands in for it.
-func (s *scheduler) measure(a assignment, computed time.Duration) {
-	w := s.workers[a.worker]
-	examples := state.Examples(s.collect.seq, s.collect.step, a.low, a.high)
+func (s *scheduler) measure(a division.Share, computed time.Duration) {
+	w := s.workers[a.Worker]
+	examples := s.examples(a.Blocks)
 	if w == nil || examples == 0 || s.plan.at > s.step.begun { // it may have had results before this plan
 		return
 	}
 	took := computed.Seconds()
-	if computed <= 0 && s.step.again[a.worker] == nil { // a lost message says nothing of it
+	if computed <= 0 && s.step.again[a.Worker] == nil { // a lost message says nothing of it
 		took = (s.out.Now - s.began()).Seconds()
-		took = max(took-s.transferTime()*float64(nodes(a.low, a.high)), took/4)
+		took = max(took-s.transferTime()*float64(len(a.Blocks)), took/4)
 	}
 	if took > 0 {
 		w.speed.add(s.out.Now, s.evaluates(), took/float64(examples))
 	}
 }
 
-// expected is how long a worker should take for [low, high) of the step. One that has not
-// been measured counts as the slowest. It is 0 while none has been.
-func (s *scheduler) expected(id string, low, high int) time.Duration {
+// expected is how long a worker should take for some blocks of the step. One that has not
+// been measured counts as the slowest. While none has been, the results of this step give a guess.
+// Without any it is 0.
+func (s *scheduler) expected(id string, blocks []tree.Node) time.Duration {
 	evaluation := s.evaluates()
 	each := 0.0
 	if w := s.workers[id]; w != nil {
@@ -108,20 +123,22 @@ func (s *scheduler) expected(id string, low, high int) time.Duration {
 			each = max(each, *w.speed.of(evaluation))
 		}
 	}
-	if each == 0 {
+	examples := s.examples(blocks)
+	if each == 0 && s.step.each == 0 {
 		return 0
+	} else if each == 0 {
+		return max(guessAtLeast, s.step.each*time.Duration(examples))
 	}
-	examples := state.Examples(s.collect.seq, s.collect.step, low, high)
-	return time.Duration((each*float64(examples) + s.transferTime()*float64(nodes(low, high))) * float64(time.Second))
+	return time.Duration((each*float64(examples) + s.transferTime()*float64(len(blocks))) * float64(time.Second))
 }
 
 // rate returns the seconds that a micro-batch of a training step costs each worker. One
 // that has not been measured counts as average. known is false while none has been.
-func (s *scheduler) rate(ids []string) (workers []rated, known bool) {
+func (s *scheduler) rate(ids []string) (workers []division.Worker, known bool) {
 	var measured []float64
 	for _, id := range ids {
 		speed := &s.workers[id].speed
-		if s.out.Now-speed.at > speedLasts {
+		if s.out.Now-speed.at > max(speedLasts, speedSteps*s.arithmetic) && s.plan.assigned.Of(id) == nil {
 			speed.train = 0
 		}
 		if speed.train > 0 {
@@ -129,13 +146,15 @@ func (s *scheduler) rate(ids []string) (workers []rated, known bool) {
 		}
 	}
 	slices.Sort(measured)
+	usual := 1.0
+	if len(measured) > 0 {
+		usual = measured[(len(measured)-1)/2]
+	}
 	perBatch := float64(s.job.Recipe.Batch) / float64(s.job.Recipe.MicroBatches)
 	for _, id := range ids {
-		each := s.workers[id].speed.train
-		if each == 0 && len(measured) > 0 {
-			each = measured[(len(measured)-1)/2]
-		}
-		workers = append(workers, rated{id, each * perBatch})
+		w := s.workers[id]
+		each := cmp.Or(w.speed.train, usual)
+		workers = append(workers, division.Worker{ID: id, Each: each * perBatch, Widest: int(w.Hello.Widest), Adjacent: !w.Hello.Ranges})
 	}
 	return workers, len(measured) > 0
 }

@@ -30,13 +30,13 @@ func TestPlansFollowTheSpeed(t *testing.T) {
 	} {
 		before := s.m.lead.schedule.plan.version
 		s.run(100, c.each)
-		if got := describe(s.m.lead.schedule.plan.assigned); got != c.plan || s.m.lead.schedule.plan.version-before != c.plans {
+		if got := s.m.lead.schedule.plan.assigned.String(); got != c.plan || s.m.lead.schedule.plan.version-before != c.plans {
 			t.Errorf("%s: %s, %d plans later, want %s", c.name, got, s.m.lead.schedule.plan.version-before, c.plan)
 		}
 	}
 	s.pass(speedLasts)
 	s.next()
-	if got := describe(s.m.lead.schedule.plan.assigned); got != "w1 [0,2), w2 [2,4)" {
+	if got := s.m.lead.schedule.plan.assigned.String(); got != "w1 [0,2), w2 [2,4)" {
 		t.Errorf("after a while: %s", got)
 	}
 }
@@ -57,7 +57,7 @@ func TestAStoppedWorkerIsPassedOverAndTakenBack(t *testing.T) {
 			t.Fatal("half a second after w1 was stopped the job stands")
 		}
 	}
-	if got := describe(s.m.lead.schedule.plan.assigned); got != "w2 [0,4)" && s.now-from > 300*time.Millisecond {
+	if got := s.m.lead.schedule.plan.assigned.String(); got != "w2 [0,4)" && s.now-from > 300*time.Millisecond {
 		t.Errorf("plan %s", got)
 	}
 	s.pass(300 * time.Millisecond)
@@ -68,7 +68,7 @@ func TestAStoppedWorkerIsPassedOverAndTakenBack(t *testing.T) {
 	}
 	s.workers = append(s.workers, stopped...)
 	s.pass(wire.TickEvery)
-	if got := describe(s.m.lead.schedule.plan.assigned); !strings.Contains(got, "w1") {
+	if got := s.m.lead.schedule.plan.assigned.String(); !strings.Contains(got, "w1") {
 		t.Errorf("w1 is awake, the plan is %s", got)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
+	"convoy/ps/division"
 )
 
 // Keeper is the state kept, nil before Prepared.
@@ -19,26 +21,21 @@ func (m *Machine) Planned() (workers int, waiting string) {
 		return 0, ""
 	}
 	for _, a := range m.lead.schedule.plan.assigned {
-		if m.workers[a.worker] != nil {
+		if m.workers[a.Worker] != nil {
 			workers++
 		}
 	}
 	return workers, m.lead.waiting()
 }
 
-// Assigned returns the micro-batches [low, high) that the standing plan gives a worker, and
-// how long its results have waited for those of others. All are 0 unless this replica
+// Assigned returns the ranges of micro-batches that the standing plan gives a worker, and
+// how long its results have waited for those of others. Both are empty unless this replica
 // leads.
-func (m *Machine) Assigned(worker string) (low, high int, waited time.Duration) {
+func (m *Machine) Assigned(worker string) (ranges []tree.Node, waited time.Duration) {
 	if m.lead == nil {
-		return 0, 0, 0
+		return nil, 0
 	}
-	for _, a := range m.lead.schedule.plan.assigned {
-		if a.worker == worker {
-			low, high = a.low, a.high
-		}
-	}
-	return low, high, m.lead.schedule.waited[worker]
+	return division.Ranges(m.lead.schedule.plan.assigned.Of(worker)), m.lead.schedule.waited[worker]
 }
 
 // ReassignedTo says who computes the micro-batches of a worker that is lost.

@@ -13,6 +13,7 @@ import (
 	"convoy/internal/cluster/bus"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
+	"convoy/ps/division"
 	"convoy/ps/wire"
 )
 
@@ -176,20 +177,20 @@ func (s *story) idles(id string) []string {
 func (s *story) run(steps int, each time.Duration) {
 	for range steps {
 		plan, begun := slices.Clone(s.m.lead.schedule.plan.assigned), s.now
-		took := func(a assignment) time.Duration {
-			examples := time.Duration(s.m.lead.collect.examples(tree.Node{Low: a.low, High: a.high}))
-			if a.worker == "w2" {
+		took := func(a division.Share) time.Duration {
+			examples := time.Duration(s.m.lead.schedule.examples(a.Blocks))
+			if a.Worker == "w2" {
 				return examples * 4 * time.Millisecond
 			}
 			return examples * each
 		}
-		slices.SortFunc(plan, func(a, b assignment) int { return cmp.Compare(took(a), took(b)) })
+		slices.SortFunc(plan, func(a, b division.Share) int { return cmp.Compare(took(a), took(b)) })
 		for _, a := range plan {
 			if left := begun + took(a) - s.now; left > 0 {
 				s.pass(left)
 			}
-			for _, n := range tree.Cover(a.low, a.high) {
-				s.sends(a.worker, n.Low, n.High)
+			for _, n := range a.Blocks {
+				s.sends(a.Worker, n.Low, n.High)
 			}
 		}
 	}

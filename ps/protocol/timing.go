@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/ps/division"
 )
 
 // A stopwatch keeps at least timedSteps, and more until they cover timedSpan.
@@ -17,7 +18,7 @@ const (
 
 // stopwatch has the last training steps under the standing plan. No decision reads it.
 type stopwatch struct {
-	assigned []assignment
+	assigned division.Plan
 	steps    []timedStep
 	spent    time.Duration
 	readyAt  time.Duration // when the step's gradient was complete
@@ -46,12 +47,12 @@ func (l *leader) timeStep() {
 	if s.evaluates() || s.publishedAt == 0 || s.plan.at > s.step.begun || w.readyAt < s.step.begun || len(s.plan.assigned) == 0 {
 		return
 	}
-	if !slices.Equal(w.assigned, s.plan.assigned) {
+	if !w.assigned.Equal(s.plan.assigned) {
 		w.assigned, w.steps, w.spent = s.plan.assigned, nil, 0
 	}
 	step := timedStep{took: now - s.publishedAt, held: now - w.readyAt, workers: make([]timedWorker, len(w.assigned))}
 	arrived := func(i int) time.Duration {
-		if id := w.assigned[i].worker; s.step.done[id] || !s.step.helped[id] {
+		if id := w.assigned[i].Worker; s.step.done[id] || !s.step.helped[id] {
 			return max(s.step.heard[id], s.step.begun)
 		}
 		return w.readyAt // a helper was faster
@@ -62,8 +63,8 @@ func (l *leader) timeStep() {
 		}
 	}
 	for i, a := range w.assigned {
-		step.workers[i] = timedWorker{s.step.computed[a.worker], arrived(step.last) - arrived(i) + step.held}
-		if s.step.helped[a.worker] && !s.step.done[a.worker] {
+		step.workers[i] = timedWorker{s.step.computed[a.Worker], arrived(step.last) - arrived(i) + step.held}
+		if s.step.helped[a.Worker] && !s.step.done[a.Worker] {
 			step.workers[i].computed = w.readyAt - s.step.begun
 		}
 	}
@@ -89,11 +90,11 @@ func (m *Machine) Timing() *api.Timing {
 		t.HoldSeconds += step.held.Seconds() / n
 		lasts[step.last]++
 	}
-	slowest := w.assigned[slices.Index(lasts, slices.Max(lasts))].worker
+	slowest := w.assigned[slices.Index(lasts, slices.Max(lasts))].Worker
 	for id := range sorted(m.workers) {
 		own := &api.WorkerTiming{Worker: id, ExampleSeconds: m.workers[id].speed.train}
 		t.Workers = append(t.Workers, own)
-		i := slices.IndexFunc(w.assigned, func(a assignment) bool { return a.worker == id })
+		i := slices.IndexFunc(w.assigned, func(a division.Share) bool { return a.Worker == id })
 		if i < 0 {
 			continue
 		}
@@ -101,7 +102,7 @@ func (m *Machine) Timing() *api.Timing {
 			own.ComputeSeconds += step.workers[i].computed.Seconds() / n
 			own.WaitSeconds += step.workers[i].waited.Seconds() / n
 		}
-		own.SendSeconds, own.MicroBatches = max(0, t.StepSeconds-own.ComputeSeconds-own.WaitSeconds), uint32(w.assigned[i].high-w.assigned[i].low)
+		own.SendSeconds, own.MicroBatches = max(0, t.StepSeconds-own.ComputeSeconds-own.WaitSeconds), uint32(w.assigned[i].Len())
 		if id != slowest {
 			own.WaitsFor = slowest
 		}
@@ -113,11 +114,11 @@ func (m *Machine) Timing() *api.Timing {
 func (l *leader) linkBytes() uint64 {
 	remote, results := false, 0
 	for _, a := range l.watch.assigned {
-		if w := l.m.workers[a.worker]; w != nil {
+		if w := l.m.workers[a.Worker]; w != nil {
 			at, err := netip.ParseAddrPort(w.Hello.Address)
 			remote = remote || err != nil || !at.Addr().IsLoopback()
 		}
-		results += nodes(a.low, a.high)
+		results += len(a.Blocks)
 	}
 	if !remote {
 		return 0
@@ -131,5 +132,5 @@ func (l *leader) linkBytes() uint64 {
 		return uint64(width * 2 * whole)
 	}
 	// The gradient leaves once for each other NATS server, and for each worker at the leader's.
-	return uint64(width * ((results-1)*form.Sums + whole*(1+others+(len(l.m.workers)+others)/(others+1))))
+	return uint64(width * ((results-1)*form.Sums + whole*(1+others+(len(l.schedule.listeners())+others)/(others+1))))
 }

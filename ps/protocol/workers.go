@@ -59,6 +59,9 @@ func (w *Worker) fits(n tree.Node) bool {
 	return w.Hello.Widest == 0 || n.High-n.Low <= int(w.Hello.Widest)
 }
 
+// standsBy reports whether the worker is in reserve, without a state.
+func (w *Worker) standsBy() bool { return w.Hello.Reserve && w.Hello.Idle }
+
 // Workers are the workers that a replica has heard of, by name.
 type Workers map[string]*Worker
 
@@ -97,7 +100,7 @@ func (all Workers) hello(now time.Duration, msg bus.Message, step uint64) error 
 		if h.Step == before.Hello.Step {
 			w.since = before.since
 		}
-		if h.Step < step && !w.receiving {
+		if h.Step < step && !w.receiving && !h.Reserve {
 			w.caughtUp = before.caughtUp
 		}
 	}

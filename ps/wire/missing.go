@@ -33,7 +33,7 @@ func (m *Missing) Late(now time.Duration, k *state.Keeper, sent int, received ui
 		m.since, m.step, m.received = now, k.Step(), received
 		return false
 	}
-	if near && k.HasParts() && k.Step() >= m.broken {
+	if near && k.AwaitsParts() && k.Step() >= m.broken {
 		return now-m.since > StalledAfter
 	}
 	return now-m.since > RepairAfter

@@ -22,6 +22,12 @@ func FitChunk(c Carrier, size int) int {
 	return min(size, (limited.Payload()-headBytes)/4)
 }
 
+// Copies reports whether a carrier's messages travel as bytes. Otherwise they cost nothing.
+func Copies(c Carrier) bool {
+	_, ok := c.(interface{ Payload() int })
+	return ok
+}
+
 // Payload returns the maximum length of a frame in bytes. Dial takes it from
 // the servers' limits.
 func (n *NATS) Payload() int { return n.payload }

@@ -10,6 +10,7 @@
 package compute
 
 import (
+	"cmp"
 	"context"
 
 	"convoy/data"
@@ -52,8 +53,9 @@ type Computer struct {
 	halves   [][]float32 // right halves of sums that are rounded, or of a round
 	unitCuts []int
 
-	layout  []gradient.Tensor // of the whole network
-	replica *optim.Replica    // of the stage; nil until a round needs it
+	layout    []gradient.Tensor // of the whole network
+	replica   *optim.Replica    // of the stage; nil until a round needs it
+	evenShare int               // see SimulateFor
 }
 
 // New returns a Computer for a job's nodes. Nobody else may use pool during
@@ -112,6 +114,7 @@ func (c *Computer) Plan(t int, nodes []tree.Node) {
 		for _, n := range nodes {
 			c.planned += n.High - n.Low
 		}
+		c.planned = cmp.Or(c.evenShare, c.planned)
 		return
 	}
 	c.feed.follow(t, nodes, c.pass.Piece())

@@ -20,6 +20,7 @@ type Cluster struct {
 type Job struct {
 	*api.JobStatus
 	Displaced bool // other jobs have the workers that it needs
+	InRound   bool // workers compute a round that is not overdue
 }
 
 // Workers counts each worker in one state.
@@ -52,6 +53,7 @@ var (
 	jobValMetric    = describe("job_validation_metric", "Further metrics of the last evaluation of the validation examples, 0 to 1.", jobLabel, "metric")
 	jobSpeed        = describe("job_images_per_second", "Training examples a second, over the last seconds.", jobLabel)
 	jobWorkers      = describe("job_workers", "Workers in the job's plan.", jobLabel)
+	jobInRound      = describe("job_in_round", "1 while workers compute a round of local steps that is not overdue.", jobLabel)
 	jobDisplaced    = describe("job_displaced", "1 while other jobs have the workers that the job needs.", jobLabel)
 )
 
@@ -109,13 +111,10 @@ func (j Job) show(out gauges) {
 	if !j.Phase.Running() { // its mean speed would count in the cluster's sum
 		return
 	}
-	displaced := 0.0
-	if j.Displaced {
-		displaced = 1
-	}
 	out.set(jobSpeed, j.ImagesPerSecond, j.Job)
 	out.set(jobWorkers, float64(j.Workers), j.Job)
-	out.set(jobDisplaced, displaced, j.Job)
+	out.set(jobDisplaced, oneIf(j.Displaced), j.Job)
+	out.set(jobInRound, oneIf(j.InRound), j.Job)
 }
 
 // atScrape is a collector whose series come and go.
@@ -128,4 +127,11 @@ type gauges chan<- prometheus.Metric
 
 func (out gauges) set(d *prometheus.Desc, value float64, labels ...string) {
 	out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
+}
+
+func oneIf(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
 }

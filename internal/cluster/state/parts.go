@@ -78,10 +78,20 @@ func (k *Keeper) HasParts() bool {
 	return in != nil && in.parts != nil
 }
 
+// AwaitsParts reports whether some parts of the gradient of step t are here, and others are not.
+func (k *Keeper) AwaitsParts() bool { return k.HasParts() && len(k.incoming[k.step].parts.missing) > 0 }
+
+// AddSum makes all parts of the gradient of step t from the sum over all its micro-batches.
+func (k *Keeper) AddSum(sum []float32) {
+	mean := floats.GetBuffer(len(sum))
+	k.MeanPart(mean.Floats, 0, func(dst []float32, first int) { copy(dst, sum[first:]) }) // the leader finds out whether it is finite
+	k.at(k.step).parts = &parts{buffer: mean}
+}
+
 // TakeParts returns the gradient of step t without a row if workers have sent all its parts,
 // else nil. The keeper forgets them.
 func (k *Keeper) TakeParts() *Gradient {
-	if !k.HasParts() || len(k.incoming[k.step].parts.missing) > 0 {
+	if !k.HasParts() || k.AwaitsParts() {
 		return nil
 	}
 	b := k.incoming[k.step].parts.buffer

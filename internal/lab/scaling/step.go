@@ -2,14 +2,15 @@ package scaling
 
 import (
 	"slices"
+	"strconv"
 
 	"convoy/data"
 	"convoy/gradient"
 	"convoy/internal/lab/local/hosts"
-	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/ps/division"
 )
 
 // Adder says who added the sums of the measured steps.
@@ -95,35 +96,49 @@ func (s Step) sendThroughLeader(send func(from, to int, bytes float64)) {
 	for r := range s.replicas {
 		send(s.leader, r, s.bytes(s.batch))
 	}
-	for w := range s.workers {
-		sums, rows := s.partials(w)
+	for w, source := range s.sources() {
+		sums, rows := s.partials(source)
 		self, server := s.replicas+w, w%s.replicas
 		send(self, server, sums+rows)
 		send(server, s.leader, sums+rows)
-		send(server, self, s.bytes(s.batch))
+		if s.workers > 1 { // else it has the gradient itself
+			send(server, self, s.bytes(s.batch))
+		}
 	}
 }
 
 // sendAmongWorkers sends each owner its share of the sums, and the means and rows to every
 // process.
 func (s Step) sendAmongWorkers(send func(from, to int, bytes float64)) {
-	owners := float64(s.workers)
-	for w := range s.workers {
-		sums, rows := s.partials(w)
-		for owner := range s.workers {
-			send(s.replicas+w, s.replicas+owner, sums/owners)
+	sources := s.sources()
+	parts := division.Parts(division.Weights(sources, s.replicas+s.workers-1), s.workers)
+	for w, source := range sources {
+		sums, rows := s.partials(source)
+		for owner, part := range parts {
+			send(s.replicas+w, s.replicas+owner, float64(sums*part))
 		}
 		for to := range s.replicas + s.workers {
-			send(s.replicas+w, to, s.bytes(0)/owners+rows)
+			send(s.replicas+w, to, float64(s.bytes(0)*parts[w])+rows)
 		}
 	}
 }
 
+// sources returns what each worker computes under the leader's plan for equally fast workers.
+func (s Step) sources() []division.Source {
+	workers, sources := make([]division.Worker, s.workers), make([]division.Source, s.workers)
+	for w := range workers {
+		workers[w].ID = strconv.Itoa(w)
+	}
+	rows := (s.bytes(s.batch) - s.bytes(0)) / s.bytes(0)
+	for w, share := range (division.Batch{MicroBatches: s.microBatches, Unit: 1}).Evenly(workers) {
+		sources[w] = division.Source{Nodes: len(share.Blocks), Rows: rows * float64(share.Len()) / float64(s.microBatches)}
+	}
+	return sources
+}
+
 // partials returns the bytes of the sums and of the rows in all nodes of a worker.
-func (s Step) partials(worker int) (sums, rows float64) {
-	low, high := worker*s.microBatches/s.workers, (worker+1)*s.microBatches/s.workers
-	share := float64(high-low) / float64(s.microBatches)
-	return float64(len(tree.Cover(low, high))) * s.bytes(0), share * (s.bytes(s.batch) - s.bytes(0))
+func (s Step) partials(source division.Source) (sums, rows float64) {
+	return float64(float64(source.Nodes) * s.bytes(0)), float64(source.Rows * s.bytes(0))
 }
 
 // linkSeconds is the time that the busiest link needs.

@@ -15,6 +15,9 @@ func (n Node) String() string { return fmt.Sprintf("[%d,%d)", n.Low, n.High) }
 // Leaf reports whether n is a single micro-batch.
 func (n Node) Leaf() bool { return n.High-n.Low == 1 }
 
+// Overlaps reports whether n and o have a micro-batch in common.
+func (n Node) Overlaps(o Node) bool { return n.Low < o.High && o.Low < n.High }
+
 // Valid reports whether n is a node of the tree over m micro-batches, m being a
 // power of two.
 func (n Node) Valid(m int) bool {

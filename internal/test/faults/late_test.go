@@ -124,7 +124,11 @@ func blocks(c *clustertest.Cluster, ctx context.Context, id string) int {
 	}
 	for _, w := range s.Workers {
 		if w.Id == id {
-			return int(w.High - w.Low)
+			n := 0
+			for _, r := range w.Ranges {
+				n += int(r.High - r.Low)
+			}
+			return n
 		}
 	}
 	return 0

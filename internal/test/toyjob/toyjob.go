@@ -144,6 +144,11 @@ func Answers(j *state.Job, t int, n tree.Node, params []float32) []float32 {
 // SeveralLabels makes a recipe one whose examples have several labels.
 func SeveralLabels(r *job.Recipe) { r.Data.Target, r.Loss = job.TargetSeveral, job.LossBinary }
 
+// LocalSteps makes a recipe one with rounds of that many steps. Its model must not be Wide.
+func LocalSteps(r *job.Recipe, steps int) {
+	r.LocalSteps, r.Outer = steps, job.Outer{LR: job.Given(0.1), Momentum: job.Given(0.5)}
+}
+
 // roundedSum is tree.Sum, with each sum of a unit or more rounded for the wire.
 func roundedSum(unit int, n tree.Node, dst []float32, scratch [][]float32, leaf func(int, []float32) bool) bool {
 	if n.High-n.Low == unit {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -58,8 +59,8 @@ func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
 	rows = [][]string{{"WORKER", "THREADS", "JOB", "STATE", "MICRO-BATCHES", "PROBLEM"}}
 	for _, k := range s.GetWorkers() {
 		rows = append(rows, []string{
-			k.GetId(), fmt.Sprint(k.GetThreads()), k.GetJob(), heldStep(k.GetJob(), k.GetStep()),
-			text.Span(k.GetLow(), k.GetHigh()), k.GetProblem(),
+			k.GetId(), fmt.Sprint(k.GetThreads()), k.GetJob(), text.If(!k.GetReserve(), heldStep(k.GetJob(), k.GetStep())),
+			shareOf(k), k.GetProblem(),
 		})
 	}
 	out.Table(layout.Table{Wrapped: []string{"PROBLEM"}}, rows)
@@ -68,6 +69,29 @@ func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
 
 // heldStep returns the step of the state that a process holds, "" if it has no job.
 func heldStep(job string, step uint64) string { return text.If(job != "", fmt.Sprint(step)) }
+
+// shareOf lists a worker's micro-batches.
+func shareOf(w *api.WorkerStatus) string {
+	if w.GetReserve() {
+		return "in reserve"
+	}
+	var spans []string
+	for _, r := range rangesOf(w) {
+		spans = append(spans, text.Span(r.Low, r.High))
+	}
+	return strings.Join(spans, ",")
+}
+
+// rangesOf returns a worker's micro-batches. A leader of an earlier release names only one range.
+func rangesOf(w *api.WorkerStatus) (all []rangeJSON) {
+	for _, r := range w.GetRanges() {
+		all = append(all, rangeJSON{r.GetLow(), r.GetHigh()})
+	}
+	if all == nil && w.GetLow() < w.GetHigh() {
+		return []rangeJSON{{w.GetLow(), w.GetHigh()}}
+	}
+	return all
+}
 
 func yesNo(b bool) string {
 	if b {
@@ -101,13 +125,20 @@ type replicaJSON struct {
 }
 
 type workerJSON struct {
-	ID      string `json:"id" common:"worker"`
-	Job     string `json:"job,omitempty"`
-	Step    uint64 `json:"step"`
-	Threads uint32 `json:"threads"`
-	Low     uint32 `json:"low"`
-	High    uint32 `json:"high"`
-	Problem string `json:"problem,omitempty"`
+	ID      string      `json:"id" common:"worker"`
+	Job     string      `json:"job,omitempty"`
+	Step    uint64      `json:"step"`
+	Threads uint32      `json:"threads"`
+	Low     uint32      `json:"low"` // of the first range
+	High    uint32      `json:"high"`
+	Ranges  []rangeJSON `json:"ranges,omitempty"` // of its micro-batches
+	Reserve bool        `json:"reserve,omitempty"`
+	Problem string      `json:"problem,omitempty"`
+}
+
+type rangeJSON struct {
+	Low  uint32 `json:"low"`
+	High uint32 `json:"high"`
 }
 
 func clusterOf(s *api.ClusterStatus) ClusterJSON {
@@ -122,7 +153,7 @@ func clusterOf(s *api.ClusterStatus) ClusterJSON {
 	}
 	for _, w := range s.GetWorkers() {
 		j.Workers = append(j.Workers, workerJSON{
-			w.GetId(), w.GetJob(), w.GetStep(), w.GetThreads(), w.GetLow(), w.GetHigh(), w.GetProblem(),
+			w.GetId(), w.GetJob(), w.GetStep(), w.GetThreads(), w.GetLow(), w.GetHigh(), rangesOf(w), w.GetReserve(), w.GetProblem(),
 		})
 	}
 	return j

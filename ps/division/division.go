@@ -1,0 +1,244 @@
+// Package division divides the work of a step among workers: its micro-batches, and the chunks
+// of its sums. It is arithmetic only; package protocol decides when to use it.
+//
+// A worker sends one gradient for each aligned block of its micro-batches. A share of n
+// micro-batches needs as many blocks as n has binary ones, and any shares can be laid out with
+// no more, as a buddy allocator does (Knowlton, "A fast storage allocator", 1965). So a worker's
+// blocks need not be adjacent.
+package division
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"convoy/internal/numeric/tree"
+)
+
+// maxUnits bounds the search for a plan: more micro-batches than that are given out in
+// blocks of several.
+const maxUnits = 128
+
+// Worker is what a plan needs to know of a worker.
+type Worker struct {
+	ID     string
+	Each   float64 // seconds for a micro-batch
+	Widest int     // most micro-batches that it computes as one node; 0: all
+	// Adjacent says that it takes only one range of micro-batches, as earlier releases do.
+	Adjacent bool
+}
+
+// Share gives some blocks to a worker. They are in order.
+type Share struct {
+	Worker string
+	Blocks []tree.Node
+}
+
+// Len is the number of micro-batches.
+func (s Share) Len() (n int) {
+	for _, b := range s.Blocks {
+		n += b.High - b.Low
+	}
+	return n
+}
+
+// Plan has the shares of the workers that get any, in the order of the workers.
+type Plan []Share
+
+// Of returns the blocks of a worker.
+func (p Plan) Of(worker string) []tree.Node {
+	for _, s := range p {
+		if s.Worker == worker {
+			return s.Blocks
+		}
+	}
+	return nil
+}
+
+// Nodes is the number of blocks in all shares.
+func (p Plan) Nodes() (n int) {
+	for _, s := range p {
+		n += len(s.Blocks)
+	}
+	return n
+}
+
+// Equal reports whether both plans give the same blocks to the same workers.
+func (p Plan) Equal(q Plan) bool {
+	return slices.EqualFunc(p, q, func(a, b Share) bool { return a.Worker == b.Worker && slices.Equal(a.Blocks, b.Blocks) })
+}
+
+func (p Plan) String() string {
+	var shares []string
+	for _, s := range p {
+		text := s.Worker
+		for _, r := range Ranges(s.Blocks) {
+			text += fmt.Sprint(" ", r)
+		}
+		shares = append(shares, text)
+	}
+	return strings.Join(shares, ", ")
+}
+
+// Ranges joins the adjacent ones among blocks that are in order. A range need not be aligned.
+func Ranges(blocks []tree.Node) (ranges []tree.Node) {
+	for _, b := range blocks {
+		if last := len(ranges) - 1; last >= 0 && ranges[last].High == b.Low {
+			ranges[last].High = b.High
+		} else {
+			ranges = append(ranges, b)
+		}
+	}
+	return ranges
+}
+
+// Batch is what is divided.
+type Batch struct {
+	MicroBatches int     // a power of two
+	Unit         int     // micro-batches of the smallest block
+	Node         float64 // seconds that a node takes to send
+}
+
+// Evenly is the plan for equally fast workers. Its largest share is as small as possible, and
+// within that limit the shares have the fewest blocks: five workers get 2, 2, 4, 4 and 4 of 16
+// micro-batches. If there are more workers than units, the last ones get nothing.
+func (b Batch) Evenly(workers []Worker) Plan {
+	units := b.MicroBatches / b.Unit
+	workers = workers[:min(len(workers), units)]
+	counts := make([]int, len(workers))
+	for i := range counts {
+		counts[i] = (i+1)*units/len(counts) - i*units/len(counts)
+	}
+	if most := slices.Max(counts); most > 2 && units <= maxUnits && !anyAdjacent(workers) {
+		cost := slices.Repeat([]float64{math.Inf(1)}, units+1)
+		for n := 1; n <= most; n++ {
+			blocks := bits.OnesCount(uint(n))
+			cost[n] = float64(blocks*blocks*units*units + n*n)
+		}
+		_, counts = cheapest(slices.Repeat([][]float64{cost}, len(workers)), math.Inf(1), func(sum, x float64) float64 { return sum + x })
+		slices.Sort(counts)
+	}
+	for i := range counts {
+		counts[i] *= b.Unit
+	}
+	return layOut(workers, counts)
+}
+
+// EvenShare is the largest share of Evenly.
+func (b Batch) EvenShare(workers int) int {
+	return (b.MicroBatches/b.Unit + workers - 1) / workers * b.Unit
+}
+
+func anyAdjacent(workers []Worker) bool {
+	return slices.ContainsFunc(workers, func(w Worker) bool { return w.Adjacent })
+}
+
+// Fastest returns the plan whose slowest worker is fastest, with the time to send its nodes, and
+// among those the one with the most equal times. So a share is rounded to fewer blocks where
+// bytes cost more than balance gains. A worker that would slow down the others gets nothing.
+func (b Batch) Fastest(workers []Worker) Plan {
+	unit := max(b.Unit, b.MicroBatches/maxUnits)
+	costs := make([][]float64, len(workers))
+	for i, w := range workers {
+		for n := 0; n <= b.MicroBatches; n += unit {
+			costs[i] = append(costs[i], b.seconds(w, n))
+		}
+	}
+	worst, _ := cheapest(costs, math.Inf(1), math.Max)
+	_, counts := cheapest(costs, worst, func(sum, x float64) float64 { return sum + float64(x*x) })
+	for i := range counts {
+		counts[i] *= unit
+	}
+	return layOut(workers, counts)
+}
+
+// Seconds is how long the slowest worker of a plan takes to compute and send its share.
+func (b Batch) Seconds(p Plan, workers []Worker) (slowest float64) {
+	for _, w := range workers {
+		seconds := 0.0
+		for _, n := range p.Of(w.ID) {
+			seconds += b.seconds(w, n.High-n.Low)
+		}
+		slowest = max(slowest, seconds)
+	}
+	return slowest
+}
+
+// seconds is how long a worker takes to compute and send n micro-batches in the fewest nodes.
+func (b Batch) seconds(w Worker, n int) float64 {
+	return float64(w.Each*float64(n)) + float64(b.Node*float64(w.nodes(n)))
+}
+
+// nodes is the fewest nodes that w sends for n micro-batches.
+func (w Worker) nodes(n int) int {
+	if w.Widest == 0 {
+		return bits.OnesCount(uint(n))
+	}
+	return n/w.Widest + bits.OnesCount(uint(n%w.Widest))
+}
+
+// cheapest divides the units among the workers so that their joined costs are least, and each
+// is at most limit. costs[i][n] is that of n units for worker i, up to all of them. It is dynamic
+// programming over the workers.
+func cheapest(costs [][]float64, limit float64, join func(total, next float64) float64) (least float64, counts []int) {
+	units := len(costs[0]) - 1
+	best := slices.Repeat([]float64{math.Inf(1)}, units+1) // of the workers so far, by their units
+	best[0] = 0
+	takes := make([][]int, len(costs))
+	for i, own := range costs {
+		next := slices.Repeat([]float64{math.Inf(1)}, units+1)
+		takes[i] = make([]int, units+1)
+		for all := range next {
+			for n, cost := range own[:all+1] {
+				if total := join(best[all-n], cost); cost <= limit && total < next[all] {
+					next[all], takes[i][all] = total, n
+				}
+			}
+		}
+		best = next
+	}
+	counts = make([]int, len(costs))
+	for i, left := len(costs)-1, units; i >= 0; i-- {
+		counts[i] = takes[i][left]
+		left -= counts[i]
+	}
+	return best[units], counts
+}
+
+// layOut gives each worker its count of micro-batches. The counts add up to a power of two, so
+// blocks in the order of their widths are aligned. The narrow ones come first: they are sent
+// while the wide ones are computed.
+func layOut(workers []Worker, counts []int) Plan {
+	p, at := make(Plan, len(workers)), 0
+	if anyAdjacent(workers) {
+		for i, n := range counts {
+			p[i].Blocks, at = tree.Cover(at, at+n), at+n
+		}
+		return named(p, workers)
+	}
+	for width := 1; width <= slices.Max(counts); width *= 2 {
+		for i, n := range counts {
+			if n&width != 0 {
+				p[i].Blocks, at = append(p[i].Blocks, tree.Node{Low: at, High: at + width}), at+width
+			}
+		}
+	}
+	return named(p, workers)
+}
+
+// named completes a plan that has the blocks of each worker at its place.
+func named(p Plan, workers []Worker) Plan {
+	for i := range p {
+		p[i].Worker = workers[i].ID
+		slices.SortFunc(p[i].Blocks, func(a, b tree.Node) int { return cmp.Compare(a.Low, b.Low) })
+		ranges := Ranges(p[i].Blocks)
+		p[i].Blocks = nil
+		for _, r := range ranges { // as the worker joins them
+			p[i].Blocks = append(p[i].Blocks, tree.Cover(r.Low, r.High)...)
+		}
+	}
+	return slices.DeleteFunc(p, func(s Share) bool { return len(s.Blocks) == 0 })
+}

@@ -1,0 +1,192 @@
+package division
+
+import (
+	"fmt"
+	"math"
+	"math/bits"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// workersOf returns workers a, b, c, … with these seconds for a micro-batch.
+func workersOf(each ...float64) (workers []Worker) {
+	for i, x := range each {
+		workers = append(workers, Worker{ID: string(rune('a' + i)), Each: x})
+	}
+	return workers
+}
+
+func equal(n int) []Worker { return workersOf(slices.Repeat([]float64{1}, n)...) }
+
+// widths is how many micro-batches each worker gets: "4 4", "-" for none.
+func widths(workers []Worker, p Plan) string {
+	var all []string
+	for _, w := range workers {
+		text := "-"
+		if blocks := p.Of(w.ID); blocks != nil {
+			text = fmt.Sprint(Share{Blocks: blocks}.Len())
+		}
+		all = append(all, text)
+	}
+	return strings.Join(all, " ")
+}
+
+// check fails unless a plan has each micro-batch once, in nodes of whole units.
+func check(t *rapid.T, b Batch, p Plan) {
+	seen := make([]int, b.MicroBatches)
+	for _, s := range p {
+		for _, n := range s.Blocks {
+			if !n.Valid(b.MicroBatches) || n.High-n.Low < b.Unit {
+				t.Fatalf("%v has the block %v", p, n)
+			}
+			for m := n.Low; m < n.High; m++ {
+				seen[m]++
+			}
+		}
+	}
+	if slices.Min(seen) != 1 || slices.Max(seen) != 1 {
+		t.Fatalf("%v has the micro-batches %v times", p, seen)
+	}
+}
+
+func drawBatch(t *rapid.T, logMost int) Batch {
+	logM := rapid.IntRange(0, logMost).Draw(t, "log M")
+	return Batch{MicroBatches: 1 << logM, Unit: 1 << rapid.IntRange(0, min(logM, 2)).Draw(t, "log unit")}
+}
+
+func TestEvenly(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		b, workers := drawBatch(t, 10), equal(rapid.IntRange(1, 20).Draw(t, "workers"))
+		workers[0].Adjacent = rapid.Bool().Draw(t, "an earlier release")
+		p := b.Evenly(workers)
+		check(t, b, p)
+		if len(p) != min(len(workers), b.MicroBatches/b.Unit) {
+			t.Fatalf("%v leaves workers out", p)
+		}
+		for _, s := range p {
+			if s.Len() > b.EvenShare(len(workers)) {
+				t.Fatalf("%v has a share above %d", p, b.EvenShare(len(workers)))
+			}
+			if workers[0].Adjacent && len(Ranges(s.Blocks)) != 1 || !workers[0].Adjacent && len(s.Blocks) != bits.OnesCount(uint(s.Len())) {
+				t.Fatalf("%v has too many blocks for %s", p, s.Worker)
+			}
+		}
+	})
+	if got := widths(equal(5), Batch{MicroBatches: 16, Unit: 1}.Evenly(equal(5))); got != "2 2 4 4 4" {
+		t.Errorf("five workers get %s", got)
+	}
+}
+
+func TestFastest(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		each []float64
+		m    int
+		node float64
+		want string
+	}{
+		{"one", []float64{1}, 8, 0, "8"},
+		{"four equal", []float64{3, 3, 3, 3}, 8, 0, "2 2 2 2"},
+		{"half as fast", []float64{1, 2, 2}, 8, 0, "4 2 2"},
+		{"a third as fast", []float64{1, 3}, 8, 0, "6 2"},
+		{"a little slower is no reason", []float64{1, 1.05}, 8, 0, "4 4"},
+		{"too slow for anything", []float64{1, 1, 100}, 8, 0, "4 4 -"},
+		{"the slow ones get nothing", []float64{3, 1, 2, 1}, 2, 0, "- 1 - 1"},
+		{"as many as blocks", []float64{1, 1, 1}, 2, 0, "1 1 -"},
+		{"nodes cost little", []float64{1, 1, 1}, 8, 0.01, "3 3 2"},
+		{"nodes cost more than micro-batches", []float64{1, 1, 1}, 8, 3, "4 4 -"},
+		{"bytes against balance", []float64{1, 1, 1}, 32, 2, "12 12 8"},
+		{"in units", []float64{1, 1}, 1024, 0, "512 512"},
+		{"in units by speed", []float64{1, 3}, 1024, 0, "768 256"},
+	} {
+		workers := workersOf(c.each...)
+		if got := widths(workers, Batch{c.m, 1, c.node}.Fastest(workers)); got != c.want {
+			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+// No other shares are faster.
+func TestFastestIsBest(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		b := drawBatch(t, 4)
+		b.Node = float64(rapid.IntRange(0, 5).Draw(t, "node"))
+		workers := equal(rapid.IntRange(1, 4).Draw(t, "workers"))
+		for i := range workers {
+			workers[i].Each = float64(rapid.IntRange(1, 9).Draw(t, "each"))
+		}
+		p := b.Fastest(workers)
+		check(t, b, p)
+		if got, want := b.Seconds(p, workers), exhaustive(b, workers, b.MicroBatches); got != want {
+			t.Fatalf("the slowest of %v takes %g, the best plan %g", p, got, want)
+		}
+	})
+}
+
+func exhaustive(b Batch, workers []Worker, left int) float64 {
+	best := math.Inf(1)
+	if len(workers) == 0 && left == 0 {
+		return 0
+	}
+	for n := 0; n <= left && len(workers) > 0; n += b.Unit {
+		own := workers[0].Each*float64(n) + b.Node*float64(bits.OnesCount(uint(n)))
+		best = min(best, max(own, exhaustive(b, workers[1:], left-n)))
+	}
+	return best
+}
+
+func TestMendKeepsWhatWasBegun(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		b, all := drawBatch(t, 6), equal(8)
+		begun := b.Evenly(all[:rapid.IntRange(1, 8).Draw(t, "before")])
+		now := rapid.SliceOfNDistinct(rapid.SampledFrom(all), 1, 8, func(w Worker) string { return w.ID }).Draw(t, "now")
+		p := b.Mend(begun, now)
+		check(t, b, p)
+		for _, w := range now {
+			for _, n := range begun.Of(w.ID) {
+				if !slices.ContainsFunc(p.Of(w.ID), n.Overlaps) {
+					t.Fatalf("%v after %v: %s has lost %v", p, begun, w.ID, n)
+				}
+			}
+		}
+	})
+	b := Batch{MicroBatches: 8, Unit: 1}
+	if got := widths(equal(4), b.Mend(b.Evenly(equal(4)), equal(3))); got != "3 3 2 -" {
+		t.Errorf("without the fourth worker the shares are %s", got)
+	}
+}
+
+// busiest is what the busiest link of a worker carries in one direction, in gradients, with three
+// coordinators.
+func busiest(p Plan, workers []Worker) (most float64) {
+	sources, receivers := make([]Source, len(workers)), len(workers)+2
+	for i, w := range workers {
+		sources[i].Nodes = len(p.Of(w.ID))
+	}
+	for i, f := range Parts(Weights(sources, receivers), len(workers)) {
+		own := float64(sources[i].Nodes)
+		most = max(most, own*(1-f)+f*float64(receivers), f*(float64(p.Nodes())-own)+1-f)
+	}
+	return most
+}
+
+// With up to 16 micro-batches even shares are enough. With more, the time of a node must count: here
+// it is that of NiN at 1 Gbit/s, beside 250 ms of arithmetic.
+func TestNoLinkCarriesMoreThanThreeGradients(t *testing.T) {
+	for _, n := range []int{3, 5, 6, 7, 12} {
+		for _, m := range []int{8, 16, 32, 64} {
+			b := Batch{MicroBatches: m, Unit: 1, Node: 0.064}
+			workers := workersOf(slices.Repeat([]float64{0.25 / float64(b.EvenShare(n))}, n)...)
+			p := b.Evenly(workers)
+			if m > 16 {
+				p = b.Fastest(workers)
+			}
+			if got := busiest(p, workers); got > 3 {
+				t.Errorf("%d workers, %d micro-batches: %.2f gradients with %v", n, m, got, p)
+			}
+		}
+	}
+}

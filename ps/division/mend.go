@@ -1,0 +1,43 @@
+package division
+
+import (
+	"slices"
+
+	"convoy/internal/numeric/tree"
+)
+
+// Mend returns a plan for the rest of a step that has begun under another one. Workers keep their
+// blocks, so nothing that they have computed is lost. The micro-batches of workers that are gone go
+// to those that will be done with them first.
+func (b Batch) Mend(begun Plan, workers []Worker) Plan {
+	if anyAdjacent(workers) {
+		return b.Evenly(workers)
+	}
+	p, counts := make(Plan, len(workers)), make([]int, len(workers))
+	for i, w := range workers {
+		p[i].Blocks = slices.Clone(begun.Of(w.ID))
+	}
+	var open []tree.Node
+	for _, s := range begun {
+		if slices.ContainsFunc(workers, func(w Worker) bool { return w.ID == s.Worker }) {
+			continue
+		}
+		for _, n := range s.Blocks {
+			open = append(open, tree.CoverUpTo(n.Low, n.High, b.Unit)...)
+		}
+	}
+	done := func(i int) float64 { return workers[i].Each * float64(p[i].Len()+(counts[i]+1)*b.Unit) }
+	for range open {
+		first := 0
+		for i := range workers {
+			if done(i) < done(first) {
+				first = i
+			}
+		}
+		counts[first]++
+	}
+	for i, n := range counts {
+		p[i].Blocks, open = append(p[i].Blocks, open[:n]...), open[n:]
+	}
+	return named(p, workers)
+}

@@ -1,0 +1,42 @@
+package wire
+
+import (
+	"convoy/api"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
+)
+
+// Chunk returns the elements [first, end) of the sums that make chunk i of an exchange. With
+// weights it may be empty.
+func Chunk(x *api.Exchange, sums, i int) (first, end int) {
+	if len(x.Weights) == 0 {
+		return state.Chunk(sums, int(x.Chunks), i)
+	}
+	owners := len(x.Weights)
+	first, end = state.Chunk(sums, int(x.Chunks)/owners, i/owners) // one chunk of each owner
+	var before, all int64
+	for owner, w := range x.Weights {
+		if all += int64(w); owner < i%owners {
+			before = all
+		}
+	}
+	at := func(weight int64) int { return first + int(int64(end-first)*weight/all) }
+	return at(before), at(before + int64(x.Weights[i%owners]))
+}
+
+// Blocks converts nodes for a message.
+func Blocks(nodes []tree.Node) (blocks []*api.Block) {
+	for _, n := range nodes {
+		blocks = append(blocks, &api.Block{Low: uint32(n.Low), High: uint32(n.High)})
+	}
+	return blocks
+}
+
+// span is a part of a message that names micro-batches.
+type span interface {
+	GetLow() uint32
+	GetHigh() uint32
+}
+
+// Node converts micro-batches from a message.
+func Node(s span) tree.Node { return tree.Node{Low: int(s.GetLow()), High: int(s.GetHigh())} }
