@@ -47,6 +47,8 @@ type Options struct {
 	// LimitLinks and Traffic. This needs root on Linux. Each coordinator then runs a NATS
 	// server, which its share of the workers uses. It excludes Links.
 	Hosts bool
+	// Delay is the time that a packet takes from one host to another. It needs Hosts.
+	Delay time.Duration
 
 	// Keys gives each process a key. The authority is in the folder keys within Dir.
 	Keys bool

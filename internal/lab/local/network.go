@@ -17,7 +17,7 @@ const natsPort = "4222"
 // assignHosts makes the network and gives each coordinator a host. The ports there are the
 // defaults of `coordinator serve`.
 func (c *Cluster) assignHosts() (err error) {
-	if c.network, err = hosts.New(); err != nil {
+	if c.network, err = hosts.New(c.o.Delay); err != nil {
 		return err
 	}
 	for _, id := range c.replicas {

@@ -9,7 +9,7 @@ import (
 
 // TestHosts trains on processes with network links of their own.
 func TestHosts(t *testing.T) {
-	n, err := hosts.New()
+	n, err := hosts.New(0)
 	if err != nil {
 		t.Skip("this test makes network namespaces: ", err)
 	}

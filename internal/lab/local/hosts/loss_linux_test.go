@@ -12,7 +12,7 @@ func TestLose(t *testing.T) {
 	if err := CheckLoss(); err != nil {
 		t.Skip(err)
 	}
-	n := network(t)
+	n := network(t, 0)
 	_, first := n.Add("a")
 	ip, second := n.Add("b")
 	if err := errors.Join(first, second); err != nil {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"runtime"
 	"sync"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
@@ -19,9 +20,12 @@ type Network struct {
 	hub    netns.NsHandle  // namespace of the bridge
 	links  *netlink.Handle // to the interfaces in hub
 	bridge int             // its index
+	delay  time.Duration
+	netem  bool // the kernel delays; otherwise cables do
 
-	mu    sync.Mutex
-	hosts map[string]netns.NsHandle
+	mu     sync.Mutex
+	hosts  map[string]netns.NsHandle
+	cables []*cable
 }
 
 // port is the name of a host's only interface besides loopback.
@@ -30,8 +34,9 @@ const port = "eth0"
 // address returns the address of the host with that number. The bridge has number 1.
 func address(number int) net.IP { return net.IPv4(10, 199, byte(number>>8), byte(number)) }
 
-// New makes a network without hosts. It needs root. The caller has to Close it.
-func New() (*Network, error) {
+// New makes a network without hosts, in which a packet takes delay from one host to another. It
+// needs root. The caller has to Close it.
+func New(delay time.Duration) (*Network, error) {
 	hub, err := newNamespace()
 	if errors.Is(err, unix.EPERM) {
 		return nil, errors.New("only root can give each process a network link of its own: run the command with sudo")
@@ -39,7 +44,7 @@ func New() (*Network, error) {
 	if err != nil {
 		return nil, fmt.Errorf("network namespace: %w", err)
 	}
-	n := &Network{hub: hub, hosts: map[string]netns.NsHandle{}}
+	n := &Network{hub: hub, delay: delay, hosts: map[string]netns.NsHandle{}}
 	if err := n.addBridge(); err != nil {
 		return nil, errors.Join(fmt.Errorf("bridge in a network namespace: %w", err), n.Close())
 	}
@@ -59,7 +64,7 @@ func (n *Network) addBridge() (err error) {
 	if err != nil {
 		return err
 	}
-	n.bridge = bridge.Attrs().Index
+	n.bridge, n.netem = bridge.Attrs().Index, n.delay > 0 && hasNetem(n.links, bridge)
 	return assign(n.links, bridge, address(1))
 }
 
@@ -84,12 +89,17 @@ func (n *Network) Add(name string) (string, error) {
 
 // connect makes the link between a host and the bridge.
 func (n *Network) connect(name string, host netns.NsHandle, ip net.IP) error {
-	a := netlink.NewLinkAttrs()
-	a.Name, a.MasterIndex = name, n.bridge
-	if err := n.links.LinkAdd(&netlink.Veth{LinkAttrs: a, PeerName: port, PeerNamespace: netlink.NsFd(host)}); err != nil {
+	if err := n.addEnds(name, host); err != nil {
 		return err
 	}
-	if _, err := enable(n.links, name); err != nil {
+	near, err := enable(n.links, name)
+	if err == nil {
+		err = n.links.LinkSetMasterByIndex(near, n.bridge)
+	}
+	if err == nil && n.netem {
+		err = n.links.QdiscAdd(netem(near, n.delay))
+	}
+	if err != nil {
 		return err
 	}
 	inside, err := netlink.NewHandleAt(host, unix.NETLINK_ROUTE)
@@ -107,16 +117,34 @@ func (n *Network) connect(name string, host netns.NsHandle, ip net.IP) error {
 	return assign(inside, far, ip)
 }
 
+// addEnds makes the two interfaces of a link.
+func (n *Network) addEnds(name string, host netns.NsHandle) error {
+	if n.delay > 0 && !n.netem {
+		c, err := newCable(n.hub, host, name, n.delay)
+		if err == nil {
+			n.cables = append(n.cables, c)
+		}
+		return err
+	}
+	a := netlink.NewLinkAttrs()
+	a.Name = name
+	return n.links.LinkAdd(&netlink.Veth{LinkAttrs: a, PeerName: port, PeerNamespace: netlink.NsFd(host)})
+}
+
 // Limit makes the links of all hosts carry at most rate in each direction.
 func (n *Network) Limit(rate Rate) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	parent := uint32(netlink.HANDLE_ROOT) // at the bridge
+	if n.netem {
+		parent = netlink.MakeHandle(netemHandle, 1)
+	}
 	for name, host := range n.hosts {
 		inside, err := netlink.NewHandleAt(host, unix.NETLINK_ROUTE)
 		if err != nil {
 			return fmt.Errorf("limit the link of %s: %w", name, err)
 		}
-		err = errors.Join(limit(inside, port, rate), limit(n.links, name, rate))
+		err = errors.Join(limit(inside, port, netlink.HANDLE_ROOT, rate), limit(n.links, name, parent, rate))
 		inside.Close()
 		if err != nil {
 			return fmt.Errorf("limit the link of %s: %w", name, err)
@@ -144,14 +172,14 @@ const (
 )
 
 // limit sets the rate at which an interface sends.
-func limit(h *netlink.Handle, name string, rate Rate) error {
+func limit(h *netlink.Handle, name string, parent uint32, rate Rate) error {
 	l, err := h.LinkByName(name)
 	if err != nil {
 		return err
 	}
 	bytes := uint64(rate) / 8 // per second
 	return h.QdiscReplace(&netlink.Tbf{
-		QdiscAttrs: netlink.QdiscAttrs{LinkIndex: l.Attrs().Index, Parent: netlink.HANDLE_ROOT, Handle: netlink.MakeHandle(1, 0)},
+		QdiscAttrs: netlink.QdiscAttrs{LinkIndex: l.Attrs().Index, Parent: parent, Handle: netlink.MakeHandle(1, 0)},
 		Rate:       bytes,
 		Buffer:     netlink.Xmittime(bytes, burst),
 		Limit:      uint32(bytes*queueMS/1000 + burst),
@@ -210,7 +238,11 @@ func (n *Network) Close() error {
 	for _, host := range n.hosts {
 		errs = append(errs, host.Close())
 	}
+	for _, c := range n.cables {
+		errs = append(errs, c.close())
+	}
 	clear(n.hosts)
+	n.cables = nil
 	return errors.Join(errs...)
 }
 

@@ -8,15 +8,16 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
 
 // network makes a network for a test, or skips the test without the rights to do so.
-func network(t *testing.T) *Network {
+func network(t *testing.T, delay time.Duration) *Network {
 	t.Helper()
-	n, err := New()
+	n, err := New(delay)
 	if err != nil && strings.Contains(err.Error(), "only root") {
 		t.Skip("this test makes network namespaces: ", err)
 	}
@@ -33,7 +34,7 @@ func network(t *testing.T) *Network {
 
 // TestNetwork makes two hosts, sends bytes from one to the other, and compares the counters.
 func TestNetwork(t *testing.T) {
-	n := network(t)
+	n := network(t, 0)
 	ip := map[string]string{}
 	var err error
 	for _, name := range []string{"a", "b"} {
@@ -132,7 +133,7 @@ func limited(t *testing.T, n *Network, rate Rate) (limits int) {
 
 // TestProcess looks at the interfaces of a process on a host.
 func TestProcess(t *testing.T) {
-	n := network(t)
+	n := network(t, 0)
 	if _, err := n.Add("a"); err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +163,7 @@ func TestRefusal(t *testing.T) {
 				return
 			}
 		}
-		_, err := New()
+		_, err := New(0)
 		refused <- err
 	}()
 	if err := <-refused; err == nil || !strings.Contains(err.Error(), "only root") {

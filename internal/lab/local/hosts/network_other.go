@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"time"
 )
 
 // Network does not exist on this system.
@@ -14,7 +15,7 @@ type Network struct{}
 var errSystem = errors.New("only Linux can give each process a network link of its own")
 
 // New returns an error.
-func New() (*Network, error) { return nil, errSystem }
+func New(time.Duration) (*Network, error) { return nil, errSystem }
 
 // Add returns an error.
 func (*Network) Add(string) (string, error) { return "", errSystem }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestRefusal(t *testing.T) {
-	if _, err := New(); err == nil || !strings.Contains(err.Error(), "only Linux") {
+	if _, err := New(0); err == nil || !strings.Contains(err.Error(), "only Linux") {
 		t.Errorf("%v, want an error that names Linux", err)
 	}
 }
