@@ -36,6 +36,7 @@ type machine struct {
 	turns     int
 	disturbed bool // disturbed measurements count
 	photos    string
+	runs      string
 
 	// Of the current subject:
 	others []float64 // cores that other processes used, for each call

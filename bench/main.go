@@ -33,7 +33,7 @@ const clusters = "clusters"
 func parts() []part {
 	return []part{
 		stepsPart(), trainPart(), inferencePart(), roundingPart(), accuracyPart(), fineTuningPart(),
-		recoveryPart(), replicasPart(), keysPart(), ddpPart(), computingPart(), sleepingPart(), bytesPart(),
+		recoveryPart(), replicasPart(), keysPart(), ddpPart(), computingPart(), sleepingPart(), bytesPart(), roundsPart(),
 	}
 }
 
@@ -42,6 +42,7 @@ func main() {
 	flag.IntVar(&m.turns, "turns", 5, "how often each figure is measured")
 	flag.BoolVar(&m.disturbed, "disturbed", false, "accept figures although other processes use the cores")
 	flag.StringVar(&m.photos, "photos", "", "for accuracy and fine-tuning: a folder with train/CLASS/FILE and test/CLASS/FILE")
+	flag.StringVar(&m.runs, "runs", "", "for rounds: folders of ResNet-20's runs with commas between them, the synchronous one first")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()

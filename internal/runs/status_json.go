@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"convoy/api"
+	"convoy/internal/jobs/advice"
 	"convoy/internal/text"
 )
 
@@ -67,7 +68,7 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		Epoch: s.GetEpoch(), Epochs: s.GetEpochs(),
 		ImagesPerSecond: s.GetImagesPerSecond(),
 		Digest:          s.GetDigest(), DigestStep: s.GetDigestStep(),
-		Workers: s.GetWorkers(), WorkersUsed: s.GetWorkersUsed(), Sums: s.GetSums(), Scaling: s.GetScaling(), Timing: timingOf(s.GetTiming()),
+		Workers: s.GetWorkers(), WorkersUsed: s.GetWorkersUsed(), Sums: s.GetSums(), Scaling: s.GetScaling(), Timing: timingOf(s),
 		Submitted: text.Instant(s.GetSubmittedUnixNanos()), Started: text.Instant(s.GetStartedUnixNanos()), Ended: text.Instant(s.GetEndedUnixNanos()),
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
 		Best: BestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
@@ -94,6 +95,7 @@ type timingJSON struct {
 	Cause       string             `json:"cause"`
 	Gain        float64            `json:"gain"` // 0 to 1
 	Why         string             `json:"why"`
+	Remedies    []advice.Remedy    `json:"remedies"`
 }
 
 type workerTimingJSON struct {
@@ -105,11 +107,12 @@ type workerTimingJSON struct {
 	WaitsFor       string  `json:"waits_for,omitempty"`
 }
 
-func timingOf(t *api.Timing) *timingJSON {
+func timingOf(s *api.JobStatus) *timingJSON {
+	t := s.GetTiming()
 	if t == nil {
 		return nil
 	}
-	j := &timingJSON{Steps: t.Steps, StepSeconds: t.StepSeconds, HoldSeconds: t.HoldSeconds, Cause: t.Cause, Gain: t.Gain, Why: t.Why}
+	j := &timingJSON{Steps: t.Steps, StepSeconds: t.StepSeconds, HoldSeconds: t.HoldSeconds, Cause: t.Cause, Gain: t.Gain, Why: t.Why, Remedies: advice.ForLinks(s)}
 	for _, k := range t.Workers {
 		j.Workers = append(j.Workers, workerTimingJSON{k.Worker, k.MicroBatches, k.ComputeSeconds, k.SendSeconds, k.WaitSeconds, k.WaitsFor})
 	}

@@ -52,7 +52,7 @@ func (f *fake) job(id string, phase api.Phase, place uint32) *api.JobStatus {
 	return &api.JobStatus{
 		Job: id, Phase: phase, Place: place, Recipe: f.recipe, Step: f.steps.Load(), Committed: f.steps.Load(),
 		Owner: "ada" + markup, Notes: markup, Reason: markup, Tags: []string{markup}, Sweep: "s", CheckpointSha256: "1",
-		Timing: &api.Timing{Why: markup, Workers: []*api.WorkerTiming{
+		Timing: &api.Timing{Why: markup, StepSeconds: 0.01, LinkBytes: 1e5, Workers: []*api.WorkerTiming{
 			{Worker: markup, WaitsFor: markup, ComputeSeconds: 0.001, SendSeconds: 0.001, WaitSeconds: 0.002},
 		}},
 	}

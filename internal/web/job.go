@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/internal/jobs/advice"
 	"convoy/internal/jobs/query"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/runs"
@@ -181,6 +182,9 @@ func (r run) BestEpoch() *epoch {
 func (r run) BestFigure() string {
 	return labelled(r.History.best.Deciding(), r.History.metric, measure.Accuracy)
 }
+
+// Remedies says what would help if links limit the job.
+func (r run) Remedies() []advice.Remedy { return advice.ForLinks(r.JobStatus) }
 
 // bar is a worker's mean step. The ends of its parts are in percent of the longest bar.
 type bar struct {

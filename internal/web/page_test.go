@@ -39,6 +39,7 @@ func TestViews(t *testing.T) {
 		{"/?job=a", 200, "<figcaption>Learning rate"},
 		{"/", 200, "!Learning rate"},
 		{"/?job=a", 200, `class="send" width="50%"`},
+		{"/?job=a", 200, "`--set wire=bf16`, an epoch would be about 1.8 times"},
 		{"/?job=a&job=b&x=time&scale=log", 200, "NaN or infinite: 2"},
 		{"/?job=a&smoothing=-1", 400, "from 0 to 20"},
 		{"/?" + strings.Repeat("job=a&", 9), 400, "at most 8"},

@@ -41,6 +41,7 @@ var flagKinds = map[string]string{
 	"output":     anyOf(cli.Formats()...),
 	"resume":     "RUN",
 	"role":       "ROLE",
+	"runs":       "DIR",
 	"schedule":   anyOf(job.ScheduleConstant, job.ScheduleStep, job.ScheduleCosine, job.ScheduleLinear),
 	"set":        "SETTING",
 	"sort":       "ORDER,",

@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/data"
 	"convoy/internal/cli"
 	"convoy/internal/cli/commands/clustercmd"
 	"convoy/internal/cli/commands/jobcmd"
 	"convoy/internal/cli/follow"
 	"convoy/internal/runs"
 	"convoy/internal/text/layout"
+	"convoy/job"
 )
 
 func TestStatusJSON(t *testing.T) {
@@ -104,12 +106,18 @@ func TestTables(t *testing.T) {
 
 func TestWhyFits(t *testing.T) {
 	const name = "workstation-17.lab.example.org-41233"
-	s := &api.JobStatus{Timing: &api.Timing{
-		Why: strings.Repeat(name+" is slow ", 5), Gain: math.NaN(), Workers: []*api.WorkerTiming{{Worker: name, WaitsFor: name, WaitSeconds: 12}},
+	file, err := job.Parse([]byte("model: lenet\ndata: digits"), "job.yaml")
+	must(t, err)
+	s := &api.JobStatus{Recipe: string(file.Recipe(data.Digits().Manifest.ForRecipe()).Canonical()), Timing: &api.Timing{
+		Why: strings.Repeat(name+" is slow ", 5), Gain: math.NaN(), StepSeconds: 20, LinkBytes: 1e6,
+		Workers: []*api.WorkerTiming{{Worker: name, WaitsFor: name, ComputeSeconds: 4, WaitSeconds: 12}},
 	}}
 	var words, object bytes.Buffer
 	tour := newTour(t)
 	must(t, errors.Join(jobcmd.PrintWhy(layout.Fitted(&words), s), cli.WriteJSON(&object, runs.StatusOf(s))))
 	tour.fits("job status --why", words.String())
 	tour.valid("job-status", object.String())
+	if both := words.String() + object.String(); !strings.Contains(words.String(), "local_steps=") || !strings.Contains(object.String(), `"setting": "wire=bf16"`) {
+		t.Errorf("remedies are missing:\n%s", both)
+	}
 }

@@ -39,7 +39,7 @@ var update = flag.Bool("update", false, "write "+schemaFile+" instead of compari
 
 // outputs has the type that each command prints, by the names of their definitions.
 var outputs = map[string]any{
-	"bench-infer": speed.InferResult{}, "bench-kernels": speed.KernelsResult{}, "bench-scaling": scaling.Result{}, "bench-step": speed.StepResult{}, "chaos": chaos.Report{},
+	"bench-infer": speed.InferResult{}, "bench-kernels": speed.KernelsResult{}, "bench-scaling": scaling.Result{}, "bench-scaling-to-accuracy": scaling.Times{}, "bench-step": speed.StepResult{}, "chaos": chaos.Report{},
 	"cluster-add cluster-remove cluster-status cluster-transfer-leader": clustercmd.ClusterJSON{},
 	"cluster-backup cluster-restore":                                    clustercmd.BackupJSON{}, "cluster-recover": clustercmd.RecoveryJSON{}, "cluster-retention": clustercmd.RetentionJSON{},
 	"data-delete job-delete": storage.DeletionJSON{}, "data-list job-usage": storage.UsageJSON{},

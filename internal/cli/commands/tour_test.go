@@ -166,7 +166,7 @@ const tourSweep = tourJob + `sweep:
 func TestEveryCommand(test *testing.T) {
 	t := newTour(test)
 	if !skip.Full() {
-		t.seen["chaos"], t.seen["bench-scaling"] = true, true
+		t.seen["chaos"], t.seen["bench-scaling"], t.seen["bench-scaling-to-accuracy"] = true, true, true
 	} else {
 		t.processes()
 	}
@@ -312,7 +312,7 @@ func (t tour) processes() {
 	bin, dir := binaries.Build(t), t.TempDir()
 	must(t.T, errors.Join(writeIDX(filepath.Join(dir, "bars"), 400, 20), os.WriteFile(filepath.Join(dir, "job.yaml"), []byte(tourJob), 0o644)))
 	start := func(definition, line string) string {
-		c := exec.CommandContext(t.Context(), filepath.Join(bin, "coordinator"), strings.Fields(line+" --replicas 1 --workers 1 -o json")...)
+		c := exec.CommandContext(t.Context(), filepath.Join(bin, "coordinator"), strings.Fields(line+" --replicas 1 -o json")...)
 		c.Dir, c.Stderr, c.Env = dir, t.Output(), append(os.Environ(), "TMPDIR="+dir)
 		out, _ := c.Output() // chaos prints its report even if the job was too short for the fault
 		t.valid(definition, string(out))
@@ -320,9 +320,14 @@ func (t tour) processes() {
 	}
 	var out bytes.Buffer
 	w := layout.Fitted(&out)
-	report := decode[chaos.Report](t.T, start("chaos", "chaos job.yaml --duplicate --times 1 --set epochs=4"))
+	report := decode[chaos.Report](t.T, start("chaos", "chaos job.yaml --duplicate --workers 1 --times 1 --set epochs=4"))
 	report.Logs = ""
 	must(t.T, benchcmd.PrintChaos(w, report))
-	must(t.T, benchcmd.PrintScaling(w, decode[scaling.Result](t.T, start("bench-scaling", "bench scaling --batch 8 --seconds 1 --simulate-compute 5ms"))))
+	must(t.T, benchcmd.PrintScaling(w, decode[scaling.Result](t.T, start("bench-scaling", "bench scaling --workers 1 --batch 8 --seconds 1 --simulate-compute 5ms"))))
+	times := decode[scaling.Times](t.T, start("bench-scaling-to-accuracy", "bench scaling job.yaml --to-accuracy 0.01 --local-steps 4 --workers 2 --seconds 1"))
+	if len(times.Estimates) != 2 || times.Estimates[1].Basis != scaling.Simulated {
+		t.Errorf("estimates %+v, want one from a cluster", times.Estimates)
+	}
+	must(t.T, benchcmd.PrintTimes(w, times))
 	t.fits("chaos or bench scaling", out.String())
 }

@@ -1,5 +1,5 @@
 // Package advice says what went wrong with a job that did not learn, with a command that
-// helps.
+// helps, and what would speed up a job that links limit.
 package advice
 
 import (

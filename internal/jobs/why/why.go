@@ -47,8 +47,7 @@ type step struct {
 	compute, rest float64 // seconds of the worker that computes longest, and those of sending
 }
 
-// Explain sets t's cause, gain and sentence.
-func Explain(t *api.Timing, r job.Recipe) {
+func stepOf(t *api.Timing, r job.Recipe) step {
 	s := step{Timing: t, recipe: r}
 	for _, w := range t.Workers {
 		if s.compute = max(s.compute, w.ComputeSeconds); w.MicroBatches > 0 {
@@ -56,6 +55,25 @@ func Explain(t *api.Timing, r job.Recipe) {
 		}
 	}
 	s.rest = max(0, t.StepSeconds-s.compute-t.HoldSeconds)
+	return s
+}
+
+// LinksLimit reports whether thin links take much of a step, and their seconds. If the leader has
+// left workers out, these are the least with which twice as many workers were no faster.
+func LinksLimit(t *api.Timing, r job.Recipe) (seconds float64, limit bool) {
+	s := stepOf(t, r)
+	seconds = s.rest
+	if t.EnoughWorkers > 0 && s.busy > 0 {
+		units := r.MicroBatches / r.Unit()
+		largest := func(workers int) float64 { return float64((units + workers - 1) / workers) }
+		seconds += s.compute - s.compute*largest(min(2*s.busy, len(t.Workers)))/largest(s.busy)
+	}
+	return seconds, s.thin(seconds) && s.share(seconds) >= muchSending
+}
+
+// Explain sets t's cause, gain and sentence.
+func Explain(t *api.Timing, r job.Recipe) {
+	s := stepOf(t, r)
 	best := slices.MaxFunc([]finding{s.slowWorker(), s.sending(), s.coordinators()}, func(a, b finding) int { return cmp.Compare(a.gain, b.gain) })
 	switch {
 	case best.gain >= worthNaming:

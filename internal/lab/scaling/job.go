@@ -42,9 +42,11 @@ func (j Job) Submit(ctx context.Context, cl *client.Client) (id string, err erro
 	if err != nil {
 		return "", err
 	}
-	s, err := cl.Submit(ctx, client.Submission{RequestID: fmt.Sprintf("scaling-%d", time.Now().UnixNano()), File: file, Data: set})
+	s, err := cl.Submit(ctx, client.Submission{RequestID: requestID(), File: file, Data: set})
 	return s.GetJob(), err
 }
+
+func requestID() string { return fmt.Sprintf("scaling-%d", time.Now().UnixNano()) }
 
 // first is the first n examples of a split.
 type first struct {

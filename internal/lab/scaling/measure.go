@@ -34,18 +34,11 @@ func (o Options) measure(ctx context.Context, replicas, workers int) (p Point, e
 	p.Pinned = local.Pins && workers*o.Threads <= runtime.NumCPU()
 	begin, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	cluster, err := local.Start(begin, local.Options{
-		Replicas: replicas, Workers: workers, Threads: o.Threads, Pin: p.Pinned, Worker: o.Worker, Hosts: o.Link > 0,
-	})
+	cluster, err := o.start(begin, p)
 	if err != nil {
 		return p, err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
-	if o.Link > 0 {
-		if err := leadWithFirst(begin, cluster); err != nil {
-			return p, err
-		}
-	}
 	j := Job{
 		Model: o.Model, Batch: p.Batch, MicroBatches: p.MicroBatches, Workers: workers,
 		Wire: o.Wire, WireUnit: o.WireUnit, Simulate: o.Simulate,
@@ -56,6 +49,20 @@ func (o Options) measure(ctx context.Context, replicas, workers int) (p Point, e
 	}
 	err = p.take(ctx, cluster, id, o)
 	return p, err
+}
+
+// start starts the cluster of a point. Its links are not limited yet.
+func (o Options) start(ctx context.Context, p Point) (*local.Cluster, error) {
+	cluster, err := local.Start(ctx, local.Options{
+		Replicas: p.Replicas, Workers: p.Workers, Threads: o.Threads, Pin: p.Pinned, Worker: o.Worker, Hosts: o.Link > 0, Delay: o.Delay,
+	})
+	if err != nil || o.Link == 0 {
+		return cluster, err
+	}
+	if err := leadWithFirst(ctx, cluster); err != nil {
+		return nil, errors.Join(err, cluster.Close())
+	}
+	return cluster, nil
 }
 
 // leadWithFirst makes the first coordinator the leader, so that every measurement has the same
@@ -84,23 +91,40 @@ type sample struct {
 // errEnough ends watching.
 var errEnough = errors.New("enough")
 
-// take follows the job through its warm-up and its measurement, for as long as it makes progress.
+// follow passes a job's statuses to see until that returns errEnough. It fails if the job ends, or
+// if a step takes longer than limit.
+func follow(ctx context.Context, cl *client.Client, id string, limit time.Duration, see func(context.Context, *api.JobStatus) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stalled := time.AfterFunc(limit, func() { cancel(fmt.Errorf("no step has ended for %v", limit)) })
+	defer stalled.Stop()
+	var seen uint64 // steps
+	err := cl.Watch(ctx, id, func(s *api.JobStatus) error {
+		if s.GetPhase().Ended() {
+			return fmt.Errorf("job %s ended: %s", id, s.GetReason())
+		}
+		if s.GetStep() > seen {
+			seen = s.GetStep()
+			stalled.Reset(limit)
+		}
+		return see(ctx, s)
+	})
+	if !errors.Is(err, errEnough) {
+		return errors.Join(cmp.Or(context.Cause(ctx), err), errors.New("the job was not measured to the end"))
+	}
+	return nil
+}
+
+// take follows the job through its warm-up and its measurement.
 func (p *Point) take(ctx context.Context, cluster *local.Cluster, id string, o Options) error {
 	net, err := NewNetwork(o.Model, o.Wire)
 	if err != nil {
 		return err
 	}
 	limit := stepLimit(net.StepOf(*p), o.Link)
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stalled := time.AfterFunc(limit, func() { cancel(fmt.Errorf("no step has ended for %v", limit)) })
-	defer stalled.Stop()
 	cl, w := cluster.Client(), sampler{o: o, cluster: cluster}
 	var seen uint64 // steps
-	err = cl.Watch(ctx, id, func(s *api.JobStatus) error {
-		if s.GetPhase().Ended() {
-			return fmt.Errorf("job %s ended: %s", id, s.GetReason())
-		}
+	err = follow(ctx, cl, id, limit, func(ctx context.Context, s *api.JobStatus) error {
 		if len(w.samples) > 0 {
 			p.added(s.GetSums())
 		}
@@ -108,12 +132,13 @@ func (p *Point) take(ctx context.Context, cluster *local.Cluster, id string, o O
 			return nil
 		}
 		seen = s.GetTrainingSteps()
-		stalled.Reset(limit)
 		return w.stepEnded(ctx, sample{at: time.Now(), steps: seen, rows: s.GetStep()})
 	})
-	if !errors.Is(err, errEnough) {
-		return errors.Join(cmp.Or(context.Cause(ctx), err), errors.New("the job was not measured to the end"))
+	if err != nil {
+		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	after, err := cl.Cluster(ctx)
 	if err != nil {
 		return err

@@ -6,7 +6,7 @@
 // run, with the lowest and the highest one. Speed-up and efficiency follow Amdahl's law with
 // one batch for all workers (strong), and Gustafson's law with a batch for each (weak).
 //
-// step.go has the bytes that a step needs.
+// step.go has the bytes that a step needs, and accuracy.go the time to an accuracy.
 package scaling
 
 import (
@@ -50,46 +50,66 @@ type Options struct {
 	// Link, if not 0, gives each coordinator and worker a network link of its own with this
 	// rate. It needs root on Linux.
 	Link   hosts.Rate
-	Loss   float64 // percent of the packets that are lost, with Link
-	Worker string  // path of the worker's binary; empty: see local.FindWorker
+	Loss   float64       // percent of the packets that are lost, with Link
+	Delay  time.Duration // of a packet from one process to another, with Link
+	Worker string        // path of the worker's binary; empty: see local.FindWorker
 }
 
 // most is how many workers a point may have.
 const most = 64
+
+// longestDelay keeps a round trip well below Raft's timeouts.
+const longestDelay = 100 * time.Millisecond
 
 // Check returns an error for the first invalid option.
 func (o Options) Check() error {
 	if _, err := models.Lookup(o.Model); err != nil {
 		return err
 	}
+	if err := o.checkClusters(); err != nil {
+		return err
+	}
 	switch {
 	case o.Mode != Strong && o.Mode != Weak:
 		return fmt.Errorf("mode %q: want %s or %s", o.Mode, Strong, Weak)
-	case len(o.Workers) == 0 || len(o.Replicas) == 0:
-		return errors.New("want at least one number of workers and of replicas")
-	case o.Threads < 1 || o.Threads > 1024:
-		return fmt.Errorf("%d threads: want 1 to 1024", o.Threads)
 	case o.Batch < 1 || o.Batch > examples:
 		return fmt.Errorf("batch %d: want 1 to %d examples", o.Batch, examples)
 	case o.MicroBatches < 0 || o.MicroBatches > 1024 || o.MicroBatches&(o.MicroBatches-1) != 0:
 		return fmt.Errorf("%d micro-batches: want a power of two up to 1024, or 0 for the usual", o.MicroBatches)
 	case o.Wire != "" && o.Wire != job.WireFloat32 && o.Wire != job.WireBFloat16:
 		return fmt.Errorf("wire %q: want %s or %s", o.Wire, job.WireFloat32, job.WireBFloat16)
-	case o.Loss != 0 && !(o.Loss >= 0.001 && o.Loss <= 20): // NaN is neither
-		return fmt.Errorf("a loss of %g %%: want 0.001 to 20, or 0 for none", o.Loss)
-	case o.Loss > 0 && o.Link == 0:
-		return errors.New("only limited links lose packets: add --link-rate, such as --link-rate 1gbit")
-	case o.Time < time.Second || o.Time > time.Hour:
-		return fmt.Errorf("a measurement of %v: want 1 s to 1 h", o.Time)
 	case o.Simulate != 0 && (o.Simulate < time.Millisecond || o.Simulate > job.MaxSimulate || o.Simulate%time.Millisecond != 0):
 		return fmt.Errorf("a simulated computation of %v: want whole milliseconds, 1ms to %v", o.Simulate, job.MaxSimulate)
 	}
 	for _, n := range o.Workers {
-		if n < 1 || n > most {
-			return fmt.Errorf("%d workers: want 1 to %d", n, most)
-		}
 		if o.Mode == Weak && n*o.Batch > examples {
 			return fmt.Errorf("a batch of %d for each of %d workers: want at most %d examples a step", o.Batch, n, examples)
+		}
+	}
+	return nil
+}
+
+// checkClusters checks the options that do not describe the job.
+func (o Options) checkClusters() error {
+	switch {
+	case len(o.Workers) == 0 || len(o.Replicas) == 0:
+		return errors.New("want at least one number of workers and of replicas")
+	case o.Threads < 1 || o.Threads > 1024:
+		return fmt.Errorf("%d threads: want 1 to 1024", o.Threads)
+	case o.Loss != 0 && !(o.Loss >= 0.001 && o.Loss <= 20): // NaN is neither
+		return fmt.Errorf("a loss of %g %%: want 0.001 to 20, or 0 for none", o.Loss)
+	case o.Loss > 0 && o.Link == 0:
+		return errors.New("only limited links lose packets: add --link-rate, such as --link-rate 1gbit")
+	case o.Delay != 0 && (o.Delay < time.Millisecond || o.Delay > longestDelay):
+		return fmt.Errorf("a delay of %v: want 1ms to %v, or 0 for none", o.Delay, longestDelay)
+	case o.Delay > 0 && o.Link == 0:
+		return errors.New("only limited links delay packets: add --link-rate, such as --link-rate 100mbit")
+	case o.Time < time.Second || o.Time > time.Hour:
+		return fmt.Errorf("a measurement of %v: want 1 s to 1 h", o.Time)
+	}
+	for _, n := range o.Workers {
+		if n < 1 || n > most {
+			return fmt.Errorf("%d workers: want 1 to %d", n, most)
 		}
 	}
 	for _, n := range o.Replicas {
@@ -163,6 +183,7 @@ type Result struct {
 	SimulateMS int      `json:"simulate_ms" common:"simulate_seconds"` // 0: workers computed
 	Link       string   `json:"link,omitempty"`                        // rate of each process's network link
 	Loss       float64  `json:"loss_percent,omitempty" common:"packet_loss"`
+	Delay      float64  `json:"link_delay_seconds,omitempty"`
 	CPUs       int      `json:"cpus"`
 	Warnings   []string `json:"warnings"`
 	Points     []Point  `json:"points"`
@@ -183,7 +204,7 @@ func Run(ctx context.Context, o Options, see func(Point)) (Result, error) {
 	}
 	r := Result{
 		Model: o.Model, Mode: o.Mode, Threads: o.Threads, SimulateMS: int(o.Simulate / time.Millisecond), Link: o.Link.String(),
-		Loss: o.Loss, CPUs: runtime.NumCPU(), Warnings: o.Warnings(),
+		Loss: o.Loss, Delay: o.Delay.Seconds(), CPUs: runtime.NumCPU(), Warnings: o.Warnings(),
 	}
 	for _, replicas := range o.Replicas {
 		for _, workers := range o.Workers {

@@ -33,6 +33,8 @@ func TestCheck(t *testing.T) {
 		"a loss of NaN":        func(o *Options) { o.Link, o.Loss = 1e9, math.NaN() },
 		"a loss of 21":         func(o *Options) { o.Link, o.Loss = 1e9, 21 },
 		"add --link-rate":      func(o *Options) { o.Loss = 1 },
+		"a delay of 1s":        func(o *Options) { o.Link, o.Delay = 1e9, time.Second },
+		"links delay packets":  func(o *Options) { o.Delay = time.Millisecond },
 		`wire "fp8"`:           func(o *Options) { o.Wire = "fp8" },
 	} {
 		o := sound()

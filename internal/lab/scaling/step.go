@@ -40,11 +40,14 @@ func NewNetwork(model, wire string) (Network, error) {
 	if err != nil {
 		return Network{}, err
 	}
-	n := Network{layout: net.Layout(), floatBytes: 4}
+	return Network{layout: net.Layout(), floatBytes: floatBytes(wire)}, nil
+}
+
+func floatBytes(wire string) int {
 	if wire == job.WireBFloat16 {
-		n.floatBytes = 2
+		return 2
 	}
-	return n, nil
+	return 4
 }
 
 // Step is a training step on a cluster. Its workers share the batch evenly, and use the

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,9 +15,11 @@ import (
 	"convoy/internal/cli/outfile"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
+	"convoy/internal/lab/local/hosts"
 	"convoy/internal/lab/scaling"
 	"convoy/internal/lab/speed"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -28,12 +31,17 @@ type scalingOptions struct {
 	seconds float64
 	plot    string
 	output  cli.Output
+	links   hosts.Rates
+
+	accuracy  float64
+	calculate bool
+	curves    curveFlags
 }
 
 func scalingCommand() *cobra.Command {
 	var f scalingOptions
 	c := &cobra.Command{
-		Use:   "scaling",
+		Use:   "scaling [JOB.yaml|RUN]...",
 		Short: "Measure clusters of different sizes on this machine",
 		Long: `Starts clusters of real processes on loopback, one for each number of workers
 and of coordinators. Each trains the same model. The command prints images/s,
@@ -51,13 +59,22 @@ separate computers. It carries the given rate in each direction. Coordinators
 then run the NATS servers. The command also prints the busiest link, how many
 gradients it carried in a step, and the bytes on all links relative to those
 that the protocol needs. This needs root on Linux. The machine's own network
-interfaces are not used.`,
+interfaces are not used.
+
+With --to-accuracy it estimates how long jobs take to reach an accuracy, for
+each number of workers and each link. A job file is trained in this process,
+once for each of --local-steps. Its run stays in --runs, where later calls reuse
+or resume it. A run's folder is only read. The arithmetic of a worker is
+measured on this machine. Then a cluster of workers that sleep for that time
+measures the rest of a step, or --calculate derives it from the bytes. One
+worker counts as a machine without links. --model times another network, and
+assumes that it needs the same epochs.`,
 		Example: `  coordinator bench scaling --workers 1,2 --replicas 1,3 --model lenet
   coordinator bench scaling --workers 2 --replicas 3 --model alexnet --batch 32 -o json
   coordinator bench scaling --workers 1,4,16,64 --simulate-compute 50ms --plot coordination.svg
-  sudo coordinator bench scaling --link-rate 1gbit --model nin --simulate-compute 1s`,
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
+  sudo coordinator bench scaling --link-rate 1gbit --model nin --simulate-compute 1s
+  sudo coordinator bench scaling examples/lenet.yaml --to-accuracy 0.95 --local-steps 1,8 --workers 4 --link-rate 10mbit,1gbit`,
+		RunE: f.run,
 	}
 	flags := c.Flags()
 	flags.StringVar(&f.o.Model, "model", "lenet-relu", "network to train")
@@ -65,14 +82,20 @@ interfaces are not used.`,
 	flags.IntVar(&f.o.MicroBatches, "micro-batches", 0, "slices of the batch, a power of two (default 8, or more for more workers)")
 	flags.StringVar(&f.mode, "mode", string(scaling.Strong), "strong: all workers share one batch; weak: each worker adds a batch")
 	flags.IntSliceVar(&f.o.Workers, "workers", []int{1, 2}, "numbers of workers")
-	flags.IntSliceVar(&f.o.Replicas, "replicas", []int{1, 3}, "numbers of coordinators")
+	flags.IntSliceVar(&f.o.Replicas, "replicas", []int{1, 3}, "numbers of coordinators; with --to-accuracy one, by default 3")
 	flags.IntVar(&f.o.Threads, "threads", 1, "threads of each worker")
 	flags.Float64Var(&f.seconds, "seconds", 10, "time of each measurement, after the warm-up")
 	flags.StringVar(&f.o.Wire, "wire", "", "gradients on the wire: fp32, the default, or bf16")
 	flags.IntVar(&f.o.WireUnit, "wire-unit", 0, "with bf16, micro-batches of the smallest sum on the wire")
 	flags.Var(cli.DurationFlag(&f.o.Simulate), "simulate-compute", "let each worker sleep this long in each step instead of computing")
-	flags.Var(&f.o.Link, "link-rate", "give each process a network link of its own with this rate, such as 100mbit or 1gbit (Linux, root)")
+	flags.Var(&f.links, "link-rate", "give each process a network link of its own with this rate, such as 100mbit or 1gbit (Linux, root); several with --to-accuracy")
+	flags.Var(cli.DurationFlag(&f.o.Delay), "link-delay", "with --link-rate, the time that a packet takes from one process to another: half a round trip")
 	flags.Float64Var(&f.o.Loss, "packet-loss", 0, "with --link-rate, the `percent` of packets that are lost (needs nftables)")
+	flags.Float64Var(&f.accuracy, "to-accuracy", 0, "estimate the time until the named jobs reach this accuracy, a `share` such as 0.9")
+	flags.IntSliceVar(&f.curves.localSteps, "local-steps", nil, "with --to-accuracy, the local_steps with which each job file is trained")
+	flags.StringArrayVar(&f.curves.sets, "set", nil, "with --to-accuracy, override a key of the job files, KEY=VALUE; may be given several times")
+	flags.StringVar(&f.curves.folder, "runs", "runs", "with --to-accuracy, the `folder` that keeps the runs")
+	flags.BoolVar(&f.calculate, "calculate", false, "with --to-accuracy, calculate the links' time instead of starting clusters")
 	cli.Alias(flags, "link", "link-rate")
 	cli.Alias(flags, "loss", "packet-loss")
 	workerBinFlag(c, &f.o.Worker)
@@ -82,9 +105,35 @@ interfaces are not used.`,
 	return c
 }
 
-func (f *scalingOptions) run(c *cobra.Command) error {
+func (f *scalingOptions) run(c *cobra.Command, args []string) error {
 	f.o.Mode = scaling.Mode(f.mode)
 	f.o.Time = time.Duration(min(max(f.seconds, 0), 1e6) * float64(time.Second))
+	name := firstGiven(c, "local-steps", "set", "runs", "calculate")
+	switch {
+	case c.Flags().Changed("to-accuracy"):
+		return f.toAccuracy(c, args)
+	case name != "":
+		return failure.Usagef("--%s is for the time to an accuracy: add --to-accuracy, or leave it out", name)
+	case len(args) > 0:
+		return failure.Usagef("jobs and runs are for the time to an accuracy: add --to-accuracy, or leave out %s", platform.Quote(args[0]))
+	case len(f.links) > 1:
+		return failure.Usagef("--link-rate %s: give one rate, or add --to-accuracy", f.links)
+	case len(f.links) == 1:
+		f.o.Link = f.links[0]
+	}
+	return f.speed(c)
+}
+
+// firstGiven returns the first of some flags that the command line has, or "".
+func firstGiven(c *cobra.Command, names ...string) string {
+	if i := slices.IndexFunc(names, c.Flags().Changed); i >= 0 {
+		return names[i]
+	}
+	return ""
+}
+
+// speed measures the images/s of each cluster.
+func (f *scalingOptions) speed(c *cobra.Command) error {
 	if !c.Flags().Changed("batch") {
 		f.o.Batch = speed.DefaultBatch(f.o.Model)
 	}
@@ -104,17 +153,11 @@ func (f *scalingOptions) run(c *cobra.Command) error {
 			cli.Note(c, "the leader added the sums, because "+p.AddedWhy)
 		}
 	})
+	if err == nil {
+		err = drawScaling(plot, scalingPanels(r))
+	}
 	if err != nil {
 		return err
-	}
-	if plot != nil {
-		content, err := picture.Scaling(scalingPanels(r), plot.Format)
-		if err != nil {
-			return err
-		}
-		if err := plot.Write(content); err != nil {
-			return err
-		}
 	}
 	if f.output == cli.JSON {
 		err = jsonout.Line(c.OutOrStdout(), r)
@@ -127,12 +170,29 @@ func (f *scalingOptions) run(c *cobra.Command) error {
 	return err
 }
 
+// drawScaling does nothing without a file.
+func drawScaling(plot *outfile.PictureFile, panels []picture.Panel) error {
+	if plot == nil {
+		return nil
+	}
+	content, err := picture.Scaling(panels, plot.Format)
+	if err != nil {
+		return err
+	}
+	return plot.Write(content)
+}
+
+// linkFaults continues a heading with the links' delay in seconds and their loss in percent.
+func linkFaults(delay, loss float64) string {
+	return text.If(delay > 0, fmt.Sprintf("; links delay packets by %.4g ms", 1000*delay)) + text.If(loss > 0, fmt.Sprintf("; links lose %.4g %% of the packets", loss))
+}
+
 // PrintScaling prints the tables of `bench scaling`.
 func PrintScaling(w io.Writer, r scaling.Result) error {
 	head := fmt.Sprintf("%s, %s scaling, %d threads a worker, %d CPUs (%s)", r.Model, r.Mode, r.Threads, r.CPUs, runtime.GOARCH)
 	head += text.If(r.SimulateMS > 0, fmt.Sprintf("; computing is simulated by sleeping %d ms", r.SimulateMS))
 	head += text.If(r.Link != "", fmt.Sprintf("; each process has a link of %s", r.Link))
-	head += text.If(r.Loss > 0, fmt.Sprintf(" that loses %g %% of the packets", r.Loss))
+	head += linkFaults(r.Delay, r.Loss)
 	out := cli.Printer{To: w}
 	out.Printf("%s\n\n", head)
 	rows := [][]string{{"REPLICAS", "WORKERS", "BATCH", "IMAGES/S", "MIN", "MAX", "MS/STEP", "SPEED-UP", "EFFICIENCY", "COMPUTE", "WAIT", "COMMUNICATION", "DIGEST"}}

@@ -16,6 +16,7 @@ import (
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/progress"
 	"convoy/internal/cli/remote"
+	"convoy/internal/jobs/advice"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -148,7 +149,7 @@ func workers(s *api.JobStatus) string {
 	return fmt.Sprintf("%s (partials: %s)", count, strings.Join(parts, ", "))
 }
 
-// PrintWhy shows the mean step of each worker, and the cause.
+// PrintWhy shows the mean step of each worker, the cause, and the remedies for slow links.
 func PrintWhy(w io.Writer, s *api.JobStatus) error {
 	t := s.GetTiming()
 	if t == nil {
@@ -166,6 +167,9 @@ func PrintWhy(w io.Writer, s *api.JobStatus) error {
 	}
 	out := cli.Printer{To: w, Err: cli.Table(w, rows, "FOR")}
 	out.Printf("\n%s\n", t.Why)
+	for _, r := range advice.ForLinks(s) {
+		out.Printf("\n%s\n", r.Text)
+	}
 	return out.Err
 }
 

@@ -6,12 +6,15 @@
 // each direction. The namespaces have no names, and the machine's own interfaces and addresses
 // are not used. So networks cannot collide, and the kernel removes one with the last process
 // that uses it, even if that is killed.
+//
+// Links can also delay packets: with netem, or through this process if the kernel lacks it.
 package hosts
 
 import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -35,8 +38,7 @@ const (
 // errRate is the error of texts that are not a rate.
 var errRate = errors.New("want 1mbit to 100gbit, such as 100mbit or 2.5gbit")
 
-// Set reads a rate as tc writes it, such as 10mbit or 1gbit. With String and Type it makes
-// Rate a flag.
+// Set reads a rate as tc writes it, such as 10mbit or 1gbit.
 func (r *Rate) Set(text string) error {
 	lower := strings.ToLower(text)
 	unit := mbit
@@ -67,5 +69,33 @@ func (r Rate) String() string {
 	return fmt.Sprintf("%ggbit", float64(r)/float64(gbit))
 }
 
+// Rates is a flag with a list of rates.
+type Rates []Rate
+
+// Set reads rates with commas between them.
+func (all *Rates) Set(text string) error {
+	var read Rates
+	for part := range strings.SplitSeq(text, ",") {
+		var r Rate
+		if err := r.Set(part); err != nil {
+			return err
+		}
+		if !slices.Contains(read, r) {
+			read = append(read, r)
+		}
+	}
+	*all = read
+	return nil
+}
+
+// String writes the rates as Set reads them.
+func (all Rates) String() string {
+	texts := make([]string, len(all))
+	for i, r := range all {
+		texts[i] = r.String()
+	}
+	return strings.Join(texts, ",")
+}
+
 // Type names the flag's value in the help.
-func (*Rate) Type() string { return "rate" }
+func (*Rates) Type() string { return "rates" }

@@ -24,3 +24,13 @@ func TestRate(t *testing.T) {
 		t.Errorf("no rate is written as %q", s)
 	}
 }
+
+func TestRates(t *testing.T) {
+	var all Rates
+	if err := all.Set("1gbit,10mbit,1000mbit"); err != nil || all.String() != "1gbit,10mbit" {
+		t.Errorf("%v (%v), want each rate once", all, err)
+	}
+	if err := all.Set("5mbit,"); err == nil || len(all) != 2 {
+		t.Errorf("an empty rate is accepted: %v", all)
+	}
+}

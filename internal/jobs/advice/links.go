@@ -1,0 +1,154 @@
+package advice
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"convoy/api"
+	"convoy/internal/jobs/why"
+	"convoy/internal/system/platform"
+	"convoy/job"
+	"convoy/models"
+)
+
+// The kinds of remedies.
+const (
+	LocalSteps = "local_steps"
+	BFloat16   = "bf16"
+	OneMachine = "one_machine"
+)
+
+const (
+	worthTrying = 1.1 // the least speed-up that is worth another model
+	// Rounds grow until links take this share of their arithmetic, but not beyond longestRound,
+	// because longer ones cost more epochs.
+	linksInRound = 0.25
+	longestRound = 32
+)
+
+// A Remedy is another way to train a job that links limit.
+type Remedy struct {
+	Kind    string  `json:"kind"`
+	Setting string  `json:"setting,omitempty"` // KEY=VALUE
+	SpeedUp float64 `json:"speed_up"`          // of an epoch
+	Text    string  `json:"text"`
+}
+
+// ForLinks estimates from a job's last steps what other settings would gain, the most first. It
+// returns nothing unless links limit the job.
+func ForLinks(s *api.JobStatus) (all []Remedy) {
+	t := s.GetTiming()
+	if t.GetLinkBytes() == 0 {
+		return nil
+	}
+	r, err := job.ParseRecipe([]byte(s.Recipe))
+	if err != nil {
+		return nil
+	}
+	links, limit := why.LinksLimit(t, r)
+	c := costsOf(t, r)
+	if !limit || c.compute == 0 {
+		return nil
+	}
+	alone := c.oneMachine()
+	if alone.SpeedUp > 1 {
+		all = append(all, alone)
+	}
+	for _, other := range []Remedy{c.localSteps(int(s.Step), max(links, c.exchange), alone.SpeedUp), c.bfloat16()} {
+		if other.SpeedUp >= worthTrying {
+			all = append(all, other)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Remedy) int { return cmp.Compare(b.SpeedUp, a.SpeedUp) })
+	return all
+}
+
+// costs are in seconds.
+type costs struct {
+	recipe   job.Recipe
+	exchange float64 // all of a step that is not arithmetic
+	// For one batch: all of it; the arithmetic of the worker that needs longest; the same if the
+	// workers in reserve took part; that of the fastest worker alone.
+	batch, compute, shared, alone float64
+	fastest                       string
+}
+
+func costsOf(t *api.Timing, r job.Recipe) costs {
+	batches := batchesInStep(r)
+	c := costs{recipe: r, batch: t.StepSeconds / batches, alone: math.Inf(1)}
+	var largest uint32 // share
+	for _, w := range t.Workers {
+		c.compute, largest = max(c.compute, w.ComputeSeconds/batches), max(largest, w.MicroBatches)
+		if own := w.ExampleSeconds * float64(r.Batch); own > 0 && own < c.alone {
+			c.alone, c.fastest = own, w.Worker
+		}
+	}
+	c.exchange, c.shared = t.StepSeconds-c.compute*batches, c.compute
+	if workers := len(t.Workers); t.EnoughWorkers > 0 && largest > 0 {
+		even := (r.MicroBatches/r.Unit() + workers - 1) / workers * r.Unit()
+		c.shared *= min(1, float64(even)/float64(largest))
+	}
+	return c
+}
+
+// batchesInStep returns the mean number of batches in a training step.
+func batchesInStep(r job.Recipe) float64 {
+	s := r.Sequence()
+	return float64(s.BatchesPerEpoch()) / float64(s.TrainingPerEpoch())
+}
+
+func (c costs) oneMachine() Remedy {
+	gain := c.batch / c.alone
+	return Remedy{Kind: OneMachine, SpeedUp: gain, Text: fmt.Sprintf("One machine would be about %.1f times as fast as this cluster, with the same model: run `%s` on the machine of %s.",
+		gain, platform.Coordinator("train", "--job", "JOB.yaml"), c.fastest)}
+}
+
+func (c costs) bfloat16() Remedy {
+	if c.recipe.Rounds() {
+		return Remedy{}
+	}
+	const setting = "wire=" + job.WireBFloat16
+	gain := c.batch / (c.compute + c.exchange/2/batchesInStep(c.recipe))
+	return Remedy{BFloat16, setting, gain, fmt.Sprintf("Submitted with `--set %s`, an epoch would be about %.1f times as fast, or less if the links' delay is the limit. That rounds what workers send, so it trains a slightly different model.", setting, gain)}
+}
+
+// localSteps proposes the shortest rounds that mostly compute. The job is at step t, an exchange
+// among all workers takes some seconds, and one machine would be alone times as fast.
+func (c costs) localSteps(t int, exchange, alone float64) Remedy {
+	rounds := c.recipe
+	rounds.LocalSteps = max(1, rounds.LocalSteps)
+	exchange *= growthInRounds(c.recipe, t)
+	links := exchange / batchesInStep(rounds)
+	for 2*rounds.LocalSteps <= min(longestRound, rounds.Sequence().BatchesPerEpoch()) && links > linksInRound*c.shared {
+		rounds.LocalSteps *= 2
+		links = exchange / batchesInStep(rounds)
+	}
+	gain := c.batch / (c.shared + links)
+	pays := gain / max(1, alone)
+	if rounds.LocalSteps == max(1, c.recipe.LocalSteps) || pays < worthTrying {
+		return Remedy{}
+	}
+	setting, rival := fmt.Sprintf("local_steps=%d", rounds.LocalSteps), "this job"
+	if alone > 1 {
+		rival = "one machine"
+	}
+	return Remedy{LocalSteps, setting, gain, fmt.Sprintf("Submitted with `--set %s`, an epoch would be about %.1f times as fast. That trains another model, which usually needs more epochs for the same accuracy. "+
+		"It beats %s if it needs less than %.1f times as many.", setting, gain, rival, pays)}
+}
+
+// growthInRounds returns how many times the bytes of step t a round sends: it has no factors.
+func growthInRounds(r job.Recipe, t int) float64 {
+	net, err := models.ForRecipe(r)
+	if err != nil { // a model of a later release
+		return math.Inf(1)
+	}
+	layout, err := r.StageAt(t).Layout(net.Layout())
+	if err != nil {
+		return math.Inf(1)
+	}
+	now := r.Form(layout).Len(r.Batch)
+	r.LocalSteps = 2
+	return float64(r.Form(layout).Len(r.Batch)) / float64(now)
+}

@@ -1,0 +1,149 @@
+package scaling
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"time"
+
+	"convoy/internal/cluster/compute"
+	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
+	"convoy/internal/system/host"
+	"convoy/job"
+	"convoy/kernels"
+	"convoy/models"
+	"convoy/nn"
+)
+
+// A workload is a recipe whose steps are timed, with its network.
+type workload struct {
+	recipe job.Recipe
+	net    *nn.Net
+}
+
+// workloadOf returns a recipe's workload. If model is not empty, that network takes the place of
+// the recipe's, with images of its usual size.
+func workloadOf(r job.Recipe, model string) (workload, error) {
+	if err := CheckRecipe(r); err != nil {
+		return workload{}, err
+	}
+	r.Weights = job.Weights{} // their values do not change the times
+	if model != "" {
+		m, err := models.Lookup(model)
+		if err != nil {
+			return workload{}, err
+		}
+		r.Model, r.Layers, r.Auxiliary, r.Init, r.Loss = model, nil, false, "", job.LossAuto
+		r.Input.Height, r.Input.Width, r.Input.Pad = m.Input.H, m.Input.W, 0
+	}
+	net, err := models.ForRecipe(r)
+	if err != nil {
+		return workload{}, err
+	}
+	return workload{r.WithFactors(net.Layout()), net}, nil
+}
+
+// busy returns how many of some workers can share a step.
+func (w workload) busy(workers int) int { return min(workers, w.recipe.MicroBatches/w.recipe.Unit()) }
+
+// share returns the most micro-batches that one of some equal workers computes.
+func (w workload) share(workers int) int {
+	unit := w.recipe.Unit()
+	return (w.recipe.MicroBatches/unit + workers - 1) / workers * unit
+}
+
+// evaluated is the number of examples in a micro-batch of the evaluation that is timed.
+const evaluated = 32
+
+// measureArithmetic returns what the busiest worker computes, for each number of workers. It times
+// real steps on the run's data, each kind for about length.
+func (w workload) measureArithmetic(ctx context.Context, c Curve, workers []int, threads int, length time.Duration) (map[int]cost, error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	r := w.recipe // shortened: the time for an example stays
+	r.LocalSteps = min(r.LocalSteps, 2)
+	r.Data.Val, r.Data.Test = min(r.Data.Val, evaluated*r.MicroBatches), min(r.Data.Test, evaluated*r.MicroBatches)
+	if err := w.afford(r.Unit()); err != nil {
+		return nil, err
+	}
+	set, lazy, err := c.Data(ctx, fail)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = set.Close() }() // it was only read
+	pool := kernels.NewPool(threads)
+	defer pool.Close()
+	s := stopwatch{ctx: ctx, length: length, steps: r.Sequence(), params: models.ZerosOf(w.net, r).Params}
+	w.net.Init(seed, s.params)
+	if s.computer, err = compute.New(ctx, state.NewJob("bench", r), w.net, set, lazy, pool); err != nil {
+		return nil, err
+	}
+	defer s.computer.Stop()
+	s.computer.LimitEvaluation(evaluated)
+
+	whole, costs := w.recipe.Sequence(), map[int]cost{}
+	least := s.narrowest(0, r.Unit())
+	training := map[int]float64{least: s.time(least, false)} // by the width of a node
+	evaluation := s.time(s.narrowest(s.steps.TrainingPerEpoch(), 1), true)
+	for _, n := range workers {
+		// Wider nodes are more efficient, so the widest is timed that fits into length.
+		width, share := least, w.share(n)
+		for 2*width <= share && seconds(training[least]*float64(state.Examples(s.steps, 0, 0, 2*width))) <= length && w.afford(2*width) == nil {
+			width *= 2
+		}
+		if _, known := training[width]; !known {
+			training[width] = s.time(width, false)
+		}
+		part := float64(share) / float64(r.MicroBatches)
+		costs[n] = cost{
+			step:       part * training[width] * float64(whole.Trained()) / float64(whole.TrainingPerEpoch()),
+			evaluation: part * evaluation * float64(cmp.Or(whole.Val, whole.Test)),
+		}
+	}
+	return costs, context.Cause(ctx)
+}
+
+// afford returns an error if a node of that many micro-batches does not fit into memory.
+func (w workload) afford(width int) error {
+	m := w.net.Memory(max(evaluated, width*w.recipe.Batch/w.recipe.MicroBatches), width)
+	return host.Afford("computing a worker's share", int64(m.Total()+3*m.Parameters)/5*6, "take a smaller batch or model")
+}
+
+// A stopwatch times the nodes of a job.
+type stopwatch struct {
+	ctx      context.Context
+	length   time.Duration
+	steps    job.Sequence
+	computer *compute.Computer
+	params   []float32
+}
+
+// narrowest doubles the width of step t's first node until it has examples.
+func (s stopwatch) narrowest(t, width int) int {
+	for state.Examples(s.steps, t, 0, width) == 0 {
+		width *= 2
+	}
+	return width
+}
+
+// time returns the seconds for an example in a node of some width. It takes the fastest of at least
+// two repetitions, because the first one allocates and other programs may disturb any.
+func (s stopwatch) time(width int, evaluation bool) float64 {
+	node, fastest := tree.Node{High: width}, math.Inf(1)
+	var grad []float32
+	for i, began := 0, time.Now(); (i < 2 || time.Since(began) < s.length) && s.ctx.Err() == nil; i++ {
+		t := s.steps.TrainingPerEpoch()
+		if !evaluation {
+			t = i % max(1, t-1) // the last step may be short
+		}
+		if n := s.computer.GradientLen(t, node); n != len(grad) {
+			grad = make([]float32, n)
+		}
+		start := time.Now()
+		s.computer.Plan(t, []tree.Node{node})
+		sums := s.computer.Node(s.params, t, node, grad, nil)
+		fastest = min(fastest, time.Since(start).Seconds()/float64(sums.Examples))
+	}
+	return fastest
+}
