@@ -75,7 +75,7 @@ func (s Sequence) leastInLast() int {
 	least, last := s.Batch, s.TrainingPerEpoch()-1
 	for m := range s.MicroBatches {
 		if low, high := s.Positions(last, m); low < high {
-			least = min(least, max(1, (high-low)/s.longestRound()))
+			least = min(least, max(1, (high-low)/s.Batches(last)))
 		}
 	}
 	return least

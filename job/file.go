@@ -33,7 +33,7 @@ type File struct {
 	Stages       []Stage   // default: none
 	Wire         Wire      // default fp32
 	LocalSteps   int       // batches in a round; 1, the default, means no rounds
-	Outer        Outer     // default: by the optimizer and the length of a round
+	Outer        Outer     // with LocalSteps; default lr 0.7, momentum 0.85
 	// LabelSmoothing is the share of the target that cross-entropy spreads over all classes.
 	LabelSmoothing float32
 	ClassWeights   ClassWeights // default: none

@@ -1,11 +1,6 @@
 package job
 
-import (
-	"errors"
-	"math"
-
-	"convoy/internal/numeric/fmath"
-)
+import "errors"
 
 // This file has what local_steps changes. A training step of the Sequence is then a round, which
 // takes the place of several batches. Each micro-batch is a replica: it starts from the round's
@@ -14,6 +9,14 @@ import (
 // low-communication training of language models", 2023, whose replicas keep their optimizers).
 
 const maxLocalSteps = 4096
+
+// These are the defaults of the outer optimizer; bench/README.md has the experiment. Nesterov's
+// momentum β is stable while a change, times the rate, is less than (2+2β)/(1+2β) of the way to the
+// minimum. Replicas with a momentum overshoot it, so the rate is below 1.
+const (
+	outerLR       = 0.7
+	outerMomentum = 0.85
+)
 
 // Outer holds the settings of the outer optimizer, which is SGD with Nesterov's momentum. A recipe
 // with local steps has both, and any other has none.
@@ -29,24 +32,9 @@ func (r Recipe) Local() bool { return r.LocalSteps > 1 }
 func (r Recipe) withLocalSteps(steps int, o Outer) Recipe {
 	if steps > 1 {
 		r.LocalSteps = steps
-		r.Outer = Outer{Given(o.LR.Or(1)), Given(o.Momentum.Or(r.outerMomentum()))}
+		r.Outer = Outer{Given(o.LR.Or(outerLR)), Given(o.Momentum.Or(outerMomentum))}
 	}
 	return r
-}
-
-// adamOuterMomentum is the default with Adam, whose replicas take steps of full length.
-const adamOuterMomentum = 0.6
-
-// outerMomentum returns the default, with which the job's learning rate keeps its meaning. A
-// velocity with momentum μ that starts at 0 lacks the share μᵏ in step k. An outer momentum of
-// the mean of these shares gives that distance back in later rounds.
-func (r Recipe) outerMomentum() float32 {
-	if r.Optimizer.adam() {
-		return adamOuterMomentum
-	}
-	mu, steps := float64(r.Optimizer.Momentum), r.Sequence().longestRound()
-	lost := mu * (1 - fmath.Power(mu, steps)) / (1 - mu) / float64(steps)
-	return float32(math.Floor(100*lost) / 100)
 }
 
 func (f File) writeLocalSteps(line func(string, ...any)) {
@@ -105,15 +93,6 @@ func (s Sequence) batchesIn(n int) int {
 	}
 	batches, rounds := s.BatchesPerEpoch(), s.TrainingPerEpoch()
 	return n/rounds*batches + n%rounds*batches/rounds
-}
-
-// longestRound returns the largest number of batches in a training step.
-func (s Sequence) longestRound() int {
-	if s.Batch < 1 || s.Train < 1 { // a file before its checks, or before its data
-		return max(1, s.LocalSteps)
-	}
-	rounds := s.TrainingPerEpoch()
-	return (s.BatchesPerEpoch() + rounds - 1) / rounds
 }
 
 // LocalPositions returns the part of Positions(t, m) that replica m takes in its local step k, for

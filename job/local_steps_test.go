@@ -83,14 +83,10 @@ func TestCheckpointsCountLocalSteps(t *testing.T) {
 }
 
 func TestOuterOptimizer(t *testing.T) {
-	const sgd = "optimizer: {lr: 0.1, momentum: 0.9}\n"
 	for lines, want := range map[string]Outer{
-		sgd + "local_steps: 4":                              {Given(1), Given(0.77)},
-		sgd + "local_steps: 16":                             {Given(1), Given(0.45)},
-		sgd + "local_steps: 16\nbatch: 15000":               {Given(1), Given(0.77)}, // an epoch has 4 batches
-		sgd + "local_steps: 4\nouter: {lr: 2, momentum: 0}": {Given(2), Given(0)},
-		"optimizer: {lr: 0.1}\nlocal_steps: 4":              {Given(1), Given(0)},
-		"optimizer: adamw\nlocal_steps: 4":                  {Given(1), Given(adamOuterMomentum)},
+		"local_steps: 16":                      {Given(0.7), Given(0.85)},
+		"local_steps: 4\nouter: {lr: 1}":       {Given(1), Given(0.85)},
+		"local_steps: 4\nouter: {momentum: 0}": {Given(0.7), Given(0)},
 	} {
 		f, r := mustTrain(t, lines)
 		back, err := ParseRecipe(r.Canonical())

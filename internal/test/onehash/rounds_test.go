@@ -31,10 +31,10 @@ optimizer: {lr: 0.02, momentum: 0.9, nesterov: true, weight_decay: 0.001}
 schedule: {type: cosine, warmup_steps: 3}
 `
 
-const roundsDigest = "a52d2bb5f52263f56847c818cc5ff847fd9ddd26c702b6dc5318977a83492565"
+const roundsDigest = "fe3f4ca69f576e57a5ec57d9f8cc4a1ea265b63f464c8dc6241f221f583c06d8"
 
 // stagedRoundsDigest is that of stagedJob with 5 local steps.
-const stagedRoundsDigest = "3574c1211206158cd1c3db89ca566441777b37370583a0567f085e1a90c3f2f1"
+const stagedRoundsDigest = "547ca6a2c877359aa556182bcc878c06e5a318cfd5b473c4432cb04fcbceb18e"
 
 func submitRounds(c *clustertest.Cluster, file string) string {
 	return c.Submit(file, clustertest.Digits(99, 31, 4<<20))
