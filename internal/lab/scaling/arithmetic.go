@@ -74,7 +74,10 @@ func (w workload) measureArithmetic(ctx context.Context, c Curve, workers []int,
 	defer func() { _ = set.Close() }() // it was only read
 	pool := kernels.NewPool(threads)
 	defer pool.Close()
-	s := stopwatch{ctx: ctx, length: length, steps: r.Sequence(), params: models.ZerosOf(w.net, r).Params}
+	s := stopwatch{ctx: ctx, clock: wallTime, length: length, steps: r.Sequence(), params: models.ZerosOf(w.net, r).Params}
+	if threads == 1 {
+		s.clock = ownTime
+	}
 	w.net.Init(seed, s.params)
 	if s.computer, err = compute.New(ctx, state.NewJob("bench", r), w.net, set, lazy, pool); err != nil {
 		return nil, err
@@ -110,9 +113,16 @@ func (w workload) afford(width int) error {
 	return host.Afford("computing a worker's share", int64(m.Total()+3*m.Parameters)/5*6, "take a smaller batch or model")
 }
 
+func wallTime(do func()) time.Duration {
+	began := time.Now()
+	do()
+	return time.Since(began)
+}
+
 // A stopwatch times the nodes of a job.
 type stopwatch struct {
 	ctx      context.Context
+	clock    func(do func()) time.Duration
 	length   time.Duration
 	steps    job.Sequence
 	computer *compute.Computer
@@ -140,10 +150,13 @@ func (s stopwatch) time(width int, evaluation bool) float64 {
 		if n := s.computer.GradientLen(t, node); n != len(grad) {
 			grad = make([]float32, n)
 		}
-		start := time.Now()
-		s.computer.Plan(t, []tree.Node{node})
-		sums := s.computer.Node(s.params, t, node, grad, nil)
-		fastest = min(fastest, time.Since(start).Seconds()/float64(sums.Examples))
+		took := s.clock(func() {
+			s.computer.Plan(t, []tree.Node{node})
+			s.computer.Node(s.params, t, node, grad, nil)
+		})
+		if took > 0 { // a clock may be too coarse
+			fastest = min(fastest, took.Seconds()/float64(state.Examples(s.steps, t, 0, width)))
+		}
 	}
 	return fastest
 }
