@@ -55,6 +55,11 @@ func bytesPart() part {
 		series{"loss", []string{byLeader + "--link-rate 1gbit --packet-loss 1", byWorkers + "--link-rate 1gbit --packet-loss 1"}})
 }
 
+func unevenPart() part {
+	return linksPart("uneven", "Any number of workers that sleep, on links of 100 Mbit/s", []column{overhead, busiest},
+		series{"nin", []string{sleeping + "--link-rate 100mbit --model nin --workers 1,3,5,6,7,8,12"}})
+}
+
 func linksPart(name, heading string, columns []column, all ...series) part {
 	p := part{name: name, heading: heading, page: clusters, columns: append(labels("model", "workers × images", "added by"), columns...)}
 	calls := map[string][]string{}

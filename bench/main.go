@@ -33,7 +33,7 @@ const clusters = "clusters"
 func parts() []part {
 	return []part{
 		stepsPart(), trainPart(), inferencePart(), roundingPart(), accuracyPart(), fineTuningPart(),
-		recoveryPart(), replicasPart(), keysPart(), ddpPart(), computingPart(), sleepingPart(), bytesPart(), roundsPart(),
+		recoveryPart(), replicasPart(), keysPart(), ddpPart(), computingPart(), sleepingPart(), bytesPart(), unevenPart(), roundsPart(),
 	}
 }
 
