@@ -10,6 +10,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/bus"
+	"convoy/internal/numeric/tree"
 	"convoy/job"
 )
 
@@ -26,7 +27,7 @@ func TestAWorkerIsLostAndComesBack(t *testing.T) {
 	}
 	problem := func() string {
 		t.Helper()
-		all := f.status(func(string) (int, int, time.Duration) { return 0, 0, 0 })
+		all := f.status(func(string) ([]tree.Node, time.Duration) { return nil, 0 })
 		if len(all) != 1 || all[0].Id != "w1" {
 			t.Fatalf("the fleet is %v, want w1", all)
 		}

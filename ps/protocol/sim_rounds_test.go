@@ -109,13 +109,13 @@ func TestLongRounds(t *testing.T) {
 			sim.violated("computing: %v, and the status says %q", m.Computing(), m.lead.waiting())
 		}
 	}
-	dies := at(func(sim *simulation) { sim.workers[0].crash(time.Hour) })
+	dies := at(func(sim *simulation) { sim.workers[2].crash(time.Hour) })
 	for name, s := range map[string]scenario{
 		"nothing happens":           longRounds(workersAdd, 0, at(underWay), computes(1)),
 		"every block is audited":    longRounds(leaderAdds, 1, at(underWay), computes(2)),
 		"the leader dies":           longRounds(workersAdd, 0, at(func(sim *simulation) { sim.leader().crash(time.Second) }), computes(1)),
 		"a worker is silent for 2s": longRounds(workersAdd, 0, at(func(sim *simulation) { sim.cutNATS(&sim.workers[2].process, 2*time.Second, true, true) }), computes(1)),
-		"a worker dies":             longRounds(workersAdd, 0, dies, computes(1.25)),
+		"a worker dies":             longRounds(workersAdd, 0, dies, computes(1.55)),
 		"a worker hangs":            longRounds(leaderAdds, 0, func(sim *simulation) { sim.workers[0].stuck = true }, computes(1)),
 		"a third worker decides, and is silent at times": longRounds(leaderAdds, 1, func(sim *simulation) {
 			sim.workers[0].errorRate = 1
