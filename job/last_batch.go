@@ -31,7 +31,7 @@ func (s Sequence) Trained() int {
 	return s.Train
 }
 
-// MeanBatch returns the mean number of examples in a training step.
+// MeanBatch returns the mean number of examples in a training step, which may be a round.
 func (s Sequence) MeanBatch() float64 {
 	return float64(s.Trained()) / float64(max(1, s.TrainingPerEpoch()))
 }

@@ -51,6 +51,21 @@ func TestNeed(t *testing.T) {
 	}
 }
 
+// With local steps, Adam's moments move from the state to the worker's replica, which also copies the
+// parameters. The state gets a velocity instead.
+func TestNeedOfRounds(t *testing.T) {
+	const file = "model: resnet18\ndata: digits\nbatch: 8\nmicro_batches: 1\noptimizer: adamw\n"
+	plain, local := recipeOf(t, file), recipeOf(t, file+"local_steps: 8\n")
+	net, err := ForRecipe(plain)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, b, vector := sizesOf(net, plain), sizesOf(net, local), int64(floatBytes*net.NumParams())
+	if more := b.need().Worker - a.need().Worker; b.state != 2*vector || more < 2*vector || more > 3*vector {
+		t.Errorf("a state of %d bytes, and %d more for a worker; the parameters have %d", b.state, more, vector)
+	}
+}
+
 // TestBudget gives a worker more and more memory. It never plans more than it has, and in the end
 // nothing is limited.
 func TestBudget(t *testing.T) {

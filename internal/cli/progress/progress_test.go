@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/test/toyjob"
+	"convoy/job"
 )
 
 // history is a job's statuses with the time since its start.
@@ -72,6 +74,14 @@ func TestLines(t *testing.T) {
 	}
 	if out.String() != string(want) {
 		t.Errorf("lines\n%s\nwant\n%s", out.String(), want)
+	}
+}
+
+func TestPositionOfRounds(t *testing.T) {
+	r := toyjob.Recipe(2)
+	r.LocalSteps, r.Outer = 2, job.Outer{LR: job.Given(1), Momentum: job.Given(0)}
+	if got := position(&api.JobStatus{Recipe: string(r.Canonical()), Epoch: 1, Epochs: 4, Step: 2, Steps: 9}); got != "epoch 1/4  round 2/9" {
+		t.Error(got)
 	}
 }
 

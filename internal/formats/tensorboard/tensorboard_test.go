@@ -100,6 +100,16 @@ func TestFormat(t *testing.T) {
 	}
 }
 
+func TestRoundsCountTheirLocalSteps(t *testing.T) {
+	r := recipe
+	r.Data.Train, r.LocalSteps = 12*r.Batch, 4
+	want := event(1e9, 8, summary(scalar("train/loss", 0.5), scalar("train/accuracy", 0.2),
+		scalar("train/lr", float64(r.LocalRate(1, 3))), scalar("train/images_per_second", 10)))
+	if got := stepEvent(&r, []*api.LedgerRow{rowAt(0), rowAt(1)}); !bytes.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
 func TestCheck(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, "file"), nil, 0o644))

@@ -216,8 +216,10 @@ func testRollingUpgrade(t *testing.T, old *release) {
 			t.Fatalf("a job that c cannot run: %+v", s)
 		}
 	} else { // a cluster of both releases takes jobs and cancels them, and all agree on that
-		if s := ask(t, now, "coordinator", r.dir, append(adam, "--set", "checkpoint.best=macro_f1", "--addr", r.addr["a"])...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
-			t.Fatalf("a job whose best epoch c cannot choose: %+v", s)
+		for _, set := range []string{"checkpoint.best=macro_f1", "local_steps=4"} {
+			if s := ask(t, now, "coordinator", r.dir, append(adam, "--set", set, "--addr", r.addr["a"])...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
+				t.Fatalf("a job with %s, which c cannot follow: %+v", set, s)
+			}
 		}
 		cancelled := r.command(now, append(adam, "--set", "name=cancelled")...)
 		r.await("a step of another job", func() bool { return r.job(cancelled).Committed > 0 })
