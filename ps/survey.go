@@ -77,7 +77,7 @@ func (l *leadership) awaitVersion(ctx context.Context, e *api.Entry) error {
 	submits, alone := e.GetJobSubmit() != nil || e.GetSweepPart() != nil, len(l.members.others()) == 0
 	switch {
 	case l.control.Newest():
-	case control.NeedsMeasured(e):
+	case control.NeedsNewest(e):
 		return l.awaitUpgrade(ctx, l.control.Newest)
 	case submits && (alone || l.control.UID() == ""):
 		_ = l.awaitUpgrade(ctx, l.control.Newest) // it is about to come; without it the job only lacks metrics and cards

@@ -20,18 +20,9 @@ func (c *FSM) measuring(s *api.JobSubmit, sweep *api.SweepPlan) api.Measuring {
 	return api.Measuring_MEASURING_OPTIONAL
 }
 
-// NeedsMeasured reports whether an entry submits a job that needs version 3 of the log.
-func NeedsMeasured(e *api.Entry) bool {
-	if s := e.GetJobSubmit(); s != nil {
-		return needsMeasured(s, nil)
-	}
-	part := e.GetSweepPart()
-	return slices.ContainsFunc(part.GetJobs(), func(s *api.JobSubmit) bool { return needsMeasured(s, part.Sweep.GetPlan()) })
-}
-
 // needsMeasured reports whether a job has several labels, or anything is decided by a metric that
-// does not follow from sums. Local steps count too, because a release that does not measure cannot
-// read their recipe. sweep may be nil.
+// does not follow from sums. Local steps count too, so that rounds get only upgraded workers.
+// sweep may be nil.
 func needsMeasured(s *api.JobSubmit, sweep *api.SweepPlan) bool {
 	recipe, err := job.ParseRecipe(s.Recipe)
 	deciding := []string{s.CheckpointBest, recipe.EarlyStop.Metric, sweep.GetMetric()}

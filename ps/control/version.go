@@ -1,6 +1,8 @@
 package control
 
 import (
+	"slices"
+
 	"convoy/api"
 )
 
@@ -41,6 +43,15 @@ func NeedsUpgrade(e *api.Entry) bool {
 	m := e.ProtoReflect()
 	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
 	return kind != nil && kind.Number() > m.Descriptor().Fields().ByName("cluster_upgrade").Number()
+}
+
+// NeedsNewest reports whether an entry submits a job that needs version 3 of the log.
+func NeedsNewest(e *api.Entry) bool {
+	part := e.GetSweepPart()
+	needs := func(s *api.JobSubmit) bool {
+		return s != nil && (hasLaterWords(s.Recipe) || needsMeasured(s, part.GetSweep().GetPlan()))
+	}
+	return needs(e.GetJobSubmit()) || slices.ContainsFunc(part.GetJobs(), needs)
 }
 
 func (c *FSM) begin(b *api.ClusterBegin) {

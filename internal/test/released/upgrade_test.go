@@ -216,7 +216,7 @@ func testRollingUpgrade(t *testing.T, old *release) {
 			t.Fatalf("a job that c cannot run: %+v", s)
 		}
 	} else { // a cluster of both releases takes jobs and cancels them, and all agree on that
-		for _, set := range []string{"checkpoint.best=macro_f1", "local_steps=4"} {
+		for _, set := range []string{"checkpoint.best=macro_f1", "local_steps=4", "drop_last=true"} {
 			if s := ask(t, now, "coordinator", r.dir, append(adam, "--set", set, "--addr", r.addr["a"])...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
 				t.Fatalf("a job with %s, which c cannot follow: %+v", set, s)
 			}
