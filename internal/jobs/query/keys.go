@@ -166,6 +166,7 @@ var aliases = func() map[string]string {
 }()
 
 // Lookup returns the key with a name. A setting's last part is enough if no other has it: lr.
+// Those of outer do not count, so that lr and momentum mean the optimizer's.
 func Lookup(name string) (Key, error) {
 	name = strings.ReplaceAll(strings.ToLower(strings.TrimSpace(name)), "-", "_")
 	if i := slices.IndexFunc(results, func(k Key) bool { return k.Name == cmp.Or(aliases[name], name) }); i >= 0 {
@@ -176,7 +177,7 @@ func Lookup(name string) (Key, error) {
 		if s.Key == name || s.Name() == name {
 			return settingKey(s), nil
 		}
-		if strings.HasSuffix(s.Key, "."+name) {
+		if strings.HasSuffix(s.Key, "."+name) && !strings.HasPrefix(s.Key, "outer.") {
 			ending = append(ending, s)
 		}
 	}
