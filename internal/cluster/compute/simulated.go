@@ -13,10 +13,10 @@ import (
 // each local step. The gradient is zeros, the loss is 0 and no example is
 // correct. This measures what a cluster costs besides the arithmetic.
 func (c *Computer) simulated(t int, n tree.Node, grad []float32) digest.Sums {
-	whole := c.job.Recipe.Simulated() * time.Duration(max(1, c.job.Sequence.Batches(t)))
-	select {
-	case <-time.After(whole * time.Duration(n.High-n.Low) / time.Duration(max(c.planned, 1))):
-	case <-c.done:
+	each := c.job.Recipe.Simulated() * time.Duration(n.High-n.Low) / time.Duration(max(c.planned, 1))
+	for k, until := 0, time.Now(); k < max(1, c.job.Sequence.Batches(t)) && !c.abandoned(); k++ {
+		until = until.Add(each)
+		time.Sleep(time.Until(until)) // like a layer, it cannot be abandoned
 	}
 	clear(grad)
 	return digest.Sums{Examples: state.Examples(c.job.Sequence, t, n.Low, n.High)}
