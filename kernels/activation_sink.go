@@ -3,18 +3,20 @@ package kernels
 // An activator is a listener that adds a shortcut to finished strips and applies an activation, as a
 // Channelwise of scale 1 does.
 type activator struct {
-	identity *Channelwise // from the first use on
+	identity *Channelwise
 	pass     columnPass
 	reported bool
 }
 
-// sink returns y, of c channels, with the activator as its listener. z may be empty. Call finish when y
-// is written, and then forget.
-func (a *activator) sink(c int, f FusedActivation, z, y Maps) Sink {
-	if a.identity == nil {
-		a.identity = NewChannelwise(c, 1)
-		a.identity.prepare()
-	}
+func newActivator(channels int) *activator {
+	a := &activator{identity: NewChannelwise(channels, 1)}
+	a.identity.prepare()
+	return a
+}
+
+// sink returns y with the activator as its listener. z may be empty. Call finish when y is written,
+// and then forget.
+func (a *activator) sink(f FusedActivation, z, y Maps) Sink {
 	a.pass = a.identity.forward(f, y, z, y)
 	a.pass.table = a.identity.table
 	return Sink{Maps: y, read: z, listener: a}

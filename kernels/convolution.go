@@ -13,7 +13,7 @@ import "fmt"
 type Convolution struct {
 	s Conv
 	algorithm
-	activator activator // for ForwardFused
+	activator *activator // from ForwardFused's first need on
 }
 
 // An algorithm computes the three directions of a convolution. Its caller has checked all
@@ -108,8 +108,11 @@ func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedA
 	}
 	low, high, clamps := a.clamp()
 	if !clamps || c.s.depthwise() && z.V != nil {
+		if c.activator == nil {
+			c.activator = newActivator(c.s.O)
+		}
 		defer c.activator.forget()
-		c.ForwardStrips(p, n, Source{Maps: x}, b, false, c.activator.sink(c.s.O, a, z, y))
+		c.ForwardStrips(p, n, Source{Maps: x}, b, false, c.activator.sink(a, z, y))
 		c.activator.finish(p, n*c.s.OutH()*c.s.OutW())
 		return
 	}
