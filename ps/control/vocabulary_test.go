@@ -10,8 +10,8 @@ import (
 func TestLaterWordsWaitForTheUpgrade(t *testing.T) {
 	for file, want := range map[string]bool{
 		"model: lenet": false,
-		"model: lenet\noptimizer: {type: adamw}\nwire: bf16\naverage: {decay: 0.9}\nschedule: {type: cosine}":          false,
-		"model: {layers: [{type: residual, layers: [{type: batchnorm}, {type: gelu}]}, {type: linear, out: 10}]}":      false,
+		"model: lenet\noptimizer: {type: adamw}\nwire: bf16\naverage: {decay: 0.9}\nschedule: {type: cosine}":           false,
+		"model: {layers: [{type: residual, layers: [{type: batchnorm}, {type: gelu}]}, {type: linear, out: 10}]}":       false,
 		"model: {layers: [{type: residual, layers: [{type: batchnorm}, {type: hard_swish}]}, {type: linear, out: 10}]}": true,
 		"model: lenet\ndrop_last: true":                               true,
 		"model: lenet\naugment: {mixup: 0.2}":                         true,
