@@ -105,7 +105,7 @@ func (c *correlation) panel(b *block, o int) {
 		sums := c.call.shortcut.V != nil && i == len(c.pieces)-1
 		for _, line := range b.lines {
 			a, out := unsafe.Add(line.in, in), unsafe.Add(line.out, 4*(o-b.firstOutput))
-			for j := range b.tiles.parts {
+			for j := 0; j < b.tiles.parts; {
 				q, n := b.tiles.part(j)
 				t.a, t.c = unsafe.Add(a, q*b.inPixel), unsafe.Add(out, q*b.outPixel)
 				if toC {
@@ -116,10 +116,10 @@ func (c *correlation) panel(b *block, o int) {
 				}
 				if narrow {
 					b.narrowTile(f[n], n, c.outputs-o, toC)
+					j++
 				} else {
-					f[n](t)
+					j += t.run(c.isa, f[n], b.tiles.alike(j), b.ahead)
 				}
-				b.ahead.renew(t)
 			}
 		}
 	}
@@ -147,6 +147,7 @@ func (b *block) narrowTile(f micro, n, present int, toC bool) {
 		t.shortcut = gather(b.narrow[n*width:], t.shortcut, b.shortcutPixel)
 	}
 	f(t)
+	b.ahead.renew(t)
 	for i := range n {
 		copy(pixel(out, i*b.outPixel), b.narrow[i*width:])
 	}

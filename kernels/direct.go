@@ -94,20 +94,23 @@ func (d *direct) backwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []float
 }
 
 func (d *direct) backwardStrips(p *Pool, x, gy Source, cuts []int, gw, gb []float32, gx Sink, add bool) {
-	if len(d.back) > 1 && gx.V != nil && gy.store != nil { // each phase would load it again
+	g := &d.weights
+	if gw != nil {
+		g.prepare(weightCall{pool: p, x: x, gy: gy, cuts: cuts, gw: gw, gb: gb})
+	}
+	if gw != nil && gx.V != nil && g.carries(d.back) {
+		c := &d.back[0]
+		g.call.data, c.call = c, correlationCall{out: gx, low: noLow, add: add}
+		gx.begin()
+		g.run()
+		c.call = correlationCall{}
+		return
+	}
+	if gx.V != nil && gy.store != nil && (gw != nil || len(d.back) > 1) { // it would be loaded again
 		gy = Source{Maps: gy.store.run(p)}
 	}
 	if gw != nil {
-		g := &d.weights
-		g.prepare(weightCall{pool: p, x: x, gy: gy, cuts: cuts, gw: gw, gb: gb})
-		if gx.V != nil && g.carries(d.back) {
-			c := &d.back[0]
-			g.call.data, c.call = c, correlationCall{out: gx, low: noLow, add: add}
-			gx.begin()
-			g.run()
-			c.call = correlationCall{}
-			return
-		}
+		g.call.gy = gy
 		g.run()
 	}
 	if gx.V != nil {

@@ -191,23 +191,22 @@ func (g *weightGradient) addRows(b *weightBlock, q pixelPiece, first, rows int, 
 		t.aRow, t.cRow, t.initRow = 4, uintptr(4*width), uintptr(4*width)
 		for row := range rows {
 			sums := b.sums[(o*b.rows+(first+row)*width)*b.run:]
-			for i := range b.tiles.parts {
+			for i := 0; i < b.tiles.parts; {
 				r, n := b.tiles.part(i)
 				t.a = unsafe.Add(x.at, 4*row*x.row+r*int(t.aRow))
-				b.addTile(f[n], &sums[r*width])
+				i += g.addTiles(b, f[n], b.tiles.alike(i), &sums[r*width])
 			}
 		}
 	}
 }
 
-// addTile computes the tile of the sums at c.
-func (b *weightBlock) addTile(f micro, c *float32) {
+// addTiles computes at most n tiles of the sums from c on, and returns how many.
+func (g *weightGradient) addTiles(b *weightBlock, f micro, n int, c *float32) int {
 	t := &b.l.tile
 	if t.c, t.init = unsafe.Pointer(c), nil; b.add {
 		t.init = t.c
 	}
-	f(t)
-	b.l.ahead.renew(t)
+	return t.run(g.isa, f, n, &b.l.ahead)
 }
 
 // one is a factor that turns sums of products into plain sums.
@@ -225,7 +224,7 @@ func (g *weightGradient) addBias(b *weightBlock, q pixelPiece) {
 			rows = min(rows, g.isa.cols/16)
 		}
 		t.a, t.aStep = g.panel(b, q, o, 16*rows, 1)
-		b.addTile(g.isa.tileChannels[1][rows], &sums[o])
+		g.addTiles(b, g.isa.tileChannels[1][rows], 1, &sums[o])
 		o += 16 * rows
 	}
 }

@@ -47,6 +47,14 @@ func (t tiling) part(i int) (from, n int) {
 	return i*t.short + t.longer, t.short
 }
 
+// alike returns how many parts from i on have its length.
+func (t tiling) alike(i int) int {
+	if i < t.longer {
+		return t.longer - i
+	}
+	return t.parts - i
+}
+
 // divide cuts a product of rows × panels into at most one part for each thread, so that the
 // largest part costs least.
 func divide(threads, rows, panels int, cost func(rows, panels int) int) (r, p partition) {

@@ -28,6 +28,9 @@ import (
 // aSeg bytes, and B's by bSeg. Steps are in bytes. Only the micro-kernel's own loads may form
 // pointers outside of a slice.
 //
+// While below is not 0, the micro-kernel counts it down, moves a, c, init and shortcut on by its
+// rows, and computes that tile too. With short sums, a call takes as long as a third of a tile.
+//
 // internal/gen depends on the layout of this struct.
 type tile struct {
 	a       unsafe.Pointer
@@ -48,6 +51,7 @@ type tile struct {
 
 	shortcut    unsafe.Pointer // nil for none
 	shortcutRow uintptr
+	below       uintptr
 	//lint:ignore U1000 Only the assembly uses it.
 	cEnd  uintptr // where the micro-kernel stops prefetching C
 	fetch [2]prefetch
@@ -69,6 +73,21 @@ type micros [5][maxRows + 1]micro
 
 // genericTile is the micro-kernel of every form and size. A[r][k][j] has the given steps.
 func genericTile(t *tile, rows, cols int, aRow, aStep, aColumn uintptr) {
+	for t.compute(rows, cols, aRow, aStep, aColumn); t.below > 0; t.below-- {
+		down := func(p *unsafe.Pointer, row uintptr) {
+			if *p != nil {
+				*p = unsafe.Add(*p, rows*int(row))
+			}
+		}
+		down(&t.a, t.aRow)
+		down(&t.c, t.cRow)
+		down(&t.init, t.initRow)
+		down(&t.shortcut, t.shortcutRow)
+		t.compute(rows, cols, aRow, aStep, aColumn)
+	}
+}
+
+func (t *tile) compute(rows, cols int, aRow, aStep, aColumn uintptr) {
 	for r := range rows {
 		for j := range cols {
 			var sum float32
@@ -102,4 +121,18 @@ func (t *tile) finish(r, j int, sum float32) {
 		sum = t.high
 	}
 	*element(t.c, uintptr(r)*t.cRow, j) = sum
+}
+
+// run computes at most n tiles with f, one below the other, and returns how many. It stops where a
+// prefetch must be renewed, and does that. ahead may be nil.
+func (t *tile) run(with *isa, f micro, n int, ahead *fetchQueue) int {
+	for i := range t.fetch {
+		if p := &t.fetch[i]; p.at < p.end && (p.strips > 0 || ahead != nil && ahead.then[i].end != 0) {
+			n = min(n, int((p.end-p.at-1)/(p.step*t.segs*uintptr(with.rounds(int(t.k)))))+1)
+		}
+	}
+	t.below = uintptr(n - 1)
+	f(t)
+	ahead.renew(t)
+	return n
 }

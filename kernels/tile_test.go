@@ -11,6 +11,7 @@ type tileCase struct {
 	columns        bool // whether k has steps of aStep
 	rows, cols     int
 	k, segs, skip  int
+	below          int
 	init           int // 0: none, 1: C itself, 2: a bias
 	relu           bool
 	high, shortcut bool
@@ -21,13 +22,14 @@ type tileCase struct {
 func (c tileCase) run(f micro) []float32 {
 	z := noise(c.seed)
 	k := c.k*c.segs + c.skip*c.segs
-	a, b := z.floats(2*c.rows*k+c.cols), z.floats((k+1)*(c.cols+3))
-	out, bias := z.floats(c.rows*(c.cols+5)), z.floats(c.cols)
+	rows := c.rows * (1 + c.below)
+	a, b := z.floats(2*rows*k+c.cols), z.floats((k+1)*(c.cols+3))
+	out, bias := z.floats(rows*(c.cols+5)), z.floats(c.cols)
 	t := tile{
 		a: unsafe.Pointer(&a[0]), aRow: uintptr(4 * k), aStep: uintptr(4 * c.rows), aSeg: uintptr(4 * c.skip),
 		b: unsafe.Pointer(&b[0]), bStep: uintptr(4 * (c.cols + 3)), bSeg: uintptr(4 * c.skip * (c.cols + 3)),
 		c: unsafe.Pointer(&out[0]), cRow: uintptr(4 * (c.cols + 5)),
-		k: uintptr(c.k), segs: uintptr(c.segs), low: noLow,
+		k: uintptr(c.k), segs: uintptr(c.segs), low: noLow, below: uintptr(c.below),
 	}
 	if c.columns {
 		t.aSeg *= uintptr(c.rows)
@@ -45,7 +47,7 @@ func (c tileCase) run(f micro) []float32 {
 		t.high = 0.5
 	}
 	if c.shortcut {
-		t.shortcut, t.shortcutRow = unsafe.Pointer(&z.floats(c.rows * (c.cols + 1))[0]), uintptr(4*(c.cols+1))
+		t.shortcut, t.shortcutRow = unsafe.Pointer(&z.floats(rows * (c.cols + 1))[0]), uintptr(4*(c.cols+1))
 	}
 	f(&t)
 	return out
@@ -72,7 +74,7 @@ func checkTiles(t *testing.T, fast, slow *micros, columns, fuses bool) {
 				c := tileCase{
 					columns: columns, rows: rows, cols: 16 * groups,
 					k: i*7%19 + 1, segs: i/3%3 + 1, skip: i * 3 % 4, init: i % 3, relu: i%5 == 0, seed: uint32(i),
-					high: fuses && i%2 == 0, shortcut: fuses && i%4 < 2,
+					high: fuses && i%2 == 0, shortcut: fuses && i%4 < 2, below: i / 2 % 3,
 				}
 				sameBits(t, name(c), c.run(f), c.run(slow[groups][rows]))
 			}
@@ -94,6 +96,27 @@ func TestPrefetchEndsWithItsRounds(t *testing.T) {
 			if done := f.at >= f.end; done != (call == calls) {
 				t.Errorf("%s: after %d of %d calls, done is %v", impl.name, call, calls, done)
 			}
+		}
+	}
+}
+
+// A run of tiles must not leave the second maps of a prefetch waiting behind the first.
+func TestRunEndsWhereAPrefetchIsRenewed(t *testing.T) {
+	const k, tiles = 16, 12
+	for _, impl := range implementations[:len(implementations)-1] {
+		a, c := Floats(tiles*k), Floats(tiles*16)
+		arg := tile{a: unsafe.Pointer(&a[0]), aRow: 4 * k, b: unsafe.Pointer(&a[0]), c: unsafe.Pointer(&c[0]), cRow: 4 * 16, k: k, segs: 1}
+		var ahead fetchQueue
+		m := Maps{Floats(64 * 16), 16}
+		ahead.fetch(&arg, 0, m, m, strip{0, 64, 0, 16}, tiles*impl.rounds(k))
+		if n := arg.run(impl, impl.tileRows[1][1], tiles, &ahead); n != tiles/2 {
+			t.Errorf("%s: the first maps are fetched in %d tiles, want %d", impl.name, n, tiles/2)
+		}
+		if f := arg.fetch[0]; f.at >= f.end {
+			t.Errorf("%s: the prefetch has not gone on to the second maps", impl.name)
+		}
+		if n := arg.run(impl, impl.tileRows[1][1], tiles/2+1, &ahead); n != tiles/2+1 {
+			t.Errorf("%s: with no maps waiting, a run has %d tiles, want all %d", impl.name, n, tiles/2+1)
 		}
 	}
 }

@@ -120,15 +120,13 @@ func (q *winogradPass) multiply(t *tile, b *winogradBlock, point, o int) {
 func (q *winogradPass) multiplyRows(t *tile, width, tiles int, a, c unsafe.Pointer, add bool) {
 	f, rows := &q.isa.tileRows[width/16], newTiling(tiles, q.isa.rows)
 	t.init = nil
-	for j := range rows.parts {
+	for j := 0; j < rows.parts; {
 		row, height := rows.part(j)
 		t.a, t.c = unsafe.Add(a, row*int(t.aRow)), unsafe.Add(c, row*int(t.cRow))
 		if add {
 			t.init = t.c
 		}
-		f[height](t)
-		t.fetch[0].renew()
-		t.fetch[1].renew()
+		j += t.run(q.isa, f[height], rows.alike(j), nil)
 	}
 }
 

@@ -177,7 +177,7 @@ func (g *winogradGradient) rowTiles(rows, width int) tiling {
 // transformed tiles from tile first on.
 func (g *winogradGradient) multiply(t *tile, s *winogradSum, v, d planeBlock, first int, pieces []winogradPiece) {
 	size, rows, f := g.sumSize(), g.rowTiles(s.rows, s.width), &g.isa.tileColumns[s.width/16]
-	t.aStep, t.bStep = uintptr(4*v.pitch), uintptr(4*d.pitch)
+	t.aRow, t.aStep, t.bStep = 4, uintptr(4*v.pitch), uintptr(4*d.pitch)
 	t.cRow, t.initRow, t.low = uintptr(4*s.width), uintptr(4*s.width), noLow
 	tiles := tilesOf(pieces)
 	rounds := rows.parts * g.isa.rounds(tiles)
@@ -194,18 +194,17 @@ func (g *winogradGradient) multiply(t *tile, s *winogradSum, v, d planeBlock, fi
 			}
 			a := v.at(point, p.first-first, 0)
 			t.b, t.init = d.at(point, p.first-first, 0), nil
-			for i := range rows.parts {
+			for i := 0; i < rows.parts; {
 				r, n := rows.part(i)
 				t.a, t.c = unsafe.Add(a, 4*r), unsafe.Pointer(&sums[r*s.width])
 				if !p.opens {
 					t.init = t.c
 				}
 				if n > maxRows {
-					g.isa.squareColumns(t)
+					i += t.run(g.isa, g.isa.squareColumns, 1, nil)
 				} else {
-					f[n](t)
+					i += t.run(g.isa, f[n], rows.alike(i), nil)
 				}
-				t.fetch[0].renew()
 			}
 		}
 	}

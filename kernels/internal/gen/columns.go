@@ -20,20 +20,21 @@ func columnLoops(w *writer) string {
 	for _, f := range []struct {
 		name, operands   string
 		fusedActivations []fusedActivation
+		summing          bool
 		body             func(g rowGroup)
 	}{
-		{"Moments", "x", fusedActivations[:1], rowGroup.moments},
-		{"Value", "xy", fusedActivations, rowGroup.value},
-		{"ValueOfSum", "xzy", fusedActivations, rowGroup.value},
-		{"Slope", "xgy", fusedActivations, rowGroup.slope},
-		{"SlopeOfSum", "xzgy", fusedActivations, rowGroup.slope},
-		{"Input", "xgy", fusedActivations[:1], func(g rowGroup) { g.input(false) }},
-		{"InputAdded", "xgy", fusedActivations[:1], func(g rowGroup) { g.input(true) }},
+		{"Moments", "x", fusedActivations[:1], true, rowGroup.moments},
+		{"Value", "xy", fusedActivations, false, rowGroup.value},
+		{"ValueOfSum", "xzy", fusedActivations, false, rowGroup.value},
+		{"Slope", "xgy", fusedActivations, true, rowGroup.slope},
+		{"SlopeOfSum", "xzgy", fusedActivations, true, rowGroup.slope},
+		{"Input", "xgy", fusedActivations[:1], false, func(g rowGroup) { g.input(false) }},
+		{"InputAdded", "xgy", fusedActivations[:1], false, func(g rowGroup) { g.input(true) }},
 	} {
 		fmt.Fprintf(&table, "\tform%s: {", f.name)
 		for _, c := range f.fusedActivations {
 			table.WriteString(w.kernel("column"+f.name+c.name, "a *columns", func(a *asm) {
-				k := &columnKernel{fusedKernel: newFusedKernel(a, constants, c), operands: f.operands, body: f.body}
+				k := &columnKernel{fusedKernel: newFusedKernel(a, constants, c), operands: f.operands, summing: f.summing, body: f.body}
 				k.emit()
 			}) + ", ")
 		}
@@ -46,6 +47,7 @@ func columnLoops(w *writer) string {
 type columnKernel struct {
 	*fusedKernel
 	operands                            string
+	summing                             bool
 	body                                func(g rowGroup)
 	maps, pitches                       map[rune]ptr
 	coefficients, sums, plane, p, count ptr
@@ -55,9 +57,9 @@ type columnKernel struct {
 }
 
 // A rowGroup is successive rows that are computed together, each with its own registers. They share
-// the loads of coefficients, constants and sums, and hide each other's latencies. Only long activations
-// have groups of several rows, on AVX2, which has no registers to keep their constants. The other loops
-// wait for memory, which delivers one row after the other faster.
+// the loads of coefficients, constants and sums, and hide each other's latencies. Only AVX2 has groups of
+// several rows: for sums, which are in the cache, and for long activations, whose constants it has no
+// registers to keep. The other loops wait for memory, which delivers one row after the other faster.
 type rowGroup []*columnKernel
 
 // maxGroup is how many rows an address can reach with a pitch and its double.
@@ -75,7 +77,7 @@ func (k *columnKernel) emit() {
 	rows := k.argument(offsetOf("columns.rows"))
 	k.count, k.coefficients, k.sums = k.pointer(), k.pointer(), k.pointer()
 	k.plane, k.p, k.d = k.argument(offsetOf("columns.plane")), k.pointer(), k.vector()
-	if k.target.name != "avx2" || !k.long() || len(k.freePointers) < len(k.operands) {
+	if k.target.name != "avx2" || !k.long() && !k.summing || len(k.freePointers) < len(k.operands) {
 		k.loop(rows, func() { k.rows(1) })
 		return
 	}
@@ -242,7 +244,7 @@ func (g rowGroup) slope() {
 			k.store(k.g, k.operand('y'))
 		}
 	})
-	if len(g) > 1 {
+	if len(g) > 1 && g[0].long() {
 		g.each(func(*columnKernel) {}) // the formulas leave no registers to keep d
 	}
 	g.sum(func(k *columnKernel) vec { return k.g })

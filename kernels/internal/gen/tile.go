@@ -96,6 +96,50 @@ func newTileKernel(a *asm, rows, columns16 int, form tileForm) *tileKernel {
 func (k *tileKernel) fuses() bool { return k.form != ofLongRows && k.form != ofColumns }
 
 func (k *tileKernel) emit() {
+	again, done := k.label(), k.label()
+	k.place(again)
+	k.tile()
+	k.next(done)
+	k.jump(again)
+	k.place(done)
+}
+
+// next moves the arguments on to the tile below, or jumps to done if there is none.
+func (k *tileKernel) next(done string) {
+	p, rows := k.rowPtrs[0], k.bPtr
+	k.loadPointer(p, k.args, offsetOf("tile.below"))
+	k.jumpIfZero(p, done)
+	k.addConst(p, -1)
+	k.setArgument(offsetOf("tile.below"), p)
+	fields := []string{"tile.a", "tile.c", "tile.init"}
+	if k.fuses() {
+		fields = append(fields, "tile.shortcut")
+	}
+	for _, field := range fields {
+		none := k.label()
+		k.loadPointer(p, k.args, offsetOf(field))
+		k.jumpIfZero(p, none)
+		k.allRows(rows, field+"Row")
+		k.add(p, rows)
+		k.setArgument(offsetOf(field), p)
+		k.place(none)
+	}
+}
+
+// allRows sets p to the bytes of the tile's rows, from the field that has those of one.
+func (k *tileKernel) allRows(p ptr, field string) {
+	if !k.arm() {
+		k.line("IMUL3Q $%d, %v, %s", k.rows, at(k.args, offsetOf(field)), p)
+		return
+	}
+	rows := k.pointer()
+	k.loadPointer(p, k.args, offsetOf(field))
+	k.line("MOVD $%d, %s", k.rows, rows)
+	k.line("MUL %s, %s", rows, p)
+	k.free(rows)
+}
+
+func (k *tileKernel) tile() {
 	if k.form != ofChannels { // its few products would not hide the wait
 		k.eachShortcut(func(_ vec, m mem) {
 			if m.offset%cacheLine == 0 {
@@ -262,15 +306,8 @@ func (k *tileKernel) beginFetches() {
 func (k *tileKernel) beginPrefetches() {
 	k.beginFetches()
 	k.cFetch = k.argument(offsetOf("tile.c"))
-	end := k.argument(offsetOf("tile.cRow"))
-	if k.arm() {
-		rows := k.pointer()
-		k.line("MOVD $%d, %s", k.rows, rows)
-		k.line("MUL %s, %s", rows, end)
-		k.free(rows)
-	} else {
-		k.line("IMUL3Q $%d, %s, %s", k.rows, end, end)
-	}
+	end := k.pointer()
+	k.allRows(end, "tile.cRow")
 	k.add(end, k.cFetch)
 	k.setArgument(offsetOf("tile.cEnd"), end)
 	k.free(end)
