@@ -24,7 +24,7 @@ func TestPagesAreCurrent(t *testing.T) {
 func TestPage(t *testing.T) {
 	results, p := folder(t.TempDir()), stepsPart()
 	p.page = "neon"
-	r := row{[]string{"vgg11/4", "32"}, map[string][]float64{"convoy": {80, 90, 70}, "nchw": {60}, "nhwc": {45, 40, 50}, "bfloat16": {100, 100, 100}}}
+	r := row{[]string{"vgg11/4", "32"}, map[string][]float64{"convoy": {80, 90, 70}, "nchw": {60}, "nhwc": {45, 40, 50}, "limit": {135}, "bfloat16": {100, 100, 100}}}
 	path := filepath.Join(string(results), "neon.md")
 	err := errors.Join(os.WriteFile(path, []byte("A note.\n"), 0o644), results.write(p, "vgg11/4", record{origin{Revision: "abc"}, []row{r}}), results.writePages())
 	page, failed := os.ReadFile(path)
@@ -32,7 +32,7 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	// NCHW is faster, but was not measured in all turns, and bfloat16 has a ratio of its own.
-	for _, want := range []string{"A note.\n", "| vgg11/4 | 32 | 80.0 (70.0–90.0) | 60.0 | 45.0 (40.0–50.0) | – | **1.78 (1.40–2.25)** | 100 (100–100) | **0.80 (0.70–0.90)** |", "| steps |  | abc |"} {
+	for _, want := range []string{"A note.\n", "| vgg11/4 | 32 | 80.0 (70.0–90.0) | 60.0 | 45.0 (40.0–50.0) | – | **1.78 (1.40–2.25)** | 135 | 3.00 | 100 (100–100) | **0.80 (0.70–0.90)** |", "| steps |  | abc |"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%q is missing in\n%s", want, page)
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/lab/speed"
 	"convoy/kernels"
 )
 
@@ -62,6 +63,7 @@ func stepsPart() part {
 		columns: append(labels("model", "batch"),
 			figure("Convoy", "convoy"), figure("PyTorch NCHW", "nchw"), figure("NHWC", "nhwc"), figure("compiled", "compiled"),
 			column{"Convoy ÷ the best float32", func(r row) string { return ratios(r.Figures["convoy"], bestTorch(r)) }},
+			figure("limit", "limit"), column{"limit ÷ the best", limitRatio},
 			figure("PyTorch bfloat16", autocast.name), ratio("Convoy ÷ bfloat16", "convoy", autocast.name)),
 	}
 }
@@ -86,6 +88,9 @@ func steps(ctx context.Context, m *machine, model string) (_ []row, err error) {
 			return nil, err
 		}
 	}
+	if err := m.limit(ctx, r, model); err != nil {
+		return nil, err
+	}
 	return []row{r}, m.inTurn(func() error {
 		best := median(bestTorch(r))
 		if err := m.speed(ctx, r, "convoy", stepCommand(model)...); err != nil {
@@ -95,18 +100,38 @@ func steps(ctx context.Context, m *machine, model string) (_ []row, err error) {
 			if s.hopeless(r, best) {
 				continue
 			}
-			var speed float64
+			var images float64
 			err := m.quietly(func() (others float64, err error) {
-				speed, others, err = torch.step(s, stepSeconds)
+				images, others, err = torch.step(s, stepSeconds)
 				return others, err
 			})
 			if err != nil {
 				return err
 			}
-			r.add(s.name, speed)
+			r.add(s.name, images)
 		}
 		return nil
 	})
+}
+
+// limit adds to a row what the model's layers would train at their limits. The times of the layers
+// themselves are not needed, so they get only a moment.
+func (m *machine) limit(ctx context.Context, r row, model string) error {
+	var result speed.KernelsResult
+	command := fmt.Sprintf("%s bench kernels --model %s --batch %d --threads %d --seconds 0.02 -o json", coordinator, model, batches[model], cores)
+	if err := m.measure(ctx, &result, strings.Fields(command)...); err != nil {
+		return err
+	}
+	r.add("limit", result.Networks[0].TrainingLimit)
+	return nil
+}
+
+// limitRatio is the ratio to PyTorch that Convoy would have at the limit.
+func limitRatio(r row) string {
+	if len(r.Figures["limit"]) == 0 {
+		return spread(nil)
+	}
+	return spread([]float64{r.Figures["limit"][0] / median(bestTorch(r))})
 }
 
 // bestTorch returns the samples with the greatest median, among the float32 settings of all turns.

@@ -48,11 +48,14 @@ type LayerResult struct {
 	BackwardWeights Rate    `json:"backward_weights"` // bias included
 }
 
-// NetworkResult is the result for a network's forward pass, including loss and packing.
+// NetworkResult is the result for a whole network.
 type NetworkResult struct {
 	Model   string `json:"model"`
 	Batch   int    `json:"batch"`
-	Forward Rate   `json:"forward"`
+	Forward Rate   `json:"forward"` // including loss and packing
+	// TrainingLimit is the images per second of a step in which each layer reaches its limits,
+	// and nothing else takes time.
+	TrainingLimit float64 `json:"limit_images_per_second"`
 }
 
 // KernelsResult is the result of Kernels.
@@ -109,17 +112,19 @@ func Kernels(ctx context.Context, o KernelOptions, report Report) error {
 	if err != nil {
 		return err
 	}
+	measured := limits{}
 	for _, l := range list {
 		r, err := measure(ctx, pool, l, o, p)
 		if err != nil {
 			return err
 		}
+		measured[l.geometry()] = r
 		if err := report.Layer(r); err != nil {
 			return err
 		}
 	}
 	for _, name := range names(o.Model) {
-		r, err := measureNetwork(ctx, pool, name, o, p)
+		r, err := measureNetwork(ctx, pool, name, o, p, measured)
 		if err != nil {
 			return err
 		}
@@ -131,7 +136,7 @@ func Kernels(ctx context.Context, o KernelOptions, report Report) error {
 }
 
 // measureNetwork measures the forward pass of a whole network.
-func measureNetwork(ctx context.Context, pool *kernels.Pool, name string, o KernelOptions, p Peak) (NetworkResult, error) {
+func measureNetwork(ctx context.Context, pool *kernels.Pool, name string, o KernelOptions, p Peak, measured limits) (NetworkResult, error) {
 	r := NetworkResult{Model: name, Batch: cmp.Or(o.Batch, DefaultBatch(name))}
 	net, err := build(name, o.Direct)
 	if err != nil {
@@ -145,6 +150,7 @@ func measureNetwork(ctx context.Context, pool *kernels.Pool, name string, o Kern
 		return r, err
 	}
 	r.Forward = rate(seconds, 2*r.Batch*net.MACs(), p)
+	r.TrainingLimit = measured.training(layersOf(net, name, r.Batch))
 	return r, nil
 }
 

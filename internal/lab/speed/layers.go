@@ -8,6 +8,7 @@ import (
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
+	"convoy/nn"
 )
 
 // A Layer is a convolution or a fully connected layer of a model, or its first layers if the
@@ -92,26 +93,35 @@ func Layers(model string, batch int) ([]Layer, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, info := range net.Layers() {
-			l := Layer{Model: name, Name: info.Name, Batch: cmp.Or(batch, DefaultBatch(name)), Conv: info.Conv, Linear: info.Linear, Stages: info.Stages}
-			var geometry any
-			switch {
-			case l.Conv != nil:
-				geometry = *l.Conv
-			case l.Linear != nil:
-				geometry = *l.Linear
-			case l.Stages != nil:
-				geometry = fmt.Sprint(l.Stages)
-			default:
-				continue
-			}
-			if !seen[geometry] {
-				seen[geometry] = true
+		for _, l := range layersOf(net, name, cmp.Or(batch, DefaultBatch(name))) {
+			if !seen[l.geometry()] {
+				seen[l.geometry()] = true
 				list = append(list, l)
 			}
 		}
 	}
 	return list, nil
+}
+
+// layersOf lists all layers of a model's network.
+func layersOf(net *nn.Net, model string, batch int) (list []Layer) {
+	for _, info := range net.Layers() {
+		if info.Conv != nil || info.Linear != nil || info.Stages != nil {
+			list = append(list, Layer{Model: model, Name: info.Name, Batch: batch, Conv: info.Conv, Linear: info.Linear, Stages: info.Stages})
+		}
+	}
+	return list
+}
+
+// geometry is equal for layers that the kernels compute alike.
+func (l Layer) geometry() any {
+	switch {
+	case l.Conv != nil:
+		return *l.Conv
+	case l.Linear != nil:
+		return *l.Linear
+	}
+	return fmt.Sprint(l.Stages)
 }
 
 // names returns the models that a name selects: all for "".

@@ -37,6 +37,27 @@ func newLimit(operations, bytes int, gflops, bytesPerSecond, seconds float64) *L
 	return l
 }
 
+// limits has the measured layers by their geometry.
+type limits map[any]LayerResult
+
+// training returns the images per second of a network's layers at their limits. The images need no
+// gradient.
+func (m limits) training(layers []Layer) float64 {
+	seconds := 0.0
+	for i, l := range layers {
+		r := m[l.geometry()]
+		if i == 0 {
+			r.BackwardData.Limit = nil
+		}
+		for _, limit := range []*Limit{r.Forward.Limit, r.BackwardData.Limit, r.BackwardWeights.Limit} {
+			if limit != nil {
+				seconds += limit.Seconds / float64(r.Batch)
+			}
+		}
+	}
+	return 1 / seconds
+}
+
 // traffic is the memory that a direction must read and write.
 type traffic struct{ read, written [][]float32 }
 

@@ -16,6 +16,20 @@ func TestLimit(t *testing.T) {
 	}
 }
 
+func TestTrainingLimitCountsEachLayerButNotTheImagesGradient(t *testing.T) {
+	first, inner := Layer{Batch: 2, Linear: &kernels.Linear{I: 8, O: 4}}, Layer{Batch: 4, Linear: &kernels.Linear{I: 4, O: 4}}
+	measured := limits{}
+	for _, l := range []Layer{first, inner} {
+		measured[l.geometry()] = LayerResult{
+			Layer: l, Forward: Rate{Limit: &Limit{Seconds: 1}},
+			BackwardData: Rate{Limit: &Limit{Seconds: 2}}, BackwardWeights: Rate{Limit: &Limit{Seconds: 4}},
+		}
+	}
+	if got, want := measured.training([]Layer{first, inner, inner}), 1/(5.0/2+2*7.0/4); got != want {
+		t.Errorf("%v images/s, want %v", got, want)
+	}
+}
+
 // The parts together touch each line once, also if there are more parts than lines.
 func TestTrafficMovesEachLine(t *testing.T) {
 	for _, parts := range []int{1, 3, 40} {

@@ -16,9 +16,10 @@ func kernelsCommand() *cobra.Command {
 		Use:   "kernels",
 		Short: "Measure each layer: forward pass and both gradients",
 		Long: `Measures each convolution and fully connected layer of the models: the forward
-pass and both gradients. Layers with the same geometry are measured once. The
-forward passes of the networks follow. Layers that run in the lanes of the
-vectors share one row, with both gradients under WEIGHTS.
+pass and both gradients. Layers with the same geometry are measured once. Each
+network follows, with its forward pass and the sum of its layers' limits. Layers
+that run in the lanes of the vectors share one row, with both gradients under
+WEIGHTS.
 
 Each time stands beside the share of its limit that it reaches. The limit is the
 longer of two times:

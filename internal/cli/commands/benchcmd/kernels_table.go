@@ -82,7 +82,8 @@ func (k *kernelsTable) Layer(l speed.LayerResult) error {
 func (k *kernelsTable) Network(n speed.NetworkResult) error {
 	gap := text.If(k.section != "", "\n")
 	k.section = ""
-	_, err := fmt.Fprintf(k.w, "%s%s, batch %d: forward pass in %.3f ms, %.1f GFLOP/s\n", gap, n.Model, n.Batch, n.Forward.MS, n.Forward.GFLOPS)
+	_, err := fmt.Fprintf(k.w, "%s%s, batch %d: forward pass in %.3f ms, %.1f GFLOP/s\nAt their limits, its layers would train %s images/s.\n",
+		gap, n.Model, n.Batch, n.Forward.MS, n.Forward.GFLOPS, text.Significant(n.TrainingLimit))
 	return err
 }
 
