@@ -31,8 +31,9 @@ func TestPage(t *testing.T) {
 	if err := errors.Join(err, failed); err != nil {
 		t.Fatal(err)
 	}
-	// NCHW is faster, but was not measured in all turns, and bfloat16 has a ratio of its own.
-	for _, want := range []string{"A note.\n", "| vgg11/4 | 32 | 80.0 (70.0–90.0) | 60.0 | 45.0 (40.0–50.0) | – | **1.78 (1.40–2.25)** | 135 | 3.00 | 100 (100–100) | **0.80 (0.70–0.90)** |", "| steps |  | abc |"} {
+	// NCHW is faster, but was not measured in all turns, and bfloat16 has a ratio of its own. The
+	// compiled step has no column.
+	for _, want := range []string{"A note.\n", "| vgg11/4 | 32 | 80.0 (70.0–90.0) | 60.0 | 45.0 (40.0–50.0) | **1.78 (1.40–2.25)** | 135 | 3.00 | 100 (100–100) | **0.80 (0.70–0.90)** |", "| steps |  | abc |"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%q is missing in\n%s", want, page)
 		}

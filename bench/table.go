@@ -81,8 +81,11 @@ func median(samples []float64) float64 {
 	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
 }
 
-// markdown writes a table.
+// markdown writes a table, without the columns that have no figure.
 func markdown(columns []column, rows []row) string {
+	columns = slices.DeleteFunc(slices.Clone(columns), func(c column) bool {
+		return !slices.ContainsFunc(rows, func(r row) bool { return c.cell(r) != spread(nil) })
+	})
 	var b strings.Builder
 	line := func(cell func(column) string) {
 		for _, c := range columns {
