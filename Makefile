@@ -184,11 +184,7 @@ readme: ## README's two commands as a stranger runs them, in a copy of this chec
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME (10s)
-	@grep -rlE '^func Fuzz' --include='*_test.go' . | while read -r file; do \
-		for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\).*/\1/p' "$$file"); do \
-			echo "$$target in $$(dirname "$$file")"; \
-			go test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) "$$(dirname "$$file")" || exit 1; \
-		done; done
+	tools/fuzz.sh $(FUZZTIME)
 
 .PHONY: bench
 bench: build ## bench/results: measure PARTS, such as steps:lenet; bench/README.md lists them
