@@ -7,8 +7,12 @@ const groupChannels = 192
 // the first-level cache.
 const stepFloats = 2 << 10
 
+// spanFloats is about how many values of a row a task takes at a time, if panels have only 16 channels.
+// In small maps, the calls for a single one would take a tenth of the time.
+const spanFloats = 2 << 10
+
 // An invertedJob is one call of InvertedResidual.Forward. A task computes one group of expanded
-// channels for some output rows, strip by strip. In a strip it takes one panel of channels after the
+// channels for some output rows, strip by strip. In a strip it takes one span of channels after the
 // other, and expands and filters it in steps of a few rows. If there is only one group, the task
 // projects each strip at once. Otherwise the tasks fill filtered, and the projection follows.
 // Without a projection they fill y.
@@ -22,6 +26,7 @@ type invertedJob struct {
 	rows        partition // of all examples
 	groups      partition // of the panels
 	panel       int       // its channels
+	span        int       // channels of one or more panels
 	tiles       tiling    // of an expanded row
 	strip, step int       // their output rows
 	ring        rowRing   // for the expanded rows that a step reads
@@ -73,6 +78,9 @@ func (j *invertedJob) divide(n int) {
 	s, threads := &j.depthwise, j.pool.threads
 	if j.panel = 64; j.expansion != nil {
 		j.panel, j.tiles = j.expansion.isa.cols, newTiling(s.W, j.expansion.isa.rows)
+	}
+	if j.span = j.panel; j.panel == 16 {
+		j.span = 16 * max(spanFloats/(16*s.W), 1)
 	}
 	panels, rows := newPartition(j.width, j.panel).parts, n*s.OutH()
 	j.groups, j.rows = partition{panels, 1}, partition{rows, min(rows, max(n/threads, 1)*threads)}

@@ -5,7 +5,7 @@ type strips struct {
 	*invertedJob
 	l                 *local
 	group, groupWidth int // its first channel, and how many it has
-	channel, channels int // the same of the present panel, within the group
+	channel, channels int // the same of the present span, within the group
 
 	in             Maps // the input from which the strip's rows are expanded: x, or padded
 	inRow, inWidth int  // the expanded row with which in begins, and the pixels of in's rows
@@ -51,8 +51,8 @@ func (t *strips) compute(example, low, high int) {
 		}
 		end := t.inputEnd(row + rows)
 		t.locateInput(example, next, end)
-		for t.channel = 0; t.channel < t.groupWidth; t.channel += t.panel {
-			t.channels = min(t.panel, t.groupWidth-t.channel)
+		for t.channel = 0; t.channel < t.groupWidth; t.channel += t.span {
+			t.channels = min(t.span, t.groupWidth-t.channel)
 			t.filterStrip(row, row+rows, next, out)
 		}
 		next = end
@@ -73,7 +73,7 @@ func (t *strips) inputEnd(end int) int {
 	return min((end-1)*s.StrideH-s.PadH+s.KH, s.H)
 }
 
-// filterStrip computes the panel's filtered rows [low, high). The expanded rows before next are in
+// filterStrip computes the span's filtered rows [low, high). The expanded rows before next are in
 // the ring.
 func (t *strips) filterStrip(low, high, next int, out Maps) {
 	for row := low; row < high; row += t.step {
@@ -99,10 +99,10 @@ func (t *strips) locateInput(example, low, high int) {
 	}
 }
 
-// row returns the panel's pixels of expanded row h, without the zeros around them.
+// row returns the span's pixels of expanded row h, without the zeros around them.
 func (t *strips) row(h int) Maps { return t.expanded.row(h).Window(t.channel) }
 
-// expand computes the panel's expanded rows [low, high), or copies them if there is no expansion.
+// expand computes the span's expanded rows [low, high), or copies them if there is no expansion.
 func (t *strips) expand(low, high int) {
 	c, b, s, first := t.expansion, &t.l.block, &t.depthwise, t.group+t.channel
 	if c == nil {
@@ -129,7 +129,7 @@ func (t *strips) expand(low, high int) {
 	}
 }
 
-// filterRows computes the panel's part of n output rows of the depthwise convolution. out has the
+// filterRows computes the span's part of n output rows of the depthwise convolution. out has the
 // channels of the group.
 func (t *strips) filterRows(low, n int, out Maps) {
 	f := &t.l.depthwise.filtering
