@@ -1,10 +1,13 @@
 package speed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"convoy/internal/system/host"
 	"convoy/kernels"
@@ -16,7 +19,7 @@ import (
 type InferOptions struct {
 	Model   string
 	Direct  bool          // only use the direct algorithm for convolutions
-	Batch   int           // images of a call, if there are many
+	Batch   int           // images of a thread's call, if there are many
 	Threads int           // goroutines of the kernels
 	Time    time.Duration // for each of the two figures
 }
@@ -74,8 +77,8 @@ func Untrained(name string, direct bool) (nn.Chain, *nn.Net, []float32, error) {
 	return model.Layers(outputs), net, params, nil
 }
 
-// Infer measures how fast a network answers, from prepared images to scores: many images at a
-// time, and a single one on all threads.
+// Infer measures how fast a network answers, from prepared images to scores: many images, and a
+// single one on all threads.
 func Infer(ctx context.Context, o InferOptions) (InferResult, error) {
 	if err := o.Check(); err != nil {
 		return InferResult{}, err
@@ -85,28 +88,48 @@ func Infer(ctx context.Context, o InferOptions) (InferResult, error) {
 		return InferResult{}, err
 	}
 	in := net.Input()
-	if err := afford(o.Model, o.Batch, 4*o.Batch*(in.Len()+net.Classes())); err != nil {
+	if err := afford(o.Model, o.Batch, 4*o.Batch*(in.Len()+o.Threads*net.Classes())); err != nil {
 		return InferResult{}, err
+	}
+	r := InferResult{
+		Model: o.Model, Algorithm: algorithm(o.Direct), Input: [3]int{in.C, in.H, in.W}, Classes: net.Classes(),
+		Batch: o.Batch, Threads: o.Threads, Implementation: kernels.Implementation(),
 	}
 	pool := kernels.NewPool(o.Threads)
 	defer pool.Close()
-	run := net.NewInference(params, nn.Views{}).NewRun(pool)
+	network, images := net.NewInference(params, nn.Views{}), noise(o.Batch*in.Len())
+	run, scores := network.NewRun(pool), make([]float32, net.Classes())
 	run.AbandonWhen(ctx.Done())
-	images, scores := noise(o.Batch*in.Len()), make([]float32, o.Batch*net.Classes())
-	seconds, err := sample(ctx, o.Time, func() { run.Scores(images, scores) })
-	if err != nil {
-		return InferResult{}, err
-	}
-	latency := medianCall(ctx, o.Time, func() { run.Scores(images[:in.Len()], scores[:net.Classes()]) })
-	if err := ctx.Err(); err != nil {
+	r.Latency = medianCall(ctx, o.Time, func() { run.Scores(images[:in.Len()], scores) })
+	if err := r.measureStreams(ctx, network, images, o.Time); err != nil {
 		return InferResult{}, fmt.Errorf("measure %s: %w", o.Model, err)
 	}
-	n := float64(o.Batch)
-	return InferResult{
-		Model: o.Model, Algorithm: algorithm(o.Direct), Input: [3]int{in.C, in.H, in.W}, Classes: net.Classes(),
-		Batch: o.Batch, Threads: o.Threads, Implementation: kernels.Implementation(),
-		ImagesPerSec: n / seconds[len(seconds)/2], Min: n / seconds[len(seconds)-1], Max: n / seconds[0], Latency: latency,
-	}, nil
+	return r, nil
+}
+
+// measureStreams adds up the speeds of threads that each take batch after batch and wait for no
+// other, as those of package infer do.
+func (r *InferResult) measureStreams(ctx context.Context, network *nn.Inference, images []float32, total time.Duration) error {
+	var group errgroup.Group
+	streams := make([][]float64, r.Threads)
+	for i := range streams {
+		run, scores := network.NewRun(kernels.NewPool(1)), make([]float32, r.Batch*r.Classes) // the pool starts no goroutine
+		run.AbandonWhen(ctx.Done())
+		group.Go(func() (err error) {
+			streams[i], err = sample(ctx, total, func() { run.Scores(images, scores) })
+			return cmp.Or(err, ctx.Err())
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	n := float64(r.Batch)
+	for _, seconds := range streams {
+		r.ImagesPerSec += n / seconds[len(seconds)/2]
+		r.Min += n / seconds[len(seconds)-1]
+		r.Max += n / seconds[0]
+	}
+	return nil
 }
 
 // medianCall calls f once to let buffers grow, and then until the total time is over or ctx ends.

@@ -15,9 +15,6 @@ import (
 	"convoy/internal/text/layout"
 )
 
-// imagesPerThread is the default batch of each thread.
-const imagesPerThread = 8
-
 func inferCommand() *cobra.Command {
 	var run measurement
 	var names []string
@@ -32,9 +29,6 @@ images are random. Images have the size of the network's paper.`,
   coordinator bench infer --model resnet18,vgg16 --threads 1 -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if !c.Flags().Changed("batch") {
-				batch = imagesPerThread * run.threads
-			}
 			if len(names) == 0 {
 				return failure.Usage(errors.New("--model is empty: name a network, such as resnet18"))
 			}
@@ -50,7 +44,7 @@ images are random. Images have the size of the network's paper.`,
 		},
 	}
 	c.Flags().StringSliceVar(&names, "model", []string{"resnet18", "resnet50", "mobilenet-v2"}, "networks to measure")
-	c.Flags().IntVar(&batch, "batch", 0, "images of a call, if there are many (default 8 for each thread)")
+	c.Flags().IntVar(&batch, "batch", 8, "images that a thread takes at a time, if there are many")
 	run.flags(c, 2)
 	return c
 }
