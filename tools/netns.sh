@@ -25,10 +25,11 @@ work=$(mktemp -d)
 pids=()
 nodes=()
 
-say() { echo "netns: $*" >&2; }
+exec 3>&2 # await keeps the errors of what it repeats, but not their last words
+say() { echo "netns: $*" >&3; }
 die() {
 	say "FAILED: $*"
-	tail -n 5 "$work"/*.log >&2 || true
+	tail -n 5 "$work"/*.log >&3 || true
 	exit 1
 }
 
@@ -194,7 +195,7 @@ sums() {
 		    {type: conv, out: 272, kernel: 5}, {type: flatten}, {type: linear, out: 10}]
 		data: digits
 		batch: 128
-		epochs: ${EPOCHS:-1}
+		epochs: ${EPOCHS:-2}
 		optimizer: {lr: 0.01, momentum: 0.5}
 	END
 	limit w1 100mbit # the job must outlast the timeouts on a fast machine too
@@ -209,8 +210,10 @@ sums() {
 	isolate off
 	say "mended it at step $(step)"
 	await "sums by the workers" added "2 workers"
+	unlimit w1 # w2 alone makes gradients as fast as such a link carries them, so w1 could not catch up
 	cut w1
 	await "sums by the workers" added "2 workers"
+	limit w1 100mbit
 	cut "$(leader)"
 	await "sums by the workers" added "2 workers"
 	say "the workers add again at step $(step)"
