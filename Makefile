@@ -84,7 +84,7 @@ test-long: ## the tests with the long ones, and at their full sizes
 	TEST_LONG=1 go test -vet=off -timeout 30m ./...
 
 .PHONY: release-check
-release-check: ## all that CI does not run; needs root, and about 45 minutes on two cores
+release-check: ## all that CI does not run; needs root, and about 40 minutes on two cores
 	$(MAKE) --keep-going faults networks random-jobs interop fuzz dist-test kubernetes-test
 
 .PHONY: check

@@ -4,11 +4,11 @@ package kernels
 const groupChannels = 192
 
 // stepFloats is about how many values of a panel a step expands. They are filtered while they are in
-// the first-level cache.
+// the cache.
 const stepFloats = 2 << 10
 
 // spanFloats is about how many values of a row a task takes at a time, if panels have only 16 channels.
-// In small maps, the calls for a single one would take a tenth of the time.
+// In small maps, a single panel has too little work for the calls that it needs.
 const spanFloats = 2 << 10
 
 // An invertedJob is one call of InvertedResidual.Forward. A task computes one group of expanded

@@ -29,7 +29,7 @@ import (
 // pointers outside of a slice.
 //
 // While below is not 0, the micro-kernel counts it down, moves a, c, init and shortcut on by its
-// rows, and computes that tile too. With short sums, a call takes as long as a third of a tile.
+// rows, and computes that tile too. This saves calls, which are costly beside short sums.
 //
 // internal/gen depends on the layout of this struct.
 type tile struct {

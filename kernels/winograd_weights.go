@@ -200,11 +200,11 @@ func (g *winogradGradient) multiply(t *tile, s *winogradSum, v, d planeBlock, fi
 				if !p.opens {
 					t.init = t.c
 				}
-				if n > maxRows {
-					i += t.run(g.isa, g.isa.squareColumns, 1, nil)
-				} else {
-					i += t.run(g.isa, f[n], rows.alike(i), nil)
+				kernel := g.isa.squareColumns
+				if n <= maxRows {
+					kernel = f[n]
 				}
+				i += t.run(g.isa, kernel, rows.alike(i), nil)
 			}
 		}
 	}

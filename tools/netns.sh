@@ -25,7 +25,7 @@ work=$(mktemp -d)
 pids=()
 nodes=()
 
-exec 3>&2 # await keeps the errors of what it repeats, but not their last words
+exec 3>&2 # await redirects the errors of what it repeats, which would hide a message of die
 say() { echo "netns: $*" >&3; }
 die() {
 	say "FAILED: $*"
