@@ -35,9 +35,10 @@ func noiseJob(t *testing.T, records int) (args []string, set string) {
 }
 
 // More workers do not read the set again, and the run's folder has it once. The test is not
-// parallel, because it counts what the process allocates.
+// parallel, because it counts what the process allocates. Three more workers have 15 to 45 MB
+// of buffers whatever the set, which is therefore larger.
 func TestWorkersShareTheSet(t *testing.T) {
-	args, set := noiseJob(t, 1000)
+	args, set := noiseJob(t, 5000)
 	size := disk.Size(set)
 	allocated := func(workers string) int64 {
 		dir := filepath.Join(t.TempDir(), "run")
@@ -50,7 +51,7 @@ func TestWorkersShareTheSet(t *testing.T) {
 		}
 		return int64(after.TotalAlloc - before.TotalAlloc)
 	}
-	if one, four := allocated("1"), allocated("4"); four-one > 2*size {
+	if one, four := allocated("1"), allocated("4"); four-one >= size {
 		t.Errorf("one worker allocates %d bytes and four %d, for a set of %d", one, four, size)
 	}
 }
