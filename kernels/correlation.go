@@ -1,5 +1,7 @@
 package kernels
 
+import "unsafe"
+
 // A correlation computes maps of rows×width pixels by the definition:
 //
 //	out[r][q][o] = init + Σ in[top+r·strideH+i][left+q·strideW+j][c] · w[o][c][i][j]
@@ -9,7 +11,7 @@ package kernels
 type correlation struct {
 	isa               *isa
 	channels, outputs int
-	sparse            bool // it may skip zeros: see sparse.go
+	sparse            bool // it can skip zeros, and the packed weights are finite: see sparse.go
 	kh, kw            int
 	inH, inW          int
 	top, left         int
@@ -44,12 +46,14 @@ type correlationCall struct {
 	shortcut  Maps
 	low, high float32
 	// A block is some of the rows of all examples. If flat, all their pixels count as one row,
-	// and a block is some tiles of it. A task is some panels of successive blocks.
+	// and a block is some tiles of it. A task is a share of the spans of successive blocks.
 	flat          bool
 	pixels        int // of all examples
 	tileRows      int // pixels of the largest tile
 	blocks, tasks partition
-	panels        partition
+	spans         partition // of the panels, which are computed together; each has one unless sparse
+	shares        partition // of the spans
+	sparse        bool      // it skips zeros
 	// padded says that a task copies the rows that it reads, with the zeros around them.
 	padded bool
 }
@@ -75,19 +79,29 @@ func (c *correlation) pack(p *Pool, w []float32) {
 	}
 	c.panels = grow(c.panels, padded(c.outputs, c.isa.cols)*c.depth())
 	c.call.pool, c.call.bias = p, w
+	c.sparse = c.canSkip()
 	p.run((c.outputs+c.isa.cols-1)/c.isa.cols, (*packJob)(c))
 	c.call.pool, c.call.bias = nil, nil
-	c.sparse = c.sparse && finite(w)
+	for i := range p.locals {
+		l := &p.locals[i]
+		c.sparse, l.infinite = c.sparse && !l.infinite, false
+	}
 }
 
 // A packJob packs one panel per task.
 type packJob correlation
 
 func (j *packJob) do(thread, task int) {
-	c, w := (*correlation)(j), j.call.bias
+	c, l := (*correlation)(j), &j.call.pool.locals[thread]
 	o := task * c.isa.cols
 	width := panelWidth(c.outputs-o, c.isa.cols)
 	panel := c.panels[o*c.depth():][:width*c.depth()]
+	c.packPanel(thread, panel, o, width)
+	l.infinite = l.infinite || c.sparse && !c.isa.finite(l, unsafe.Pointer(&panel[0]), len(panel))
+}
+
+func (c *correlation) packPanel(thread int, panel []float32, o, width int) {
+	w := c.call.bias
 	present := min(width, c.outputs-o)
 	if c.kh*c.kw == 1 && c.weights.channel == 1 {
 		if present < width {
@@ -155,14 +169,11 @@ func (c *correlation) run(p *Pool, n int, call correlationCall) {
 	}
 	call.pool = p
 	c.call = call
-	if c.skipsZeros(n) {
-		c.runSparse(p, n)
-	} else {
-		c.divide(p, n, 1)
-		p.reserve(c.scratch())
-		p.run(len(call.out.samples), (*samplesJob)(c))
-		call.out.begin()
-		p.run(c.call.tasks.parts*c.call.panels.parts, (*correlationJob)(c))
-	}
+	c.call.sparse = c.sparse && c.isa.skipsZeros(&p.locals[0], &c.call.in, n*c.inH*c.inW, c.channels)
+	c.divide(p, n, 1)
+	p.reserve(c.scratch())
+	p.run(len(call.out.samples), (*samplesJob)(c))
+	call.out.begin()
+	p.run(c.call.tasks.parts*c.call.shares.parts, (*correlationJob)(c))
 	c.call = correlationCall{}
 }

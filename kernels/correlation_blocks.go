@@ -29,8 +29,10 @@ type block struct {
 	firstOutput       int  // the one that a line's out points to
 	cold              bool // the weights are not in the cache yet, however few they are
 	tile              *tile
-	ahead             *fetchQueue // of the tile, or nil
-	narrow            []float32   // the sums and the shortcut of a tile for which the maps have too few outputs
+	ahead             *fetchQueue    // of the tile, or nil
+	narrow            []float32      // the sums and the shortcut of a tile for which the maps have too few outputs
+	carry             []float32      // of a sparse call: the sums of a span within a piece
+	marks             unsafe.Pointer // and a bit for each product of each pixel
 	memory            [maxLines]blockLine
 }
 
@@ -80,12 +82,16 @@ func (c *correlation) divide(p *Pool, n, phases int) {
 	if c.loads() && c.cached() {
 		limit = min(limit, loadFloats/inputs)
 	}
-	limit = min(max(limit, (4*maxRows+pixels-1)/pixels), maxLines)
+	panels, least := newPartition(c.outputs, c.isa.cols).parts, 4*maxRows
+	if call.spans = (partition{panels, panels}); call.sparse {
+		call.spans, least = c.isa.spans(c.outputs), sparsePixels
+	}
+	limit = min(max(limit, (least+pixels-1)/pixels), maxLines)
 	if call.padded {
 		limit = min(limit, max(copyFloats/(max(c.strideH, c.kh)*c.inWidth()*c.channels), 1))
 	}
-	call.panels = c.dividePanels(p.threads, units, pixels)
-	threads := p.threads / call.panels.parts
+	call.shares = c.divideSpans(p.threads, units, pixels)
+	threads := p.threads / call.shares.parts
 	call.blocks = partition{units, min(units, newPartition(units, limit*threads).parts*threads)}
 	call.tasks = partition{call.blocks.parts, min(call.blocks.parts, 8*threads)}
 }
@@ -101,16 +107,16 @@ func (c *correlation) tileRows(pitch int) int {
 	return c.isa.rows
 }
 
-// dividePanels divides the panels among threads if there are few units of some pixels, as in the
+// divideSpans divides the spans among threads if there are few units of some pixels, as in the
 // last layers for one image. Each thread then reads only its part of the weights.
-func (c *correlation) dividePanels(threads, units, pixels int) partition {
-	panels := newPartition(c.outputs, c.isa.cols).parts
+func (c *correlation) divideSpans(threads, units, pixels int) partition {
+	spans := c.call.spans
 	if c.cached() || units*pixels > c.outputs {
-		return partition{panels, 1}
+		return partition{spans.parts, 1}
 	}
 	const fetch = 4 // reading a weight or an input takes about as long as so many products
-	_, parts := divide(threads, units, panels, func(units, panels int) int {
-		return (units*pixels + fetch) * (panels*c.isa.cols + fetch)
+	_, parts := divide(threads, units, spans.parts, func(units, n int) int {
+		return (units*pixels + fetch) * (n*spans.longest()*c.isa.cols + fetch)
 	})
 	return parts
 }
@@ -123,7 +129,7 @@ func (c *correlation) inWidth() int { return (c.width-1)*c.strideW + c.kw }
 
 // scratch returns how many floats a task needs.
 func (c *correlation) scratch() int {
-	n := c.narrowFloats()
+	n := c.markedFloats() + c.narrowFloats()
 	if c.loads() {
 		n += c.call.blocks.longest() * c.call.tileRows * loadedPitch(c.channels)
 	}
@@ -135,12 +141,26 @@ func (c *correlation) scratch() int {
 	return n
 }
 
+// markedFloats returns the floats with which the scratch memory of a sparse call begins.
+func (c *correlation) markedFloats() int {
+	if !c.call.sparse {
+		return 0
+	}
+	carry, marks := c.sparseFloats(c.call.blocks.longest() * c.unit())
+	return carry + marks
+}
+
+// unit returns the pixels of a row, or of a tile if the call is flat.
+func (c *correlation) unit() int {
+	if c.call.flat {
+		return c.call.tileRows
+	}
+	return c.width
+}
+
 // blockPixels returns the first output pixel of block i, and the one behind its last.
 func (c *correlation) blockPixels(i int) (first, end int) {
-	call, unit := &c.call, c.width
-	if call.flat {
-		unit = call.tileRows
-	}
+	call, unit := &c.call, c.unit()
 	return call.blocks.from(i) * unit, min(call.blocks.from(i+1)*unit, call.pixels)
 }
 

@@ -9,29 +9,41 @@ func (j *correlationJob) do(thread, task int) {
 	c := (*correlation)(j)
 	call := &c.call
 	l, scratch := &call.pool.locals[thread], call.pool.space(thread, c.scratch())
-	b := &l.block
-	// The last panels of a block prefetch the next. The weights of more would evict it again.
-	first, panels := call.panels.part(task % call.panels.parts)
-	task /= call.panels.parts
-	last := min(panels, max(cacheFloats/(c.isa.cols*c.depth()), 2))
+	b, marked := &l.block, c.markedFloats()
+	// The last spans of a block prefetch the next. The weights of more would evict it again.
+	first, spans := call.shares.part(task % call.shares.parts)
+	task /= call.shares.parts
+	last := min(spans, max(cacheFloats/(call.spans.longest()*c.isa.cols*c.depth()), 2))
 	for i, end := call.tasks.from(task), call.tasks.from(task+1); i < end; i++ {
 		low, high := c.blockPixels(i)
-		c.take(l, low, high, scratch)
-		for panel := range panels {
-			if panel == panels-last && i+1 < end {
-				c.prefetch(b, i+1, last*c.rounds(b, c.kh, c.kw*c.channels))
-			}
-			c.panel(b, (first+panel)*c.isa.cols)
+		c.take(l, low, high, scratch[marked:])
+		rounds := c.rounds(b, c.kh, c.kw*c.channels)
+		if call.sparse {
+			b.tile, rounds = &l.sparse.tile, c.sparseRounds(b)
+			c.mark(l, scratch[:marked])
 		}
-		if o := first * c.isa.cols; c.dense() {
-			call.out.finished(l, strip{low, high - low, o, min(panels*c.isa.cols, c.outputs-o)})
+		for span := first; span < first+spans; span++ {
+			if span == first+spans-last && i+1 < end {
+				c.prefetch(b, i+1, last*rounds)
+			}
+			if call.sparse {
+				panel, panels := call.spans.part(span)
+				c.span(l, panel*c.isa.cols, panels)
+			} else {
+				c.panel(b, span*c.isa.cols)
+			}
+		}
+		if o := call.spans.from(first) * c.isa.cols; c.dense() {
+			call.out.finished(l, strip{low, high - low, o, min(call.spans.from(first+spans)*c.isa.cols, c.outputs) - o})
 		}
 	}
 	l.release()
 }
 
 // release drops the addresses that a task's tiles had.
-func (l *local) release() { l.tile, l.block, l.ahead = tile{}, block{}, fetchQueue{} }
+func (l *local) release() {
+	l.tile, l.block, l.ahead, l.sparse, l.marks = tile{}, block{}, fetchQueue{}, sparseRows{}, zeroMarks{}
+}
 
 // A samplesJob computes a sample of the sink per task, with its row unless the call is flat.
 type samplesJob correlation

@@ -35,8 +35,8 @@ func (g *weightGradient) addBoth(b *weightBlock, q pixelPiece) {
 	}
 	gx, next := &c.call.out, strip{q.p + n, min(n, b.end-q.p-n), 0, g.s.O}
 	rounds := g.rounds(b, q)
-	l.ahead.fetch(&l.tile, 0, gx.Maps, Maps{}, strip{q.p, n, 0, g.s.C}, rounds)
-	l.ahead.fetch(&l.tile, 1, call.gy.second, Maps{}, next, rounds)
+	l.ahead.fetch(b.tile, 0, gx.Maps, Maps{}, strip{q.p, n, 0, g.s.C}, rounds)
+	l.ahead.fetch(b.tile, 1, call.gy.second, Maps{}, next, rounds)
 	g.addPiece(b, q)
 
 	data := &l.block

@@ -5,7 +5,7 @@ package kernels
 type division struct {
 	kernelRows partition
 	channels   partition // of a group, in 16s
-	panels     partition // of outputs, cols wide
+	shares     partition // of the spans of outputs
 }
 
 // maxBlock is how many floats of sums and inputs a block should have at most: most of a
@@ -32,11 +32,11 @@ func divideTree(s Conv, cuts []int, threads int) (nodes, sharing int) {
 // of a task: its products, plus the copies that make its operands contiguous.
 func (g *weightGradient) divide(threads int) (best division) {
 	s, least := g.s, -1.0
-	panels, groups := newPartition(s.O, g.isa.cols).parts, round16(s.group().C)/16
+	spans, groups := g.spans.parts, round16(s.group().C)/16
 	for rows := 1; rows <= s.KH; rows++ {
 		for channels := 1; channels <= groups; channels++ {
-			for outputs := 1; outputs <= panels; outputs++ {
-				d := division{partition{s.KH, rows}, partition{groups, channels}, partition{panels, outputs}}
+			for outputs := 1; outputs <= spans; outputs++ {
+				d := division{partition{s.KH, rows}, partition{groups, channels}, partition{spans, outputs}}
 				if c := g.cost(d, threads); least < 0 || c < least {
 					least, best = c, d
 				}
@@ -49,7 +49,7 @@ func (g *weightGradient) divide(threads int) (best division) {
 // largest returns how many channels the largest block of d reads, how many outputs it has, and
 // how many weights each of these.
 func (g *weightGradient) largest(d division) (channels, outputs, weights int) {
-	channels, outputs = min(16*d.channels.longest(), g.s.C), d.panels.longest()*g.isa.cols
+	channels, outputs = min(16*d.channels.longest(), g.s.C), min(d.shares.longest()*g.spans.longest(), g.spans.n)*g.isa.cols
 	taps := d.kernelRows.longest() * g.s.KW
 	return channels, outputs, taps * channels
 }
@@ -73,21 +73,21 @@ func (g *weightGradient) cost(d division, threads int) float64 {
 	return float64(cycles) * float64((d.tasks()+threads-1)/threads)
 }
 
-func (d division) tasks() int { return d.kernelRows.parts * d.channels.parts * d.panels.parts }
+func (d division) tasks() int { return d.kernelRows.parts * d.channels.parts * d.shares.parts }
 
 // take sets b to the block of a task.
 func (g *weightGradient) take(b *weightBlock, task int) {
 	row, task := task%g.kernelRows.parts, task/g.kernelRows.parts
-	channel, panel := task%g.channels.parts, task/g.channels.parts
+	channel, share := task%g.channels.parts, task/g.channels.parts
 	b.row, b.rows = g.kernelRows.part(row)
 	b.channel = 16 * g.channels.from(channel)
 	b.channels = min(16*g.channels.from(channel+1), g.s.group().C) - b.channel
 	b.bias = g.call.gb != nil && row == 0 && channel == 0
 	b.run = g.s.KW * b.channels
 	b.tiles = newTiling(b.run, g.isa.rows)
-	first, n := g.panels.part(panel)
-	b.output = first * g.isa.cols
-	b.outputs = min(n*g.isa.cols, g.s.O-b.output)
+	b.span, b.spans = g.shares.part(share)
+	b.output = g.spans.from(b.span) * g.isa.cols
+	b.outputs = min(g.spans.from(b.span+b.spans)*g.isa.cols, g.s.O) - b.output
 }
 
 // panelWidth returns the width of the next panel if left outputs remain.
@@ -114,10 +114,11 @@ func (g *weightGradient) xFloats(d division) int {
 
 // gyFloats returns the floats of a panel of gradients, whose memory tapSums.write uses too.
 func (g *weightGradient) gyFloats() int {
-	return max(piece, min(16, g.s.C)*g.s.KH*g.s.KW) * g.isa.cols
+	return max(piece*g.spans.longest(), min(16, g.s.C)*g.s.KH*g.s.KW) * g.isa.cols
 }
 
 func (g *weightGradient) scratch() int {
 	_, outputs, weights := g.largest(g.division)
-	return g.xFloats(g.division) + g.gyFloats() + g.dataFloats() + stackDepth(g.call.cuts)*outputs*(weights+1)
+	marked, carry := g.sparseFloats()
+	return g.xFloats(g.division) + g.gyFloats() + g.dataFloats() + marked + carry + stackDepth(g.call.cuts)*outputs*(weights+1)
 }

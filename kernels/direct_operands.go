@@ -9,7 +9,7 @@ import "unsafe"
 const fewTiles = 16
 
 // panel returns the gradients of a piece for width outputs from o on, and the bytes from pixel
-// to pixel. tiles is how many tiles will read them.
+// to pixel. tiles is how many tiles will read them. Those of a sparse call are contiguous.
 func (g *weightGradient) panel(b *weightBlock, q pixelPiece, o, width, tiles int) (unsafe.Pointer, uintptr) {
 	gy, n := b.held, q.pixels()
 	if gy.V == nil {
@@ -25,7 +25,7 @@ func (g *weightGradient) panel(b *weightBlock, q pixelPiece, o, width, tiles int
 		for i := range n {
 			packRow(plane(b.gy, i, width), gy.V[i*gy.Pitch:], b.outputs-o, 1)
 		}
-	case tiles <= fewTiles || gy.Pitch%(2*width) != 0: // these pixels use all sets of the cache
+	case gy.Pitch == width || !g.call.sparse && (tiles <= fewTiles || gy.Pitch%(2*width) != 0): // these pixels use all sets of the cache
 		return gy.at(0, 0), uintptr(4 * gy.Pitch)
 	default:
 		b.l.gather = panelGather{
@@ -44,7 +44,7 @@ func (g *weightGradient) loadsPanels() bool { return g.call.data == nil && !g.ca
 // inputsInPlace reports whether tiles read x itself. Wide maps whose pitch is a multiple of
 // a large power of two would use few sets of the cache.
 func (g *weightGradient) inputsInPlace() bool {
-	return g.s.pointwise() && g.call.x.Stored() && (g.call.x.Pitch%256 != 0 || g.call.x.Pitch <= 512)
+	return g.s.pointwise() && g.call.x.Stored() && (g.call.sparse || g.call.x.Pitch%256 != 0 || g.call.x.Pitch <= 512)
 }
 
 // gatherPixels copies the inputs of a piece under a kernel of 1×1, and returns their pitch.
@@ -103,7 +103,7 @@ func (g *weightGradient) gatherRow(b *weightBlock, dst []float32, example, row, 
 // byPanels reports whether each panel of gradients is prefetched during the one before it,
 // which saves room in the cache. This needs enough tiles. Otherwise whole pieces are.
 func (g *weightGradient) byPanels(b *weightBlock) bool {
-	return g.call.data == nil && b.outputs > 128 && b.rows*b.run > 64
+	return g.call.data == nil && !g.call.sparse && b.outputs > 128 && b.rows*b.run > 64
 }
 
 // prefetch has the tiles of q fetch the operands of as many pixels behind it.
@@ -114,15 +114,18 @@ func (g *weightGradient) prefetch(b *weightBlock, q pixelPiece) {
 		return
 	}
 	if low, high := g.inputEnd(next), g.inputEnd(next+n); low < high && s.StrideH <= s.KH {
-		l.ahead.fetch(&l.tile, 0, g.call.x.Maps, Maps{}, strip{low, high - low, b.channel, b.channels}, rounds)
+		l.ahead.fetch(b.tile, 0, g.call.x.Maps, Maps{}, strip{low, high - low, b.channel, b.channels}, rounds)
 	}
 	if !g.byPanels(b) {
-		l.ahead.fetch(&l.tile, 1, gy.Maps, gy.second, strip{next, n, b.output, b.outputs}, rounds)
+		l.ahead.fetch(b.tile, 1, gy.Maps, gy.second, strip{next, n, b.output, b.outputs}, rounds)
 	}
 }
 
 // rounds returns how many rounds all tiles of a piece take.
 func (g *weightGradient) rounds(b *weightBlock, q pixelPiece) int {
+	if g.call.sparse {
+		return newPartition(q.pixels(), sparseDepth).parts * b.rows * b.run * b.spans
+	}
 	return g.isa.rounds(q.pixels()) * b.rows * b.tiles.parts * newPartition(b.outputs, g.isa.cols).parts
 }
 

@@ -14,6 +14,8 @@ type weightGradient struct {
 	isa     *isa
 	pieces  pixelPieces
 	threads int // for which division was computed
+	// The spans of the panels, which are computed together. Each has one unless the call is sparse.
+	spans partition
 	division
 	call weightCall
 }
@@ -25,6 +27,7 @@ type weightCall struct {
 	gw, gb []float32
 	nodes  int          // of the tree, which have tasks of their own
 	data   *correlation // backward-data, if the tasks compute it too
+	sparse bool         // it skips the zeros of x: see sparse_weights.go
 }
 
 func newWeightGradient(s Conv) weightGradient {
@@ -34,10 +37,16 @@ func newWeightGradient(s Conv) weightGradient {
 // prepare divides the next call of run.
 func (g *weightGradient) prepare(call weightCall) {
 	nodes, threads := divideTree(g.s, call.cuts, call.pool.threads)
-	if g.threads != threads {
-		g.threads, g.division = threads, g.divide(threads)
-	}
+	panels := newPartition(g.s.O, g.isa.cols).parts
+	spans := partition{panels, panels}
 	g.call, g.call.nodes = call, nodes
+	if g.call.sparse = g.skipsZeros(); g.call.sparse {
+		spans = g.isa.spans(g.s.O)
+	}
+	if g.threads != threads || g.spans != spans {
+		g.threads, g.spans = threads, spans
+		g.division = g.divide(threads)
+	}
 }
 
 func (g *weightGradient) run() {
@@ -88,7 +97,11 @@ type weightBlock struct {
 	held              Maps      // all gradients of a piece, if the task computes backward-data too
 	data              []float32 // memory for that
 	sums              []float32 // [panel][row][run][cols] and, if bias, [panel][cols]
-	add               bool      // whether to add to sums or overwrite it
+	tile              *tile     // that prefetches
+	span, spans       int
+	marked, carry     []float32      // of a sparse call: the inputs under a kernel row, and the sums of a span within a piece
+	offsets           [piece]uintptr // of their pixels
+	add               bool           // whether to add to sums or overwrite it
 }
 
 func (j *weightJob) do(thread, task int) {
@@ -101,7 +114,12 @@ func (j *weightJob) do(thread, task int) {
 	space := call.pool.space(thread, g.scratch())
 	x, gy, data := g.xFloats(g.division), g.gyFloats(), g.dataFloats()
 	b.l, b.x, b.gy, b.data = l, space[:x], space[x:][:gy], space[x+gy:][:data]
-	g.sum(b, call.cuts[node*batches:][:batches+1], space[x+gy+data:])
+	space = space[x+gy+data:]
+	marked, carry := g.sparseFloats()
+	if b.tile, b.marked, b.carry = &l.tile, space[:marked], space[marked:][:carry]; call.sparse {
+		b.tile = &l.sparse.tile
+	}
+	g.sum(b, call.cuts[node*batches:][:batches+1], space[marked+carry:])
 	g.write(b, thread, node)
 	l.release()
 	*b = weightBlock{}
@@ -178,6 +196,10 @@ type pieceInputs struct {
 
 // addRows adds the products of some of the block's kernel rows to the sums.
 func (g *weightGradient) addRows(b *weightBlock, q pixelPiece, first, rows int, x pieceInputs) {
+	if g.call.sparse {
+		g.addSparseRows(b, q, first, rows, x)
+		return
+	}
 	t := &b.l.tile
 	t.aStep, t.aSeg, t.low = uintptr(4*x.pixel), uintptr(4*(x.line-q.width*x.pixel)), noLow
 	if t.k, t.segs = uintptr(q.width), uintptr(q.lines); t.aSeg == 0 {
@@ -216,7 +238,7 @@ var one = [16]float32{1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}
 // so that several chains advance at a time.
 func (g *weightGradient) addBias(b *weightBlock, q pixelPiece) {
 	t, sums := &b.l.tile, b.sums[padded(b.outputs, g.isa.cols)*b.rows*b.run:]
-	t.b, t.bStep, t.k, t.segs = unsafe.Pointer(&one), 0, uintptr(q.pixels()), 1
+	t.b, t.bStep, t.k, t.segs, t.low = unsafe.Pointer(&one), 0, uintptr(q.pixels()), 1, noLow
 	t.aRow, t.cRow, t.initRow = 4*16, 4*16, 4*16
 	for o := 0; o < b.outputs; {
 		rows := min(max((b.outputs-o)/16, 1), g.isa.rows)

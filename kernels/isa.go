@@ -17,8 +17,11 @@ type isa struct {
 	tileRows, tileLongRows, tileColumns, tileChannels, tileHalves micros
 	vectors
 	sparseVectors
-	peak    peakLoops
-	moments func(s *stripSums)
+	// sparsePercent is up to how many of 100 inputs may be other than zero where zeros are skipped, or 0 if
+	// they never are. A sparse product loads each value of B that it uses, so it takes longer than a tile's.
+	sparsePercent int
+	peak          peakLoops
+	moments       func(s *stripSums)
 	// wholeRow is up to how many floats of a step depthwise tasks take all channels. It is 0 unless
 	// their loops advance a lineFetch, which needs whole rows.
 	wholeRow int

@@ -19,10 +19,7 @@ func machineImplementations() []*isa {
 			tileLongRows: avx512TileLongRows, tileChannels: avx512TileChannels, tileHalves: avx512TileHalves, peak: avx512Peak,
 			moments: avx512StripMoments,
 		})
-		// With less first-level cache for a thread, skipping zeros takes twice as long as not to.
-		if x.HasBMI1 && cpuid.CPU.Cache.L1D >= 48<<10 && cpuid.CPU.ThreadsPerCore == 1 {
-			list[0].sparseVectors = avx512Sparse
-		}
+		list[0].skipZeros(avx512Sparse, 48<<10, 68)
 		by48, by64 := *list[0], *list[0]
 		by48.rows, by48.cols = 9, 48
 		by64.rows, by64.cols = 6, 64
@@ -35,8 +32,20 @@ func machineImplementations() []*isa {
 			tileLongRows: avx2TileLongRows, tileChannels: avx2TileChannels, tileHalves: avx2TileHalves, peak: avx2Peak,
 			moments: avx2StripMoments, wholeRow: 24 << 10,
 		})
+		list[len(list)-1].skipZeros(avx2Sparse, 32<<10, 62)
 	}
 	return list
+}
+
+// skipZeros gives i its loops for sparse rows, and their percentage if a thread has so many bytes of
+// first-level cache for itself. With less, skipping zeros can take twice as long as not to.
+func (i *isa) skipZeros(loops sparseVectors, cache, percent int) {
+	if !cpu.X86.HasBMI1 {
+		return
+	}
+	if i.sparseVectors = loops; cpuid.CPU.Cache.L1D >= cache && cpuid.CPU.ThreadsPerCore == 1 {
+		i.sparsePercent = percent
+	}
 }
 
 var (

@@ -490,7 +490,37 @@ var avx2Transforms = winogradVectors{
 	},
 }
 
-var avx512Sparse = sparseVectors{typed[sparseRows](simd.SparseMarkAVX512), typed[sparseRows](simd.SparseMultiplyAVX512)}
+var avx512Sparse = sparseVectors{
+	64,
+	typed[zeroMarks](simd.MarkRowsAVX512),
+	typed[zeroMarks](simd.MarkColumnsAVX512),
+	typed[zeroMarks](simd.FindInfiniteAVX512),
+	sparseLoops{
+		2: typed[sparseRows](simd.SparseRows128AVX512),
+	},
+	sparseLoops{
+		2: typed[sparseRows](simd.SparseColumns128AVX512),
+	},
+}
+
+var avx2Sparse = sparseVectors{
+	16,
+	typed[zeroMarks](simd.MarkRowsAVX2),
+	typed[zeroMarks](simd.MarkColumnsAVX2),
+	typed[zeroMarks](simd.FindInfiniteAVX2),
+	sparseLoops{
+		3: typed[sparseRows](simd.SparseRows48AVX2),
+		4: typed[sparseRows](simd.SparseRows64AVX2),
+		5: typed[sparseRows](simd.SparseRows80AVX2),
+		6: typed[sparseRows](simd.SparseRows96AVX2),
+	},
+	sparseLoops{
+		3: typed[sparseRows](simd.SparseColumns48AVX2),
+		4: typed[sparseRows](simd.SparseColumns64AVX2),
+		5: typed[sparseRows](simd.SparseColumns80AVX2),
+		6: typed[sparseRows](simd.SparseColumns96AVX2),
+	},
+}
 
 var avx512Lanes = lanesVectors{
 	laneWidth: 16,

@@ -47,6 +47,9 @@ func (t tiling) part(i int) (from, n int) {
 	return i*t.short + t.longer, t.short
 }
 
+// length returns that of all parts.
+func (t tiling) length() int { return t.parts*t.short + t.longer }
+
 // alike returns how many parts from i on have its length.
 func (t tiling) alike(i int) int {
 	if i < t.longer {

@@ -44,6 +44,9 @@ func (p *Pool) parts(tasks, limit int) int {
 type local struct {
 	tile      tile
 	sparse    sparseRows
+	marks     zeroMarks
+	sample    [16]float32
+	infinite  bool // a weight that the thread packed is not finite
 	block     block
 	ahead     fetchQueue
 	weights   weightBlock

@@ -3,7 +3,7 @@ package kernels
 import "fmt"
 
 // Compact prepares c for calls of Forward with few examples and weights that do not change. It may
-// then keep smaller weights and skip inputs that are zero. It gives the same bits. Call it before
+// then keep smaller weights, or ones that suit inputs with many zeros. It gives the same bits. Call it before
 // Pack.
 func (c *Convolution) Compact() {
 	for _, a := range c.parts() {

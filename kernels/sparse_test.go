@@ -7,57 +7,149 @@ import (
 	"unsafe"
 )
 
-// genericSparse is the reference for the loops.
-var genericSparse = sparseVectors{genericMark, genericMultiply}
+// genericSparse returns the reference for the loops with some of the panels of an implementation.
+func genericSparse(panel, fewest, most int) sparseVectors {
+	v := sparseVectors{sparsePanel: panel, markRows: genericMarkRows, markColumns: genericMarkColumns, findInfinite: genericFindInfinite}
+	for panels := fewest; panels <= most; panels++ {
+		v.sparseRows[panels] = func(s *sparseRows) { s.compute(false, panel, panels*panel) }
+		v.sparseColumns[panels] = func(s *sparseRows) { s.compute(true, panel, panels*panel) }
+	}
+	return v
+}
 
-func genericMark(s *sparseRows) {
-	masks := unsafe.Slice(s.masks, s.tile.k*s.rows)
-	clear(masks)
-	for r, offset := range unsafe.Slice(s.offsets, s.rows) {
-		for i := 0; offset >= 0 && i < int(s.tile.k)*sparseDepth; i++ {
-			if *element(s.tile.a, uintptr(offset), i) != 0 {
-				masks[i/sparseDepth*int(s.rows)+r] |= 1 << (i % sparseDepth)
+func genericMarkRows(m *zeroMarks) {
+	for r := range m.rows {
+		marks := unsafe.Slice((*byte)(unsafe.Add(m.marks, r*m.marksStep)), 2*m.groups)
+		clear(marks)
+		for j := range 16 * int(m.groups) {
+			marks[j/8] |= byte(flag(*element(m.x, r*m.xRow, j) != 0)) << (j % 8)
+		}
+	}
+}
+
+func genericMarkColumns(m *zeroMarks) {
+	for j := range 16 * int(m.groups) {
+		group, word := uintptr(j/16)*m.marksStep, uint32(0)
+		for r, offset := range unsafe.Slice(m.offsets, m.rows) {
+			v := *element(m.x, offset, j)
+			*element(m.copy, group, 16*r+j%16), word = v, word|uint32(flag(v != 0))<<r
+		}
+		*(*uint32)(unsafe.Pointer(element(m.marks, group, j%16))) = word
+	}
+}
+
+func genericFindInfinite(m *zeroMarks) {
+	for _, v := range unsafe.Slice((*float32)(m.x), 16*m.groups) {
+		m.infinite |= uint32(flag(math.IsNaN(float64(v)) || math.IsInf(float64(v), 0)))
+	}
+}
+
+func (s *sparseRows) compute(ofColumns bool, panel, columns int) {
+	t, half := s.tile, uintptr(4)
+	if ofColumns {
+		half = 64
+	}
+	for r := range s.rows {
+		var marks uint64
+		for i := range uintptr(8) {
+			marks |= uint64(*(*byte)(unsafe.Add(s.marks, r*s.marksRow+i/4*half+i%4))) << (8 * i)
+		}
+		for j := range columns {
+			carry, inPanel := element(s.carry, 0, int(r)*columns+j), uintptr(j/panel)*s.panel
+			chain := func(marks uint64) (sum float32) {
+				if s.continues != 0 {
+					sum = *carry
+				}
+				for k := range sparseDepth {
+					switch {
+					case marks>>k&1 == 0:
+					case ofColumns:
+						sum = fma(*element(t.a, r*t.aRow, 16*k), *element(t.b, 0, k*columns+j), sum)
+					default:
+						sum = fma(*element(t.a, r*t.aRow, k), *element(t.b, inPanel, k*panel+j%panel), sum)
+					}
+				}
+				return sum
+			}
+			sum := chain(marks & s.all)
+			if math.Float32bits(sum) == 1<<31 {
+				sum = chain(s.all)
+			}
+			switch {
+			case t.c == nil:
+				*carry = sum
+			case ofColumns:
+				t.finish(int(r), int(inPanel/4)+j%panel, sum)
+			default:
+				t.finish(int(r), j, sum)
 			}
 		}
 	}
 }
 
-func genericMultiply(s *sparseRows) {
-	t, offsets := &s.tile, unsafe.Slice(s.offsets, s.rows)
-	for r, mask := range unsafe.Slice(s.masks, s.rows) {
-		for j := range sparseOutputs {
-			var sum float32
-			if s.carry != nil {
-				sum = *element(s.carry, 0, r*sparseOutputs+j)
-			}
-			b := [2]unsafe.Pointer{t.b, s.second}[j/sparsePanel]
-			for k := range sparseDepth {
-				if mask>>k&1 != 0 {
-					sum = fma(*element(t.a, uintptr(offsets[r]), k), *element(b, 0, k*sparsePanel+j%sparsePanel), sum)
+// sparseCalls counts the calls of the loops of both forms.
+type sparseCalls struct{ rows, columns atomic.Int64 }
+
+// eachSparse runs f with an implementation that skips no zeros, and then with each that can, for up to
+// so many of 100 inputs that are not zero. The first call has no counts.
+func eachSparse(percent int, f func(calls *sparseCalls)) {
+	before := active
+	defer func() { active = before }()
+	dense, narrow, wide := *before, *generic, *generic
+	dense.sparsePercent, dense.wider = 0, nil
+	active = &dense
+	f(nil)
+	narrow.cols, narrow.sparseVectors, wide.cols, wide.sparseVectors = 16, genericSparse(16, 3, 6), 64, genericSparse(64, 2, 2)
+	all := []*isa{&narrow, &wide}
+	for _, i := range implementations {
+		all = append(append(all, i), i.wider...)
+	}
+	for _, i := range all {
+		if i.sparsePanel != i.cols {
+			continue
+		}
+		counted, calls := *i, &sparseCalls{}
+		count := func(loops *sparseLoops, n *atomic.Int64) {
+			for panels, loop := range loops {
+				if loop != nil {
+					loops[panels] = func(s *sparseRows) { n.Add(1); loop(s) }
 				}
 			}
-			t.finish(r, j, sum)
 		}
+		count(&counted.sparseRows, &calls.rows)
+		count(&counted.sparseColumns, &calls.columns)
+		counted.sparsePercent, counted.wider = percent, nil
+		active = &counted
+		f(calls)
 	}
 }
 
-// sparsePlan returns the plan of l for an implementation with these loops, which then skips zeros.
-func sparsePlan(p *Pool, l layer, loops sparseVectors) *Convolution {
-	c, with := NewConvolution(l.s, true), *generic
-	with.cols, with.sparseVectors = sparsePanel, loops
-	forth := &c.algorithm.(*direct).forth
-	forth.isa, forth.sparse = &with, true
-	c.Pack(p, l.w, false)
-	return c
+// sameWhenSparse fails unless compute has the same results with all loops that have spans for the outputs,
+// and calls those of the rows and, if weights is set, of the columns.
+func sameWhenSparse(t *testing.T, what any, outputs int, weights bool, compute func() [][]float32) {
+	t.Helper()
+	var want [][]float32
+	eachSparse(100, func(calls *sparseCalls) {
+		if calls == nil {
+			want = compute()
+		} else if active.spans(outputs).parts > 0 {
+			for j, got := range compute() {
+				sameBits(t, name([]any{what, active.name, active.cols, j}), got, want[j])
+			}
+			if calls.rows.Load() == 0 || weights && calls.columns.Load() == 0 {
+				t.Errorf("%+v with %s: %d calls for rows, %d for columns", what, active.name, calls.rows.Load(), calls.columns.Load())
+			}
+		}
+	})
 }
 
-// Skipping zeros changes no bit, also where sums underflow to −0.
-func TestSparse(t *testing.T) {
+func TestSparseForward(t *testing.T) {
 	for i, s := range []Conv{
 		squareConv(64, 3, 256, 1, 1, 0),
-		squareConv(384, 3, 128, 1, 2, 0), // two pieces
-		squareConv(64, 3, 128, 3, 2, 1),
-		squareConv(64, 2, 128, 2, 1, 0), // a piece of two rows
+		squareConv(544, 3, 128, 1, 2, 0), // pieces that begin within a byte of the marks
+		squareConv(48, 3, 128, 3, 2, 1),
+		squareConv(32, 3, 48, 2, 1, 0),   // a piece of two rows
+		squareConv(400, 2, 256, 1, 1, 0), // threads divide the spans
 	} {
 		const n = 2
 		z, pixels, p := noise(i), n*s.OutH()*s.OutW(), newPool(t, 1+(i+1)%3)
@@ -68,36 +160,81 @@ func TestSparse(t *testing.T) {
 		if i%2 == 0 {
 			shortcut = maps(z.sparse, pixels, s.O, 2)
 		}
-		want := before.clone()
-		l.inTwoPasses(p, n, x, shortcut, want)
-		for _, loops := range []sparseVectors{genericSparse, active.sparseVectors} {
-			if loops.mark == nil {
-				continue
-			}
-			var skipped atomic.Bool
-			got, counted := before.clone(), sparseVectors{loops.mark, func(s *sparseRows) { skipped.Store(true); loops.multiply(s) }}
-			sparsePlan(p, l, counted).ForwardFused(p, n, x, l.b, l.activation, shortcut, got)
-			sameBits(t, name(s), got.V, want.V)
-			if !skipped.Load() {
-				t.Errorf("%+v: half of the inputs are zeros, but none was skipped", s)
-			}
+		sameWhenSparse(t, s, s.O, false, func() [][]float32 {
+			fused, plain, c := before.clone(), before.clone(), l.plan(p)
+			c.ForwardFused(p, n, x, l.b, l.activation, shortcut, fused)
+			c.Forward(p, n, x, nil, false, plain)
+			return [][]float32{fused.V, plain.V}
+		})
+	}
+}
+
+func TestSparseTraining(t *testing.T) {
+	for i, c := range []sandwich{
+		{s: squareConv(32, 17, 48, 1, 1, 0), cuts: []int{0, 1, 2}, gap: 32}, // one task has both gradients
+		{s: squareConv(48, 5, 128, 1, 1, 0), cuts: []int{0, 3, 3, 4, 7}, add: true},
+		{s: squareConv(16, 11, 128, 3, 2, 1), cuts: []int{0, 3}, gap: 3},
+		{s: squareConv(64, 12, 80, 1, 2, 0), cuts: []int{0, 1, 2}},
+		{s: squareConv(32, 6, 208, 1, 1, 0), cuts: []int{0, 2}}, // spans of two widths
+	} {
+		c.kind = FusedReLU + FusedKind(i%2)
+		for _, strips := range []bool{true, false} {
+			p := newPool(t, 1+(i+int(flag(strips)))%3)
+			sameWhenSparse(t, c, c.s.O, true, func() [][]float32 { return c.compute(p, strips) })
 		}
 	}
 }
 
 // Where the product with a zero changes the result, it is computed.
 func TestSparseKeepsProductsThatCount(t *testing.T) {
-	z, p, s := noise(1), newPool(t, 1), squareConv(64, 1, 128, 1, 1, 0)
-	x := Maps{make([]float32, s.C), s.C}
-	x.V[0] = 0.25
-	infinite, negativeZero := newLayer(&z, s, FusedIdentity), newLayer(&z, s, FusedIdentity)
-	infinite.w[s.C+1], infinite.b[0] = float32(math.Inf(1)), 0
-	negativeZero.w[1] = 1 // its product turns the sum from −0 into +0
-	for _, l := range []layer{infinite, negativeZero} {
-		dense, want, got := NewConvolution(s, true), Maps{stale(s.O), s.O}, Maps{stale(s.O), s.O}
-		dense.Pack(p, l.w, false)
-		dense.Forward(p, 1, x, l.b, false, want)
-		sparsePlan(p, l, genericSparse).Forward(p, 1, x, l.b, false, got)
-		sameBits(t, "y", got.V, want.V)
+	const pixels, tiny = 100, math.SmallestNonzeroFloat32
+	s, p := Conv{C: 128, H: 1, W: pixels, O: 128, KH: 1, KW: 1, StrideH: 1, StrideW: 1}, newPool(t, 1)
+	// Element 0 of the forward pass and of gw has products of the first and of the second factors.
+	for _, c := range []struct {
+		first, second float32
+		place         int // of the second
+		want          uint32
+	}{
+		{-tiny, 1, 1, 0}, {-tiny, 1, 70, 0}, {-tiny, -1, 70, 1 << 31}, {1, float32(math.Inf(1)), 70, 0x7fc00000},
+	} {
+		x, factors := Maps{make([]float32, pixels*s.C), s.C}, func(n, step int) []float32 {
+			v := make([]float32, n)
+			for i := range v {
+				v[i] = -1
+			}
+			v[0], v[c.place*step] = c.first, c.second
+			return v
+		}
+		x.V[0] = 0.25
+		eachSparse(50, func(*sparseCalls) {
+			conv, y, gw := NewConvolution(s, true), Maps{stale(pixels * s.O), s.O}, stale(s.Weights())
+			conv.Pack(p, factors(s.Weights(), 1), false)
+			conv.Forward(p, 1, x, nil, false, y)
+			conv.BackwardWeights(p, x, Maps{factors(pixels*s.O, s.O), s.O}, []int{0, 1}, gw, nil)
+			for _, got := range []float32{y.V[0], gw[0]} {
+				if bits := math.Float32bits(got); bits != c.want && (got == got || c.want != 0x7fc00000) {
+					t.Errorf("%+v with %s: the bits %08x", c, active.name, bits)
+				}
+			}
+		})
+	}
+}
+
+func TestOnlySparseInputsAreSkipped(t *testing.T) {
+	z, p, s := noise(1), newPool(t, 1), squareConv(64, 6, 128, 1, 1, 0)
+	l, y := newLayer(&z, s, FusedIdentity), maps(stale, 36, s.O, 0)
+	for _, rectified := range []bool{false, true} {
+		x := maps(z.floats, 36, s.C, 0)
+		if rectified {
+			positive(x.V)
+		}
+		eachSparse(65, func(calls *sparseCalls) {
+			c := l.plan(p)
+			c.Forward(p, 1, x, nil, false, y)
+			c.BackwardWeights(p, x, y, []int{0, 1}, stale(s.Weights()), nil)
+			if calls != nil && (calls.rows.Load() > 0 != rectified || calls.columns.Load() > 0 != rectified) {
+				t.Errorf("rectified %v, %s: %d calls for rows, %d for columns", rectified, active.name, calls.rows.Load(), calls.columns.Load())
+			}
+		})
 	}
 }

@@ -74,17 +74,22 @@ type micros [5][maxRows + 1]micro
 // genericTile is the micro-kernel of every form and size. A[r][k][j] has the given steps.
 func genericTile(t *tile, rows, cols int, aRow, aStep, aColumn uintptr) {
 	for t.compute(rows, cols, aRow, aStep, aColumn); t.below > 0; t.below-- {
-		down := func(p *unsafe.Pointer, row uintptr) {
-			if *p != nil {
-				*p = unsafe.Add(*p, rows*int(row))
-			}
-		}
-		down(&t.a, t.aRow)
-		down(&t.c, t.cRow)
-		down(&t.init, t.initRow)
-		down(&t.shortcut, t.shortcutRow)
+		t.down(rows)
 		t.compute(rows, cols, aRow, aStep, aColumn)
 	}
+}
+
+// down moves on to the tile some rows below.
+func (t *tile) down(rows int) {
+	down := func(p *unsafe.Pointer, row uintptr) {
+		if *p != nil {
+			*p = unsafe.Add(*p, rows*int(row))
+		}
+	}
+	down(&t.a, t.aRow)
+	down(&t.c, t.cRow)
+	down(&t.init, t.initRow)
+	down(&t.shortcut, t.shortcutRow)
 }
 
 func (t *tile) compute(rows, cols int, aRow, aStep, aColumn uintptr) {
@@ -126,13 +131,19 @@ func (t *tile) finish(r, j int, sum float32) {
 // run computes at most n tiles with f, one below the other, and returns how many. It stops where a
 // prefetch must be renewed, and does that. ahead may be nil.
 func (t *tile) run(with *isa, f micro, n int, ahead *fetchQueue) int {
-	for i := range t.fetch {
-		if p := &t.fetch[i]; p.at < p.end && (p.strips > 0 || ahead != nil && ahead.then[i].end != 0) {
-			n = min(n, int((p.end-p.at-1)/(p.step*t.segs*uintptr(with.rounds(int(t.k)))))+1)
-		}
-	}
+	n = t.untilRenewal(n, int(t.segs)*with.rounds(int(t.k)), ahead)
 	t.below = uintptr(n - 1)
 	f(t)
 	ahead.renew(t)
+	return n
+}
+
+// untilRenewal returns after how many of n tiles, each of some rounds, a prefetch must be renewed.
+func (t *tile) untilRenewal(n, rounds int, ahead *fetchQueue) int {
+	for i := range t.fetch {
+		if p := &t.fetch[i]; p.at < p.end && (p.strips > 0 || ahead != nil && ahead.then[i].end != 0) {
+			n = min(n, int((p.end-p.at-1)/(p.step*uintptr(rounds)))+1)
+		}
+	}
 	return n
 }

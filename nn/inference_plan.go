@@ -6,7 +6,7 @@ import "convoy/kernels"
 // operators that prepare weights, in the same order in every call.
 func (n *Net) bindInference() (*chain, []packer) {
 	b := newBinder(n.options, false)
-	b.stores = true // a convolution that skips zeros reads its input in place
+	b.stores = true // the planner fuses operators in its own way
 	op := n.mustBind(b)
 	var p planner
 	p.chain(op)

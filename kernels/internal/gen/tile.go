@@ -69,12 +69,26 @@ type tileKernel struct {
 	bPtr, bStep ptr
 	// paired says that the last vector of a row is half a vector. Until the sums are complete, that of
 	// an even row also holds the next row's, in the lanes of upper.
-	paired bool
-	upper  mask
+	paired   bool
+	upper    mask
+	operands tileOperands
 }
+
+// tileOperands say where C, init and the shortcut of a tile are.
+type tileOperands interface {
+	// first allocates a register with the first row of the operand in a field.
+	first(field string) ptr
+	// column returns the place of vector j in the row at p. It is called in the order of j, and may advance p.
+	column(p ptr, j int) mem
+}
+
+func (k *tileKernel) first(field string) ptr { return k.argument(offsetOf(field)) }
+
+func (k *tileKernel) column(p ptr, j int) mem { return at(p, j*k.bytes()) }
 
 func newTileKernel(a *asm, rows, columns16 int, form tileForm) *tileKernel {
 	k := &tileKernel{asm: a, rows: rows, width: columns16 * 16 / a.lanes, form: form}
+	k.operands = k
 	if form == ofHalves {
 		k.width, k.paired = k.width-8/a.lanes, a.lanes == 16
 	}
@@ -171,9 +185,7 @@ func (k *tileKernel) tile() {
 		k.addArgument(k.rowPtrs[0], offsetOf("tile.aSeg"))
 		k.addArgument(k.bPtr, offsetOf("tile.bSeg"))
 	})
-	for i, p := range k.fetch {
-		k.setArgument(offsetOf("tile.fetch")+i*sizeOf("prefetch")+offsetOf("prefetch.at"), p)
-	}
+	k.endFetches()
 	k.free(segs, count)
 	k.finish()
 }
@@ -303,6 +315,12 @@ func (k *tileKernel) beginFetches() {
 	}
 }
 
+func (k *tileKernel) endFetches() {
+	for i, p := range k.fetch {
+		k.setArgument(offsetOf("tile.fetch")+i*sizeOf("prefetch")+offsetOf("prefetch.at"), p)
+	}
+}
+
 func (k *tileKernel) beginPrefetches() {
 	k.beginFetches()
 	k.cFetch = k.argument(offsetOf("tile.c"))
@@ -353,13 +371,9 @@ func (k *tileKernel) finish() {
 	for i := 1; k.paired && i < k.rows; i += 2 {
 		k.line("VEXTRACTF32X8 $1, %s, Y%d", k.reg(k.sums[i*k.width-1]), k.sums[(i+1)*k.width-1])
 	}
-	store := k.label()
-	p, row := k.argument(offsetOf("tile.init")), k.argument(offsetOf("tile.initRow"))
-	k.jumpIfZero(p, store)
-	k.eachRow(p, row, func(v vec, m mem) { k.addMem(v, v, m, k.b[0]) })
-	k.place(store)
-	k.free(p, row)
-	k.eachShortcut(func(v vec, m mem) { k.addMem(v, v, m, k.b[0]) })
+	add := func(v vec, m mem) { k.addMem(v, v, m, k.b[0]) }
+	k.withOperand("tile.init", func(p, row ptr) { k.eachRow(p, row, add) })
+	k.eachShortcut(add)
 	const noLow = -1 << 23 // the bits of −∞
 	clamped := k.label()
 	k.bound("tile.low", noLow, clamped, k.atLeast)
@@ -367,19 +381,25 @@ func (k *tileKernel) finish() {
 		k.bound("tile.high", 0, clamped, k.atMost)
 	}
 	k.place(clamped)
-	k.eachRow(k.argument(offsetOf("tile.c")), k.argument(offsetOf("tile.cRow")), k.store)
+	p, row := k.operands.first("tile.c"), k.argument(offsetOf("tile.cRow"))
+	k.eachRow(p, row, k.store)
+	k.free(p, row)
 }
 
 // eachShortcut emits f for each vector of the tile and its place in the shortcut, to run if
 // there is one.
 func (k *tileKernel) eachShortcut(f func(v vec, m mem)) {
-	if !k.fuses() {
-		return
+	if k.fuses() {
+		k.withOperand("tile.shortcut", func(p, row ptr) { k.eachRow(p, row, f) })
 	}
-	p, none := k.argument(offsetOf("tile.shortcut")), k.label()
+}
+
+// withOperand emits f with the first row of an operand and the bytes to the next, to run if there is one.
+func (k *tileKernel) withOperand(field string, f func(p, row ptr)) {
+	p, none := k.operands.first(field), k.label()
 	k.jumpIfZero(p, none)
-	row := k.argument(offsetOf("tile.shortcutRow"))
-	k.eachRow(p, row, f)
+	row := k.argument(offsetOf(field + "Row"))
+	f(p, row)
 	k.place(none)
 	k.free(p, row)
 }
@@ -409,7 +429,7 @@ func (k *tileKernel) eachRow(p, row ptr, f func(v vec, m mem)) {
 	half.lanes /= 2
 	for i := range k.rows {
 		for j := range k.width {
-			m := at(p, j*k.bytes())
+			m := k.operands.column(p, j)
 			if k.paired && j == k.width-1 {
 				k.target = &half
 			}

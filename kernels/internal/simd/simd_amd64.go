@@ -1279,10 +1279,52 @@ func TransformOutputs5AVX2(t unsafe.Pointer)
 func TransformKernel5AVX2(t unsafe.Pointer)
 
 //go:noescape
-func SparseMarkAVX512(s unsafe.Pointer)
+func MarkRowsAVX512(m unsafe.Pointer)
 
 //go:noescape
-func SparseMultiplyAVX512(s unsafe.Pointer)
+func MarkColumnsAVX512(m unsafe.Pointer)
+
+//go:noescape
+func FindInfiniteAVX512(m unsafe.Pointer)
+
+//go:noescape
+func SparseRows128AVX512(s unsafe.Pointer)
+
+//go:noescape
+func SparseColumns128AVX512(s unsafe.Pointer)
+
+//go:noescape
+func MarkRowsAVX2(m unsafe.Pointer)
+
+//go:noescape
+func MarkColumnsAVX2(m unsafe.Pointer)
+
+//go:noescape
+func FindInfiniteAVX2(m unsafe.Pointer)
+
+//go:noescape
+func SparseRows48AVX2(s unsafe.Pointer)
+
+//go:noescape
+func SparseRows64AVX2(s unsafe.Pointer)
+
+//go:noescape
+func SparseRows80AVX2(s unsafe.Pointer)
+
+//go:noescape
+func SparseRows96AVX2(s unsafe.Pointer)
+
+//go:noescape
+func SparseColumns48AVX2(s unsafe.Pointer)
+
+//go:noescape
+func SparseColumns64AVX2(s unsafe.Pointer)
+
+//go:noescape
+func SparseColumns80AVX2(s unsafe.Pointer)
+
+//go:noescape
+func SparseColumns96AVX2(s unsafe.Pointer)
 
 //go:noescape
 func LaneTile1AVX512(t unsafe.Pointer)
