@@ -80,13 +80,13 @@ func (p *stripPass) write(a *columns, table []float32, dst Maps, pixel int, s st
 	}
 	a.plane, a.rows, a.slope = uintptr(4*p.plane), uintptr(s.pixels), p.activation.Slope
 	for from := 0; ; from, n = s.channels-vectorGroup, vectorGroup {
+		a.table, a.n = unsafe.Pointer(&table[s.channel+from]), uintptr(n)
 		for _, i := range [...]int{columnX, columnG} {
 			if m := &p.maps[i]; m.V != nil {
-				a.maps[i], a.skips[i] = m.at(s.pixel, s.channel+from), uintptr(4*(step*m.Pitch-n))
+				a.set(i, m.at(s.pixel, s.channel+from), step*m.Pitch)
 			}
 		}
-		a.maps[columnY], a.skips[columnY] = dst.at(pixel, from), uintptr(4*(step*dst.Pitch-n))
-		a.table, a.n = unsafe.Pointer(&table[s.channel+from]), uintptr(n)
+		a.set(columnY, dst.at(pixel, from), step*dst.Pitch)
 		if with.column[p.form][p.activation.Kind](a); from+n == s.channels {
 			return
 		}

@@ -8,10 +8,24 @@ import "unsafe"
 type columns struct {
 	maps        [columnMaps]unsafe.Pointer
 	skips       [columnMaps]uintptr // bytes from the end of a row to the next row
+	ahead       [columnMaps]uintptr // bytes from a value to the one that is prefetched
 	table, sums unsafe.Pointer
 	plane       uintptr // bytes from one coefficient or sum of a column to the next
 	rows, n     uintptr // n is a multiple of vectorGroup for generated loops
 	slope       float32
+}
+
+// columnsAhead is how many values ahead of a loop its maps are fetched. The processor's own
+// prefetcher stops at the end of each page.
+const columnsAhead = 512
+
+// set makes maps an operand, from a place on. Rows of a.n values are pitch floats apart.
+func (a *columns) set(operand int, first unsafe.Pointer, pitch int) {
+	n := int(a.n)
+	a.maps[operand], a.skips[operand], a.ahead[operand] = first, uintptr(4*(pitch-n)), 4*columnsAhead
+	if pitch > n { // not into the gaps between rows
+		a.ahead[operand] = uintptr(4 * pitch * int(uint32(columnsAhead+n-1)/uint32(n)))
+	}
 }
 
 // The operands of a loop. Only y is written.
@@ -194,7 +208,7 @@ func (p *columnPass) rows(a *columns, pixel, rows, first, n int, sums []float32)
 		}
 		for i, m := range p.maps {
 			if m.V != nil {
-				a.maps[i], a.skips[i] = m.at(pixel, from), uintptr(4*(p.pixels*m.Pitch-n))
+				a.set(i, m.at(pixel, from), p.pixels*m.Pitch)
 			}
 		}
 		with.column[p.form][p.activation.Kind](a)

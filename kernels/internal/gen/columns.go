@@ -8,10 +8,6 @@ import (
 // columnOperands names the maps of the struct columns.
 const columnOperands = "xzgy"
 
-// columnsAhead is how many bytes ahead of a loop its maps are fetched. The processor's own
-// prefetcher stops at the end of each page.
-const columnsAhead = 1024
-
 // columnLoops emits the loops of Channelwise and Normalisation.
 func columnLoops(w *writer) string {
 	var table strings.Builder
@@ -128,7 +124,9 @@ func (k *columnKernel) rows(n int) {
 // fetchAhead prefetches a line of an operand for each of n rows.
 func (k *columnKernel) fetchAhead(o rune, n int) {
 	if n == 1 {
-		k.prefetch(at(k.maps[o], columnsAhead))
+		k.loadPointer(k.p, k.args, operandField("ahead", o))
+		k.add(k.p, k.maps[o])
+		k.prefetch(at(k.p, 0))
 		return
 	}
 	k.line("LEAQ %v, %s", mem{base: k.maps[o], index: k.pitches[o], scale: maxGroup + 1}, k.p)

@@ -2,6 +2,9 @@ package main
 
 import "fmt"
 
+// pixelsAhead is how many bytes ahead of a loop its maps are fetched.
+const pixelsAhead = 1024
+
 // pixelLoops emits the loops of LayerNormalisation.
 func pixelLoops(w *writer) string {
 	forward := w.kernel("normalisePixels", "a *pixelRows", func(a *asm) { emitPixels(a, (*pixelKernel).normalise) })
@@ -93,7 +96,7 @@ func (k *pixelKernel) measure() {
 	k.clear(k.sums)
 	k.along(func(i, offset int) {
 		if i == 0 {
-			k.prefetch(at(k.x, columnsAhead))
+			k.prefetch(at(k.x, pixelsAhead))
 		}
 		k.addMem(k.sums[i], k.sums[i], at(k.x, offset), k.t)
 	}, k.x)
@@ -149,7 +152,7 @@ func (k *pixelKernel) differentiate() {
 	k.clear(tilts)
 	k.along(func(i, offset int) {
 		if i == 0 {
-			k.prefetch(at(k.g, columnsAhead))
+			k.prefetch(at(k.g, pixelsAhead))
 		}
 		k.normalised(offset)
 		k.load(k.u, at(k.g, offset))
