@@ -28,7 +28,7 @@ func (a *columns) set(operand int, first unsafe.Pointer, pitch int) {
 	}
 }
 
-// The operands of a loop. Only y is written.
+// The operands of a loop. Only y is written, or g by the forms of slopes.
 const (
 	columnX = iota
 	columnZ
@@ -54,7 +54,7 @@ const (
 	formMoments    columnForm = iota // sums d and d·d
 	formValue                        // y = activation(u)
 	formValueOfSum                   // y = activation(u + z)
-	formSlope                        // y = g·activation'(u), and sums y and y·d; the identity writes no y
+	formSlope                        // g = g·activation'(u), and sums g and g·d; the identity writes nothing
 	formSlopeOfSum                   // the same with u + z
 	formInput                        // y = FMA(g, scale, FMA(d, tilt, lift))
 	formInputAdded                   // adds that to y
@@ -111,7 +111,7 @@ func (a *columns) compute(f columnForm, c FusedActivation, i uintptr, j int) {
 	case formSlope, formSlopeOfSum:
 		g := c.backward(u, *value(columnG))
 		if sum(g); c.Kind != FusedIdentity {
-			*value(columnY) = g
+			*value(columnG) = g
 		}
 	default:
 		g := fma(*value(columnG), coefficient(planeScale), fma(d, coefficient(planeTilt), coefficient(planeLift)))
@@ -239,6 +239,6 @@ func (f folding) forward(c FusedActivation, x, z, y Maps) columnPass {
 
 // backward is the pass that multiplies gy by the activation's derivative, and the one that computes gx.
 func (f folding) backward(c FusedActivation, x, z, gy, gx Maps, add bool) (slope, input columnPass) {
-	return columnPass{folding: f, form: formSlope.or(z.V != nil), activation: c, maps: [columnMaps]Maps{x, z, gy, gy}},
+	return columnPass{folding: f, form: formSlope.or(z.V != nil), activation: c, maps: [columnMaps]Maps{x, z, gy}},
 		columnPass{folding: f, form: formInput.or(add), maps: [columnMaps]Maps{x, {}, gy, gx}}
 }

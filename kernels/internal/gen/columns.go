@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -22,8 +24,8 @@ func columnLoops(w *writer) string {
 		{"Moments", "x", fusedActivations[:1], true, rowGroup.moments},
 		{"Value", "xy", fusedActivations, false, rowGroup.value},
 		{"ValueOfSum", "xzy", fusedActivations, false, rowGroup.value},
-		{"Slope", "xgy", fusedActivations, true, rowGroup.slope},
-		{"SlopeOfSum", "xzgy", fusedActivations, true, rowGroup.slope},
+		{"Slope", "xg", fusedActivations, true, rowGroup.slope},
+		{"SlopeOfSum", "xzg", fusedActivations, true, rowGroup.slope},
 		{"Input", "xgy", fusedActivations[:1], false, func(g rowGroup) { g.input(false) }},
 		{"InputAdded", "xgy", fusedActivations[:1], false, func(g rowGroup) { g.input(true) }},
 	} {
@@ -45,8 +47,11 @@ type columnKernel struct {
 	operands                            string
 	summing                             bool
 	body                                func(g rowGroup)
-	maps, pitches                       map[rune]ptr
-	coefficients, sums, plane, p, count ptr
+	maps, pitches map[rune]ptr
+	aheads map[rune]ptr // of loops without groups on amd64, as far as the registers last
+	coefficients, plane, p, count ptr
+	sums, threePlanes ptr // one of them
+	single bool // the row has no group
 	offset                              int // bytes of the present vector in the iteration
 	row                                 int // in its group
 	d                                   vec // x − mean
@@ -71,9 +76,21 @@ func (k *columnKernel) emit() {
 		k.maps[o] = k.argument(operandField("maps", o))
 	}
 	rows := k.argument(offsetOf("columns.rows"))
-	k.count, k.coefficients, k.sums = k.pointer(), k.pointer(), k.pointer()
+	k.count, k.coefficients = k.pointer(), k.pointer()
 	k.plane, k.p, k.d = k.argument(offsetOf("columns.plane")), k.pointer(), k.vector()
-	if k.target.name != "avx2" || !k.long() && !k.summing || len(k.freePointers) < len(k.operands) {
+	if k.summing {
+		k.sums = k.pointer()
+	} else if strings.Contains(k.operands, "g") && !k.arm() {
+		k.threePlanes = k.pointer()
+		k.line("LEAQ %v, %s", mem{base: k.plane, index: k.plane, scale: 2}, k.threePlanes)
+	}
+	if k.target.name != "avx2" || !k.fusedActivation.long() && !k.summing || len(k.freePointers) < len(k.operands) {
+		k.aheads = map[rune]ptr{}
+		for _, o := range k.operands {
+			if !k.arm() && len(k.freePointers) > 0 {
+				k.aheads[o] = k.argument(operandField("ahead", o))
+			}
+		}
 		k.loop(rows, func() { k.rows(1) })
 		return
 	}
@@ -101,7 +118,9 @@ func (k *columnKernel) fits(n int) bool {
 // rows computes a group of n rows, and advances to the next.
 func (k *columnKernel) rows(n int) {
 	k.loadPointer(k.coefficients, k.args, offsetOf("columns.table"))
-	k.loadPointer(k.sums, k.args, offsetOf("columns.sums"))
+	if k.summing {
+		k.loadPointer(k.sums, k.args, offsetOf("columns.sums"))
+	}
 	k.loadPointer(k.count, k.args, offsetOf("columns.n"))
 	k.shiftRight(k.count, 4)
 	k.loop(k.count, func() {
@@ -113,7 +132,9 @@ func (k *columnKernel) rows(n int) {
 			k.addConst(k.maps[o], 64)
 		}
 		k.addConst(k.coefficients, 64)
-		k.addConst(k.sums, 64)
+		if k.summing {
+			k.addConst(k.sums, 64)
+		}
 	})
 	for _, o := range k.operands {
 		k.addArgument(k.maps[o], operandField("skips", o))
@@ -123,19 +144,23 @@ func (k *columnKernel) rows(n int) {
 
 // fetchAhead prefetches a line of an operand for each of n rows.
 func (k *columnKernel) fetchAhead(o rune, n int) {
-	if n == 1 {
-		k.loadPointer(k.p, k.args, operandField("ahead", o))
-		k.add(k.p, k.maps[o])
-		k.prefetch(at(k.p, 0))
+	if n > 1 {
+		k.line("LEAQ %v, %s", mem{base: k.maps[o], index: k.pitches[o], scale: maxGroup + 1}, k.p)
+		each(n, func(row int) { k.prefetch(k.inRow(k.p, o, row, 0)) })
 		return
 	}
-	k.line("LEAQ %v, %s", mem{base: k.maps[o], index: k.pitches[o], scale: maxGroup + 1}, k.p)
-	each(n, func(row int) { k.prefetch(k.inRow(k.p, o, row, 0)) })
+	if ahead, ok := k.aheads[o]; ok {
+		k.prefetch(mem{base: k.maps[o], index: ahead, scale: 1})
+		return
+	}
+	k.loadPointer(k.p, k.args, operandField("ahead", o))
+	k.add(k.p, k.maps[o])
+	k.prefetch(at(k.p, 0))
 }
 
 // vectorOfRows computes the present vector of n rows, if the registers suffice.
 func (k *columnKernel) vectorOfRows(n int) bool {
-	if n == 1 {
+	if k.single = n == 1; k.single {
 		k.body(rowGroup{k})
 		return true
 	}
@@ -147,7 +172,7 @@ func (k *columnKernel) vectorOfRows(n int) bool {
 	}
 	var free []vec
 	for v := range vec(k.vectors) {
-		if v != k.nought {
+		if v != k.nought && !slices.Contains(slices.Collect(maps.Values(k.kept)), v) {
 			free = append(free, v)
 		}
 	}
@@ -169,7 +194,10 @@ func (k *columnKernel) inPlane(base ptr, plane int) mem {
 	if plane == 0 {
 		return at(base, k.offset)
 	}
-	if !k.arm() && plane != 3 {
+	if !k.arm() && plane == 3 {
+		return mem{base, k.threePlanes, 1, k.offset}
+	}
+	if !k.arm() {
 		return mem{base, k.plane, plane, k.offset}
 	}
 	k.move(k.p, base)
@@ -177,11 +205,27 @@ func (k *columnKernel) inPlane(base ptr, plane int) mem {
 	return at(k.p, k.offset)
 }
 
+// withCoefficient emits op with the coefficients of a plane in memory, or registers with their load, which
+// the rows of a group share.
+func (k *columnKernel) withCoefficient(op string, plane int, d, x vec, registers func(d, x, y vec)) {
+	if k.single && !k.arm() {
+		k.line("%s %v, %s, %s", op, k.inPlane(k.coefficients, plane), k.reg(x), k.reg(d))
+		return
+	}
+	k.load(k.t[0], k.inPlane(k.coefficients, plane))
+	registers(d, x, k.t[0])
+}
+
 // affine computes u = FMA(d, a, b), with a and b from two planes that follow each other.
 func (k *columnKernel) affine(plane int) {
-	k.load(k.t[0], k.inPlane(k.coefficients, plane))
-	k.load(k.u, k.inPlane(k.coefficients, plane+1))
-	k.fma(k.u, k.d, k.t[0])
+	if k.single {
+		k.load(k.u, k.inPlane(k.coefficients, plane+1))
+		k.withCoefficient("VFMADD231PS", plane, k.u, k.d, k.fma)
+	} else {
+		k.load(k.t[0], k.inPlane(k.coefficients, plane))
+		k.load(k.u, k.inPlane(k.coefficients, plane+1))
+		k.fma(k.u, k.d, k.t[0])
+	}
 	if _, ok := k.maps['z']; ok {
 		k.addMem(k.u, k.u, k.operand('z'), k.t[0])
 	}
@@ -190,8 +234,7 @@ func (k *columnKernel) affine(plane int) {
 // difference computes d.
 func (k *columnKernel) difference() {
 	k.load(k.d, k.operand('x'))
-	k.load(k.t[0], k.inPlane(k.coefficients, 0))
-	k.subv(k.d, k.d, k.t[0])
+	k.withCoefficient("VSUBPS", 0, k.d, k.d, k.subv)
 }
 
 // each computes d and then f, for all rows in turn.
@@ -239,10 +282,10 @@ func (g rowGroup) slope() {
 		if k.fusedActivation.backward != nil {
 			k.affine(1)
 			k.fusedActivation.backward(k.fusedKernel)
-			k.store(k.g, k.operand('y'))
+			k.store(k.g, k.operand('g'))
 		}
 	})
-	if len(g) > 1 && g[0].long() {
+	if len(g) > 1 && g[0].fusedActivation.long() {
 		g.each(func(*columnKernel) {}) // the formulas leave no registers to keep d
 	}
 	g.sum(func(k *columnKernel) vec { return k.g })
@@ -252,8 +295,7 @@ func (g rowGroup) input(add bool) {
 	g.each(func(k *columnKernel) {
 		k.affine(3)
 		k.load(k.g, k.operand('g'))
-		k.load(k.t[0], k.inPlane(k.coefficients, 1))
-		k.fma(k.u, k.g, k.t[0])
+		k.withCoefficient("VFMADD231PS", 1, k.u, k.g, k.fma)
 		if add {
 			k.addMem(k.u, k.u, k.operand('y'), k.t[0])
 		}

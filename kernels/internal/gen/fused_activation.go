@@ -72,8 +72,12 @@ type fusedKernel struct {
 }
 
 func newFusedKernel(a *asm, constants *pool, c fusedActivation) *fusedKernel {
+	kept := c.constants
+	if c.long() {
+		kept = a.keeps(kept)
+	}
 	k := &fusedKernel{
-		exponential: a.exponential(constants, a.keeps(c.constants)...), fusedActivation: c,
+		exponential: a.exponential(constants, kept...), fusedActivation: c,
 		u: a.vector(), g: a.vector(), nought: a.vector(), gate: a.vector(), gateSlope: a.vector(), t: a.take(4), holds: a.mask(),
 	}
 	k.zero(k.nought)
@@ -81,7 +85,7 @@ func newFusedKernel(a *asm, constants *pool, c fusedActivation) *fusedKernel {
 }
 
 // long reports whether the activation is a long formula, not a bound or two.
-func (k *fusedKernel) long() bool { return len(k.fusedActivation.constants) > 1 }
+func (c fusedActivation) long() bool { return len(c.constants) > 1 }
 
 // virtual returns copy i of k, with virtual registers.
 func (k *fusedKernel) virtual(i int) *fusedKernel {
