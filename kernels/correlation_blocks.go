@@ -146,8 +146,7 @@ func (c *correlation) markedFloats() int {
 	if !c.call.sparse {
 		return 0
 	}
-	carry, marks := c.sparseFloats(c.call.blocks.longest() * c.unit())
-	return carry + marks
+	return c.sparseFloats(c.call.blocks.longest() * c.unit())
 }
 
 // unit returns the pixels of a row, or of a tile if the call is flat.

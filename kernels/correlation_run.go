@@ -27,8 +27,7 @@ func (j *correlationJob) do(thread, task int) {
 				c.prefetch(b, i+1, last*rounds)
 			}
 			if call.sparse {
-				panel, panels := call.spans.part(span)
-				c.span(l, panel*c.isa.cols, panels)
+				c.span(l, call.spans, span)
 			} else {
 				c.panel(b, span*c.isa.cols)
 			}

@@ -42,7 +42,7 @@ func (j *invertedJob) run(n int) {
 		p.shared = grow(p.shared, j.rows.n*s.OutW()*oddPitch(j.width))
 		j.filtered = Maps{p.shared, oddPitch(j.width)}
 	}
-	p.reserve(offsetFloats(j.lines()) + j.ring.floats() + j.stripFloats() + j.paddedFloats() + j.narrowFloats())
+	p.reserve(offsetFloats(j.lines()) + j.ring.floats() + j.stripFloats() + j.paddedFloats() + j.narrowFloats() + j.markedFloats())
 	p.run(j.rows.parts*j.groups.parts, j)
 	if j.projects() && j.groups.parts > 1 {
 		call := j.project.call
@@ -111,6 +111,14 @@ func (j *invertedJob) narrowFloats() int {
 		return 0
 	}
 	return j.project.narrowFloats()
+}
+
+// markedFloats is the room in which the projection of a strip skips zeros, if it can.
+func (j *invertedJob) markedFloats() int {
+	if !j.project.sparse {
+		return 0
+	}
+	return j.project.sparseFloats(j.strip * j.depthwise.OutW())
 }
 
 // paddedFloats is the room for a copy of the input rows that the expansion of a strip reads.

@@ -10,9 +10,9 @@ type strips struct {
 	in             Maps // the input from which the strip's rows are expanded: x, or padded
 	inRow, inWidth int  // the expanded row with which in begins, and the pixels of in's rows
 
-	padded        []float32
-	expanded      rowRing
-	filteredStrip Maps
+	padded, marked []float32
+	expanded       rowRing
+	filteredStrip  Maps
 }
 
 func (j *invertedJob) do(thread, task int) {
@@ -26,6 +26,7 @@ func (j *invertedJob) do(thread, task int) {
 	scratch = t.expanded.begin(scratch)
 	t.filteredStrip = Maps{take(j.stripFloats()), j.pitch}
 	l.block.tile, l.block.narrow, t.padded = &l.tile, take(j.narrowFloats()), take(j.paddedFloats())
+	t.marked = take(j.markedFloats())
 	first, panels := j.groups.part(task / j.rows.parts)
 	t.group = first * j.panel
 	t.groupWidth = min(panels*j.panel, j.width-t.group)
@@ -35,7 +36,8 @@ func (j *invertedJob) do(thread, task int) {
 		t.compute(row/height, row%height, row%height+n)
 		row += n
 	}
-	l.tile, l.block, l.depthwise.filtering = tile{}, block{}, filtering{}
+	l.release()
+	l.depthwise.filtering = filtering{}
 }
 
 // compute computes the output rows [low, high) of an example.
@@ -144,6 +146,14 @@ func (t *strips) projectStrip(pixel, pixels int) {
 	b.lines = append(b.memory[:0], c.call.line(t.filteredStrip.at(0, 0), pixel))
 	b.tiles, b.firstOutput = newTiling(pixels, c.isa.rows), 0
 	b.inPixel, b.outPixel, b.shortcutPixel = 4*t.pitch, 4*c.call.out.Pitch, 4*c.call.shortcut.Pitch
+	if c.sparse && c.isa.skipsZeros(t.l, &Source{Maps: t.filteredStrip}, pixels, c.channels) {
+		c.mark(t.l, t.marked)
+		spans := c.isa.spans(c.outputs)
+		for i := range spans.parts {
+			c.span(t.l, spans, i)
+		}
+		return
+	}
 	for o := 0; o < c.outputs; o += c.isa.cols {
 		c.panel(b, o)
 	}

@@ -25,17 +25,21 @@ func (c *correlation) canSkip() bool {
 // markedRun is the bytes of the marks of a kernel's row.
 func (c *correlation) markedRun() int { return c.kw * c.channels / 8 }
 
-// sparseFloats returns the floats of a block's carry and marks, for some pixels. The last marks are read
-// as a whole word.
-func (c *correlation) sparseFloats(pixels int) (carry, marks int) {
-	return pixels * c.call.spans.longest() * c.isa.cols, round16(pixels*c.kh*c.markedRun()/4 + 3)
+// carryFloats returns the floats of a block's carry for some pixels.
+func (c *correlation) carryFloats(pixels int) int {
+	return pixels * c.isa.spans(c.outputs).longest() * c.isa.cols
 }
 
-// mark finds the inputs of b that are not zero, and keeps that in memory of sparseFloats.
+// sparseFloats returns those of its carry and marks. The last marks are read as a whole word.
+func (c *correlation) sparseFloats(pixels int) int {
+	return c.carryFloats(pixels) + round16(pixels*c.kh*c.markedRun()/4+3)
+}
+
+// mark finds the inputs of l's block that are not zero, and keeps that in memory of sparseFloats.
 func (c *correlation) mark(l *local, memory []float32) {
 	b, run := &l.block, c.markedRun()
 	width := b.tiles.length()
-	carry, _ := c.sparseFloats(len(b.lines) * width)
+	carry := c.carryFloats(len(b.lines) * width)
 	b.carry, b.marks = memory[:carry], unsafe.Pointer(&memory[carry])
 	for i, line := range b.lines {
 		for row := range c.kh {
@@ -53,9 +57,11 @@ func (c *correlation) sparseRounds(b *block) int {
 	return len(b.lines) * b.tiles.length() * c.kh * newPartition(c.kw*c.channels, sparseDepth).parts
 }
 
-// span computes some panels of the marked block, from output o on.
-func (c *correlation) span(l *local, o, panels int) {
+// span computes one of the spans of the marked block.
+func (c *correlation) span(l *local, spans partition, span int) {
 	b, s, cols := &l.block, &l.sparse, c.isa.cols
+	panel, panels := spans.part(span)
+	o := panel * cols
 	t, run, columns, width := &s.tile, c.kw*c.channels, panels*c.isa.cols, b.tiles.length()
 	t.aRow, s.aAhead, s.panel, s.marksRow = uintptr(b.inPixel), sparseAhead*uintptr(b.inPixel), uintptr(4*cols*c.depth()), uintptr(c.kh*c.markedRun())
 	for i, p := range c.pieces {
@@ -69,7 +75,7 @@ func (c *correlation) span(l *local, o, panels int) {
 				}
 				for j, line := range b.lines {
 					t.a, s.marks = unsafe.Add(line.in, row*b.inLine+4*k), unsafe.Add(b.marks, j*width*int(s.marksRow)+(row*run+k)/8)
-					if s.bRows = 0; !c.cached() {
+					if s.bRows = 0; b.cold || !c.cached() {
 						s.bRows = uintptr(max(sparseDepth-j*width, 0))
 					}
 					if s.chunk(max(p.first-k, 0), min(end-k, sparseDepth), begins, &b.carry[j*width*columns]); ends {

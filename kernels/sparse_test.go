@@ -185,6 +185,26 @@ func TestSparseTraining(t *testing.T) {
 	}
 }
 
+func TestSparseProjection(t *testing.T) {
+	for i, c := range []invertedCase{
+		{48, 5, 7, 1, 1, 96, 3, 1, 48, FusedReLU6, FusedIdentity, true},
+		{4, 9, 6, 1, 1, 80, 5, 2, 128, FusedReLU, FusedReLU, false},
+	} {
+		const n = 3
+		stages, p := c.stages(), newPool(t, 1+i)
+		sameWhenSparse(t, c, c.out, false, func() [][]float32 {
+			z, r := noise(i), NewInvertedResidual(stages, c.sums)
+			for j, s := range stages {
+				l := newLayer(&z, s.Conv, s.Activation.Kind)
+				r.Pack(p, j, l.w, l.b)
+			}
+			x, y := maps(z.floats, n*c.h*c.w, c.c, 0), maps(stale, n*stages[2].Out()/c.out, c.out, 0)
+			r.Forward(p, n, x, x, y)
+			return [][]float32{y.V}
+		})
+	}
+}
+
 // Where the product with a zero changes the result, it is computed.
 func TestSparseKeepsProductsThatCount(t *testing.T) {
 	const pixels, tiny = 100, math.SmallestNonzeroFloat32

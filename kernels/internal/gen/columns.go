@@ -44,17 +44,17 @@ func columnLoops(w *writer) string {
 // A columnKernel is the registers of one loop. An iteration computes 16 columns.
 type columnKernel struct {
 	*fusedKernel
-	operands                            string
-	summing                             bool
-	body                                func(g rowGroup)
-	maps, pitches map[rune]ptr
-	aheads map[rune]ptr // of loops without groups on amd64, as far as the registers last
+	operands                      string
+	summing                       bool
+	body                          func(g rowGroup)
+	maps, pitches                 map[rune]ptr
+	aheads                        map[rune]ptr // of loops without groups on amd64, as far as the registers last
 	coefficients, plane, p, count ptr
-	sums, threePlanes ptr // one of them
-	single bool // the row has no group
-	offset                              int // bytes of the present vector in the iteration
-	row                                 int // in its group
-	d                                   vec // x − mean
+	sums, threePlanes             ptr  // one of them
+	single                        bool // the row has no group
+	offset                        int  // bytes of the present vector in the iteration
+	row                           int  // in its group
+	d                             vec  // x − mean
 }
 
 // A rowGroup is successive rows that are computed together, each with its own registers. They share
