@@ -1,6 +1,9 @@
 package kernels
 
-import "unsafe"
+import (
+	"math"
+	"unsafe"
+)
 
 // This file brings the operands of the direct backward-weights to its tiles.
 
@@ -8,8 +11,11 @@ import "unsafe"
 // more time than it takes.
 const fewTiles = 16
 
+// sparseTiles stands for the loops of sparse rows, which need contiguous gradients.
+const sparseTiles = math.MaxInt
+
 // panel returns the gradients of a piece for width outputs from o on, and the bytes from pixel
-// to pixel. tiles is how many tiles will read them. Those of a sparse call are contiguous.
+// to pixel. tiles is how many tiles will read them.
 func (g *weightGradient) panel(b *weightBlock, q pixelPiece, o, width, tiles int) (unsafe.Pointer, uintptr) {
 	gy, n := b.held, q.pixels()
 	if gy.V == nil {
@@ -25,7 +31,7 @@ func (g *weightGradient) panel(b *weightBlock, q pixelPiece, o, width, tiles int
 		for i := range n {
 			packRow(plane(b.gy, i, width), gy.V[i*gy.Pitch:], b.outputs-o, 1)
 		}
-	case gy.Pitch == width || !g.call.sparse && (tiles <= fewTiles || gy.Pitch%(2*width) != 0): // these pixels use all sets of the cache
+	case tiles <= fewTiles || gy.Pitch == width || tiles != sparseTiles && gy.Pitch%(2*width) != 0: // these pixels use all sets of the cache
 		return gy.at(0, 0), uintptr(4 * gy.Pitch)
 	default:
 		b.l.gather = panelGather{

@@ -8,6 +8,9 @@ import "unsafe"
 // first-level cache.
 const sparsePixels = 128
 
+// sparseTaps is how many taps a kernel has at most. Each marks the inputs again.
+const sparseTaps = 49
+
 // planSparse prefers the panels of the loops for sparse rows, if these can compute c. Call it before pack.
 func (c *correlation) planSparse() {
 	for _, i := range active.wider {
@@ -19,7 +22,7 @@ func (c *correlation) planSparse() {
 
 // canSkip reports whether there are loops that skip zeros in c's geometry.
 func (c *correlation) canSkip() bool {
-	return c.channels%16 == 0 && c.kw*c.channels >= sparseDepth/2 && c.isa.spans(c.outputs).parts > 0
+	return c.channels%16 == 0 && c.kh*c.kw <= sparseTaps && c.kw*c.channels >= sparseDepth/2 && c.isa.spans(c.outputs).parts > 0
 }
 
 // markedRun is the bytes of the marks of a kernel's row.

@@ -2,9 +2,12 @@ package kernels
 
 import (
 	"math"
+	"math/rand/v2"
 	"sync/atomic"
 	"testing"
 	"unsafe"
+
+	"convoy/internal/test/skip"
 )
 
 // genericSparse returns the reference for the loops with some of the panels of an implementation.
@@ -175,13 +178,48 @@ func TestSparseTraining(t *testing.T) {
 		{s: squareConv(48, 5, 128, 1, 1, 0), cuts: []int{0, 3, 3, 4, 7}, add: true},
 		{s: squareConv(16, 11, 128, 3, 2, 1), cuts: []int{0, 3}, gap: 3},
 		{s: squareConv(64, 12, 80, 1, 2, 0), cuts: []int{0, 1, 2}},
-		{s: squareConv(32, 6, 208, 1, 1, 0), cuts: []int{0, 2}}, // spans of two widths
+		{s: squareConv(32, 6, 208, 1, 1, 0), cuts: []int{0, 2}},     // spans of two widths
+		{s: squareConv(32, 14, 128, 1, 1, 0), cuts: []int{0, 1, 2}}, // the bias has wider tiles than a span
 	} {
 		c.kind = FusedReLU + FusedKind(i%2)
 		for _, strips := range []bool{true, false} {
 			p := newPool(t, 1+(i+int(flag(strips)))%3)
 			sameWhenSparse(t, c, c.s.O, true, func() [][]float32 { return c.compute(p, strips) })
 		}
+	}
+}
+
+// Kernels, strides, groups, micro-batches and threads by chance, with the machine's own loops.
+func TestSparseByChance(t *testing.T) {
+	skip.Long(t)
+	if active.markRows == nil {
+		t.Skip("this machine has no such loops")
+	}
+	r := rand.New(rand.NewPCG(1, 2))
+	for i := range 100 {
+		groups, kh, kw := 1+r.IntN(5)/4, 1+r.IntN(3), 1+r.IntN(3)
+		if r.IntN(2) == 0 {
+			kh, kw = 1, 1
+		}
+		s := Conv{
+			C: groups * 16 * (1 + r.IntN(36/(kh*kw))), O: groups * []int{48, 80, 128, 176, 256}[r.IntN(5)], H: 3 + r.IntN(18), W: 3 + r.IntN(18),
+			KH: kh, KW: kw, StrideH: 1 + r.IntN(2), StrideW: 1 + r.IntN(2), PadH: r.IntN(2), PadW: r.IntN(2), Groups: groups,
+		}
+		if i%3 == 0 && kh*kw == 1 {
+			s.StrideH, s.StrideW, s.PadH, s.PadW = 1, 1, 0, 0
+		}
+		c := sandwich{s: s, cuts: cutsFrom(1+r.IntN(5), uint32(i)), gap: 16 * r.IntN(2), kind: FusedReLU, add: i%4 == 0}
+		p, strips := newPool(t, 1+r.IntN(4)), NewConvolution(s, false).Strips() && i%5 > 0
+		var want [][]float32
+		eachSparse(100, func(calls *sparseCalls) {
+			if calls == nil {
+				want = c.compute(p, strips)
+			} else if active.name != generic.name {
+				for j, got := range c.compute(p, strips) {
+					sameBits(t, name([]any{c, active.name, j}), got, want[j])
+				}
+			}
+		})
 	}
 }
 

@@ -13,7 +13,8 @@ const markedGroup = 16 * (piece/32 + piece + 1)
 func (g *weightGradient) skipsZeros() bool {
 	s, call := &g.s, &g.call
 	n := call.cuts[len(call.cuts)-1]
-	return s.C%16 == 0 && g.isa.spans(s.O).parts > 0 && n*s.OutH()*s.OutW() >= sparseDepth/2*(len(call.cuts)-1) &&
+	return s.C%16 == 0 && s.KH*s.KW <= sparseTaps && g.isa.spans(s.O).parts > 0 &&
+		n*s.OutH()*s.OutW() >= sparseDepth/2*(len(call.cuts)-1) &&
 		g.isa.skipsZeros(&call.pool.locals[0], &call.x, n*s.H*s.W, s.C)
 }
 
@@ -58,7 +59,7 @@ func (g *weightGradient) mark(b *weightBlock, x unsafe.Pointer, pixels int) {
 func (g *weightGradient) addSpan(b *weightBlock, q pixelPiece, row, o, panels int) {
 	s, cols, pixels := &b.l.sparse, g.isa.cols, q.pixels()
 	t, columns := &s.tile, panels*cols
-	gy, step := g.panel(b, q, o, columns, b.run)
+	gy, step := g.panel(b, q, o, columns, sparseTiles)
 	if !g.isa.finite(b.l, gy, pixels*columns) {
 		b.markAll()
 	}
