@@ -40,7 +40,8 @@
 //	winograd                    F(4×4,3×3) and F(2×2,5×5), in all three directions
 //	share, pooled_convolution   for inference: shared weights, and a stem in strips
 //	activation_sink             for inference: activations on outputs that are in the cache
-//	sparse                      direct convolutions and their gradients skip the zeros behind a ReLU
+//	sparse, sparse_weights      direct convolutions and their gradients skip the zeros behind a ReLU;
+//	sparse_rows                 their inner loops, and why the bits stay the same
 //	inverted                    inverted residual blocks with fixed weights, in strips of rows
 //	lanes                       16 images in the lanes of the vectors
 //	linear                      fully connected layers, and updates by factors

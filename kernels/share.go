@@ -3,8 +3,8 @@ package kernels
 import "fmt"
 
 // Compact prepares c for calls of Forward with few examples and weights that do not change. It may
-// then keep smaller weights, or ones that suit inputs with many zeros. It gives the same bits. Call it before
-// Pack.
+// then keep smaller weights, or ones that suit inputs with many zeros. It gives the same
+// bits. Call it before Pack.
 func (c *Convolution) Compact() {
 	for _, a := range c.parts() {
 		switch a := a.(type) {

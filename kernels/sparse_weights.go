@@ -28,7 +28,7 @@ func (g *weightGradient) sparseFloats() (marked, carry int) {
 	return run / 16 * markedGroup, run * g.spans.longest() * g.isa.cols
 }
 
-// addSparseRows is addRows.
+// addSparseRows is addRows for a call that skips zeros.
 func (g *weightGradient) addSparseRows(b *weightBlock, q pixelPiece, first, rows int, x pieceInputs) {
 	for i := range q.lines {
 		for j := range q.width {
