@@ -43,6 +43,7 @@ type asm struct {
 	freePointers []ptr
 	freeVectors  []vec
 	freeMasks    []mask
+	mostVectors  int // that were allocated at a time
 }
 
 // A ptr is an integer register that holds an address, a count or a stride in
@@ -93,6 +94,7 @@ func (a *asm) vector() vec {
 	}
 	v := a.freeVectors[0]
 	a.freeVectors = a.freeVectors[1:]
+	a.mostVectors = max(a.mostVectors, a.vectors-len(a.freeVectors))
 	return v
 }
 

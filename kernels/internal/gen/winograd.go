@@ -75,9 +75,10 @@ func (k *transformKernel) emit() {
 	k.sub(k.offset, groups)
 	if !k.resident() {
 		k.temp = k.argument(offsetOf("transform.temp"))
-	} else if k.keepConstants(); k.in*k.out > residentResults {
+	} else if k.in*k.out > residentResults {
 		parts = k.halves
 	}
+	k.keepConstants()
 	k.loop(groups, func() {
 		for _, rows := range parts {
 			k.columns(rows)
@@ -87,11 +88,12 @@ func (k *transformKernel) emit() {
 	})
 }
 
-// keepConstants loads every constant that the sequence uses into a register.
+// keepConstants loads the constants of the sequence into the registers that its values leave free.
 func (k *transformKernel) keepConstants() {
 	terms, _ := k.terms(k.all())
+	values := k.registers()
 	for _, t := range terms {
-		if _, kept := k.constants[t.constant]; !kept && (t.op == termProduct || t.op == termFused) {
+		if _, kept := k.constants[t.constant]; !kept && (t.op == termProduct || t.op == termFused) && len(k.freeVectors) > values {
 			k.constants[t.constant] = k.vector()
 			k.broadcast(k.constants[t.constant], at(k.table, t.constant))
 		}

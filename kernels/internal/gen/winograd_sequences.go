@@ -146,6 +146,13 @@ func (k *transformKernel) compute(wanted []int, input func(i int) vec) (register
 	return registers
 }
 
+// registers returns how many registers compute takes for all results.
+func (k *transformKernel) registers() int {
+	trial := &transformKernel{asm: newAsm(k.target, k.name), sequence: k.sequence}
+	trial.compute(k.all(), func(int) vec { return trial.vector() })
+	return trial.mostVectors
+}
+
 // computeTerm emits t into the register of an operand that has no further use, or into a new one.
 func (k *transformKernel) computeTerm(t *term) {
 	if t.op == termFused { // the sum is in y's register, so x must keep its own until then
