@@ -180,7 +180,7 @@ func (k *transformKernel) columns(rows []int) {
 			if k.srcOutside != "" {
 				k.zero(v)
 			}
-			k.ifInside(k.srcOutside, i, j, func() { k.load(v, src.at(i)) })
+			k.ifInside(k.srcOutside, i, j, func() { k.loadSource(v, src.at(i)) })
 			return v
 		})
 		for n, i := range rows {
@@ -195,6 +195,15 @@ func (k *transformKernel) columns(rows []int) {
 	}
 	src.close()
 	k.free(column)
+}
+
+// loadSource loads a vector of src. With 16 registers a transform is too long for the core to reach the
+// next loads early, so it prefetches the next channels of maps and weights.
+func (k *transformKernel) loadSource(v vec, m mem) {
+	if k.load(v, m); !k.resident() && k.out == 6 {
+		m.offset = cacheLine
+		k.prefetch(m)
+	}
 }
 
 // ahead is how many bytes ahead the memory of outputs is prefetched. The
