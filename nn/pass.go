@@ -160,7 +160,7 @@ type Pass struct {
 	images    []float32 // as maps, if that is another order
 	logits    []float32
 	gy        []float32
-	split     *split    // for small networks
+	split     *split    // for networks with few weights
 	front     *front    // shared with the split's passes
 	packed    []packing // of the frozen first layers, by packer
 }

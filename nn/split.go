@@ -6,7 +6,7 @@ import (
 	"convoy/kernels"
 )
 
-// A split computes the gradient of a small network node by node. One thread computes all
+// A split computes the gradient of a network with few weights node by node. One thread computes all
 // of a node, from the images to the gradient. So threads wait for each other once a step
 // instead of at each operator, and find their data in their own cache. The bits are the
 // same as without a split, because a node is the sum of its halves.
@@ -32,16 +32,20 @@ type splitNode struct {
 	half  atomic.Bool // one child is computed
 }
 
-// splitParams is the largest number of parameters of a network that is split: each node
-// has a gradient of its own, and each thread reads all weights. Gradients with factors are
-// not split, because a node's buffer has no place for their rows.
-const splitParams = 1 << 17
+// In a split each node has a gradient of its own, each thread reads all weights, and no part of
+// the gradient is final before the end. So only networks with few parameters are split: always
+// up to splitParams, and up to busyParams if a node has busyProducts products for each.
+const (
+	splitParams  = 1 << 17
+	busyParams   = 1 << 20
+	busyProducts = 1 << 10
+)
 
 // splitExamples is how many examples a thread takes at a time if it is the only one, or in
 // an evaluation: their data fit into the cache.
 const splitExamples = 32
 
-// small reports whether the network is small enough for a split.
+// small reports whether the network is small enough for any split.
 func (p *Pass) small() bool { return p.net.params <= splitParams }
 
 // parts returns the split, which it makes on the first call.
@@ -57,10 +61,11 @@ func (p *Pass) parts() *split {
 }
 
 // leavesOf returns into how many nodes to split a batch: several for each thread, so that
-// no thread waits long for the others. 1 means no split.
+// no thread waits long for the others. 1 means no split, as for gradients with factors: a
+// node's buffer has no place for their rows.
 func (p *Pass) leavesOf(b Batch) int {
 	leaves, most := 1, 4*p.run.pool.Threads()
-	if !p.small() || b.Form != nil && b.Form.Row > 0 {
+	if b.Form != nil && b.Form.Row > 0 {
 		return leaves
 	}
 	if p.run.pool.Threads() == 1 {
@@ -69,7 +74,19 @@ func (p *Pass) leavesOf(b Batch) int {
 	for leaves < most && leaves < len(b.Cuts)-1 {
 		leaves *= 2
 	}
+	if !p.small() && !p.busy(leaves, len(b.Labels)) {
+		return 1
+	}
 	return leaves
+}
+
+// busy reports whether it pays to split the examples of a network that is not small. Its
+// operators could be divided instead, so the leaves must keep all threads busy to the end.
+func (p *Pass) busy(leaves, examples int) bool {
+	threads, params := p.run.pool.Threads(), p.net.params
+	rounds := (leaves + threads - 1) / threads
+	return params <= busyParams && rounds >= 2 && 8*rounds*threads <= 9*leaves &&
+		(p.net.MACs()-p.front.start.MACs)*(examples/leaves) >= busyProducts*params
 }
 
 func newSplit(n *Net, threads int) *split {
