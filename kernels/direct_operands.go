@@ -1,9 +1,6 @@
 package kernels
 
-import (
-	"math"
-	"unsafe"
-)
+import "unsafe"
 
 // This file brings the operands of the direct backward-weights to its tiles.
 
@@ -11,27 +8,38 @@ import (
 // more time than it takes.
 const fewTiles = 16
 
-// sparseTiles stands for the loops of sparse rows, which need contiguous gradients.
-const sparseTiles = math.MaxInt
-
 // panel returns the gradients of a piece for width outputs from o on, and the bytes from pixel
 // to pixel. tiles is how many tiles will read them.
 func (g *weightGradient) panel(b *weightBlock, q pixelPiece, o, width, tiles int) (unsafe.Pointer, uintptr) {
-	gy, n := b.held, q.pixels()
-	if gy.V == nil {
-		gy = g.call.gy.from(q.p)
+	gy := g.gradients(b, q, o)
+	spread := gy.Pitch%(2*width) != 0 // the pixels use all sets of the cache
+	if !g.loadsPanels() && gy.holds(q.pixels(), width) && (tiles <= fewTiles || spread) {
+		return gy.at(0, 0), uintptr(4 * gy.Pitch)
 	}
-	switch gy = gy.Window(b.output + o); {
+	return g.densePanel(b, q, o, width)
+}
+
+// gradients returns the maps of a piece's gradients from the block's output o on.
+func (g *weightGradient) gradients(b *weightBlock, q pixelPiece, o int) Maps {
+	if b.held.V != nil {
+		return b.held.Window(b.output + o)
+	}
+	return g.call.gy.from(q.p).Window(b.output + o)
+}
+
+// densePanel is panel without gaps between the pixels.
+func (g *weightGradient) densePanel(b *weightBlock, q pixelPiece, o, width int) (unsafe.Pointer, uintptr) {
+	switch gy, n := g.gradients(b, q, o), q.pixels(); {
 	case g.loadsPanels(): // whole vectors, also if they begin before the panel
 		end := b.output + min(o+width, b.outputs)
 		first := min(b.output+o, max(end-vectorGroup, 0))
 		g.call.gy.load(b.l, Maps{b.gy, end - first}, strip{q.p, n, first, end - first})
 		return unsafe.Pointer(&b.gy[b.output+o-first]), uintptr(4 * (end - first))
-	case (n-1)*gy.Pitch+width > len(gy.V): // elsewhere, columns without an output read what follows
+	case !gy.holds(n, width): // elsewhere, columns without an output read what follows
 		for i := range n {
 			packRow(plane(b.gy, i, width), gy.V[i*gy.Pitch:], b.outputs-o, 1)
 		}
-	case tiles <= fewTiles || gy.Pitch == width || tiles != sparseTiles && gy.Pitch%(2*width) != 0: // these pixels use all sets of the cache
+	case gy.Pitch == width:
 		return gy.at(0, 0), uintptr(4 * gy.Pitch)
 	default:
 		b.l.gather = panelGather{

@@ -25,9 +25,12 @@ func (m Maps) from(p int) Maps { return Maps{m.V[p*m.Pitch:], m.Pitch} }
 // at returns the address of channel c of pixel p.
 func (m Maps) at(p, c int) unsafe.Pointer { return unsafe.Pointer(&m.V[p*m.Pitch+c]) }
 
+// holds reports whether m has room for some pixels of c channels.
+func (m Maps) holds(pixels, c int) bool { return pixels <= 0 || len(m.V) >= (pixels-1)*m.Pitch+c }
+
 // check panics unless m has room for pixels of c channels.
 func (m Maps) check(op, name string, pixels, c int) {
-	if m.Pitch < c || pixels > 0 && len(m.V) < (pixels-1)*m.Pitch+c {
+	if m.Pitch < c || !m.holds(pixels, c) {
 		panic(fmt.Sprintf("kernels: %s: %s has %d elements at a pitch of %d, want %d pixels of %d channels",
 			op, name, len(m.V), m.Pitch, pixels, c))
 	}

@@ -62,33 +62,44 @@ func (c *correlation) sparseRounds(b *block) int {
 
 // span computes one of the spans of the marked block.
 func (c *correlation) span(l *local, spans partition, span int) {
-	b, s, cols := &l.block, &l.sparse, c.isa.cols
+	b, s := &l.block, &l.sparse
 	panel, panels := spans.part(span)
-	o := panel * cols
-	t, run, columns, width := &s.tile, c.kw*c.channels, panels*c.isa.cols, b.tiles.length()
-	t.aRow, s.aAhead, s.panel, s.marksRow = uintptr(b.inPixel), sparseAhead*uintptr(b.inPixel), uintptr(4*cols*c.depth()), uintptr(c.kh*c.markedRun())
+	s.tile.aRow, s.aAhead = uintptr(b.inPixel), sparseAhead*uintptr(b.inPixel)
+	s.panel, s.marksRow = uintptr(4*c.isa.cols*c.depth()), uintptr(c.kh*c.markedRun())
 	for i, p := range c.pieces {
 		for row := p.row; row < p.row+p.rows; row++ {
-			for k, end := p.first&^7, p.first+p.n; k < end; k += sparseDepth { // marks are read from whole bytes
-				begins, ends := row == p.row && k <= p.first, row == p.row+p.rows-1 && k+sparseDepth >= end
-				next := row*run + min(k+sparseDepth, end)
-				t.b = unsafe.Pointer(&c.panels[o*c.depth()+(row*run+k)*cols])
-				if s.bAhead = uintptr(t.b) + uintptr(4*cols*(next-row*run-k)); next == c.depth() {
-					s.bAhead += uintptr(panels-1) * s.panel
-				}
-				for j, line := range b.lines {
-					t.a, s.marks = unsafe.Add(line.in, row*b.inLine+4*k), unsafe.Add(b.marks, j*width*int(s.marksRow)+(row*run+k)/8)
-					if s.bRows = 0; b.cold || !c.cached() {
-						s.bRows = uintptr(max(sparseDepth-j*width, 0))
-					}
-					if s.chunk(max(p.first-k, 0), min(end-k, sparseDepth), begins, &b.carry[j*width*columns]); ends {
-						c.endPiece(b, t, line, o, i)
-					}
-					s.run(c.isa.sparseRows[panels], width, columns, b.ahead)
-					s.bAhead += uintptr(4 * cols * width)
-				}
+			for k := p.first &^ 7; k < p.first+p.n; k += sparseDepth { // marks are read from whole bytes
+				c.addChunk(l, sparseChunk{o: panel * c.isa.cols, panels: panels, piece: i, row: row, k: k})
 			}
 		}
+	}
+}
+
+// A sparseChunk is at most sparseDepth products of a piece, from k on in a row of the kernel, for
+// some panels from output o on.
+type sparseChunk struct{ o, panels, piece, row, k int }
+
+// addChunk adds a chunk's products for all lines of l's block.
+func (c *correlation) addChunk(l *local, h sparseChunk) {
+	b, s, t, p := &l.block, &l.sparse, &l.sparse.tile, c.pieces[h.piece]
+	cols, width, first := c.isa.cols, b.tiles.length(), h.row*c.kw*c.channels+h.k
+	columns, left := h.panels*cols, p.first+p.n-h.k
+	n := min(left, sparseDepth)
+	begins, ends := h.row == p.row && h.k <= p.first, h.row == p.row+p.rows-1 && n == left
+	t.b = unsafe.Pointer(&c.panels[h.o*c.depth()+first*cols])
+	if s.bAhead = uintptr(t.b) + uintptr(4*cols*n); first+n == c.depth() {
+		s.bAhead += uintptr(h.panels-1) * s.panel
+	}
+	for j, line := range b.lines {
+		t.a, s.marks = unsafe.Add(line.in, h.row*b.inLine+4*h.k), unsafe.Add(b.marks, j*width*int(s.marksRow)+first/8)
+		if s.bRows = 0; b.cold || !c.cached() {
+			s.bRows = uintptr(max(sparseDepth-j*width, 0))
+		}
+		if s.chunk(max(p.first-h.k, 0), n, begins, &b.carry[j*width*columns]); ends {
+			c.endPiece(b, t, line, h.o, h.piece)
+		}
+		s.run(c.isa.sparseRows[h.panels], width, columns, b.ahead)
+		s.bAhead += uintptr(4 * cols * width)
 	}
 }
 

@@ -59,7 +59,7 @@ func (g *weightGradient) mark(b *weightBlock, x unsafe.Pointer, pixels int) {
 func (g *weightGradient) addSpan(b *weightBlock, q pixelPiece, row, o, panels int) {
 	s, cols, pixels := &b.l.sparse, g.isa.cols, q.pixels()
 	t, columns := &s.tile, panels*cols
-	gy, step := g.panel(b, q, o, columns, sparseTiles)
+	gy, step := g.densePanel(b, q, o, columns)
 	if !g.isa.finite(b.l, gy, pixels*columns) {
 		b.markAll()
 	}
