@@ -9,7 +9,7 @@ import (
 type Budget struct {
 	Threads   int   // that compute
 	Widest    int   // micro-batches that it computes at a time
-	Evaluated int   // examples that an evaluation holds at a time; 0 means no limit
+	Evaluated int   // examples that an evaluation holds at a time; 0 means no limit, and room for a split
 	Ahead     int   // gradients beyond the next one that it has room for
 	Early     int   // likewise while it fetches the first state, and computes nothing yet
 	Copy      bool  // whether it has room for a second state
@@ -39,7 +39,8 @@ func BudgetOf(net *nn.Net, r job.Recipe, threads int, memory int64) Budget {
 		b.Widest /= 2
 	}
 	included, wanted := max(1, s.examples(b.Widest)/4), min(net.EvaluatedAtOnce(b.Threads), max(r.Data.Val, r.Data.Test))
-	if n := included + take(wanted-included, s.evaluated()); n < wanted {
+	split := int64(s.net.SplitMemory(s.examples(b.Widest), s.atOnce(b.Widest), b.Threads))
+	if n := included + take(wanted-included, s.evaluated()); n < wanted || split > 0 && take(1, split) == 0 {
 		b.Evaluated = n
 	}
 	b.Ahead = leastAhead + take(mostAhead-leastAhead, s.gradient)

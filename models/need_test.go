@@ -101,6 +101,25 @@ func TestBudget(t *testing.T) {
 	}
 }
 
+// TestBudgetOfASplit: a worker lifts its limit only when it has counted the buffers of its threads.
+func TestBudgetOfASplit(t *testing.T) {
+	r := recipeOf(t, "model: resnet56\ndata: digits\nbatch: 128\nmicro_batches: 8\n")
+	net, err := ForRecipe(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, split := sizesOf(net, r), int64(net.SplitMemory(128, 8, 4))
+	least := ProcessBytes + s.computing(8) + split
+	for memory := s.need().Worker; memory < 2*least; memory += 32 << 20 {
+		if b := BudgetOf(net, r, 4, memory); b.Bytes > memory || b.Evaluated == 0 && b.Widest == 8 && b.Bytes < least {
+			t.Fatalf("with %d MiB %+v, but a split needs %d MiB", memory>>20, b, least>>20)
+		}
+	}
+	if b := BudgetOf(net, r, 4, 2*least); split == 0 || b.Evaluated != 0 {
+		t.Errorf("with much memory %+v, and a split of %d bytes", b, split)
+	}
+}
+
 // TestOneProcess divides a process among a coordinator, its workers and their data set.
 func TestOneProcess(t *testing.T) {
 	r := recipeOf(t, "model: resnet20\ndata: digits\ninput: {resize: 32}\n")

@@ -134,6 +134,25 @@ func TestMemory(t *testing.T) {
 	}
 }
 
+// TestSplitMemory: a worker with an uneven share has a node that its threads split, and a narrower
+// one that they do not.
+func TestSplitMemory(t *testing.T) {
+	skip.Under(t, skip.Emulation, "memory is allocated alike everywhere")
+	const examples, threads = 64, 4
+	s := newStep(t, "resnet20", 32, examples, threads)
+	before := heap()
+	s.take()
+	s.batch = s.batch.Slice(0, examples/2)
+	s.batch.Cuts = s.batch.Cuts[:microBatches/2+1]
+	s.take()
+	got, m := heap()-before, s.net.Memory(examples, microBatches)
+	runtime.KeepAlive(s)
+	low := m.Packed + m.Activations + m.Gradients
+	if high := low + s.net.SplitMemory(examples, microBatches, threads); got <= low || got > high {
+		t.Errorf("the heap grows by %d bytes, want between %d and %d", got, low, high)
+	}
+}
+
 const slack = 1 << 20
 
 func heap() int {

@@ -22,14 +22,14 @@ func (p *Pass) Piece() int { return p.piece }
 // unless it is limited.
 func (n *Net) EvaluatedAtOnce(threads int) int {
 	p := n.NewPass(nil)
-	if p.small() && threads > 1 {
+	if n.small() && threads > 1 {
 		return max(p.piece, threads*splitExamples)
 	}
 	return p.piece
 }
 
-// LimitEvaluation makes evaluations hold at most that many examples at a time, at least one. That
-// saves memory and changes no bits.
+// LimitEvaluation makes evaluations hold at most that many examples at a time, at least one. The
+// pass then also does without SplitMemory. That saves memory and changes no bits.
 func (p *Pass) LimitEvaluation(examples int) {
 	p.piece, p.undivided = max(1, min(p.piece, examples)), true
 }
@@ -77,7 +77,7 @@ func (v *Viewer) EvaluateBlocks(params []float32, cuts []int, blocks iter.Seq[Ba
 // evaluate computes the losses of some examples, Piece of them at a time.
 func (v *Viewer) evaluate(b Batch, losses []float64) (hits kernels.Hits) {
 	p := v.pass
-	if v.views == (Views{}) && p.small() && !p.undivided && p.run.pool.Threads() > 1 {
+	if v.views == (Views{}) && p.net.small() && !p.undivided && p.run.pool.Threads() > 1 {
 		return p.parts().evaluate(p.run.pool, p.run.params, b, losses)
 	}
 	b.share(p.run.pool)

@@ -155,7 +155,7 @@ type Pass struct {
 	op        *chain
 	run       run
 	piece     int  // see Piece
-	undivided bool // threads do not evaluate pieces of their own, see LimitEvaluation
+	undivided bool // no split that needs more memory, see LimitEvaluation
 	losses    []float64
 	images    []float32 // as maps, if that is another order
 	logits    []float32

@@ -6,10 +6,10 @@ import (
 	"convoy/kernels"
 )
 
-// A split computes the gradient of a network with few weights node by node. One thread computes all
-// of a node, from the images to the gradient. So threads wait for each other once a step
-// instead of at each operator, and find their data in their own cache. The bits are the
-// same as without a split, because a node is the sum of its halves.
+// A split computes the gradient of a network with few weights node by node. One thread computes
+// all of a node, from the images to the gradient. So threads wait for each other once a step
+// instead of at each operator, and find their data in their own cache. The bits are the same as
+// without a split, because a node is the sum of its halves.
 type split struct {
 	passes       []*Pass // of each thread
 	work, pieces func(thread int)
@@ -46,7 +46,7 @@ const (
 const splitExamples = 32
 
 // small reports whether the network is small enough for any split.
-func (p *Pass) small() bool { return p.net.params <= splitParams }
+func (n *Net) small() bool { return n.params <= splitParams }
 
 // parts returns the split, which it makes on the first call.
 func (p *Pass) parts() *split {
@@ -60,33 +60,44 @@ func (p *Pass) parts() *split {
 	return p.split
 }
 
-// leavesOf returns into how many nodes to split a batch: several for each thread, so that
-// no thread waits long for the others. 1 means no split, as for gradients with factors: a
-// node's buffer has no place for their rows.
+// leavesOf returns into how many nodes to split a batch. 1 means no split, as for gradients with
+// factors: a node's buffer has no place for their rows.
 func (p *Pass) leavesOf(b Batch) int {
-	leaves, most := 1, 4*p.run.pool.Threads()
-	if b.Form != nil && b.Form.Row > 0 {
-		return leaves
-	}
-	if p.run.pool.Threads() == 1 {
-		most = len(b.Labels) / splitExamples
-	}
-	for leaves < most && leaves < len(b.Cuts)-1 {
-		leaves *= 2
-	}
-	if !p.small() && !p.busy(leaves, len(b.Labels)) {
+	if b.Form != nil && b.Form.Row > 0 || p.undivided && !p.net.small() {
 		return 1
 	}
-	return leaves
+	return p.net.leaves(len(b.Labels), len(b.Cuts)-1, p.run.pool.Threads(), p.net.MACs()-p.front.start.MACs)
 }
 
-// busy reports whether it pays to split the examples of a network that is not small. Its
-// operators could be divided instead, so the leaves must keep all threads busy to the end.
-func (p *Pass) busy(leaves, examples int) bool {
-	threads, params := p.run.pool.Threads(), p.net.params
+// leaves returns into how many nodes to split examples of macs products each: several for each
+// thread, so that no thread waits long for the others. The operators of a network that is not small
+// could be divided instead, so its leaves must keep all threads busy to the end.
+func (n *Net) leaves(examples, microBatches, threads, macs int) int {
+	leaves, most := 1, 4*threads
+	if threads == 1 {
+		most = examples / splitExamples
+	}
+	for leaves < most && leaves < microBatches {
+		leaves *= 2
+	}
 	rounds := (leaves + threads - 1) / threads
-	return params <= busyParams && rounds >= 2 && 8*rounds*threads <= 9*leaves &&
-		(p.net.MACs()-p.front.start.MACs)*(examples/leaves) >= busyProducts*params
+	busy := rounds >= 2 && 8*rounds*threads <= 9*leaves && macs*(examples/leaves) >= busyProducts*n.params
+	if n.small() || n.params <= busyParams && busy {
+		return leaves
+	}
+	return 1
+}
+
+// SplitMemory returns the bytes that a Pass with some threads may use besides Memory, unless
+// LimitEvaluation was called. The threads of a split have buffers of their own, and the pass keeps
+// its own for batches that it does not split. For small networks these are too few to count.
+func (n *Net) SplitMemory(examples, microBatches, threads int) int {
+	leaves := n.leaves(examples, microBatches, threads, n.MACs())
+	if leaves == 1 || n.small() {
+		return 0
+	}
+	m := n.Memory((examples+leaves-1)/leaves, microBatches/leaves)
+	return threads*(m.Packed+m.Activations+m.Gradients) + (leaves-1)*m.Gradient
 }
 
 func newSplit(n *Net, threads int) *split {

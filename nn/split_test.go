@@ -50,7 +50,7 @@ func TestSplitOfABusyNetwork(t *testing.T) {
 	params, b, p := initial(net), batchOf(net, 8, 4), net.NewPass(pool(t, 2))
 	half := b.Slice(0, 4)
 	half.Cuts = b.Cuts[:3]
-	if p.small() || p.leavesOf(b) != 4 || p.leavesOf(half) != 1 {
+	if net.small() || p.leavesOf(b) != 4 || p.leavesOf(half) != 1 {
 		t.Fatalf("the batch has %d leaves and its half %d, want 4 and 1", p.leavesOf(b), p.leavesOf(half))
 	}
 	want, sums := divided(p, params, b)
@@ -60,5 +60,16 @@ func TestSplitOfABusyNetwork(t *testing.T) {
 	}
 	if n := allocs.Steady(func() { p.Gradient(params, b, got) }); n != 0 {
 		t.Errorf("%v allocations a pass, want none", n)
+	}
+}
+
+func TestALimitedPassDoesWithoutSplitMemory(t *testing.T) {
+	for _, c := range []struct{ width, leaves int }{{16, 8}, {128, 1}} {
+		net := convolutions(t, c.width, 32)
+		p := net.NewPass(pool(t, 2))
+		p.LimitEvaluation(8)
+		if got, bytes := p.leavesOf(batchOf(net, 128, 8)), net.SplitMemory(128, 8, 2); got != c.leaves || (bytes == 0) != (got > 1) {
+			t.Errorf("width %d: %d leaves, want %d; a split takes %d bytes", c.width, got, c.leaves, bytes)
+		}
 	}
 }
