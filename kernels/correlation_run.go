@@ -86,6 +86,12 @@ func (c *correlation) setPiece(b *block, o, width, i int) (f *[maxRows + 1]micro
 	}
 	t.aRow, t.aStep, t.aSeg = uintptr(b.inPixel), step, uintptr(b.inLine-step*k.n)
 	t.k, t.segs = uintptr(k.n), uintptr(k.rows)
+	return f, k.row*b.inLine + step*k.first, c.setEnding(t, o, i)
+}
+
+// setEnding sets what t adds piece i to, for the outputs from o on, and the bounds of the last
+// piece. It clears the shortcut. toC says that init must be C.
+func (c *correlation) setEnding(t *tile, o, i int) (toC bool) {
 	t.init, t.initRow, t.shortcut, t.low, t.high = nil, 0, nil, noLow, 0
 	if i == len(c.pieces)-1 {
 		t.low, t.high = c.call.low, c.call.high
@@ -95,7 +101,7 @@ func (c *correlation) setPiece(b *block, o, width, i int) (f *[maxRows + 1]micro
 	} else if c.call.bias != nil {
 		t.init = unsafe.Pointer(&c.call.bias[o])
 	}
-	return f, k.row*b.inLine + step*k.first, toC
+	return toC
 }
 
 // halves reports whether the panel from output o on has tiles of that form.

@@ -106,15 +106,10 @@ func (c *correlation) addChunk(l *local, h sparseChunk) {
 // endPiece has t add piece i to the outputs of a line from o on.
 func (c *correlation) endPiece(b *block, t *tile, line blockLine, o, i int) {
 	t.c, t.cRow = unsafe.Add(line.out, 4*(o-b.firstOutput)), uintptr(b.outPixel)
-	if i > 0 || c.call.add {
-		t.init, t.initRow = t.c, t.cRow
-	} else if c.call.bias != nil {
-		t.init = unsafe.Pointer(&c.call.bias[o])
+	if c.setEnding(t, o, i) {
+		t.init = t.c
 	}
-	if i < len(c.pieces)-1 {
-		return
-	}
-	if t.low, t.high = c.call.low, c.call.high; line.shortcut != nil {
+	if i == len(c.pieces)-1 && line.shortcut != nil {
 		t.shortcut, t.shortcutRow = unsafe.Add(line.shortcut, 4*o), uintptr(b.shortcutPixel)
 	}
 }
