@@ -97,8 +97,8 @@ func (c *Computer) AbandonWhen(done <-chan struct{}) {
 	c.pass.AbandonWhen(done)
 }
 
-// LimitEvaluation makes evaluations hold at most the given number of examples at a time. Call it before the
-// first Plan.
+// LimitEvaluation is nn.Pass.LimitEvaluation for all stages, so training does without SplitMemory
+// too. Call it before the first Plan.
 func (c *Computer) LimitEvaluation(examples int) {
 	c.limit = examples
 	c.pass.LimitEvaluation(examples)
