@@ -15,7 +15,8 @@ import (
 // which has one page of zeros if there are none. Zeros fill the last page of a part.
 //
 // The encoding cannot change: a recipe names the digest of the manifest, and the recipe's hash
-// is in the ledger and in the model's file.
+// is in the ledger and in the model's file. Older coordinators could not store another encoding
+// during an upgrade either.
 const (
 	// BlobPage is the size of a blob's pages in bytes.
 	BlobPage = pageSide * pageSide
@@ -32,7 +33,7 @@ var ErrBlobSize = errors.New("the blob has another size")
 type Blob struct{ encoded *Set }
 
 // IsBlob reports whether the manifest is a blob's. No job can use a data set that looks like
-// one, since a job needs two classes.
+// one, since a blob has one class and a job needs two. Names never decide the kind.
 func (m Manifest) IsBlob() bool {
 	return m.Classes == 1 && m.ClassNames == nil && m.Channels == 1 && m.Height == pageSide && m.Width == pageSide
 }

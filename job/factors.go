@@ -8,7 +8,8 @@ import (
 
 // FactorsByLink is the Factors of a recipe whose form is that of
 // gradient.ForLinks. Other recipes have that of gradient.New. The form enters
-// the digests of gradients, and with WireBFloat16 the model's bits.
+// the digests of gradients, and with WireBFloat16 the model's bits. So the recipe
+// must say which rule applies.
 const FactorsByLink = "link"
 
 // smallBatch is the largest batch for which WithFactors leaves Factors out. The

@@ -42,7 +42,8 @@ type File struct {
 	EarlyStop      EarlyStop    // default: never
 	// SimulateComputeMS makes workers sleep for this many milliseconds instead
 	// of computing their part of a step. Their gradients are zeros. It serves
-	// to measure clusters.
+	// to measure clusters. It is part of the recipe and not a worker's flag, so
+	// a worker that sends zeros is never mistaken for one that computes.
 	SimulateComputeMS int
 	Workers           Workers
 	Checkpoint        Checkpoint

@@ -8,7 +8,11 @@ import "cmp"
 // and a row. But its gradient is empty and it does not change the state.
 //
 // If the data has validation examples, the epochs evaluate those instead, and
-// one last step evaluates the test examples.
+// one last step evaluates the test examples. After an early stop, that step
+// replaces the next training step. The model's checkpoint is the state before
+// the test. The leader publishes the test's row only after that checkpoint is
+// recorded, which the job's end awaits anyway. Otherwise a replica could fetch
+// a later state and never write the model.
 //
 // A job that continues another one also starts at step 0. But its epochs and
 // training steps are counted from the beginning of the training, so that both

@@ -11,6 +11,11 @@ import (
 
 // A Stage is a part of a job with its own frozen layers, statistics and learning rates. The
 // schedule, the optimizer and the average of the weights begin again in each stage.
+//
+// The stage follows from the step's number, so a job with stages is one chain. Each stage has its
+// own form of gradients, derived from the tensors' names. A state has optimizer slots only for the
+// tensors that its stage trains, and none between stages (optim/stage.go). Recipes without stages
+// keep slots for all tensors, because their digests are released.
 type Stage struct {
 	// Epochs may be a fraction. It is 0 in the last stage, which takes the rest of the job.
 	Epochs     float32  `json:"epochs,omitempty"`
@@ -105,7 +110,8 @@ const quickExamples = 50_000
 
 // Postpones reports whether state t ends an epoch that is too quick for a checkpoint, which would
 // repeat the frozen backbone. Such epochs lie within a stage that trains only the head, and at most
-// flips its examples. every is as for Sequence.CheckpointDue.
+// flips its examples. every is as for Sequence.CheckpointDue. The recipe decides this and not a
+// clock, because a majority of the replicas must write the same file.
 func (r Recipe) Postpones(every, t int) bool {
 	seq := r.Sequence()
 	if len(r.Stages) == 0 || every > 0 || !seq.EndsEpoch(t) {

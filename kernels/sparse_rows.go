@@ -5,7 +5,9 @@ import "unsafe"
 // Behind a ReLU, half of the inputs or more are zeros. The loops of this file leave their products out,
 // one row at a time, and add the others in the order of the tiles. If w is finite, adding 0·w changes a
 // sum only if that is −0, which takes an underflow. Such a row is computed again with all products. So
-// the bits are those of the tiles.
+// the bits are those of the tiles, and each machine can decide for itself whether to skip zeros. A direct
+// convolution skips them if a sample of its input has enough, and only on amd64 cores that run one thread:
+// the operands must stay in the first-level cache.
 
 const (
 	// sparseDepth is how many products a row takes at a time: the bits of its marks. So many rows of B

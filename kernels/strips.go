@@ -1,7 +1,10 @@
 package kernels
 
 // This file is how convolutions exchange maps with their neighbours in strips, which are in the
-// cache: a normalisation then needs no pass of its own over the maps.
+// cache: a normalisation then needs no pass of its own over the maps. Direct and depthwise
+// convolutions do this for the normalisations and gates around them (nn/strips.go). A Source
+// computes each strip as it is loaded, so activated maps are not stored. A Sink sums finished
+// strips in the same order as a separate pass would.
 
 // A strip is some channels of successive pixels. Pixels count over all examples.
 type strip struct{ pixel, pixels, channel, channels int }

@@ -26,7 +26,8 @@ type ticket struct {
 	done        chan struct{}
 }
 
-// queue has the tickets that no worker has taken, the oldest first.
+// queue has the tickets that no worker has taken, the oldest first. A request joins it only when
+// its upload is complete.
 type queue struct {
 	lock    sync.Mutex
 	tickets []*ticket
@@ -108,7 +109,8 @@ func (h *Handler) await(t *ticket) error {
 
 // work is one core's loop: it decodes the images that wait, up to a batch, and
 // computes them together. So a lone request is computed immediately, on all cores, and at most one
-// image a core is being decoded.
+// image a core is being decoded. With separate stages for decoding and computing, the cores would
+// alternate between them, and batches would stay small.
 func (h *Handler) work() {
 	for t := h.queue.next(true); t != nil; t = h.queue.next(true) {
 		var batch []*ticket

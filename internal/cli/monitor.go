@@ -15,7 +15,8 @@ const (
 // CalmMonitor makes the monitor thread of Go's runtime poll every 10 ms. By default the
 // monitor sleeps while a process is idle, and polls every 20 µs for some milliseconds
 // after each wake-up. The processes of a cluster wait for one another in every step, so
-// each would wake its monitor in every step, on the cores that compute.
+// each would wake its monitor in every step, on the cores that compute. During a LeNet job
+// that takes a sixth of the cores.
 //
 // The monitor stays awake if the runtime prints scheduler traces. At the longest interval
 // that is one line on stderr in 24 days. The first line comes at the start if the machine

@@ -4,7 +4,9 @@
 // compares every layer with the papers' figures.
 //
 // The package only describes. It lies below package job, which reads the defaults, so a job
-// file resolves the same way in every program. Other programs use it through package models.
+// file resolves the same way in every program. With a registry that package models fills, a
+// program that imports only job would get other recipes. Other programs use this package
+// through package models.
 package zoo
 
 import "convoy/nn"

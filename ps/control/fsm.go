@@ -5,6 +5,12 @@
 // Every replica applies the same entries in the same order, so applying one must
 // give the same result everywhere: it reads no clock and no disk, and an entry that
 // does not fit the state any more changes nothing.
+//
+// A pause takes three entries. JobPause stops the publication of gradients. JobPaused names
+// the step at which everything is committed. The CheckpointRecord of that step frees the
+// job's memory. A job that yields to another and a trial at a rung stop in the same way. So
+// does a job that is cancelled, or that fails because of its workers: JobEnd ends it when
+// its state is saved or the time for that has run out (ending.go).
 package control
 
 import (

@@ -14,6 +14,10 @@ import (
 // A sweep looks at a trial only where the trial stands still: at a rung, or at its end. It
 // decides only when all trials do. So the order in which they arrive changes nothing. This is
 // synchronous successive halving; a sweep without rungs only chooses the winner.
+// Asynchronous halving would keep more workers busy, but their speed would choose its winner.
+//
+// The client expands the sweep's file (job/sweep.go), so the log has plain jobs. They arrive in
+// several entries and take effect with the last one.
 
 // followTrials updates the sweeps of the jobs that the current entry changed.
 func (c *FSM) followTrials(now int64) {

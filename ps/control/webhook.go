@@ -6,6 +6,10 @@ import (
 	"convoy/api"
 )
 
+// The log lists the ended jobs that the webhook has not reported. It does not have the URL, which
+// is a secret. The leader calls first and records the call afterwards, so a crash can repeat a
+// call but cannot lose it.
+
 // maxUnreported bounds the ends that wait for a receiver. Beyond it the oldest is dropped.
 const maxUnreported = 2000
 

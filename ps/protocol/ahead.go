@@ -13,6 +13,9 @@ import (
 // Replicas and workers apply nothing before chunk 0 has brought the row, which is made of
 // whole results only. If these turn out to differ, receivers find that the row does not
 // fit, and fetch the gradient.
+//
+// So the leader adds twice: chunk by chunk here, and from whole results for the row. The digest,
+// the check for finite values and the comparisons between workers use only whole results.
 func (f *fanout) sendPart(row *api.StepRow, n int, write func(dst []float32, low int) bool) {
 	chunks := int(row.Chunks)
 	if !f.continues(row) {

@@ -5,6 +5,9 @@
 // NATS sends them through a nats-server; package embedded runs one inside the
 // process.
 //
+// A message's head is protobuf and follows its floats; NATS headers are not used.
+// So there is one decoder to check, and the floats are used where they arrived.
+//
 // Delivery is at most once. A carrier may lose messages. It counts the losses
 // that it notices and never blocks its caller. The protocol above repairs
 // losses over gRPC. The package promises three things. A message arrives

@@ -14,6 +14,9 @@ const DefaultKeptBytes = 16 << 30
 // Kept holds features, the outputs of frozen first layers, for the Computers of one process. It
 // is a cache that changes no bit. When it is full it takes no more, and replaces nothing: each
 // epoch needs each example once, so any others would be found no more often.
+//
+// A worker discards its features if its state has differed from the record. Workers that audit
+// each other do not share a Kept.
 type Kept struct {
 	limit int64
 

@@ -13,6 +13,10 @@ import (
 // rounds the gradient of each unit of micro-batches, and each sum of two
 // rounded gradients. So a node's bits do not depend on whether its halves
 // travelled over the wire.
+//
+// The recipe says how many micro-batches a unit has. Rounding happens outside of
+// the kernels, which costs one pass over the weights for each unit. Statistics of
+// batch normalisation are not rounded: a chunk's head repeats them exactly.
 func (c *Computer) rounded(params []float32, t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
 	r := rounding{c: c, params: params, batch: c.batch(t, n), low: n.Low, grad: grad, final: final}
 	r.cuts = append(r.cuts, r.batch.Cuts...)

@@ -1,5 +1,8 @@
 // Package mesh sends messages directly between processes, over one TCP connection for
 // each pair. It carries the chunks of gradients, for which a broker costs too much.
+// A central broker's link would carry all chunks. A broker in each worker took 47 to 90 ms
+// of CPU time in a step of NiN, more than the worker's whole part in the all-reduce, and it
+// could not join an external NATS server.
 //
 // A process that does not listen dials. Of two that listen, the lower name dials. After
 // a handshake, both sides send each bus.Frame behind its length: 4 bytes, little-endian.
