@@ -52,7 +52,7 @@ type affineJob struct {
 	c            int
 	x, g, y      Maps
 	scale, shift []float32
-	pixels, all  int // of a task, and of the call
+	pixels, all  int // pixels per task, and in the whole call
 	sums         []float64
 	stack        []float32
 }

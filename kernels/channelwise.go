@@ -11,7 +11,7 @@ type Channelwise struct {
 	scale float32
 	table []float32 // made at its first use
 
-	// Of the call.
+	// The state of the current call.
 	pool   *Pool
 	all    int // pixels
 	passes []columnPass

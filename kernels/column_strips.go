@@ -102,8 +102,8 @@ func (p *stripPass) restart() {
 
 func (*stripPass) begin() {}
 
-// finished sums a strip at once if it continues its piece. Otherwise the thread that completes the
-// piece sums it. Either way a piece is summed in the order of its pixels.
+// finished sums a strip immediately if it continues its piece. Otherwise the thread that completes
+// the piece sums it. Either way a piece is summed in the order of its pixels.
 func (p *stripPass) finished(l *local, s strip) {
 	for spans, end := p.from(s.pixel), s.pixel+s.pixels; s.pixel < end; {
 		u := spans[0]

@@ -125,7 +125,7 @@ func (a *columns) compute(f columnForm, c FusedActivation, i uintptr, j int) {
 // A folding lays several pixels of c channels side by side in a row, so that rows consist of
 // whole vectors, and of enough of them to hide the latency of the sums.
 type folding struct {
-	c, pixels int // of a row
+	c, pixels int // channels per pixel, and pixels per row
 	plane     int // floats of a plane: a row and a gap, so that planes share no set of a cache
 	piece     int // pixels of a task; sums are cut there
 }

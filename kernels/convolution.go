@@ -50,7 +50,7 @@ func chooseAlgorithm(s Conv, direct bool) algorithm {
 // Algorithm returns the algorithm's name for display.
 func (c *Convolution) Algorithm() string { return c.name() }
 
-// Direct reports whether the plan computes the convolution by its definition, and not group by group.
+// Direct reports whether the plan uses direct convolution, and does not run group by group.
 func (c *Convolution) Direct() bool {
 	_, ok := c.algorithm.(*direct)
 	return ok || c.s.depthwise()
@@ -94,9 +94,9 @@ func (c *Convolution) Fuses(a FusedActivation) bool {
 	return false
 }
 
-// ForwardFused computes y = activation(Forward + z) while the sums are in the cache. It has the
-// bits of Forward without relu, followed by a Channelwise of scale 1. z is empty if there is no
-// sum, and must not overlap y. It panics unless the plan Fuses the activation.
+// ForwardFused computes y = activation(Forward + z) while the sums are in the cache. The result
+// is bit-identical to Forward without relu, followed by a Channelwise of scale 1. z is empty if
+// there is no sum, and must not overlap y. It panics unless the plan Fuses the activation.
 func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedActivation, z, y Maps) {
 	const op = "Convolution.ForwardFused"
 	c.checkForward(op, n, Source{Maps: x}, b, y)

@@ -2,7 +2,7 @@ package kernels
 
 import "unsafe"
 
-// A correlation computes maps of rows×width pixels by the definition:
+// A correlation computes maps of rows×width pixels by direct convolution, as an implicit GEMM:
 //
 //	out[r][q][o] = init + Σ in[top+r·strideH+i][left+q·strideW+j][c] · w[o][c][i][j]
 //
@@ -20,7 +20,7 @@ type correlation struct {
 	out               lattice
 	weights           weightOrder
 
-	pieces []kernelPiece // unset: those of kernelPieces, from the first pack on
+	pieces []kernelPiece // the K blocks; if unset, the first pack takes those of kernelPieces
 	panels []float32     // [outputs/cols][kh][kw][channels][cols], zeros for missing outputs
 	bias   []float32     // as wide as the panels
 	call   correlationCall
@@ -48,11 +48,11 @@ type correlationCall struct {
 	// A block is some of the rows of all examples. If flat, all their pixels count as one row,
 	// and a block is some tiles of it. A task is a share of the spans of successive blocks.
 	flat          bool
-	pixels        int // of all examples
+	pixels        int // output pixels of all examples
 	tileRows      int // pixels of the largest tile
 	blocks, tasks partition
-	spans         partition // of the panels, which are computed together; each has one unless sparse
-	shares        partition // of the spans
+	spans         partition // groups the panels that are computed together; one panel each unless sparse
+	shares        partition // divides the spans among tasks
 	sparse        bool      // it skips zeros
 	// padded says that a task copies the rows that it reads, with the zeros around them.
 	padded bool

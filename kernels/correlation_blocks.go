@@ -2,8 +2,9 @@ package kernels
 
 import "unsafe"
 
-// cacheFloats is a third of a second-level cache. So many weights stay there from block to
-// block. If there are more, a block has up to this many inputs, because it reads all weights.
+// cacheFloats is a third of an L2 cache. Up to this many weights stay cached from block to
+// block. With more weights, a block takes up to this many inputs, because every block reads
+// all weights again.
 const cacheFloats = 96 << 10
 
 // mapFloats is about how many inputs and outputs a block has if the weights stay in the cache.
@@ -22,17 +23,17 @@ const maxLines = 32
 // after the other. Steps are in bytes.
 type block struct {
 	lines             []blockLine
-	tiles             tiling // of a line
+	tiles             tiling // divides a line into the micro-kernel's tiles
 	inPixel, outPixel int
 	shortcutPixel     int
 	inLine            int  // from one kernel row to the next
 	firstOutput       int  // the one that a line's out points to
 	cold              bool // the weights are not in the cache yet, however few they are
 	tile              *tile
-	ahead             *fetchQueue    // of the tile, or nil
+	ahead             *fetchQueue    // the tile's queued prefetches, or nil
 	narrow            []float32      // the sums and the shortcut of a tile for which the maps have too few outputs
-	carry             []float32      // of a sparse call: the sums of a span within a piece
-	marks             unsafe.Pointer // and a bit for each product of each pixel
+	carry             []float32      // if sparse: a span's partial sums within a K block
+	marks             unsafe.Pointer // if sparse: the non-zero mask, a bit for each product of each pixel
 	memory            [maxLines]blockLine
 }
 
@@ -114,7 +115,7 @@ func (c *correlation) divideSpans(threads, units, pixels int) partition {
 	if c.cached() || units*pixels > c.outputs {
 		return partition{spans.parts, 1}
 	}
-	const fetch = 4 // reading a weight or an input takes about as long as so many products
+	const fetch = 4 // the cost of loading a weight or an input, in multiply-adds
 	_, parts := divide(threads, units, spans.parts, func(units, n int) int {
 		return (units*pixels + fetch) * (n*spans.longest()*c.isa.cols + fetch)
 	})
@@ -228,7 +229,8 @@ func (c *correlation) inputEnd(end int) int {
 	return (row/c.rows*c.inH + min(max(c.top+c.inRows(row%c.rows+1), 0), c.inH)) * c.inW
 }
 
-// prefetch has b fetch the maps of block i, which is not the first, during some rounds.
+// prefetch makes b fetch the maps of block i > 0, spread over the given number of
+// prefetch iterations.
 func (c *correlation) prefetch(b *block, i, rounds int) {
 	in, out := &c.call.in, &c.call.out
 	first, end := c.blockPixels(i)

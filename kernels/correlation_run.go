@@ -64,7 +64,7 @@ func (j *samplesJob) do(thread, task int) {
 	l.release()
 }
 
-// rounds returns how many rounds all tiles of b take for segments of k products.
+// rounds returns how many prefetch iterations all tiles of b take for segments of k products.
 func (c *correlation) rounds(b *block, segments, k int) int {
 	return len(b.lines) * b.tiles.parts * segments * c.isa.rounds(k)
 }

@@ -6,7 +6,7 @@ package kernels
 type SGD struct {
 	LR, Momentum, Decay float32
 	Nesterov            bool
-	Scale               float32 // of the gradient; 1 leaves it as it is
+	Scale               float32 // multiplies the gradient
 }
 
 // Update calls Descend with the settings of s.

@@ -24,16 +24,16 @@ type depthwiseJob struct {
 	strips []depthwiseStrip
 	cuts   []int
 	pieces []depthwisePiece // only for gw
-	// Of the present run of the pool: a task has some of the units from first on. They are pieces,
-	// or else strips.
+	// In the pool's current run, each task takes some of the units from first on. A unit is a
+	// piece, or else a strip.
 	first  int
 	ranges partition
 }
 
 // A depthwiseLayout is the sizes of a call's tasks and of their memory.
 type depthwiseLayout struct {
-	blocks        partition // of the channels, in 16s
-	rows          int       // of a strip, at most
+	blocks        partition // divides the channels, in units of 16
+	rows          int       // the most rows in a strip
 	inRing, xRing rowRing
 	inRows        extent
 	inStride      int
@@ -223,7 +223,7 @@ func (j *depthwiseJob) outBand(steps band) band {
 	return band{steps.example, steps.low * j.pass.out.strideH, steps.high * j.pass.out.strideH}
 }
 
-// lookAhead has the loops of a strip prefetch the maps of the next.
+// lookAhead makes the loops of a strip prefetch the maps of the next.
 func (t *depthwiseTask) lookAhead(s, next *depthwiseStrip) {
 	add := func(b band, h, w int, first, second Maps) {
 		t.ahead.add(first, b, h, w, t.channel, t.channels)

@@ -25,7 +25,7 @@ type strided struct{ h, w, strideH, strideW int }
 
 type depthwisePhase struct {
 	v, h   phaseOf
-	first  int // of the taps
+	first  int // the index of its first tap among those of all phases
 	shape  lineShape
 	pieces []kernelPiece
 }

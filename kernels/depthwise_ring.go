@@ -11,7 +11,7 @@ type rowRing struct {
 	rows, pitch   int
 
 	v              []float32
-	before, inside int // of the columns: those left of the map, and those in it
+	before, inside int // how many of the columns read lie left of the map, and how many in it
 	gap            int // pixels of zeros between rows
 	example, end   int // the rows before end are loaded
 }
@@ -104,14 +104,14 @@ func (b band) pixels(height, width int) (first, n int) {
 type lookahead struct {
 	loop  func(a *pixelFetch)
 	maps  [6]fetchedMaps
-	n     int // of the maps
+	n     int // entries of maps in use
 	steps int // since begin
 	// bursts is how many steps the last strip had. The next will have about as many.
 	bursts int
 
 	run     lineFetch    // that the loops advance
 	runs    [6]lineFetch // that follow it, from the last to the first
-	waiting int          // of the runs
+	waiting int          // entries of runs that have not started
 }
 
 // fetchedMaps are the pixels of one operand that are left to fetch, and those of a burst.

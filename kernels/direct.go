@@ -1,9 +1,10 @@
 package kernels
 
-// direct computes a convolution by its definition. It transforms no operand and needs no
-// im2col matrix. In NHWC order the pixels under one row of the kernel are one contiguous run
-// of KW·C numbers, so the micro-kernels read the image in place (after Georganas et al.,
-// "Anatomy of high-performance deep learning convolutions on SIMD architectures", 2018).
+// direct computes a convolution by its definition, as an implicit GEMM. It transforms no
+// operand and needs no im2col matrix. In NHWC order the pixels under one row of the kernel
+// are one contiguous run of KW·C numbers, so the micro-kernels read the image in place
+// (after Georganas et al., "Anatomy of high-performance deep learning convolutions on SIMD
+// architectures", 2018).
 //
 // How it rounds: Forward sums over (kh, kw, c) in that order. BackwardData sums over (oh, ow,
 // o), for the kernel rows and columns that reach the input pixel. A run is KW·C products long

@@ -4,8 +4,8 @@ package kernels
 // each task.
 type division struct {
 	kernelRows partition
-	channels   partition // of a group, in 16s
-	shares     partition // of the spans of outputs
+	channels   partition // divides a group's channels, in units of 16
+	shares     partition // divides the spans of outputs
 }
 
 // maxBlock is how many floats of sums and inputs a block should have at most: most of a

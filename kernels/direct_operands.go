@@ -120,7 +120,7 @@ func (g *weightGradient) byPanels(b *weightBlock) bool {
 	return g.call.data == nil && !g.call.sparse && b.outputs > 128 && b.rows*b.run > 64
 }
 
-// prefetch has the tiles of q fetch the operands of as many pixels behind it.
+// prefetch makes the tiles of q fetch the operands of as many pixels behind it.
 func (g *weightGradient) prefetch(b *weightBlock, q pixelPiece) {
 	s, l, gy, next := &g.s, b.l, &g.call.gy, q.p+q.pixels()
 	n, rounds := min(q.pixels(), b.end-next), g.rounds(b, q)
@@ -135,7 +135,7 @@ func (g *weightGradient) prefetch(b *weightBlock, q pixelPiece) {
 	}
 }
 
-// rounds returns how many rounds all tiles of a piece take.
+// rounds returns how many prefetch iterations all tiles of a piece take.
 func (g *weightGradient) rounds(b *weightBlock, q pixelPiece) int {
 	if g.call.sparse {
 		return newPartition(q.pixels(), sparseDepth).parts * b.rows * b.run * b.spans
@@ -150,8 +150,8 @@ func (g *weightGradient) inputEnd(end int) int {
 	return (line/s.OutH()*s.H + min(max(line%s.OutH()*s.StrideH-s.PadH+s.KH, 0), s.H)) * s.W
 }
 
-// prefetchPanel has the tiles of the outputs from o on fetch the gradients of the next panel,
-// or of the next two if they are narrow.
+// prefetchPanel makes the tiles of the outputs from o on fetch the gradients of the next
+// panel, or of the next two if they are narrow.
 func (g *weightGradient) prefetchPanel(b *weightBlock, q pixelPiece, o int) {
 	width := max(g.isa.cols, roundBytes/4)
 	if o%width != 0 || !g.byPanels(b) {

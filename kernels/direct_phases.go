@@ -132,7 +132,7 @@ func (all phases) outputs(i int) strip {
 	return strip{first * area, (end - first) * area, 0, c.outputs}
 }
 
-// prefetch has the tiles of all phases of b fetch the maps of block i.
+// prefetch makes the tiles of all phases of b fetch the maps of block i.
 func (all phases) prefetch(b *block, i int) {
 	c, rounds := &all[0], 0
 	for j := range all {

@@ -13,7 +13,7 @@ type weightGradient struct {
 	s       Conv
 	isa     *isa
 	pieces  pixelPieces
-	threads int // for which division was computed
+	threads int // the number of threads for which division was computed
 	// The spans of the panels, which are computed together. Each has one unless the call is sparse.
 	spans partition
 	division
@@ -25,7 +25,7 @@ type weightCall struct {
 	x, gy  Source
 	cuts   []int
 	gw, gb []float32
-	nodes  int          // of the tree, which have tasks of their own
+	nodes  int          // the number of subtrees of micro-batches, each with its own tasks
 	data   *correlation // backward-data, if the tasks compute it too
 	sparse bool         // it skips the zeros of x: see sparse_weights.go
 }
@@ -90,17 +90,17 @@ type weightBlock struct {
 	output, outputs   int
 	bias              bool
 	run               int    // weights of an output in a kernel row
-	tiles             tiling // of a run
+	tiles             tiling // divides a run into the micro-kernel's tiles
 	end               int    // the pixel behind the task's last
 	l                 *local
 	x, gy             []float32 // gathered operands of a piece: gy has one panel
 	held              Maps      // all gradients of a piece, if the task computes backward-data too
-	data              []float32 // memory for that
+	data              []float32 // scratch memory for backward-data
 	sums              []float32 // [panel][row][run][cols] and, if bias, [panel][cols]
-	tile              *tile     // that prefetches
+	tile              *tile     // the tile that carries the prefetches
 	span, spans       int
-	marked, carry     []float32      // of a sparse call: the inputs under a kernel row, and the sums of a span within a piece
-	offsets           [piece]uintptr // of their pixels
+	marked, carry     []float32      // if sparse: the inputs under a kernel row, and a span's partial sums within a K block
+	offsets           [piece]uintptr // if sparse: the byte offset of each pixel's inputs
 	add               bool           // whether to add to sums or overwrite it
 }
 

@@ -7,7 +7,7 @@ import "math"
 // value is the identity.
 type FusedActivation struct {
 	Kind  FusedKind
-	Slope float32 // of FusedLeaky
+	Slope float32 // the negative slope, for FusedLeaky
 }
 
 // FusedKind names the function of a FusedActivation. internal/gen depends on the order.

@@ -19,7 +19,7 @@ type Gate struct {
 	listens bool      // a sink has begun the next BackwardFactors
 	output  stripPass
 
-	// Of the call.
+	// The state of the current call.
 	pool *Pool
 	to   Sink // has the pass's y
 }
@@ -53,8 +53,9 @@ func (g *Gate) Output(factors []float32, a FusedActivation, x Maps) Source {
 	return g.output.source()
 }
 
-// OutputGradient returns gy as the sink of the operation behind the gate. The next call must be a
-// BackwardFactors with the same arguments and without a sum. It does only what the sink has not.
+// OutputGradient returns gy as the sink of the operation after the gate. The next call must be a
+// BackwardFactors with the same arguments and without a sum. That call does only the work that
+// the sink has not done.
 func (g *Gate) OutputGradient(factors []float32, a FusedActivation, x, gy Maps) Sink {
 	g.beginFactors("Gate.OutputGradient", factors, a, x, Maps{}, gy)
 	g.listens = true

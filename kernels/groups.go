@@ -5,7 +5,7 @@ package kernels
 // weights. The algorithm follows from a group's geometry. The groups run one
 // after the other, and all threads share the work of each.
 type grouped struct {
-	s      Conv // of one group
+	s      Conv // the shape of one group
 	count  int
 	choose func(s Conv) algorithm
 	groups []algorithm // only the first, until all is called

@@ -19,9 +19,9 @@ type Stage struct {
 //   - a projection of 1×1, to which a shortcut may be added before its activation. It may be
 //     missing behind an expansion, as before squeeze-and-excitation.
 //
-// It computes strips of rows, so that the expanded maps stay in the cache. Each stage has the bits
-// of a direct Convolution, followed by a Channelwise of scale 1 if it has a sum or an activation
-// other than ReLU. After Pack, callers with different pools may share the plan.
+// It computes strips of rows, so that the expanded maps stay in the cache. Each stage is
+// bit-identical to a direct Convolution, followed by a Channelwise of scale 1 if it has a sum or
+// an activation other than ReLU. After Pack, callers with different pools may share the plan.
 type InvertedResidual struct {
 	stages []Stage
 	sums   bool

@@ -14,7 +14,7 @@ const spanFloats = 2 << 10
 // An invertedJob is one call of InvertedResidual.Forward. A task computes one group of expanded
 // channels for some output rows, strip by strip. In a strip it takes one span of channels after the
 // other, and expands and filters it in steps of a few rows. If there is only one group, the task
-// projects each strip at once. Otherwise the tasks fill filtered, and the projection follows.
+// projects each strip immediately. Otherwise the tasks fill filtered, and the projection follows.
 // Without a projection they fill y.
 type invertedJob struct {
 	*InvertedResidual
@@ -23,12 +23,12 @@ type invertedJob struct {
 	project  correlation // with this call's maps
 	filtered Maps        // empty if the tasks filter into strips of their own
 
-	rows        partition // of all examples
-	groups      partition // of the panels
-	panel       int       // its channels
+	rows        partition // divides the output rows of all examples
+	groups      partition // divides the panels into groups
+	panel       int       // channels per panel
 	span        int       // channels of one or more panels
-	tiles       tiling    // of an expanded row
-	strip, step int       // their output rows
+	tiles       tiling    // divides an expanded row into tiles
+	strip, step int       // output rows per strip and per step
 	ring        rowRing   // for the expanded rows that a step reads
 	pitch       int       // of a group's maps
 }
@@ -113,7 +113,7 @@ func (j *invertedJob) narrowFloats() int {
 	return j.project.narrowFloats()
 }
 
-// markedFloats is the room in which the projection of a strip skips zeros, if it can.
+// markedFloats returns the scratch floats that a strip's projection needs to skip zeros, if it can.
 func (j *invertedJob) markedFloats() int {
 	if !j.project.sparse {
 		return 0

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// An isa is one implementation of the inner loops. All give the same bits. They
-// differ in speed and in the block sizes that suit them.
+// An isa implements the micro-kernels and other inner loops for one instruction
+// set. All isas give bit-identical results. They differ in speed and in the
+// block sizes that suit them.
 type isa struct {
 	name string
 	// rows and cols are the size of the largest tile. cols, a multiple of 16, is also
@@ -17,8 +18,9 @@ type isa struct {
 	tileRows, tileLongRows, tileColumns, tileChannels, tileHalves micros
 	vectors
 	sparseVectors
-	// sparsePercent is up to how many of 100 inputs may be other than zero where zeros are skipped, or 0 if
-	// they never are. A sparse product loads each value of B that it uses, so it takes longer than a tile's.
+	// sparsePercent is the highest percentage of non-zero inputs at which zeros are skipped, or 0 if
+	// they never are. A sparse product loads each value of B that it uses, so it takes longer than a
+	// dense one.
 	sparsePercent int
 	peak          peakLoops
 	moments       func(s *stripSums)
@@ -30,8 +32,8 @@ type isa struct {
 }
 
 // shaped returns the variant of i whose tiles compute rows × columns sums fastest. A core
-// multiplies two vectors in a cycle, but may load only one of 512 bits, and a sum waits four
-// cycles for its last product.
+// multiplies two vectors in a cycle, but may load only one of 512 bits, and an FMA has a
+// latency of four cycles.
 func (i *isa) shaped(rows, columns int) *isa {
 	cost := func(v *isa) (quarters int) {
 		tiles := newPartition(rows, v.rows).parts

@@ -37,8 +37,9 @@ func machineImplementations() []*isa {
 	return list
 }
 
-// skipZeros gives i its loops for sparse rows, and their percentage if a thread has so many bytes of
-// first-level cache for itself. With less, skipping zeros can take twice as long as not to.
+// skipZeros gives i its sparse micro-kernels. It enables them, by setting sparsePercent, only if
+// a core runs one hardware thread and has at least cache bytes of L1 data cache. Otherwise,
+// skipping zeros can take twice as long as the dense GEMM.
 func (i *isa) skipZeros(loops sparseVectors, cache, percent int) {
 	if !cpu.X86.HasBMI1 {
 		return

@@ -123,7 +123,7 @@ func (s LaneStage) Out() (o, h, w int) {
 // interpolated. In gx the tiles are added in order to +0.
 type Lanes struct {
 	stages []*laneStage
-	out    laneMaps // of the last stage
+	out    laneMaps // the last stage's output
 	groups []laneGroup
 	micros []laneMicro
 	n      int

@@ -14,9 +14,9 @@ const (
 	pointPairs   = 4 // of points, without 0
 )
 
-// pointPlaces are the positive points. The others are 0 and their negatives. Of the eighths up
-// to 9/4 these have about the least rounding error, some five times that of the definition's
-// sums. All their powers here are exact.
+// pointPlaces are the positive points. The others are 0 and their negatives. Among the
+// multiples of 1/8 up to 9/4 these have about the least rounding error, some five times that
+// of the definition's sums. All their powers here are exact.
 var pointPlaces = [pointPairs]float64{0.375, 0.875, 1.5, 2.25}
 
 // A pointTable has the factors that turn coefficients into values at the points, or values

@@ -17,9 +17,9 @@ type laneStage struct {
 
 	gradient int // number of weights, biases, coefficients and shifts
 
-	h, w   int       // of the convolution, without what is outside of all windows
+	h, w   int       // the convolution's output size, without pixels that no pooling window covers
 	across int       // tiles of a row if sums are computed at points, else 0
-	pieces partition // of its rows, or rows of windows, in sums of gradients
+	pieces partition // the K blocks of the weight gradient, in rows or rows of windows
 
 	panels      []lanePanel // forward
 	weights     []float32

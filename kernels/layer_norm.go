@@ -22,12 +22,12 @@ type LayerNormalisation struct {
 	piece    int       // pixels of a task; the sums of the parameters' gradients are cut there
 	table    []float32 // made at its first use
 
-	// Of the call.
+	// The state of the current call.
 	pool       *Pool
 	x, gy, out Maps     // gy is empty in the forward pass
 	pieces     [][2]int // pixels from, to
 
-	sums  []float32 // of scale and shift, for each piece
+	sums  []float32 // each piece's gradients of scale and shift
 	total []float64
 	stack []float32
 }

@@ -5,9 +5,10 @@ package kernels
 // 400 MB, so each direction reads or writes them once, in place. Only small weights are packed
 // as a whole. Examples are rows: x is [N][I], y [N][O].
 //
-// Each sum is cut after every 256 products, counted from the first. Forward sums over i,
-// BackwardData over o, and BackwardWeights over the examples of a micro-batch. A piece is one
-// FMA chain from +0. The pieces are added in order to the bias, or else to the first of them.
+// Each direction is a GEMM with K blocks of 256 products, counted from the first. Forward
+// sums over i, BackwardData over o, and BackwardWeights over the examples of a micro-batch. A
+// block is one FMA chain from +0. The blocks are added in order to the bias, or else to the
+// first of them.
 type FullyConnected struct {
 	s      Linear
 	isa    *isa

@@ -9,8 +9,7 @@ const transposeChunk = 512
 // panel of x in the cache.
 const groupTiles = 4
 
-// forward computes a product of matrices. w's rows are the rows of its tiles, and examples are
-// their columns.
+// forward is a GEMM. w's rows are the rows of its tiles, and examples are their columns.
 func (l *FullyConnected) forward() {
 	call, p := &l.call, l.call.pool
 	l.xt = grow(l.xt, padded(call.n, l.isa.cols)*l.s.I)
@@ -140,8 +139,7 @@ const dataPanels = 8
 // them use it.
 const fewExamples = 2
 
-// backwardData computes a product of matrices. gy's rows are the rows of its tiles, and w's
-// columns are their columns.
+// backwardData is a GEMM. gy's rows are the rows of its tiles, and w's columns are their columns.
 func (l *FullyConnected) backwardData() {
 	call, p := &l.call, l.call.pool
 	panels := (l.s.I + l.isa.cols - 1) / l.isa.cols

@@ -15,8 +15,8 @@ const (
 	treeProducts = 256 << 10 // of a row, in some 30 µs
 )
 
-// streamFloats is how many gradients there are at least if they are written past the cache. So
-// many would not stay there until they are read.
+// streamFloats is the smallest gradient, in floats, that is written with non-temporal stores.
+// One of this size would leave the cache before it is read.
 const streamFloats = 4 << 20
 
 // backwardWeights computes the gradients of the weights and the bias, some outputs per task.

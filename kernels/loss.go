@@ -90,7 +90,7 @@ type lossJob struct {
 	x, gx   []float32
 	labels  []int32
 	losses  []float64
-	hits    []Hits // of each task
+	hits    []Hits // one for each task
 }
 
 func (j *lossJob) do(thread, task int) {

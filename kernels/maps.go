@@ -8,9 +8,9 @@ import (
 )
 
 // Maps are the feature maps of some examples in NHWC order. Channel c of pixel p is
-// V[p·Pitch+c], where p counts the pixels of all examples in row-major order. Pitch is the
-// number of channels, or more if the maps are a window of the channels of other maps, as in a
-// branch of an inception block.
+// V[p·Pitch+c], where p counts the pixels of all examples in row-major order. Pitch, the
+// stride between pixels, is the number of channels, or more if the maps are a window of the
+// channels of other maps, as in a branch of an inception block.
 type Maps struct {
 	V     []float32
 	Pitch int

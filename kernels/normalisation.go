@@ -30,11 +30,11 @@ type Normalisation struct {
 	folding
 	cuts  []int
 	units []normUnit
-	spans []*span // of the units
+	spans []*span // one for each unit
 	// measured says that MeasureChannels has summed the units' pieces for the next Forward.
 	measured bool
 
-	// Of the call.
+	// The state of the current call.
 	pool         *Pool
 	scale, shift []float32
 	summing      stripPass
@@ -42,7 +42,7 @@ type Normalisation struct {
 	shared       *normUnit // the unit that all threads work on
 	given        []float32 // the coefficients of given statistics, or nil
 
-	// Of the sinks and sources.
+	// The state of the sinks and sources.
 	listens bool // a sink has begun the summing pass of the next call
 	samples []int
 	output  stripPass
@@ -118,8 +118,8 @@ func (n *Normalisation) Backward(p *Pool, c FusedActivation, x, z, gy, gx Maps, 
 	n.run(p, op)
 }
 
-// BackwardGiven is Backward for a batch normalisation by given statistics, which forward has
-// applied. The gradient of x then depends on no sum, so it passes only once over the maps.
+// BackwardGiven is Backward for a batch normalisation with frozen running statistics, which forward
+// has applied. The gradient of x then depends on no sum, so it passes only once over the maps.
 func (n *Normalisation) BackwardGiven(p *Pool, cuts []int, forward *Channelwise, variance []float32, c FusedActivation, x, z, gy, gx Maps, add bool) {
 	const op = "Normalisation.BackwardGiven"
 	gy.check(op, "gy", lastCut(op, cuts)*n.s.Pixels, n.c)

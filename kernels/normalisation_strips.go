@@ -6,7 +6,8 @@ package kernels
 const sampledPixels = 2048
 
 // Input returns x as the sink of the convolution before the normalisation. The next call must be
-// a Forward or Output with the same cuts and x. It sums only what the sink has not.
+// a Forward or Output with the same cuts and x. That call sums only the values that the sink has
+// not summed.
 func (n *Normalisation) Input(cuts []int, x Maps) Sink {
 	pixels := lastCut("Normalisation.Input", cuts) * n.s.Pixels
 	x.check("Normalisation.Input", "x", pixels, n.c)
@@ -43,8 +44,9 @@ func (n *Normalisation) Output(p *Pool, cuts []int, scale, shift []float32, c Fu
 }
 
 // OutputGradient follows a Forward without a sum or an Output, with the same c and x. It returns
-// gy as the sink of the operation behind the normalisation. The next call must be a Backward or
-// InputGradient with the same arguments. It does only what the sink has not.
+// gy as the sink of the operation after the normalisation. The next call must be a Backward or
+// InputGradient with the same arguments. That call does only the work that the sink has not
+// done.
 func (n *Normalisation) OutputGradient(c FusedActivation, x, gy Maps) Sink {
 	slope, _ := n.backward(c, x, Maps{}, gy, Maps{}, false)
 	slope.check("Normalisation.OutputGradient", n.units[len(n.units)-1].high)

@@ -9,9 +9,9 @@ import (
 // of its repetitions.
 type peakLoops struct {
 	fma    func(n *uintptr) // products into independent sums
-	flops  int              // of a repetition
+	flops  int              // floating-point operations per repetition of fma
 	clock  func(n *uintptr) // additions that each need the one before
-	cycles int              // of a repetition, or 0 if clock is nil
+	cycles int              // cycles per repetition of clock, or 0 if clock is nil
 }
 
 // genericPeak measures the arithmetic of the generic implementation.
@@ -30,12 +30,12 @@ func genericPeakFMA(n *uintptr) {
 	genericPeakSum.Store(sums[0] > 0)
 }
 
-// Peak measures, in about the time d, the most that the implementation in use
-// can compute. gflops is how many billion floating-point operations per second
-// the given number of threads do together with all operands in registers.
-// gigahertz is the clock while all are busy, or 0 if the implementation has no
-// loop to measure it. Each is the best of a few measurements, because the
-// result is an upper bound.
+// Peak measures, in about the time d, the peak throughput of the implementation
+// in use. gflops is how many billion floating-point operations per second the
+// given number of threads do together with all operands in registers. gigahertz
+// is the clock while all are busy, or 0 if the implementation has no loop to
+// measure it. Each is the best of a few measurements, because the result is an
+// upper bound.
 func Peak(threads int, d time.Duration) (gflops, gigahertz float64) {
 	p := NewPool(threads)
 	defer p.Close()

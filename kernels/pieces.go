@@ -1,10 +1,10 @@
 package kernels
 
-// piece is how many products one FMA chain has at most.
+// piece is the size of a K block: the most products that one FMA chain accumulates.
 const piece = 256
 
-// A kernelPiece is a piece of the sum over a kernel. It takes rows kernel rows from row on,
-// and of each row's run the n products from first on.
+// A kernelPiece is a K block of the sum over a kernel. It takes rows kernel rows from row
+// on, and of each row's run the n products from first on.
 type kernelPiece struct{ row, rows, first, n int }
 
 // kernelPieces cuts a sum over kh kernel rows of run products each.
@@ -25,8 +25,8 @@ func kernelPieces(kh, run int) (pieces []kernelPiece) {
 	return pieces
 }
 
-// A pixelPiece is some output pixels in lines of equal width. Its first pixel is p, counted
-// over all examples.
+// A pixelPiece is a K block of the weight gradient: output pixels in lines of equal width.
+// Its first pixel is p, counted over all examples.
 type pixelPiece struct{ p, lines, width int }
 
 // pixels returns the number of pixels of q.
@@ -34,9 +34,9 @@ func (q pixelPiece) pixels() int { return q.lines * q.width }
 
 // pixelPieces says how the sum over a micro-batch's pixels is cut.
 type pixelPieces struct {
-	examples int       // in a piece; 0 if an example is cut
-	lines    partition // of an example
-	parts    partition // of a line
+	examples int       // examples per K block; 0 if one example needs several blocks
+	lines    partition // divides an example's lines among K blocks
+	parts    partition // divides a line among K blocks
 }
 
 func newPixelPieces(s Conv) pixelPieces {

@@ -15,7 +15,7 @@ import (
 // steps. Other goroutines run between two looks at the clock.
 const (
 	patience = 1500 * time.Microsecond
-	looks    = 200 // between two looks at the clock
+	looks    = 200 // polls between two readings of the clock
 )
 
 // await reports whether done becomes true before patience ends.
@@ -40,7 +40,7 @@ func await(done func() bool) bool {
 // begun to work on it. On a busy machine the caller may do all the work itself.
 type Pool struct {
 	threads int
-	job     job          // of the current run
+	job     job          // the current run's work; written only while the gate is closed
 	tasks   int64        // how many tasks it has
 	next    atomic.Int64 // the next task to take
 	busy    atomic.Bool
@@ -56,7 +56,7 @@ type Pool struct {
 	closed  atomic.Bool
 	exited  sync.WaitGroup
 
-	scratch [][]float32 // of each thread
+	scratch [][]float32 // one buffer for each thread
 	shared  []float32   // scratch that outlives a task, but not an operation
 	locals  []local
 	ops     operations

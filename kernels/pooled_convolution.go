@@ -2,21 +2,21 @@ package kernels
 
 import "fmt"
 
-// A PooledConvolution is the plan of a convolution and the max pooling behind it, as in the stem of
+// A PooledConvolution is the plan of a convolution and the max pooling after it, as in the stem of
 // a ResNet. It computes a few rows of the convolution at a time, and pools them while they are in
-// the cache. It has the bits of Convolution.Forward and MaxPoolForward, and serves one caller at a
-// time.
+// the cache. It is bit-identical to Convolution.Forward and MaxPoolForward, and serves one caller
+// at a time.
 type PooledConvolution struct {
 	conv    *Convolution
 	s       Pool2D
-	rows    int // of the pooling's output in a strip
+	rows    int // pooled output rows per strip
 	threads []pooledThread
 
-	// Of the call.
+	// The state of the current call.
 	x, y  Maps
 	b     []float32
 	low   float32
-	bands partition // of an example's pooled rows: those of a task
+	bands partition // divides an example's pooled rows among tasks
 }
 
 // A pooledThread is the memory of a thread.

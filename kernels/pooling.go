@@ -114,13 +114,13 @@ type poolingJob struct {
 	outH     int  // of the forward pass
 	outW     int
 	batch    int            // rows of a task
-	spaces   []poolingSpace // of the threads
+	spaces   []poolingSpace // one for each thread
 }
 
 // A poolingSpace is a thread's memory.
 type poolingSpace struct {
 	windows windows
-	where   []uint32 // of each channel's maximum in a wide window
+	where   []uint32 // the position of each channel's maximum in a wide window
 	sums    []sum    // of a row of the input under wide windows
 }
 
@@ -136,16 +136,16 @@ func (p *Pool) pool(j poolingJob) {
 	j.outH, j.outW = j.s.OutH(), j.s.OutW()
 	j.batch = max(1, taskFloats/(j.width()*j.s.C))
 	if j.backward && j.streams() {
-		j.op++ // to the version that writes past the cache
+		j.op++ // select the version with non-temporal stores
 	}
 	p.ops.pooling = j
 	p.run((j.n*j.height()+j.batch-1)/j.batch, &p.ops.pooling)
 	p.ops.pooling = poolingJob{spaces: j.spaces}
 }
 
-// streamed is how many floats a result needs at least to be written past the cache, if nothing
-// is added to it. So many would not stay in the cache, and writing past it saves reading their
-// lines first.
+// streamed is the smallest result, in floats, that is written with non-temporal stores, if
+// nothing is added to it. One of this size would not stay in the cache, and such stores save
+// reading its cache lines first.
 var streamed = 1 << 23
 
 func (j *poolingJob) streams() bool {

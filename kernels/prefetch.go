@@ -5,9 +5,9 @@ import "unsafe"
 // A prefetch is memory that micro-kernels load into the second-level cache while they compute,
 // for later calls. A core that computes and then waits for memory takes the sum of both times.
 //
-// In each round of its loop, if at is below end, a micro-kernel prefetches 1+more times
-// roundBytes from at on and advances at by step. The next call continues there. The zero value fetches nothing.
-// internal/gen depends on the layout.
+// In each iteration (round) of its loop, if at is below end, a micro-kernel prefetches 1+more times
+// roundBytes from at on and advances at by step. The next call continues there. The zero value
+// fetches nothing. internal/gen depends on the layout.
 type prefetch struct {
 	at, step, end uintptr
 	more          uintptr // below maxPairs
@@ -23,7 +23,8 @@ const roundBytes = 2 * alignment
 // maxPairs is how many pairs of lines a round fetches at most. Short sums need several.
 const maxPairs = 4
 
-// spread fetches v evenly during some rounds, as far as they suffice.
+// spread prefetches v evenly over the given number of iterations, or as much of
+// v as they can cover.
 func (f *prefetch) spread(v []float32, rounds int) {
 	f.at, f.strips = uintptr(unsafe.Pointer(unsafe.SliceData(v))), 0
 	f.end = f.at + uintptr(4*len(v))
@@ -31,8 +32,8 @@ func (f *prefetch) spread(v []float32, rounds int) {
 	f.more = (max(f.step, 2) - 2) / roundBytes // step is rounded up
 }
 
-// maps fetches the first c channels of some pixels of m during some rounds, or sooner if they
-// are a narrow window.
+// maps fetches the first c channels of some pixels of m within the given number of
+// iterations, or sooner if they are a narrow window.
 func (f *prefetch) maps(m Maps, pixels, c, rounds int) {
 	f.spread(m.V[:(pixels-1)*m.Pitch+c], rounds)
 	if 4*c < 3*m.Pitch {
@@ -49,8 +50,8 @@ func (f *prefetch) renew() {
 	}
 }
 
-// rounds returns how many rounds a segment of k products has in the forms of rows and columns.
-// A round takes about 50 cycles.
+// rounds returns how many prefetch iterations (rounds) a segment of k products has in the
+// forms of rows and columns. An iteration takes about 50 cycles.
 func (i *isa) rounds(k int) int {
 	if i.cols == 16 {
 		return (k + 7) / 8

@@ -17,15 +17,15 @@ type Conv struct {
 	O, KH, KW        int // output channels, kernel height, width
 	StrideH, StrideW int // at least 1
 	PadH, PadW       int // zeros added on each side
-	Groups           int `json:",omitempty"` // of channels and outputs; unset: 1
+	Groups           int `json:",omitempty"` // divides both C and O; unset: 1
 	// NoBias says that the layer has no bias. Such layers have more algorithms to choose
-	// from: the bits of the others are fixed by released recipes.
+	// from: layers with a bias must reproduce the digests of released recipes.
 	NoBias bool `json:",omitempty"`
 }
 
 // TooSmall is the error for an image that is smaller than a single window.
 type TooSmall struct {
-	Window string // what kind of window
+	Window string // the kind of window, for the message
 	KH, KW int    // its height and width
 	H, W   int    // height and width of the image with its padding
 }

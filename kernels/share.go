@@ -3,8 +3,8 @@ package kernels
 import "fmt"
 
 // Compact prepares c for calls of Forward with few examples and weights that do not change. It may
-// then keep smaller weights, or ones that suit inputs with many zeros. It gives the same
-// bits. Call it before Pack.
+// then keep smaller weights, or ones that suit inputs with many zeros. The results do not change.
+// Call it before Pack.
 func (c *Convolution) Compact() {
 	for _, a := range c.parts() {
 		switch a := a.(type) {
@@ -47,8 +47,8 @@ func (c *Convolution) parts() []algorithm {
 const fixedWeights = 4 << 20
 
 // Fix prepares l for calls of Forward with few examples and weights that do not change. Pack then
-// packs more weights than a cache holds, so that outputs fill the vectors, which a single example
-// cannot. It gives the same bits. Call it before Pack or Share.
+// packs even weights that exceed the cache, so that the kernel vectorises over outputs: a single
+// example cannot fill a vector. The results do not change. Call it before Pack or Share.
 func (l *FullyConnected) Fix() {
 	if l.s.O >= 16 && l.s.Weights() <= fixedWeights {
 		l.small = newLinearCorrelation(l.s)

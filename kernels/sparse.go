@@ -2,13 +2,15 @@ package kernels
 
 import "unsafe"
 
-// This file is how a correlation skips the inputs that are zero.
+// This file exploits activation sparsity: a correlation skips the inputs that are zero. Here
+// "marks" are the non-zero mask, and "pieces" are the GEMM's K blocks.
 
-// sparsePixels is how many pixels a block should have. They use some weights while these are in the
-// first-level cache.
+// sparsePixels is how many pixels a block should have, so that weights are reused while they are in
+// the L1 cache.
 const sparsePixels = 128
 
-// sparseTaps is how many taps a kernel has at most. Each marks the inputs again.
+// sparseTaps is the most taps that a kernel may have, because the non-zero mask
+// repeats the inputs for each tap.
 const sparseTaps = 49
 
 // planSparse prefers the panels of the loops for sparse rows, if these can compute c. Call it before pack.
@@ -25,7 +27,7 @@ func (c *correlation) canSkip() bool {
 	return c.channels%16 == 0 && c.kh*c.kw <= sparseTaps && c.kw*c.channels >= sparseDepth/2 && c.isa.spans(c.outputs).parts > 0
 }
 
-// markedRun is the bytes of the marks of a kernel's row.
+// markedRun returns the size in bytes of the non-zero mask for one kernel row.
 func (c *correlation) markedRun() int { return c.kw * c.channels / 8 }
 
 // carryFloats returns the floats of a block's carry for some pixels.
@@ -33,12 +35,14 @@ func (c *correlation) carryFloats(pixels int) int {
 	return pixels * c.isa.spans(c.outputs).longest() * c.isa.cols
 }
 
-// sparseFloats returns those of its carry and marks. The last marks are read as a whole word.
+// sparseFloats returns the floats of a block's carry and non-zero mask. It includes padding,
+// because the mask's end is read as a whole word.
 func (c *correlation) sparseFloats(pixels int) int {
 	return c.carryFloats(pixels) + round16(pixels*c.kh*c.markedRun()/4+3)
 }
 
-// mark finds the inputs of l's block that are not zero, and keeps that in memory of sparseFloats.
+// mark computes the non-zero mask of the inputs of l's block. memory must have sparseFloats
+// elements.
 func (c *correlation) mark(l *local, memory []float32) {
 	b, run := &l.block, c.markedRun()
 	width := b.tiles.length()
@@ -55,12 +59,12 @@ func (c *correlation) mark(l *local, memory []float32) {
 	}
 }
 
-// sparseRounds returns how many rounds of prefetches a span of b takes.
+// sparseRounds returns how many prefetch iterations a span of b takes.
 func (c *correlation) sparseRounds(b *block) int {
 	return len(b.lines) * b.tiles.length() * c.kh * newPartition(c.kw*c.channels, sparseDepth).parts
 }
 
-// span computes one of the spans of the marked block.
+// span computes one span of l's block. Call mark first.
 func (c *correlation) span(l *local, spans partition, span int) {
 	b, s := &l.block, &l.sparse
 	panel, panels := spans.part(span)
@@ -68,15 +72,15 @@ func (c *correlation) span(l *local, spans partition, span int) {
 	s.panel, s.marksRow = uintptr(4*c.isa.cols*c.depth()), uintptr(c.kh*c.markedRun())
 	for i, p := range c.pieces {
 		for row := p.row; row < p.row+p.rows; row++ {
-			for k := p.first &^ 7; k < p.first+p.n; k += sparseDepth { // marks are read from whole bytes
+			for k := p.first &^ 7; k < p.first+p.n; k += sparseDepth { // the mask is read in whole bytes
 				c.addChunk(l, sparseChunk{o: panel * c.isa.cols, panels: panels, piece: i, row: row, k: k})
 			}
 		}
 	}
 }
 
-// A sparseChunk is at most sparseDepth products of a piece, from k on in a row of the kernel, for
-// some panels from output o on.
+// A sparseChunk is at most sparseDepth products of a K block, from k on in a row of the kernel,
+// for some panels from output o on.
 type sparseChunk struct{ o, panels, piece, row, k int }
 
 // addChunk adds a chunk's products for all lines of l's block.
@@ -103,7 +107,7 @@ func (c *correlation) addChunk(l *local, h sparseChunk) {
 	}
 }
 
-// endPiece has t add piece i to the outputs of a line from o on.
+// endPiece sets up t to add K block i to a line's outputs from o on.
 func (c *correlation) endPiece(b *block, t *tile, line blockLine, o, i int) {
 	t.c, t.cRow = unsafe.Add(line.out, 4*(o-b.firstOutput)), uintptr(b.outPixel)
 	if c.setEnding(t, o, i) {

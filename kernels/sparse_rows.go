@@ -2,16 +2,17 @@ package kernels
 
 import "unsafe"
 
-// Behind a ReLU, half of the inputs or more are zeros. The loops of this file leave their products out,
-// one row at a time, and add the others in the order of the tiles. If w is finite, adding 0·w changes a
-// sum only if that is −0, which takes an underflow. Such a row is computed again with all products. So
-// the bits are those of the tiles, and each machine can decide for itself whether to skip zeros. A direct
-// convolution skips them if a sample of its input has enough, and only on amd64 cores that run one thread:
-// the operands must stay in the first-level cache.
+// After a ReLU, half of the inputs or more are zeros. The loops of this file leave their products
+// out, one row at a time, and add the others in the order of the dense micro-kernels. If w is
+// finite, adding 0·w changes a sum only if that is −0, which takes an underflow. Such a row is
+// computed again with all products. So the results are bit-identical to the dense ones.
+// Each machine can therefore decide for itself whether to skip zeros. A direct convolution skips
+// them if a sample of its input has enough, and only on amd64 cores that run one thread: the
+// operands must stay in the L1 cache.
 
 const (
-	// sparseDepth is how many products a row takes at a time: the bits of its marks. So many rows of B
-	// stay in the first-level cache.
+	// sparseDepth is how many products a row takes at a time, one for each bit of its non-zero mask.
+	// That many rows of B stay in the L1 cache.
 	sparseDepth = 64
 	// maxSparsePanels is how many panels a row has at most.
 	maxSparsePanels = 6
@@ -22,8 +23,8 @@ const (
 // sparseRows is the argument of a loop over tiles of one row and several panels. It differs from a
 // micro-kernel in these ways:
 //
-//   - The products are those whose k is a bit of all. A[r][k] is zero unless bit k of the row's marks is set,
-//     and B is finite.
+//   - The products are those whose k is a bit of all. A[r][k] is zero unless bit k of the row's
+//     non-zero mask (marks) is set, and B is finite.
 //   - If continues is 1, the chains go on from carry, [rows][columns]. If c is nil, they are stored there.
 //   - In the form of rows, B is panels of [k][columns of a panel], and a row's marks are 8 bytes.
 //   - In the form of columns, A is [k][16] and B is [k][columns]. C and init are panels. A row's marks
@@ -33,16 +34,17 @@ const (
 type sparseRows struct {
 	tile          tile    // comes first: the loops address its fields as in a tile
 	rows          uintptr // at least 1
-	panel         uintptr // bytes from one to the next
+	panel         uintptr // the stride between panels, in bytes
 	all           uint64
 	marks, carry  unsafe.Pointer
 	marksRow      uintptr
 	continues     uintptr
 	aAhead        uintptr // bytes from a row of A to those that it prefetches
-	bAhead, bRows uintptr // in the form of rows: the next B, of which each of so many rows prefetches one k
+	bAhead, bRows uintptr // in the form of rows: the first bRows rows each prefetch one k of the next B, at bAhead
 }
 
-// zeroMarks is the argument of the loops that look at some rows of 16·groups values of x.
+// zeroMarks is the argument of the loops that scan rows of 16·groups values of x, for
+// their non-zero mask or for infinities.
 //
 //   - markRows sets bit j of row r of marks unless x[r][j] is zero. Rows are xRow and marksStep bytes apart.
 //   - markColumns takes at most 32 rows, which begin offsets[r] bytes after x. It sets bit r of a word for
@@ -63,13 +65,13 @@ type zeroMarks struct {
 
 // sparseVectors are the loops for sparse rows. Only amd64 has them.
 type sparseVectors struct {
-	sparsePanel                         int // its columns
+	sparsePanel                         int // the columns of a panel
 	markRows, markColumns, findInfinite func(m *zeroMarks)
 	sparseRows, sparseColumns           sparseLoops
 }
 
-// sparseLoops are the loops of a form, by the number of panels. Too few have no loop: a sum would wait
-// for its last product.
+// sparseLoops are the loops of a form, by the number of panels. There is no loop for few panels,
+// because the latency of the FMA would limit it.
 type sparseLoops [maxSparsePanels + 1]func(s *sparseRows)
 
 // spans divides the panels of some outputs among the loops for sparse rows. It has no parts if there
@@ -97,7 +99,8 @@ func (i *isa) finite(l *local, v unsafe.Pointer, n int) bool {
 	return l.marks.infinite == 0
 }
 
-// skipsZeros reports whether that pays for x, by a sample. x has 16s of channels.
+// skipsZeros samples x and reports whether it is sparse enough for skipping zeros
+// to pay. channels must be a multiple of 16.
 func (i *isa) skipsZeros(l *local, x *Source, pixels, channels int) bool {
 	const samples = 16
 	others := 0
@@ -119,7 +122,8 @@ func (s *sparseRows) chunk(first, end int, begins bool, carry *float32) {
 	t.c, t.init, t.initRow, t.shortcut, t.shortcutRow, t.low, t.high = nil, nil, 0, nil, 0, noLow, 0
 }
 
-// run computes n rows with f, each a round of prefetches, and renews these between them. ahead may be nil.
+// run computes n rows with f. Each row is one prefetch iteration, and run renews the prefetches
+// between calls of f. ahead may be nil.
 func (s *sparseRows) run(f func(*sparseRows), n, columns int, ahead *fetchQueue) {
 	for t := &s.tile; ; {
 		rows := t.untilRenewal(n, 1, ahead)

@@ -5,8 +5,8 @@ import "unsafe"
 // This file is how the direct backward-weights skips the inputs that are zero. A row of its loops is a
 // number of the run (kw, c), and the products are over the pixels of a piece.
 
-// markedGroup is the floats of 16 rows of a piece: their marks, [piece/32][16], and inputs, [piece][16].
-// The line behind them keeps groups out of each other's sets of the cache.
+// markedGroup is the floats of 16 rows of a K block: their non-zero mask, [piece/32][16], and
+// inputs, [piece][16]. One cache line of padding avoids conflict misses between groups.
 const markedGroup = 16 * (piece/32 + piece + 1)
 
 // skipsZeros reports whether the call can be sparse, and is faster so. Pieces must not be short.
@@ -44,7 +44,7 @@ func (g *weightGradient) addSparseRows(b *weightBlock, q pixelPiece, first, rows
 	}
 }
 
-// mark copies the inputs of some pixels under a kernel row, and finds those that are not zero.
+// mark copies the inputs of some pixels under a kernel row, and computes their non-zero mask.
 func (g *weightGradient) mark(b *weightBlock, x unsafe.Pointer, pixels int) {
 	for p := 0; p < pixels; p += 32 {
 		b.l.marks = zeroMarks{
@@ -79,7 +79,8 @@ func (g *weightGradient) addSpan(b *weightBlock, q pixelPiece, row, o, panels in
 	}
 }
 
-// markAll has the loops compute all products: those of zeros count if a gradient is not finite.
+// markAll sets the whole non-zero mask. Zeros cannot be skipped if a gradient is not finite,
+// because 0·∞ is NaN.
 func (b *weightBlock) markAll() {
 	for group := range b.run / 16 {
 		marks := unsafe.Slice((*uint32)(unsafe.Pointer(&b.marked[group*markedGroup])), 16*piece/32)

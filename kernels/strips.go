@@ -15,7 +15,7 @@ type Source struct {
 	Maps              // the values, or the formula's operand, which has the same shape
 	second  Maps      // the formula's second operand, or empty; an algorithm may prefetch both
 	formula formula   // nil if the values are stored
-	store   *storeJob // of a gradient's formula: computes all values at once
+	store   *storeJob // for a gradient's formula: computes and stores all values in one pass
 }
 
 // A formula computes the values of a Source. Several threads call it at a time.
@@ -69,7 +69,7 @@ type Sink struct {
 	// reports writes all their channels first, for example by computing their rows, and then calls
 	// begin. It computes and reports them again with the others. Gradients have no samples.
 	samples  []int
-	read     Maps // what the listener reads of each strip besides, or empty; worth prefetching
+	read     Maps // other maps that the listener reads for each strip, or empty; worth prefetching
 	listener listener
 }
 
@@ -108,8 +108,8 @@ type stripAlgorithm interface {
 // A fetchQueue lets each prefetch of a tile fetch two maps, one after the other.
 type fetchQueue struct{ then [2]prefetch }
 
-// fetch has prefetch i of t fetch a strip of some maps and then of others, during some rounds.
-// Any of these may be empty.
+// fetch sets prefetch i of t to fetch strip s of first and then of second, spread over the
+// given number of iterations. The strip and either of the maps may be empty.
 func (a *fetchQueue) fetch(t *tile, i int, first, second Maps, s strip, rounds int) {
 	t.fetch[i], a.then[i] = prefetch{}, prefetch{}
 	if s.pixels <= 0 || first.V == nil {

@@ -5,8 +5,8 @@ import (
 	"unsafe"
 )
 
-// A tile is the argument of a micro-kernel. For each row r and column j of a block of rows ×
-// 16 to 64 columns, the micro-kernel computes
+// A tile is the argument of a GEMM micro-kernel. For each row r and column j of a block of
+// rows × 16 to 64 columns, the micro-kernel computes
 //
 //	sum     = Σ A[r][k] · B[k][j], one FMA chain from +0 over the segments and k in each
 //	C[r][j] = max(low, init[r][j] + sum)      (only sum if init is nil)
@@ -138,7 +138,8 @@ func (t *tile) run(with *isa, f micro, n int, ahead *fetchQueue) int {
 	return n
 }
 
-// untilRenewal returns after how many of n tiles, each of some rounds, a prefetch must be renewed.
+// untilRenewal returns after how many of n tiles, each with the given number of prefetch
+// iterations, a prefetch must be renewed.
 func (t *tile) untilRenewal(n, rounds int, ahead *fetchQueue) int {
 	for i := range t.fetch {
 		if p := &t.fetch[i]; p.at < p.end && (p.strips > 0 || ahead != nil && ahead.then[i].end != 0) {

@@ -19,7 +19,7 @@ type treeTile struct {
 	c      unsafe.Pointer
 	cRow   uintptr
 	groups uintptr        // at least 1
-	stream uintptr        // 1 to store past the cache, which needs C and cRow to be aligned
+	stream uintptr        // 1 for non-temporal stores, which need C and cRow to be aligned
 	leaves unsafe.Pointer // treeLeaf, count of them
 	count  uintptr        // at least 1
 	stack  unsafe.Pointer

@@ -17,7 +17,7 @@ type Rule interface {
 type Scalars struct {
 	Scale float32 // factor of the gradient; 1 leaves it as it is
 	LR    float32
-	Decay float32    // of the parameters
+	Decay float32    // weight decay
 	Own   [4]float32 // other numbers that the rule computes once a step
 }
 
@@ -29,7 +29,7 @@ type Block struct {
 	Params    []float32
 	Slots     [][]float32
 	First     int // index of row 0 in Params and in each slot
-	Pitch     int // from one row to the next there
+	Pitch     int // the stride between rows in Params and in each slot
 	Grad      []float32
 	GradPitch int
 

@@ -33,7 +33,7 @@ const (
 	opMaxPool poolingOp = iota
 	opMaxPoolArg
 	opMaxPoolBackward
-	opMaxPoolBackwardStream // past the cache: y is aligned, nothing is added
+	opMaxPoolBackwardStream // non-temporal stores: y is aligned, nothing is added
 	opAvgPool
 	opAvgPoolBackward
 	opAvgPoolBackwardStream
@@ -181,8 +181,8 @@ func (w *windows) shares(i, c int) float32 {
 // A sum adds its terms in pieces of 256.
 type sum struct {
 	whole, part float32
-	terms       int // of the piece
-	pieces      int // before it
+	terms       int // terms in the current piece
+	pieces      int // finished pieces
 }
 
 func (s *sum) add(v float32) {

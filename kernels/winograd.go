@@ -44,7 +44,8 @@ type winogradVectors struct {
 	// other tiles spend as many instructions on loops and addresses as on products.
 	//
 	// squareRows multiplies t.k dense rows of 16 by a dense B of 16×16. It uses only a, b, c and
-	// fetch, with two rounds for 6 or 8 rows. squareColumns is the form of columns with 16 rows.
+	// fetch, with two prefetch iterations for 6 or 8 rows. squareColumns is the form of columns
+	// with 16 rows.
 	squareRows, squareColumns micro
 }
 

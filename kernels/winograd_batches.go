@@ -29,8 +29,8 @@ func (g *winogradGradient) blocks() int {
 	return (g.s.C + g.blockRows() - 1) / g.blockRows() * g.panels()
 }
 
-// byBatches reports whether tasks are micro-batches. These must be large enough, and so many
-// that they keep the threads busy to the end.
+// byBatches reports whether tasks are micro-batches. These must be large enough, and
+// numerous enough to keep the threads busy to the end.
 func (g *winogradGradient) byBatches(threads int) bool {
 	n := g.batches()
 	return 4*newPartition(n, threads).parts*threads <= 5*n && g.tiles()/n >= g.batchTiles
@@ -129,8 +129,8 @@ func (j *winogradBatch) do(thread, task int) {
 	}
 }
 
-// prefetch has t fetch the maps that are transformed after the panel from output o on of the
-// first of some pieces.
+// prefetch makes t fetch the maps that are transformed after the panel from output o on of
+// the first of some pieces.
 func (g *winogradGradient) prefetch(t *tile, pieces []winogradPiece, o int) {
 	p := pieces[0]
 	rounds := winogradPoints * g.rowTiles(g.s.C, min(g.isa.cols, round16(g.s.O-o))).parts * g.isa.rounds(p.tiles)

@@ -73,7 +73,7 @@ func (q *winogradPass) products(t *tile, b *winogradBlock) {
 	*t = tile{}
 }
 
-// prefetchOutputs has f fetch the maps that the transform of b's outputs touches.
+// prefetchOutputs makes f fetch the maps that the transform of b's outputs touches.
 func (q *winogradPass) prefetchOutputs(f *prefetch, b *winogradBlock, rounds int) {
 	out := q.out.window(b.o, b.end-b.o)
 	if q.shortcut.V != nil { // a load that misses the cache holds up more than a store
@@ -82,7 +82,7 @@ func (q *winogradPass) prefetchOutputs(f *prefetch, b *winogradBlock, rounds int
 	out.prefetch(f, b.first, b.first+b.tiles, rounds)
 }
 
-// prefetchInputs has f fetch the inputs of the block after b.
+// prefetchInputs makes f fetch the inputs of the block after b.
 func (q *winogradPass) prefetchInputs(f *prefetch, b *winogradBlock, rounds int) {
 	q.in.prefetch(f, b.first+b.tiles, b.first+b.tiles+b.following, rounds)
 }

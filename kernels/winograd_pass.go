@@ -3,7 +3,7 @@ package kernels
 // A winogradPass computes output maps from input maps: forward, or backward-data.
 type winogradPass struct {
 	isa     *isa
-	taps    int // of the kernel, in each dimension
+	taps    int // the kernel's height and width
 	k, o    int // channels of the input and output
 	in, out patches
 	grid    grid
@@ -34,9 +34,9 @@ type winogradPass struct {
 	add      bool
 	low      float32
 	shortcut Maps      // empty for none
-	blocks   partition // of the tiles of all examples
-	runs     partition // of the blocks: those of a task
-	outputs  partition // of the panels
+	blocks   partition // divides the tiles of all examples into blocks
+	runs     partition // divides the blocks among tasks
+	outputs  partition // divides the panels among tasks
 }
 
 // If the weights are few, they come fast enough from the third-level cache. Then a block has

@@ -124,7 +124,7 @@ func (q *patches) cut(t *transform, patch []float32, first int) {
 	t.src, t.srcRow, t.srcColumn, t.origin = unsafe.Pointer(&patch[0]), uintptr(4*16*q.size), 4*16, 0
 }
 
-// prefetch has f fetch the rows of pixels that the tiles first to end−1 are the first to touch.
+// prefetch makes f fetch the rows of pixels that the tiles first to end−1 are the first to touch.
 func (q *patches) prefetch(f *prefetch, first, end, rounds int) {
 	if low, high := q.pixelEnd(first), q.pixelEnd(end); low < high {
 		f.maps(q.maps.from(low), high-low, q.c, rounds)

@@ -75,11 +75,11 @@ const (
 // error. Barabasz et al. look for better points ("Error Analysis and Improving
 // the Accuracy of Winograd Convolution", 2020).
 type winogradConstants struct {
-	// of B
+	// Entries of the input transform B.
 	ab2, sum, minusA2, minusB2 float32 // a²b², −(a²+b²), −a², −b²
-	// of A
+	// Entries of the output transform A.
 	a, b, a2, b2, a3, b3, a4, b4 float32
-	// of G
+	// Entries of the filter transform G.
 	g0     float32    // 1 / a²b²
 	ga, gb [5]float32 // aⁱ / 2a²(a²−b²), bⁱ / 2b²(b²−a²)
 }

@@ -13,7 +13,7 @@ type winogradGradient struct {
 	x, gy       patches
 	chain       int // tiles of a piece at most
 	blockFloats int // bounds the transformed tiles of gy that a part of the weights holds
-	batchTiles  int // that a micro-batch needs at least to be a task
+	batchTiles  int // the fewest tiles for which a micro-batch becomes a task
 
 	// Arguments and sums of the call.
 	pool   *Pool
@@ -162,7 +162,7 @@ type winogradSum struct {
 	points   []float32 // [36][rows][width]
 	stack    []float32 // [depth][taps][rows][width]
 	spare    []float32 // [taps][rows][width], for what is added to the stack
-	temp     []float32 // of transforms
+	temp     []float32 // scratch memory for transforms
 }
 
 // rowTiles divides rows × width sums into tiles. Only a square one has more than maxRows.
