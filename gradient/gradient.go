@@ -1,6 +1,5 @@
-// Package gradient describes parameters and their gradients to the packages that know no
-// networks: the role of each tensor, and the form in which a gradient is summed, sent and
-// digested.
+// Package gradient describes parameters and their gradients to the packages that do not import nn:
+// the role of each tensor, and the form in which a gradient is summed, sent and digested.
 //
 // A gradient is one flat vector. For large fully connected layers it has factors instead of
 // their product: each example's input x and output gradient gy. The sum of their outer
@@ -45,12 +44,13 @@ type gap struct {
 // A Span is elements [First, End) of a vector.
 type Span struct{ First, End int }
 
-// A Product is a fully connected layer whose gradient travels as factors. Its weights and
-// its bias are one window of the parameters.
+// A Product is a fully connected layer whose gradient travels as factors: each example's
+// input x and output gradient gy, instead of the sum of their outer products. Its weights
+// and its bias are one window of the parameters.
 type Product struct {
-	First   int // place of the weights [Out][In] among the parameters; the bias [Out] follows
+	First   int // offset of the weights [Out][In] among the parameters; the bias [Out] follows
 	In, Out int
-	At      int // place of x in a row; gy follows
+	At      int // offset of x in a row; gy follows
 }
 
 // Len is the number of the product's weights and biases.
@@ -144,9 +144,10 @@ func (f *Form) Len(examples int) int { return f.Sums + examples*f.Row }
 // Rows are the rows of a gradient of this form.
 func (f *Form) Rows(v []float32) []float32 { return v[f.Sums:] }
 
-// Final returns the place from which a gradient is final, if those of all parameters from
-// first on are. Networks compute gradients from the last layer to the first. Rows are final
-// when all products are. The place is 0 if all parameters before first are frozen.
+// Final returns the offset from which a gradient vector is complete, once the backward pass
+// has finished all parameters from first on. That pass runs from the last layer to the
+// first. Rows are complete when all products are. The offset is 0 if all parameters before
+// first are frozen.
 func (f *Form) Final(first, examples int) int {
 	if len(f.Products) > 0 && f.Products[0].First < first {
 		return f.Len(examples)

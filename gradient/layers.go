@@ -82,9 +82,10 @@ func unknownLayer(layout []Tensor, name string) error {
 		name, cause, strings.Join(slices.Compact(outer), ", "), Backbone)
 }
 
-// ByDepth sets the LRFactor of the backbone's tensors. Each layer with weights is one step deeper
-// than the one before, and the normalisations behind it share its depth. The factors rise
-// geometrically from first to last, which must be above 0. A single layer has last.
+// ByDepth implements layer-wise learning rate decay. It sets the LRFactor of the backbone's
+// tensors. Each layer with weights is one step deeper than the one before, and the normalisations
+// after it share its depth. The factors rise geometrically from first to last, which must be
+// above 0. A single layer has last.
 func ByDepth(layout []Tensor, first, last float32) {
 	layout, layers := backbone(layout), 0
 	for _, t := range layout {

@@ -4,7 +4,7 @@ package gradient
 // gradients treat tensors by it.
 type Role uint8
 
-// The zero Role belongs to tensors of which no layer said anything.
+// The zero Role means that the layer has declared none.
 const (
 	Weight    Role = iota + 1 // multiplies inputs
 	Bias                      // is added to outputs

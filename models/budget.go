@@ -7,13 +7,13 @@ import (
 
 // Budget says how a worker uses its memory for a job. Nothing in it changes the model's bits.
 type Budget struct {
-	Threads   int   // that compute
+	Threads   int   // the number of compute threads
 	Widest    int   // micro-batches that it computes at a time
 	Evaluated int   // examples that an evaluation holds at a time; 0 means no limit, and room for a split
 	Ahead     int   // gradients beyond the next one that it has room for
 	Early     int   // likewise while it fetches the first state, and computes nothing yet
 	Copy      bool  // whether it has room for a second state
-	Features  int64 // bytes of Features that it may keep
+	Features  int64 // the limit of the feature cache, in bytes
 	Data      int64 // bytes of the data set that it may hold
 	Bytes     int64 // about what all this takes, with ProcessBytes
 }
@@ -21,8 +21,8 @@ type Budget struct {
 // leastAhead is the smallest Budget.Ahead, and mostAhead the largest.
 const leastAhead, mostAhead = 1, 8
 
-// BudgetOf divides the memory of a worker with the given threads. What is left beyond Need.Worker
-// goes to the fields of Budget, in their order. With less, the result is that of Need.Worker.
+// BudgetOf divides the memory of a worker with the given threads. Memory beyond Need.Worker goes
+// to the fields of Budget, in their order. With less, the result is that of Need.Worker.
 func BudgetOf(net *nn.Net, r job.Recipe, threads int, memory int64) Budget {
 	s := sizesOf(net, r)
 	need := s.need()

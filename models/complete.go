@@ -9,7 +9,7 @@ import (
 )
 
 // Complete sets the parameters that are NaN to their values in Initial. It draws no random numbers
-// for the tensors that have none, which with given weights are nearly all.
+// for tensors without a NaN. With pretrained weights, nearly all tensors are of that kind.
 func Complete(r job.Recipe, params []float32) error {
 	net, err := ForRecipe(r)
 	if err != nil {

@@ -8,16 +8,16 @@ import (
 )
 
 // Features are the outputs of frozen first layers at one cut, for all examples of a split, in
-// stages that do not change those layers. Workers keep them.
+// stages that do not change those layers. Workers keep them in the feature cache.
 type Features struct {
 	Cut        nn.Cut
-	Evaluation bool // of the examples that each epoch evaluates, not of those that train
+	Evaluation bool // whether they belong to the evaluation split, not the training split
 	// First and Last are the indices of the first stage that can compute them, and of the last
 	// one that uses them.
 	First, Last int
-	Epoch       int // the last one that uses them
+	Epoch       int // the last epoch that uses them
 	Examples    int
-	Versions    int // of each example: mirror images in training, views in evaluations
+	Versions    int // entries per example: mirror images in training, views in evaluations
 }
 
 // EachBytes is the memory for one version of one example: the values, their place in a map, and the

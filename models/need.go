@@ -14,7 +14,7 @@ type Need struct {
 
 	Data    int64 // the part of Worker for the data set, which workers in one process share
 	Set     int64 // what Data would be with the whole set in memory
-	Company int64 // the part of Worker that only a worker among others needs
+	Company int64 // the part of Worker that is needed only if there are other workers
 
 	Backlog     int64 // what a coordinator needs for states that wait for its disk
 	FirstWorker int64 // what a coordinator needs for the partials of a worker with little memory
@@ -58,8 +58,8 @@ func (n Need) CoordinatorFor(workers int) int64 {
 	return n.Coordinator + n.Backlog + n.FirstWorker + min(n.AllWorkers, int64(max(workers, 1)-1)*n.EachWorker)
 }
 
-// MostWorkers returns for how many workers a coordinator has memory, at least one. It is 0 if
-// there is no limit.
+// MostWorkers returns how many workers a coordinator's memory can serve, at least one. It is
+// 0 if there is no limit.
 func (n Need) MostWorkers(memory int64) int {
 	spare := memory - n.CoordinatorFor(1)
 	if memory == 0 || n.EachWorker == 0 || n.AllWorkers <= spare {

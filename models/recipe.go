@@ -110,7 +110,7 @@ var losses = map[string]nn.Loss{
 }
 
 // Initial is state 0 of a recipe: the network's initial parameters and empty
-// optimizer slots, the same bits wherever it is computed.
+// optimizer slots. It is bit-for-bit reproducible on every machine.
 func Initial(r job.Recipe) (*optim.State, error) {
 	net, err := ForRecipe(r)
 	if err != nil {

@@ -52,7 +52,7 @@ type auxiliary struct {
 	weight float32
 	lossOf lossFunc
 
-	y, gy  []float32 // of the classifier
+	y, gy  []float32 // the classifier's output and its gradient
 	losses []float64
 }
 

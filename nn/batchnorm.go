@@ -10,12 +10,13 @@ import (
 )
 
 // BatchNorm normalises each channel to mean 0 and variance 1, then scales and shifts it (Ioffe
-// and Szegedy, "Batch normalization", 2015). An activation that follows is computed with it.
+// and Szegedy, "Batch normalization", 2015). An activation that follows is fused with it.
 //
-// Training normalises each micro-batch by itself, so the result does not depend on who computes
-// which. With one micro-batch this is PyTorch's BatchNorm2d. Evaluations, and layers whose
-// statistics are frozen, use running averages of mean and variance. These are tensors with the role gradient.Statistic:
-// their "gradient" is what the micro-batches measured, times their examples.
+// Training normalises each micro-batch by itself (ghost batch normalisation), so the result does
+// not depend on which worker computes a micro-batch. With one micro-batch this is PyTorch's
+// BatchNorm2d. Evaluations, and layers whose statistics are frozen, use running averages of mean
+// and variance. These are tensors with the role gradient.Statistic: their "gradient" is what the
+// micro-batches measured, times their examples.
 type BatchNorm struct {
 	Epsilon  float32 // added to the variance; unset: 1e-5
 	Momentum float32 // the weight of a step in the running averages; unset: 0.1

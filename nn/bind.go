@@ -13,19 +13,19 @@ import (
 type binder struct {
 	options Options
 	path    []string        // names of the layers that contain the next one
-	depth   int             // chains that contain it
-	below   bool            // the gradient of its input is needed
+	depth   int             // the number of chains that contain the next layer
+	below   bool            // the gradient of the next layer's input is needed
 	apart   bool            // fuse nothing: every layer's output is observed
-	stores  bool            // no operator is a supplier
-	field   field           // of its input
-	frozen  map[string]bool // by the names of layers, or of statistics
+	stores  bool            // every output is stored: no operator is a supplier
+	field   field           // the receptive field of the next layer's input
+	frozen  map[string]bool // the set of frozen layers and statistics, by name
 
 	tensors     []parameter
 	infos       []Info
 	auxiliaries []*auxiliary
 	params      int
 	trained     int      // parameters that are not frozen
-	statistics  int      // among the parameters
+	statistics  int      // how many of params are running statistics
 	drops       int      // random words for each example that the dropout layers use so far
 	packers     []packer // in the order of the layers
 	sides       [][2]int // values of an example's largest gradient, by depth and side

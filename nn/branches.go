@@ -49,7 +49,7 @@ func (l Branches) bind(b *binder, in Shape) (operator, error) {
 // channels and reads its gradient from there.
 type branches struct {
 	chains []*chain
-	shape  Shape // of the output
+	shape  Shape // the output's shape
 }
 
 func (b *branches) out() Shape { return b.shape }

@@ -115,20 +115,20 @@ type chain struct {
 // A link is an operator at its place in a chain.
 type link struct {
 	op      operator
-	name    string // of the layer; of several fused ones, the first
+	name    string // the layer's name; for fused layers, that of the first
 	traits  traits
 	in, out Shape
 	learns  bool
-	first   int  // its first parameter
+	first   int  // the offset of its first parameter in the flat vector
 	over    bool // its output overwrites its input, or is not stored
-	side    int  // the buffer for its input's gradient, or inPlace
+	side    int  // which of the two buffers (0 or 1) gets its input's gradient, or inPlace
 
-	packer int  // its first one among the network's
-	macs   int  // of one example
-	random bool // in training
+	packer int  // the index of its first packer in run.packers
+	macs   int  // multiply-adds of one example's forward pass
+	random bool // it draws random numbers in training, as dropout does
 	weighs bool // it has weights, not only scales and biases
 
-	x, y   kernels.Maps // of this pass
+	x, y   kernels.Maps // input and output; set by forward and read by backward
 	buffer *[]float32   // for y; an Inference shares it among links
 }
 

@@ -12,7 +12,7 @@ type fusable interface {
 type epilogue struct {
 	shape      Shape
 	sums       bool         // there is a shortcut; backward leaves its gradient in gy
-	shortcut   kernels.Maps // of this pass
+	shortcut   kernels.Maps // the maps to add in the current pass
 	activation kernels.FusedActivation
 }
 

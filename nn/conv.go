@@ -8,9 +8,9 @@ import (
 	"convoy/kernels"
 )
 
-// Conv is a two-dimensional convolution (cross-correlation) with
-// weights [Out][C/Groups][Kernel][Kernel], or with a Table [connections][Kernel]
-// [Kernel]. A ReLU that follows is computed with it.
+// Conv is a two-dimensional convolution (cross-correlation) with weights
+// [Out][C/Groups][Kernel][Kernel], or with a Table
+// [connections][Kernel][Kernel]. A ReLU that follows is fused with it.
 type Conv struct {
 	Out    int // output channels
 	Kernel int // height and width
@@ -163,7 +163,7 @@ type conv struct {
 	masked bool // the next operator applies the derivative of the ReLU
 
 	norm *batchNorm     // the next operator, if it can fold itself into the weights
-	x    kernels.Source // of this pass
+	x    kernels.Source // the input of the current pass
 	neighbours
 }
 

@@ -20,12 +20,13 @@ type Custom struct {
 
 // A Function computes one example at a time. Its values are [C][H][W].
 //
-// Several goroutines call Forward and Backward at a time. If both depend only on
-// their arguments, the network has the same bits for any number of goroutines and
-// workers. For the same bits on all machines, write float32(a*b) + c for sums of
-// products: Go otherwise rounds them once on some machines and twice on others.
+// Several goroutines call Forward and Backward concurrently. If both depend only
+// on their arguments, the network is deterministic for any number of goroutines
+// and workers. For bit-identical results on all machines, write float32(a*b) + c
+// for sums of products: Go otherwise rounds them once on some machines and twice
+// on others.
 type Function struct {
-	Out    Shape // of the output
+	Out    Shape // the shape of the output
 	Params []Param
 	// Forward writes the output for x to y. params has the values of each of Params,
 	// which neither function may change.
@@ -35,7 +36,7 @@ type Function struct {
 	Backward func(params [][]float32, x, y, gy, gx []float32, grads [][]float32)
 }
 
-// A Param is a tensor that a Function has trained.
+// A Param is a trainable tensor of a Function.
 type Param struct {
 	Name string // the tensor's name follows the layer's: 3.slope
 	Dims []int  // row-major
@@ -77,14 +78,14 @@ func (l Custom) bind(b *binder, in Shape) (operator, error) {
 type custom struct {
 	f       Function
 	in      Shape
-	all     window // of the parameters
+	all     window // covers all of the layer's parameters
 	windows []window
-	params  [][]float32 // of this pass
+	params  [][]float32 // each Param's values in the current pass
 
 	run          *run // while tasks run
 	x, y, gy, gx []float32
 	grads        []microBatchGrad
-	scratch      [][]float32 // of the tree
+	scratch      [][]float32 // partial sums in the tree of micro-batches
 	forwardTask  func(example int)
 	backwardTask func(m int)
 	copyTask     func(m int, dst []float32) bool
@@ -93,7 +94,7 @@ type custom struct {
 // A microBatchGrad is the gradient of the parameters over one micro-batch.
 type microBatchGrad struct {
 	v     []float32
-	views [][]float32 // of each parameter
+	views [][]float32 // the slice of v for each Param
 }
 
 func (c *custom) out() Shape     { return c.f.Out }

@@ -10,9 +10,9 @@ import (
 // the layers after the last maps.
 const evidenceSide = 16
 
-// Evidence returns a map [height][width] of how much each part of an image [C][H][W] speaks for a
-// class. A value says how far the class's score falls if one cell of the network's last maps is
-// set to 0, times the number of cells.
+// Evidence returns a saliency map [height][width] of how much each part of an image [C][H][W]
+// supports a class. A value says how far the class's score falls if one cell of the network's
+// last maps is set to 0, times the number of cells.
 //
 // If the network ends in global average pooling and a linear layer or 1×1 convolution, this is the
 // class activation map (Zhou et al., "Learning deep features for discriminative localization",

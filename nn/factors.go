@@ -8,7 +8,7 @@ import (
 	"convoy/kernels"
 )
 
-// Layout describes the vector of parameters to the packages that know no networks.
+// Layout describes the vector of parameters to the packages that do not import nn.
 func (n *Net) Layout() []gradient.Tensor {
 	layout := make([]gradient.Tensor, len(n.tensors))
 	for i, t := range n.tensors {
@@ -37,8 +37,8 @@ func (g target) check(params, n int) {
 	}
 }
 
-// gradientOf returns the elements for the gradient of a window of parameters. What is written
-// there for a frozen window is discarded.
+// gradientOf returns the elements for the gradient of a window of parameters. For a frozen
+// window, values written there are discarded.
 func (r *run) gradientOf(w window) []float32 {
 	switch {
 	case w.frozen:

@@ -7,15 +7,16 @@ import (
 	"convoy/kernels"
 )
 
-// A Cut is a place after frozen first layers at which one tensor flows. An example's values
-// there, its features, depend only on the example, on those layers' parameters, and on whether the
-// pass trains or evaluates. The zero value is the network's input.
+// A Cut is a boundary after frozen first layers that exactly one tensor crosses. The feature cache
+// stores that tensor. An example's values there, its features, depend only on the example, on
+// those layers' parameters, and on whether the pass trains or evaluates. The zero value is the
+// network's input.
 //
 // Networks of one model that freeze different layers have the same operators. So a Cut of one
-// holds for another, with the same features, if that one's own Cut is no earlier.
+// network is valid for another, with the same features, unless the other's own Cut lies earlier.
 type Cut struct {
-	Operators int   // before it; fused layers count as one
-	Shape     Shape // of the features, which are in the order [H][W][C]
+	Operators int   // the number of operators before the cut; fused layers count as one
+	Shape     Shape // the shape of the features, which are in the order [H][W][C]
 	MACs      int   // multiply-adds before it, for one example
 }
 
@@ -80,7 +81,7 @@ func (p *Pass) pack(first, end int) {
 
 // StartAt makes p skip the layers before a cut, which must be no later than the network's own.
 // From then on a Batch's Images are the features at the cut; for a Viewer, those of each of an
-// example's views. The results have the same bits.
+// example's views. The results do not change.
 func (p *Pass) StartAt(c Cut) { p.front.start = c }
 
 // in is the shape of what p takes for an example.

@@ -9,9 +9,9 @@ import (
 // Backbone is the name for all layers before the last one with weights.
 const Backbone = gradient.Backbone
 
-// Freeze returns the network with some layers kept as they are. gradient.Freeze describes the
-// names. The gradient of a frozen tensor is 0, and a Form leaves it out. A frozen BatchNorm
-// normalises by its running averages. The backward pass ends at the first layer that is trained.
+// Freeze returns the network with some layers frozen. gradient.Freeze describes the names. The
+// gradient of a frozen tensor is 0, and a Form leaves it out. A frozen BatchNorm normalises by
+// its running averages. The backward pass ends at the first layer that is trained.
 func (n *Net) Freeze(names ...string) (*Net, error) {
 	layout, err := gradient.Freeze(n.Layout(), names...)
 	if err != nil {

@@ -4,7 +4,7 @@ import "fmt"
 
 // GroupNorm normalises each group of channels of each example to mean 0 and variance 1. Then
 // it scales and shifts each channel (Wu and He, "Group normalization", 2018). It does not
-// depend on the batch. An activation that follows is computed with it.
+// depend on the batch. An activation that follows is fused with it.
 type GroupNorm struct {
 	Groups  int     // divides the channels
 	Epsilon float32 // added to the variance; unset: 1e-5

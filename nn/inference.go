@@ -8,21 +8,21 @@ import (
 	"convoy/kernels"
 )
 
-// Inference is a network with fixed parameters, prepared for the forward pass alone. Its scores
-// have the bits of Viewer.Examine, for any number of images and threads. Goroutines may share it;
-// each computes with a Run of its own.
+// Inference is a network with fixed parameters, prepared for the forward pass only. Its scores
+// are bit-identical to those of Viewer.Examine, for any number of images and threads. Goroutines
+// may share it; each computes with a Run of its own.
 type Inference struct {
 	net    *Net
 	params []float32
 	views  []view
 
-	packers  []packer // of a binding that never computes: all others read its weights
+	packers  []packer // own the packed weights that all Runs read; they never compute
 	packed   sync.Once
 	grouping grouping
 
 	head     int   // the last operator with weights
-	features Shape // its input
-	whole    bool  // it sees all pixels at once
+	features Shape // the shape of the head's input
+	whole    bool  // the head is a convolution whose kernel covers its whole input
 	lastMaps int   // the last operator whose input has several pixels, or -1
 	// open is the same network without the lanes, if they hide its features or its last maps.
 	open func() *Inference
@@ -75,12 +75,12 @@ func (f *Inference) FeatureLen() int {
 type Run struct {
 	of       *Inference
 	together *engine
-	apart    []*engine // by thread, from their first use on
-	open     *Run      // of of.open
+	apart    []*engine // a single-threaded engine for each thread; nil until first used
+	open     *Run      // the Run of Inference.open; nil until needed
 
-	// Of the call.
+	// The state of the current call.
 	request        request
-	images, groups int // that threads compute apart
+	images, groups int // how many images the apart engines compute, and in how many groups
 	next           atomic.Int64
 	takeTask       func(thread int)
 }
@@ -102,7 +102,7 @@ func (f *Inference) NewRun(pool *kernels.Pool) *Run {
 }
 
 // AbandonWhen makes r skip all further layers while done is closed. The results of such a call
-// mean nothing. Another channel, or nil, makes r usable again.
+// are undefined. Another channel, or nil, makes r usable again.
 func (r *Run) AbandonWhen(done <-chan struct{}) { r.together.run.done = done }
 
 // opened returns the Run in which features and last maps are visible.
@@ -124,8 +124,9 @@ func (r *Run) Scores(images, scores []float32) {
 	op.toScores(scores)
 }
 
-// Features computes the input of the last layer with weights, [N][FeatureLen], for images
-// [N][C][H][W]. If that layer is a convolution that slides over maps, they are each channel's mean.
+// Features computes the embeddings: the input of the last layer with weights, [N][FeatureLen], for
+// images [N][C][H][W]. If that layer is a convolution that slides over maps, they are each
+// channel's mean.
 func (r *Run) Features(images, features []float32) {
 	r = r.opened()
 	r.answer(request{images: images, out: features, end: r.of.head, size: r.of.FeatureLen(), features: true})

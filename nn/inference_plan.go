@@ -2,7 +2,7 @@ package nn
 
 import "convoy/kernels"
 
-// bindInference binds the network for the forward pass alone. It returns the chain, and the
+// bindInference binds the network for the forward pass only. It returns the chain, and the
 // operators that prepare weights, in the same order in every call.
 func (n *Net) bindInference() (*chain, []packer) {
 	b := newBinder(n.options, false)

@@ -98,10 +98,10 @@ func halves(kernel, stride, pad int) bool { return kernel == 2 && cmp.Or(stride,
 // lanes is the operator for the layers that bindLanes takes.
 type lanes struct {
 	plan  *kernels.Lanes
-	shape Shape // of the output
+	shape Shape // the output's shape
 	convs []convParams
 
-	w, b, gw, gb [][]float32 // of this pass
+	w, b, gw, gb [][]float32 // each stage's weights, biases and their gradients in the current pass
 	y, gy        []float32   // in the kernels' order, [C][H][W]
 }
 

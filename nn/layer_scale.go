@@ -10,12 +10,12 @@ import (
 	"convoy/kernels"
 )
 
-// LayerScale multiplies each channel by a trained factor, the tensor gamma. With small first
+// LayerScale multiplies each channel by a trained factor, the tensor gamma. With small initial
 // factors at the end of its layers, a Residual begins as the identity (Touvron, Cord, Sablayrolles,
 // Synnaeve and Jégou, "Going deeper with image transformers", 2021). The sum of that Residual and
-// an activation that follows are computed with it.
+// an activation that follows are fused with it.
 type LayerScale struct {
-	Initial float32 // the first value of all factors; unset: 1e-6
+	Initial float32 // the initial value of all factors; unset: 1e-6
 	// OfBlock names the tensor after the Residual around the layer, as in timm's ConvNeXt:
 	// i.gamma instead of i.j.gamma.
 	OfBlock bool

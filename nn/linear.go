@@ -7,8 +7,8 @@ import (
 	"convoy/kernels"
 )
 
-// Linear is a fully connected layer with weights [Out][In]. Its
-// input is flat. A ReLU that follows is computed with it.
+// Linear is a fully connected layer with weights [Out][In]. Its input is flat.
+// A ReLU that follows is fused with it.
 type Linear struct {
 	Out    int // values
 	NoBias bool

@@ -6,10 +6,10 @@ import (
 	"convoy/kernels"
 )
 
-// BinaryCrossEntropy is the loss for examples that have any number of classes: see Targets. It is
-// the sum over the classes of the cross-entropy of each output's sigmoid. PyTorch's
-// BCEWithLogitsLoss takes the mean, with which a learning rate would have to grow with the number
-// of classes. The answer is the classes with a positive output.
+// BinaryCrossEntropy is the loss for multi-label classification: see Targets. It is the sum over
+// the classes of the cross-entropy of each output's sigmoid. PyTorch's BCEWithLogitsLoss takes
+// the mean, with which a learning rate would have to grow with the number of classes. The answer
+// is the classes with a positive output.
 type BinaryCrossEntropy struct {
 	// Smoothing moves each target this share of the way to ½, as label_smoothing in Keras.
 	Smoothing float32

@@ -5,10 +5,10 @@ package nn
 // optimizer's slots.
 type Memory struct {
 	Parameters  int
-	Gradient    int // of the parameters, in the form that Net.Form returns
+	Gradient    int // the parameters' gradient, in the form that Net.Form returns
 	Packed      int // weights in the kernels' order, and the kernels' buffers
 	Activations int // images, outputs of layers, and what backward needs besides
-	Gradients   int // of activations
+	Gradients   int // the activations' gradients
 }
 
 // Total returns the sum.

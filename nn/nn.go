@@ -1,5 +1,5 @@
-// Package nn builds convolutional networks out of layers and computes their
-// loss and gradient.
+// Package nn builds convolutional neural networks (CNNs) out of layers and
+// computes their loss and gradient.
 //
 // A layer is a stateless description (Conv, Linear, MaxPool, …); Chain puts
 // layers one after another and Branches puts chains side by side. Build binds
@@ -10,11 +10,12 @@
 // convolution by its shape.
 //
 // Pass adds up gradients and losses in the fixed tree of micro-batches (package tree).
-// The result has the same bits on any machine, for any number of goroutines, and however
-// the nodes of the tree are divided among callers. It allocates nothing once its buffers
-// have grown to the largest batch.
+// The result is deterministic: it is bit-identical on any machine, for any number of
+// goroutines, and however the nodes of the tree are divided among callers. It allocates
+// nothing once its buffers have grown to the largest batch.
 //
-// Inference is the forward pass alone, with fixed parameters and the bits of an evaluation.
+// Inference runs only the forward pass, with fixed parameters. Its scores are bit-identical
+// to those of an evaluation.
 //
 // A layer is one file: its settings, how a job file writes them, its arithmetic, and an
 // example that the gradient test runs. A new one adds its line to forms in spec.go.
@@ -58,8 +59,8 @@ type Layer interface {
 
 // An operator is a layer, or several fused ones, bound to a shape. Its input and output
 // are feature maps in NHWC order, dense unless traits says otherwise. A flat vector is
-// one pixel. What only some operators do is in traits, or in an optional interface:
-// describer, follower, fuser, holder, packer, windowed.
+// one pixel. Capabilities that only some operators have are declared in traits, or in
+// an optional interface: describer, follower, fuser, holder, packer, windowed.
 type operator interface {
 	out() Shape
 	traits() traits
@@ -102,7 +103,7 @@ type Tensor struct {
 	Role        gradient.Role
 	Factors     bool    // see gradient.Tensor
 	Frozen      bool    // training does not change it
-	Momentum    float32 // of a statistic
+	Momentum    float32 // for a running statistic: the weight of each step's measurement
 }
 
 // Info describes one layer in a summary.
@@ -119,7 +120,7 @@ type Info struct {
 	Stages    []kernels.LaneStage // if layers from this one on run in the lanes
 	Algorithm string              // "fused": computed with the previous layer
 	Auxiliary bool                // part of an auxiliary classifier
-	Sparse    bool                // by a table, outputs see different inputs
+	Sparse    bool                // a connection table gives each output its own subset of the inputs
 	// ReceptiveField is the side of the square of input pixels that a value depends on,
 	// padding included. Stride is how many pixels apart the squares of neighbouring
 	// values are. For a flat vector both belong to the whole image before it.
@@ -129,7 +130,7 @@ type Info struct {
 // Options choose how a network is computed. They are part of the recipe, because they
 // round differently.
 type Options struct {
-	Direct bool // compute convolutions by their definition, with no other algorithm
+	Direct bool // use only direct convolution
 	Loss   Loss // nil: the default for the network's last layer
 	// Freezable computes the first layers as in a network with frozen layers, so that it
 	// evaluates to the same bits before and after Freeze.
@@ -145,7 +146,7 @@ type Net struct {
 	tensors []parameter
 	infos   []Info
 	params  int
-	frozen  map[string]bool // by the names of layers
+	frozen  map[string]bool // the set of frozen layers, by name
 	loss    Loss
 	lossOf  lossFunc
 }

@@ -24,7 +24,7 @@ type Batch struct {
 	Seed  uint64
 	Step  int
 	First int
-	Form  *gradient.Form // of the gradient; nil: no layer has factors
+	Form  *gradient.Form // the gradient's layout; nil: no layer has factors
 	// Ready returns once the examples at positions [low, high) of the step's whole batch
 	// are in Images and Labels. Several goroutines call it. nil: all are there.
 	Ready func(low, high int)
@@ -40,7 +40,8 @@ type Batch struct {
 // AtOnce is how many examples one call of Ready asks for.
 const AtOnce = 16
 
-// Slice returns the batch of examples [low, high) of b, which has some. The caller sets its Cuts.
+// Slice returns the batch of examples [low, high) of b, which must not be empty. The caller sets
+// its Cuts.
 func (b Batch) Slice(low, high int) Batch {
 	size := len(b.Images) / len(b.Labels)
 	b.Images, b.Labels, b.First = b.Images[low*size:high*size], b.Labels[low:high], b.First+low
@@ -93,12 +94,12 @@ type run struct {
 	final       func(from int) // see Batch
 	seed        uint64
 	step, first int
-	labels      []int32                                     // in training
-	losses      []float64                                   // in training, of the examples
+	labels      []int32                                     // one for each example; set only during a training pass
+	losses      []float64                                   // one for each example; set only during a training pass
 	observe     func(layer string, s Shape, y kernels.Maps) // sees every output, or nil
 	done        <-chan struct{}                             // see AbandonWhen
 
-	given     *Targets // shared with the split's passes
+	given     *Targets // set by SetTargets, and shared with the split's passes
 	mixing    mixing
 	packers   []packer
 	gradients [][2][]float32 // by depth of the chain and side
@@ -148,8 +149,8 @@ func (r *run) gradient(depth, side int, s Shape) kernels.Maps {
 // same reports whether two maps begin at the same address.
 func same(x, y kernels.Maps) bool { return &x.V[0] == &y.V[0] }
 
-// Pass computes with a network. Its buffers grow to the largest batch and are used again.
-// It serves one caller at a time.
+// Pass runs a network's forward and backward passes. Its buffers grow to the largest
+// batch and are used again. It serves one caller at a time.
 type Pass struct {
 	net       *Net
 	op        *chain
@@ -157,12 +158,12 @@ type Pass struct {
 	piece     int  // see Piece
 	undivided bool // no split that needs more memory, see LimitEvaluation
 	losses    []float64
-	images    []float32 // as maps, if that is another order
+	images    []float32 // the input converted to NHWC, if that differs from NCHW
 	logits    []float32
 	gy        []float32
-	split     *split    // for networks with few weights
-	front     *front    // shared with the split's passes
-	packed    []packing // of the frozen first layers, by packer
+	split     *split    // per-thread passes for networks with few weights; nil until needed
+	front     *front    // the state of the frozen first layers, shared with the split's passes
+	packed    []packing // for each packer of the frozen first layers, how it last packed
 }
 
 // NewPass returns a Pass that computes on pool. Several can share one pool if only one
@@ -179,7 +180,7 @@ func (n *Net) NewPass(pool *kernels.Pool) *Pass {
 }
 
 // AbandonWhen makes p skip all further layers once done is closed. From then on its results
-// mean nothing. Call it before p computes.
+// are undefined. Call it before p computes.
 func (p *Pass) AbandonWhen(done <-chan struct{}) { p.run.done = done }
 
 // Gradient returns the sums over the node's examples and overwrites grad with the sum of

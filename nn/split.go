@@ -11,15 +11,15 @@ import (
 // instead of at each operator, and find their data in their own cache. The bits are the same as
 // without a split, because a node is the sum of its halves.
 type split struct {
-	passes       []*Pass // of each thread
+	passes       []*Pass // a single-threaded Pass for each thread
 	work, pieces func(thread int)
 	batch        Batch
 	params       []float32
 	nodes        []splitNode // the root is 1, the children of i are 2i and 2i+1
 
-	// of an evaluation
+	// The state of the current evaluation.
 	losses []float64
-	hits   []kernels.Hits // of each thread
+	hits   []kernels.Hits // one for each thread
 	next   atomic.Int64   // the first example that no thread has taken
 }
 

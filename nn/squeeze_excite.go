@@ -13,7 +13,7 @@ import (
 //	y = x · gate(fc2(activation(fc1(mean(x)))))
 //
 // fc1 and fc2 are 1×1 convolutions with biases, named as in torchvision. timm calls them
-// conv_reduce and conv_expand. A residual's sum and an activation that follow are computed with it.
+// conv_reduce and conv_expand. A residual's sum and an activation that follow are fused with it.
 type SqueezeExcite struct {
 	Hidden int  // outputs of fc1
 	SiLU   bool // the activation is SiLU, as in EfficientNet; unset: ReLU

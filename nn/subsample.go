@@ -12,7 +12,7 @@ import (
 // left out.
 type Subsample struct {
 	Max  bool // use the window's maximum instead of its sum
-	Init Init // of the coefficients, for 4 inputs and 1 output; unset: Xavier
+	Init Init // initialises the coefficients, as for 4 inputs and 1 output; unset: Xavier
 }
 
 func (l Subsample) String() string {
@@ -63,9 +63,9 @@ func (l Subsample) bind(b *binder, in Shape) (operator, error) {
 // subsample uses the windows' means instead of their sums, and four times the
 // coefficients. Both are exact, because 4 is a power of two.
 type subsample struct {
-	shape        Shape // of the output
+	shape        Shape // the output's shape
 	pooling      operator
-	factor       float32 // of the coefficients
+	factor       float32 // multiplies the coefficients
 	scale, shift window
 
 	scales []float32 // factor times the coefficients

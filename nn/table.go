@@ -70,7 +70,7 @@ func (t Table) outputs(c int) int { return strings.Count(t[c], "X") }
 // Only these are parameters. The arithmetic also uses the others, which are 0.
 type connections struct {
 	kernels []int // output · channels + channel
-	size    int   // of a kernel
+	size    int   // weights per kernel
 	all     int   // weights of all kernels
 
 	weights, grad []float32 // of all kernels, from the first expand on

@@ -5,9 +5,9 @@ import (
 	"convoy/kernels"
 )
 
-// Views are the versions of an input over which an evaluation averages the network's outputs,
-// as in airbench (Jordan, "94% on CIFAR-10 in 3.29 seconds on a single GPU", 2024). The zero
-// value is only the input itself.
+// Views configure test-time augmentation. They are the versions of an input over which an
+// evaluation averages the network's outputs, as in airbench (Jordan, "94% on CIFAR-10 in 3.29
+// seconds on a single GPU", 2024). The zero value is only the input itself.
 type Views struct {
 	// Flip adds the mirror image of each view.
 	Flip bool

@@ -13,7 +13,7 @@ import (
 // optimization", 2015), or with Decoupled torch.optim.AdamW (Loshchilov and Hutter,
 // "Decoupled weight decay regularization", 2019). kernels.Adam has the formulas.
 type Adam struct {
-	Beta1, Beta2 float32 // what a step keeps of the first and the second moment
+	Beta1, Beta2 float32 // the decay rates of the first and the second moment
 	Epsilon      float32 // above 0
 	WeightDecay  float32
 	Decoupled    bool    // the decay shrinks the parameters, and does not enter the moments

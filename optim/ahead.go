@@ -18,16 +18,17 @@ type ahead struct {
 	saved [][]float32 // parameters and slots of the tasks that are done, as they were
 }
 
-// Work is counted in multiply-adds, not by a clock, so that simulated clusters repeat.
+// Work is counted in multiply-adds, not by a clock, so that simulated clusters are deterministic.
 const (
 	updateWork = 100         // takes about as long as saving and updating one parameter
 	sliceWork  = 200_000_000 // of a thread in one call of Ahead: about 5 ms
 )
 
-// Ahead begins Apply while g still arrives. It updates some of the parameters whose gradient
-// is there, which takes about 5 ms, and reports whether it could update more right away.
-// have reports whether elements [first, end) of g.Data have arrived. Ahead reads no others,
-// and calls have only on the caller's goroutine.
+// Ahead begins Apply while g is still arriving, to overlap the update with communication. It
+// updates some of the parameters whose gradient is there, which takes about 5 ms, and
+// reports whether it could update more right away. have reports whether elements [first,
+// end) of g.Data have arrived. Ahead reads no others, and calls have only on the caller's
+// goroutine.
 //
 // s is then between two states. Do not read it or take a Snapshot until Apply, with the same
 // arguments, has done the rest, or Undo has restored it. The old values take the memory of

@@ -11,8 +11,8 @@ import (
 // averageSlot names the slot that has the average of the parameters.
 const averageSlot = "average"
 
-// Model returns the parameters to evaluate and to export: their average if the state has
-// one, else Params. It shares the state's memory. Calls must not overlap.
+// Model returns the parameters to evaluate and to export: their moving average if the
+// state has one, else Params. It shares the state's memory. Calls must not overlap.
 func (s *State) Model() []float32 {
 	average := s.average()
 	switch {
@@ -60,7 +60,7 @@ func (a averaged) Slots() []string { return append(a.Rule.Slots(), averageSlot) 
 // averaging is what one step does with the average. The zero value does nothing.
 type averaging struct {
 	begin     bool
-	share     float32 // of the new parameters; 0: the average stays
+	share     float32 // the weight of the new parameters; 0: the average stays
 	lookahead bool
 }
 

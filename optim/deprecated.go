@@ -44,7 +44,8 @@ type Updater struct {
 	with   *Optimizer // of sgd
 }
 
-// NewUpdater returns an updater whose work r shares out; nil: the caller does it.
+// NewUpdater returns an updater that divides its work among r's threads. If r is
+// nil, the caller's goroutine does all of it.
 //
 // Deprecated: use New.
 func NewUpdater(r Runner) *Updater { return &Updater{runner: r, with: New(SGD{}, r)} }

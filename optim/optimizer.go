@@ -29,15 +29,15 @@ type Optimizer struct {
 	ahead                              ahead
 	stageDigests                       stageDigests
 
-	// of the current call
+	// The state of the current call.
 	state          *State
 	spans          []span // of its parameters
 	averaging      averaging
 	grad           gradient.Vector
 	factors        factors // of grad
 	total          Total   // writes the sum that grad is the mean of; nil: grad holds it
-	divisor        float32 // of that sum; 0: grad is a mean already
-	round          bool    // grad to bfloat16
+	divisor        float32 // divides that sum; 0: grad is a mean already
+	round          bool    // whether to round grad to bfloat16
 	infinite       atomic.Bool
 	update, digest bool
 	leaves         [][]digest.Leaf // of the parameters, or of grad, and of each slot
@@ -56,8 +56,8 @@ const sharedLeaves = 8
 // factors is infinite.
 const maxFactor = 50
 
-// New returns an optimizer that divides its work among runner's threads; nil: the caller
-// does it.
+// New returns an optimizer that divides its work among runner's threads. If runner is
+// nil, the caller's goroutine does all of it.
 func New(r Rule, runner Runner) *Optimizer {
 	o := &Optimizer{rule: r, slots: len(r.Slots()), runner: runner, leaves: make([][]digest.Leaf, 1)}
 	o.gradientTask, o.squaresTask, o.updates = o.gradientLeaf, o.squareLeaves, o.stateLeaves
@@ -65,8 +65,8 @@ func New(r Rule, runner Runner) *Optimizer {
 	return o
 }
 
-// Apply takes s one step further by a gradient, which it does not change. With wantDigest
-// it returns the digest of the new state. After Ahead it does only the rest.
+// Apply updates s with a gradient, which it does not change. With wantDigest it returns
+// the digest of the new state. After Ahead it does only the rest.
 func (o *Optimizer) Apply(s *State, g gradient.Vector, at Step, wantDigest bool) (sum digest.Sum) {
 	o.begin(s, g, at)
 	defer o.end()
@@ -201,8 +201,8 @@ func (o *Optimizer) mean(v []float32, first int) {
 	}
 }
 
-// Finite reports, as Optimizer.Mean does, whether all elements of a whole mean and all
-// products of its factors are finite. The empty gradient of an evaluation is.
+// Finite reports, as Optimizer.Mean does, whether all elements of a whole mean and all products of
+// its factors are finite. The empty gradient of an evaluation counts as finite.
 func Finite(f *gradient.Form, mean []float32) bool {
 	return len(mean) == 0 || finite(mean[:f.Sums], f.Rows(mean))
 }

@@ -88,8 +88,8 @@ func (r *Replica) Step(sum []float32, examples int, lr float32) {
 	r.steps++
 }
 
-// Change writes what takes the place of a gradient's sum over the round's examples: their number
-// times the amount by which each parameter fell from start. A statistic has its value instead.
+// Change writes the round's pseudo-gradient, scaled like a sum over its examples: examples ×
+// (start − parameter). For a statistic, its value replaces the difference.
 func (r *Replica) Change(dst, start []float32, examples int) {
 	n := float32(examples)
 	r.trained(func(t Tensor, low, high, at int) {

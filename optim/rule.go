@@ -2,9 +2,9 @@
 // the update that takes one state to the next.
 //
 // An optimizer is a Rule. It computes the scalars of a step once, and then updates each
-// element by itself. So an Optimizer can divide the work by leaves of the digest, and the
-// bits stay the same. Every product is rounded before it is added: a machine that fuses the
-// two would get other bits.
+// element independently. So an Optimizer can divide the work by leaves of the digest
+// without changing the result. Every product is rounded before it is added: a machine that
+// fuses the two (FMA) would round differently.
 package optim
 
 import (

@@ -9,7 +9,7 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// A Snapshot is a state as it was at one moment. Taking it copies nothing. Each leaf is
+// A Snapshot is a copy-on-write view of a state. Taking it copies nothing. Each leaf is
 // copied later: by State, or by an Optimizer that is about to overwrite it.
 type Snapshot struct {
 	from, to *State
@@ -26,7 +26,7 @@ const (
 )
 
 // Snapshot returns the state at this moment. Do not call it during an update. The methods
-// of the result may run beside updates.
+// of the result may run concurrently with updates.
 func (s *State) Snapshot() *Snapshot {
 	s.forget() // without updates, earlier snapshots would stay in memory
 	from := State{Layout: s.Layout, Params: s.Params, Slots: s.Slots, Names: s.Names, recipe: s.recipe, stage: s.stage}

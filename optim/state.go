@@ -20,7 +20,7 @@ type Tensor struct {
 	Role     gradient.Role
 	Factors  bool    // the gradient can travel as factors
 	Frozen   bool    // training does not change it
-	Momentum float32 // of a statistic
+	Momentum float32 // for a running statistic: the weight of each step's measurement
 	LRFactor float32 // multiplies the learning rate; 0 means 1
 }
 
@@ -31,14 +31,14 @@ func (t Tensor) Len() int { return gradient.Tensor(t).Len() }
 type State struct {
 	Layout []Tensor
 	Params []float32
-	Slots  [][]float32 // of the optimizer; each as long as Params, or within a stage as Slotted
-	Names  []string    // of Slots; unset: those of SGD
+	Slots  [][]float32 // the optimizer's state vectors; each as long as Params, or within a stage as Slotted
+	Names  []string    // a name for each slot; unset: those of SGD
 
 	snapshots []*Snapshot // that may not have all leaves yet
 
 	recipe *job.Recipe // if it has stages
 	stage  *stage      // nil without stages, and between two
-	model  []float32   // of Model, within a stage
+	model  []float32   // memory for the result of Model, within a stage
 }
 
 // StateOf returns the state before the first step: params, which it keeps, and a rule's
@@ -58,7 +58,7 @@ func StateOf(r Rule, layout []Tensor, params []float32) *State {
 	return s
 }
 
-// Blank returns a state to read another one of the same job into, all zeros.
+// Blank returns a state of zeros, into which another state of the same job can be read.
 func (s *State) Blank() *State {
 	blank := &State{Layout: s.Layout, Params: floats.Make(len(s.Params)), recipe: s.recipe}
 	if s.recipe != nil {
@@ -135,7 +135,7 @@ func (s *State) slot(i int) string {
 	return s.Names[i]
 }
 
-// Digest names the state by its bits: the parameters, then each slot.
+// Digest hashes the state: the parameters, then each slot.
 func (s *State) Digest() digest.Sum {
 	vectors := []digest.Vector{{Name: "params", Floats: s.Params}}
 	for i, v := range s.Slots {

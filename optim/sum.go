@@ -7,10 +7,9 @@ import (
 	"convoy/gradient"
 )
 
-// ApplySum takes s one step further by the sum of the gradients of some examples, as
-// nn's Pass.Gradient computes it. It divides the sum by their number, in place, and
-// clips it as the rule says. at needs no Clip. sum may have room for frozen tensors, which
-// ApplySum removes.
+// ApplySum updates s with the sum of the gradients of some examples, as nn's Pass.Gradient
+// computes it. It divides the sum by their number, in place, and clips it as the rule
+// says. at needs no Clip. sum may have room for frozen tensors, which ApplySum removes.
 func (o *Optimizer) ApplySum(s *State, sum []float32, examples int, at Step) {
 	g := gradient.Vector{Form: s.Form(math.MaxInt), Data: sum} // without factors
 	if g.Sums < len(sum) {

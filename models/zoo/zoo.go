@@ -1,6 +1,6 @@
 // Package zoo has the networks that Convoy trains by name. A model is one file: its table,
-// written as in its paper, the settings that it learns with, and the names of its layers in
-// other programs. To add one, write that file and add its name to All. A test of package models
+// written as in its paper, its default hyperparameters, and the names of its layers in other
+// programs. To add one, write that file and add its name to All. A test of package models
 // compares every layer with the papers' figures.
 //
 // The package only describes. It lies below package job, which reads the defaults, so a job
