@@ -10,7 +10,7 @@ import (
 	"convoy/internal/system/logs"
 )
 
-// adoption finds the most advanced state that a majority knows of. A new leader decides
+// adoption finds the most advanced state that a quorum knows of. A new leader decides
 // nothing before it has that.
 type adoption struct {
 	done    bool
@@ -27,7 +27,7 @@ func (a *adoption) forgetOthers(m *members) {
 	maps.DeleteFunc(a.answers, func(id string, _ *api.HeldResponse) bool { return !m.votes(id) })
 }
 
-// reopen has the leader join from a replica that turns out to be ahead.
+// reopen restarts the adoption, because a replica has turned out to be ahead of the leader.
 func (a *adoption) reopen(ack *api.Ack) {
 	a.done = false
 	a.answers = map[string]*api.HeldResponse{ack.Replica: {Replica: ack.Replica, Ready: true, Step: ack.Applied}}
@@ -51,9 +51,9 @@ func (l *leader) held(r *api.HeldResponse) {
 	}
 }
 
-// adopt reports whether no majority knows of a later state than that of this replica. Until
-// then it fetches the most advanced one that it hears of. By the receipt rule, a majority
-// knows of at least all published gradients but the last one.
+// adopt reports whether a quorum has answered, and no answer shows a later state than this
+// replica's. Until then it fetches the most advanced one that it hears of. By the receipt
+// rule, a quorum knows of at least all published gradients but the last one.
 func (l *leader) adopt() bool {
 	a, known := &l.adoption, 1
 	for _, id := range l.m.members.others() {

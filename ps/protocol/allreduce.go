@@ -18,11 +18,11 @@ import (
 	"convoy/ps/wire"
 )
 
-// In an all-reduce, workers add the sums (worker/exchange.go). The leader collects digests in
-// place of results, so it schedules and compares as always. It receives the gradient like
-// everybody else, and publishes only the row.
+// In an all-reduce, the workers sum the partials among themselves (worker/exchange.go). The
+// leader collects digests in place of results, so it schedules and compares as always. It
+// receives the gradient like every other process, and publishes only the row.
 
-// allReduces reports whether workers add the keeper's step under the standing plan.
+// allReduces reports whether the keeper's step uses all-reduce under the current plan.
 func (l *leader) allReduces() bool {
 	return l.schedule.plan.exchange.GetOwners() > 0 && l.m.keeper.GradientLen(l.m.keeper.Step()) > 0
 }
@@ -51,8 +51,8 @@ func (l *leader) rearrange() {
 	}
 }
 
-// dropParts forgets what owners have added under earlier plans, maybe of other results than
-// those that count.
+// dropParts discards the chunks that owners reduced under earlier plans. They may be sums
+// of other results than the accepted ones.
 func (l *leader) dropParts() {
 	if !l.m.cfg.rules.keepParts {
 		l.m.keeper.DropParts()
@@ -65,7 +65,7 @@ func (l *leader) expects(worker string, n tree.Node) bool {
 	return slices.ContainsFunc(l.schedule.plan.assigned.Of(worker), n.Overlaps) || slices.Contains(l.checks.due(worker), n)
 }
 
-// part takes a part of the gradient, or says why it is of no use.
+// part takes a part of the gradient, or returns why it is rejected.
 func (l *leader) part(msg bus.Message, p *api.Part) error {
 	switch {
 	case !l.collecting() || p.Step != uint64(l.collect.step):
@@ -82,8 +82,9 @@ func (l *leader) part(msg bus.Message, p *api.Part) error {
 	return err
 }
 
-// gather returns the gradient that owners have made of the results that count, or nil. If
-// they add other results, such as that of a worker whom a helper has beaten, they begin again.
+// gather returns the all-reduced gradient of the accepted results, or nil. If the owners are
+// summing other results, such as that of a straggler that a helper has beaten, it restarts the
+// all-reduce.
 func (l *leader) gather(total *node, shares []share) *state.Gradient {
 	k := l.m.keeper
 	if !slices.Equal(shares, l.sources()) && !l.m.cfg.rules.keepSources {
@@ -121,8 +122,9 @@ func (l *leader) sources() (all []share) {
 	return all
 }
 
-// retryIfStalled repeats the exchange if everything is computed and no link moves: a
-// connection has broken. After the second time the leader adds for a while.
+// retryIfStalled repeats the all-reduce if everything is computed and no data moves
+// on any link: a connection has broken. After the second time the leader sums the
+// partials itself for a while.
 func (l *leader) retryIfStalled() {
 	if !l.live.still(wire.StalledAfter) || !l.live.passed(l.schedule.plan.at, wire.StalledAfter) || l.m.cfg.rules.noRetry {
 		return
@@ -139,7 +141,7 @@ func (l *leader) retryIfStalled() {
 // connectedFor is how long a replica keeps its connection to a silent worker.
 const connectedFor = 30 * time.Second
 
-// connect keeps a direct connection to each worker of a job whose sums they may add.
+// connect keeps a direct connection to each worker of a job that may use all-reduce.
 // Replicas dial, so they need no port for it.
 func (m *Machine) connect() {
 	var peers []mesh.Peer

@@ -12,10 +12,10 @@ import (
 // Arrival decides what a replica does that started without a log. It cannot tell the first
 // start of a cluster from the loss of its disk, so it asks the others, round after round.
 //
-// It founds a cluster only if all that it knows of answer, and none has seen an election.
-// Every vote or acknowledgement that it may have forgotten went to a replica that has. A
-// majority would not do: two lost disks of three look like a first start while the third
-// replica is away.
+// It founds a cluster only if all known peers answer, and none has seen an election.
+// Every vote or acknowledgement that it may have forgotten went to a replica that has
+// seen one. A majority would not do: two lost disks of three look like a first start
+// while the third replica is away.
 //
 // Otherwise it follows a leader once a committed configuration gives it no vote. A majority
 // without it has that entry, so nothing that it promised before counts any more. It then gets

@@ -21,19 +21,19 @@ import (
 type collection struct {
 	seq       job.Sequence
 	step      int
-	before    []int // the step's examples before each micro-batch, and all of them
+	before    []int // before[m] counts the examples before micro-batch m; the last entry is the total
 	form      *gradient.Form
 	unit      int  // micro-batches of the smallest node that is accepted
 	round     bool // sums are rounded to bfloat16
 	answerRow int  // floats of an example's answer; 0 unless the step is an evaluation that is measured
-	needed    bool // a result without answers is of no use
-	allReduce bool // workers add the floats, and only their digests are here
-	stalled   bool // their exchange has, at least once
+	needed    bool // results without answers are rejected
+	allReduce bool // the step uses all-reduce, so nodes hold only digests
+	stalled   bool // the all-reduce has stalled at least once
 	nodes     map[tree.Node]*node
-	parts     map[part]*incoming // that are not whole yet
-	wanted    map[part]bool      // to be kept, even if another worker's result is here
-	copies    map[part]*node     // kept beside the first result of their node
-	speed     float64            // bytes a second at which nodes arrive, smoothed; 0 while unknown
+	parts     map[part]*incoming // results that still lack chunks; complete ones move to nodes or copies
+	wanted    map[part]bool      // results to keep even if another worker's arrived first
+	copies    map[part]*node     // wanted results that arrived after the first one of their node
+	speed     float64            // smoothed incoming bandwidth in bytes per second; 0 while unknown
 	rules     rules
 }
 
@@ -47,13 +47,13 @@ type part struct {
 type incoming struct {
 	*state.Assembly
 	sums    digest.Sums          // set by chunk 0
-	at      [burst]time.Duration // when the last chunks arrived, in turn
+	at      [burst]time.Duration // ring buffer of the last chunks' arrival times
 	fastest time.Duration        // the shortest time of a burst; 0 while unknown
 	again   bool                 // something was lost, and asked for again
 }
 
-// burst is how many consecutive chunks measure the carrier's speed. A whole node would not:
-// workers send what is final while they compute the rest, with pauses between.
+// burst is how many consecutive chunks measure the carrier's bandwidth. A whole node would
+// not: workers send finished chunks while they compute the rest, with pauses between.
 const burst = 4
 
 // arrived notes the time of a new chunk.
@@ -180,14 +180,14 @@ func (c *collection) release() {
 	clear(c.parts)
 }
 
-// restart drops all results. Copies that were wanted still are.
+// restart drops all results. Requests for copies stay in force.
 func (c *collection) restart(allReduce bool) {
 	c.release()
 	c.allReduce = allReduce
 }
 
 // probe returns how many of the chunks that a worker has sent are here or not needed. A
-// result that has lost some says nothing of the carrier's speed.
+// result that has lost some says nothing of the carrier's bandwidth.
 func (c *collection) probe(key part, sent int) (count int) {
 	in := c.parts[key]
 	switch {
@@ -206,10 +206,10 @@ func (c *collection) needs(key part) bool {
 	return have == nil || have.worker != key.worker && c.wanted[key] && c.copies[key] == nil
 }
 
-// measure takes the carrier's speed from a result that is whole.
+// measure updates the bandwidth estimate from a complete result.
 func (c *collection) measure(in *incoming) {
 	if in.fastest == 0 || in.again {
-		return // it is too short, or has the time that a loss took
+		return // the result is too short, or its time includes a retransmission
 	}
 	c.addSpeed(float64(4*len(in.Data())) * burst / float64(in.Chunks()) / in.fastest.Seconds())
 }

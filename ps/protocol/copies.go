@@ -65,8 +65,8 @@ func byWorker(a, b part) int {
 }
 
 // without returns the root as it is without a worker's results, except those that another
-// worker agrees with. The sum includes the node in. It is nil if nobody else has computed one
-// of the nodes.
+// worker agrees with. The sum includes the node in. It is nil if no other worker has computed
+// one of the nodes.
 func (c *collection) without(worker string, in tree.Node, agreed func(tree.Node) bool) (root *node) {
 	others := slices.SortedFunc(maps.Keys(c.copies), byWorker)
 	pick := func(n tree.Node) *node {

@@ -18,19 +18,19 @@ import (
 // right.
 const thirdTimeout = 10 * time.Second
 
-// crosscheck has nodes computed by more than one worker: because they are audited, late or
-// in doubt. It compares the results and finds out which worker computes wrongly.
+// crosscheck assigns a node to additional workers if it is audited, held up by a straggler, or in
+// doubt. It compares the results and finds out which worker computes wrongly.
 type crosscheck struct {
 	out        *wire.Outbox
 	schedule   *scheduler
 	verdicts   verdicts
-	auditShare float32 // of the blocks that are audited
-	seed       uint64  // which decides which
+	auditShare float32 // the fraction of blocks to audit, 0 to 1
+	seed       uint64  // seeds the choice of audited blocks
 
-	collect *collection // of the step
+	collect *collection // the current step's results
 	checks  []*check
-	doubted bool // others compute the whole step too: it cannot be taken as it is
-	ended   bool // the job is
+	doubted bool // the step's outcome is in doubt, so other workers recompute all of it
+	ended   bool // a check has ended the job as suspect
 }
 
 // verdicts is what a cross-check leads to. The leader implements it.
@@ -50,10 +50,10 @@ type check struct {
 	node    tree.Node
 	asked   []request
 	waits   bool          // the step is not finished before a second worker agrees
-	must    bool          // not even if there is no second worker
-	differs bool          // results do
+	must    bool          // the step waits even if no second worker is available
+	differs bool          // the results disagree, and the conflict is unresolved
 	since   time.Duration // when it began, or the results were found to differ
-	awaited time.Duration // when a worker that was asked last could still answer
+	awaited time.Duration // the last time at which an answer was still expected
 	agreed  bool          // two workers have computed the same
 	over    bool          // agreed, or given up
 }
@@ -110,7 +110,7 @@ func (x *crosscheck) of(n tree.Node) *check {
 	return c
 }
 
-// ask has a worker compute the node, or send it again.
+// ask tells a worker to compute the node, or to send it again.
 func (x *crosscheck) ask(c *check, id string) {
 	x.collect.want(id, c.node)
 	asked := x.schedule.request(id, c.node)
@@ -130,8 +130,8 @@ func (x *crosscheck) answering(c *check) bool {
 	})
 }
 
-// speculate gives a late node to an idle worker too, and returns that worker. It returns ""
-// if there is none, or if one has been asked that may still answer in time.
+// speculate gives a straggler's node to an idle worker too, and returns that worker. It
+// returns "" if there is none, or if one has been asked that may still answer in time.
 func (x *crosscheck) speculate(n tree.Node) (helper string) {
 	c := x.of(n)
 	if x.answering(c) {
@@ -261,7 +261,7 @@ func (x *crosscheck) differ(c *check, groups [][]string) {
 	}
 }
 
-// decide takes the result that most workers agree on, and has the others quarantined.
+// decide takes the result that most workers agree on, and quarantines the other workers.
 func (x *crosscheck) decide(c *check, groups [][]string, most []string) {
 	x.collect.choose(most[0], c.node)
 	c.agreed, c.over, c.differs = true, true, false
@@ -292,9 +292,8 @@ func (x *crosscheck) wrongByRecord(n tree.Node, groups [][]string) (wrong string
 	return wrong
 }
 
-// doubt has other workers compute the whole step, whose outcome cannot be taken as it is. It
-// reports false if they have done so already. must says that one worker alone does not
-// settle it.
+// doubt asks other workers to recompute a step whose outcome is suspect. It returns false if the
+// step has been doubted before. If must is set, the step cannot finish without a second worker.
 func (x *crosscheck) doubt(must bool) bool {
 	if x.doubted {
 		return false

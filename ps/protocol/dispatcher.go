@@ -23,7 +23,8 @@ const (
 	anyRoom      = 1 << 50 // bytes
 )
 
-// What a Dispatcher is told, besides Tick, Leading, Following and hellos as Received.
+// These are the events that a Dispatcher takes, besides Tick, Leading, Following and
+// hellos as Received.
 type (
 	// JobsChanged says that machines were added or removed.
 	JobsChanged struct{}
@@ -54,8 +55,8 @@ type DispatcherConfig struct {
 
 // Dispatcher connects a replica's workers with its jobs. A machine hears only the hellos of its
 // own workers, so it plans only with them. While the replica leads, package allocator chooses
-// them. Otherwise each worker's hello says, so a new leader finds the workers where they are.
-// It is as pure as a Machine.
+// them. Otherwise each worker's hello names its job, so a new leader finds the workers where
+// they are. Like Machine, it is a pure state machine.
 type Dispatcher struct {
 	cfg     DispatcherConfig
 	out     wire.Outbox
@@ -64,7 +65,7 @@ type Dispatcher struct {
 	room    int64
 
 	workers  Workers
-	seats    map[string]*Machine // by worker
+	seats    map[string]*Machine // by worker: the machine of its job
 	refusals jobRefusals
 	watches  map[string]*watch  // by job, while this replica leads
 	endings  map[string]*ending // by job
@@ -72,7 +73,7 @@ type Dispatcher struct {
 	queue    queue
 
 	decidedAt time.Duration
-	cluster   allocator.Cluster // of the last decision
+	cluster   allocator.Cluster // the allocator's input for the last decision
 	decision  allocator.Decision
 	proposed  map[admission]time.Duration
 }
@@ -253,7 +254,7 @@ func (d *Dispatcher) decide() {
 	}
 }
 
-// propose admits a queued job, or has an active one yield.
+// propose admits a queued job, or makes an active one yield.
 func (d *Dispatcher) propose(r *api.JobRecord) {
 	key := admission{r.Submit.Job, r.Admissions, r.Active}
 	if _, is := d.proposed[key]; is || !d.cfg.Log.Upgraded() {

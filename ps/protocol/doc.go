@@ -8,25 +8,27 @@
 //
 // A machine that leads has a leader, which owns the order of each step: adopt the most
 // advanced state, collect results, publish the gradient by the receipt rule, apply it,
-// propose what a majority holds. Its parts own the rest, each with its state, and none knows
-// the leader:
+// propose the steps that a quorum (a majority of the voters) holds. Its parts own the rest,
+// each with its state, and none knows the leader:
 //
 //   - scheduler: which worker computes which micro-batches. It owns the plan, the workers'
-//     speeds and their progress with the step, and finds late and lost results.
+//     speeds and their progress with the step, and finds stragglers and lost results.
 //   - sizing: how many workers help. The scheduler keeps the others in reserve.
-//   - liveness: whether a silent worker is gone, or its messages wait in a queue.
-//   - owners: whether the workers or the leader add the sums. allreduce.go leads the steps
-//     that workers add.
-//   - crosscheck: nodes that more than one worker computes. It owns audits, helpers for late
-//     blocks, and the search for the worker that computes wrongly.
+//   - liveness: the failure detector. It decides whether a silent worker is gone,
+//     or its messages wait in a queue.
+//   - owners: whether the leader sums the partials, or the workers all-reduce them.
+//     allreduce.go leads the steps that use all-reduce.
+//   - crosscheck: nodes that more than one worker computes. It owns audits, speculative
+//     execution of stragglers' blocks, and the search for the worker that computes wrongly.
 //   - collection: the results of one step, and their sum in the tree over its micro-batches.
-//   - fanout: gradients on their way to replicas and workers, at the speed of the slowest.
-//   - receipts: what the replicas hold, and so what a majority does.
+//   - fanout: the broadcast of gradients to replicas and workers, at the speed of the slowest.
+//   - receipts: the replicas' acknowledgements, which show how many gradients a quorum holds.
 //   - stopwatch: where the time of the last steps went.
 //   - proposals: the next entry for Raft's log.
 //
 // To change how blocks are scheduled, read scheduler.go, progress.go and speeds.go. Package
-// division has the arithmetic, and rounds.go what differs if a step takes minutes.
+// division has the arithmetic. rounds.go has the special cases of local SGD, where a step
+// can take minutes.
 //
 // A replica has one machine for each active job, and one Dispatcher, which gives each worker to
 // one of them.

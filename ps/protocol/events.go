@@ -9,11 +9,11 @@ import (
 	"convoy/ps/wire"
 )
 
-// What a Machine is told.
+// These are the events that Machine.Step takes.
 type (
 	// Event is one of the types below, or Measured.
 	Event = any
-	// Tick passes the time, and has the bytes that direct connections have brought so far.
+	// Tick advances time. Received is the total of bytes received over direct connections.
 	Tick struct{ Received uint64 }
 	// Again is the next event if a step asks for it. The shell first carries out the other
 	// actions: so a gradient leaves before it is applied here.
@@ -31,7 +31,7 @@ type (
 	}
 	// Membership has the replicas that take part from now on.
 	Membership struct{ Voters, Joining []string }
-	// Revoked takes a worker from the job. A hello gives it one.
+	// Revoked removes a worker from the job. Workers are added by their hellos.
 	Revoked struct{ Worker string }
 	// Recorded is the job as the log has it.
 	Recorded struct{ Job *api.JobRecord }
@@ -67,10 +67,10 @@ func Receipt(a *api.Ack) Received {
 	}}}
 }
 
-// What a Machine asks for.
+// These are the actions that Machine.Step returns.
 type (
 	// Action is one of the types below, a Measure, or a bus.Refused: the message received, or
-	// the gradient that it completed, was of no use.
+	// the gradient that it completed, was rejected.
 	Action = any
 	// Send publishes a message.
 	Send = wire.Send
@@ -92,8 +92,8 @@ type (
 	}
 	// FetchState gets a replica's state.
 	FetchState struct{ From string }
-	// CopyState copies a snapshot beside the loop. Otherwise the next update has to copy it
-	// first.
+	// CopyState copies a snapshot in the background. Otherwise the next update has to copy
+	// it first.
 	CopyState struct{ State *optim.Snapshot }
 	// WriteCheckpoint writes a state to disk and releases it.
 	WriteCheckpoint struct {

@@ -19,18 +19,18 @@ import (
 // memory.
 const maxOnTheWay = 2
 
-// fanout sends gradients to replicas and workers together, at the speed of the slowest: at
-// most a window of chunks ahead of what it has acknowledged. The last chunk goes first,
-// since it is known first.
+// fanout broadcasts gradients to replicas and workers with sliding-window flow control: it
+// stays at most one window of chunks ahead of the slowest receiver's acknowledgements. The
+// last chunk goes first, since it is known first.
 type fanout struct {
 	out       *wire.Outbox
-	listeners func() []listener // who takes gradients now
+	listeners func() []listener // returns the current receivers of gradients
 	live      *liveness
 
-	queue     []*state.Gradient // the first is being sent
-	open      int               // chunks at its beginning that are not known yet
-	sent      int               // chunks of it
-	receivers map[string]int    // chunks that each has acknowledged
+	queue     []*state.Gradient // gradients to send, oldest first; queue[0] is in progress
+	open      int               // leading chunks of queue[0] that are not computed yet
+	sent      int               // chunks of queue[0] sent so far, counted from its end
+	receivers map[string]int    // by receiver: chunks of queue[0] that it has acknowledged
 	stalled   map[string]bool   // not waited for until they acknowledge something
 	movedAt   time.Duration     // when the slowest last made progress
 	endedAt   time.Duration     // when the last gradient was sent
@@ -58,7 +58,7 @@ func (f *fanout) start(g *state.Gradient) {
 	f.push()
 }
 
-// close sends the row of a gradient whose floats workers have sent.
+// close sends the row of a gradient that the workers have distributed by all-reduce.
 func (f *fanout) close(row *api.StepRow) {
 	f.giveUp()
 	f.out.SendRow(f.subject(), row)
@@ -84,7 +84,7 @@ func (f *fanout) begin() {
 	f.sent, f.movedAt = 0, f.out.Now
 	f.receivers = map[string]int{}
 	if len(f.queue) == 0 || f.queue[0].Row.Chunks <= wire.Window {
-		return // it fits into every window: nobody need be waited for
+		return // it fits into one window, so it needs no flow control
 	}
 	step := f.queue[0].Row.Step
 	for _, l := range f.listeners() {

@@ -35,7 +35,7 @@ func (m *Machine) follow() {
 	}
 }
 
-// headed takes the leader's head: where the leader is.
+// headed handles a head: the leader's heartbeat, which carries its current step.
 func (m *Machine) headed(term uint64, h *api.Head) error {
 	switch {
 	case h.Leader == m.cfg.Self:

@@ -26,27 +26,27 @@ const (
 
 // leader runs the steps of a job while its replica leads. It owns their order: adopt the
 // most advanced state, collect the results of a step, publish its gradient by the receipt
-// rule, apply it, propose what a majority holds. Its parts decide the rest.
+// rule, apply it, propose the steps that a quorum holds. Its parts decide the rest.
 type leader struct {
 	m        *Machine
 	adoption adoption
 	receipts receipts
 	live     liveness
 	schedule scheduler
-	collect  *collection // of the keeper's step
+	collect  *collection // partials of the current step; nil before the first, and stale until begin
 	owners   owners
 	checks   crosscheck
 	fan      fanout
 	log      proposals
 	watch    stopwatch
 
-	ready     *state.Gradient // of the step being collected, to be published
-	measuring measuring       // of ready
-	allReduce bool            // workers have sent the floats of ready
-	addedBy   string          // what the log last said of the sums
-	pending   *state.Gradient // published, to be applied here
-	headAt    time.Duration   // when the last head was sent
-	movedAt   time.Duration   // when a result last arrived
+	ready     *state.Gradient // the current step's finished gradient, not yet published; else nil
+	measuring measuring       // holds back ready until its evaluation metrics are computed; else zero
+	allReduce bool            // ready came from an all-reduce, so only its row is published
+	addedBy   string          // the reduction method last reported in the job's log
+	pending   *state.Gradient // published but not yet applied here; the next advance applies it
+	headAt    time.Duration   // when the last head (the leader's heartbeat) was sent
+	movedAt   time.Duration   // when the step began, or a new chunk last arrived
 }
 
 func newLeader(m *Machine) *leader {
@@ -71,8 +71,8 @@ func newLeader(m *Machine) *leader {
 	return l
 }
 
-// membersChanged forgets what replicas said that are no longer members. What was published
-// under the old voters is proposed only once a majority of the new ones holds it.
+// membersChanged forgets the reports of replicas that have left the cluster. Steps published under
+// the old voters are proposed only once a quorum of the new voters holds them.
 func (l *leader) membersChanged() {
 	l.receipts.forgetOthers()
 	l.adoption.forgetOthers(&l.m.members)
@@ -193,7 +193,7 @@ func (l *leader) begin() {
 	}
 }
 
-// finish makes the step's gradient of the results, unless the outcome is in doubt.
+// finish reduces the results to the step's gradient, unless the outcome is in doubt.
 func (l *leader) finish() {
 	k := l.m.keeper
 	total, shares := l.collect.total()
@@ -244,7 +244,7 @@ func (l *leader) inLog(t int) (digest.Sum, bool) {
 }
 
 // mean divides the root by the number of examples and makes a gradient of it. finite reports
-// whether the gradient and the loss are.
+// whether the gradient and the loss are finite.
 func mean(k *state.Keeper, root *node) (g *state.Gradient, finite bool) {
 	length := k.GradientLen(k.Step())
 	if length == 0 { // an evaluation's
@@ -256,7 +256,7 @@ func mean(k *state.Keeper, root *node) (g *state.Gradient, finite bool) {
 	return g, finite && !nonFinite(root.sums.Loss)
 }
 
-// mayPublish is the receipt rule: a majority holds the gradient before this one in memory.
+// mayPublish is the receipt rule: a quorum holds the gradient before this one in memory.
 // Publication also waits for commits that lag, and for gradients that are not sent yet.
 func (l *leader) mayPublish() bool {
 	t, committed := l.m.keeper.Step(), int(l.m.record.Committed)
@@ -292,7 +292,7 @@ func (l *leader) listeners() []listener {
 	return append(l.receipts.listeners(l.m.out.Now), l.schedule.listeners()...)
 }
 
-// partial takes a chunk of a worker's result, or says why it is of no use.
+// partial takes a chunk of a worker's result, or returns why it is rejected.
 func (l *leader) partial(msg bus.Message, p *api.Partial) error {
 	worker := msg.From
 	if err := l.refuse(worker, p, msg.Data); err != nil {
@@ -320,8 +320,7 @@ func (l *leader) sendCredit(worker string, c *api.Credit) {
 	l.m.out.Send(bus.WorkerIn(l.m.cfg.Cluster, worker), &api.Envelope{Body: &api.Envelope_Credit{Credit: c}})
 }
 
-// refuse says why a worker's result is of no use for the step being collected, or returns
-// nil.
+// refuse returns why a worker's result is rejected for the current step, or nil.
 func (l *leader) refuse(worker string, p *api.Partial, data []float32) error {
 	k, w := l.m.keeper, l.m.workers[worker]
 	chain := k.Chain()
@@ -331,7 +330,7 @@ func (l *leader) refuse(worker string, p *api.Partial, data []float32) error {
 		return bus.OtherRecipe
 	case l.collect == nil || l.pending != nil || l.collect.step != k.Step() || p.Step != uint64(k.Step()):
 		return bus.OtherStep
-	case l.collect.seq.Stop > 0 && !p.Answers && len(data)+len(p.Digest) > 0: // of the training step that the test replaces
+	case l.collect.seq.Stop > 0 && !p.Answers && len(data)+len(p.Digest) > 0: // from the training step that the test replaces
 		return bus.OtherStep
 	case !bytes.Equal(p.Chain, chain[:]) && !l.m.cfg.rules.anyChain:
 		return bus.OtherChain
@@ -375,7 +374,7 @@ func (l *leader) hello(id string) {
 	l.schedule.greet(id, l.m.keeper.Step())
 }
 
-// invite has the workers join a job that begins, instead of waiting for their next hellos.
+// invite asks the workers to join a starting job, instead of waiting for their next hellos.
 func (l *leader) invite() {
 	for id := range sorted(l.m.workers) {
 		l.hello(id)

@@ -6,13 +6,14 @@ import (
 	"convoy/ps/wire"
 )
 
-// liveness tells workers that are gone from workers whose messages wait in a queue. On a
-// full link a false alarm makes things worse: others compute and send the same again. So
-// silence says nothing while chunks still move, and timeouts grow with the measured delay.
+// liveness is the failure detector. It tells workers that are gone from workers whose
+// messages wait in a queue. On a saturated link a false alarm makes things worse: others
+// compute and send the same again. So silence says nothing while chunks still move, and
+// timeouts grow with the measured delay.
 type liveness struct {
 	out      *wire.Outbox
-	silence  time.Duration // after which a worker is gone, if no message waits
-	delay    wire.Delay    // of hellos
+	silence  time.Duration // the timeout for a silent worker, before the margin for queueing
+	delay    wire.Delay    // the measured queueing delay of hellos
 	noQueues bool          // see rules
 
 	movedAt       time.Duration // when a chunk last arrived, here or at a worker

@@ -20,7 +20,7 @@ const (
 	lossGrace   = 10 * time.Second
 	lostAfter   = 2 * time.Second // of silence; a new process with its name proves it sooner
 	busyFor     = time.Second     // a worker that waited for longer did not die of the job
-	maxLosses   = 8               // that are kept
+	maxLosses   = 8               // the most losses that are remembered
 )
 
 // losses are the workers that vanished at one step, and those that are trying it.

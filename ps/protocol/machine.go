@@ -30,11 +30,11 @@ const (
 type MachineConfig struct {
 	Cluster     string
 	Self        string   // replica id
-	Voters      []string // replica ids that count for a majority
+	Voters      []string // replica ids that count towards the quorum
 	Joining     []string // replica ids that follow, and do not count yet
-	ChunkFloats int      // of a chunk on the wire; 0 means state.ChunkFloats
-	// AllReduceFrom is the number of floats in the partials of a step from which on workers add
-	// them; 0 means 1.5 MB of them.
+	ChunkFloats int      // floats per chunk on the wire; 0 means state.ChunkFloats
+	// AllReduceFrom is the threshold for all-reduce, as the number of floats in a step's
+	// partials; 0 means 1.5 MB of them.
 	AllReduceFrom int
 	// Silence is how long a worker may be silent before others get its blocks; 0 means
 	// 300 ms.
@@ -80,12 +80,12 @@ type Machine struct {
 
 	out     wire.Outbox
 	members members
-	leader  string  // replica id
+	leader  string  // the current leader's replica id, "" if there is none
 	before  string  // the other replica that led last, "" if unknown
 	lead    *leader // nil unless this replica leads
 
 	headAt    time.Duration // when the leader was last heard of on the bus
-	headStep  int           // the gradients that it has sent
+	headStep  int           // the number of gradients that the leader reports as sent
 	headClock wire.Clock
 	headDelay wire.Delay
 	askedAt   time.Duration
@@ -94,7 +94,7 @@ type Machine struct {
 	workers   Workers
 	figures   Figures
 	peers     []mesh.Peer // workers with direct connections
-	bytesIn   uint64      // over those
+	bytesIn   uint64      // bytes received over direct connections, as of the last Tick
 }
 
 // NewMachine returns the machine of a job whose record is in the log.
@@ -218,7 +218,7 @@ func (m *Machine) received(msg bus.Message) {
 	}
 }
 
-// take handles a message, or says why it is of no use.
+// take handles a message, or returns why it is rejected.
 func (m *Machine) take(msg bus.Message) error {
 	if msg.GetHello() != nil {
 		return m.hello(msg)

@@ -11,10 +11,11 @@ import (
 )
 
 // Metrics such as mean average precision are not sums. So the partials of an evaluation have the
-// answer for each example, and the leader measures them all. That can take seconds, so it runs beside
-// the loop, and the row waits for it. Neither the row's digest nor the result chain covers answers.
+// answer for each example, and the leader measures them all. That can take seconds, so it runs in
+// the background, and the row waits for it. Neither the row's digest nor the result chain covers
+// answers.
 
-// Measure is an action: call Run beside the loop, and give its result to the machine.
+// Measure is an action: call Run in the background, and give its result to the machine.
 type Measure struct {
 	row        *api.StepRow // only names the request
 	form       measure.Form
@@ -39,7 +40,8 @@ func (m Measure) Run() Measured {
 	return Measured{m.row, state.Measure(m.form, m.step, answers, m.thresholds)}
 }
 
-// measuring is a row that is ready but for its Measured. The zero value is none.
+// measuring is an evaluation's row that waits for its metrics. The zero value
+// means that no row waits.
 type measuring struct {
 	row     *api.StepRow
 	results []*node // nil once Measure is under way
@@ -56,7 +58,8 @@ func (l *leader) expectAnswers() {
 	}
 }
 
-// takeAnswers has the row of a total wait for its Measured, if all results have answers.
+// takeAnswers holds back the row until its metrics are computed, if all results in total
+// have answers.
 func (l *leader) takeAnswers(row *api.StepRow, total *node) {
 	if l.collect.answerRow == 0 {
 		return

@@ -13,7 +13,7 @@ func (m *members) votes(id string) bool { return slices.Contains(m.voters, id) }
 
 func (m *members) has(id string) bool { return m.votes(id) || slices.Contains(m.joining, id) }
 
-// majority is the number of voters that decide.
+// majority is the size of a quorum of voters.
 func (m *members) majority() int { return len(m.voters)/2 + 1 }
 
 // others are the voters other than this replica.

@@ -14,38 +14,39 @@ import (
 )
 
 const (
-	// allReduceFrom is the number of floats in the partials of a step from which on workers add
-	// them. Below it, more messages cost more than fewer bytes save.
+	// allReduceFrom is the default threshold for all-reduce, as the number of floats in a step's
+	// partials. Below it, the overhead of the extra messages outweighs the saved bandwidth.
 	allReduceFrom = 384 << 10
 	// turns is how many chunks each owner should have. Backward finishes a gradient from its
 	// end, so with one chunk each, a single link would carry all of the last one.
 	turns = 4
-	// centralFor is how long the leader adds after the workers have stalled twice. It doubles
-	// up to centralAtMost until they finish a step again.
+	// centralFor is how long the leader sums the partials itself after the all-reduce has
+	// stalled twice. It doubles up to centralAtMost until an all-reduce succeeds.
 	centralFor    = 10 * time.Second
 	centralAtMost = 10 * time.Minute
 )
 
-// owners decides who adds the sums of a step. Workers do if they can: then no link carries
-// much more than two gradients, however many workers there are. Otherwise the leader does,
-// which needs only NATS and trusts no worker's additions.
+// owners decides whether a step uses all-reduce. It does if it can: then no link carries
+// much more than two gradients, however many workers there are. Otherwise the leader sums
+// the partials, which needs only NATS and trusts no worker's additions.
 type owners struct {
 	m        *Machine
 	schedule *scheduler
 	receipts *receipts
 
 	doubted int           // the steps before this one are in doubt
-	stalled time.Duration // until then the workers are not tried again
-	backOff time.Duration // how long that was last time
-	why     string        // the leader adds, "" if workers do or there is no need
+	stalled time.Duration // all-reduce is suspended until this time
+	backOff time.Duration // the length of the last suspension
+	why     string        // why all-reduce cannot be used; "" if it is used or not needed
 }
 
-// worthAllReduce reports whether that many workers should add gradients of a form themselves.
+// worthAllReduce reports whether all-reduce pays for this number of workers and this form of
+// gradient.
 func (m *Machine) worthAllReduce(workers int, form *gradient.Form) bool {
 	return workers > 1 && form.Sums > 0 && workers*form.Len(m.job.Recipe.Batch) >= m.cfg.AllReduceFrom
 }
 
-// exchange returns the exchange for the standing plan from a step on, or nil.
+// exchange returns the layout of the all-reduce for the current plan from a step on, or nil.
 func (o *owners) exchange(step int) *api.Exchange {
 	form := o.m.keeper.Forms().At(step)
 	if o.why = ""; !o.m.worthAllReduce(len(o.m.workers), form) {
@@ -86,7 +87,7 @@ func (o *owners) catchingUp(healthy []string) (ids []string) {
 	return ids
 }
 
-// obstacle says why the workers of an exchange cannot add a step, or returns "".
+// obstacle says why the workers of an exchange cannot all-reduce a step, or returns "".
 func (o *owners) obstacle(x *api.Exchange, step int) string {
 	const remedy = "give each worker a --peer-listen that the others can reach, and open its port"
 	for _, w := range x.Workers {
@@ -179,7 +180,7 @@ func setSources(x *api.Exchange, shares []share) bool {
 	return len(shares) > 0
 }
 
-// giveUp has the leader add for a while.
+// giveUp suspends all-reduce for a while.
 func (o *owners) giveUp() {
 	o.backOff = min(max(centralFor, 2*o.backOff), centralAtMost)
 	o.stalled = o.m.out.Now + o.backOff
@@ -199,7 +200,7 @@ func (o *owners) owns(id string) bool {
 	return slices.ContainsFunc(x.GetWorkers()[:x.GetOwners()], func(p *api.Peer) bool { return p.Id == id })
 }
 
-// String says who adds the sums, for people.
+// String describes how gradients are reduced, for display.
 func (o *owners) String() string {
 	switch n := o.schedule.plan.exchange.GetOwners(); {
 	case n > 0:

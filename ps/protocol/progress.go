@@ -13,13 +13,13 @@ type progress struct {
 	begun      time.Duration
 	arithmetic time.Duration            // the longest that a worker has computed
 	each       time.Duration            // the longest that an example has taken
-	computed   map[string]time.Duration // by each
+	computed   map[string]time.Duration // by worker: its compute time in this step
 	heard      map[string]time.Duration // when a worker last sent something new
 	done       map[string]bool          // workers that have sent their whole block
-	busy       map[string]time.Duration // until when a worker needs for what else it was asked
+	busy       map[string]time.Duration // by worker: when it should finish the work requested beyond its plan
 	asked      map[string]time.Duration // when it was last asked
 	again      map[string]*retry        // workers that were asked for lost results
-	helped     map[string]bool          // workers whose blocks others were given too
+	helped     map[string]bool          // stragglers whose blocks were also given to other workers
 }
 
 // begin starts to watch the workers' progress with the step that c collects.
@@ -109,7 +109,7 @@ func (s *scheduler) planned(n tree.Node) (all []request) {
 	return all
 }
 
-// request has a worker compute a node beside its own block, or send it again.
+// request tells a worker to compute a node in addition to its own block, or to send it again.
 func (s *scheduler) request(id string, n tree.Node) request {
 	s.want(id, n, true)
 	takes := s.expected(id, []tree.Node{n})
@@ -129,8 +129,8 @@ func (s *scheduler) free(id string) time.Duration {
 	return free
 }
 
-// helper returns the worker that should be done first with a node, "" without one. It
-// passes over those that except names and, with idle, those that have something to compute.
+// helper returns the worker that should be done first with a node, "" without one. It skips
+// those that except names and, with idle, those that have something to compute.
 func (s *scheduler) helper(n tree.Node, idle bool, except func(id string) bool) string {
 	best, at := "", time.Duration(0)
 	for _, id := range s.eligible() {

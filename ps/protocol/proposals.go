@@ -36,9 +36,9 @@ type proposals struct {
 
 	inFlight    bool
 	retryAt     time.Duration
-	times       []published                  // of the steps that are not committed
+	times       []published                  // publication times of the uncommitted steps, oldest first
 	checkpoints map[uint64]map[string]string // step → replica → SHA-256
-	ending      *api.Entry                   // ends the job without its last step
+	ending      *api.Entry                   // the entry that ends the job as failed or suspect, or nil; set at most once
 }
 
 // published is when a step's gradient went out.
@@ -162,7 +162,8 @@ func (p *proposals) start(k *state.Keeper) {
 	}}})
 }
 
-// commit returns an entry for the steps that a majority holds, once it is worth one.
+// commit returns an entry for the steps that a quorum holds, or nil while it is
+// better to wait for more.
 func (p *proposals) commit(k *state.Keeper, r *api.JobRecord) *api.StepCommit {
 	k.Committed(int(r.Committed))
 	rows, held := k.Rows(), p.receipts.held(k.Step())

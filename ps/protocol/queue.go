@@ -12,7 +12,7 @@ import (
 // jobs of its owner go to the end. So owners take turns even on one worker. A new leader
 // begins again with the order of submission.
 type queue struct {
-	changes uint64           // of the log's queue when it was read
+	changes uint64           // the change count of the log's queue when it was read
 	depth   int              // jobs of one kind in queued
 	queued  []*api.JobRecord // those that could be next
 	working []*api.JobRecord // active jobs with steps to compute

@@ -11,7 +11,7 @@ import (
 )
 
 // receipts are the newest acknowledgement of each replica, as its leader has them. They
-// tell what a majority holds.
+// tell how many gradients a quorum holds.
 type receipts struct {
 	members *members
 	acks    map[string]*api.Ack
@@ -31,8 +31,8 @@ func (r *receipts) forgetOthers() {
 	maps.DeleteFunc(r.acks, func(id string, _ *api.Ack) bool { return !r.members.votes(id) })
 }
 
-// held is the number of gradients that a majority of voters holds, with own of them here.
-// It is -1 while too few replicas have answered.
+// held is the number of gradients that a quorum of voters holds. own is this replica's
+// count. The result is -1 while too few replicas have answered.
 func (r *receipts) held(own int) int {
 	counted := r.members.voters
 	if r.countJoining {

@@ -13,7 +13,7 @@ import (
 type repair struct {
 	inFlight bool
 	missing  wire.Missing
-	gone     bool // nobody has the gradient any more, so the state is needed
+	gone     bool // the gradient is not available any more, so the state is needed
 	differs  bool // the state held is wrong: any fetched one replaces it
 }
 

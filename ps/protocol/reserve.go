@@ -107,8 +107,8 @@ func (s *scheduler) setStandby(step int) {
 
 func (s *scheduler) standsBy(id string) bool { return slices.Contains(s.plan.standby, id) }
 
-// recall ends the reserve if a late worker has held up the step for long. It may hang, and have no
-// other worker beside it.
+// recall ends the reserve if a straggler has held up the step for long. The straggler may hang,
+// and may be the only active worker.
 func (s *scheduler) recall(late string) {
 	limit := behindAfter + 2*s.patience(late, s.expected(late, s.plan.assigned.Of(late)))
 	if len(s.reserve.resting) > 0 && s.live.passed(s.began(), limit) {

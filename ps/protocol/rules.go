@@ -24,7 +24,7 @@ type rules struct {
 	countJoining    bool // replicas count before they have a vote
 	anyCluster      bool // messages of another cluster with the same name are accepted
 	noRounding      bool // sums that are rounded for the wire are added up exactly
-	allReduceAudits bool // workers add the sums of a job with audits too
+	allReduceAudits bool // jobs with audits use all-reduce too
 	keepSources     bool // owners add the planned results, whichever count
 	keepParts       bool // the leader keeps the parts of earlier plans
 	hastyTest       bool // the final test is published before the model is on disk

@@ -18,7 +18,7 @@ const savesWaiting = 2
 type saves struct {
 	waiting []WriteCheckpoint   // oldest first
 	held    WriteCheckpoint     // the best state, while checkpoints are postponed
-	writing bool                // the first of them
+	writing bool                // waiting[0] is being written
 	newest  api.Ack             // the step and SHA-256 of the newest file, as acknowledged
 	files   []CheckpointWritten // that may be recorded as the best
 }
@@ -86,7 +86,7 @@ func (s *saves) dropAfter(t int) {
 	}
 }
 
-// write has the next state written if all steps before it are committed.
+// write starts writing the next checkpoint if all steps before it are committed.
 func (s *saves) write(out *wire.Outbox, committed uint64) {
 	if len(s.waiting) > 0 && !s.writing && uint64(s.waiting[0].Step) <= committed {
 		s.writing = true

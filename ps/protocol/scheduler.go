@@ -21,31 +21,31 @@ import (
 
 const (
 	retuneEvery = time.Second // between two looks at the workers' speeds
-	retuneGain  = 0.9         // a plan is replaced if steps get that much shorter
+	retuneGain  = 0.9         // a new plan must shorten a step to at most this fraction
 )
 
-// scheduler decides which worker computes which micro-batches. It owns the standing plan
+// scheduler decides which worker computes which micro-batches. It owns the current plan
 // and what is known of the workers' progress with the step.
 type scheduler struct {
 	out        *wire.Outbox
 	job        *state.Job
-	submit     *api.JobSubmit // its limits on workers
+	submit     *api.JobSubmit // holds the job's minimum and maximum number of workers
 	measuring  api.Measuring
 	workers    Workers
 	quarantine Quarantine
 	live       *liveness
-	versions   *uint64              // of the newest plan of any job here
+	versions   *uint64              // the highest plan version issued here; shared by all jobs, and only grows
 	lastSent   func() time.Duration // when the last gradient was sent, which workers wait for
 
-	version     uint64 // of the plans that are sent; workers join by it before the first plan is made
+	version     uint64 // stamped on outgoing plans, also invitations before the first; at most *versions
 	plan        plan
 	reserve     reserve
-	collect     *collection // of the step, nil before the first one
+	collect     *collection // the current step's results; nil before the first step
 	step        progress
-	reassigned  map[string]string        // who got the blocks of workers that are gone, for people
+	reassigned  map[string]string        // by departed worker: a status text that says where its blocks went
 	waited      map[string]time.Duration // how long workers' results have waited for those of others
 	interval    time.Duration            // smoothed time between two publications
-	arithmetic  time.Duration            // of the last training step, on its slowest worker
+	arithmetic  time.Duration            // the slowest worker's compute time in the last training step
 	publishedAt time.Duration
 }
 
@@ -55,16 +55,16 @@ type plan struct {
 	version  uint64 // 0: there is none
 	revised  bool   // workers have not been sent this version
 	assigned division.Plan
-	begun    division.Plan // with which a round began, if assigned mends it; else nil
+	begun    division.Plan // the round's original assignment, if assigned was mended mid-round; else nil
 	standby  []string      // workers that take no gradients
-	exchange *api.Exchange // who adds the sums; nil: the leader
-	workers  []string      // for whom it was made
-	step     int           // the first one
+	exchange *api.Exchange // the layout of the all-reduce; nil if the leader sums the partials
+	workers  []string      // the eligible workers when the plan was made, sorted
+	step     int           // the first step to which this version applies
 	at       time.Duration // when it was made
 	retuned  time.Duration // when it was last compared with the workers' speeds
-	waiting  string        // why there are no workers, or ""
-	lacking  time.Duration // since when
-	unready  time.Duration // when no worker was ready for the first plan last
+	waiting  string        // why too few workers are ready, or ""
+	lacking  time.Duration // when waiting became non-empty
+	unready  time.Duration // before the first plan: the last time at which no worker was ready
 }
 
 // isHealthy reports whether a worker follows the job and can compute.
@@ -109,8 +109,8 @@ func (s *scheduler) eligible() []string {
 }
 
 // replan replaces the plan if the eligible workers have changed. If there are none, the old
-// plan stands: they may only be silent for a moment. step is the next one to compute,
-// committed the number of steps that are.
+// plan stands: they may only be silent for a moment. step is the next one to compute, and
+// committed is the number of committed steps.
 func (s *scheduler) replan(step, committed int) {
 	ids := s.eligible()
 	s.setStandby(step)
@@ -139,7 +139,7 @@ func (s *scheduler) replan(step, committed int) {
 	}
 }
 
-// divide makes a plan from a step on that does not depend on the standing one.
+// divide makes a plan from a step on that does not depend on the current one.
 func (s *scheduler) divide(ids []string, step int) {
 	workers, _ := s.rate(ids)
 	s.plan.begun = nil
@@ -207,7 +207,7 @@ func (s *scheduler) faster(ids []string, given division.Plan) division.Plan {
 	return given
 }
 
-// setPlan makes assigned the standing plan from a step on.
+// setPlan makes assigned the current plan from a step on.
 func (s *scheduler) setPlan(ids []string, assigned division.Plan, step int) {
 	s.plan.workers, s.plan.retuned = ids, s.out.Now
 	if assigned.Equal(s.plan.assigned) {
@@ -220,7 +220,7 @@ func (s *scheduler) setPlan(ids []string, assigned division.Plan, step int) {
 		"step %d: plan %d: %s", step, s.plan.version, assigned)
 }
 
-// setExchange changes who adds the sums from a step on.
+// setExchange sets the layout of the all-reduce, or nil for none, from a step on.
 func (s *scheduler) setExchange(x *api.Exchange, step int) {
 	s.revise(step)
 	s.plan.exchange = x

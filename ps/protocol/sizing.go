@@ -15,13 +15,13 @@ const (
 	// A trial of half as many at most doubles the time of one, so trials cost about 1 %.
 	firstTrial = 5
 	trialEvery = 100
-	asFast     = 1.02 // steps that take so much longer count as equally fast
-	tooSlow    = 1.25 // steps that take so much longer bring all workers back
+	asFast     = 1.02 // steps up to this factor slower count as equally fast
+	tooSlow    = 1.25 // a slowdown beyond this factor brings all workers back
 )
 
-// sizing finds out how many workers help a job. What a step costs besides its arithmetic
-// depends on links, brokers and shared cores, so it measures: it tries half as many workers
-// for a few steps, and goes on halving while steps are as fast.
+// sizing finds out how many workers help a job. A step's overhead depends on links, brokers
+// and shared cores, so sizing measures it: it tries half as many workers for a few steps,
+// and goes on halving while steps are as fast.
 type sizing struct {
 	batch int
 	least int // workers that the job keeps
@@ -29,10 +29,10 @@ type sizing struct {
 
 	limit int // workers that get blocks; 0: all
 	steps []cost
-	spent time.Duration // in steps
+	spent time.Duration // the total duration of steps
 	count int           // measurements since all workers last got blocks
 
-	all, kept, rejected cost // of all workers, of the fewest that are as fast, and of still fewer
+	all, kept, rejected cost // step costs with all workers, with the fewest that are as fast, and with too few
 	fastest             time.Duration
 	trying              bool
 }
@@ -40,7 +40,7 @@ type sizing struct {
 // cost is what a training step takes with some workers.
 type cost struct {
 	workers          int
-	step, arithmetic time.Duration // the latter on the slowest worker
+	step, arithmetic time.Duration // the whole step, and the slowest worker's compute time
 }
 
 // share is the part of the step that is arithmetic, 1 if that is not measured.

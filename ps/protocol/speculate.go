@@ -12,13 +12,13 @@ import (
 const (
 	lateFactor  = 3 // times what a worker was expected to take
 	lateFloor   = 100 * time.Millisecond
-	maxPatience = 2                // lateFloor doubles as often at most
+	maxPatience = 2                // the most times that lateFloor is doubled
 	lateNotedAt = 10 * time.Second // between two lines of the log about one worker
 )
 
-// patience is how long a worker may take for what should take so long; expected is 0 where
-// nothing is known. The floor keeps a machine that is busy for a moment from doubling all
-// work. It is higher for a worker that helpers were asked for in vain.
+// patience returns the time after which a worker counts as a straggler, given the expected
+// time, which is 0 if unknown. The floor keeps a briefly busy machine from causing
+// duplicate work. It is higher for a worker that has beaten its helpers before.
 func (s *scheduler) patience(id string, expected time.Duration) time.Duration {
 	if expected == 0 {
 		return quietAfter
@@ -83,7 +83,8 @@ func (s *scheduler) helped(late lateNode, helper string) {
 	}
 }
 
-// speculate gives late blocks to idle workers too. The first result wins.
+// speculate mitigates stragglers: it gives their overdue blocks to idle workers
+// too. The first result wins.
 func (l *leader) speculate() {
 	for _, late := range l.schedule.late() {
 		if helper := l.checks.speculate(late.Node); helper != "" {

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// wireSpeed is the assumed speed of a carrier, in bytes a second, until it has carried
-	// enough to be measured.
+	// wireSpeed is the assumed bandwidth of a carrier, in bytes per second, until it has
+	// carried enough to be measured.
 	wireSpeed = 1e9
 	// speedLasts is how long a measurement is used for a worker that is given no blocks.
 	// After that it is tried again.
@@ -79,8 +79,8 @@ func (s *scheduler) transferTimeOfSums() float64 {
 	return float64(4*s.collect.form.Sums) / speed
 }
 
-// exchanged takes the speed of the links from the time that an exchange took after the last
-// result. The busiest link has carried the nodes of one worker and about one mean.
+// exchanged estimates the links' bandwidth from the time that an all-reduce took after the
+// last result. The busiest link has carried the nodes of one worker and about one mean.
 func (s *scheduler) exchanged(took time.Duration) {
 	most := 0
 	for _, a := range s.plan.assigned {

@@ -46,7 +46,8 @@ func (m *Machine) ReassignedTo(worker string) string {
 	return m.lead.schedule.reassignedTo(worker)
 }
 
-// Sums says who adds the job's gradients, "" unless this replica leads and has a plan.
+// Sums says whether the leader or an all-reduce sums the job's gradients. It is ""
+// unless this replica leads and has a plan.
 func (m *Machine) Sums() string {
 	if m.lead == nil || m.lead.schedule.plan.version == 0 {
 		return ""

@@ -10,8 +10,8 @@ import (
 )
 
 // quarantined takes a worker that computes wrongly out of the job: its results of this step
-// are dropped, and it is given no more blocks. Its earlier results were compared with
-// nobody's, which the log says.
+// are dropped, and it is given no more blocks. The log warns that its earlier results were
+// not cross-checked.
 func (l *leader) quarantined(id, reason string) {
 	l.m.cfg.Quarantined.add(id, l.m.workers[id], reason)
 	l.collect.drop(id)
@@ -26,7 +26,8 @@ func (l *leader) suspect(evidence string) {
 		"`coordinator job model %s` has the last checkpoint before that step", l.collect.step, evidence, l.m.job.ID))
 }
 
-// notFinite has other workers compute the step too. If they have done so, it ends the job.
+// notFinite asks other workers to recompute a step whose result is not finite. If they
+// have done so, it ends the job.
 func (l *leader) notFinite() {
 	t := l.collect.step
 	if l.checks.doubt(false) {

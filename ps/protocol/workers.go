@@ -26,7 +26,7 @@ type Worker struct {
 	Hello *api.Hello
 	Term  uint64
 	Job   string
-	At    time.Duration // of the hello
+	At    time.Duration // when Hello arrived
 
 	heard     time.Duration // when it last sent or acknowledged a chunk
 	since     time.Duration // when it was first seen at its step
