@@ -29,7 +29,7 @@ import (
 type Config struct {
 	ID      string // "" means "r1"
 	Cluster string // "" means "convoy"
-	Release string // of this program, for people
+	Release string // this program's version, for display
 	Dir     string // the run folder; no other process can use it at the same time
 
 	// InProcess makes a cluster of one coordinator that opens no socket. gRPC and messages
@@ -55,7 +55,7 @@ type Config struct {
 	NATS     []string          // URLs of NATS servers
 	Embedded *embedded.Options // run a NATS server in this process, instead of NATS
 
-	Keys *keys.Ring // of this coordinator; nil means no TLS, and that every caller may do everything
+	Keys *keys.Ring // this coordinator's key; nil disables TLS and access control
 
 	Page *api.WebPage // that this process serves, for the cluster's status; nil means none
 

@@ -1,6 +1,6 @@
-// Package coordinator is the coordinator process as a library. It puts around a replica of
-// the parameter server: the gRPC API, the shards of data sets on this disk, the lock on the
-// run folder, and the carrier of messages.
+// Package coordinator is the coordinator process as a library. It wraps a replica of the
+// parameter server with the gRPC API, the shards of data sets on this disk, the lock on the
+// run folder, and the message transport.
 //
 // A client may call any coordinator. One that does not lead forwards the call to the
 // leader. If there is none, it waits for a limited time. So an election looks like a slow

@@ -87,7 +87,7 @@ func (s *Server) completeNames(ctx context.Context) {
 				at.since = time.Now()
 			}
 			if time.Now().After(at.next) {
-				_ = s.fetchNames(ctx, sum) // a set without names is no fault
+				_ = s.fetchNames(ctx, sum) // a set need not have names
 				at.next = time.Now().Add(min(time.Since(at.since), longestNamesPause))
 			}
 			searches[sum] = at

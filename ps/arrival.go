@@ -29,7 +29,7 @@ type arrival struct {
 
 	why atomic.Pointer[string] // what it waits for; nil for nothing
 
-	// run's own.
+	// Only run's goroutine accesses these fields.
 	known  map[string]string // the ids of other coordinators by address; "" for an unknown one
 	told   string            // what the log says that it waits for
 	toldAt time.Time
@@ -39,7 +39,8 @@ const (
 	arrivalPause = 50 * time.Millisecond // between two rounds at least
 	quietFor     = 2 * time.Second       // a start may wait this long without a warning
 	remindEvery  = time.Minute
-	// A round counts at most this long as listening: a process that stood still has heard nobody.
+	// A round counts at most this long as listening: a process that was suspended could not hear
+	// its peers.
 	longestRound = protocol.ListenFor / 4
 	replaceLimit = 15 * time.Second // for two changes of members
 )
@@ -144,7 +145,8 @@ func (a *arrival) ask(ctx context.Context, verify bool) (peers []protocol.Peer, 
 	return peers, errors.Join(errs...)
 }
 
-// askAt returns no answer of a cluster with another name.
+// askAt asks the coordinator at one address. It discards an answer from a
+// cluster with another name.
 func (a *arrival) askAt(ctx context.Context, address string, verify bool) (*api.HeldResponse, error) {
 	h, err := a.members.ask(ctx, raftnode.Member{Address: address}, &api.HeldRequest{Complete: true, Verify: verify})
 	if err != nil {

@@ -15,7 +15,7 @@ const maxClassNames = 1 << 16
 // classNames remembers the names of the classes that statuses have mentioned. So a manifest, which
 // can have megabytes, is read at most once for each evaluation.
 type classNames struct {
-	dir string // of the store
+	dir string // the data store's folder
 
 	mu    sync.Mutex
 	known map[namedClass]string // "" for a class without a name

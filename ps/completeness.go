@@ -30,9 +30,9 @@ type completeness struct {
 
 	missing atomic.Pointer[string] // what the last look found, "" for nothing; nil before the first
 
-	// run's own.
-	found     map[string]*completed // of the jobs that are unfinished or lack something
-	lacking   map[string]string     // what jobs lack for a vote
+	// Only run's goroutine accesses these fields.
+	found     map[string]*completed // by job, for those that are unfinished or lack files
+	lacking   map[string]string     // by job: the missing files that keep this replica from voting
 	backlog   []string              // jobs to look at when there is time
 	surveying int                   // how many at the front of backlog have not been looked at
 }
@@ -51,8 +51,8 @@ const (
 	// ownWriteLimit is how long a replica that runs a job may take to write a checkpoint
 	// that a majority already has. After that it fetches the file.
 	ownWriteLimit = 2 * time.Second
-	// A start reads the files of the newest jobs. Of older jobs that are not active it only
-	// checks that the files exist: damage is found and repaired when they are read.
+	// A start reads the files of the newest jobs. For older jobs that are not active it
+	// only checks that the files exist: damage is found and repaired when they are read.
 	newestJobs = 32
 )
 
@@ -86,8 +86,8 @@ func (c *completeness) run(ctx context.Context) {
 	}
 }
 
-// complete fetches what is missing, and says what still is. Jobs that have changed come first.
-// The backlog gets half of the time.
+// complete fetches what is missing, and describes what it could not get. Jobs that have
+// changed come first. The backlog gets half of the time.
 func (c *completeness) complete(ctx context.Context) (missing string) {
 	if c.node.Newcomer() {
 		return raftnode.LacksLog

@@ -14,8 +14,8 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// The functions below bring what happens to the replica's parts: new members and leaders,
-// entries of the log, messages, and the passing of time.
+// The functions below dispatch events to the replica's parts: new members and leaders,
+// log entries, messages and ticks.
 
 // followRaft tells the loop of new members and of new leaders. It returns when ctx ends.
 func (r *Replica) followRaft(ctx context.Context) {

@@ -17,8 +17,8 @@ import (
 	"convoy/ps/wire"
 )
 
-// fleet knows the workers: those that NATS brings hellos of, those that fell silent, and
-// those that can only report a problem over gRPC. The loop owns it.
+// fleet tracks the workers: those whose hellos (heartbeats) arrive over NATS, those that
+// fell silent, and those that can only report a problem over gRPC. The loop owns it.
 type fleet struct {
 	clock    func() time.Duration
 	notifier *notifier
@@ -49,9 +49,9 @@ type lost struct {
 const (
 	lostAfter = 3 * time.Second  // a worker that said no goodbye counts as lost
 	lostFor   = 10 * time.Minute // how long a lost one is shown
-	reportFor = 5 * time.Second  // a report counts; workers send one every second
+	reportFor = 5 * time.Second  // how long a report is valid; workers send one every second
 	heardFor  = 2 * time.Second  // after a hello, NATS counts as bringing the worker's messages
-	maxShown  = 256              // of the reports and of the lost: anybody can send some
+	maxShown  = 256              // limits the reports and the lost workers, since any process can send some
 )
 
 func newFleet(clock func() time.Duration, n *notifier, log *zap.Logger) *fleet {
@@ -62,7 +62,7 @@ func newFleet(clock func() time.Duration, n *notifier, log *zap.Logger) *fleet {
 	}
 }
 
-// hello takes a worker's hello, or says why it is of no use.
+// hello takes a worker's hello, or returns why it is rejected.
 func (f *fleet) hello(m bus.Message, h *api.Hello) error {
 	now := f.clock()
 	if err := f.workers.Check(m.From, h, now); err != nil {
@@ -127,7 +127,7 @@ func (f *fleet) unfit(name string, w *protocol.Worker) string {
 // micro-batches of a lost worker.
 func (f *fleet) watch(blocks func(worker string) string) {
 	now := f.clock()
-	if now-f.looked > time.Second { // this process stood still, not the workers
+	if now-f.looked > time.Second { // this process was suspended, not the workers
 		for _, w := range f.workers {
 			w.At = max(w.At, now)
 		}

@@ -19,7 +19,7 @@ import (
 // of another one would bring a log that contradicts the cluster's.
 type Identity struct {
 	Replica string `json:"replica"`
-	Cluster string `json:"cluster"` // its name
+	Cluster string `json:"cluster"` // the cluster's name
 	UID     string `json:"uid"`     // as the cluster's log has it
 }
 

@@ -28,7 +28,7 @@ type jobs struct {
 
 	dispatcher    *protocol.Dispatcher
 	shells        map[string]*jobShell
-	startFailures map[string]startFailure // of active jobs that could not be started here
+	startFailures map[string]startFailure // by job, for active jobs that could not be started here
 	applied       uint64                  // the last entry that the control FSM has applied
 	survey        survey
 }
@@ -141,7 +141,7 @@ func (j *jobs) lead() {
 	j.dispatch(roleEvent(j.leadership.role))
 }
 
-// membersChanged tells the jobs by whom they count.
+// membersChanged tells the jobs which replicas count towards the quorum.
 func (j *jobs) membersChanged() {
 	voters, joining := j.members.byVote()
 	for _, s := range j.shells {
@@ -149,7 +149,7 @@ func (j *jobs) membersChanged() {
 	}
 }
 
-// receive hands a message to its job, or says why it is of no use.
+// receive hands a message to its job, or returns why it is rejected.
 func (j *jobs) receive(m bus.Message) error {
 	if h := m.GetHello(); h != nil {
 		err := j.fleet.hello(m, h)

@@ -41,13 +41,13 @@ type shellConfig struct {
 	checkpoints *checkpoints
 	journal     *journal
 	notifier    *notifier
-	failed      func(error) // told of a write that fails
+	failed      func(error) // called when a write to disk fails
 	metrics     *metrics.Replica
 	log         *zap.Logger
 }
 
-// jobShell carries out what the machine of a job decides. Its methods run in the loop.
-// What takes long runs beside it, and returns as an event.
+// jobShell executes the actions of a job's protocol.Machine. Its methods run on the loop's
+// goroutine. Slow work runs in background tasks, whose results return as events.
 type jobShell struct {
 	shellConfig
 	job     *state.Job
@@ -114,7 +114,7 @@ func (s *jobShell) close() {
 	s.loop.task(func(context.Context) { s.leave() })
 }
 
-// task runs f beside the loop. If f panics, the job cannot continue here.
+// task runs f in the background. If f panics, the job cannot continue here.
 func (s *jobShell) task(f func()) {
 	s.loop.task(func(context.Context) {
 		if err := panics.Catch(f); err != nil {

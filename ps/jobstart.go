@@ -130,7 +130,7 @@ func (s *jobShell) fromStart(record *api.JobRecord) (*state.Keeper, error) {
 }
 
 // initial returns the state that the recipe gives. If the job continues another one or has
-// given weights, the recipe names a blob that every replica has in its store, or is
+// pretrained weights, the recipe names a blob that every replica has in its store, or is
 // about to have.
 func (s *jobShell) initial() (*optim.State, error) {
 	failpoint.PassIn(s.id(), failpoint.Initialise)

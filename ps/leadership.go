@@ -31,10 +31,10 @@ type leadership struct {
 	metrics  *metrics.Replica
 	log      *zap.Logger
 
-	role  raftnode.Role                 // the loop's own
-	known atomic.Pointer[raftnode.Role] // the same for other goroutines
+	role  raftnode.Role                 // accessed only by the loop's goroutine
+	known atomic.Pointer[raftnode.Role] // a copy of role for other goroutines
 
-	connectedAt time.Time // when NATS was last connected; the loop's own, as the next one
+	connectedAt time.Time // when NATS was last connected; only the loop accesses this and handedAt
 	handedAt    time.Time // when this leader last tried to hand over because of that
 }
 
@@ -90,7 +90,7 @@ func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 const confirmLimit = 5 * time.Second
 
 // Fresh returns nil once a majority has taken an entry of this leader after the call, and
-// this replica has applied the log up to there. What is read after that is linearizable. A
+// this replica has applied the log up to there. Subsequent reads are linearizable. A
 // leader that was cut off or stopped for a while, and does not know yet that another one
 // leads, gets an error.
 //

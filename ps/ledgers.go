@@ -27,7 +27,7 @@ import (
 // its own, so that neither Raft nor a step waits for the disk. Rows that are missing here
 // come from other replicas.
 type ledgers struct {
-	ctx     context.Context // of calls to other replicas
+	ctx     context.Context // for calls to other replicas
 	dir     string
 	members *members
 	control *control.FSM
@@ -43,7 +43,7 @@ type ledgers struct {
 	mu     sync.RWMutex // held for reading while work is sent
 	closed bool
 
-	// The goroutine's own.
+	// Only the ledgers' goroutine accesses these fields.
 	open map[string]*openLedger
 	held map[string][]*api.LedgerRow // see append
 	errs map[string]error            // why a job's rows are not all there, by job

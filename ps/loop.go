@@ -9,14 +9,14 @@ import (
 	"convoy/ps/wire"
 )
 
-// loop runs functions one after the other in one goroutine. That goroutine owns the role,
-// the fleet and the jobs' machines, so that none of them needs a lock. What takes long
-// runs in a task beside it, and posts its result.
+// loop is the replica's event loop. It runs functions one after the other in one
+// goroutine. That goroutine owns the role, the fleet and the jobs' machines, so that none
+// of them needs a lock. Slow work runs in a background task, which posts its result.
 type loop struct {
 	inbox chan func()
 	ended chan struct{} // closed when run has returned
 
-	ctx   context.Context // of the tasks
+	ctx   context.Context // passed to tasks; ends when the replica stops
 	stop  context.CancelCauseFunc
 	tasks sync.WaitGroup
 }
@@ -80,7 +80,7 @@ func (l *loop) call(ctx context.Context, f func()) error {
 	}
 }
 
-// task runs f beside the loop. ctx ends when the replica stops.
+// task runs f in the background. ctx ends when the replica stops.
 func (l *loop) task(f func(ctx context.Context)) { l.tasks.Go(func() { f(l.ctx) }) }
 
 // sleep waits for d, and returns false if ctx ends first.

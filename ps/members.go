@@ -20,7 +20,8 @@ type members struct {
 	dial func(address string) (grpc.ClientConnInterface, error)
 	held func(context.Context, *api.HeldRequest) (*api.HeldResponse, error) // this replica's own answer
 
-	// list is what the jobs' machines count by. Only the loop replaces it.
+	// list is the membership from which the jobs' machines compute their quorum.
+	// Only the loop replaces it.
 	list atomic.Pointer[[]raftnode.Member]
 }
 
@@ -89,7 +90,7 @@ func (m *members) client(address string) (api.ReplicasClient, error) {
 	return api.NewReplicasClient(conn), nil
 }
 
-// ask asks a member, which may be this replica, how it is. It waits a second at most.
+// ask asks a member, which may be this replica, for its status. It waits a second at most.
 func (m *members) ask(ctx context.Context, o raftnode.Member, req *api.HeldRequest) (*api.HeldResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

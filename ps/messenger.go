@@ -14,7 +14,7 @@ import (
 	"convoy/internal/cluster/metrics"
 )
 
-// messenger sends this replica's messages, and counts those that are of no use.
+// messenger sends this replica's messages, and counts the received ones that are rejected.
 type messenger struct {
 	replica, cluster string
 	carrier          bus.Carrier
@@ -24,7 +24,7 @@ type messenger struct {
 	metrics          *metrics.Replica
 	log              *zap.Logger
 
-	peers     map[string][]mesh.Peer // by job; the loop's own
+	peers     map[string][]mesh.Peer // by job; accessed only by the loop's goroutine
 	foreignAt time.Duration          // when another cluster of this name was last heard, 0 for never; the loop's own
 }
 
@@ -62,7 +62,7 @@ func (m *messenger) connect(job string, peers []mesh.Peer) {
 // a stalled job look busy.
 func (m *messenger) received(job string) uint64 { return m.mesh.ReceivedFrom(m.peers[job]) }
 
-// refused counts a message that is of no use.
+// refused counts a rejected message.
 func (m *messenger) refused(r bus.Refused) {
 	m.metrics.RefusedMessage(r.Kind, string(r.Reason()))
 	m.log.Debug("message refused", zap.String("kind", r.Kind), zap.String("from", r.From), zap.Error(r.Err))

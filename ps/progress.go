@@ -50,7 +50,7 @@ type progress struct {
 	figures         protocol.Figures
 	workers         int    // in the plan
 	waiting         string // why there is no plan
-	sums, scaling   string // for people
+	sums, scaling   string // status texts, from Machine.Sums and Machine.Scaling
 	imagesPerSecond float64
 	timing          *api.Timing
 }
@@ -103,7 +103,7 @@ func (p *progress) addTo(j *api.JobStatus) {
 	}
 }
 
-// speed measures images per second between the ends of the last steps.
+// speed measures throughput, in images per second, between the ends of the last steps.
 type speed struct{ marks []mark }
 
 type mark struct {

@@ -29,11 +29,11 @@ const promoteEvery = 300 * time.Millisecond
 type promotion struct {
 	asking  bool
 	askedAt time.Time
-	index   uint64 // of the last committed entry when they were asked last
+	index   uint64 // the last committed entry's index at askedAt
 }
 
-// promote asks the joining replicas whether they are ready, and gives those a vote that
-// are. It runs in the loop, at each tick.
+// promote asks the joining replicas whether they are ready, and promotes the ready ones
+// to voters. It runs in the loop, at each tick.
 func (c *membership) promote(jobs *jobs) {
 	p, now := &c.promotion, time.Now()
 	_, joining := c.members.byVote()

@@ -29,8 +29,8 @@ import (
 // Config sets up a replica.
 type Config struct {
 	ID      string
-	Cluster string       // its name
-	Release string       // of this program
+	Cluster string       // the cluster's name
+	Release string       // this program's version
 	Page    *api.WebPage // for the cluster's status; may be nil
 	Dir     string       // data folder, of this replica only: Raft log, ledgers, checkpoints
 	Carrier bus.Carrier
@@ -41,7 +41,7 @@ type Config struct {
 	Dial func(address string) (grpc.ClientConnInterface, error)
 	// Initial returns state 0 of a recipe. It is a pure function.
 	Initial func(job.Recipe) (*optim.State, error)
-	// Complete sets the parameters that given weights have left absent, as Initial would.
+	// Complete sets the parameters that pretrained weights have left absent, as Initial would.
 	Complete func(r job.Recipe, params []float32) error
 	// Zeros returns a state of the same shape, which checkpoints are read into.
 	Zeros func(job.Recipe) (*optim.State, error)

@@ -10,8 +10,8 @@ import (
 	"convoy/internal/cluster/failpoint"
 )
 
-// carryOut does what the machine asks for. What takes long runs beside the loop, and returns
-// as an event.
+// carryOut executes one of the machine's actions. Slow work runs in the background, and its
+// result returns as an event.
 func (w *Worker) carryOut(a Action) {
 	switch a := a.(type) {
 	case Send:

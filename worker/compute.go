@@ -15,7 +15,7 @@ import (
 // still compute when the next one begins.
 type poolLock struct {
 	lock   sync.Mutex
-	called chan struct{} // full while somebody waits for the lock
+	called chan struct{} // full while a goroutine waits for the lock
 }
 
 func newPoolLock() poolLock { return poolLock{called: make(chan struct{}, 1)} }
@@ -31,7 +31,7 @@ func (t *poolLock) acquire() {
 
 func (t *poolLock) release() { t.lock.Unlock() }
 
-// held reports whether somebody computes.
+// held reports whether a computation holds the lock.
 func (t *poolLock) held() bool {
 	if t.lock.TryLock() {
 		t.lock.Unlock()
@@ -40,14 +40,14 @@ func (t *poolLock) held() bool {
 	return true
 }
 
-// contended reports whether somebody waits for the lock.
+// contended reports whether a goroutine waits for the lock.
 func (t *poolLock) contended() bool { return len(t.called) > 0 }
 
 // soon is longer than a leader in the same process takes with a small network. Preparing
 // inputs meanwhile would take its core, and put them into the wrong cache.
 const soon = 300 * time.Microsecond
 
-// yield waits briefly for somebody who wants the lock, and reports whether somebody does.
+// yield waits briefly for another goroutine to ask for the lock, and reports whether one has.
 func (t *poolLock) yield() bool {
 	select {
 	case <-t.called:

@@ -12,7 +12,7 @@ import (
 // counts are for the metrics. The zero value is that of a worker without a job.
 type counts struct {
 	metrics *metrics.Worker
-	step    int       // computed last; -1: none
+	step    int       // the step computed last; -1: none
 	since   time.Time // when it began to compute or to wait
 }
 
@@ -60,7 +60,7 @@ func (w *Worker) count(ev Event) {
 	}
 }
 
-// refused counts a message that is of no use.
+// refused counts a rejected message.
 func (w *Worker) refused(m bus.Refused) {
 	w.counts.metrics.RefusedMessage(m.Kind, string(m.Reason()))
 	w.cfg.Log.Debug("message refused", zap.String("kind", m.Kind), zap.String("from", m.From), zap.Error(m.Err))

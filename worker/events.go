@@ -12,11 +12,11 @@ import (
 	"convoy/ps/wire"
 )
 
-// What a Machine is told.
+// These are the events that Machine.Step takes.
 type (
 	// Event is one of the types below.
 	Event = any
-	// Tick passes the time, and has the state of the direct connections.
+	// Tick advances time, and reports the state of the direct connections.
 	Tick struct {
 		Received  uint64   // bytes so far
 		Unreached []string // peers without a connection
@@ -28,7 +28,7 @@ type (
 	// Joined answers Join: the job's data and network are here, and its gradients are
 	// subscribed to.
 	Joined struct {
-		ID     string // of the job
+		ID     string // the job's ID
 		Job    *state.Job
 		Widest int // most micro-batches that fit into memory; 0: all
 		// UpdateAhead lets updates begin while the gradient arrives, which takes memory.
@@ -55,7 +55,7 @@ type (
 		Node   tree.Node
 		Data   []float32
 		From   int            // Data is final from here on; 0: the node is done
-		Buffer *floats.Buffer // of Data, or nil
+		Buffer *floats.Buffer // the pooled memory behind Data, or nil
 		Sums   digest.Sums    // once the node is done
 	}
 	// Idle says that the Compute is done, and no longer reads the state.
@@ -74,9 +74,9 @@ type (
 	Leave struct{}
 )
 
-// What a Machine asks for.
+// These are the actions that Machine.Step returns.
 type (
-	// Action is one of the types below, or a bus.Refused: the message received was of no use.
+	// Action is one of the types below, or a bus.Refused: the message received was rejected.
 	Action = any
 	// Send publishes a message.
 	Send = wire.Send
@@ -107,7 +107,7 @@ type (
 		Stop        int // see job.Sequence
 		Nodes       []tree.Node
 		State       *optim.State
-		ChunkFloats int  // of a chunk: whole chunks are worth a Computed
+		ChunkFloats int  // floats per chunk; a Computed is worth sending only for whole chunks
 		Differed    int  // how many earlier states differed from the leader's
 		Answers     bool // the step is an evaluation, and its results have the answers as Data
 		EvenShare   int  // see api.Plan

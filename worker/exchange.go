@@ -18,10 +18,10 @@ import (
 // an all-gather. Under another plan it begins again, from the results that workers keep.
 type exchange struct {
 	round     round
-	plan      *api.Exchange // nil: the leader adds
+	plan      *api.Exchange // the layout of the all-reduce; nil if the leader sums the partials
 	self      int           // among the plan's workers, or −1
 	receivers []string      // inboxes of all other processes
-	sources   []source      // this worker's
+	sources   []source      // the nodes that this worker contributes
 	owner     owner
 }
 
@@ -112,8 +112,8 @@ func (m *Machine) beginExchange(x *api.Exchange) {
 	}
 }
 
-// scatter sends what is final of this worker's sources: rows to everybody, and each chunk of
-// the sums to its owner.
+// scatter is the sending half of the reduce-scatter. It sends the finished parts of this
+// worker's sources: rows of factors to all peers, and each chunk of the sums to its owner.
 func (m *Machine) scatter() {
 	e, sums := &m.exchange, m.keeper.Form().Sums
 	for i := range e.sources {
@@ -138,7 +138,7 @@ func (m *Machine) scatter() {
 	}
 }
 
-// sendRows sends a node's rows of factors, which nobody adds.
+// sendRows sends a node's rows of factors, which are concatenated, not summed.
 func (m *Machine) sendRows(d *result) {
 	form, before := m.keeper.Form(), 0
 	if d.Node.Low > 0 {

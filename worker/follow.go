@@ -49,8 +49,8 @@ func (m *Machine) apply() {
 	}
 }
 
-// stateDiffers handles a row that does not fit the state here. Anybody can put a row on
-// the bus, so a replica is asked for the gradient first. What the replica says counts.
+// stateDiffers handles a row that does not fit the state here. Any process can put a row on the
+// bus, so a replica is asked for the gradient first. The replica's answer is authoritative.
 func (m *Machine) stateDiffers(err error) {
 	t := m.keeper.Step()
 	switch {

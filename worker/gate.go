@@ -22,7 +22,7 @@ const (
 // message out or in until a coordinator has said over gRPC which cluster it is of, nor
 // while another process has the worker's name. It is as pure as Machine.
 type Gate struct {
-	Cluster     string // its name
+	Cluster     string // the cluster's name
 	Self        string // worker id
 	Incarnation string // sorts by the time of the start
 	Rules       Rules
@@ -32,13 +32,13 @@ type Gate struct {
 	unheard  time.Duration // since when coordinators answer and receive nothing from here over NATS, 0 if they do
 	answered time.Duration // when a coordinator last answered
 	twinAt   time.Duration // when a process with its name that started earlier was last heard, 0 for never
-	problem  string        // of this worker, as a coordinator says
+	problem  string        // this worker's problem, as reported by a coordinator
 }
 
 // Located handles what a coordinator says about itself and this worker.
 func (g *Gate) Located(now time.Duration, r *api.HeldResponse) {
 	g.stranger, g.problem = "", r.GetProblem()
-	if now-g.answered > unheardAfter { // nobody asked in the meantime
+	if now-g.answered > unheardAfter { // no coordinator was asked in the meantime
 		g.unheard = 0
 	}
 	g.answered = now

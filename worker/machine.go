@@ -21,7 +21,7 @@ const (
 	offerEvery  = 250 * time.Millisecond
 	rejoinAfter = 2 * time.Second // after a job could not be joined
 	maxEarly    = 4096            // chunks that are kept until their state is here
-	maxRequests = 1024            // of leaders, that are kept for later steps
+	maxRequests = 1024            // the most requests from leaders that are kept for later steps
 )
 
 // MachineConfig sets up a Machine.
@@ -32,8 +32,8 @@ type MachineConfig struct {
 	Address     string // at which it accepts direct connections; "": it does not
 	Threads     int
 	Memory      uint64 // bytes that this process may have
-	ChunkFloats int    // of a chunk on the wire; 0 means state.ChunkFloats
-	OwnSum      bool   // it should not be sent gradients that it has computed alone
+	ChunkFloats int    // floats per chunk on the wire; 0 means state.ChunkFloats
+	OwnSum      bool   // the leader need not send back a gradient that this worker computed in full
 	// Runner computes on whole states in parallel, for this machine only. Nil computes in the
 	// machine's goroutine.
 	Runner optim.Runner
@@ -54,8 +54,8 @@ type Rules struct {
 	DropAddends  bool // owners drop addends that have overtaken their plan or step
 }
 
-// Machine is a worker's side of the protocol: a pure state machine, as that of package
-// ps/protocol is a replica's.
+// Machine is a worker's side of the protocol: a pure state machine. protocol.Machine
+// is the replica's side.
 type Machine struct {
 	cfg MachineConfig
 	out wire.Outbox // Job is the one that was joined, or is being joined
@@ -70,32 +70,32 @@ type Machine struct {
 	limits   Limits
 	keeper   *state.Keeper
 	joinedAt int           // the keeper's first step
-	early    []bus.Message // from before the first state
+	early    []bus.Message // messages that arrived before the first state; at most maxEarly
 	problem  string
 	ofPanic  bool   // the problem is a panic
-	panics   int    // of the job, since this worker last got through a whole step
+	panics   int    // panics in this job since the worker last completed a step
 	warning  string // a problem that does not keep it from working
 
-	peers          []mesh.Peer // of the plan
-	links          Tick        // the last one
+	peers          []mesh.Peer // the direct connections that the current plan needs
+	links          Tick        // the last Tick, with the state of the direct connections
 	exchange       exchange
-	addends        []bus.Message // for a later step or plan
+	addends        []bus.Message // all-reduce chunks that arrived ahead of their step or plan
 	mayUpdateAhead bool
 	again          bool // an Again is under way
 
-	computing    []tree.Node   // nil while idle
-	computeBegun time.Duration // when that began
-	computeTime  time.Duration // in total
+	computing    []tree.Node   // the nodes of the running Compute, nil while idle; the state must not change meanwhile
+	computeBegun time.Duration // when the running Compute began
+	computeTime  time.Duration // the total time of all finished Computes
 	results      results
-	requests     []*api.Want // for later steps
-	fetched      *state.Copy // to be taken once nothing is computed
+	requests     []*api.Want // the leader's requests for later steps; at most maxRequests
+	fetched      *state.Copy // a fetched state, to be installed once no Compute runs
 	fetching     bool
-	refetch      bool // the state here is of no use: any fetched one replaces it
+	refetch      bool // the local state is invalid: any fetched one replaces it
 	missing      wire.Missing
 	headStep     int
 	headSent     int    // gradients that the leader has sent
 	headStop     int    // see api.Head.StopStep
-	bytesIn      uint64 // of gradients over the bus
+	bytesIn      uint64 // gradient bytes received over the bus
 	offeredAt    time.Duration
 	helloAt      time.Duration
 	heardAt      time.Duration // when a message of a leader last arrived
@@ -193,7 +193,7 @@ func (m *Machine) received(msg bus.Message) {
 	}
 }
 
-// take handles a message, or says why it is of no use.
+// take handles a message, or returns why it is rejected.
 func (m *Machine) take(msg bus.Message) error {
 	if p := msg.GetPlan(); p != nil {
 		return m.planned(msg.Term, msg.Job, p)
@@ -273,7 +273,7 @@ func (m *Machine) compute() {
 	c := Compute{Step: t, Stop: seq.Stop, Nodes: nodes, State: m.keeper.State(), ChunkFloats: m.cfg.ChunkFloats, Differed: m.differs}
 	c.Answers, c.EvenShare = m.plan.answers && seq.At(t).Evaluation, m.plan.evenShare
 	if m.refetch {
-		c.Differed-- // it still has the last of them
+		c.Differed-- // the current state is the last one that differed, not an earlier one
 	}
 	m.out.Do(c)
 }
@@ -317,6 +317,6 @@ func (m *Machine) nextStep() {
 	wants := m.requests
 	m.requests = nil
 	for _, w := range wants {
-		_ = m.wanted(w) // it was looked at when it came
+		_ = m.wanted(w) // it was validated on arrival
 	}
 }

@@ -37,7 +37,7 @@ func (w *Worker) caught(job string, err *panics.Error) Event {
 	return Panicked{Job: job, Err: err}
 }
 
-// answer runs f beside the loop, and posts its event, if any, or that of its panic.
+// answer runs f in the background, and posts its event, if any, or that of its panic.
 func (w *Worker) answer(job string, f func(context.Context) Event) {
 	w.task(func(ctx context.Context) {
 		var ev Event

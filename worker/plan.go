@@ -11,10 +11,10 @@ import (
 type plan struct {
 	version        uint64
 	leader         string      // replica id
-	ranges         []tree.Node // of micro-batches
-	step           int         // the first one: the gradients before it have been sent
+	ranges         []tree.Node // the assigned ranges of micro-batches
+	step           int         // the first step to which it applies; all earlier gradients have been sent
 	exchange       *api.Exchange
-	answers        bool // evaluations send them
+	answers        bool // results of evaluations include each example's answer
 	reserve, alone bool // see api.Plan
 	evenShare      int
 }

@@ -19,7 +19,7 @@ import (
 type results struct {
 	step   int
 	done   []*result
-	wanted []tree.Node // beyond the plan
+	wanted []tree.Node // ranges that the leader has requested in addition to the plan
 	// copies are wanted as whole nodes, to be compared with another worker's result.
 	copies []tree.Node
 }
@@ -28,13 +28,13 @@ type results struct {
 // they are computed.
 type result struct {
 	Computed
-	term         uint64        // of the leader that it was sent to; 0: none
-	sent         int           // chunks
-	acknowledged int           // chunks
-	attempt      uint32        // how often it was begun to be sent
-	reported     round         // in which the leader was told its digest
-	missed       bool          // the leader has asked for it
-	took         time.Duration // to compute it and the nodes before it
+	term         uint64        // the Raft term of the leader that it was sent to; 0 makes sending start over
+	sent         int           // chunks sent in this attempt
+	acknowledged int           // chunks that the leader has acknowledged in this attempt
+	attempt      uint32        // the number of transmissions begun
+	reported     round         // the all-reduce round in which its digest was sent to the leader
+	missed       bool          // the leader has asked for it again
+	took         time.Duration // the time from the start of the Compute to this result
 	dropped      bool          // see Rules.DropResults
 }
 
@@ -59,8 +59,8 @@ func (r *results) add(c Computed, took time.Duration) {
 }
 
 // due returns the nodes to compute: those of the ranges and those that were wanted,
-// without the ones that are done or have no examples. They are whole units of micro-
-// batches, and none is wider than widest.
+// without the ones that are done or have no examples. They are whole units of
+// micro-batches, and none is wider than widest.
 func (r *results) due(seq job.Sequence, ranges []tree.Node, unit, widest int) []tree.Node {
 	open := make([]bool, seq.MicroBatches)
 	for _, n := range slices.Concat(ranges, r.wanted) {
@@ -106,7 +106,7 @@ func (r *results) result(n tree.Node) *result {
 	return r.done[i]
 }
 
-// wantCopy has a node computed as a whole, or sent again if it is done.
+// wantCopy schedules a node to be computed as a whole, or to be sent again if it is done.
 func (r *results) wantCopy(n tree.Node) {
 	if r.result(n) != nil {
 		r.prioritise(func(d *result) bool { return d.Node == n })
@@ -115,8 +115,7 @@ func (r *results) wantCopy(n tree.Node) {
 	}
 }
 
-// resend sends results that overlap with a range again. What is missing of the range will
-// be computed.
+// resend sends results that overlap with a range again. The rest of the range will be computed.
 func (r *results) resend(n tree.Node) {
 	r.prioritise(func(d *result) bool { return d.Node.Overlaps(n) })
 	within := func(a, b tree.Node) bool { return b.Low <= a.Low && a.High <= b.High }

@@ -1,5 +1,6 @@
-// Package worker computes gradients: it follows the plan of the leader, computes its
-// micro-batches with the current state, and applies the gradients that come back.
+// Package worker computes gradients in data-parallel training: it follows the plan
+// of the leader, computes its micro-batches with the current state, and applies the
+// gradients that come back.
 //
 // It owns the worker's side of the protocol as a pure machine (machine.go), and the shell
 // that carries out what the machine decides (this file). Package compute does the
@@ -61,8 +62,8 @@ type Config struct {
 	Memory  int64
 	Beside  int
 	Carrier bus.Carrier
-	// Listen is the host:port for direct connections, over which workers add large gradients
-	// themselves. If it is empty, the leader adds them. Advertise is the host:port at which
+	// Listen is the host:port for direct connections, over which workers all-reduce large
+	// gradients. If it is empty, the leader sums them. Advertise is the host:port at which
 	// others reach it; empty: the listener's.
 	Listen, Advertise string
 	Keys              *keys.Ring // for direct connections; nil means no TLS
@@ -72,7 +73,7 @@ type Config struct {
 	// ChunkFloats is the size of a chunk on the wire, 0 for the default; less where the
 	// carrier takes less.
 	ChunkFloats int
-	Metrics     *metrics.Worker // nil: some that nobody sees
+	Metrics     *metrics.Worker // nil: metrics are not exported
 	Log         *zap.Logger
 }
 
@@ -347,7 +348,7 @@ func isRow(ev Event) bool {
 	return ok && received.ClosingRow() != nil
 }
 
-// task runs f beside the loop until the worker stops.
+// task runs f in the background until the worker stops.
 func (w *Worker) task(f func(ctx context.Context)) { w.tasks.Go(func() { f(w.ctx) }) }
 
 // prepared is the result of a Join: the machine's event, and what the shell needs.

@@ -1,6 +1,5 @@
-// Command worker computes gradients for a cluster of coordinators. It stores nothing that
-// matters: workers can be started and killed at any time, and the model's bits stay the
-// same.
+// Command worker computes gradients for a cluster of coordinators. It keeps no essential state:
+// workers can be started and killed at any time, and the model stays the same, bit for bit.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Package allocator decides which job each worker has, and which jobs the coordinators keep in
-// memory. Decide is a pure function. Its answer changes how long jobs take, never their bits.
+// memory. Decide is a pure function. Its answer changes how long jobs take, never their results.
 //
 // It gives out workers one by one, each to the job that is next in this order:
 //
@@ -10,7 +10,7 @@
 //  5. the earlier turn
 //
 // This is max-min fairness by progressive filling (Bertsekas and Gallager, "Data Networks",
-// 6.5.2). A job that cannot get its minimum or its memory is passed over.
+// 6.5.2). A job that cannot get its minimum or its memory is skipped.
 package allocator
 
 import "slices"
@@ -73,7 +73,7 @@ type Rules struct {
 type Decision struct {
 	Jobs         []string          // for each worker an active job, or ""
 	Admit, Yield []string          // jobs
-	Waits        map[string]string // why jobs get no workers, for people
+	Waits        map[string]string // why jobs get no workers, for display
 	Line         []string          // the first jobs without workers, in the order in which they would get more
 }
 

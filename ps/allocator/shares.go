@@ -13,7 +13,7 @@ type shares struct {
 	owners []*group
 	chosen []*claim // those with workers, in the order in which they got them
 	seats  matching // proves that the workers suit the shares so far
-	memory int64    // of the chosen jobs
+	memory int64    // bytes that the chosen jobs need together
 }
 
 // claim is a job and its share so far.

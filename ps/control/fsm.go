@@ -43,9 +43,9 @@ type FSM struct {
 
 // Change is what one applied entry changed.
 type Change struct {
-	Index   uint64           // of the entry; 0 if a snapshot replaced the whole state
+	Index   uint64           // the entry's Raft index; 0 if a snapshot replaced the whole state
 	Jobs    []*api.JobRecord // the first one is the job that the entry names
-	Rows    []*api.LedgerRow // of the steps of that job which the entry committed
+	Rows    []*api.LedgerRow // the rows that the entry committed for that job
 	Deleted []string         // IDs of jobs
 }
 

@@ -20,7 +20,7 @@ func (c *FSM) measuring(s *api.JobSubmit, sweep *api.SweepPlan) api.Measuring {
 	return api.Measuring_MEASURING_OPTIONAL
 }
 
-// needsMeasured reports whether a job has several labels, or anything is decided by a metric that
+// needsMeasured reports whether a job is multi-label, or anything is decided by a metric that
 // does not follow from sums. Local steps count too, so that rounds get only upgraded workers.
 // sweep may be nil.
 func needsMeasured(s *api.JobSubmit, sweep *api.SweepPlan) bool {

@@ -137,8 +137,8 @@ func (c *FSM) paused(p *api.JobPaused) {
 }
 
 // settleRest takes a resting job out of memory once a majority has written the state where
-// it stops. A job without steps stops at its initial state, which nobody writes. An ending
-// job waits for its JobEnd, because its best checkpoint may not be recorded yet.
+// it stops. A job without steps stops at its initial state, which is never written. An
+// ending job waits for its JobEnd, because its best checkpoint may not be recorded yet.
 func settleRest(r *api.JobRecord) {
 	switch {
 	case !Resting(r) || r.Ending != nil || r.RestStep != r.Committed || r.Checkpoint.GetStep() != r.Committed:
@@ -170,7 +170,7 @@ func (c *FSM) resume(p *api.JobResume) {
 
 // countIdle times the waits of the jobs that an entry has changed. Members of version 1 would not.
 func (c *FSM) countIdle(now int64) {
-	for _, r := range c.jobs.changed { // nobody else has these copies yet
+	for _, r := range c.jobs.changed { // these copies are not shared yet
 		switch idle := c.state.Version > 1 && r.Start != nil && !r.Active && !r.Phase.Ended(); {
 		case idle && r.IdleSinceUnixNanos == 0:
 			r.IdleSinceUnixNanos = now

@@ -101,7 +101,7 @@ func having(s *api.SweepRecord, o api.Outcome) []*api.Trial {
 	return slices.DeleteFunc(slices.Clone(s.Trials), func(t *api.Trial) bool { return t.Outcome != o })
 }
 
-// ranked returns the trials with an outcome, the best first. Of equal ones, the earlier is better.
+// ranked returns the trials with an outcome, the best first. Ties go to the earlier trial.
 func ranked(s *api.SweepRecord, o api.Outcome) []*api.Trial {
 	trials := having(s, o)
 	slices.SortStableFunc(trials, func(a, b *api.Trial) int {

@@ -6,11 +6,11 @@ import (
 	"convoy/api"
 )
 
-// Version is the newest version of the log. In version 1, one job is active at a time, and no
-// entry says which. In versions 1 and 2, a job ends without saving its state, rows have no
-// Measured, and checkpoints have no card. A replica passes over entries and fields that it does not
-// know, and its state would differ from then on. So a cluster keeps its version until all members
-// know the next one.
+// Version is the newest version of the log. In version 1, one job is active at a time, and no entry
+// says which. In versions 1 and 2, a job ends without saving its state, rows have no Measured, and
+// checkpoints have no card. A replica ignores entries and fields that it does not know, and its
+// state would differ from then on. So a cluster keeps its version until all members know the next
+// one.
 const Version = 3
 
 // Upgraded reports whether the log has left version 1.

@@ -2,8 +2,8 @@
 // of its sums. It is arithmetic only; package protocol decides when to use it.
 //
 // A worker sends one gradient for each aligned block of its micro-batches. A share of n
-// micro-batches needs as many blocks as n has binary ones, and any shares can be laid out with
-// no more, as a buddy allocator does (Knowlton, "A fast storage allocator", 1965). So a worker's
+// micro-batches needs as many blocks as n has bits set, and any shares can be laid out with no
+// more, as a buddy allocator does (Knowlton, "A fast storage allocator", 1965). So a worker's
 // blocks need not be adjacent.
 package division
 

@@ -11,7 +11,7 @@ const wholeWeight = 1000
 // Source is what an owner has computed in a step.
 type Source struct {
 	Nodes int
-	Rows  float64 // of factors, relative to the size of the sums
+	Rows  float64 // the size of its rows of factors, relative to that of the sums
 }
 
 // Weights returns how much of the sums each owner should add so that the busiest link carries

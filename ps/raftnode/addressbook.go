@@ -18,7 +18,7 @@ import (
 // Coordinators that were all restarted at other addresses cannot elect a leader, and only
 // a leader can change the addresses in the log. So each node also looks for the others
 // where its configuration has them, and asks the process there for its id and its
-// cluster. Who votes does not change, and the first leader corrects the log.
+// cluster. The voters do not change, and the first leader corrects the log.
 type addressBook struct {
 	self       Member
 	keys       *keys.Ring
@@ -238,7 +238,7 @@ func (n *Node) FollowMoved(ctx context.Context, moved func(Member)) {
 
 // Corrections returns the records to write, in this order, so that the log has a member at
 // its present addresses. Raft takes no address twice. So if members have swapped theirs,
-// one of them first gets an address where nobody is.
+// one of them first gets an unused address.
 func (n *Node) Corrections(now Member) (records []Member) {
 	b := n.addresses
 	for _, m := range b.members() {

@@ -24,10 +24,10 @@ type gate struct {
 // rights say how far a node takes part in Raft.
 type rights struct {
 	follows bool   // it takes entries, and counts for the leader's lease
-	term    uint64 // of the oldest leader that it follows
+	term    uint64 // the lowest term whose leader it follows
 	index   uint64 // the entry that it must apply before it votes
 	votes   bool
-	stands  bool // for election
+	stands  bool // it may stand for election
 }
 
 var errNewcomer = errors.New("this coordinator started without a log, and takes no part yet")

@@ -31,7 +31,7 @@ func (n *Node) Follow(ctx context.Context, look func(), changed func(Role)) {
 	})
 	n.raft.RegisterObserver(observer)
 	defer n.raft.DeregisterObserver(observer)
-	// Raft drops observations that nobody reads in time.
+	// Raft drops observations that are not read in time.
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
 	var watches sync.WaitGroup

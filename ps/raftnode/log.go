@@ -30,7 +30,7 @@ type logStore struct {
 	failed func(error) // told of the first write that fails; must not block
 
 	mu  sync.Mutex
-	bad error // of the first write that failed
+	bad error // the error of the first failed write
 
 	halt   sync.Once
 	halted chan struct{} // closed once Raft may not answer any more, see SetUint64

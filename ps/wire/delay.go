@@ -16,7 +16,7 @@ const (
 // Clock measures how long one sender's messages wait in queues. The two clocks need not
 // agree: the fastest message counts as one that did not wait (LEDBAT, RFC 6817).
 type Clock struct {
-	sent   time.Duration // of the last message, on the sender's clock; 0: there was none
+	sent   time.Duration // when the last message was sent, on the sender's clock; 0: there was none
 	at     time.Duration // when it arrived
 	offset time.Duration // between the clocks, with the time of the fastest message
 }

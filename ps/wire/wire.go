@@ -1,7 +1,7 @@
-// Package wire is what replicas and workers must agree on, or do alike: how far a sender of
-// chunks may be ahead of its receiver, how soon a lost message is fetched, and how a machine
-// addresses what it sends. Package protocol has the machine of a replica, package worker
-// that of a worker.
+// Package wire has the parts of the protocol that replicas and workers share: the flow
+// control of chunks, the timeouts after which a lost message is fetched, and the addressing
+// of messages. Package protocol has the machine of a replica, package worker that of a
+// worker.
 package wire
 
 import (
@@ -57,15 +57,15 @@ type (
 
 // Outbox collects the actions of a machine's step, in order, and addresses its messages.
 type Outbox struct {
-	Now     time.Duration // of the event that the machine takes
+	Now     time.Duration // the time of the event being handled
 	Cluster string
 	From    string // replica or worker
 	Job     string // "" without one
-	Term    uint64 // of the leader, as far as it is known here
+	Term    uint64 // the leader's Raft term, as far as it is known here
 
-	rounded *state.Forms // of vectors that travel as bfloat16, else nil
+	rounded *state.Forms // the forms of gradients if they travel as bfloat16, else nil
 	actions []any
-	awake   time.Duration // since when the process has not stood still
+	awake   time.Duration // since when the process has run without being suspended
 }
 
 // Carry sets the format of vectors to that of a keeper's job.
@@ -133,9 +133,8 @@ func (o *Outbox) SendRow(subject string, row *api.StepRow) {
 	o.Send(subject, &api.Envelope{Body: &api.Envelope_Row{Row: row}})
 }
 
-// Receive gives a chunk of a gradient to the keeper, and returns how many chunks of that
-// gradient are here: 0 if this one was of no use. With credits it acknowledges them to the
-// sender.
+// Receive gives a chunk of a gradient to the keeper, and returns how many chunks of that gradient
+// are here: 0 if this one was rejected. With credits it acknowledges them to the sender.
 func (o *Outbox) Receive(k *state.Keeper, missing *Missing, msg bus.Message, credits bool) (count int, err error) {
 	c := msg.GetGradient()
 	count, err = k.AddChunk(c, msg.Data)

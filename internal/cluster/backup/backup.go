@@ -9,8 +9,8 @@
 //	state                                  an api.Control: the state of the log
 //	SHA256SUMS                             of all entries before it, for sha256sum
 //
-// The state comes after the files, so the cluster may change while they are copied. Only
-// the files that the state names count.
+// The state comes after the files, so the cluster may change while they are copied.
+// Files that the state does not name are ignored.
 package backup
 
 import (

@@ -1,9 +1,9 @@
 // Package bus carries messages between replicas and workers.
 //
 // It defines the form of messages on the wire, the names of the subjects, and
-// two carriers. Local passes messages inside one process without copying them.
-// NATS sends them through a nats-server; package embedded runs one inside the
-// process.
+// two transports, called carriers. Local passes messages inside one process
+// without copying them. NATS sends them through a nats-server; package embedded
+// runs one inside the process.
 //
 // A message's head is protobuf and follows its floats; NATS headers are not used.
 // So there is one decoder to check, and the floats are used where they arrived.
@@ -31,9 +31,9 @@ import (
 // floats to their sender. Carrier is safe for concurrent use.
 type Carrier interface {
 	// Publish sends m to all subscribers of subject. It neither waits for
-	// delivery nor blocks for long. After an error, the message is lost.
-	// Without an error, it may still be lost. After the call, nobody may change
-	// the message, its envelope or its floats.
+	// delivery nor blocks for long. After an error, the message is lost. Without
+	// an error, it may still be lost. The message, its envelope and its floats
+	// must not change after the call.
 	Publish(subject string, m Message) error
 	// Subscribe calls f for each message of subject, one at a time. If the
 	// carrier is connected, messages published at the same server after

@@ -10,9 +10,8 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// Message is an envelope and, for a chunk of a vector, floats. Nobody may
-// change a message after it was published, because receivers in the same process
-// share its memory.
+// Message is an envelope and, for a chunk of a vector, floats. A message must not change after it
+// was published, because receivers in the same process share its memory.
 type Message struct {
 	*api.Envelope
 	Data []float32

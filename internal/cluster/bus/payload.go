@@ -13,7 +13,7 @@ const (
 
 // FitChunk returns the number of floats in a chunk: size, or fewer if the
 // carrier's server accepts only smaller messages. Each message says how its
-// vector is divided, so the result has the same bits.
+// vector is divided, so the chunk size does not affect the result.
 func FitChunk(c Carrier, size int) int {
 	limited, ok := c.(interface{ Payload() int })
 	if !ok {

@@ -40,7 +40,7 @@ func Redact(text string) string {
 	}
 }
 
-// RedactList returns a list of servers' addresses for people. It also hides
+// RedactList returns a list of servers' addresses for display. It also hides
 // secrets in addresses without a scheme, which Redact would not find.
 func RedactList(urls []string) string {
 	shown := make([]string, len(urls))

@@ -2,11 +2,12 @@
 // a node's micro-batches, in parallel with the arithmetic if a core is free,
 // and runs the network on them.
 //
-// A node's gradient and sums have the same bits on every machine, with any
-// number of goroutines and after any earlier computation. Workers compute their
-// partials with this package, and verification repeats steps with it to compare
-// them with the record. The package knows no protocol and keeps no state of the
-// job. It can keep the outputs of frozen first layers: see Kept.
+// A node's gradient and sums are deterministic: they are bit-identical on every
+// machine, with any number of goroutines and after any earlier computation.
+// Workers compute their partials with this package, and verification repeats
+// steps with it to compare them with the record. The package knows no protocol
+// and keeps no state of the job. Kept is its feature cache for the outputs of
+// frozen first layers.
 package compute
 
 import (
@@ -45,7 +46,7 @@ type Computer struct {
 	limit  int             // see LimitEvaluation; 0: none
 
 	keepable []models.Features
-	offered  int64     // to the feed's store
+	offered  int64     // bytes offered to the feature cache
 	features []float32 // of the block that is computed
 	labels   []int32
 
@@ -58,10 +59,10 @@ type Computer struct {
 	evenShare int               // see SimulateFor
 }
 
-// New returns a Computer for a job's nodes. Nobody else may use pool during
-// calls of Node and Rest. net is the recipe's network. lazy is the lazy set
-// behind set, or nil if the whole set is in memory. The Computer prefetches the
-// shards that lazy needs next. After the context of a lazy set has ended,
+// New returns a Computer for a job's nodes. It needs exclusive use of pool
+// during calls of Node and Rest. net is the recipe's network. lazy is the lazy
+// set behind set, or nil if the whole set is in memory. The Computer prefetches
+// the shards that lazy needs next. After the context of a lazy set has ended,
 // results are invalid. With class weights or balanced sampling, New reads the
 // labels of all training examples, until ctx ends.
 func New(ctx context.Context, j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*Computer, error) {

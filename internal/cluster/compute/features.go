@@ -8,9 +8,9 @@ import (
 	"convoy/nn"
 )
 
-// Keep makes the Computer keep features in k, together with k's other Computers of the same
-// recipe. It adds the given bytes to their memory. Call it before the first Plan, and Close at
-// the end.
+// Keep makes the Computer use the feature cache k, which it shares with k's other Computers of
+// the same recipe. It adds the given bytes to their memory. Call it before the first Plan, and
+// Close at the end.
 func (c *Computer) Keep(k *Kept, bytes int64) {
 	if len(c.keepable) > 0 && k.limit > 0 {
 		c.feed.store, c.offered = k.open(c.job.Hash, c.keepable, bytes), bytes
@@ -37,10 +37,11 @@ func (c *Computer) Close() {
 	}
 }
 
-// lookup says which examples of a block are kept. Only the others are prepared.
+// lookup says which examples of a block are in the feature cache. Only the
+// others are prepared.
 type lookup struct {
-	shelf    *shelf    // nil if the block's examples are not kept
-	found    []example // all versions of each example that is kept
+	shelf    *shelf    // nil if the block's examples are not cached
+	found    []example // all versions of each example that is cached
 	missing  []int     // places of the others in the block
 	versions []version // the first of each of those
 }
@@ -62,7 +63,7 @@ func (f *feed) shelfOf(t int, cut nn.Cut) *shelf {
 
 func (sh *shelf) holdsIn(stage int) bool { return sh.First <= stage && stage <= sh.Last }
 
-// look finds the kept examples of a block, and returns how many are left to prepare.
+// look finds the cached examples of a block, and returns how many are left to prepare.
 func (f *feed) look(p *prepared) int {
 	t, l, n := p.block.step, &p.lookup, p.block.high-p.block.low
 	clear(l.found)
@@ -172,8 +173,8 @@ func (c *Computer) keeping(p *prepared, own nn.Cut) (cuts []nn.Cut, keep func(at
 // stageCuts are the cuts at which the steps of a stage begin.
 type stageCuts struct{ training, evaluation nn.Cut }
 
-// prepareCuts finds the cuts of each stage, and the features that can be kept. It follows
-// prepareStages.
+// prepareCuts finds the cuts of each stage, and the features that can be cached. It
+// follows prepareStages.
 func (c *Computer) prepareCuts(whole *nn.Net) (err error) {
 	stages := c.stages
 	if stages == nil {

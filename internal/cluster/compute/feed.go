@@ -16,12 +16,12 @@ import (
 	"convoy/nn"
 )
 
-// A feed prepares the inputs of a job's blocks in the order of a plan. If the
-// machine has more cores than the pool has threads, it prepares the next block
-// while the current one is computed. Otherwise it prepares the next block after
-// the plan's work is done, while the leader is busy. If examples are not ready
-// in time, the thread that needs them prepares them, which also puts them in
-// that core's cache.
+// A feed is the data loader. It prepares the inputs of a job's blocks in the
+// order of a plan. If the machine has more cores than the pool has threads, it
+// prepares the next block while the current one is computed. Otherwise it
+// prepares the next block after the plan's work is done, while the leader is
+// busy. If examples are not ready in time, the thread that needs them prepares
+// them, which also puts them in that core's cache.
 type feed struct {
 	job       string // its ID
 	sequence  job.Sequence
@@ -34,7 +34,7 @@ type feed struct {
 	idle      bool // the machine has cores that the pool does not use
 
 	cuts  []stageCuts // by stage
-	store *store      // nil if no features are kept
+	store *store      // the feature cache, or nil
 
 	lazy   *data.Lazy // nil if the whole set is in memory
 	looked [2]int     // epoch and window of the last prefetch; starts with epoch −1
@@ -43,7 +43,7 @@ type feed struct {
 	next       int // index in plan
 	now, ahead *prepared
 
-	failed atomic.Pointer[panics.Error] // of a task, on whichever goroutine; the feed is then of no use
+	failed atomic.Pointer[panics.Error] // a task's panic, from any goroutine; the feed is then unusable
 }
 
 // A block is the unit of preparation and computation: examples [low, high) of a
@@ -55,7 +55,7 @@ type block struct {
 }
 
 // prepared holds the inputs of a block's examples, except those whose features
-// are kept. The buffers grow as needed and are reused.
+// are cached. The buffers grow as needed and are reused.
 type prepared struct {
 	block   block
 	step    job.Step
@@ -271,7 +271,8 @@ func (p *prepared) indexAt(place int) int {
 	return p.order.At(p.first + place)
 }
 
-// roundAt returns what selects the random changes of the training example at a place of the block.
+// roundAt returns the number that seeds the augmentation of the training example at a place of the
+// block.
 func (p *prepared) roundAt(place int) int { return p.order.Round(p.step.Epoch, p.first+place) }
 
 // order caches the data set's order for the epoch that was requested last.

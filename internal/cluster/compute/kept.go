@@ -8,12 +8,12 @@ import (
 	"convoy/models"
 )
 
-// DefaultKeptBytes is the default limit of the features that a process keeps.
+// DefaultKeptBytes is the default size limit of a process's feature cache.
 const DefaultKeptBytes = 16 << 30
 
-// Kept holds features, the outputs of frozen first layers, for the Computers of one process. It
-// is a cache that changes no bit. When it is full it takes no more, and replaces nothing: each
-// epoch needs each example once, so any others would be found no more often.
+// Kept is the feature cache. It holds the outputs of frozen first layers for the Computers of
+// one process, and never changes a result. When it is full it accepts no more and evicts
+// nothing: each epoch needs each example once, so eviction could not raise the hit rate.
 //
 // A worker discards its features if its state has differed from the record. Workers that audit
 // each other do not share a Kept.
@@ -119,7 +119,8 @@ func (s *store) find(found []example, sh *shelf, first version, count int) (_ []
 	return found, true
 }
 
-// put copies an example onto a shelf, if room for all of the shelves in first remains.
+// put caches a copy of an example on sh, unless that would take room that the shelves
+// in first need.
 func (s *store) put(sh *shelf, v version, e example, first []*shelf) {
 	s.kept.lock.Lock()
 	defer s.kept.lock.Unlock()

@@ -32,7 +32,7 @@ const (
 	BeforeReceipt  Point = "before-receipt"  // a gradient's row has arrived
 	AfterReceipt   Point = "after-receipt"   // a follower has told the leader that it has the gradient
 	BeforeApply    Point = "before-apply"    // the leader has published a gradient but not applied it
-	AfterApply     Point = "after-apply"     // a replica has applied a gradient but told nobody
+	AfterApply     Point = "after-apply"     // a replica has applied a gradient but not acknowledged it
 	BeforeProposal Point = "before-proposal" // an entry is about to be proposed to Raft
 	AfterProposal  Point = "after-proposal"  // the entry is applied on this replica
 	BeforeCommit   Point = "before-commit"   // Raft has committed an entry
@@ -51,7 +51,7 @@ const (
 	WorkerAfterApply    Point = "worker-after-apply"    // the worker has processed the row
 )
 
-// These are the points that a worker passes only if workers add the sums.
+// These are the points that a worker passes only in an all-reduce.
 const (
 	WorkerBeforeAddend Point = "worker-before-addend" // a chunk is about to be sent to its owner
 	WorkerBeforePart   Point = "worker-before-part"   // an owner's mean, or rows of factors, are about to be sent

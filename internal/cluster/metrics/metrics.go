@@ -1,7 +1,7 @@
-// Package metrics has the Prometheus metrics of coordinators, workers and the servers of models.
+// Package metrics has the Prometheus metrics of coordinators, workers and model servers.
 //
-// Metrics are always counted, even if no address serves them. The values of labels come from
-// fixed lists, or name a bounded number of jobs, so a page has a bounded size. The names follow
+// Metrics are always counted, even if no address serves them. The values of labels come from fixed
+// lists, or name a bounded number of jobs, so their cardinality is bounded. The names follow
 // Prometheus' conventions ("Metric and label naming"). docs/reference/metrics.md describes them. To
 // add a metric, add it here and there.
 package metrics

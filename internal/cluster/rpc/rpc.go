@@ -1,5 +1,5 @@
-// Package rpc has what all users of the coordinators' gRPC API share: how they connect, and how
-// they send and read streams.
+// Package rpc has the code that all users of the coordinators' gRPC API share: how they
+// connect, and how they send and read streams.
 package rpc
 
 import (

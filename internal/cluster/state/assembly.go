@@ -14,7 +14,7 @@ const MaxChunks = 1 << 21
 // not copy a vector of one chunk.
 type Assembly struct {
 	data   []float32
-	buffer *floats.Buffer // of data, or nil
+	buffer *floats.Buffer // the pooled memory behind data, or nil
 	have   []bool
 	count  int
 	open   int // the chunks from this one on are there

@@ -3,9 +3,8 @@
 // workers use the same code, because both follow the same stream.
 //
 // A gradient is buffered until all of it has arrived, and compared with its digest before it
-// is applied. So a damaged gradient, or one from another run, never changes the parameters
-// that anybody reads. A Keeper belongs to one goroutine. It knows no clock, network or
-// disk.
+// is applied. So a damaged gradient, or one from another run, never changes the visible
+// parameters. A Keeper belongs to one goroutine. It knows no clock, network or disk.
 package state
 
 import (
@@ -20,7 +19,7 @@ type Job struct {
 	Recipe   job.Recipe
 	Hash     digest.Sum // R
 	Sequence job.Sequence
-	Rule     optim.Rule // of the optimizer; with local steps, of the outer one
+	Rule     optim.Rule // the optimizer's update rule; with local steps, the outer optimizer's
 }
 
 // NewJob derives a job from its recipe.

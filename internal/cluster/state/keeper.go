@@ -38,18 +38,18 @@ func (g *Gradient) Step() int { return int(g.Row.Step) }
 type Keeper struct {
 	job       *Job
 	forms     *Forms
-	cuts      []int // of the step's batch
+	cuts      []int // the boundaries of the step's micro-batches
 	optimizer *optim.Optimizer
 	state     *optim.State
 	step      int
 	chain     digest.Sum
-	digest    digest.Sum // of the state, where it is due; else zero
+	digest    digest.Sum // the state's digest if it is due at this step; else zero
 
 	incoming map[int]*incoming
 	window   int            // see LimitAhead
 	ahead    *floats.Buffer // the vector by which UpdateAhead has changed the state, or nil
-	last     *Gradient      // of step−1, to help others with
-	rows     []*api.StepRow // of the steps before step that are not committed, in order
+	last     *Gradient      // the gradient of step−1, kept for peers that missed it
+	rows     []*api.StepRow // the uncommitted rows before step, in order
 }
 
 type incoming struct {

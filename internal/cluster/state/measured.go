@@ -8,9 +8,9 @@ import (
 	"convoy/job"
 )
 
-// Measure returns what the answers of an evaluation show, or nil if they are not valid. thresholds
-// are those of the last validation, which only the final test uses. With several labels it sorts the
-// examples for each class, which can take seconds.
+// Measure returns the metrics of an evaluation's answers, or nil if the answers are not valid.
+// thresholds are those of the last validation, which only the final test uses. For a multi-label
+// set it sorts the examples for each class, which can take seconds.
 func Measure(form measure.Form, step job.Step, answers, thresholds []float32) *api.Measured {
 	switch {
 	case !form.Valid(answers):

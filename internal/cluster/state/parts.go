@@ -49,7 +49,7 @@ func (p *parts) add(first int, data []float32) (fresh bool) {
 	return fresh
 }
 
-// AddPart adds a part of a gradient from a worker, or returns why it is of no use.
+// AddPart adds a part of a gradient from a worker, or returns why it is rejected.
 func (k *Keeper) AddPart(p *api.Part, data []float32) error {
 	if err := k.useless(p.RecipeHash, p.Step); err != nil {
 		return err

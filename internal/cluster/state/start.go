@@ -12,8 +12,8 @@ import (
 	"convoy/optim"
 )
 
-// Absent marks the parameters that given weights do not set. Weights are finite, so it is a
-// NaN.
+// Absent marks the parameters that pretrained weights do not set. Weights are finite, so it
+// is a NaN.
 var Absent = math.Float32frombits(0x7fc00000)
 
 // ToBlob returns a state that jobs can start from. The blob's parts are the parameters and the
@@ -41,7 +41,7 @@ func StoredBlob(store *data.Store, from job.Start) (*data.Blob, error) {
 }
 
 // Load changes the initial state of a recipe to its state 0. blob is the one that r.Stored names:
-// the state of the job that r continues, or given weights.
+// the state of the job that r continues, or pretrained weights.
 func Load(r job.Recipe, blob *data.Blob, initial *optim.State) error {
 	vectors, continues := append([][]float32{initial.Params}, initial.Slots...), r.Schedule.Start != job.Start{}
 	return read(r, blob, len(initial.Params), initial.Names, func(vector, leaf int, values []float32) {
@@ -68,7 +68,7 @@ func Check(r job.Recipe, blob *data.Blob, params int) error {
 // compares their digest.
 func read(r job.Recipe, blob *data.Blob, params int, slots []string, take func(vector, leaf int, values []float32)) error {
 	vectors := []digest.Hashed{{Name: "params", Len: params}}
-	if r.Schedule.Start != (job.Start{}) { // given weights have no slots
+	if r.Schedule.Start != (job.Start{}) { // pretrained weights have no slots
 		for _, name := range slots {
 			vectors = append(vectors, digest.Hashed{Name: name, Len: params})
 		}

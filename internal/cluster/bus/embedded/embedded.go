@@ -51,7 +51,7 @@ type Options struct {
 	ClusterName string      // the same on all servers of a NATS cluster; "" means no cluster
 	ClusterPort int         // port for other servers; 0 or -1 means any free port
 	Routes      []string    // nats://host:port of the other servers' cluster ports; may include this server's own
-	Keys        *keys.Ring  // a coordinator's; nil admits everybody, without TLS
+	Keys        *keys.Ring  // a coordinator's; nil admits every client, without TLS
 	Log         *zap.Logger // nil means no log
 }
 

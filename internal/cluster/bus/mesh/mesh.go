@@ -4,11 +4,11 @@
 // of CPU time in a step of NiN, more than the worker's whole part in the all-reduce, and it
 // could not join an external NATS server.
 //
-// A process that does not listen dials. Of two that listen, the lower name dials. After
-// a handshake, both sides send each bus.Frame behind its length: 4 bytes, little-endian.
-// A length of 0 is a heartbeat. Without keys, the handshake protects only against mistakes.
-// With keys, all of this runs inside TLS, and a peer can send only addends and parts, in a
-// name that its key allows.
+// A process that does not listen dials. If both listen, the one with the lower name dials.
+// After a handshake, both sides send each bus.Frame prefixed by its length: 4 bytes,
+// little-endian. A length of 0 is a heartbeat. Without keys, the handshake protects only
+// against mistakes. With keys, all of this runs inside TLS, and a peer can send only
+// addends and parts, in a name that its key allows.
 //
 // A connection neither loses nor reorders messages. If it breaks, the messages in transit
 // are lost without notice, and the queued ones wait for the next connection. Send says
@@ -150,7 +150,7 @@ func (m *Mesh) Connect(cluster string, peers []Peer) {
 }
 
 // Send queues msg for the named peers and never blocks. It takes over one reference to
-// msg.Buffer. The floats are not copied, so nobody may change them afterwards.
+// msg.Buffer. The floats are not copied, so they must not change afterwards.
 //
 // Unknown names are skipped. Messages for unreached peers are dropped. So are all queued
 // messages more than 4 steps before or after step, which bounds the memory.
