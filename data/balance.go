@@ -7,10 +7,11 @@ import (
 	"convoy/job"
 )
 
-// A Balance draws training examples so that each class gets an equal share of an epoch. Classes take
-// turns, and each goes round its shuffled examples, also from one epoch to the next. So an example
-// repeats only after all others of its class. With several labels, an example belongs to each of its
-// classes, and those without any count as one more class.
+// A Balance is a class-balanced sampler for imbalanced data. It draws training examples so that
+// each class gets an equal share of an epoch. Classes take turns, and each cycles through its
+// shuffled examples, also from one epoch to the next. So an example repeats only after all others
+// of its class. In a multi-label set, an example belongs to each of its classes, and those without
+// any count as one more class.
 //
 // A Balance is immutable and safe for concurrent use.
 type Balance struct {
@@ -53,9 +54,9 @@ func (b *Balance) draw(k int) (example, round int) {
 // if w is zero. If b is not nil, examples count as often as b draws them, so that the two do not
 // correct the same imbalance twice.
 //
-// Balanced weights are scikit-learn's, examples ÷ (classes × examples of the class). With several
-// labels they are the examples without the class ÷ those with it, as PyTorch advises for pos_weight.
-// With one label, all weights are scaled so that the examples' mean weight is 1.
+// Balanced weights are scikit-learn's, examples ÷ (classes × examples of the class). In a
+// multi-label set they are the examples without the class ÷ those with it, as PyTorch advises for
+// pos_weight. In a single-label set, all weights are scaled so that the examples' mean weight is 1.
 func ClassWeights(m Manifest, labels []int32, w job.ClassWeights, b *Balance) []float32 {
 	if w.IsZero() {
 		return nil

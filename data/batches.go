@@ -15,7 +15,7 @@ const microBatches = 8
 // Examples are prepared when a Pass computes with the batch, on the Pass's
 // goroutines. The next batch reuses the same memory.
 //
-// With several labels, build the network with nn.BinaryCrossEntropy, and give
+// For a multi-label set, build the network with nn.BinaryCrossEntropy, and give
 // Manifest.LabelSets to nn.Pass.SetTargets.
 func (p *Preparation) Epoch(s *Set, epoch, size int) iter.Seq[nn.Batch] {
 	order := NewOrder(s.Manifest, 0, p.seed, epoch)

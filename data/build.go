@@ -168,9 +168,9 @@ type splitReader struct{ Split }
 
 func (s splitReader) Read(i int, pixels []byte) (int, error) { return s.Example(i, pixels), nil }
 
-// Import makes a set from two splits. about holds the name, generator, classes
-// and the images' shape, and with several labels the Target and LabelSets. Import reads every example once and fills in the
-// counts, shards and sums of pixels.
+// Import makes a set from two splits. about holds the name, generator, classes and the images'
+// shape, and for a multi-label set the Target and LabelSets. Import reads every example once and
+// fills in the counts, shards and sums of pixels.
 func Import(about Manifest, train, test Split) (*Set, error) {
 	return ImportInShards(about, train, test, shardTarget)
 }

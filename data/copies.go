@@ -14,10 +14,11 @@ import (
 	"convoy/internal/text/printable"
 )
 
-// Copies counts examples whose stored image is equal to a training example's.
+// Copies counts duplicates that leak across splits: validation and test
+// examples whose stored image equals a training example's.
 type Copies struct{ Val, Test int }
 
-// A census finds the equal images of a set while its shards pass by.
+// A census finds the duplicates in a set while its shards are read.
 type census struct {
 	hashes []xxh3.Uint128
 	labels []int32

@@ -43,8 +43,8 @@ type Set struct {
 	// Notes tells the user what was decided while reading the files, such as
 	// which files were left out. File names in it are quoted for a terminal.
 	Notes []string
-	// Copies counts the validation and test examples that are also training examples. It is
-	// zero for sets that are not read whole when they are opened.
+	// Copies counts the validation and test examples that are duplicates of training
+	// examples. It is zero for sets that are not read whole when they are opened.
 	Copies Copies
 	// Regrouped reports that the splits differ from those with Options.IgnoreCopies.
 	Regrouped bool

@@ -35,9 +35,8 @@ var digitsSet = sync.OnceValue(func() *Set {
 	return &Set{Manifest: m, Train: newDrawn(0, m.Train), Test: newDrawn(1, m.Test)}
 })
 
-// DrawAhead uses the time before training starts: it draws training examples on
-// all cores until the first one is requested. It does nothing if s is not the
-// built-in set.
+// DrawAhead uses the time before training starts: it renders training examples on all cores until
+// the first one is requested. It does nothing if s is not the built-in set.
 func (s *Set) DrawAhead() {
 	if d, ok := s.Train.(*drawn); ok {
 		for range runtime.GOMAXPROCS(0) {

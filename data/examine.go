@@ -43,7 +43,7 @@ const (
 	FoundBlank           = "blank"
 )
 
-// Case is a group of copies, an image, a class or a file.
+// Case is one instance of a Finding: a group of duplicates, an image, a class or a file.
 type Case struct {
 	Detail string
 	Images []Located // none for a class or an unreadable file
@@ -58,10 +58,10 @@ type Located struct {
 	Height, Width int // pixels
 }
 
-// Examine looks for faults in the set called name: equal and nearly equal images, tiny or missing
-// classes, odd sizes, blank images and unreadable files. It reads the files as they are, and sets
-// no examples aside. Images may have any size. Of o it uses Format, Nested, Table, Scratch and
-// Progress.
+// Examine looks for faults in the set called name: duplicates and near-duplicates, tiny or
+// missing classes, odd sizes, blank images and unreadable files. It reads the files as they are,
+// and sets no examples aside. Images may have any size. It uses only the options Format, Nested,
+// Table, Scratch and Progress.
 func Examine(ctx context.Context, name, dir string, o Options) (found Examination, err error) {
 	o = Options{Format: o.Format, Nested: o.Nested, Table: o.Table, Scratch: o.Scratch, Progress: o.Progress, Whole: true, Background: imagefile.White}
 	files, err := readToExamine(ctx, name, dir, o)

@@ -11,10 +11,11 @@ import (
 // These are the bounds beyond which Examine reports something.
 const (
 	tinyClass     = 10  // training images, of which a tenth can still be set aside
-	mostImbalance = 10  // times the training images of the largest class and the smallest
+	mostImbalance = 10  // the ratio of the largest class's training images to the smallest's
 	oddArea       = 12  // times the median number of pixels
 	oddShape      = 2.5 // times the median of the longer side ÷ the shorter
-	// One nearly equal image in so many may be a false alarm, and hardly changes a result.
+	// Up to one near-duplicate in this many images may be a false alarm, and hardly
+	// changes a result.
 	harmless = 1000
 )
 
@@ -47,7 +48,7 @@ func (e *examined) unreadable() Finding {
 	return f
 }
 
-// copyGroups returns the groups of two or more equal or nearly equal images, each in its order.
+// copyGroups returns the groups of two or more duplicates or near-duplicates, each in its order.
 func (e *examined) copyGroups() (groups [][]int) {
 	place := map[int32]int{}
 	for at, first := range e.groups.Near {

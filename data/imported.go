@@ -82,7 +82,8 @@ func IsImported(dir string) bool {
 	return true
 }
 
-// Keeps reports whether dir holds an imported set or a Store, and has its data in this entry.
+// Keeps reports whether dir holds an imported set or a Store, and the named entry of dir
+// belongs to it.
 func Keeps(dir, entry string) bool {
 	return (entry == shardFiles || entry == manifestFiles || entry == nameFiles) && IsImported(dir)
 }

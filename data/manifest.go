@@ -20,8 +20,8 @@ import (
 const (
 	Train = formats.Train
 	Test  = formats.Test
-	// Val is the validation split, which decides during training. Options.TestSplit
-	// accepts it like Test.
+	// Val is the validation split, by which epochs are compared during training.
+	// Options.TestSplit accepts it like Test.
 	Val = formats.Val
 )
 
@@ -65,9 +65,10 @@ type Manifest struct {
 	// ValAside says how the validation split was set aside from the training examples that
 	// were left. It is nil if the set came with one, or has none.
 	ValAside *Aside `json:"val_aside,omitempty"`
-	// Target is "" if an example's label is its class. With job.TargetSeveral, the label is an
-	// index into LabelSets, which lists each combination of classes that occurs. The classes of
-	// a combination ascend, and the combinations are in the order of slices.Compare.
+	// Target is "" if an example's label is its class. In a multi-label set
+	// (job.TargetSeveral), the label is an index into LabelSets, which lists each combination
+	// of classes that occurs. The classes of a combination ascend, and the combinations are in
+	// the order of slices.Compare.
 	Target    string    `json:"target,omitempty"`
 	LabelSets [][]int32 `json:"label_sets,omitempty"`
 	// PixelSums has an entry for each channel.

@@ -47,9 +47,9 @@ func (m Manifest) tooLargeInShards(window int, limit int64) error {
 
 // OpenShards makes a set from shards that source provides. A set of up to limit
 // bytes is held in memory, and lazy is nil. A larger set is loaded lazily,
-// which needs an ExampleSource, or a job that mixes examples within windows of
-// this many shards. The lazy set is valid until life ends. A limit of 0 means
-// a quarter of the process's memory. The maximum is MaxResidentBytes.
+// which needs an ExampleSource, or a job that shuffles examples within windows
+// of this many shards. The lazy set is valid until life ends. A limit of 0
+// means a quarter of the process's memory. The maximum is MaxResidentBytes.
 func OpenShards(ctx, life context.Context, m Manifest, window int, limit int64, source Source) (set *Set, lazy *Lazy, err error) {
 	if limit == 0 {
 		limit = min(MaxResidentBytes, host.Memory()/4)

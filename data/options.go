@@ -51,9 +51,9 @@ type Options struct {
 	Validation int
 	// Val chooses the validation split, as data.validation does in a job file.
 	Val     job.Validation
-	Shuffle bool // mix the training examples, by Seed, before dividing them into shards
+	Shuffle bool // shuffle the training examples, by Seed, before dividing them into shards
 	Seed    uint64
-	// IgnoreCopies sets examples aside without keeping equal images in one split.
+	// IgnoreCopies sets examples aside without keeping duplicates in one split.
 	IgnoreCopies bool
 	// Whole reads a set only to evaluate a network. If it has no test examples, all its
 	// examples become test examples. One class is then enough.

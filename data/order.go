@@ -76,8 +76,8 @@ func (o *Order) At(position int) int {
 }
 
 // Round returns what Preparation.Train takes as the epoch for the example at a position of this
-// epoch's order. It is epoch itself, unless the order repeats examples: each repeat then gets other
-// random changes.
+// epoch's order. It is epoch itself, unless the order repeats examples: each repeat then gets a
+// different augmentation.
 func (o *Order) Round(epoch, position int) int {
 	if o.balance == nil {
 		return epoch

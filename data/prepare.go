@@ -11,11 +11,11 @@ import (
 )
 
 // A Preparation converts a set's examples to a network's inputs, as a recipe
-// requires. In training it first changes an example at random (job.Augment).
-// Then it resizes the image, adds the border and converts the bytes to floats
-// (job.Input). With job.Input.Fit it resizes first, and changes the fitted
+// requires. In training it first augments an example (job.Augment). Then it
+// resizes the image, adds the border and converts the bytes to floats
+// (job.Input). With job.Input.Fit it resizes first, and augments the fitted
 // image. The random numbers depend only on the seed, the epoch and the
-// example's index, so every worker gets the same bits.
+// example's index, so the result is the same on every worker.
 //
 // It is safe for concurrent use. It allocates memory only when more goroutines
 // use it at the same time than before, or for a larger photo.
@@ -103,7 +103,7 @@ func (p *Preparation) Train(s Split, epoch int, indices []int, images []float32,
 	p.fill(s, indices, images, labels, func(w *workspace, i int) { p.change(w, epoch, i) })
 }
 
-// Evaluate is like Train, but for an evaluation: it changes nothing at random.
+// Evaluate is like Train, but for an evaluation: it applies no augmentation.
 func (p *Preparation) Evaluate(s Split, indices []int, images []float32, labels []int32) {
 	p.fill(s, indices, images, labels, func(w *workspace, _ int) { p.fit(w) })
 }
@@ -188,8 +188,8 @@ func (p *Preparation) put(w *workspace, photo Photo) {
 	w.photo = Photo{Pixels: append(w.photo.Pixels[:0], photo.Pixels...), Height: photo.Height, Width: photo.Width}
 }
 
-// Change applies the random changes of epoch to the pixels of training example
-// i, in place. It does not resize them, so ChangedSize must be the set's size.
+// Change applies the augmentation of epoch to the pixels of training example i,
+// in place. It does not resize them, so ChangedSize must be the set's size.
 func (p *Preparation) Change(epoch, i int, pixels []byte) {
 	w := p.take()
 	defer p.give(w)

@@ -7,9 +7,10 @@ import (
 	"convoy/internal/numeric/rng"
 )
 
-// regroup changes a choice of examples so that equal images are on one side, and reports whether it
-// had to. first has the first example with each example's image. The examples are chosen first and
-// regrouped afterwards, so that a data set keeps its digest unless duplicates would be on both sides.
+// regroup changes the choice of held-out examples so that duplicates are in the same split, and
+// reports whether it had to. first maps each example to the first one with the same image. The
+// examples are chosen first and regrouped afterwards, so that a data set keeps its digest unless
+// duplicates would be on both sides.
 //
 // Groups that lie on both sides return to training. Then they are set aside whole, in a random
 // order, where that brings their classes nearer to the chosen numbers. A class that is left with

@@ -14,7 +14,8 @@ import (
 	"convoy/internal/text/printable"
 )
 
-// Aside says how test or validation examples were chosen from a set that came without any.
+// Aside describes a hold-out split. It says how test or validation examples were chosen
+// from a set that came without any.
 type Aside struct {
 	Of10000 int    `json:"of_10000"` // this many of 10,000 training examples
 	Seed    uint64 `json:"seed"`
@@ -44,7 +45,7 @@ type divider struct {
 	o     Options // for IgnoreCopies and Progress
 	// hashes has those of the training images, once they are known.
 	hashes    []xxh3.Uint128
-	regrouped bool // equal images have changed a choice
+	regrouped bool // keeping duplicates together has changed a split
 }
 
 // source returns the set as it is divided.
@@ -90,14 +91,15 @@ func (d *divider) strata() strata {
 	return newStrata(d.files.Train.Labels, d.files.Classes, d.files.LabelSets)
 }
 
-// take removes the marked examples from the training examples and returns them. It keeps equal
-// images together.
+// take removes the marked examples from the training examples and returns them. It keeps
+// duplicates together.
 func (d *divider) take(ctx context.Context, a Aside, s strata, aside []bool, split string) (e formats.Examples, err error) {
 	if !d.o.IgnoreCopies {
 		if err := d.hash(ctx); err != nil {
 			return e, err
 		}
-		// If each class has only copies of one image, the choice stays, and the notes count the copies.
+		// If each class has only duplicates of one image, the choice stays, and the notes count the
+		// duplicates.
 		if together := slices.Clone(aside); a.regroup(together, s, similar.FirstEqual(d.hashes), drawOf(split)) && slices.Contains(together, true) {
 			aside, d.regrouped = together, true
 		}

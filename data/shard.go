@@ -22,7 +22,7 @@ import (
 //	          count × channels × height × width bytes of pixels
 //	          count × uint16 of labels
 //
-// With several labels it begins with "convoyS3", and each label is a uint32.
+// A shard of a multi-label set begins with "convoyS3", and each label is a uint32.
 const (
 	shardMagic   = "convoyS1"
 	severalMagic = "convoyS3"
@@ -37,8 +37,8 @@ func (m Manifest) shardBytes(count int) int {
 	return shardHeader + count*(m.ImageBytes()+m.labelBytes())
 }
 
-// Offset returns where the pixels of example i begin in the shard's bytes. i
-// counts from the shard's first example. With photos or several labels, it is known only to
+// Offset returns where the pixels of example i begin in the shard's bytes. i counts from
+// the shard's first example. In a set of photos or a multi-label set, it is known only to
 // ExampleSource.ReadExample, for the example that it is asked for.
 func (s Shard) Offset(i int) int64 {
 	if s.asked != 0 {

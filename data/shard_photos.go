@@ -16,9 +16,9 @@ import (
 //	uint32    index of the first example in its split
 //	uint32    count
 //	uint32    channels, height, width of the manifest
-//	uint32    type of the targets: 0 is one class, 1 is several labels
+//	uint32    type of the targets: 0 is single-label, 1 is multi-label
 //	          (count + 1) × uint32: where each photo begins in the shard, and where the last ends
-//	          the targets, up to the first photo: count × uint16 of labels, uint32 with several labels
+//	          the targets, up to the first photo: count × uint16 of labels, uint32 if multi-label
 //	          the photos, as package photo stores them
 const (
 	photosMagic   = "convoyS2"

@@ -21,7 +21,7 @@ type sharedSet struct {
 	set    *Set
 	shards *shardCache
 	bytes  int64
-	lives  []context.Context // of those who opened it
+	lives  []context.Context // the contexts of the callers that opened it
 }
 
 // NewShared returns a Shared whose sets come from source.

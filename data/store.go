@@ -20,10 +20,10 @@ import (
 // have, or has removed because it was damaged.
 var ErrMissing = errors.New("not in the store")
 
-// Store keeps data sets and blobs in a folder. Each is a manifest and its shards,
-// in files that are named by their digests. Any number of goroutines and
-// processes may use one folder: files appear complete, by renaming, and never
-// change.
+// Store is a content-addressed store. It keeps data sets and blobs in a folder.
+// Each is a manifest and its shards, in files that are named by their digests.
+// Any number of goroutines and processes may use one folder: files appear
+// complete, by renaming, and never change.
 type Store struct{ dir string }
 
 // OpenStore opens the store in dir and creates missing folders.

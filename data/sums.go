@@ -7,10 +7,10 @@ import (
 )
 
 // PixelSums holds the exact sums of one channel's pixel values, 0 to 255, and
-// of their squares, over the training examples. Of Photos, they have what
-// Split.Example gives for a sample of 256. They are integers, so a set's
-// mean and deviation are the same to the bit, whatever the order of the
-// additions.
+// of their squares, over the training examples. For Photos, the sums cover a
+// sample of 256 images, as Split.Example returns them. They are integers, so a
+// set's mean and deviation are bit-for-bit reproducible, whatever the order of
+// the additions.
 type PixelSums struct {
 	Sum     uint64 `json:"sum"`
 	Squares uint64 `json:"squares"`

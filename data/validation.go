@@ -23,7 +23,8 @@ func (s *Set) WithValidation(ctx context.Context, v job.Validation, p Progress) 
 	return s.Divided(ctx, Options{Val: v, Progress: p})
 }
 
-// Divided is WithValidation for the Val, IgnoreCopies and Progress of o.
+// Divided is like WithValidation, but takes its settings from o.Val,
+// o.IgnoreCopies and o.Progress.
 func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 	switch m, v := s.Manifest, o.Val; {
 	case v == job.ValidationNone && m.ValAside != nil:

@@ -8,9 +8,10 @@ import (
 	"github.com/goccy/go-yaml/ast"
 )
 
-// Augment says how training examples are changed at random, differently in each
-// epoch. Evaluations use the unchanged examples. Pixels are those of the
-// original images, before resizing, or with Input.Fit those of the fitted image.
+// Augment configures data augmentation: how training examples are changed at
+// random, differently in each epoch. Evaluations use the unchanged examples.
+// Pixels are those of the original images, before resizing, or with Input.Fit
+// those of the fitted image.
 type Augment struct {
 	Flip bool `json:"flip"` // mirror half of the examples left to right
 	// Crop moves the image by up to this many pixels in each direction and

@@ -32,15 +32,16 @@ func Default() File {
 	}
 }
 
-// Defaults holds the settings with which a network learns in the default number of epochs.
-// zoo.Defaults describes the fields.
+// Defaults holds the hyperparameters with which a network learns in the default number of
+// epochs. zoo.Defaults describes the fields.
 type Defaults zoo.Defaults
 
 // plain holds the values of Default.
 var plain = Defaults(zoo.Plain)
 
-// DefaultsFor returns the settings with which a named model learns a data set. It returns the
-// values of Default for a list of layers, and for lenet-relu on sets like MNIST or on unknown data.
+// DefaultsFor returns the hyperparameters with which a named model learns a data set. It returns
+// the values of Default for a list of layers, and for lenet-relu on sets like MNIST or on unknown
+// data.
 func DefaultsFor(model string, d Data) Defaults {
 	m, ok := family(model)
 	switch {
@@ -170,8 +171,8 @@ func (f *File) given(key string) bool {
 }
 
 // DefaultOverrides returns the overrides, KEY=VALUE, that would change a recipe's
-// settings to the defaults of its network. It returns none if the recipe has
-// them already, or if the job starts from another job or from given weights.
+// settings to the defaults of its network. It returns none if the recipe has them
+// already, or if the job starts from another job or from pretrained weights.
 func (r Recipe) DefaultOverrides() []string {
 	if r.Stored() != (Start{}) {
 		return nil

@@ -4,8 +4,9 @@
 //
 // The package promises three things. Equal job files give equal recipes. A
 // recipe's hash covers everything that the model depends on, and nothing else.
-// Every epoch uses each example exactly once. The package does no I/O. It takes
-// the defaults of named models from package zoo, but it builds no network and
+// Every epoch uses each example exactly once, unless the job drops its last
+// batch or samples classes evenly. The package does no I/O. It takes the
+// defaults of named models from package zoo, but it builds no network and
 // accepts any name of a model or data set. The packages that check those names
 // report a wrong one with File.At, which gives the line and column.
 //

@@ -9,7 +9,7 @@ import (
 	"convoy/internal/numeric/measure"
 )
 
-// These are the figures of an evaluation by which epochs are compared.
+// These are the metrics of an evaluation by which epochs are compared.
 const (
 	MetricAccuracy         = measure.Accuracy // top-1
 	MetricLoss             = measure.Loss

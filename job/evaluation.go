@@ -7,8 +7,8 @@ import (
 	"convoy/nn"
 )
 
-// Evaluation says over which views of each test example an evaluation averages the network's
-// outputs: see nn.Views.
+// Evaluation configures test-time augmentation. It says over which views of each test
+// example an evaluation averages the network's outputs: see nn.Views.
 type Evaluation struct {
 	Flip  bool   `json:"flip,omitempty"`
 	Shift int    `json:"shift,omitempty"` // pixels of the network's input

@@ -19,7 +19,7 @@ const smallBatch = 256
 
 // Form returns the form of the recipe's gradients. layout is its network's.
 func (r Recipe) Form(layout []gradient.Tensor) *gradient.Form {
-	if r.Local() { // a replica's change is no product of factors
+	if r.Local() { // a replica's change is not a product of factors
 		return gradient.New(layout, math.MaxInt)
 	}
 	if r.Factors == FactorsByLink {

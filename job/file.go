@@ -16,7 +16,7 @@ type File struct {
 	Auxiliary    bool    // also train the model's auxiliary classifiers
 	Layers       []Layer // the network if Model is Listed, else nil
 	Init         string  // initial weights; default InitAuto, the model's own method
-	Weights      Weights // default: none are given, all are trained
+	Weights      Weights // default: no pretrained weights, no frozen layers
 	Pretrained   bool    // start from the model's pinned weights; see ResolvePretrained
 	Data         Source
 	Input        Input     // default: original size, normalised as the model requires
@@ -62,13 +62,12 @@ type File struct {
 }
 
 // Source names the data set, the folder that holds its files (unless it is
-// built in), and how examples are mixed. A job file may leave out Name or Dir:
-// a name may be that of a folder, and a folder gives the set its name.
+// built in), and how examples are shuffled. A job file may leave out Name or
+// Dir: a name may be that of a folder, and a folder gives the set its name.
 type Source struct {
 	Name, Dir string
-	// Window is the number of shards within which examples are mixed. A worker
-	// then need not hold all of a large set. 0, the default, mixes all
-	// examples.
+	// Window is the number of shards within which examples are shuffled. A worker then need not
+	// hold all of a large set. 0, the default, shuffles all examples.
 	Window int
 	// TestSplit chooses the test examples if a folder of images has several
 	// candidates: "test", "val" or the name of a subfolder. It is not part of
@@ -80,7 +79,7 @@ type Source struct {
 	Background string
 	// Table says how to read labels that are not the names of folders.
 	Table Table
-	// Copies says whether equal images stay in one split when examples are set aside:
+	// Copies says whether duplicate images stay in one split when examples are set aside:
 	// CopiesTogether or CopiesIgnore. "" is CopiesTogether, except in a Recorded file.
 	Copies string
 }

@@ -30,7 +30,7 @@ type Input struct {
 	// network's channels. Grey images get the means over the three.
 	Mean  [3]float32 `json:"mean,omitzero"`
 	Std   [3]float32 `json:"std,omitzero"`
-	Order string     `json:"order,omitempty"` // of the colours; "" is OrderRGB
+	Order string     `json:"order,omitempty"` // the order of the colour channels; "" is OrderRGB
 	// Fit says how a photo of other proportions gets the size. With a Fit, a folder's photos are
 	// stored in their own proportions, and Augment changes the fitted image. Without one, they are
 	// squashed when they are read.

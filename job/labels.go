@@ -11,7 +11,8 @@ import (
 	"github.com/goccy/go-yaml/ast"
 )
 
-// Labels help people to find a job. They are not part of the recipe, and may change at any time.
+// Labels are a job's tags and notes, not class labels. They are not part of the recipe, and may
+// change at any time.
 type Labels struct {
 	Tags  []string `json:"tags"` // sorted, each once
 	Notes string   `json:"notes"`

@@ -25,7 +25,7 @@ type Outer struct {
 	Momentum Optional `json:"momentum,omitzero"`
 }
 
-// Local reports whether the recipe's training steps are rounds of local steps.
+// Local reports whether the recipe's training steps are rounds of local steps (local SGD).
 func (r Recipe) Local() bool { return r.LocalSteps > 1 }
 
 // withLocalSteps returns r with a file's local steps. One local step is the synchronous job.

@@ -8,8 +8,8 @@ import (
 	"convoy/internal/numeric/measure"
 )
 
-// maxAnswers is the number of floats in which an evaluation with several labels must fit. They all
-// travel to the leader, which sorts them.
+// maxAnswers is the number of floats in which the answers of a multi-label evaluation must fit.
+// They all travel to the leader, which sorts them.
 const maxAnswers = 1 << 24
 
 // leadingMetric returns the metric by which a job on d compares its epochs unless it names one.

@@ -156,9 +156,9 @@ func (r Role) write(line func(string, ...any), name string) {
 	}
 }
 
-// Average describes an exponential average of parameters and statistics, which evaluations use
-// and which becomes the model. The zero value means none. The average a begins as the initial
-// parameters. After training step n of N, counted from 1, if Every divides n,
+// Average describes an exponential moving average (EMA) of parameters and statistics, which
+// evaluations use and which becomes the model. The zero value means none. The average a begins
+// as the initial parameters. After training step n of N, counted from 1, if Every divides n,
 //
 //	a = a + (1 − Decay·(n/N)^Ramp)·(p − a)
 type Average struct {

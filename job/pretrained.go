@@ -20,7 +20,8 @@ func ParseOverrides(overrides ...string) (File, error) {
 	return f.complete(overrides)
 }
 
-// NamesModel reports whether the job gives a model. One with weights need not.
+// NamesModel reports whether the job gives a model. A job with pretrained
+// weights may leave it out.
 func (f File) NamesModel() bool { return f.Model != "" && !f.defaultModel }
 
 // Gives reports whether the file or an override sets a key, or a key below it.
@@ -73,8 +74,9 @@ func (f File) expectedInput() Input {
 }
 
 // Adopt gives a job the model and the input that its weights were published with, such as
-// "input.resize=224". What the job gives itself stays. Adopt returns the settings that it took.
-// Of those, only the normalisation counts as given afterwards: defaults must not replace it.
+// "input.resize=224". Keys that the job sets keep their values. Adopt returns the settings that
+// it took. Of these settings, only the normalisation counts as given afterwards: defaults must
+// not replace it.
 func (f *File) Adopt(model string, input []string) (taken []string, err error) {
 	if !f.NamesModel() {
 		f.setModel(model, nil)

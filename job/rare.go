@@ -18,8 +18,8 @@ const (
 	SamplingBalanced = "balanced" // each class gets an equal share of an epoch
 )
 
-// ClassWeights says how much each class counts in the loss of training. With the zero value, all
-// count the same.
+// ClassWeights says how much each class counts in the training loss, to correct for imbalanced
+// classes. With the zero value, all count the same.
 type ClassWeights struct {
 	// Balanced derives the weights from the number of examples of each class.
 	Balanced bool `json:"balanced,omitempty"`
@@ -27,7 +27,7 @@ type ClassWeights struct {
 	ByName map[string]float32 `json:"by_name,omitempty"`
 }
 
-// These are the words among the values of class_weights.
+// These are the keywords that class_weights accepts.
 const (
 	ClassWeightsNone     = "none"
 	ClassWeightsBalanced = "balanced"
@@ -123,8 +123,9 @@ func checkClassWeights(f *File) error {
 // balances reports whether the job favours some classes.
 func (f File) balances() bool { return !f.ClassWeights.IsZero() || f.Sampling == SamplingBalanced }
 
-// weightedBatch returns the smallest default batch. With class weights most batches should have a
-// rare example: otherwise a few large gradients carry its class, and clipping cancels their weight.
+// weightedBatch returns the smallest default batch. With class weights most batches should have an
+// example of a minority class: otherwise a few large gradients carry its class, and clipping
+// cancels their weight.
 func (f File) weightedBatch(d Data) int {
 	batch := smallestBatch
 	for !f.ClassWeights.IsZero() && batch < 64 && d.Train >= 30*batch {

@@ -18,8 +18,9 @@ import (
 const ArithmeticVersion = 5
 
 // Recipe is the arithmetic part of a resolved job file. Its hash identifies the
-// training run: the same recipe gives the same bits on every machine. Settings
-// that it leaves out (name, workers, checkpoints) cannot change the model.
+// training run: the same recipe gives the same model, bit for bit, on every
+// machine. Settings that it leaves out (name, workers, checkpoints) cannot
+// change the model.
 type Recipe struct {
 	Model             string       `json:"model"`
 	Auxiliary         bool         `json:"auxiliary"`        // also train the model's auxiliary classifiers
@@ -27,7 +28,7 @@ type Recipe struct {
 	Init              string       `json:"init,omitempty"`   // initial weights; "" means the model's own method
 	Weights           Weights      `json:"weights,omitzero"`
 	Data              Data         `json:"data"`
-	Window            int          `json:"window"` // number of shards within which examples are mixed; 0 mixes all examples
+	Window            int          `json:"window"` // number of shards within which examples are shuffled; 0 shuffles all examples
 	Input             Input        `json:"input"`
 	Augment           Augment      `json:"augment"`
 	Epochs            int          `json:"epochs"`
@@ -74,10 +75,10 @@ type Data struct {
 	Target string `json:"target,omitempty"`
 }
 
-// TargetSeveral is the Target of examples that have any number of classes.
+// TargetSeveral is the Target of a multi-label set, whose examples have any number of classes.
 const TargetSeveral = "several"
 
-// Several reports whether examples have any number of classes instead of one.
+// Several reports whether the set is multi-label.
 func (d Data) Several() bool { return d.Target == TargetSeveral }
 
 // Answers returns the layout of an evaluation's answers.
@@ -136,7 +137,8 @@ const (
 // Each worker's share of a step is a multiple of it.
 func (r Recipe) Unit() int { return max(1, r.WireUnit) }
 
-// Rounds reports whether sums are rounded for the wire.
+// Rounds reports whether sums are rounded to bfloat16 for the wire. For rounds
+// of local steps, see Local.
 func (r Recipe) Rounds() bool { return r.Wire == WireBFloat16 }
 
 // MaxSimulate is the longest simulated computation.
@@ -152,7 +154,7 @@ func (r Recipe) Simulated() time.Duration {
 // choice is part of the recipe.
 const (
 	AlgorithmAuto   = "auto"   // chosen by each convolution's shape
-	AlgorithmDirect = "direct" // the sums of the definition, for all convolutions
+	AlgorithmDirect = "direct" // direct convolution for all layers
 )
 
 // These are the loss functions. A model rejects those that do not suit it.
@@ -161,7 +163,7 @@ const (
 	LossCrossEntropy    = "cross-entropy"        // cross-entropy of the outputs' softmax
 	LossSquaredDistance = "squared-distance"     // squared distance from the outputs, or from what an RBF layer measures, to the target
 	LossRBF             = "rbf"                  // an RBF layer's penalty for the right class against those of all others
-	LossBinary          = "binary-cross-entropy" // of each output's sigmoid; the only loss for several labels
+	LossBinary          = "binary-cross-entropy" // on each output's sigmoid; the only multi-label loss
 )
 
 var losses = []string{LossAuto, LossCrossEntropy, LossSquaredDistance, LossRBF, LossBinary}

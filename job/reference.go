@@ -8,7 +8,8 @@ import (
 	"convoy/nn"
 )
 
-// A Key describes a key of a job file, or an attribute of a layer, in words for people.
+// A Key describes a key of a job file, or an attribute of a layer, for the reference
+// and help texts.
 type Key struct {
 	Name    string // such as optimizer.lr
 	Type    string // the valid values, such as "number, above 0"

@@ -124,8 +124,8 @@ func (s Sequence) DigestDue(t int) bool {
 }
 
 // CheckpointDue reports whether state t, for 0 ≤ t ≤ Len, is written to disk.
-// The model always is. If every > 0, so is the first state after every that many
-// batches. If every == 0, so is the state at the end of each epoch.
+// The model always is. If every > 0, so is the first state after each multiple
+// of that many batches. If every == 0, so is the state at the end of each epoch.
 // State 0 never is, because it follows from the recipe, and neither is the state
 // after a final test, which equals the model.
 func (s Sequence) CheckpointDue(every, t int) bool {

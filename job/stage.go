@@ -29,7 +29,7 @@ type Stage struct {
 	Augment          string     `json:"augment,omitempty"` // AugmentNone, AugmentFlip, or "" for all of the job's
 }
 
-// These are the words of a stage.
+// These are the values of Stage.Statistics and Stage.Augment.
 const (
 	StatisticsGiven = "given" // batch normalisations use their running statistics, which stay as they are
 	AugmentNone     = "false" // no augmentation

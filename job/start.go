@@ -9,7 +9,7 @@ import "fmt"
 type Start struct {
 	Epochs   int    `json:"epochs"`   // epochs that led to the state
 	State    string `json:"state"`    // its digest, 64 hex digits
-	Manifest string `json:"manifest"` // digest of the manifest of the pieces in which the state travels
+	Manifest string `json:"manifest"` // digest of the manifest of the blob that holds the state
 	// Missed is the number of training steps in Epochs minus the number that Adam's moments
 	// have seen. It is 0 unless the optimizer or the batch has changed.
 	Missed int `json:"missed,omitempty"`

@@ -15,12 +15,13 @@ const MaxTrials = 1000
 // maxSweepBytes bounds the job files and values of all trials, which travel in one request.
 const maxSweepBytes = 8 << 20
 
-// Sweep is a set of jobs that differ in some keys, and the rule by which they are compared.
+// Sweep is a hyperparameter search: a set of jobs that differ in some keys, and the rule by
+// which they are compared.
 type Sweep struct {
 	Name   string
 	Metric string   // such as MetricAccuracy; see ChooseMetric
-	Keys   []string // that vary
-	Rungs  []Rung   // of successive halving; none if all trials run to their end
+	Keys   []string // the keys that vary between trials
+	Rungs  []Rung   // the rungs of successive halving; none if all trials run to their end
 	Trials []Trial
 
 	defaultMetric bool // the file names none
@@ -31,7 +32,7 @@ type Rung struct{ Epochs, Keep int }
 
 // Trial is one job of a sweep.
 type Trial struct {
-	Values []string // of Sweep.Keys, each as a line of YAML
+	Values []string // a value for each of Sweep.Keys, as a line of YAML
 	File   File
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/goccy/go-yaml/ast"
 )
 
-// Table says how to read labels from a table or from Parquet files. What is empty follows from the
-// files.
+// Table says how to read labels from a table or from Parquet files. Empty fields are inferred from
+// the files.
 type Table struct {
 	// Path is the table's file, in the data set's folder or elsewhere. TableNone reads the folders
 	// of classes instead of any table.
@@ -16,11 +16,12 @@ type Table struct {
 	// These name columns by their heading, or by their number from 1. LabelColumn may list a column
 	// for each class, with commas between them.
 	FileColumn, LabelColumn, SplitColumn string
-	// Separator divides a cell into several labels. It may also be SeparatorSpace or SeparatorNone.
+	// Separator divides a multi-label cell into its labels. It may also be SeparatorSpace or
+	// SeparatorNone.
 	Separator string
 }
 
-// These are the words among the values of a Table.
+// These are the keywords that the fields of a Table accept.
 const (
 	TableNone      = "none"
 	SeparatorSpace = "space"

@@ -10,7 +10,7 @@ import (
 	"convoy/digest"
 )
 
-// Weights says which weights a model starts from, and which of them are trained.
+// Weights says which pretrained weights a model starts from, and which layers are frozen.
 type Weights struct {
 	// From names a file, the folder of a run or a cluster's job. It is not part of the
 	// recipe, which identifies the values themselves.
@@ -26,8 +26,8 @@ type Weights struct {
 // Loaded identifies the values that replace initial weights: those of Weights.From that fit
 // the network, and the kernels of a whitening layer. weights.Load sets it.
 type Loaded struct {
-	Digest   string `json:"digest"`   // of the values, 64 hex digits
-	Manifest string `json:"manifest"` // digest of the manifest of the pieces in which they travel
+	Digest   string `json:"digest"`   // digest of the values, 64 hex digits
+	Manifest string `json:"manifest"` // digest of the manifest of the blob that holds them
 	// For is Recipe.LoadedFor at the time of loading. It shows if a job file was edited
 	// since, and is not part of the recipe.
 	For string `json:"-"`

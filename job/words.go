@@ -74,8 +74,8 @@ var absent = []struct{ names, remedy string }{
 	{"train training trainer hyperparameters hparams params config", "write its keys without indentation, as examples/lenet.yaml does"},
 }
 
-// Absent returns what to do instead of giving a setting that other programs
-// have but job files do not. It returns "" for all other names.
+// Absent returns advice about a setting that other programs have but job files
+// do not. It returns "" for all other names.
 func Absent(name string) string {
 	word := bare(name)
 	for _, a := range absent {

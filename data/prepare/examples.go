@@ -1,4 +1,4 @@
-// Package prepare turns images into a network's input.
+// Package prepare does the preprocessing that turns images into a network's input.
 //
 // Examples has the steps from a data set's example to the input, which training and evaluation
 // use. Files puts the steps of the import before them, as a model's card lists them. So a file

@@ -1,5 +1,5 @@
-// Package digits draws the examples of the built-in data set. An example is a pure
-// function of its split and index, with the same bytes on every machine.
+// Package digits renders the examples of the built-in data set. An example is a
+// pure function of its split and index, with the same bytes on every machine.
 package digits
 
 import (

@@ -95,8 +95,8 @@ func (s *listing) count(is func(f *file) bool) (n int, first string) {
 	return n, first
 }
 
-// noteTransparent reports whether images have transparent pixels, and says so if nobody has
-// chosen their background.
+// noteTransparent reports whether images have transparent pixels, and adds a note if the
+// user has not chosen a background.
 func (s *listing) noteTransparent(o Options) bool {
 	n, first := s.count(func(f *file) bool { return f.transparent })
 	if n > 0 && o.Filled {

@@ -1,6 +1,6 @@
-// Package formats reads data sets in the forms in which people have them. It
-// finds the format, checks the files and returns labelled images. It knows
-// nothing of shards or manifests.
+// Package formats reads data sets in their common file formats. It finds the
+// format, checks the files and returns labelled images. It knows nothing of
+// shards or manifests.
 //
 // To add a format, write a file with a format value, and list that in formats.
 package formats
@@ -80,7 +80,7 @@ type Options struct {
 	// Summary, if not nil, replaces the pixels of each image file by bytes of one length. Files
 	// may then have any size, and those that cannot be read are skipped.
 	Summary func(m resize.Planes) []byte
-	// Filled means that nobody has chosen the Background.
+	// Filled means that Background is a default, not the user's choice.
 	Filled bool
 	// Begin reports the start of a stage with total units, or 0 if that is
 	// unknown. Several goroutines may call advance.

@@ -1,6 +1,6 @@
 // Package labels finds the labels in tables, and turns them into classes. It decides which columns
-// hold them, and whether an image has one label or several. Where a table can be read in two ways,
-// it returns an error that names the flag. It knows images only by number.
+// hold them, and whether the set is single-label or multi-label. Where a table can be read in two
+// ways, it returns an error that names the flag. It knows images only by number.
 package labels
 
 import (

@@ -50,7 +50,7 @@ type reader struct {
 	rows   []Row         // Label is an index into cells, and later into sets
 	cells  *sheet.Column // the labels of each row
 	sets   [][]int32     // indices into Classes
-	given  bool          // the user has said that images have several labels
+	given  bool          // the user has said that the set is multi-label
 }
 
 // Read turns the labels in rows into classes. separate is the value of --label-separator.
@@ -121,8 +121,8 @@ func (r *reader) gather() (err error) {
 	return nil
 }
 
-// isUnknown returns a function that reports whether a row does not tell its labels. An empty cell
-// may also mean none of several labels, but not in a split that has only such cells.
+// isUnknown returns a function that reports whether a row is unlabelled. In a multi-label set an
+// empty cell may also mean that no class applies, unless all cells of the split are empty.
 func (r *reader) isUnknown() func(Row) bool {
 	null := func(row Row) bool { return sheet.IsNull(r.cells.Values[row.Label]) }
 	minus := func(row Row) bool { return plainNumber(r.cells.Values[row.Label]) == "-1" }
@@ -184,7 +184,8 @@ func (r *reader) divide(s separator) ([][]string, error) {
 }
 
 // join keeps one row of each image. If many images have rows with different labels and mayJoin is
-// true, these are its several labels. A few such images are mistakes.
+// true, the set is multi-label and each image gets the labels of all its rows. If only a few
+// images do, they count as mistakes.
 func (r *reader) join(several, mayJoin bool) (joined bool, err error) {
 	r.Examples = make([]Row, 0, len(r.rows))
 	first := make(map[int]int, len(r.rows)) // for each image, its example

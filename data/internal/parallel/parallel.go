@@ -1,4 +1,4 @@
-// Package parallel runs the steps of a loop on several cores.
+// Package parallel runs the iterations of a loop on several cores.
 package parallel
 
 import (

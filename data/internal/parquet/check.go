@@ -56,7 +56,7 @@ func checkFooter(content *io.SectionReader) error {
 	if _, err := content.ReadAt(footer, content.Size()-8-size); err != nil {
 		return err
 	}
-	_, err := decode(footer, &struct{}{}) // passes over all fields, and keeps none
+	_, err := decode(footer, &struct{}{}) // skips all fields, and keeps none
 	return blame(err)
 }
 

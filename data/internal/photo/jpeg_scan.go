@@ -232,8 +232,8 @@ func (r *reader) refine(b *[64]int16, t *table, s *scan) bool {
 	return true
 }
 
-// correct passes over some zeros from coefficient k on, and returns the place of the next zero. It
-// reads a bit for each other coefficient on its way.
+// correct skips some zeros from coefficient k on, and returns the place of the next zero. It reads
+// a bit for each other coefficient on its way.
 func (r *reader) correct(b *[64]int16, s *scan, k, zeros int) int {
 	for ; k <= s.last; k++ {
 		if v := &b[zigzag[k]]; *v != 0 {

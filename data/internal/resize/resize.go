@@ -1,4 +1,4 @@
-// Package resize changes the size of images, with the same bytes on every machine.
+// Package resize resizes images. Its results are bit-for-bit reproducible on every machine.
 package resize
 
 import (

@@ -1,9 +1,9 @@
 package similar
 
-// The bounds in this file come from copies of CIFAR-10, MNIST and photos of flowers, saved as JPEG
-// down to quality 30 and as WebP, and resized with the usual filters.
+// The bounds in this file come from near-duplicates of CIFAR-10, MNIST and photos of flowers,
+// saved as JPEG down to quality 30 and as WebP, and resized with the usual filters.
 
-// tolerance says how far the thumbnails of copies may differ.
+// tolerance says how far the thumbnails of near-duplicates may differ.
 type tolerance struct {
 	at, side int     // of the thumbnails that decide
 	noise    float64 // bounds the root mean square of their difference, in levels of 255

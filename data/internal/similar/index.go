@@ -13,14 +13,16 @@ const (
 	signatureWords = 8
 	// neighbours is the number of images before it that an image is compared with in each order.
 	neighbours = 12
-	// mostBits may differ between the signatures of copies. It is an angle of 25°.
+	// mostBits is the largest Hamming distance between the signatures of
+	// near-duplicates. It corresponds to an angle of 25°.
 	mostBits = 64 * signatureWords * 25 / 180
 )
 
 type signature [signatureWords]uint64
 
-// Groups has for each image the first image that is equal to it, and the first of all that are
-// linked to it by equal or nearly equal images. Blank images are only ever equal.
+// Groups maps each image to the first image of its group. Equal groups exact duplicates. Near
+// groups the images that a chain of duplicates or near-duplicates connects. Blank images match
+// only their exact duplicates.
 type Groups struct{ Equal, Near []int32 }
 
 // Steps is the number of times that Find calls its step.
@@ -62,7 +64,7 @@ func Find(ctx context.Context, prints []Print, step func()) (Groups, error) {
 	return Groups{equal, l.groups()}, nil
 }
 
-// links joins copies into groups.
+// links joins duplicates into groups.
 type links struct {
 	prints []Print
 	forest

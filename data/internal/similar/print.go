@@ -1,10 +1,12 @@
-// Package similar finds images that are equal, or copies that were saved again, resized or
-// mirrored. Its time is linear in the number of images, however many of them are alike.
+// Package similar finds duplicates and near-duplicates: images that are equal, or were
+// re-encoded, resized or mirrored. Its time is linear in the number of images, however
+// many of them are alike.
 //
-// An image is reduced to a Print of thumbnails. Random hyperplanes hash these (Charikar, 2002), so
-// that copies share most bits. The hashes are sorted by several keys, and each image is compared
-// with a fixed number of its neighbours in each order (as in the LSH forest of Bawa, Condie and
-// Ganesan, 2005). The thumbnails decide. Results are the same on every machine.
+// An image is reduced to a Print of thumbnails. Locality-sensitive hashing with random hyperplanes
+// turns these into signatures (Charikar, 2002), so that near-duplicates share most bits. The
+// signatures are sorted by several keys, and each image is compared with a fixed number of its
+// neighbours in each order (as in the LSH forest of Bawa, Condie and Ganesan, 2005). A comparison
+// of the thumbnails confirms each match. Results are the same on every machine.
 package similar
 
 import (
@@ -38,8 +40,8 @@ const (
 	printEnd = colourAt + 2*colourSide*colourSide
 )
 
-// Print is all that is needed of an image to find its copies. It is plain bytes, so that readers
-// can keep it in place of the pixels.
+// Print is an image's fingerprint, by which its duplicates are found. It is plain bytes, so that
+// readers can keep it in place of the pixels.
 type Print [printEnd]byte
 
 // Size returns the image's size in pixels.
@@ -105,8 +107,8 @@ func scale(s *resize.Scaler, dst, src resize.Planes) {
 	s.Box(dst, src, resize.Box{Height: src.Height, Width: src.Width}, resize.Bilinear)
 }
 
-// greyOf returns JPEG's luma of an RGB image, since compression changes it least. Of other images it
-// returns the channels' mean.
+// greyOf returns JPEG's luma of an RGB image, since compression changes it least. For other images
+// it returns the channels' mean.
 func (w *printer) greyOf(m resize.Planes) resize.Planes {
 	if m.Channels == 1 {
 		return m
