@@ -8,7 +8,8 @@ import (
 	"convoy/internal/formats/statefile"
 )
 
-// About reads which state of which run a checkpoint has. It does not read the tensors.
+// About reads a checkpoint's metadata, which identifies its run and step. It does not
+// read the tensors.
 func About(path string) (m Meta, err error) {
 	h, err := withCheckpoint(path, statefile.ReadHeader)
 	if err != nil {

@@ -41,7 +41,7 @@ type Meta struct {
 	Recipe job.Recipe
 	Step   int        // t of state t
 	Chain  digest.Sum // c(t)
-	Digest digest.Sum // of the state
+	Digest digest.Sum // the digest of state t
 	// Card names the classes and says how images are prepared. It is nil for the jobs of earlier
 	// releases.
 	Card *card.Card
@@ -137,7 +137,7 @@ func replace(d disk, path, temp string, fill func(io.Writer) error) error {
 	return d.SyncDir(filepath.Dir(path))
 }
 
-// Install writes a copy of a checkpoint to path. fill brings its bytes, whose SHA-256 must be
+// Install writes a copy of a checkpoint to path. fill writes its bytes, whose SHA-256 must be
 // sum. Write may write to the same path at the same time.
 func Install(path string, sum digest.Sum, fill func(io.Writer) error) error {
 	err := replace(osDisk{}, path, path+".copy"+TempSuffix, func(f io.Writer) error {

@@ -6,7 +6,7 @@ import (
 	"convoy/optim"
 )
 
-// Read reads a checkpoint that an optimizer is to go on from.
+// Read reads a checkpoint from which an optimizer will resume.
 //
 // Deprecated: use Load, whose state has the roles that the network gives its tensors.
 func Read(path string, o optim.SGD) (*optim.State, Meta, error) {

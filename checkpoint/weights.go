@@ -173,7 +173,8 @@ func readAt(f io.ReaderAt, at, n int64) ([]byte, error) {
 	return b, err
 }
 
-// WriteWeights writes a safetensors file. The tensors must be float32 or int64, and no views.
+// WriteWeights writes a safetensors file. The tensors must be float32 or int64, and must not
+// be views.
 func WriteWeights(out io.Writer, w Weights) error {
 	h, end := safetensors.Header{Meta: w.Meta}, int64(0)
 	var contents [][]byte

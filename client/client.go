@@ -68,7 +68,7 @@ type Options struct {
 	// Keys is the caller's key for a cluster with TLS; nil means none.
 	Keys *keys.Ring
 	// OnBehalf returns the person in whose name a call is made; nil means the holder of Keys. It
-	// needs a coordinator's key. A call for anybody but a user or an admin fails.
+	// needs a coordinator's key. The call fails unless that person is a user or an admin.
 	OnBehalf func(context.Context) keys.Identity
 }
 

@@ -50,7 +50,7 @@ func replace(path string, fill func(*os.File) error) error {
 }
 
 // WriteModel is Model or BestModel for an open file, whose content it replaces. After an error
-// that content is of no use.
+// that content is undefined.
 func (c *Client) WriteModel(ctx context.Context, job string, best bool, f *os.File) (*api.JobStatus, error) {
 	// A newer checkpoint may be recorded between the status and the download.
 	var mismatch error
@@ -169,7 +169,7 @@ func (c *Client) Shard(ctx context.Context, sha digest.Sum) ([]byte, error) {
 }
 
 // Backup replaces the content of f with a backup of the cluster. It starts again if the leader
-// changes. With keys it needs an admin's.
+// changes. With TLS it needs an admin's key.
 func (c *Client) Backup(ctx context.Context, f *os.File) error {
 	err := c.download(ctx, "downloading the backup", f, patience{first: c.timeout}, func(ctx context.Context, r replica) (pieceStream, error) {
 		return r.Backup(ctx, &api.BackupRequest{})

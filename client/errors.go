@@ -20,7 +20,7 @@ import (
 // Error is an error that a coordinator returned.
 type Error struct {
 	Code codes.Code
-	Text string // a sentence for people
+	Text string // a human-readable message
 }
 
 func (e *Error) Error() string { return e.Text }

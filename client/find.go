@@ -17,8 +17,8 @@ const (
 	mostCompared = 500 // newest jobs among which an error suggests one
 )
 
-// Find returns the id of a job. name is the id, the beginning of only one id, or a name that
-// only one job has. All calls of a Client that take a job accept such a name.
+// Find returns the id of a job. name is the id, a unique prefix of it, or a name that only
+// one job has. All calls of a Client that take a job accept such a name.
 func (c *Client) Find(ctx context.Context, name string) (string, error) {
 	return find(name, func(q Query) ([]*api.JobStatus, int, error) { return c.Search(ctx, q) })
 }

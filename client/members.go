@@ -85,7 +85,8 @@ func (c *Client) learnFrom(ctx context.Context, r replica) bool {
 	return err == nil
 }
 
-// KeepUp looks for new coordinators until ctx ends. Run it if you use Connections for long.
+// KeepUp discovers new coordinators until ctx ends. Long-running users of Connections
+// should run it.
 func (c *Client) KeepUp(ctx context.Context) {
 	every(ctx, learnEvery, func() {
 		for _, r := range c.replicas() {

@@ -6,7 +6,7 @@ package client
 // has succeeded. Done falls back to 0 if a broken download starts again. An upload counts only
 // what the cluster lacks, and is not reported if that is nothing.
 type Progress struct {
-	What        string // for people, such as "uploading data set mnist"
+	What        string // for display, such as "uploading data set mnist"
 	Done, Total int64  // bytes; Total is 0 while it is unknown, as for a backup
 }
 

@@ -11,7 +11,7 @@ import (
 	"convoy/internal/jobs/query"
 )
 
-// Query chooses jobs and their order. The zero value is all jobs in the order of submission.
+// Query filters and sorts jobs. The zero value is all jobs in the order of submission.
 // docs/guides/compare-runs.md has the keys and the syntax.
 type Query struct {
 	Where []string // conditions that must all hold: "optimizer.lr>=0.05", "tag=baseline"
@@ -46,8 +46,9 @@ func (c *Client) List(ctx context.Context) ([]*api.JobStatus, error) {
 	return jobs, err
 }
 
-// Search returns the jobs that a query chooses, and their number without its limit. The leader
-// filters and sorts. If it is of a release that cannot, Search fetches all jobs and does it.
+// Search returns the jobs that match a query, and the number of matches before its limit
+// applies. The leader filters and sorts. If the leader's release cannot search, Search fetches
+// all jobs and does so locally.
 func (c *Client) Search(ctx context.Context, q Query) (jobs []*api.JobStatus, total int, err error) {
 	parsed, err := q.parse()
 	if err != nil {

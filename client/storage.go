@@ -44,8 +44,8 @@ func (c *Client) addKinds(ctx context.Context, sets []*api.SetUsage) (blobs uint
 const jobsInCall = 1000
 
 // PlanJobDeletion returns what deleting jobs would remove; Delete carries it out. A job is given
-// by its whole ID, or a name that only it has. One that cannot be deleted is an error. With
-// skipProtected it is left out instead, and so are jobs with the tag "keep".
+// by its whole ID, or a unique name. One that cannot be deleted is an error. With skipProtected
+// it is left out instead, and so are jobs with the tag "keep".
 func (c *Client) PlanJobDeletion(ctx context.Context, jobs []string, skipProtected bool) (*api.Deletion, error) {
 	plan, seen := &api.Deletion{}, map[string]bool{}
 	for batch := range slices.Chunk(jobs, jobsInCall) {
@@ -63,7 +63,7 @@ func (c *Client) PlanJobDeletion(ctx context.Context, jobs []string, skipProtect
 }
 
 // PlanDataDeletion is PlanJobDeletion for data sets and blobs. Each is given by at least 8 digits
-// of its manifest's digest, or a data set by a name that only it has.
+// of its manifest's digest, or a data set by a unique name.
 func (c *Client) PlanDataDeletion(ctx context.Context, sets []string) (*api.Deletion, error) {
 	plan := &api.Deletion{}
 	for _, name := range sets {
@@ -81,8 +81,8 @@ func (c *Client) PlanDataDeletion(ctx context.Context, sets []string) (*api.Dele
 	return plan, nil
 }
 
-// Delete deletes the jobs and data sets of a plan for good. After an error, some may be deleted,
-// and calling it again deletes the rest.
+// Delete permanently deletes the jobs and data sets of a plan. After an error, some may be
+// deleted, and calling it again deletes the rest.
 func (c *Client) Delete(ctx context.Context, plan *api.Deletion) error {
 	for batch := range slices.Chunk(plan.GetJobs(), jobsInCall) {
 		request := &api.DeleteJobsRequest{}

@@ -82,8 +82,8 @@ func PlanOf(s job.Sweep) *api.SweepPlan {
 	return plan
 }
 
-// Sweep returns a sweep's record. All calls that take a sweep accept its ID, or a name or the
-// beginning of an ID that only one sweep has.
+// Sweep returns a sweep's record. All calls that take a sweep accept its ID, a unique name,
+// or a unique prefix of its ID.
 func (c *Client) Sweep(ctx context.Context, sweep string) (*api.SweepRecord, error) {
 	return call(ctx, c, c.timeout, replica.Sweep, &api.SweepRequest{Sweep: sweep})
 }

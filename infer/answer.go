@@ -22,13 +22,13 @@ type Class struct {
 	Name        string
 	Score       float32
 	Probability float64
-	// With several labels, a class is a Label of the image if its probability is above Threshold.
-	// Otherwise both are zero.
+	// In a multi-label model, a class is a Label of the image if its probability is above
+	// Threshold. Otherwise both are zero.
 	Label     bool
 	Threshold float64
 }
 
-// Probabilities returns the softmax of the scores, or with several labels the sigmoid of each.
+// Probabilities returns the softmax of the scores, or for a multi-label model the sigmoid of each.
 func (a Answer) Probabilities() []float64 {
 	if a.classes == nil {
 		return nil
@@ -51,14 +51,14 @@ func (a Answer) Best() (best Class) {
 	return best
 }
 
-// Top returns the n most probable classes, or all if there are fewer. The highest score comes first,
-// and of equal ones the first class.
+// Top returns the n most probable classes, or all if there are fewer. The highest score comes
+// first, and ties go to the lower index.
 func (a Answer) Top(n int) []Class {
 	return a.ranked(n, func(int) bool { return true })
 }
 
 // Labels returns the classes above their thresholds, in the order of Top. There may be none. For a
-// model without several labels it is Top(1).
+// single-label model it is Top(1).
 func (a Answer) Labels() []Class {
 	if a.classes == nil || !a.classes.several {
 		return a.Top(1)
@@ -113,7 +113,7 @@ type Embedding struct {
 // discriminative localization", 2016.
 type Explanation struct {
 	Answer
-	Class Class // that is explained
+	Class Class // the class that is explained
 	// Evidence is a grid of Rows × Columns, row by row, over Image.Seen. A value says how much that
 	// place adds to the class's score.
 	Evidence      []float32

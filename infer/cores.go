@@ -40,8 +40,8 @@ func (c *cores) takeOne(ctx context.Context) error {
 	}
 }
 
-// takeShare waits for one core, and adds free ones up to an equal share of those who compute. It takes
-// all cores, a half, a quarter and so on, because each number needs buffers of its own.
+// takeShare waits for one core, and adds free ones up to an equal share among the running calls. It
+// takes all cores, a half, a quarter and so on, because each number needs buffers of its own.
 func (c *cores) takeShare(ctx context.Context) (int, error) {
 	if err := c.takeOne(ctx); err != nil {
 		return 0, err

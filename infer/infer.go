@@ -1,8 +1,8 @@
-// Package infer classifies images with a model's file, in pure Go.
+// Package infer runs inference: it classifies images with a model's file, in pure Go.
 //
-// The file has the network, the names of the classes and every step that prepares an image. An image
-// gets the same scores as in the evaluation of the model's job, bit for bit: on every machine, with any
-// number of threads, alone or among other images.
+// The file has the network, the names of the classes and every step that prepares an image.
+// Inference is deterministic. An image gets the same scores as in the evaluation of the model's
+// job, bit for bit: on every machine, with any number of threads, and in a batch of any size.
 //
 // A Model is safe for concurrent use. Its calls share Options.Threads cores, and one call uses all that
 // are free. It reuses its buffers, has no goroutines while it is idle, and needs no Close.
@@ -37,8 +37,8 @@ import (
 type Options struct {
 	// Threads is the number of cores that all calls share. The default is runtime.GOMAXPROCS.
 	Threads int
-	// MaxPixels rejects larger images before they are decoded. The default and most is 2²⁷. Decoding
-	// takes up to 10 bytes a pixel.
+	// MaxPixels rejects larger images before they are decoded. The default and maximum is 2²⁷.
+	// Decoding takes up to 10 bytes a pixel.
 	MaxPixels int
 	// Background is the colour behind transparent pixels, "white" or "black". The default is that of
 	// the training images. If they had none it is white, or black if the image is invisible on white.
@@ -167,7 +167,7 @@ func batchOf(net *nn.Net, cores int) (int, error) {
 type classes struct {
 	names      []string
 	several    bool
-	thresholds []float32 // scores; only with several labels
+	thresholds []float32 // in logits; only for a multi-label model
 }
 
 func classesOf(c *card.Card) *classes {
@@ -186,13 +186,13 @@ func classesOf(c *card.Card) *classes {
 type Description struct {
 	Network    string // such as "resnet18"
 	Parameters int
-	Step       int    // of the job that trained it
-	Digest     string // of that job's state, as in its record
+	Step       int    // the step of the job at which the model was saved
+	Digest     string // the digest of that state, as in the job's record
 
 	// Classes has a name for each score. They are numbers if the file has no names.
 	Classes []string
-	// Several is true if an image has any number of labels, instead of one class. Thresholds then has
-	// the probability above which each class is a label.
+	// Several is true for a multi-label model, in which an image has any number of labels. Thresholds
+	// then has the probability above which each class is a label.
 	Several    bool
 	Thresholds []float64
 	Features   int // the length of an Embedding
@@ -202,7 +202,7 @@ type Description struct {
 
 	Threads   int
 	MaxPixels int
-	Batch     int // the number of inputs with which Score reaches its full speed
+	Batch     int // the batch size at which Score reaches its full throughput
 }
 
 // Describe returns the model's description. The caller owns its slices.

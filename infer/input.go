@@ -41,12 +41,13 @@ func Bytes(file []byte) Source { return Source{file: file} }
 
 // Image is a decoded image of any type and bounds. It gets the scores of a PNG file with its pixels
 // in 8 bits. For a JPEG file prefer Bytes: image/jpeg ignores the camera's orientation, and rounds
-// otherwise than the import of the training images.
+// differently from the import of the training images.
 func Image(m image.Image) Source { return Source{image: m} }
 
-// ImageInfo says how an image was read. Places count from the upper left corner of the upright image.
+// ImageInfo says how an image was read. Coordinates count from the upper left corner of the upright
+// image.
 type ImageInfo struct {
-	Name          string // of the Source
+	Name          string // copied from Source.Name
 	Height, Width int    // of the upright image
 	// Seen is the part that the network's input covers. It reaches beyond the image where bars or a
 	// border were added.
@@ -59,7 +60,7 @@ type ImageInfo struct {
 
 // Changes are the changes to an image besides resizing it.
 type Changes struct {
-	Turned     bool            // upright, as the camera recorded
+	Turned     bool            // the image was rotated upright, by the camera's orientation tag
 	Background string          // background of transparent pixels, or ""
 	Figure     image.Rectangle // the part that was cut out and centred; empty if the whole image was used
 	Inverted   bool            // a dark figure became light

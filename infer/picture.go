@@ -10,8 +10,8 @@ import (
 	"convoy/internal/formats/overlay"
 )
 
-// Draw lays the evidence over the image file that was explained. The picture is upright, and its longer
-// side has that many pixels.
+// Draw lays the evidence over the image file that was explained. The picture is upright, and
+// side is the length of its longer edge in pixels.
 func (e Explanation) Draw(file []byte, side int) (image.Image, error) {
 	if side < 1 || side > imagefile.MaxSide {
 		return nil, fmt.Errorf("a picture's side of %d pixels: want 1 to %d", side, imagefile.MaxSide)

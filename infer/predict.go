@@ -77,8 +77,8 @@ func (m *Model) one(ctx context.Context, s Source, o output) (ImageInfo, []float
 func (m *Model) spareInput() *Input  { return m.inputs.take(nil, func() *Input { return new(Input) }) }
 func (m *Model) keepInput(in *Input) { m.inputs.keep(in, m.batch*m.cores.all()) }
 
-// Score classifies prepared images together, which is faster than one by one. It returns an answer
-// for each.
+// Score classifies prepared images as a batch, which has a higher throughput than single calls. It
+// returns an answer for each.
 func (m *Model) Score(ctx context.Context, inputs ...*Input) ([]Answer, error) {
 	if err := m.check(inputs...); err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (m *Model) check(inputs ...*Input) error {
 // Best is the class for Explain that stands for the most probable one.
 const Best = -1
 
-// Explain classifies a prepared image, and shows which places speak for a class: an index of
+// Explain classifies a prepared image, and shows which regions support a class: an index of
 // Answer.Scores, or Best.
 func (m *Model) Explain(ctx context.Context, in *Input, class int) (Explanation, error) {
 	if n := len(m.classes.names); class < Best || class >= n {

@@ -47,7 +47,7 @@ func (m *Model) stream(outer context.Context, sources iter.Seq[Source], o output
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	// Three batches a core, so that a slow image stops the other cores late.
+	// Queue three batches per core, so that the other cores have work during a slow image.
 	ahead := 3 * m.batch * m.cores.all()
 	ordered, open := make(chan *task, ahead), make(chan *task, ahead)
 	running.Go(func() { feed(ctx, sources, ordered, open) })

@@ -28,7 +28,7 @@ const (
 // ownName is the name under which the authority itself calls a cluster.
 const ownName = "authority"
 
-// Authority makes and revokes the keys of one cluster.
+// Authority is a certificate authority. It issues and revokes the keys of one cluster.
 type Authority struct {
 	dir           string
 	root, renewer *tls.Certificate

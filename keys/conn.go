@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Config returns the settings for either side of a connection to a holder of one of the roles.
-// It follows renewals and revocations, but only for new connections: see Watch.
+// Config returns the mutual TLS configuration for either side of a connection to a holder of one of
+// the roles. It follows renewals and revocations, but only for new connections: see Watch.
 func (r *Ring) Config(roles ...Role) *tls.Config {
 	return &tls.Config{
 		MinVersion:           tls.VersionTLS13,
@@ -32,8 +32,8 @@ type Conn struct {
 	stop func()
 }
 
-// Close ends the connection without TLS's farewell, which would wait on a full link. All
-// protocols above it frame their messages, so they notice a cut.
+// Close ends the connection without TLS's close_notify alert, which would block on a saturated
+// link. All protocols above it frame their messages, so they notice truncation.
 func (c *Conn) Close() error {
 	c.stop()
 	return c.NetConn().Close()

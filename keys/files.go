@@ -69,7 +69,7 @@ func encode(kind string, blocks ...[]byte) (text []byte) {
 	return text
 }
 
-// decode returns all blocks of a text. pem.Decode passes over damaged ones, so they are counted.
+// decode returns all blocks of a text. pem.Decode skips damaged ones, so they are counted.
 func decode(text []byte) (blocks [][]byte, err error) {
 	for b, rest := pem.Decode(text); b != nil; b, rest = pem.Decode(rest) {
 		blocks = append(blocks, b.Bytes)
@@ -161,8 +161,8 @@ func template(id Identity, valid time.Duration) *x509.Certificate {
 // lifetime is the valid of template.
 func lifetime(c *x509.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBefore) - backdate }
 
-// Keeps reports whether dir is the folder of a key or an authority, and has or may get an entry of
-// this name.
+// Keeps reports whether dir is the folder of a key or an authority, and entry is a name that the
+// folder uses or may use.
 func Keeps(dir, entry string) bool {
 	has := func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))

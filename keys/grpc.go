@@ -14,7 +14,7 @@ import (
 )
 
 // CallerHeader is the gRPC metadata with the Identity in whose name a call is made: the caller of a
-// forwarded call, or a visitor of the page. Only coordinators are believed.
+// forwarded call, or a user of the web UI. It is trusted only from coordinators.
 const CallerHeader = "convoy-caller"
 
 // Credentials secures gRPC between a coordinator and any role. If r is nil, there is no TLS. A

@@ -1,4 +1,4 @@
-// Package keys says who is at the other end of a connection.
+// Package keys authenticates a cluster's processes and users with mutual TLS.
 //
 // A cluster has one Authority of its own, which signs a certificate for each coordinator, worker
 // and person. The certificate has a name and a role, but no address, so machines can move. A

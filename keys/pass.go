@@ -18,7 +18,8 @@ import (
 	"time"
 )
 
-// Pass lets a browser act as the person who signed it. Each coordinator can check it by itself.
+// Pass is a bearer token for the web UI. It lets a browser act as the person who signed it.
+// Each coordinator can check it by itself.
 //
 // Its text is base64url of:
 //

@@ -53,7 +53,7 @@ func (r *Ring) renew(first *x509.Certificate) ([][]byte, error) {
 var ErrNotSaved = errors.New("the renewed key is not saved, so it lasts only as long as this process")
 
 // Install uses a Renewal of this key for new connections, and saves it. It refuses one that begins
-// in the future, and passes over one that is worse than the present certificate.
+// in the future, and ignores one that is worse than the present certificate.
 func (r *Ring) Install(renewal [][]byte) error {
 	chain, err := parseChain(renewal)
 	if err != nil {
@@ -82,8 +82,8 @@ func (r *Ring) Install(renewal [][]byte) error {
 	return nil
 }
 
-// Refresh takes a new key of the same holder and new revocations from the folder, and saves
-// what that lacks. A coordinator also renews its own certificate, even if that has expired.
+// Refresh loads a new key of the same holder and new revocations from the folder, and saves any
+// that the folder lacks. A coordinator also renews its own certificate, even if that has expired.
 func (r *Ring) Refresh() error {
 	if r.dir == "" {
 		return nil

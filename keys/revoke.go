@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// Revoke adds lists of revoked keys, and ends the connections of those keys. A list counts
-// because the authority has signed it, from any sender. Lists only add up, so an old one never
-// brings a key back.
+// Revoke adds lists of revoked keys, and ends the connections of those keys. A list is
+// accepted from any sender if the authority has signed it. Lists accumulate, so an old one
+// never brings a key back.
 func (r *Ring) Revoke(lists ...[]byte) (err error) {
 	var ended []*watch
 	r.mu.Lock()
@@ -73,12 +73,12 @@ func (r *Ring) Revocations() [][]byte {
 	return slices.Clone(r.lists)
 }
 
-// SaveRevocations writes them into a folder.
+// SaveRevocations writes the revocation lists into a folder.
 func (r *Ring) SaveRevocations(dir string) error {
 	return write(filepath.Join(dir, RevokedFile), encode(listBlock, r.Revocations()...))
 }
 
-// LoadRevocations adds those that a folder has, if any.
+// LoadRevocations adds the revocation lists in a folder, if any.
 func (r *Ring) LoadRevocations(dir string) error {
 	path := filepath.Join(dir, RevokedFile)
 	text, err := read(path)

@@ -66,7 +66,7 @@ func open(dir string) (*Ring, error) {
 // Self is the holder of this key.
 func (r *Ring) Self() Identity { return identityOf(r.own.Load().Leaf) }
 
-// Expires is when this key's current certificate ends.
+// Expires is when this key's current certificate expires.
 func (r *Ring) Expires() time.Time { return r.own.Load().Leaf.NotAfter }
 
 // Valid returns an error if others would refuse this key in one of the roles.
@@ -82,7 +82,7 @@ func (r *Ring) checkPair(pair *tls.Certificate, roles ...Role) error {
 
 const newKey = "make a new one with `coordinator keys add`"
 
-// Errors of Check that callers tell from the others.
+// These are the errors of Check that callers need to distinguish.
 var (
 	ErrRevoked = errors.New("revoked")
 	// ErrClock means that this machine's date is before the day on which a key was made.

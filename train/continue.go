@@ -108,7 +108,7 @@ func (p *previousRun) extended(overrides []string) (job.File, error) {
 	}
 	other := file.Weights.From != p.file.Weights.From || file.Weights.Key != p.file.Weights.Key || file.Pretrained && file.Weights.From == ""
 	file.Pretrained = false
-	file.Weights = job.Weights{Freeze: file.Weights.Freeze} // the state replaces given weights
+	file.Weights = job.Weights{Freeze: file.Weights.Freeze} // the state replaces pretrained weights
 	switch {
 	case other:
 		return file, fmt.Errorf("--resume continues with the weights of %s: leave out --weights and --pretrained, or --resume", platform.Quote(p.run))

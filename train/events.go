@@ -14,7 +14,7 @@ type Warning string
 
 // Progress says how far the work on a data set has come.
 type Progress struct {
-	What        string // for people, such as "decoding images"
+	What        string // for display, such as "decoding images"
 	Unit        string // "bytes", or another noun in the plural
 	Done, Total int64  // Total is 0 if it is unknown
 }
@@ -37,7 +37,7 @@ type SweepStarted struct {
 	Record           *api.SweepRecord
 }
 
-// TrialEvaluated says that a trial has new figures, or a reason why it has none.
+// TrialEvaluated says that a trial has new metrics, or a reason why it has none.
 type TrialEvaluated struct {
 	Number int // from 1
 	Trial  *api.Trial

@@ -22,12 +22,12 @@ type Result struct {
 }
 
 type (
-	// Summary is what result.json in the run's folder holds. Its main fields are Digest, which is
-	// the same for every run of the job, TestAccuracy (0 to 1), TestLoss, TrainLoss, Epochs, Steps,
+	// Summary is what result.json in the run's folder holds. Its main fields are Digest, which is the
+	// same for every run of the job, TestAccuracy (0 to 1), TestLoss, TrainLoss, Epochs, Steps,
 	// ModelFile, Best, History, Cautions and Advice, which is empty unless the network did not learn.
 	// The test figures are those of the last state, which is in ModelFile. ValidationAccuracy and
-	// ValidationLoss are nil without validation examples. TestMetrics and ValidationMetrics have
-	// the other metrics by name, such as job.MetricMacroF1. With several labels, Thresholds has the
+	// ValidationLoss are nil without validation examples. TestMetrics and ValidationMetrics have the
+	// other metrics by name, such as job.MetricMacroF1. For a multi-label model, Thresholds has the
 	// probability above which each class is predicted.
 	Summary = runs.Result
 	// Epoch is an element of a Summary's History. It has Epoch (from 1), LearningRate, TrainLoss,
@@ -45,8 +45,8 @@ type (
 	Caution = runs.Caution
 )
 
-// result returns the result of a finished job whose files go to dir. speed is in images a
-// second, 0 if it was not measured.
+// result returns the result of a finished job whose files go to dir. speed is the
+// throughput in images per second, 0 if it was not measured.
 func (r *run) result(c localCluster, dir string, s *api.JobStatus, speed float64) (*Result, error) {
 	h, err := runs.HistoryFrom(s, c.Rows(c.life, s.GetJob(), 0))
 	if err != nil {

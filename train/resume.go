@@ -20,8 +20,8 @@ import (
 	"convoy/job"
 )
 
-// Resume takes up the run in the folder path, and returns when it has finished. Of a run that has
-// finished before, it returns the stored result.
+// Resume continues the run in the folder path, and returns when it has finished. If the run has
+// already finished, it returns the stored result.
 //
 // With overrides, as in [job.Parse], it continues a finished run as a new job in o.Dir. They must
 // give the total of epochs, as in "epochs=20", and path may also be a checkpoint from the end of

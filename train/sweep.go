@@ -61,7 +61,7 @@ func Sweep(ctx context.Context, sweep job.Sweep, o Options) (*SweepResult, error
 	})
 }
 
-// ResumeSweep takes up the sweep in a folder, and returns like [Sweep]. o.Dir must be empty.
+// ResumeSweep continues the sweep in a folder, and returns like [Sweep]. o.Dir must be empty.
 func ResumeSweep(ctx context.Context, dir string, o Options) (*SweepResult, error) {
 	return in(ctx, o, dir, func(session *session) (_ *SweepResult, err error) {
 		if o.Dir != "" {

@@ -1,8 +1,9 @@
 // Package train trains networks in this process, as `coordinator train` does.
 //
-// [Run] trains a job, [Resume] takes up a run again, and [Sweep] and [ResumeSweep] try many
-// settings. They use the code of a cluster: a Raft log with one voter, a parameter server and one
-// or more workers. So the model has the same bits as on any cluster, whatever the [Options].
+// [Run] trains a job, [Resume] continues a run, and [Sweep] and [ResumeSweep] search
+// hyperparameters. They use the code of a cluster: a Raft log with one voter, a parameter server
+// and one or more workers. So the model is bit-identical to that of any cluster, whatever the
+// [Options].
 //
 // Each run has a folder with all that is needed to resume it, and the command's `job` and `model`
 // commands read that folder. Cancelling the context saves the current step, and the call then
@@ -35,11 +36,11 @@ type Options struct {
 	// Threads is the number of threads of each worker. The default is the cores divided by the
 	// workers.
 	Threads int
-	// FeatureMemory is the most bytes in which the workers keep the outputs of frozen first layers
-	// for later epochs. The default is 16 GiB, and a negative number keeps none. They take at most
-	// half of the memory that the job leaves.
+	// FeatureMemory limits the bytes of the feature cache, in which the workers keep the outputs
+	// of frozen first layers for later epochs. The default is 16 GiB, and a negative number
+	// disables the cache. It takes at most half of the memory that the job leaves.
 	FeatureMemory int64
-	// Events receives what happens, one event at a time. The steps do not wait for it.
+	// Events receives the run's events, one at a time. The steps do not wait for it.
 	Events func(Event)
 
 	// Fetch is called if the job names a published data set, such as cifar10, that is not on this

@@ -30,7 +30,7 @@ func (s *Source) choices(t target, key string) (*choices, error) {
 			c.all = append(c.all, p)
 		}
 	}
-	slices.SortStableFunc(c.all, func(a, b *plan) int { // of equals, the narrower part names the network
+	slices.SortStableFunc(c.all, func(a, b *plan) int { // in a tie, the narrower part names the network
 		return cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(len(b.paired), len(a.paired)), cmp.Compare(len(b.prefix), len(a.prefix)))
 	})
 	// A key may leave out its beginning, as encoder_q does of state_dict.encoder_q.

@@ -23,13 +23,13 @@ func Export(path, format string, m *data.Manifest) (file []byte, notes []string,
 	return ExportWith(context.Background(), path, format, ExportOptions{Manifest: m})
 }
 
-// ExportOptions have what the checkpoint of an earlier release does not know about its network.
+// ExportOptions supply information that the checkpoint of an earlier release lacks.
 type ExportOptions struct {
 	// Manifest describes the data that it was trained on; nil takes that from the run's folder.
 	Manifest *data.Manifest
-	// Thresholds are for several labels: the logit above which each class is predicted, as in the
-	// ledger. If they are nil and the file has none, the validation examples in the run's folder
-	// choose them again.
+	// Thresholds are for a multi-label model: the logit above which each class is predicted, as
+	// in the ledger. If they are nil and the file has none, the validation examples in the run's
+	// folder choose them again.
 	Thresholds []float32
 }
 

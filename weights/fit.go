@@ -19,7 +19,7 @@ type target struct {
 	otherClasses    bool // the weights have other names for the classes
 	keepsStatistics bool
 	partial         bool // job.Weights.Partial
-	whole           bool // no layer may be new, so partial is no remedy
+	whole           bool // no layer may be new, so partial would not help
 	sketched        bool // only the main layers are certain
 }
 

@@ -125,9 +125,9 @@ func layersOf(net *nn.Net, params []float32) (layers []*layer) {
 	return layers
 }
 
-// markMain marks the layers for which one takes given weights: all but the classifier. That is
-// the head, and the fully connected layers after the last convolution, which may depend on the
-// size of the images.
+// markMain marks the layers that pretrained weights are expected to cover: all but the
+// classifier. That is the head, and the fully connected layers after the last convolution,
+// which may depend on the size of the images.
 func markMain(layers []*layer) {
 	own := slices.DeleteFunc(slices.Clone(layers), func(l *layer) bool { return l.head || l.auxiliary || l.whitens })
 	end := len(own)

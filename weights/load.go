@@ -23,7 +23,7 @@ type Job struct {
 	Initial *data.Blob // the weights; nil if the job has none
 	// Deprecated: use Initial.
 	Start *data.Set
-	Notes []string // for the user: what was taken and what was not
+	Notes []string // for the user: which weights were loaded and which were not
 }
 
 // Load completes a job file for its data set, and fits a source to its network. If s is nil,
@@ -68,8 +68,8 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	return j, nil
 }
 
-// Check returns an error of Load that shows without the data set, which can take minutes to
-// read. It judges the main layers of a named model.
+// Check returns those errors of Load that can be found without the data set, which can take
+// minutes to read. It checks the main layers of a named model.
 func (s *Source) Check(f job.File) error {
 	r := f.Recipe(job.Data{})
 	m, err := models.Of(r)

@@ -11,7 +11,7 @@ import (
 	"convoy/models"
 )
 
-// Network is a model with weights that were trained elsewhere.
+// Network is a model with pretrained weights.
 type Network struct {
 	Recipe job.Recipe // says only what the network and its input are
 	Params []float32

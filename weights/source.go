@@ -1,7 +1,7 @@
-// Package weights starts jobs from given weights, and exports trained networks.
+// Package weights loads pretrained weights for transfer learning, and exports trained networks.
 //
 // Open reads weights, and Load fits them to a job's network. The result depends on neither
-// the seed nor the optimizer, and has the same bits on every machine. A layer gets weights
+// the seed nor the optimizer, and is bit-identical on every machine. A layer gets weights
 // only if their name or their place identifies it, and Load reports everything else.
 // docs/reference/weights.md has the rules.
 package weights
@@ -24,7 +24,7 @@ import (
 	"convoy/models"
 )
 
-// Source is weights, and what is known about their training.
+// Source holds pretrained weights, and what is known about their training.
 type Source struct {
 	checkpoint.Weights
 	Classes []string // names; nil if they are unknown

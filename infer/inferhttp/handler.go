@@ -37,8 +37,8 @@ type Options struct {
 	// UploadTimeout limits the time for reading a body.
 	UploadTimeout time.Duration
 
-	// Authorize may refuse a request with status 401 and the error's text. The page and /health are
-	// open to everyone.
+	// Authorize may refuse a request with status 401 and the error's text. The web UI and /health
+	// are open to everyone.
 	Authorize func(*http.Request) error
 	// OnAnswer and OnBatch are for logs and metrics. They are called concurrently, for each request
 	// with an image and for each batch.
@@ -64,9 +64,9 @@ const statusGone = 499
 //	GET  /health   200
 //	GET  /         a page that takes a dropped photo
 //
-// Errors are JSON, {"error": cause}. Requests that wait are computed in batches, but none waits for a
-// batch to fill. A Handler has no goroutines while it is idle. docs/guides/serve-a-model.md describes
-// the requests.
+// Errors are JSON, {"error": cause}. Queued requests are batched dynamically, but none waits for a
+// batch to fill. A Handler has no goroutines while it is idle. docs/guides/serve-a-model.md
+// describes the requests.
 type Handler struct {
 	model   *infer.Model
 	about   infer.Description

@@ -16,7 +16,7 @@ type predictionJSON struct {
 	Label string  `json:"label"`
 	Score float64 `json:"score"`
 	Class *int    `json:"class,omitempty"` // only from /explain
-	// Only with several labels. Threshold is a probability.
+	// Only for a multi-label model. Threshold is a probability.
 	Threshold      *float64 `json:"threshold,omitempty"`
 	AboveThreshold *bool    `json:"above_threshold,omitempty"`
 }
@@ -24,8 +24,8 @@ type predictionJSON struct {
 // defaultTop is that of Hugging Face's pipeline.
 const defaultTop = 5
 
-// predictions lists the best classes. With several labels the pipeline gives sigmoids, and so do we.
-// Without top_k the list also has all further labels, so that none is lost.
+// predictions lists the best classes. For a multi-label model the pipeline gives sigmoids, and so
+// do we. Without top_k the list also has all further labels, so that none is lost.
 func (t *ticket) predictions(a infer.Answer, several bool) (list []predictionJSON) {
 	var classes []infer.Class
 	if t.top == 0 {

@@ -18,7 +18,7 @@ var (
 const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
-// pageFile returns the page, or its style or script.
+// pageFile returns the web UI's HTML, style sheet or script.
 func pageFile(header http.Header, r *http.Request, name string) response {
 	header.Set("Content-Security-Policy", pagePolicy)
 	asked, _, _ := strings.Cut(r.RequestURI, "?") // still has the prefix
