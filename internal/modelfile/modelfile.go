@@ -1,5 +1,5 @@
 // Package modelfile reads a trained network from one file, with all that its predictions need.
-// It is light: package infer links it into users' programs.
+// It has few dependencies, because package infer links it into users' programs.
 package modelfile
 
 import (

@@ -27,9 +27,10 @@ func Metric(s *api.Scores, metric string) string {
 	return If(ok, Percent(value))
 }
 
-// Shown returns the names of the metrics that people see of some evaluations, without the loss.
-// With several labels these are all but accuracy. With one class they are accuracy, and balanced
-// accuracy where the two differ by more than a point. The deciding metrics are shown in any case.
+// Shown returns the names of the metrics to display for some evaluations, without the loss. For a
+// multi-label set these are all but accuracy. For a single-label set they are accuracy, and
+// balanced accuracy where the two differ by more than a point. The deciding metrics are shown in
+// any case.
 func Shown(deciding []string, all ...*api.Scores) (metrics []string) {
 	for _, m := range measure.Metrics {
 		shows := func(s *api.Scores) bool {

@@ -5,9 +5,9 @@
 // processes and the links. The same seed injects the same kinds of faults at the same
 // steps. Each kind is injected as often as asked while the job runs, or the verdict says
 // that it was not. The next fault waits until the cluster has recovered, so that two
-// faults together never take a majority. The method is that of Jepsen and of Netflix's
-// Chaos Monkey with a stricter question: not whether the outcome is allowed, but
-// whether it is the same to the bit.
+// faults together never break the quorum. The method is that of Jepsen and of Netflix's
+// Chaos Monkey with a stricter question: not whether the outcome is allowed, but whether
+// it is identical, bit for bit.
 package chaos
 
 import (
@@ -40,7 +40,7 @@ const (
 	Duplicate   Kind = "duplicate"    // messages arrive again, later
 	Corrupt     Kind = "corrupt"      // bits of messages are flipped
 	KillAll     Kind = "kill-all"     // SIGKILL to all coordinators at once
-	KillOwner   Kind = "kill-owner"   // a worker dies in the middle of a sum that workers add
+	KillOwner   Kind = "kill-owner"   // a worker dies in the middle of an all-reduce
 	LoseDisk    Kind = "lose-disk"    // a coordinator is killed, and starts again with an empty folder
 )
 
@@ -160,7 +160,7 @@ type outcome struct {
 	status   *api.JobStatus
 	rows     []*api.LedgerRow
 	progress *progress
-	sums     string // who added them, as the status says it: the workers if they ever did
+	sums     string // how gradients were reduced, in the status's words; all-reduce if it was ever used
 }
 
 // reference runs the job without faults.

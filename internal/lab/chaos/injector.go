@@ -20,7 +20,7 @@ type injector struct {
 	notify   func(string)
 	report   *Report
 
-	needsOwners bool // each fault waits until workers add the sums
+	needsOwners bool // each fault waits until the job uses all-reduce
 }
 
 const (

@@ -15,12 +15,12 @@ import (
 // maxPasses is how often an owner passes its failpoint at most: within a few steps.
 const maxPasses = 8
 
-// addedByWorkers reports whether the sums of a job's status say that workers add them.
+// addedByWorkers reports whether the text about sums in a job's status means all-reduce.
 var addedByWorkers = regexp.MustCompile(`^added by \d+ workers`).MatchString
 
 func (o Options) needsOwners() bool { return slices.Contains(o.Kinds, KillOwner) }
 
-// hasOwners reports whether workers add the job's sums, and if not, why.
+// hasOwners reports whether the job uses all-reduce, and if not, why.
 func (in *injector) hasOwners(ctx context.Context) (bool, string) {
 	s, err := in.cluster.Client().Status(ctx, in.job)
 	if err != nil {

@@ -22,8 +22,8 @@ type Cut struct {
 }
 
 // links are the proxies between the processes. A coordinator has one address for
-// all who dial it, and who dials is found by the socket's owner, so that all have
-// the same list of coordinators.
+// all callers, so that every process has the same list of coordinators. A proxy
+// identifies the caller by the process that owns the socket.
 type links struct {
 	mu    sync.Mutex
 	peers []namedProxy // to a coordinator's gRPC or Raft
@@ -94,7 +94,7 @@ func (c *Cluster) Cut(cut Cut) error {
 	return nil
 }
 
-// Heal connects everybody again.
+// Heal restores all links.
 func (c *Cluster) Heal() error {
 	if c.links == nil {
 		return errNoLinks

@@ -57,8 +57,8 @@ func (c *Cluster) NATSOf(worker string) string {
 // errNoHosts is the error of methods that need hosts.
 var errNoHosts = errors.New("the processes of this cluster have no network links of their own: start it with Options.Hosts")
 
-// LimitLinks makes the link of each coordinator and worker carry at most rate in each
-// direction, and lose a share of the packets, from 0 to 1.
+// LimitLinks caps the bandwidth of each coordinator's and worker's link at rate, in
+// each direction. loss is the packet loss, from 0 to 1.
 func (c *Cluster) LimitLinks(rate hosts.Rate, loss float64) error {
 	if c.network == nil {
 		return errNoHosts

@@ -11,5 +11,5 @@ func askToLeave(p *os.Process) error { return p.Signal(syscall.SIGTERM) }
 
 func goOn(p *os.Process) error { return p.Signal(syscall.SIGCONT) }
 
-// contain has nothing to do: bound says all that a Unix knows of a child.
+// contain does nothing on Unix, where bound has already set all attributes of the child.
 func contain(*os.Process) error { return nil }

@@ -20,7 +20,7 @@ type Job struct {
 	Workers      int // the job waits for all of them
 	Wire         string
 	WireUnit     int           // 0: the wire's own
-	Simulate     time.Duration // what workers sleep instead of computing; 0: they compute
+	Simulate     time.Duration // how long workers sleep instead of computing; 0: they compute
 }
 
 const (

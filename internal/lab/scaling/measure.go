@@ -210,7 +210,7 @@ func warm(steps uint64, took time.Duration) bool {
 	return steps >= warmSteps && took >= warmTime || steps >= warmSteps/2 && took >= warmLong
 }
 
-// added notes who adds the sums according to a job's status.
+// added reads from a job's status whether it uses all-reduce.
 func (p *Point) added(status string) {
 	if status == "" {
 		return

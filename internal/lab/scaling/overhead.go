@@ -16,7 +16,7 @@ import (
 	"convoy/weights"
 )
 
-// stepOn returns a training step on the cluster of some options. Its leader adds.
+// stepOn returns a training step on the cluster of some options. The step does not use all-reduce.
 func (w workload) stepOn(o Options, workers int) Step {
 	r := w.recipe
 	return Step{

@@ -4,7 +4,8 @@
 // Each point is a cluster of real processes (package local) with a NATS server, so it includes
 // Raft, gRPC, disks and all bytes on the wire. Results are medians of several parts of one
 // run, with the lowest and the highest one. Speed-up and efficiency follow Amdahl's law with
-// one batch for all workers (strong), and Gustafson's law with a batch for each (weak).
+// one batch for all workers (strong scaling), and Gustafson's law with a batch for each (weak
+// scaling).
 //
 // step.go has the bytes that a step needs, and accuracy.go the time to an accuracy.
 package scaling
@@ -48,7 +49,7 @@ type Options struct {
 	// gradients are zeros, but all traffic is real.
 	Simulate time.Duration
 	// Link, if not 0, gives each coordinator and worker a network link of its own with this
-	// rate. It needs root on Linux.
+	// bandwidth. It needs root on Linux.
 	Link   hosts.Rate
 	Loss   float64       // percent of the packets that are lost, with Link
 	Delay  time.Duration // of a packet from one process to another, with Link

@@ -13,7 +13,8 @@ import (
 	"convoy/ps/division"
 )
 
-// Adder says who added the sums of the measured steps.
+// Adder says how the gradients of the measured steps were reduced: by the
+// leader or by all-reduce.
 type Adder string
 
 // The adders.
@@ -58,7 +59,7 @@ type Step struct {
 	replicas, workers   int
 	batch, microBatches int
 	leader              int  // among the replicas
-	allReduce           bool // workers add the sums
+	allReduce           bool // the workers reduce the gradients, not the leader
 }
 
 // StepOf returns the step of a point.

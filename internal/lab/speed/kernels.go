@@ -53,8 +53,8 @@ type NetworkResult struct {
 	Model   string `json:"model"`
 	Batch   int    `json:"batch"`
 	Forward Rate   `json:"forward"` // including loss and packing
-	// TrainingLimit is the images per second of a step in which each layer reaches its limits,
-	// and nothing else takes time.
+	// TrainingLimit is the throughput, in images per second, of a step in which each layer
+	// reaches its limits, and nothing else takes time.
 	TrainingLimit float64 `json:"limit_images_per_second"`
 }
 

@@ -21,7 +21,7 @@ type Limit struct {
 	Share          float64 `json:"limit_share"` // Seconds over the median
 }
 
-// What can bind a layer.
+// These are the possible bottlenecks of a layer.
 const (
 	Arithmetic = "arithmetic"
 	Memory     = "memory"
@@ -40,8 +40,8 @@ func newLimit(operations, bytes int, gflops, bytesPerSecond, seconds float64) *L
 // limits has the measured layers by their geometry.
 type limits map[any]LayerResult
 
-// training returns the images per second of a network's layers at their limits. The images need no
-// gradient.
+// training returns the throughput, in images per second, of a network's layers at their limits.
+// The images need no gradient.
 func (m limits) training(layers []Layer) float64 {
 	seconds := 0.0
 	for i, l := range layers {

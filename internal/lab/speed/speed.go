@@ -1,6 +1,6 @@
-// Package speed measures how fast this machine trains: a worker's whole training step
+// Package speed measures this machine's training throughput: a worker's whole training step
 // (Step), and the kernels of each layer compared with the machine's limits (Kernels). Infer
-// measures how fast it predicts.
+// measures the speed of inference.
 //
 // Results are medians of several measurements of equal length, with the lowest and the highest
 // one, because a single measurement means little on a shared machine (Hoefler and Belli,

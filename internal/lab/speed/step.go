@@ -124,8 +124,8 @@ const (
 )
 
 // build returns the model for ten classes and images of its usual size. They are grey for the
-// networks from before batch normalisation, as in the course that compares those. Of the later
-// ones only ConvNeXt has no batch normalisation, and so no size of micro-batches.
+// networks from before batch normalisation, as in the course that compares those. Among the
+// later ones, only ConvNeXt has no batch normalisation, and so no size of micro-batches.
 func build(name string, direct bool) (*nn.Net, error) {
 	model, err := models.Lookup(name)
 	if err != nil {

@@ -9,9 +9,8 @@ import (
 // the fraction (Kalamkar et al., "A study of BFLOAT16 for deep learning training",
 // 2019).
 
-// RoundBF16 rounds each element of v to the nearest bfloat16, of two as near to
-// the one whose last bit is 0. What is beyond the largest becomes infinite; a NaN
-// stays one.
+// RoundBF16 rounds each element of v to the nearest bfloat16, with ties to even.
+// Overflow gives an infinity, and a NaN stays a NaN.
 func RoundBF16(v []float32) {
 	if n := len(v); n%2 != 0 {
 		v[n-1] = math.Float32frombits(roundBF16(math.Float32bits(v[n-1])))

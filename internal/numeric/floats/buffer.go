@@ -96,14 +96,14 @@ func reuse(n int) *Buffer {
 	return b
 }
 
-// Retain adds a user, who must call Release too.
+// Retain adds a reference. Each Retain needs a matching Release.
 func (b *Buffer) Retain() {
 	if b != nil {
 		b.users.Add(1)
 	}
 }
 
-// Release ends the use by one user, who must not touch the vector afterwards.
+// Release drops a reference. The caller must not touch the vector afterwards.
 func (b *Buffer) Release() {
 	if b == nil {
 		return

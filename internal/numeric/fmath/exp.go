@@ -1,4 +1,4 @@
-// Package fmath has elementary functions that give the same bits on every machine. Go's
+// Package fmath has elementary functions that give bit-identical results on every machine. Go's
 // math package does not: math.Exp differs between arm64 and amd64 with and without FMA.
 //
 // The functions use only +, −, ×, ÷ and comparisons of float64, which IEEE 754 defines

@@ -1,13 +1,13 @@
 // Package measure computes the metrics of an evaluation that are not sums over its examples, from
 // the network's answer for each example. The cluster, `job verify` and `model eval` share it, and
-// get the same bits on every machine. The definitions are those of scikit-learn.
+// get bit-identical results on every machine. The definitions are those of scikit-learn.
 package measure
 
 import "slices"
 
 // These are the names of the metrics.
 const (
-	Accuracy         = "accuracy" // top-1; with several labels, the share of examples without any mistake
+	Accuracy         = "accuracy" // top-1; if multi-label, the exact match ratio
 	Loss             = "loss"
 	BalancedAccuracy = "balanced_accuracy"      // mean recall of the classes that have examples
 	MacroF1          = "macro_f1"               // mean F1 of the classes that have examples or are predicted
@@ -18,7 +18,7 @@ const (
 // A Metric is a figure by which epochs and trials can be compared.
 type Metric struct {
 	Name  string
-	Words string // for people
+	Words string // for display
 	// One and Several say whether jobs with one class, or several, for each example have it.
 	One, Several bool
 }
@@ -86,12 +86,12 @@ func (f Form) Put(row []float32, classes []int32, scores []float32) {
 	}
 }
 
-// has reports whether the example of a row with several labels has a class.
+// has reports whether the example of a multi-label row has a class.
 func (f Form) has(row []float32, class int) bool {
 	return int(row[f.Classes+class/bitsInFloat])>>(class%bitsInFloat)&1 == 1
 }
 
-// Greatest returns the class with the greatest score, the first of equal ones.
+// Greatest returns the class with the greatest score (argmax). Ties go to the first.
 func Greatest(scores []float32) (class int) {
 	for i, v := range scores {
 		if v > scores[class] {

@@ -7,7 +7,7 @@ type Class struct {
 	Examples  int // that have the class
 	Predicted int // examples for which it was predicted
 	Correct   int // examples for which both hold
-	// AveragePrecision is set only with several labels, and if the class has examples.
+	// AveragePrecision is set only for a multi-label set, and if the class has examples.
 	AveragePrecision float64
 }
 
@@ -18,13 +18,13 @@ func (c Class) F1() float64 { return 2 * float64(c.Correct) / float64(max(1, c.E
 type Result struct {
 	Form
 	ByClass []Class
-	// Thresholds has a score for each class if examples have several labels. A class is predicted
-	// if its score is greater.
+	// Thresholds has a score for each class of a multi-label set. A class is predicted if its
+	// score is greater.
 	Thresholds []float32
 }
 
-// Of measures answers. Only several labels use thresholds; nil means 0 for all classes, which is a
-// probability of one half.
+// Of computes the metrics of answers. Only multi-label sets use thresholds; nil means 0 for all
+// classes, which is a probability of one half.
 func (f Form) Of(answers, thresholds []float32) Result {
 	if f.Several {
 		return f.ofSeveral(answers, func(class int, _ []ranked) float32 {
@@ -88,7 +88,7 @@ type mean struct {
 func (m *mean) add(v float64) { m.sum, m.n = m.sum+v, m.n+1 }
 func (m mean) value() float64 { return m.sum / float64(max(1, m.n)) }
 
-// Commonest returns the class with the most examples, the first of equal ones.
+// Commonest returns the class with the most examples. Ties go to the first.
 func (r Result) Commonest() (class int) {
 	for i, c := range r.ByClass {
 		if c.Examples > r.ByClass[class].Examples {

@@ -73,7 +73,7 @@ func classOf(list []ranked, threshold float32) Class {
 // the choice would follow chance.
 const leastToChoose = 5
 
-// bestThreshold returns the threshold with the best F1, the highest of equal ones. It lies halfway
+// bestThreshold returns the threshold with the best F1, the highest one in a tie. It lies halfway
 // between two scores.
 func bestThreshold(list []ranked) float32 {
 	var best Class
@@ -93,5 +93,5 @@ func bestThreshold(list []ranked) float32 {
 	return min(below, float32((float64(last)+float64(list[best.Predicted].score))/2))
 }
 
-// Probability returns the sigmoid of a score: the probability of one of several labels.
+// Probability returns the sigmoid of a score: the probability of a class in a multi-label model.
 func Probability(score float32) float64 { return 1 / (1 + fmath.Exp(-float64(score))) }

@@ -1,8 +1,8 @@
-// Package rng is Convoy's random numbers: a pure function of (seed, purpose,
-// indices), so that no generator is carried from step to step or from machine to
-// machine, and a number can be had without those before it.
+// Package rng is a counter-based random number generator. Each number is a pure
+// function of (seed, purpose, indices). So no generator state passes between
+// steps or machines, and any number can be computed without those before it.
 //
-// It promises the same bits everywhere; changing them changes
+// The numbers are the same on every machine; changing them changes
 // job.ArithmeticVersion. The generator is Philox4x32-10 (Salmon, Moraes, Dror
 // and Shaw, "Parallel random numbers: as easy as 1, 2, 3", SC 2011): ten rounds
 // of a cipher over a counter of four words, keyed by the seed.

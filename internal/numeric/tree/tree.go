@@ -1,7 +1,7 @@
-// Package tree has the fixed binary tree that orders sums over micro-batches. The
-// additions and their order are the same whichever machine computes which part (Demmel
-// and Nguyen, "Fast reproducible floating-point summation", 2013, give the reasons; a
-// tree over fixed leaves is the simplest such scheme).
+// Package tree has the fixed binary reduction tree that makes sums over micro-batches
+// deterministic. The additions and their order are the same whichever machine computes
+// which part (Demmel and Nguyen, "Fast reproducible floating-point summation", 2013,
+// give the reasons; a tree over fixed leaves is the simplest such scheme).
 package tree
 
 import "fmt"

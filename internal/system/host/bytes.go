@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// Bytes formats a size for people, with three significant digits: 615 B, 1.06 MiB, 431 MiB.
+// Bytes formats a size for display, with three significant digits: 615 B, 1.06 MiB, 431 MiB.
 func Bytes(n int64) string { return bytesIn(n, 3) }
 
 // BytesApart formats a need and a limit with as many digits as it takes to tell them apart.

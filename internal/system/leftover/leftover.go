@@ -1,4 +1,4 @@
-// Package leftover knows the hidden and system files that lie among a user's images.
+// Package leftover recognises junk files: the hidden and system files among a user's images.
 package leftover
 
 import (

@@ -1,4 +1,4 @@
-// Package logs has what the log statements of all processes share.
+// Package logs has the code that the log statements of all processes share.
 //
 // A message is a constant, and whatever varies is a field. docs/reference/logs.md lists the fields.
 // This package's test checks all statements against that list.

@@ -37,7 +37,8 @@ func Decode(r io.Reader) (text *bufio.Reader, start []byte, err error) {
 	return text, start, nil
 }
 
-// UTF8 returns the text of a cell or a line. What is not UTF-8 is read as Windows-1252, in which Excel saves it.
+// UTF8 returns the text of a cell or a line. Text that is not valid UTF-8 is read as Windows-1252,
+// in which Excel saves it.
 func UTF8(cell []byte) string {
 	if utf8.Valid(cell) {
 		return string(cell)

@@ -1,4 +1,4 @@
-// Package duration reads a span of time, for flags and for conditions.
+// Package duration parses durations, for flags and for conditions.
 package duration
 
 import (

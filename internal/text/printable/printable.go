@@ -1,5 +1,6 @@
-// Package printable keeps names from acting on whatever shows them. The name of a file, a class or
-// a tensor may have escape sequences, line breaks, direction marks or bytes that are not UTF-8.
+// Package printable escapes untrusted names so that they are safe to display. The name of a file,
+// a class or a tensor may have escape sequences, line breaks, direction marks or bytes that are
+// not UTF-8.
 //
 // The functions write such characters as escapes and keep backslashes, so applying one
 // twice changes nothing. Call them at the boundary: in a stream, a table or a picture.

@@ -2,12 +2,12 @@
 // a computer of its own.
 //
 // A host is a Linux network namespace. Its link is a pair of virtual interfaces (veth) that
-// ends at a bridge in another namespace, and a token bucket (tbf) limits what it carries in
-// each direction. The namespaces have no names, and the machine's own interfaces and addresses
-// are not used. So networks cannot collide, and the kernel removes one with the last process
-// that uses it, even if that is killed.
+// ends at a bridge in another namespace, and a token bucket (tbf) limits its bandwidth in each
+// direction. The namespaces have no names, and the machine's own interfaces and addresses are
+// not used. So networks cannot collide, and the kernel removes one with the last process that
+// uses it, even if that is killed.
 //
-// Links can also delay packets: with netem, or through this process if the kernel lacks it.
+// Links can also add latency: with netem, or through this process if the kernel lacks it.
 package hosts
 
 import (
@@ -25,7 +25,7 @@ type Traffic struct {
 	Headers        uint64 // of Ethernet, IP and TCP, within Sent
 }
 
-// Rate is what a link carries in each direction, in bits per second. 0 means no limited link.
+// Rate is a link's bandwidth in each direction, in bits per second. 0 means unlimited.
 type Rate uint64
 
 const (

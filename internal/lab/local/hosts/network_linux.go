@@ -131,7 +131,7 @@ func (n *Network) addEnds(name string, host netns.NsHandle) error {
 	return n.links.LinkAdd(&netlink.Veth{LinkAttrs: a, PeerName: port, PeerNamespace: netlink.NsFd(host)})
 }
 
-// Limit makes the links of all hosts carry at most rate in each direction.
+// Limit caps the bandwidth of each host's link at rate, in each direction.
 func (n *Network) Limit(rate Rate) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
