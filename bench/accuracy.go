@@ -20,7 +20,7 @@ const (
 
 func accuracyPart() part {
 	return part{
-		name: "accuracy", heading: "The same training in both", measure: accuracy, subjects: []string{"cifar-vgg", "cifar-nin", "cifar-googlenet"},
+		name: "accuracy", heading: "The same training in Convoy and PyTorch", measure: accuracy, subjects: []string{"cifar-vgg", "cifar-nin", "cifar-googlenet"},
 		columns: append(labels("job"), figure("largest difference of the first losses, 10⁻⁶", "loss_difference"), figure("Convoy's test accuracy, %", "convoy"), figure("PyTorch's", "torch")),
 	}
 }

@@ -28,7 +28,7 @@ func (m *machine) clusterSpeed(ctx context.Context, r row, figure, model string,
 
 func replicasPart() part {
 	return part{
-		name: "replicas", heading: "What replicas cost", page: clusters, subjects: []string{"lenet-relu", "alexnet"},
+		name: "replicas", heading: "The cost of replication", page: clusters, subjects: []string{"lenet-relu", "alexnet"},
 		columns: append(labels("model", "batch"), figure("1 coordinator, images/s", "1"), ratio("3 ÷ 1", "3", "1"), ratio("5 ÷ 1", "5", "1")),
 		measure: func(ctx context.Context, m *machine, model string) ([]row, error) {
 			r := newRow(model, batches[model])
@@ -42,7 +42,7 @@ func replicasPart() part {
 
 func ddpPart() part {
 	return part{
-		name: "ddp", heading: "Beside DistributedDataParallel, images/s", page: clusters, subjects: []string{"lenet-relu", "alexnet"},
+		name: "ddp", heading: "Throughput compared with PyTorch's DistributedDataParallel, images/s", page: clusters, subjects: []string{"lenet-relu", "alexnet"},
 		columns: append(labels("model", "batch"), figure("Convoy", "cluster"), figure("DDP", "ddp"), ratio("Convoy ÷ DDP", "cluster", "ddp"), ratio("Convoy ÷ one process", "cluster", "step")),
 		measure: func(ctx context.Context, m *machine, model string) ([]row, error) {
 			r := newRow(model, batches[model])
@@ -58,8 +58,8 @@ func ddpPart() part {
 
 func keysPart() part {
 	return part{
-		name: "keys", heading: "What keys cost", page: clusters, subjects: []string{"256", "1024"}, measure: withKeys,
-		columns: append(labels("model", "batch"), figure("without keys, images/s", "plain"), ratio("with ÷ without", "keys", "plain")),
+		name: "keys", heading: "The cost of TLS", page: clusters, subjects: []string{"256", "1024"}, measure: withKeys,
+		columns: append(labels("model", "batch"), figure("without TLS, images/s", "plain"), ratio("with ÷ without", "keys", "plain")),
 	}
 }
 

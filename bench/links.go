@@ -31,7 +31,7 @@ var (
 )
 
 func computingPart() part {
-	return linksPart("computing", "Links of 1 Gbit/s, real arithmetic", []column{figure("images/s", "images_per_second"), speedUp, overhead, busiest},
+	return linksPart("computing", "Weak scaling at 1 Gbit/s", []column{figure("images/s", "images_per_second"), speedUp, overhead, busiest},
 		series{"lenet-relu", []string{computing + "--model lenet-relu --batch 256"}},
 		series{"nin", []string{computing + "--model nin --batch 16"}},
 		series{"alexnet", []string{computing + "--model alexnet --batch 16"}},
@@ -39,7 +39,7 @@ func computingPart() part {
 }
 
 func sleepingPart() part {
-	return linksPart("sleeping", "Links of 1 Gbit/s, workers that sleep 250 ms instead of computing", []column{speedUp, overhead, coreLoad, busiest},
+	return linksPart("sleeping", "Weak scaling at 1 Gbit/s, with 250 ms of simulated computation", []column{speedUp, overhead, coreLoad, busiest},
 		series{"lenet-relu", []string{sleeping + "--link-rate 1gbit --model lenet-relu --workers 1,2,4,8,16,32"}},
 		series{"nin", []string{sleeping + "--link-rate 1gbit --model nin --workers 1,2,4,8,16,32"}},
 		series{"alexnet", []string{sleeping + "--link-rate 1gbit --model alexnet --workers 1,2,4,8"}},
@@ -48,7 +48,7 @@ func sleepingPart() part {
 
 func bytesPart() part {
 	link := column{"link", func(r row) string { return r.Labels[3] }}
-	return linksPart("bytes", "Other links, workers that sleep", []column{link, overhead, carried},
+	return linksPart("bytes", "Other bandwidths, with simulated computation", []column{link, overhead, carried},
 		series{"10mbit", []string{sleeping + "--link-rate 10mbit --model lenet-relu --workers 4,8"}},
 		series{"100mbit", []string{byLeader + "--link-rate 100mbit", byWorkers + "--link-rate 100mbit"}},
 		series{"10gbit", []string{byLeader + "--link-rate 10gbit", byWorkers + "--link-rate 10gbit"}},
@@ -56,7 +56,7 @@ func bytesPart() part {
 }
 
 func unevenPart() part {
-	return linksPart("uneven", "Any number of workers that sleep, on links of 100 Mbit/s", []column{overhead, busiest},
+	return linksPart("uneven", "Uneven numbers of workers at 100 Mbit/s, with simulated computation", []column{overhead, busiest},
 		series{"nin", []string{sleeping + "--link-rate 100mbit --model nin --workers 1,3,5,6,7,8,12"}})
 }
 

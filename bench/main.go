@@ -76,11 +76,11 @@ func run(ctx context.Context, m machine, args []string) error {
 				failed = append(failed, fmt.Errorf("%s:%s: %w", p.name, subject, err))
 			}
 			if ctx.Err() != nil {
-				return errors.Join(append(failed, results.writePages())...)
+				return errors.Join(append(failed, results.updateAges(ageInGit), results.writePages())...)
 			}
 		}
 	}
-	return errors.Join(append(failed, results.writePages())...)
+	return errors.Join(append(failed, results.updateAges(ageInGit), results.writePages())...)
 }
 
 // choose returns the parts that args name, each with the subjects named behind it, or with all.

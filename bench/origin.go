@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"convoy/internal/text"
 )
 
 // origin says where and when figures were measured.
@@ -22,6 +24,14 @@ type origin struct {
 	Others   []float64 `json:"other_cores,omitempty"`
 }
 
+// dirty follows a revision that was measured with uncommitted changes.
+const dirty = "-dirty"
+
+// String completes the sentence "Measured …".
+func (o origin) String() string {
+	return fmt.Sprintf("on %s at commit %s (%s, %d CPUs; %s, %s%s)", o.Date, o.Revision, o.CPU, o.CPUs, o.OS, o.Go, text.If(o.Torch != "", ", PyTorch "+o.Torch))
+}
+
 // origin describes the measurement that has just ended.
 func (m *machine) origin() origin {
 	o := origin{
@@ -29,7 +39,7 @@ func (m *machine) origin() origin {
 		Revision: firstLine("git", "log", "-1", "--format=%h", "--abbrev=12"),
 	}
 	if exec.Command("git", "diff", "--quiet", "HEAD", "--", ":!bench/results", ":!*.md").Run() != nil {
-		o.Revision += "-dirty"
+		o.Revision += dirty
 	}
 	if m.torch {
 		o.Torch = firstLine(python, "-c", "import importlib.metadata as m; print(m.version('torch'))")

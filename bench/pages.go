@@ -41,6 +41,17 @@ func writeJSON(path string, v any) error {
 	return os.WriteFile(path, append(b, '\n'), 0o644)
 }
 
+func readJSON(path string, into any) error {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(b, into); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
+
 // writePages writes the page of each folder of raw files.
 func (f folder) writePages() error {
 	entries, err := os.ReadDir(string(f))
@@ -62,48 +73,68 @@ func (f folder) page(name string) (string, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
-	text, origins := cmp.Or(string(old), "# "+name+"\n"), []row(nil)
+	ages, err := f.ages()
+	if err != nil {
+		return "", err
+	}
+	text := cmp.Or(string(old), "# "+name+"\n")
 	for _, p := range parts() {
 		var rows []row
+		var notes []note
 		for _, subject := range p.subjects {
 			var r record
-			b, err := os.ReadFile(f.path(name, p, subject))
+			err := readJSON(f.path(name, p, subject), &r)
 			if errors.Is(err, fs.ErrNotExist) {
 				continue
 			}
-			if err = cmp.Or(err, json.Unmarshal(b, &r)); err != nil {
-				return "", fmt.Errorf("%s: %w", f.path(name, p, subject), err)
+			if err != nil {
+				return "", err
 			}
-			rows, origins = append(rows, r.Rows...), withOrigin(origins, p.name, r.Origin)
+			rows = append(rows, r.Rows...)
+			notes = withNote(notes, subject, fmt.Sprintf("Measured %s.%s", r.Origin, ages[r.Origin.Revision].warning(name)))
 		}
-		text = withTable(text, p.name, p.heading, p.columns, rows)
+		if len(rows) > 0 {
+			text = withSection(text, p.name, "## "+p.heading+"\n\n"+caption(notes)+"\n"+markdown(p.columns, rows))
+		}
 	}
-	return withTable(text, "origins", "Where the figures come from", labels("parts", "date", "Convoy", "processor", "system", "Go", "PyTorch"), origins), nil
+	return text, nil
 }
 
-// withOrigin adds a part to the row of its origin.
-func withOrigin(rows []row, part string, o origin) []row {
-	r := newRow(part, o.Date, o.Revision, fmt.Sprintf("%s, %d CPUs", o.CPU, o.CPUs), o.OS, o.Go, cmp.Or(o.Torch, "–"))
-	i := slices.IndexFunc(rows, func(known row) bool { return slices.Equal(known.Labels[1:], r.Labels[1:]) })
+// A note says where and when some subjects of a table were measured.
+type note struct {
+	text     string
+	subjects []string
+}
+
+// withNote adds a subject to the note with this text.
+func withNote(notes []note, subject, text string) []note {
+	i := slices.IndexFunc(notes, func(n note) bool { return n.text == text })
 	if i < 0 {
-		return append(rows, r)
+		return append(notes, note{text, []string{subject}})
 	}
-	if parts := &rows[i].Labels[0]; !slices.Contains(strings.Split(*parts, ", "), part) {
-		*parts += ", " + part
-	}
-	return rows
+	notes[i].subjects = append(notes[i].subjects, subject)
+	return notes
 }
 
-// withTable puts a table between the comments that enclose a part, or else at the end.
-func withTable(text, part, heading string, columns []column, rows []row) string {
-	if len(rows) == 0 {
-		return text
+// caption writes a table's notes. It names their subjects only if there are several notes.
+func caption(notes []note) string {
+	if len(notes) == 1 {
+		return notes[0].text + "\n"
 	}
+	var b strings.Builder
+	for _, n := range notes {
+		b.WriteString("- " + strings.Join(n.subjects, ", ") + ": " + n.text + "\n")
+	}
+	return b.String()
+}
+
+// withSection puts a section between the comments that enclose a part, or else at the end.
+func withSection(text, part, section string) string {
 	begin, end := "<!-- begin "+part+" -->\n", "<!-- end "+part+" -->\n"
 	before, rest, found := strings.Cut(text, begin)
 	_, after, closed := strings.Cut(rest, end)
 	if !found || !closed {
 		before, after = text+"\n", ""
 	}
-	return before + begin + "## " + heading + "\n\n" + markdown(columns, rows) + end + after
+	return before + begin + section + end + after
 }

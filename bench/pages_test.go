@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -33,13 +34,33 @@ func TestPage(t *testing.T) {
 	}
 	// NCHW is faster, but was not measured in all turns, and bfloat16 has a ratio of its own. The
 	// compiled step has no column.
-	for _, want := range []string{"A note.\n", "| vgg11/4 | 32 | 80.0 (70.0–90.0) | 60.0 | 45.0 (40.0–50.0) | **1.78 (1.40–2.25)** | 135 | 3.00 | 100 (100–100) | **0.80 (0.70–0.90)** |", "| steps |  | abc |"} {
+	for _, want := range []string{"A note.\n", "| vgg11/4 | 32 | 80.0 (70.0–90.0) | 60.0 | 45.0 (40.0–50.0) | **1.78 (1.40–2.25)** | 135 | 3.00 | 100 (100–100) | **0.80 (0.70–0.90)** |", "at commit abc"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%q is missing in\n%s", want, page)
 		}
 	}
 	if again, err := results.page("neon"); again != string(page) {
 		t.Errorf("written again it differs (%v):\n%s", err, again)
+	}
+}
+
+// A table says which of its rows describe older kernels, even after git has lost their history.
+func TestOlderRowsAreMarked(t *testing.T) {
+	results, p := folder(t.TempDir()), stepsPart()
+	p.page = "neon"
+	for model, revision := range map[string]string{"lenet": "old", "alexnet": "new", "nin": "old"} {
+		if err := results.write(p, model, record{origin{Revision: revision}, []row{newRow(model, 32)}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := regexp.MustCompile(`- lenet, nin: .* commit old .*Older kernels.* 7 .*\n- alexnet: .* commit new .*\)\.\n\n\| model`)
+	for _, history := range []map[string]age{{"old": {Kernels: 7}, "new": {Cluster: 3}}, nil} {
+		if err := results.updateAges(func(revision string) age { return history[revision] }); err != nil {
+			t.Fatal(err)
+		}
+		if page, err := results.page("neon"); !want.MatchString(page) {
+			t.Errorf("with the history %v the page is (%v)\n%s", history, err, page)
+		}
 	}
 }
 

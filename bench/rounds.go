@@ -13,17 +13,14 @@ import (
 	"convoy/internal/text"
 )
 
-// roundsFlags are those of `coordinator bench scaling` for each subject. On the slowest link, eight
-// workers of the synchronous job are no faster than one.
-var roundsFlags = map[string]string{
-	"resnet20": "--link-rate 50mbit,100mbit,1gbit --seconds 4",
-	"resnet18": "--link-rate 50mbit,100mbit,1gbit --seconds 4 --calculate --model resnet18",
-}
+// roundsFlags are flags of `coordinator bench scaling`. On the slowest link, eight workers of the
+// synchronous job are no faster than one.
+const roundsFlags = "--link-rate 50mbit,100mbit,1gbit --seconds 4"
 
 func roundsPart() part {
 	return part{
-		name: "rounds", heading: "Time to the synchronous job's accuracy", page: clusters, subjects: []string{"resnet20", "resnet18"}, measure: timeToAccuracy,
-		columns: append(labels("model", "batch × local steps", "accuracy", "workers", "link", "basis"), figure("minutes", "minutes"), speedUp),
+		name: "rounds", heading: "Time to the synchronous job's accuracy", page: clusters, subjects: []string{"resnet20"}, measure: timeToAccuracy,
+		columns: append(labels("model", "batch × local steps", "target accuracy", "workers", "link", "basis"), figure("estimated minutes", "minutes"), speedUp),
 	}
 }
 
@@ -40,7 +37,7 @@ func timeToAccuracy(ctx context.Context, m *machine, model string) ([]row, error
 	last := epochs[len(epochs)-1]
 	goal := cmp.Or(last.Validation(), last.Test())
 	flags := fmt.Sprintf("%s bench scaling -o json --workers 8 --to-accuracy %v --overwrite --plot bench/results/%s/rounds-%s.svg %s",
-		coordinator, goal.GetAccuracy(), clusters, model, roundsFlags[model])
+		coordinator, goal.GetAccuracy(), clusters, model, roundsFlags)
 	var t scaling.Times
 	others, err := call(ctx, &t, append(strings.Fields(flags), folders...)...)
 	m.others = append(m.others, others)

@@ -63,7 +63,7 @@ func stepsPart() part {
 		columns: append(labels("model", "batch"),
 			figure("Convoy", "convoy"), figure("PyTorch NCHW", "nchw"), figure("NHWC", "nhwc"), figure("compiled", "compiled"),
 			column{"Convoy ÷ the best float32", func(r row) string { return ratios(r.Figures["convoy"], bestTorch(r)) }},
-			figure("limit", "limit"), column{"limit ÷ the best", limitRatio},
+			figure("roofline limit", "limit"), column{"limit ÷ the best float32", limitRatio},
 			figure("PyTorch bfloat16", autocast.name), ratio("Convoy ÷ bfloat16", "convoy", autocast.name)),
 	}
 }
