@@ -53,9 +53,8 @@ dist: build ## dist: archives, .deb and .rpm for Linux on ARCHES, and their chec
 	tools/dist.sh $(ARCHES)
 
 .PHONY: reference
-reference: build ## bin/reference: all commands and job keys, as Markdown and man pages
-	rm -rf bin/reference
-	go -C tools run ./man "$$(tools/version.sh)" "$(CURDIR)/bin/reference" "$(CURDIR)/bin/coordinator" "$(CURDIR)/bin/worker"
+reference: build ## docs/reference: generate commands.md and job-keys.md from the help texts
+	go -C tools run ./man markdown "$(CURDIR)/docs/reference" "$(CURDIR)/bin/coordinator" "$(CURDIR)/bin/worker"
 
 bin/debian.tar:
 	tools/need.sh mmdebstrap

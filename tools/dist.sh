@@ -24,15 +24,16 @@ for program in coordinator worker; do
 	"bin/$program" completion zsh >"$share/zsh/site-functions/_$program"
 	"bin/$program" completion fish >"$share/fish/vendor_completions.d/$program.fish"
 done
-go -C tools run ./man "$VERSION" "$share/man" "$PWD"/bin/{coordinator,worker}
-mv "$share"/man/*.md "$share/doc/convoy"
+go -C tools run ./man roff "$VERSION" "$share/man" "$PWD"/bin/{coordinator,worker}
+ln -s docs/reference/commands.md "$share/doc/convoy/commands.md"
+ln -s docs/reference/job-keys.md "$share/doc/convoy/job-file.md"
 gzip -9n "$share"/man/*/*
 chmod -R u=rwX,go=rX "$TREE"
 chmod go= "$share"/doc/convoy/*.env # their copies get tokens, and keep this mode
 
 for arch in "$@"; do
 	GOOS=linux GOARCH=$arch go build -ldflags "-s -w -X convoy/internal/cli.version=v$VERSION" -o "$TREE/bin/" ./cmd/...
-	find "$TREE" -exec touch --date "@$SOURCE_DATE_EPOCH" {} +
+	find "$TREE" -exec touch --no-dereference --date "@$SOURCE_DATE_EPOCH" {} +
 	tar --create --directory "$work" --owner 0 --group 0 --numeric-owner --sort name "convoy-$VERSION" |
 		gzip -n >"$work/dist/convoy_${VERSION}_linux_$arch.tar.gz"
 	for format in deb rpm; do

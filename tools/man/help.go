@@ -20,7 +20,10 @@ type page struct {
 	topic                                 bool
 }
 
-type option struct{ name, meaning string }
+type option struct {
+	name, meaning string
+	inherited     bool // from a parent command
+}
 
 // readPages returns the pages of a program, each before those below it.
 func readPages(program string) ([]page, error) {
@@ -34,12 +37,12 @@ func readTree(program string, p page) ([]page, error) {
 		args = slices.Concat([]string{"help"}, p.words[1:])
 	}
 	ask := exec.Command(program, args...)
-	ask.Env = []string{"COLUMNS=10000"} // one line for each flag; other variables would change the defaults
+	ask.Env = []string{"COLUMNS=10000", "GOMAXPROCS=" + cores} // one line for each flag; other variables would change the defaults
 	help, err := ask.Output()
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w", ask, err)
 	}
-	p.parse(string(help))
+	p.parse(portable(string(help)))
 	all := []page{p}
 	for _, sub := range p.below {
 		pages, err := readTree(program, sub)
@@ -49,6 +52,17 @@ func readTree(program string, p page) ([]page, error) {
 		all = append(all, pages...)
 	}
 	return all, nil
+}
+
+// cores is the number of cores that the programs are told to use. No flag has it as a fixed default.
+const cores = "13"
+
+var cacheDefault = regexp.MustCompile(`\(default ".*convoy-cache(-\d+)?"\)`)
+
+// portable replaces the defaults that depend on the machine or the user by descriptions.
+func portable(help string) string {
+	help = strings.ReplaceAll(help, "(default "+cores+")", "(default: one for each core)")
+	return cacheDefault.ReplaceAllString(help, "(default: convoy-cache-UID in the temporary folder, or convoy-cache for root and on Windows)")
 }
 
 var (
@@ -65,8 +79,10 @@ func (p *page) parse(help string) {
 		part[h[1]] = bodies[i+1]
 	}
 	p.description, p.usage, p.aliases, p.examples = bodies[0], part["Usage"], part["Aliases"], part["Examples"]
-	for _, r := range row.FindAllStringSubmatch(part["Flags"]+part["Global Flags"], -1) {
-		p.flags = append(p.flags, option{r[1], r[2]})
+	for _, list := range []string{"Flags", "Global Flags"} {
+		for _, r := range row.FindAllStringSubmatch(part[list], -1) {
+			p.flags = append(p.flags, option{r[1], r[2], list != "Flags"})
+		}
 	}
 	add := func(list string, topic bool) {
 		for _, r := range firstGap.FindAllStringSubmatch(list, -1) {
@@ -79,5 +95,6 @@ func (p *page) parse(help string) {
 	add(strings.ReplaceAll(part["Additional help topics"], "  "+p.title()+" ", "  "), true) // topics are listed with their path
 }
 
+func (p page) parent() page  { return page{words: p.words[:len(p.words)-1]} }
 func (p page) title() string { return strings.Join(p.words, " ") }
 func (p page) name() string  { return strings.Join(p.words, "-") }

@@ -1,10 +1,14 @@
-// Command man writes the reference of programs, as man pages and as Markdown:
+// Command man generates the reference of programs, as Markdown or as man pages:
 //
-//	man VERSION FOLDER PROGRAM...
+//	man markdown FOLDER PROGRAM...
+//	man roff VERSION FOLDER PROGRAM...
 //
-// FOLDER gets a page in man1 for each command, and commands.md with all of them. Each help
-// topic gets a page in man5, and TOPIC.md. Like help2man, it reads the output of --help, so the
-// programs need no code for it.
+// The first form writes commands.md and job-keys.md. They are committed in docs/reference, so
+// they must not depend on the machine or the version. The second form writes a page into man1
+// for each command, and one into man5 for each help topic.
+//
+// Like help2man, it parses the output of --help, so the programs need no code for it. It imports
+// only the standard library, because a test of the main module runs it.
 package main
 
 import (
@@ -14,35 +18,33 @@ import (
 )
 
 func main() {
-	if len(os.Args) < 4 {
-		fmt.Fprintln(os.Stderr, "usage: man VERSION FOLDER PROGRAM...")
+	var err error
+	switch args := os.Args[1:]; {
+	case len(args) > 2 && args[0] == "markdown":
+		err = generate(args[1], args[2:], markdownFiles)
+	case len(args) > 3 && args[0] == "roff":
+		err = generate(args[2], args[3:], func(pages []page) map[string]string { return roffFiles(pages, args[1]) })
+	default:
+		fmt.Fprintln(os.Stderr, "usage: man {markdown | roff VERSION} FOLDER PROGRAM...")
 		os.Exit(2)
 	}
-	if err := run(os.Args[1], os.Args[2], os.Args[3:]); err != nil {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "man:", err)
 		os.Exit(1)
 	}
 }
 
-func run(version, dir string, programs []string) error {
-	files := map[string]string{}
-	var commands []page
+// generate reads the help of the programs. It writes the texts that render returns, by path, into dir.
+func generate(dir string, programs []string, render func([]page) map[string]string) error {
+	var all []page
 	for _, program := range programs {
 		pages, err := readPages(program)
 		if err != nil {
 			return err
 		}
-		for _, p := range pages {
-			files[filepath.Join("man"+p.section(), p.name()+"."+p.section())] = p.roff(version)
-			if p.topic {
-				files[p.markdownFile()] = topicMarkdown(p, version)
-			} else {
-				commands = append(commands, p)
-			}
-		}
+		all = append(all, pages...)
 	}
-	files["commands.md"] = commandsMarkdown(commands, version)
-	for name, text := range files {
+	for name, text := range render(all) {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return err

@@ -18,10 +18,10 @@ Available Commands:
   transfer-leader Move it
 
 Flags:
-  -o, --output format   text or json
+  -o, --output format   * or a|b, as --tls
 
 Global Flags:
-      --tls string   a folder, * or a|b
+      --tls string   a folder
 
 Additional help topics:
   p data file   Its keys
@@ -50,22 +50,49 @@ func TestRoff(t *testing.T) {
 		`.SH NAME¶p\-data \- Read¶`,
 		`Reads¶\&.npy files:¶.PP¶.nf¶  a  C:\edata¶.fi¶`,
 		`.SH COMMANDS¶.TP¶.BR p\-data\-transfer\-leader (1)¶Move it¶.TP¶.BR p\-data\-file (5)¶Its keys¶.SH`,
-		`\fB\-o, \-\-output format\fR¶text or json¶`,
-		`\fB\-\-tls string\fR¶a folder, * or a|b¶.SH SEE ALSO¶.BR p (1)¶`)
+		`\fB\-o, \-\-output format\fR¶* or a|b, as \-\-tls¶`,
+		`\fB\-\-tls string\fR¶a folder¶.SH SEE ALSO¶.BR p (1)¶`)
 }
 
 func TestCommandsMarkdown(t *testing.T) {
-	contains(t, commandsMarkdown([]page{parsed()}, "1.2.3"),
-		"## p data¶¶```¶p data [flags]¶```¶¶Reads¶.npy files:¶¶```¶a  C:\\data¶```¶",
-		"|---|---|¶| [p data transfer-leader](#p-data-transfer-leader) | Move it |¶| [p data file](file.md) | Its keys |¶¶",
-		"| `--tls string` | a folder, \\* or a\\|b |¶")
+	contains(t, markdownFiles([]page{parsed()})["commands.md"],
+		"## p data¶¶Usage: `p data [flags]`¶¶Reads¶.npy files:¶¶```¶a  C:\\data¶```¶",
+		"|---|---|¶| [p data transfer-leader](#p-data-transfer-leader) | Move it |¶| [p help data file](job-keys.md) | Its keys |¶¶",
+		"| `-o, --output format` | \\* or a\\|b, as `--tls` |¶¶Flags inherited from [p](#p): `--tls string`.¶")
 }
 
 func TestTopic(t *testing.T) {
 	p := page{words: []string{"p", "file"}, summary: "Its keys", topic: true}
-	p.parse("It is `a*b` YAML.\n\nLayers:\n  conv\n      a <b>\n      out\n          channels\n  gap\n      mean\n")
+	p.parse("It is `a*b` YAML.\n" + `
+All keys:
+  sgd.lr
+      rate
+      Type: number. Default: 0.1.
+  seed
+      random
+      Type: integer. Default: 1.
+
+Layers:
+  conv
+      a <b>
+      out
+          channels
+          Type: integer. Default: required.
+  gap
+      mean
+`)
+	const head = "| key | meaning | type | default |¶|---|---|---|---|¶"
 	contains(t, p.roff("1.2.3"), ".TH P-FILE 5 ", `.RS 2¶\&conv¶.RE¶.RS 6¶\&a <b>¶.RE¶`)
-	contains(t, topicMarkdown(p, "1.2.3"),
-		"# Its keys¶¶Generated from `p help file` of Convoy 1.2.3.¶",
-		"It is `a*b` YAML.¶¶## Layers¶¶- `conv`  ¶  a \\<b\\>  ¶  - `out`  ¶    channels  ¶- `gap`  ¶  mean  ¶")
+	contains(t, markdownFiles([]page{p})["job-keys.md"],
+		"Generated from `p help file`.",
+		"It is `a*b` YAML.¶¶- [All keys](#all-keys)¶",
+		"## All keys¶¶"+head+"| `seed` | random | integer | 1 |¶¶### sgd¶¶"+head+"| `sgd.lr` | rate | number | 0.1 |¶",
+		"### conv¶¶a \\<b\\>¶¶"+head+"| `out` | channels | integer | required |¶¶### gap¶¶mean¶")
+}
+
+func TestDefaultsArePortable(t *testing.T) {
+	contains(t, portable("a (default "+cores+") b (default 1)"), "a (default: one for each core) b (default 1)")
+	for _, cache := range []string{`/tmp/convoy-cache`, `/tmp/convoy-cache-1000`, `C:\\Windows\\convoy-cache`} {
+		contains(t, portable(`(default "`+cache+`")`), "(default: convoy-cache-UID in")
+	}
 }

@@ -1,58 +1,66 @@
 package main
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 )
 
-// markdownFile returns the name of a topic's file.
-func (p page) markdownFile() string { return p.words[len(p.words)-1] + ".md" }
-
-// commandsMarkdown returns one document with a section for each command.
-func commandsMarkdown(commands []page, version string) string {
-	parts := []string{"# Commands", fmt.Sprintf("Generated from `--help` of Convoy %s.", version)}
-	for _, p := range commands {
-		parts = append(parts, "## "+p.title(), code(p.usage), paragraphs(p.description))
-		if p.aliases != "" {
-			parts = append(parts, "Aliases: "+strings.TrimSpace(p.aliases))
+// markdownFiles returns the Markdown pages by file name.
+func markdownFiles(pages []page) map[string]string {
+	files := map[string]string{}
+	var programs, sections []string
+	for _, p := range pages {
+		if p.topic {
+			files[keysFile] = keysMarkdown(p)
+			continue
 		}
-		var below, flags string
-		for _, sub := range p.below {
-			target := "#" + sub.name()
-			if sub.topic {
-				target = sub.markdownFile()
-			}
-			below += tableRow("["+sub.title()+"]("+target+")", plain(sub.summary))
+		if len(p.words) == 1 {
+			programs = append(programs, p.markdownLink())
 		}
-		for _, f := range p.flags {
-			flags += tableRow("`"+f.name+"`", plain(f.meaning))
-		}
-		parts = append(parts, table("command", below), table("flag", flags), code(p.examples))
+		sections = append(sections, p.markdown())
 	}
-	return document(parts)
+	intro := "This page lists all commands and flags of " + strings.Join(programs, " and ") + "."
+	files["commands.md"] = document(append([]string{"# Commands", notice("--help"), intro}, sections...))
+	return files
 }
 
-// topicMarkdown turns a topic's outline into lists. A line names an item if the next one is
-// indented further; each level has four spaces, from two.
-func topicMarkdown(p page, version string) string {
-	text := fmt.Sprintf("# %s\n\nGenerated from `%s help %s` of Convoy %s.\n\n", p.summary, p.words[0], strings.Join(p.words[1:], " "), version)
-	lines := strings.Split(strings.TrimRight(p.description, "\n")+"\n", "\n")
-	depth := func(line string) int { return (len(line) - len(strings.TrimLeft(line, " ")) + 2) / 4 }
-	for i, line := range lines[:len(lines)-1] {
-		level, words := depth(line), strings.TrimSpace(line)
-		switch named := depth(lines[i+1]) > level; {
-		case level == 0 && named:
-			text += "## " + plain(strings.TrimSuffix(words, ":")) + "\n\n"
-		case level == 0:
-			text += plain(words) + "\n"
-		case named:
-			text += strings.Repeat("  ", level-1) + "- `" + words + "`  \n"
-		default:
-			text += strings.Repeat("  ", level-1) + plain(words) + "  \n" // two spaces end a line
+func notice(source string) string {
+	return "> Generated from `" + source + "`. Do not edit this page: change the help text and run `make reference`."
+}
+
+func (p page) markdownLink() string {
+	if p.topic {
+		return "[" + p.words[0] + " help " + strings.Join(p.words[1:], " ") + "](" + keysFile + ")"
+	}
+	return "[" + p.title() + "](#" + p.name() + ")"
+}
+
+// markdown returns a command's section. Inherited flags are described only where they are declared.
+func (p page) markdown() string {
+	var usage, inherited []string
+	for line := range strings.Lines(strings.TrimSpace(p.usage)) {
+		usage = append(usage, "`"+strings.TrimSpace(line)+"`")
+	}
+	parts := []string{strings.Repeat("#", max(2, len(p.words))) + " " + p.title(), "Usage: " + strings.Join(usage, " or "), paragraphs(p.description)}
+	if p.aliases != "" {
+		parts = append(parts, "Aliases: "+strings.TrimSpace(p.aliases))
+	}
+	var below, flags string
+	for _, sub := range p.below {
+		below += tableRow(sub.markdownLink(), plain(sub.summary))
+	}
+	for _, f := range p.flags {
+		if f.inherited {
+			inherited = append(inherited, "`"+f.name+"`")
+		} else if f.name != "-h, --help" {
+			flags += tableRow("`"+f.name+"`", plain(f.meaning))
 		}
 	}
-	return text
+	parts = append(parts, code(p.examples), table(below, "command", "purpose"), table(flags, "flag", "meaning"))
+	if len(inherited) > 0 {
+		parts = append(parts, "Flags inherited from "+p.parent().markdownLink()+": "+strings.Join(inherited, ", ")+".")
+	}
+	return document(parts)
 }
 
 func document(parts []string) (text string) {
@@ -64,16 +72,18 @@ func document(parts []string) (text string) {
 	return strings.TrimSuffix(text, "\n")
 }
 
-func table(first, rows string) string {
+func table(rows string, headings ...string) string {
 	if rows == "" {
 		return ""
 	}
-	return tableRow(first, "meaning") + "|---|---|\n" + rows
+	return tableRow(headings...) + strings.Repeat("|---", len(headings)) + "|\n" + rows
 }
 
-func tableRow(name, meaning string) string {
-	cell := strings.NewReplacer("|", `\|`)
-	return "| " + cell.Replace(name) + " | " + cell.Replace(meaning) + " |\n"
+func tableRow(cells ...string) (row string) {
+	for _, cell := range cells {
+		row += "| " + strings.ReplaceAll(cell, "|", `\|`) + " "
+	}
+	return row + "|\n"
 }
 
 var margin = regexp.MustCompile(`(?m)^  `)
@@ -97,13 +107,16 @@ func paragraphs(text string) (out string) {
 	return out
 }
 
-var markup = regexp.MustCompile("`[^`]*`|[\\\\*<>~\\[]")
+var markup = regexp.MustCompile("`[^`]*`|--[a-z][a-z0-9-]*|[\\\\*<>~\\[]")
 
-// plain escapes what Markdown would read as markup, except in code.
+// plain escapes what Markdown would read as markup, except in code. It formats flags as code.
 func plain(text string) string {
 	return markup.ReplaceAllStringFunc(text, func(s string) string {
 		if strings.HasPrefix(s, "`") {
 			return s
+		}
+		if strings.HasPrefix(s, "--") {
+			return "`" + s + "`"
 		}
 		return `\` + s
 	})

@@ -2,9 +2,19 @@ package main
 
 import (
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"strings"
 )
+
+// roffFiles returns the man pages by path.
+func roffFiles(pages []page, version string) map[string]string {
+	files := map[string]string{}
+	for _, p := range pages {
+		files[filepath.Join("man"+p.section(), p.name()+"."+p.section())] = p.roff(version)
+	}
+	return files
+}
 
 // section returns the page's section of the system's manual. Topics describe file formats.
 func (p page) section() string {
@@ -24,7 +34,7 @@ func (p page) roff(version string) string {
 		options += ".TP\n\\fB" + escape(f.name) + "\\fR\n" + escape(f.meaning) + "\n"
 	}
 	if len(p.words) > 1 {
-		above = page{words: p.words[:len(p.words)-1]}.roffLink()
+		above = p.parent().roffLink()
 	}
 	description := prose(p.description)
 	if p.topic {
