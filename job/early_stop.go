@@ -72,14 +72,14 @@ func (f File) BestBy() string {
 
 func checkStopMetric(f *File) error {
 	if m := f.EarlyStop.Metric; m != "" && !slices.Contains(measure.Names(), m) {
-		return fmt.Errorf("early_stop.metric %q: want %s, all of the epochs' evaluations", clip(m), alternatives(measure.Names()))
+		return fmt.Errorf("early_stop.metric %q: want %s", clip(m), alternatives(measure.Names()))
 	}
 	return nil
 }
 
 func checkBest(f *File) error {
 	if m := f.Checkpoint.Best; m != "" && m != BestNone && !slices.Contains(measure.Names(), m) {
-		return fmt.Errorf("checkpoint.best %q: want %s, all of the epochs' evaluations, or %s", clip(m), alternatives(measure.Names()), BestNone)
+		return fmt.Errorf("checkpoint.best %q: want %s, or %s", clip(m), alternatives(measure.Names()), BestNone)
 	}
 	return nil
 }

@@ -41,9 +41,9 @@ func (d Data) CheckMetric(name string) error {
 	case !ok:
 		return fmt.Errorf("%q is not a metric: want %s", clip(name), alternatives(measure.Names()))
 	case d.Several() && !m.Several:
-		return fmt.Errorf("%s needs one class for each example, but data set %s has several labels: take %s or %s", name, d.Name, MetricMeanAP, MetricMacroF1)
+		return fmt.Errorf("%s needs single-label data, but data set %s is multi-label: take %s or %s", name, d.Name, MetricMeanAP, MetricMacroF1)
 	case !d.Several() && !m.One:
-		return fmt.Errorf("%s is for several labels, but data set %s has one class for each example: take %s, %s or %s", name, d.Name, MetricAccuracy, MetricBalancedAccuracy, MetricMacroF1)
+		return fmt.Errorf("%s is for multi-label data, but data set %s is single-label: take %s, %s or %s", name, d.Name, MetricAccuracy, MetricBalancedAccuracy, MetricMacroF1)
 	}
 	return nil
 }
@@ -52,11 +52,11 @@ func (d Data) CheckMetric(name string) error {
 func (f File) fitsLabels(d Data) (key string, err error) {
 	switch row, examples := d.Answers().Row(), max(d.Val, d.Test); {
 	case d.Several() && f.Loss != LossAuto && f.Loss != LossBinary:
-		return "loss", fmt.Errorf("loss %s needs one class for each example, but data set %s has several labels: leave it out, or take %s", f.Loss, d.Name, LossBinary)
+		return "loss", fmt.Errorf("loss %s needs single-label data, but data set %s is multi-label: leave it out, or take %s", f.Loss, d.Name, LossBinary)
 	case !d.Several() && f.Loss == LossBinary:
-		return "loss", fmt.Errorf("loss %s is for several labels, but data set %s has one class for each example: leave it out", f.Loss, d.Name)
+		return "loss", fmt.Errorf("loss %s is for multi-label data, but data set %s is single-label: leave it out", f.Loss, d.Name)
 	case d.Several() && examples > maxAnswers/row:
-		return "data", fmt.Errorf("data set %s evaluates %d examples, but with several labels of %d classes the limit is %d: take a smaller validation or test split", d.Name, examples, d.Classes, maxAnswers/row)
+		return "data", fmt.Errorf("data set %s evaluates %d examples, but for multi-label data with %d classes the limit is %d: take a smaller validation or test split", d.Name, examples, d.Classes, maxAnswers/row)
 	}
 	for _, k := range [][2]string{{"early_stop.metric", f.EarlyStop.Metric}, {"checkpoint.best", f.BestBy()}} {
 		if err := d.CheckMetric(k[1]); k[1] != "" && err != nil {

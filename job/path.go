@@ -54,7 +54,7 @@ func pathKey(name string, field func(*File) *string, check func(*File) error, me
 		case strings.ContainsRune(path, utf8.RuneError):
 			return fmt.Errorf("%s %q is not UTF-8: save the job file as UTF-8", name, clip(path))
 		case looksMisquoted(path):
-			return fmt.Errorf("%s %q is not a path: between double quotes a backslash means another character, so write the path without quotes", name, clip(path))
+			return fmt.Errorf("%s %q is not a path: between double quotes a backslash starts an escape sequence, so write the path without quotes", name, clip(path))
 		}
 		*field(f) = withRawBytes(*field(f))
 		return nil

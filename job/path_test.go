@@ -33,7 +33,7 @@ func TestAnyPathAndNoteReadsBack(t *testing.T) {
 
 func TestMistakesInPaths(t *testing.T) {
 	for line, want := range map[string]string{
-		`dir: "data\train"`: "a backslash means another character",
+		`dir: "data\train"`: "a backslash starts an escape sequence",
 		"dir: B\xfccher":    "save the job file as UTF-8",
 		`dir: "/a\0"`:       "none of them 0",
 	} {

@@ -32,7 +32,7 @@ func Keys() []Key {
 				k.initial = textOf(k.get(&f))
 			}
 			if shorthands[top] == k.path {
-				k.meaning += "; " + top + ": X is short for " + top + ": {" + k.path[len(top)+1:] + ": X}"
+				k.meaning += " `" + top + ": X` is short for `" + top + ": {" + k.path[len(top)+1:] + ": X}`."
 			}
 			all = append(all, Key{k.path, k.kind, cmp.Or(k.initial, "none"), k.meaning})
 		}

@@ -120,7 +120,7 @@ func position(filename string, t *token.Token) string {
 func syntaxError(filename string, err error) error {
 	remedy := "write lines of key: value, with a space behind the colon and the keys of a group indented alike"
 	if strings.Contains(err.Error(), "escape character") {
-		remedy = "between double quotes a backslash means another character, so write a path without quotes"
+		remedy = "between double quotes a backslash starts an escape sequence, so write a path without quotes"
 	}
 	var at yaml.Error
 	if errors.As(err, &at) {

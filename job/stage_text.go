@@ -17,28 +17,28 @@ type stageKey struct {
 
 var stageKeys = []stageKey{
 	{
-		Key{"epochs", "number, above 0", "the rest of the job, in the last stage", "length of the stage, rounded to at least one step"},
+		Key{"epochs", "number, above 0", "the rest of the job, in the last stage", "Length of the stage in epochs. It may be fractional, and is rounded to at least one step."},
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Epochs, err = aboveZero(path, n)
 			return err
 		},
 	},
 	{
-		Key{"freeze", "list of names", "none", "layers that the stage does not train, besides those of model.freeze"},
+		Key{"freeze", "list of names", "none", "Layers to freeze during the stage, in addition to model.freeze."},
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Freeze, err = frozenOf(path, n)
 			return err
 		},
 	},
 	{
-		Key{"statistics", "batch or given", "batch", "given: batch normalisations use their running statistics and keep them; scales and biases still train"},
+		Key{"statistics", "batch or given", "batch", "Batch normalisation mode. given uses the running statistics without updating them, like eval() in PyTorch. Scales and biases still train."},
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Statistics, err = wordOf(path, n, "batch", StatisticsGiven)
 			return err
 		},
 	},
 	{
-		Key{"lr_factor", "number, above 0", "1", "multiplies the learning rate"},
+		Key{"lr_factor", "number, above 0", "1", "Learning rate multiplier for the stage."},
 		func(s *Stage, path string, n ast.Node) (err error) {
 			if s.LRFactor, err = aboveZero(path, n); s.LRFactor == 1 {
 				s.LRFactor = 0
@@ -46,16 +46,16 @@ var stageKeys = []stageKey{
 			return err
 		},
 	},
-	{Key{"backbone_lr_factor", "a number above 0, or [FIRST, LAST]", "1", "further factors for the first and the last layer of the backbone, geometric between; the head has 1"}, readBackboneFactors},
+	{Key{"backbone_lr_factor", "a number above 0, or [FIRST, LAST]", "1", "Layer-wise learning rate decay: multipliers for the backbone's first and last layer, interpolated geometrically. The head keeps the full rate."}, readBackboneFactors},
 	{
-		Key{"warmup", "number, " + fraction.text, "the schedule's warm-up", "share of the stage in which the learning rate rises linearly"},
+		Key{"warmup", "number, " + fraction.text, "the schedule's warm-up", "Fraction of the stage that is a linear warm-up."},
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Warmup, err = realNumber(path, n)
 			return err
 		},
 	},
 	{
-		Key{"augment", "true, false or flip", "true", "whether the stage uses the job's augmentation; flip uses only augment.flip"},
+		Key{"augment", "true, false or flip", "true", "Whether the stage uses the job's augmentation. flip uses only augment.flip."},
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Augment, err = wordOf(path, n, "true", AugmentNone, AugmentFlip)
 			return err

@@ -30,7 +30,7 @@ func (s Start) check(epochs int) error {
 		}
 	}
 	if s.Epochs < 0 || s.Epochs >= epochs {
-		return fmt.Errorf("epochs %d: the state that the job starts from has %d behind it: ask for more epochs", epochs, s.Epochs)
+		return fmt.Errorf("epochs %d: the state that the job starts from has already trained for %d: ask for more epochs", epochs, s.Epochs)
 	}
 	return nil
 }

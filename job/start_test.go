@@ -47,7 +47,7 @@ func TestStartInAJobFile(t *testing.T) {
 		t.Error("where the run lies changes the recipe")
 	}
 	for override, want := range map[string]string{
-		"epochs=2":                                         "epochs 2: the state that the job starts from has 2 behind it: ask for more epochs",
+		"epochs=2":                                         "epochs 2: the state that the job starts from has already trained for 2: ask for more epochs",
 		"schedule.start.state=1c":                          "needs the digests",
 		"schedule.start.manifest=":                         "needs the digests",
 		"schedule.start.epochs=-1":                         "want 0 to",

@@ -94,13 +94,13 @@ type option struct {
 // options lists the keys of the section sweep.
 func (s *search) options() []option {
 	return []option{
-		wordOption("method", &s.method, "grid, or random with sweep.trials", "grid runs all combinations and random draws some; halving does either, and stops the worse trials early", methodGrid, methodRandom, methodHalving),
-		wordOption("metric", &s.metric, "as for early_stop.metric", "what compares the trials, on the validation examples, or else the test examples", measure.Names()...),
-		wholeOption("trials", &s.trials, 1, MaxTrials, "all combinations", "number of random draws; no combination is drawn twice"),
-		optionOf(Key{"seed", wholeKind(0, maxCount), fmt.Sprint(s.seed), "seed of the draws; more trials with the same seed begin with the same ones"}, &s.seed, seedOf),
-		wholeOption("factor", &s.factor, 2, MaxTrials, fmt.Sprint(s.factor), "halving keeps one in N trials, and trains them N times as long"),
-		wholeOption("min_epochs", &s.minEpochs, 1, maxCount, fmt.Sprint(s.minEpochs), "halving first compares after this epoch"),
-		{Key{"parameters", "mapping", "required", "keys of the job, each with a list of values such as [64, 128] or a range such as {min: 1, max: 5}"}, func(path string, value place) error { return value.each(path, s.vary) }},
+		wordOption("method", &s.method, "grid, or random with sweep.trials", "Hyperparameter search method. grid runs all combinations, and random samples some. halving (successive halving) does either, and stops the worse trials early.", methodGrid, methodRandom, methodHalving),
+		wordOption("metric", &s.metric, "as for early_stop.metric", "Metric that ranks the trials on the validation split, or on the test split if there is none.", measure.Names()...),
+		wholeOption("trials", &s.trials, 1, MaxTrials, "all combinations", "Number of combinations to sample, without replacement."),
+		optionOf(Key{"seed", wholeKind(0, maxCount), fmt.Sprint(s.seed), "Random seed for sampling. A larger sweep with the same seed begins with the same trials."}, &s.seed, seedOf),
+		wholeOption("factor", &s.factor, 2, MaxTrials, fmt.Sprint(s.factor), "Reduction factor N of halving, which keeps one in N trials and trains them N times as long."),
+		wholeOption("min_epochs", &s.minEpochs, 1, maxCount, fmt.Sprint(s.minEpochs), "Epoch after which halving first compares the trials."),
+		{Key{"parameters", "mapping", "required", "Search space: job keys, each with a list of values such as [64, 128] or a range such as {min: 1, max: 5}."}, func(path string, value place) error { return value.each(path, s.vary) }},
 	}
 }
 

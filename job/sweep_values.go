@@ -71,10 +71,10 @@ func (p *parameter) readRange() error {
 // options lists the keys of a range.
 func (p *parameter) options() []option {
 	return []option{
-		optionOf(Key{"min", "number", "required", "the lowest value of a range"}, &p.low, p.bound),
-		optionOf(Key{"max", "number", "required", "the highest value of a range"}, &p.high, p.bound),
-		optionOf(Key{"log", trueOrFalse, "false", "spreads the values evenly in the logarithm"}, &p.log, truth),
-		wholeOption("steps", &p.steps, 2, MaxTrials, "none", "number of evenly spread values; a grid needs it, except for whole numbers without log"),
+		optionOf(Key{"min", "number", "required", "Lower bound of a range."}, &p.low, p.bound),
+		optionOf(Key{"max", "number", "required", "Upper bound of a range."}, &p.high, p.bound),
+		optionOf(Key{"log", trueOrFalse, "false", "Uses a logarithmic scale for the range."}, &p.log, truth),
+		wholeOption("steps", &p.steps, 2, MaxTrials, "none", "Number of evenly spaced values. A grid search needs it, except for whole numbers without log."),
 	}
 }
 

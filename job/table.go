@@ -77,7 +77,7 @@ func columnIn(path string, n ast.Node) (string, error) {
 
 func checkSeparator(f *File) error {
 	if s := f.Data.Table.Separator; len(s) > maxSeparator || !printable(strings.ReplaceAll(s, "\t", "")) {
-		return fmt.Errorf("data.label_separator %q: want the sign between two labels such as \"|\", or %s or %s", clip(s), SeparatorSpace, SeparatorNone)
+		return fmt.Errorf("data.label_separator %q: want a separator character such as \"|\", or %s or %s", clip(s), SeparatorSpace, SeparatorNone)
 	}
 	return nil
 }

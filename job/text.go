@@ -2,7 +2,6 @@ package job
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"strings"
 	"unicode"
@@ -40,8 +39,8 @@ const (
 )
 
 var (
-	errNested = errors.New("values lie too deep in each other for a job file: write one such as examples/lenet.yaml")
-	errCrowd  = errors.New("these are more keys than a job file has: write one such as examples/lenet.yaml")
+	errNested = fmt.Errorf("values are nested more than %d levels deep: see examples/lenet.yaml for a valid job file", maxNesting)
+	errCrowd  = fmt.Errorf("a mapping or list has more than %d entries: see examples/lenet.yaml for a valid job file", maxEntries)
 )
 
 // checkForm rejects text whose form no job file has, before the parser sees it.
@@ -86,7 +85,7 @@ func checkForm(text string) (line int, err error) {
 	}
 	for sign, most := range map[string]int{"!": maxItems, "&": maxItems, `"`: maxQuotes} {
 		if strings.Count(text, sign) > most {
-			return 1, fmt.Errorf("the file has more than %d of the sign %s: write one such as examples/lenet.yaml", most, sign)
+			return 1, fmt.Errorf("the file has more than %d %s characters: see examples/lenet.yaml for a valid job file", most, sign)
 		}
 	}
 	return 0, nil

@@ -13,7 +13,7 @@ import (
 )
 
 // AJob says how to name a job on the command line; see client.Client's Find.
-const AJob = "the id that submit printed, the beginning of it or the job's name (see `coordinator job list`)"
+const AJob = "a job's ID, a prefix of the ID, or the job's name (see `coordinator job list`)"
 
 // One accepts exactly one argument. what describes it.
 func One(what string) cobra.PositionalArgs { return Arguments(1, 1, "one, "+what) }

@@ -147,7 +147,7 @@ func (e detailedError) Unwrap() error { return e.error }
 // or its environment variable is set, it marks the error for Exit.
 func WithDetailedCodes(root *cobra.Command, execute func() error) error {
 	var flags pflag.FlagSet
-	wanted := flags.Bool("detailed-exit-codes", false, "exit with 3 if unreachable, 4 if cancelled")
+	wanted := flags.Bool("detailed-exit-codes", false, "exit with 3 if the cluster is unreachable, and with 4 if the job was cancelled")
 	if err := FromEnvironment(&flags); err != nil {
 		return err
 	}

@@ -12,5 +12,5 @@ const FeatureMemory = "feature-memory"
 // FeatureMemoryFlag adds the limit of the features that a process keeps, in bytes.
 func FeatureMemoryFlag(flags *pflag.FlagSet, bytes *int64) {
 	*bytes = compute.DefaultKeptBytes
-	flags.Var(MebibytesFlag(bytes), FeatureMemory, "most memory for kept outputs of frozen layers, 0 for none; less if the job leaves less (variable "+variable(FeatureMemory)+")")
+	flags.Var(MebibytesFlag(bytes), FeatureMemory, "maximum memory for the feature cache, which holds the outputs of frozen layers; reduced if training needs the memory; 0 disables it (variable "+variable(FeatureMemory)+")")
 }

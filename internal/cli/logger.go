@@ -19,8 +19,8 @@ type Logging struct{ format, level string }
 
 // Flags adds --log-format and --log-level.
 func (l *Logging) Flags(flags *pflag.FlagSet) {
-	flags.StringVar(&l.format, "log-format", "auto", "console, json, or auto: console on a terminal")
-	flags.StringVar(&l.level, "log-level", "info", "debug, info, warn or error")
+	flags.StringVar(&l.format, "log-format", "auto", "log format: console, json, or auto, which is console on a terminal and json otherwise")
+	flags.StringVar(&l.level, "log-level", "info", "minimum log level: debug, info, warn or error")
 }
 
 // Open returns a logger to stderr.

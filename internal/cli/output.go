@@ -46,7 +46,7 @@ func (o *Output) Flag(c *cobra.Command, more ...string) {
 		}
 		*o = Output(s)
 		return nil
-	}}, "output", letter, choice)
+	}}, "output", letter, "output format: "+choice)
 }
 
 // With returns c with the flag --output.

@@ -22,7 +22,7 @@ type Probes struct{ Metrics, Pprof string }
 
 // Flags adds --metrics-listen and --pprof-listen.
 func (p *Probes) Flags(flags *pflag.FlagSet) {
-	flags.StringVar(&p.Metrics, "metrics-listen", "", "address to serve metrics on, at http://host:port/metrics (default: none)")
+	flags.StringVar(&p.Metrics, "metrics-listen", "", "address to serve Prometheus metrics on, at http://host:port/metrics (default: none)")
 	flags.StringVar(&p.Pprof, "pprof-listen", "", "loopback address to serve Go profiles on, at http://host:port/debug/pprof/ (default: none)")
 }
 
@@ -38,7 +38,7 @@ func (s Security) CheckLocal(flag, address string) error {
 	}
 	host, _, err := HostPort(flag, address)
 	if err == nil && !s.insecure && !loopback(host) {
-		return failure.Usagef("%s %s is not on this machine's loopback, and asks for no key: use 127.0.0.1 and an SSH tunnel, or --insecure in a network that you trust", flag, platform.Quote(address))
+		return failure.Usagef("%s %s is not on this machine's loopback, and has no authentication: use 127.0.0.1 and an SSH tunnel, or --insecure in a network that you trust", flag, platform.Quote(address))
 	}
 	return err
 }

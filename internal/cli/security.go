@@ -30,7 +30,7 @@ type Security struct {
 // Flags adds --tls and --insecure.
 func (s *Security) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&s.dir, "tls", "", "folder of this process's key, from coordinator keys add; all connections then use TLS")
-	s.InsecureFlag(flags, "use other addresses than loopback without --tls: anyone who reaches them may do everything")
+	s.InsecureFlag(flags, "allow addresses other than loopback without --tls; anyone who can reach them has full access")
 }
 
 // InsecureFlag adds only --insecure.

@@ -23,9 +23,11 @@ type Build struct {
 func Version(program string) *cobra.Command {
 	var output Output
 	return output.With(&cobra.Command{
-		Use:     "version",
-		Short:   "Print the release and its arithmetic version",
-		Long:    "Prints the release, the Go release that built it, and the arithmetic version. All\nprocesses of a cluster must have the same one, because the model's bits depend on it.",
+		Use:   "version",
+		Short: "Print the release and its arithmetic version",
+		Long: `Prints Convoy's version, the Go version that built it, and the arithmetic
+version, which identifies how results are computed and rounded. All processes of
+a cluster need the same arithmetic version to get bit-identical results.`,
 		Example: "  " + program + " version",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

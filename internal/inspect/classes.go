@@ -165,7 +165,7 @@ type labelling struct {
 func (t *Trained) labelling(m data.Manifest) (l labelling, err error) {
 	several := m.Target == job.TargetSeveral
 	if several && !t.Several() {
-		return l, fmt.Errorf("data set %s has several labels for an image, but the network chooses one class: name a set with one label for each image", m.Name)
+		return l, fmt.Errorf("data set %s is multi-label, but the network is single-label: name a set with one label for each image", m.Name)
 	}
 	if l.match, err = t.match(m); err != nil {
 		return l, err

@@ -52,11 +52,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 }
 
 func root() *cobra.Command {
-	return cli.Group("coordinator", "Train convolutional networks on CPU machines, the same bits every time",
-		`Convoy trains convolutional networks on ordinary CPU machines. One job file
-gives one model, bit for bit, however many workers compute it and whatever
-happens to them on the way. Start with `+"`coordinator train`"+`: it needs nothing
-else.`,
+	return cli.Group("coordinator", "Distributed, deterministic CNN training on CPUs",
+		`Convoy trains convolutional neural networks (CNNs) on CPUs, on one machine or
+distributed over many. Training is deterministic: the same job gives the same
+model, bit for bit, with any number of workers and even if some of them crash.
+
+Start with `+"`coordinator train`"+`, which needs no cluster and no download.`,
 		traincmd.Command(), servecmd.Command(), servecmd.NATSCommand(), benchcmd.ChaosCommand(),
 		jobcmd.Command(), clustercmd.Command(), keyscmd.Command(), modelcmd.Command(), datacmd.Command(),
 		benchcmd.Command(), doctorcmd.Command(), servecmd.HealthcheckCommand(), cli.Version("coordinator"), jobFileTopic())

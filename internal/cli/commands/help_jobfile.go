@@ -10,17 +10,27 @@ import (
 	"convoy/job"
 )
 
-// jobFileTopic is `coordinator help job-file`.
+var jobFileIntroduction = []string{
+	"A job file is YAML. Only `model` and `data` are required. A dot in a key stands for nesting: " +
+		"write `optimizer: {lr: 0.1}` in the file, or `--set optimizer.lr=0.1` on the command line.",
+	"Each built-in model has tuned defaults for the learning rate, momentum, gradient clipping, schedule, " +
+		"initialisation, input normalisation, batch size and micro-batches. Setting `optimizer.lr` turns all of them off, " +
+		"even if you set it to its default. A job that starts from pretrained weights has fine-tuning defaults instead. " +
+		"Setting `optimizer.lr` turns those off too, unless the weights come with a config.json or from `model.pretrained`.",
+	"Setting any `schedule` key, even just a warm-up, makes the schedule constant unless you also set `schedule.type`. " +
+		"Likewise, setting any `augment` key replaces the whole default augmentation. " +
+		"`coordinator job submit FILE --dry-run` prints the values that a job will use.",
+}
+
+// jobFileTopic is `coordinator help job-file`. tools/man parses its indentation.
 func jobFileTopic() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "job-file",
-		Short: "Keys of job files and sweeps, and types of layers",
-		Long: "A job file is YAML. Only model and data are required. A dot in a name stands for nesting: " +
-			"optimizer.lr is written as optimizer: {lr: 0.1}, or given with --set optimizer.lr=0.1.",
+		Short: "Job file keys, sweep keys and layer types",
 	}
 	c.SetHelpFunc(func(c *cobra.Command, _ []string) {
 		width := layout.Page(c.OutOrStdout())
-		lines := layout.Wrap(c.Long, width)
+		var lines []string
 		write := func(indent int, text string) {
 			for _, line := range layout.Wrap(text, width-indent) {
 				lines = append(lines, strings.Repeat(" ", indent)+line)
@@ -33,7 +43,11 @@ func jobFileTopic() *cobra.Command {
 				write(indent+4, fmt.Sprintf("Type: %s. Default: %s.", k.Type, k.Default))
 			}
 		}
-		lines = append(lines, "", "Keys of a job:")
+		for _, paragraph := range jobFileIntroduction {
+			write(0, paragraph)
+			lines = append(lines, "")
+		}
+		lines = append(lines, "Keys of a job:")
 		list(2, job.Keys())
 		lines = append(lines, "", "Keys of a stage:")
 		list(2, job.StageKeys())

@@ -168,7 +168,7 @@ func TestUsingSeveralLabels(t *testing.T) {
 	glowing(t, "new/green/both.png", 3, 20, 0)
 	glowing(t, "dark.png", 0, 16, 0)
 	says(t, 0, "model eval run --data new", "mAP", "micro F1", "THRESHOLD", "green/both.png green predicted red", "one label for each image")
-	says(t, 2, "model eval run --confusion c.png", "several labels")
+	says(t, 2, "model eval run --confusion c.png", "multi-label model has no confusion matrix")
 	says(t, 0, "model predict run dark.png new/red", "no class is above its threshold", "red ← label")
 	says(t, 0, "model predict alone.safetensors dark.png --data set -o json", `"labels": []`, fmt.Sprint(threshold))
 	says(t, 0, "model predict run dark.png new/green -o csv", "error dark.png,,, ", "both.png,red,0.", "both.png,green,0.")

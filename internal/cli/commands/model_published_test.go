@@ -73,7 +73,7 @@ func TestPublishedWeightsPredictAsTheyAre(t *testing.T) {
 		"net --set epochs=1":                                   "want a key of input",
 		"net --best":                                           "not a run or a job",
 		"net --class-names three.txt":                          "has 3 names, but the network has 2",
-		"unsized":                                              "to which size",
+		"unsized":                                              "does not specify the input size",
 		"unsized --set input.resize=28":                        "how pixels were normalised",
 		"scratch --set input.resize=28":                        "leave out",
 	} {

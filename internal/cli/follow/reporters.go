@@ -36,7 +36,7 @@ type Reporters struct {
 // Attach adds the flags to a command that has its RunE. They are checked before it runs, and
 // failures are reported after its result.
 func (r *Reporters) Attach(c *cobra.Command) {
-	c.Flags().StringVar(&r.board.dir, "tensorboard", "", "folder to write event files for TensorBoard into")
+	c.Flags().StringVar(&r.board.dir, "tensorboard", "", "write TensorBoard event files into this folder")
 	r.hook.Add(c.Flags())
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {

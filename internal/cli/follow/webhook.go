@@ -33,7 +33,7 @@ type WebhookFlags struct{ URL, secretFile string }
 // Add adds the flags.
 func (f *WebhookFlags) Add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.URL, "webhook", "", "URL to POST to when a job ends, such as a webhook of Slack or Mattermost")
-	flags.StringVar(&f.secretFile, "webhook-secret-file", "", "file with the secret that signs --webhook (default: the secret in "+secretVariable+", or none)")
+	flags.StringVar(&f.secretFile, "webhook-secret-file", "", "file with the secret that signs webhook requests (default: the secret in "+secretVariable+", or none)")
 }
 
 // sender returns nil without --webhook.

@@ -15,11 +15,11 @@ type tableFlag struct {
 // tableFlags returns the flags that fill t.
 func tableFlags(t *job.Table) []tableFlag {
 	return []tableFlag{
-		{setting{flag: "labels", key: "data.labels", kind: "file", usage: "table of the images' labels, or none to take them from folders (default: the table that is found)"}, &t.Path},
-		{setting{flag: "file-column", key: "data.file_column", kind: "column", usage: "heading or number of the table's column of images"}, &t.FileColumn},
-		{setting{flag: "label-column", key: "data.label_column", kind: "column", usage: "the table's column of labels, or a column for each class with commas between them"}, &t.LabelColumn},
-		{setting{flag: "split-column", key: "data.split_column", kind: "column", usage: "the table's column that says train, val or test, or none"}, &t.SplitColumn},
-		{setting{flag: "label-separator", key: "data.label_separator", kind: "text", usage: "what stands between several labels in a cell: a character, space or none"}, &t.Separator},
+		{setting{flag: "labels", key: "data.labels", kind: "file", usage: "label table, such as a CSV file, or none to use folder names as labels (default: the table that is found)"}, &t.Path},
+		{setting{flag: "file-column", key: "data.file_column", kind: "column", usage: "name or number of the label table's column that names the images"}, &t.FileColumn},
+		{setting{flag: "label-column", key: "data.label_column", kind: "column", usage: "label column of the table, or a comma-separated list with one column per class"}, &t.LabelColumn},
+		{setting{flag: "split-column", key: "data.split_column", kind: "column", usage: "column of the label table that says train, val or test; none ignores it"}, &t.SplitColumn},
+		{setting{flag: "label-separator", key: "data.label_separator", kind: "text", usage: "separator between the labels in a multi-label cell: a character, space or none"}, &t.Separator},
 	}
 }
 

@@ -27,7 +27,7 @@ const flagName = "overwrite"
 
 // Flag gives c the flag --overwrite. Call it for each command that calls Claim.
 func Flag(c *cobra.Command) {
-	c.Flags().Bool(flagName, false, "replace an existing file even if it is not earlier output of this kind")
+	c.Flags().Bool(flagName, false, "replace an existing file even if it is not an earlier output of this kind")
 }
 
 // A File is a place that a command may write to.

@@ -29,11 +29,11 @@ type ModelFlags struct {
 
 func (f *ModelFlags) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.address, "listen", "127.0.0.1:8080", "address to serve on, host:port")
-	flags.StringVar(&f.url, "http-url", "", "URL at which callers reach the server, such as behind a proxy (default: from --listen)")
+	flags.StringVar(&f.url, "http-url", "", "URL at which clients reach the server, such as behind a proxy (default: from --listen)")
 	flags.StringVar(&f.cert, "http-cert", "", "PEM file with the server's certificate, for HTTPS")
 	flags.StringVar(&f.key, "http-key", "", "PEM file with the private key of --http-cert")
-	flags.StringVar(&f.tokenFile, "token-file", "", "file with the token that callers must send (default: the value of "+tokenVariable+", or none)")
-	flags.BoolVar(&f.requireKey, "require-key", false, "use HTTPS, and accept callers with a user's or admin's key from the authority of --tls")
+	flags.StringVar(&f.tokenFile, "token-file", "", "file with the bearer token that clients must send (default: the value of "+tokenVariable+", or none)")
+	flags.BoolVar(&f.requireKey, "require-key", false, "use mutual TLS: accept clients with a user or admin key from the same authority as --tls")
 	flags.BoolVar(&f.insecure, "insecure", false, "serve beyond loopback without HTTPS, or without a token or keys")
 }
 

@@ -34,15 +34,15 @@ type Flags struct {
 
 func (f *Flags) Flags(flags *pflag.FlagSet) {
 	f.set = flags
-	flags.StringVar(&f.Address, "http", defaultPage, "address to serve the page on; if the default is taken, any free port")
-	flags.StringVar(&f.URL, "http-url", "", "URL at which browsers reach the page (default: from --http)")
+	flags.StringVar(&f.Address, "http", defaultPage, "address of the web UI; if the default port is taken, a free one is used")
+	flags.StringVar(&f.URL, "http-url", "", "URL at which browsers reach the web UI (default: from --http)")
 }
 
 // TlsFlags are for commands that may have a key.
 func (f *Flags) TlsFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&f.cert, "http-cert", "", "PEM file with the page's certificate (default: with --tls and outside loopback, a self-signed one)")
+	flags.StringVar(&f.cert, "http-cert", "", "PEM file with the web UI's certificate (default: with --tls and outside loopback, a self-signed one)")
 	flags.StringVar(&f.key, "http-key", "", "PEM file with the private key of --http-cert")
-	flags.BoolVar(&f.plain, "http-plain", false, "serve the page without HTTPS in spite of --tls, such as behind a proxy")
+	flags.BoolVar(&f.plain, "http-plain", false, "serve the web UI over plain HTTP even with --tls, such as behind a reverse proxy")
 }
 
 // Fixed reports whether the page must have exactly its address.
@@ -128,11 +128,11 @@ func (f *Flags) OpenPersonal(ring *keys.Ring) (*Personal, error) {
 	p := &Personal{Secrets: door.NewSecrets(), Person: keys.Identity{Name: cli.UserName()}}
 	switch insecure, _ := f.set.GetBool("insecure"); { // in `train` that flag covers other listeners too
 	case ring != nil && insecure:
-		return nil, failure.Usagef("--tls and --insecure contradict each other: for a page without HTTPS, give --http-plain")
+		return nil, failure.Usagef("--tls and --insecure contradict each other: for a web UI without HTTPS, give --http-plain")
 	case ring != nil:
 		p.Person = ring.Self()
 	case !insecure && cfg.Site == nil && !door.Loopback(cfg.Host):
-		return nil, failure.Usagef("--http %s is not on this machine's loopback, so others could read the page's links in transit: add --insecure in a network that you trust", platform.Quote(f.Address))
+		return nil, failure.Usagef("--http %s is not on this machine's loopback, so others could read the web UI's links in transit: add --insecure in a network that you trust", platform.Quote(f.Address))
 	}
 	p.Door, err = f.Listen(cfg)
 	return p, err

@@ -61,7 +61,7 @@ func Start(c *cobra.Command, what string, unit Unit) *Meter {
 }
 
 // Flag adds --no-progress to a command.
-func Flag(c *cobra.Command) { c.Flags().Bool("no-progress", false, "show no progress") }
+func Flag(c *cobra.Command) { c.Flags().Bool("no-progress", false, "do not show progress") }
 
 // Off reports whether the command was given --no-progress.
 func Off(c *cobra.Command) bool {

@@ -35,7 +35,7 @@ func Default() *Flags {
 }
 
 func (r *Flags) Flags(c *cobra.Command, timeout time.Duration) {
-	c.PersistentFlags().StringVar(&r.TLS, "tls", Default().TLS, "folder of your key, if the cluster has keys; "+keys.Variable+" sets the default")
+	c.PersistentFlags().StringVar(&r.TLS, "tls", Default().TLS, "folder of your key, if the cluster uses TLS; "+keys.Variable+" sets the default")
 	r.AddressFlags(c, timeout)
 }
 

@@ -53,12 +53,12 @@ type Flags struct {
 func (f *Flags) Flags(flags *pflag.FlagSet) {
 	f.security.Flags(flags)
 	flags.StringVar(&f.ID, "id", "r1", "this coordinator's name, unique in the cluster")
-	StoreFlag(flags, &f.Store, DefaultStore, "this coordinator's data folder, for its log, ledgers, checkpoints and data sets; share it with no other")
-	flags.Var(cli.SizeFlag(&f.MinFree), "min-free", "refuse new jobs and data that leave less free disk space, such as 20GB (default: a twentieth of the disk, at most 1GiB)")
+	StoreFlag(flags, &f.Store, DefaultStore, "this coordinator's data folder, for its log, ledgers, checkpoints and data sets; each coordinator needs its own")
+	flags.Var(cli.SizeFlag(&f.MinFree), "min-free", "refuse new jobs and data that would leave less than this much free disk space, such as 20GB (default: a twentieth of the disk, at most 1GiB)")
 	cli.ClusterFlag(flags, &f.cluster)
 	f.page.Flags(flags)
 	f.page.TlsFlags(flags)
-	flags.Lookup("http").Usage += "; off for no page"
+	flags.Lookup("http").Usage += "; off disables the web UI"
 	flags.StringVar(&f.listen, "listen", client.DefaultAddress, "address to serve gRPC on")
 	flags.StringVar(&f.advertise, "advertise", "", "host:port at which others reach gRPC (default: from --peers, else from --listen)")
 	flags.StringVar(&f.raftListen, "raft-listen", "127.0.0.1:7071", "address to serve Raft on; without --peers and --join it is only used if given, and lets you add coordinators later")
@@ -67,7 +67,7 @@ func (f *Flags) Flags(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&f.join, "join", nil, "instead of --peers: host:port of coordinators of the cluster to join; see coordinator cluster add")
 	flags.StringSliceVar(&f.nats, "nats", []string{embeddedNATS}, "URLs of NATS servers, or embedded to run one in this process")
 	flags.StringVar(&f.natsListen, "nats-listen", "127.0.0.1:4222", "address of the embedded NATS server for workers")
-	flags.StringVar(&f.natsClusterListen, "nats-cluster-listen", "", "address of the embedded NATS server for other NATS servers; use it with --nats-routes")
+	flags.StringVar(&f.natsClusterListen, "nats-cluster-listen", "", "address on which the embedded NATS server accepts routes from other NATS servers; use it with --nats-routes")
 	flags.StringSliceVar(&f.natsRoutes, "nats-routes", nil, "cluster addresses of the embedded NATS servers, nats://host:port")
 	f.probes.Flags(flags)
 	f.webhook.Add(flags)

@@ -22,9 +22,9 @@ func JobUsageCommand(r *remote.Flags) *cobra.Command {
 	return listingStorage(r, &api.UsageRequest{}, &cobra.Command{
 		Use:   "usage",
 		Short: "Show the disk space of jobs, largest first",
-		Long: `Lists what each job occupies on a coordinator, and the free space of each one.
-WEIGHTS is the manifest of the weights that a job starts from. Jobs share them, so
-their size is in "coordinator data list".`,
+		Long: `Lists the disk space that each job uses on a coordinator, and each coordinator's
+free space. WEIGHTS is the digest of the manifest of a job's initial weights.
+Jobs share these weights, so ` + "`coordinator data list`" + ` shows their size.`,
 		Example: "  coordinator job usage --limit 10",
 	})
 }
@@ -34,9 +34,10 @@ func DataListCommand() *cobra.Command {
 	c := listingStorage(&r, &api.UsageRequest{Sets: true}, &cobra.Command{
 		Use:   "list",
 		Short: "List the data sets of a cluster, largest first",
-		Long: `Lists the data sets that a cluster stores, and the free space of each coordinator.
-Rows of the kind weights are what jobs start from: given weights, or the state of
-a continued run. OWN is the part of a row that no other row shares.`,
+		Long: `Lists the data sets that a cluster stores, and the free space of each
+coordinator. Rows of the kind "weights" are the starting points of jobs:
+pretrained weights, or the state of a continued run. OWN is the space that a row
+does not share with any other.`,
 		Example: "  coordinator data list --addr 10.0.0.5:7070",
 	})
 	r.Flags(c, client.DefaultTimeout)
@@ -47,8 +48,8 @@ a continued run. OWN is the part of a row that no other row shares.`,
 func listingStorage(r *remote.Flags, request *api.UsageRequest, c *cobra.Command) *cobra.Command {
 	var o cli.Output
 	o.Flag(c)
-	c.Flags().Uint32Var(&request.Limit, "limit", 50, "rows to show, 1 to 1000")
-	c.Flags().Uint32Var(&request.Offset, "offset", 0, "rows to skip")
+	c.Flags().Uint32Var(&request.Limit, "limit", 50, "number of rows to show, 1 to 1000")
+	c.Flags().Uint32Var(&request.Offset, "offset", 0, "number of rows to skip")
 	c.Args = cobra.NoArgs
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if request.Limit < 1 || request.Limit > 1000 {

@@ -159,7 +159,7 @@ func TestHostileMetadata(t *testing.T) {
 		{0, InputKey, `"orient"`, `"orient","sharpen"`, "sharpen"},
 		{1, InputKey, `"crop_pct":0.875`, `"crop_pct":0.001`, "crop_pct"},
 		{1, InputKey, `"side":74`, `"side":99999`, "reduce.side"},
-		{1, InputKey, `4:4:4`, `4:2:0`, "not this program's way"},
+		{1, InputKey, `4:4:4`, `4:2:0`, "a downscaling method that this release does not support"},
 		{1, InputKey, `"shift":1`, `"shift":64`, "views.shift"},
 		{1, InputKey, `"black"`, `"\u001b[2J"`, `"\x1b[2J"`},
 		{2, InputKey, `"centre":[64,64]`, `"centre":[64,0]`, "input.centre"},

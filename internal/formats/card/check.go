@@ -63,7 +63,7 @@ func (in Input) check() error {
 	photos, stored := in.Reduce != Reduction{}, in.Stored != [2]int{}
 	switch {
 	case photos && (in.Reduce.Side == 0 || in.Reduce != ReductionTo(in.Reduce.Side)):
-		return fmt.Errorf("%s.reduce is not this program's way to reduce photos", InputKey)
+		return fmt.Errorf("%s.reduce describes a downscaling method that this release does not support", InputKey)
 	case photos && (stored || in.Figure.Box > 0), !photos && in.Centre != [2]int{}, in.Figure.Box > 0 && in.Channels != 1:
 		return fmt.Errorf("%s has steps that exclude each other (%s)", InputKey, strings.Join(in.Steps(), ", "))
 	case in.Normalize == job.NormalizeRange && in.Low == in.High:

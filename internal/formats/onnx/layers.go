@@ -141,7 +141,7 @@ func (g *graph) elementwise(l nn.Layer, x value) value {
 	case nn.Multiply:
 		return g.times(x, l.Factor)
 	}
-	g.err = fmt.Errorf("layer %v has no form in ONNX: export the network as safetensors", l)
+	g.err = fmt.Errorf("layer %v has no ONNX equivalent: export the network as safetensors", l)
 	return x
 }
 

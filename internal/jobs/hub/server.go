@@ -66,7 +66,7 @@ func FromEnvironment(expand func(string) string) (h Hub, err error) {
 		h.Token = strings.TrimSpace(strings.TrimPrefix(string(saved), "\ufeff"))
 	}
 	if strings.ContainsFunc(h.Token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return h, errors.New("the token of Hugging Face has spaces or other signs that no token has: correct HF_TOKEN, or the file token in HF_HOME")
+		return h, errors.New("the token of Hugging Face has spaces or other invalid characters: correct HF_TOKEN, or the file token in HF_HOME")
 	}
 	return h, nil
 }
@@ -195,7 +195,7 @@ func (h *Hub) head(caller context.Context, u *url.URL) (e entry, err error) {
 		}
 		e.tag, e.bytes = strings.Trim(strings.TrimPrefix(e.tag, "W/"), `"`), max(e.bytes, 0)
 		if !commitPattern.MatchString(e.commit) || !tagPattern.MatchString(e.tag) { // both become paths
-			return entry{}, h.unreachable(errors.New("its answer has no valid commit and digest, as from a network that wants you to log in"))
+			return entry{}, h.unreachable(errors.New("its answer has no valid commit and digest, perhaps because your network requires a login"))
 		}
 		return e, nil
 	}

@@ -142,7 +142,7 @@ func (c *cache) settle(name string, f *job.File, g *given) error {
 	case err != nil:
 		return fmt.Errorf("config.json of %s: %w", platform.Quote(name), err)
 	case f.Input.Height == 0:
-		return fmt.Errorf("%s does not say to which size photos were brought: give it as in --set input.resize=224 --set input.fit=crop", platform.Quote(name))
+		return fmt.Errorf("%s does not specify the input size: give it as in --set input.resize=224 --set input.fit=crop", platform.Quote(name))
 	case g.config.Architecture != "" && !f.Gives("input.normalize"):
 		return fmt.Errorf("%s does not say how pixels were normalised: give it as in --set input.normalize=imagenet", platform.Quote(name))
 	case len(taken) > 0:

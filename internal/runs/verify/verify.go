@@ -174,7 +174,7 @@ func (r Run) record(initial digest.Sum) (*record, error) {
 			return nil, err
 		}
 		if len(rec.rows) == steps {
-			return nil, fmt.Errorf("the ledger has step %d of a job of %d steps: it is of another recipe", row.GetStep(), steps)
+			return nil, fmt.Errorf("the ledger has step %d of a job of %d steps: it belongs to another recipe", row.GetStep(), steps)
 		}
 		rec.standing = ledger.After(rec.standing, row, &r.Recipe, "")
 		if chosen := row.Measured.GetThresholds(); row.Validation && len(chosen) == r.Recipe.Data.Classes {

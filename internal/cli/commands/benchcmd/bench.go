@@ -12,16 +12,17 @@ import (
 
 // Command returns `coordinator bench`.
 func Command() *cobra.Command {
-	return cli.Group("bench", "Measure how fast this machine trains and predicts",
-		`step and kernels measure a worker's training step and the kernels of each layer
-on random data, without a cluster. infer measures prediction. scaling starts
-clusters on this machine. bench/README.md describes the method and compares some
-machines with PyTorch.`,
+	return cli.Group("bench", "Benchmark training, inference and scaling on this machine",
+		"`step`"+` and `+"`kernels`"+` measure a worker's training step and the kernels of each
+layer on random data, without a cluster. `+"`infer`"+` measures inference throughput
+and latency. `+"`scaling`"+` measures distributed training by starting clusters on
+this machine. bench/README.md describes the method and compares the results with
+PyTorch.`,
 		stepCommand(), kernelsCommand(), inferCommand(), scalingCommand())
 }
 
 func workerBinFlag(c *cobra.Command, path *string) {
-	c.Flags().StringVar(path, "worker-bin", "", "path of the program worker (default: beside this one, else on PATH)")
+	c.Flags().StringVar(path, "worker-bin", "", "path of the worker executable (default: beside this one, else on PATH)")
 }
 
 // measurement has the flags that all measurements share.
@@ -33,10 +34,10 @@ type measurement struct {
 }
 
 func (r *measurement) flags(c *cobra.Command, seconds float64) {
-	c.Flags().IntVar(&r.threads, "threads", runtime.GOMAXPROCS(0), "threads that compute")
-	c.Flags().Float64Var(&r.seconds, "seconds", seconds, "time for each figure, the median of five measurements")
+	c.Flags().IntVar(&r.threads, "threads", runtime.GOMAXPROCS(0), "number of compute threads")
+	c.Flags().Float64Var(&r.seconds, "seconds", seconds, "seconds to spend on each result, which is the median of five measurements")
 	r.algorithm = "auto"
-	c.Flags().Var(&r.algorithm, "algorithm", "algorithm of convolutions: auto, or direct")
+	c.Flags().Var(&r.algorithm, "algorithm", "convolution algorithm: auto or direct")
 	r.output.Flag(c)
 }
 

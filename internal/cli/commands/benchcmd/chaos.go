@@ -21,16 +21,16 @@ import (
 // kindUsage describes the flag of each kind of fault.
 var kindUsage = map[chaos.Kind]string{
 	chaos.KillLeader:  "kill the leading coordinator",
-	chaos.KillWorker:  "kill a worker that computes",
-	chaos.KillReplica: "kill a coordinator that does not lead",
-	chaos.Pause:       "stop a process for longer than the leader's lease",
+	chaos.KillWorker:  "kill a busy worker",
+	chaos.KillReplica: "kill a follower: a coordinator that is not the leader",
+	chaos.Pause:       "suspend a process for longer than the leader's lease",
 	chaos.RestartNATS: "kill NATS and start it again",
-	chaos.Partition:   "disconnect a process from others; on Linux its own calls to them too",
+	chaos.Partition:   "partition the network: block connections to a process, and on Linux also those from it",
 	chaos.Duplicate:   "deliver messages twice and out of order",
-	chaos.Corrupt:     "flip bits of messages",
-	chaos.KillAll:     "kill all coordinators together; only if this flag is given",
-	chaos.KillOwner:   "kill a worker in the middle of a sum that workers add; only if this flag is given",
-	chaos.LoseDisk:    "kill a coordinator and delete its folder; only if this flag is given",
+	chaos.Corrupt:     "corrupt messages by flipping bits",
+	chaos.KillAll:     "kill all coordinators at the same time; off unless you give this flag",
+	chaos.KillOwner:   "kill a worker during an all-reduce; off unless you give this flag",
+	chaos.LoseDisk:    "kill a coordinator and delete its data folder; off unless you give this flag",
 }
 
 // ChaosCommand returns `coordinator chaos`.
@@ -41,13 +41,16 @@ func ChaosCommand() *cobra.Command {
 	kinds := map[chaos.Kind]*bool{}
 	c := &cobra.Command{
 		Use:   "chaos JOB.yaml",
-		Short: "Inject faults into a cluster and compare the digest",
+		Short: "Test fault tolerance by injecting faults into a cluster",
 		Long: `Starts a cluster of processes on this machine and runs the job on it. Then it
-runs the job again and injects faults. The test passes, with exit code 0, if the
-two digests are equal, the ledger has every step once, and each kind of fault
-happened three times while the job ran. By default all kinds are injected but
---kill-all, --kill-owner and --lose-disk. The order and the steps of the faults
-follow from --seed.`,
+runs the job again and injects faults. The test passes, with exit code 0, if
+both runs end with the same digest (the hash of the model), the ledger has every
+step once, and each kind of fault happened as often as --times asks while the
+job ran.
+
+By default all kinds of faults are injected except --kill-all, --kill-owner and
+--lose-disk. --seed determines the order of the faults and the steps at which
+they happen.`,
 		Example: `  coordinator chaos examples/lenet.yaml
   coordinator chaos --kill-leader --kill-worker --seed 7 --workers 2 examples/lenet.yaml
   coordinator chaos -o json examples/lenet.yaml | jq .recovery`,
@@ -83,10 +86,10 @@ follow from --seed.`,
 	flags.IntVar(&o.Times, "times", 3, "how often each kind of fault is injected")
 	flags.IntVar(&o.Cluster.Replicas, "replicas", 3, "number of coordinators")
 	flags.IntVar(&o.Cluster.Workers, "workers", 4, "number of workers")
-	flags.IntVar(&o.Cluster.Threads, "threads", 1, "threads of each worker")
-	flags.BoolVar(&o.Cluster.Keys, "keys", false, "give all processes new keys, so that they use TLS")
+	flags.IntVar(&o.Cluster.Threads, "threads", 1, "threads per worker")
+	flags.BoolVar(&o.Cluster.Keys, "keys", false, "generate keys for all processes, so that they use TLS")
 	workerBinFlag(c, &o.Cluster.Worker)
-	flags.StringArrayVar(&sets, "set", nil, "override a key of the job file, KEY=VALUE; may be given several times")
+	flags.StringArrayVar(&sets, "set", nil, "override a job key, as KEY=VALUE; may be repeated")
 	progress.Flag(c)
 	cli.Alias(flags, "quiet", "no-progress")
 	format.Flag(c)

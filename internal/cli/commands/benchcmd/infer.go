@@ -21,10 +21,11 @@ func inferCommand() *cobra.Command {
 	var batch int
 	c := &cobra.Command{
 		Use:   "infer",
-		Short: "Measure how fast a network classifies images",
-		Long: `Measures the network alone, from prepared images to scores: images/s if there
-are many, and the median time for a single image on all threads. Weights and
-images are random. Images have the size of the network's paper.`,
+		Short: "Measure inference throughput and latency",
+		Long: `Measures the forward pass, without decoding or preprocessing. Throughput is in
+images/s for a large number of images. Latency is the median time for a single
+image on all threads. Weights and images are random, and the input size is the
+one in the network's paper.`,
 		Example: `  coordinator bench infer
   coordinator bench infer --model resnet18,vgg16 --threads 1 -o json`,
 		Args: cobra.NoArgs,
@@ -44,7 +45,7 @@ images are random. Images have the size of the network's paper.`,
 		},
 	}
 	c.Flags().StringSliceVar(&names, "model", []string{"resnet18", "resnet50", "mobilenet-v2"}, "networks to measure")
-	c.Flags().IntVar(&batch, "batch", 8, "images that a thread takes at a time, if there are many")
+	c.Flags().IntVar(&batch, "batch", 8, "batch size per thread when measuring throughput")
 	run.flags(c, 2)
 	return c
 }

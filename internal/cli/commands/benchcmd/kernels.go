@@ -14,20 +14,21 @@ func kernelsCommand() *cobra.Command {
 	var o speed.KernelOptions
 	c := &cobra.Command{
 		Use:   "kernels",
-		Short: "Measure each layer: forward pass and both gradients",
+		Short: "Measure the forward and backward pass of each layer",
 		Long: `Measures each convolution and fully connected layer of the models: the forward
-pass and both gradients. Layers with the same geometry are measured once. Each
-network follows, with its forward pass and the sum of its layers' limits. Layers
-that run in the lanes of the vectors share one row, with both gradients under
-WEIGHTS.
+pass, the input gradient and the weight gradient. Layers with the same geometry
+are measured once. The output ends with each network's forward pass and the sum
+of its layers' limits. Small layers that are vectorised across examples (one per
+SIMD lane) share one row, with both gradients under WEIGHTS.
 
-Each time stands beside the share of its limit that it reaches. The limit is the
-longer of two times:
-  A  arithmetic: the algorithm's multiply-adds at the peak, which is measured
+Beside each time is the percentage of its roofline limit that the layer reaches.
+The limit is the longer of two times:
+  A  arithmetic: the algorithm's multiply-adds at the peak FLOP/s, measured
      in registers. Winograd's transforms do not count.
   M  memory: reading each input and writing each output once. It is measured on
-     the layer's own operands, so they lie in the cache that they fit.
-A layer that skips zeros, or saves multiplications in the lanes, can exceed it.`,
+     the layer's own operands, so it reflects the cache that holds them.
+A layer that skips zeros, or saves multiplications by vectorising across
+examples, can exceed 100 %.`,
 		Example: `  coordinator bench kernels --model alexnet
   coordinator bench kernels --threads 1 --algorithm direct
   coordinator bench kernels --model vgg11 -o json | jq '.layers[].forward.limit'`,
@@ -52,7 +53,7 @@ A layer that skips zeros, or saves multiplications in the lanes, can exceed it.`
 		},
 	}
 	c.Flags().StringVar(&o.Model, "model", "", "network whose layers are measured (default all)")
-	c.Flags().IntVar(&o.Batch, "batch", 0, "examples (default 256, 128, 32, 16 or 8, by model)")
+	c.Flags().IntVar(&o.Batch, "batch", 0, "batch size (default 256, 128, 32, 16 or 8, by model)")
 	run.flags(c, 0.25)
 	return c
 }

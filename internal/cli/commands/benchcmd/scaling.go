@@ -42,33 +42,33 @@ func scalingCommand() *cobra.Command {
 	var f scalingOptions
 	c := &cobra.Command{
 		Use:   "scaling [JOB.yaml|RUN]...",
-		Short: "Measure clusters of different sizes on this machine",
+		Short: "Measure how distributed training scales with the cluster's size",
 		Long: `Starts clusters of real processes on loopback, one for each number of workers
-and of coordinators. Each trains the same model. The command prints images/s,
+and of coordinators. Each trains the same model. The command prints throughput,
 speed-up, efficiency, how the workers spend their time, and the common digest.
 On Linux each worker gets its own cores while there are enough. With
 --simulate-compute workers sleep instead of computing, while all traffic is
 real: that measures the coordination, with up to 64 workers.
 
-A second table says who added the sums, and the overhead of a step beyond its
-computation. If CORE LOAD is near or above 100 %, this machine's cores limit
-that time.
+A second table shows whether the leader or the workers (all-reduce) summed the
+gradients, and the overhead of a step beyond its computation. If CORE LOAD is
+near or above 100 %, this machine's cores limit the measurement.
 
-With --link-rate each coordinator and worker has a network link of its own, as on
-separate computers. It carries the given rate in each direction. Coordinators
-then run the NATS servers. The command also prints the busiest link, how many
-gradients it carried in a step, and the bytes on all links relative to those
-that the protocol needs. This needs root on Linux. The machine's own network
-interfaces are not used.
+With --link-rate each coordinator and worker has a network link of its own, as
+on separate computers. The link has that bandwidth in each direction.
+Coordinators then run the NATS servers. The command also prints the busiest
+link, how many gradients it carried in a step, and the bytes on all links
+relative to those that the protocol needs. This needs root on Linux. The
+machine's own network interfaces are not used.
 
 With --to-accuracy it estimates how long jobs take to reach an accuracy, for
 each number of workers and each link. A job file is trained in this process,
 once for each of --local-steps. Its run stays in --runs, where later calls reuse
-or resume it. A run's folder is only read. The arithmetic of a worker is
-measured on this machine. Then a cluster of workers that sleep for that time
-measures the rest of a step, or --calculate derives it from the bytes. One
-worker counts as a machine without links. --model times another network, and
-assumes that it needs the same epochs.`,
+or resume it. You can also name a run's folder, which is not changed. A worker's
+compute time is measured on this machine. Then a cluster of workers that sleep
+for that time measures the rest of a step, or --calculate derives it from the
+size of the traffic. A single worker is assumed to have no network traffic.
+--model times another network, and assumes that it needs the same epochs.`,
 		Example: `  coordinator bench scaling --workers 1,2 --replicas 1,3 --model lenet
   coordinator bench scaling --workers 2 --replicas 3 --model alexnet --batch 32 -o json
   coordinator bench scaling --workers 1,4,16,64 --simulate-compute 50ms --plot coordination.svg
@@ -78,24 +78,24 @@ assumes that it needs the same epochs.`,
 	}
 	flags := c.Flags()
 	flags.StringVar(&f.o.Model, "model", "lenet-relu", "network to train")
-	flags.IntVar(&f.o.Batch, "batch", 0, "examples of a step, in weak mode of each worker (default 256, 128, 32, 16 or 8, by model)")
-	flags.IntVar(&f.o.MicroBatches, "micro-batches", 0, "slices of the batch, a power of two (default 8, or more for more workers)")
-	flags.StringVar(&f.mode, "mode", string(scaling.Strong), "strong: all workers share one batch; weak: each worker adds a batch")
-	flags.IntSliceVar(&f.o.Workers, "workers", []int{1, 2}, "numbers of workers")
-	flags.IntSliceVar(&f.o.Replicas, "replicas", []int{1, 3}, "numbers of coordinators; with --to-accuracy one, by default 3")
-	flags.IntVar(&f.o.Threads, "threads", 1, "threads of each worker")
-	flags.Float64Var(&f.seconds, "seconds", 10, "time of each measurement, after the warm-up")
-	flags.StringVar(&f.o.Wire, "wire", "", "gradients on the wire: fp32, the default, or bf16")
-	flags.IntVar(&f.o.WireUnit, "wire-unit", 0, "with bf16, micro-batches of the smallest sum on the wire")
+	flags.IntVar(&f.o.Batch, "batch", 0, "batch size; per worker with --mode weak (default 256, 128, 32, 16 or 8, by model)")
+	flags.IntVar(&f.o.MicroBatches, "micro-batches", 0, "micro-batches per batch, a power of two (default 8, or more for more workers)")
+	flags.StringVar(&f.mode, "mode", string(scaling.Strong), "scaling mode: strong keeps the total batch size fixed, weak keeps the batch size per worker fixed")
+	flags.IntSliceVar(&f.o.Workers, "workers", []int{1, 2}, "worker counts to measure")
+	flags.IntSliceVar(&f.o.Replicas, "replicas", []int{1, 3}, "coordinator counts to measure; --to-accuracy takes a single count, and uses 3 unless you give one")
+	flags.IntVar(&f.o.Threads, "threads", 1, "threads per worker")
+	flags.Float64Var(&f.seconds, "seconds", 10, "duration of each measurement in seconds, after the warm-up")
+	flags.StringVar(&f.o.Wire, "wire", "", "number format in which gradients are sent: fp32, the default, or bf16")
+	flags.IntVar(&f.o.WireUnit, "wire-unit", 0, "with --wire bf16, the number of micro-batches that are summed before rounding")
 	flags.Var(cli.DurationFlag(&f.o.Simulate), "simulate-compute", "let each worker sleep this long in each step instead of computing")
-	flags.Var(&f.links, "link-rate", "give each process a network link of its own with this rate, such as 100mbit or 1gbit (Linux, root); several with --to-accuracy")
-	flags.Var(cli.DurationFlag(&f.o.Delay), "link-delay", "with --link-rate, the time that a packet takes from one process to another: half a round trip")
+	flags.Var(&f.links, "link-rate", "limit each process to this network bandwidth, such as 100mbit or 1gbit (needs root on Linux); --to-accuracy takes a list")
+	flags.Var(cli.DurationFlag(&f.o.Delay), "link-delay", "with --link-rate, the one-way latency between processes")
 	flags.Float64Var(&f.o.Loss, "packet-loss", 0, "with --link-rate, the `percent` of packets that are lost (needs nftables)")
-	flags.Float64Var(&f.accuracy, "to-accuracy", 0, "estimate the time until the named jobs reach this accuracy, a `share` such as 0.9")
+	flags.Float64Var(&f.accuracy, "to-accuracy", 0, "estimate the time until the named jobs reach this accuracy, a `fraction` such as 0.9")
 	flags.IntSliceVar(&f.curves.localSteps, "local-steps", nil, "with --to-accuracy, the local_steps with which each job file is trained")
-	flags.StringArrayVar(&f.curves.sets, "set", nil, "with --to-accuracy, override a key of the job files, KEY=VALUE; may be given several times")
+	flags.StringArrayVar(&f.curves.sets, "set", nil, "with --to-accuracy, override a job key, as KEY=VALUE; may be repeated")
 	flags.StringVar(&f.curves.folder, "runs", "runs", "with --to-accuracy, the `folder` that keeps the runs")
-	flags.BoolVar(&f.calculate, "calculate", false, "with --to-accuracy, calculate the links' time instead of starting clusters")
+	flags.BoolVar(&f.calculate, "calculate", false, "with --to-accuracy, calculate the communication time instead of measuring it on clusters")
 	cli.Alias(flags, "link", "link-rate")
 	cli.Alias(flags, "loss", "packet-loss")
 	workerBinFlag(c, &f.o.Worker)
@@ -113,9 +113,9 @@ func (f *scalingOptions) run(c *cobra.Command, args []string) error {
 	case c.Flags().Changed("to-accuracy"):
 		return f.toAccuracy(c, args)
 	case name != "":
-		return failure.Usagef("--%s is for the time to an accuracy: add --to-accuracy, or leave it out", name)
+		return failure.Usagef("--%s applies only with --to-accuracy: add that flag, or leave this one out", name)
 	case len(args) > 0:
-		return failure.Usagef("jobs and runs are for the time to an accuracy: add --to-accuracy, or leave out %s", platform.Quote(args[0]))
+		return failure.Usagef("job files and runs are accepted only with --to-accuracy: add that flag, or leave out %s", platform.Quote(args[0]))
 	case len(f.links) > 1:
 		return failure.Usagef("--link-rate %s: give one rate, or add --to-accuracy", f.links)
 	case len(f.links) == 1:

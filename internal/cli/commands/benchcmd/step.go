@@ -25,10 +25,10 @@ func stepCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "step",
 		Short: "Measure a training step of a worker",
-		Long: `Measures a worker's training step without the network: forward and backward pass
-in micro-batches, their sum, the digest of the gradient, the update, and the
-digest of the state in the steps that need it. Images and labels are random. The
-result is the median of five measurements.`,
+		Long: `Measures a worker's training step without communication. That includes the
+forward and backward pass of each micro-batch, summing and hashing the
+gradients, the optimizer step, and hashing the state in the steps that need it.
+Images and labels are random. The result is the median of five measurements.`,
 		Example: `  coordinator bench step --model lenet-relu
   coordinator bench step --model lenet --batch 256 --threads 2 --seconds 10 -o json`,
 		Args: cobra.NoArgs,
@@ -58,8 +58,8 @@ result is the median of five measurements.`,
 		},
 	}
 	c.Flags().StringVar(&o.Model, "model", "lenet-relu", "network to measure")
-	c.Flags().IntVar(&o.Batch, "batch", 0, "examples of a step (default 256, 128, 32, 16 or 8, by model)")
-	c.Flags().IntVar(&o.MicroBatches, "micro-batches", 8, "slices of the batch, a power of two; with batch normalisation fewer by default, as in a job")
+	c.Flags().IntVar(&o.Batch, "batch", 0, "batch size (default 256, 128, 32, 16 or 8, by model)")
+	c.Flags().IntVar(&o.MicroBatches, "micro-batches", 8, "micro-batches per batch, a power of two; as in a job, the default can be lower with batch normalisation")
 	c.Flags().StringVar(&profile, "cpu-profile", "", "write a profile to this file, for go tool pprof")
 	outfile.Flag(c)
 	run.flags(c, 5)

@@ -29,11 +29,12 @@ func backupCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Write a cluster's jobs, models and data sets to one file",
+		Short: "Back up a cluster's jobs, models and data sets to one file",
 		Long: `Writes the jobs of a running cluster to a tar file, with their ledgers, logs,
 newest and best checkpoints, and data sets. Jobs continue meanwhile. FILE
 appears, or replaces an earlier backup, only after the whole backup has been
-checked. It has no keys. "cluster restore" opens it.`,
+checked. The backup contains no TLS keys. Restore it with
+` + "`coordinator cluster restore`" + `.`,
 		Example: "  coordinator cluster backup convoy.tar",
 		Args:    cli.One("a file such as convoy.tar"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -128,11 +129,11 @@ func restoreCommand() *cobra.Command {
 	var o restoreOptions
 	c := &cobra.Command{
 		Use:   "restore FILE --store DIR",
-		Short: "Make a new cluster's data folder from a backup",
+		Short: "Restore a backup into the data folder of a new cluster",
 		Long: `Unpacks a backup into a new or empty data folder. Do this with the same file for
 each coordinator of the new cluster, then start them as for any new cluster.
-Their number, names and addresses can differ. Jobs that were running
-continue from their checkpoints, to the same digests.`,
+Their number, names and addresses can differ from the old cluster's. Jobs that
+were running continue from their checkpoints and produce the same models.`,
 		Example: `  coordinator cluster restore convoy.tar --store /var/lib/convoy
   coordinator cluster restore convoy.tar --check`,
 		Args: cli.One(aBackup),

@@ -22,7 +22,7 @@ func Command() *cobra.Command {
 	c := cli.Group("cluster", "Show a cluster and change its coordinators",
 		`These commands show the coordinators and workers of a cluster, and add and
 remove coordinators while jobs run. To replace a coordinator, add the new one,
-wait until it votes, and remove the old one.`,
+wait until it is a Raft voter, and remove the old one.`,
 		statusCommand(&r), addCommand(&r), removeCommand(&r), transferCommand(&r), recoverCommand(), retentionCommand(&r),
 		backupCommand(&r), restoreCommand())
 	r.Flags(c, client.DefaultTimeout)

@@ -19,11 +19,14 @@ func addCommand(r *remote.Flags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add ID=HOST:PORT/HOST:PORT",
 		Short: "Add a coordinator",
-		Long: `Adds a coordinator, given its name and the addresses of its gRPC API and of its
-Raft. Start it before or after this command, with ` + "`coordinator serve --join`" + ` or
-with all coordinators in --peers. It gets a vote once it has the running jobs'
-states, all ledgers, the newest checkpoints and the data sets. Jobs continue
-meanwhile. A member that has lost its folder needs only a start.`,
+		Long: `Adds a coordinator, given its name and the addresses of its gRPC API and its
+Raft endpoint. Start it before or after this command, with
+` + "`coordinator serve --join`" + ` or with all coordinators in --peers. It becomes a
+voter once it has copied the running jobs' states, all ledgers, the newest
+checkpoints and the data sets. Jobs continue meanwhile.
+
+If an existing member has lost its data folder, just start it: you need not add
+it again.`,
 		Example: `  coordinator cluster add d=10.0.0.4:7070/10.0.0.4:7071
   coordinator serve --id d --store d --listen 10.0.0.4:7070 --raft-listen 10.0.0.4:7071 \
       --nats nats://10.0.0.9:4222 --join 10.0.0.1:7070`,
@@ -48,7 +51,7 @@ meanwhile. A member that has lost its folder needs only a start.`,
 			})
 		},
 	}
-	c.Flags().BoolVar(&wait, "wait", false, "wait until it votes")
+	c.Flags().BoolVar(&wait, "wait", false, "wait until the new coordinator is a voter")
 	o.Flag(c)
 	return c
 }
@@ -87,7 +90,8 @@ func transferCommand(r *remote.Flags) *cobra.Command {
 		Use:   "transfer-leader [ID]",
 		Short: "Transfer leadership to another coordinator",
 		Long: `Transfers leadership to the named coordinator. Without a name it goes to the one
-that is connected to NATS and furthest with the running job. Jobs continue.`,
+that is connected to NATS and most up to date with the running job. Jobs
+continue.`,
 		Example: "  coordinator cluster transfer-leader b",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -24,11 +24,11 @@ func recoverCommand() *cobra.Command {
 		Short: "Continue with one coordinator after a majority is lost",
 		Long: `Makes a stopped coordinator the only member of its cluster, given its data
 folder. Then start it again and add others. It keeps its jobs, data sets and
-checkpoints; whatever only the other coordinators had is lost.
+checkpoints; data that was stored only on the other coordinators is lost.
 
-Use it only if a majority is permanently lost. If the coordinators still have their
-data folders and only their addresses changed, nothing is lost: start all of
-them with the new addresses in --peers.`,
+Use it only if a majority is permanently lost. If the coordinators still have
+their data folders and only their addresses changed, nothing is lost: start all
+of them with the new addresses in --peers.`,
 		Example: "  coordinator cluster recover --store /var/lib/convoy",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -20,11 +20,12 @@ func retentionCommand(r *remote.Flags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "retention",
 		Short: "Show or set when old jobs and data sets are deleted",
-		Long: `Shows or changes the limits beyond which the cluster deletes ended jobs and unused
-data sets, oldest first. There are none by default. A limit that you leave out
-stays as it is, and 0 removes it. Unfinished jobs and sweeps stay, and so do jobs
-with the tag keep. If new limits delete anything, the command shows it and asks.
-Without a terminal it cannot ask, and needs --yes.`,
+		Long: `Shows or changes the retention policy: the limits beyond which the cluster
+deletes ended jobs and unused data sets, oldest first. There are no limits by
+default. A limit that you leave out stays as it is, and 0 removes it. Unfinished
+jobs and sweeps stay, and so do jobs with the tag keep. If the new limits would
+delete anything, the command lists it and asks for confirmation. Without a
+terminal it cannot ask, and needs --yes.`,
 		Example: `  coordinator cluster retention --max-age 30d --max-size 200GB --dry-run
   coordinator cluster retention --max-jobs 500 --yes  # in a script`,
 		Args: cobra.NoArgs,
@@ -39,9 +40,9 @@ Without a terminal it cannot ask, and needs --yes.`,
 		},
 	}
 	d.Flags(c)
-	c.Flags().Var(cli.AgeFlag(&given.MaxAgeSeconds), "max-age", "delete jobs this long after their end, and data sets after their last use: 30d, 12h")
-	c.Flags().Int64Var(&given.MaxJobs, "max-jobs", 0, "most ended jobs to keep, besides the protected ones")
-	c.Flags().Var(cli.SizeFlag(&given.MaxBytes), "max-size", "most space for all jobs and data sets on a coordinator: 200GB")
+	c.Flags().Var(cli.AgeFlag(&given.MaxAgeSeconds), "max-age", "delete jobs this long after they end, and data sets this long after their last use, such as 30d or 12h")
+	c.Flags().Int64Var(&given.MaxJobs, "max-jobs", 0, "maximum number of ended jobs to keep, not counting protected ones")
+	c.Flags().Var(cli.SizeFlag(&given.MaxBytes), "max-size", "maximum disk space for all jobs and data sets on a coordinator, such as 200GB")
 	return c
 }
 

@@ -63,12 +63,15 @@ func checkCommand() *cobra.Command {
 	var o data.Options
 	c := &cobra.Command{
 		Use:   "check SOURCE",
-		Short: "Find copies, conflicting labels and odd images",
-		Long: `Reads the data set SOURCE as its files lie, and changes nothing. It finds equal
-images and copies that were saved again, resized or mirrored, within and across
-splits. It also finds images with different labels, tiny, rare and missing
-classes, odd sizes, blank images and unreadable files. It exits with 1 if a
-finding is serious. The text shows the first cases of each; JSON has them all.`,
+		Short: "Find duplicates, conflicting labels and unusual images",
+		Long: `Checks the data set SOURCE in its original files, and changes nothing. It finds
+exact duplicates and near-duplicates (re-encoded, resized or mirrored images),
+both within a split and leaked across splits. It also finds conflicting labels,
+tiny, imbalanced and missing classes, unusual sizes, blank images and unreadable
+files.
+
+The exit code is 1 if a finding is serious. The text output shows the first
+cases of each finding, and -o json lists all of them.`,
 		Example: "  coordinator data check ~/flowers\n  coordinator data check sets/cifar10 -o json",
 		Args:    cli.One("a set's folder or file"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -80,13 +83,13 @@ finding is serious. The text shows the first cases of each; JSON has them all.`,
 				return err
 			}
 			if slices.ContainsFunc(checked.Findings, func(f FaultJSON) bool { return f.Serious }) {
-				return fmt.Errorf("data set %q has serious faults: mend them before you trust a result", checked.Name)
+				return fmt.Errorf("data set %q has serious problems: fix them before you trust a result", checked.Name)
 			}
 			return nil
 		},
 	}
 	c.Flags().StringVar(&o.Format, "format", data.FormatAuto, strings.Join(data.Formats(), ", "))
-	c.Flags().BoolVar(&o.Nested, "nested", false, "use the upper folders as classes if several contain the same folders")
+	c.Flags().BoolVar(&o.Nested, "nested", false, "use the top-level folders as classes even if several of them have the same subfolders")
 	inputs.TableFlags(c, &o.Table)
 	out.Flag(c)
 	progress.Flag(c)

@@ -20,9 +20,9 @@ func converterCommand() *cobra.Command {
 		Use:   "converter",
 		Short: "Print a Python program that converts other formats",
 		Long: `Prints a Python program that converts MATLAB, HDF5, PyTorch, pickle, STL-10,
-TFRecord and LMDB files. Give it a folder and a new one. It converts all files,
-keeps the splits apart, lists what it leaves out, and names the packages that it
-lacks. Then train on the new folder.`,
+TFRecord and LMDB files. Run it with a source folder and a new output folder. It
+converts all files, keeps the splits apart, lists what it leaves out, and names
+any Python packages that you need to install. Then train on the new folder.`,
 		Example: "  coordinator data converter | python3 - svhn svhn-converted",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

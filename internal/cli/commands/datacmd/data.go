@@ -27,7 +27,8 @@ func Command() *cobra.Command {
 	return cli.Group("data", "Fetch, import, check, show and delete data sets",
 		`Training can read a data set from its own files. Importing the set decodes and
 checks all images once, and writes shards that are named by their SHA-256. The
-digest of the set's manifest is part of a job's recipe.`,
+digest of the set's manifest is part of a job's recipe: the settings that
+determine the model.`,
 		importCommand(), fetchCommand(), converterCommand(), checkCommand(), verifyCommand(), sampleCommand(), storage.DataListCommand(), deleteCommand())
 }
 

@@ -18,9 +18,9 @@ func deleteCommand() *cobra.Command {
 		Use:   "delete SET...",
 		Short: "Delete data sets from a cluster",
 		Long: `Deletes data sets from all coordinators, unless an unfinished job or sweep needs
-them. Give a set's name, or at least 8 digits of its manifest; stored weights have
-only a manifest. The command shows the sets and asks. Your own files stay, and the
-next job uploads them again.`,
+them. Give a set's name, or at least 8 digits of its manifest's digest. Stored
+weights have no name, so give their digest. The command shows the sets and asks
+for confirmation. Your own files stay, and the next job uploads them again.`,
 		Example: "  coordinator data delete cifar10",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

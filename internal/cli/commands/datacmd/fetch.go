@@ -36,8 +36,8 @@ continues where it stopped. The command uses HTTPS_PROXY and HTTP_PROXY.`,
 		Args: cli.One("the set's name: " + strings.Join(source.FetchNames(), ", ")),
 		RunE: func(c *cobra.Command, args []string) error { return fetchSet(c, f, args[0]) },
 	}
-	f.Out.Flag(c, "folder for the files")
-	c.Flags().StringVar(&f.Mirror, "mirror", "", "address of a folder that holds the same files, instead of the publisher's")
+	f.Out.Flag(c, "folder to download into")
+	c.Flags().StringVar(&f.Mirror, "mirror", "", "base URL of a mirror to download from instead of the publisher")
 	progress.Flag(c)
 	return c
 }

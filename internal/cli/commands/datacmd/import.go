@@ -35,12 +35,12 @@ func importCommand() *cobra.Command {
 		Short: "Convert a data set to shards",
 		Long: `Reads the data set in the folder SOURCE, decodes and checks every image, and
 writes shards and a manifest to a new folder. Name that folder as data.dir of a
-job. The format follows from the files, unless --format names it. A folder of
-images has the form SOURCE/CLASS, or SOURCE/SPLIT/CLASS with train, val and test.
-Labels may also be in a table beside the images, or in Parquet files with them.
-If a set has no test examples, a part of each class is set aside for them. Files
-that are left out are listed on stderr. The new folder appears only once it is
-complete.`,
+job. The format is detected from the files, unless --format names it. A folder
+of images has the form SOURCE/CLASS, or SOURCE/SPLIT/CLASS with train, val and
+test. Labels may also be in a table beside the images, or in Parquet files with
+them. If a set has no test examples, a fraction of each class is held out as the
+test split. Files that are left out are listed on stderr. The new folder appears
+only once it is complete.`,
 		Example: `  coordinator data import ~/cifar-10-batches-bin --name cifar10 -o sets/cifar10
   coordinator data import ~/flowers --name flowers --resize 224 --keep-aspect -o sets/flowers
   coordinator train --data cifar10 --data-dir sets/cifar10 --model nin`,
@@ -51,16 +51,16 @@ complete.`,
 	f.out.Flag(c, "folder to write, new or empty")
 	flags.StringVar(&f.name, "name", "", "the set's name in job files (default SOURCE's, or cifar10, cifar100)")
 	flags.StringVar(&f.o.Format, "format", data.FormatAuto, strings.Join(data.Formats(), ", "))
-	flags.StringVar(&f.validation, "validation", "", "part of each class to set aside: for the test if there is none (default 0.1), else for validation")
-	flags.Uint64Var(&f.o.Seed, "seed", 0, "seed for the examples that are set aside and for --shuffle")
+	flags.StringVar(&f.validation, "validation", "", "fraction of each class to hold out: as the test split if the set has none (default 0.1), otherwise as the validation split")
+	flags.Uint64Var(&f.o.Seed, "seed", 0, "random seed for the held-out split and for --shuffle")
 	flags.BoolVar(&f.o.Shuffle, "shuffle", false, "shuffle the training examples first, for jobs with data.window")
-	flags.StringVar(&f.resize, "resize", "", "size for a folder's images in pixels: one side, as in 64, or height and width, as in 96x128")
-	flags.BoolVar(&f.o.KeepAspect, "keep-aspect", false, "store photos compressed and in their proportions, as a job with input.fit does")
+	flags.StringVar(&f.resize, "resize", "", "resize a folder's images to this size in pixels: one side, as in 64, or height and width, as in 96x128")
+	flags.BoolVar(&f.o.KeepAspect, "keep-aspect", false, "store photos compressed and keep their aspect ratio, as a job with input.fit does")
 	flags.Float32Var(&f.o.CropPct, "crop-pct", 0, "with --keep-aspect: the job's input.crop_pct, if it is below 0.875")
-	flags.StringVar(&f.o.TestSplit, "test-split", "", "folder of the test examples if there are several: test, val or its own name (default test)")
-	flags.BoolVar(&f.o.Nested, "nested", false, "use the upper folders as classes if several contain the same folders")
+	flags.StringVar(&f.o.TestSplit, "test-split", "", "split to test on if there are several candidates: test, val or a folder's name (default test)")
+	flags.BoolVar(&f.o.Nested, "nested", false, "use the top-level folders as classes even if several of them have the same subfolders")
 	flags.BoolVar(&f.o.RGB, "rgb", false, "convert a folder's grey images to RGB")
-	flags.StringVar((*string)(&f.o.Background), "background", "", "background for transparent pixels: white or black; --keep-aspect takes white without it")
+	flags.StringVar((*string)(&f.o.Background), "background", "", "colour behind transparent pixels: white or black; with --keep-aspect the default is white")
 	flags.BoolVar(&f.o.SkipBroken, "skip-broken", false, "leave out images that cannot be read, and list them")
 	flags.BoolVar(&f.o.Coarse, "coarse", false, "use CIFAR-100's 20 superclasses instead of its 100 classes")
 	inputs.TableFlags(c, &f.o.Table)
@@ -132,7 +132,7 @@ func (f *importFlags) parse() error {
 		case f.validation == job.ValidationNone.String() || f.validation == job.ValidationAuto.String():
 			f.o.Val = v
 		default:
-			return fmt.Errorf("--validation %q: want a part between 0 and 1 with at most four decimals, as in 0.1", f.validation)
+			return fmt.Errorf("--validation %q: want a fraction between 0 and 1 with at most four decimals, as in 0.1", f.validation)
 		}
 	}
 	if f.o.CropPct != 0 && !f.o.KeepAspect {

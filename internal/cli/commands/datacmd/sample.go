@@ -58,7 +58,7 @@ func sampleCommand() *cobra.Command {
 	var f sampleFlags
 	c := &cobra.Command{
 		Use:   "sample SET",
-		Short: "Draw examples with their labels",
+		Short: "Draw a grid of examples with their labels",
 		Long: `Draws a grid of random examples, each with its class below. SET is the folder of
 an imported set, a folder that ` + "`data import`" + ` can read, or digits. If the
 examples came from image files, it lists those.`,
@@ -102,12 +102,12 @@ examples came from image files, it lists those.`,
 			})
 		},
 	}
-	c.Flags().IntVarP(&f.n, "number", "n", 64, "examples to draw")
-	c.Flags().StringVar(&f.split, "split", data.Train, "train, val or test")
-	c.Flags().Uint64Var(&f.seed, "seed", 1, "seed that chooses them")
-	c.Flags().StringVar(&f.augment, "augment", "", "job file whose augmentation to apply, as in its first epoch")
+	c.Flags().IntVarP(&f.n, "number", "n", 64, "number of examples to draw")
+	c.Flags().StringVar(&f.split, "split", data.Train, "split to sample from: train, val or test")
+	c.Flags().Uint64Var(&f.seed, "seed", 1, "random seed for choosing the examples")
+	c.Flags().StringVar(&f.augment, "augment", "", "apply the augmentation of this job file, as in its first epoch")
 	inputs.TableFlags(c, &f.table)
-	f.out.Flag(c, "file to draw into, PNG")
+	f.out.Flag(c, "PNG file to write")
 	outfile.Flag(c)
 	progress.Flag(c)
 	return c
@@ -179,7 +179,7 @@ func (f sampleFlags) preparation(m data.Manifest) (*data.Preparation, error) {
 		return nil, nil
 	}
 	if f.split != data.Train {
-		return nil, fmt.Errorf("--augment %s: only training examples are changed: leave out --split %s", f.augment, f.split)
+		return nil, fmt.Errorf("--augment %s: only training examples are augmented: leave out --split %s", f.augment, f.split)
 	}
 	file, err := source.ReadJobFile(f.augment, nil)
 	if err == nil {

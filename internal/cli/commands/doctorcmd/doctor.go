@@ -40,11 +40,12 @@ func Command() *cobra.Command {
 	var o cli.Output
 	c := &cobra.Command{
 		Use:   "doctor",
-		Short: "Check this machine and its cluster, and say what to do",
-		Long: `Checks ports, clocks, the key, disk space and fsync speed, memory and the CPU.
-On a coordinator's machine, give it the flags or environment of "serve", before
-or after the start. Elsewhere give it --addr. It changes nothing. The exit code
-is 1 if it finds a problem, and 0 if it finds only warnings.`,
+		Short: "Diagnose problems with this machine and its cluster",
+		Long: `Checks ports, clocks, the TLS key, disk space and fsync speed, memory and the
+CPU. On a coordinator's machine, give it the flags or environment of
+` + "`coordinator serve`" + `, which may or may not be running. Elsewhere give it --addr.
+It changes nothing. The exit code is 1 if it finds a problem, and 0 if it finds
+only warnings.`,
 		Example: `  coordinator doctor --job examples/lenet.yaml
   coordinator doctor --id a --tls keys/a --peers a=10.0.0.1,b=10.0.0.2,c=10.0.0.3
   coordinator doctor --addr 10.0.0.1 --tls keys/w`,
@@ -62,8 +63,8 @@ is 1 if it finds a problem, and 0 if it finds only warnings.`,
 	}
 	f.Flags.Flags(c.Flags())
 	c.Flags().StringVar(&f.addr, "addr", "", "coordinators of a cluster that must be running, host:port,…")
-	c.Flags().StringVar(&f.role, "role", "", "what this machine is: coordinator, worker, user or admin (default: the key's role, else worker with --addr but no --store, else coordinator)")
-	c.Flags().StringVar(&f.job, "job", "", "job file to check the memory for")
+	c.Flags().StringVar(&f.role, "role", "", "this machine's role: coordinator, worker, user or admin (default: the key's role, else worker with --addr but no --store, else coordinator)")
+	c.Flags().StringVar(&f.job, "job", "", "check that this machine has enough memory for this job file")
 	o.Flag(c)
 	return c
 }

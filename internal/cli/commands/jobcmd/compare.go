@@ -31,9 +31,9 @@ func compareCommand(r *remote.Flags) *cobra.Command {
 		Short: "Compare the settings, results and curves of jobs or runs",
 		Long: `Prints the settings that differ between jobs, their best epochs and the results
 of their last ones. --out also draws them, with the curves by epoch, in one
-picture. JOB is a cluster's job, and a SWEEP stands for its trials. RUN
-is the folder of a run, or one with several runs in it. They may be mixed, and
-may still be training.`,
+picture. JOB is a cluster's job, and SWEEP selects all trials of a sweep. RUN is
+the folder of a run, or one with several runs in it. They may be mixed, and may
+still be training.`,
 		Example: "  coordinator job compare runs/lenet-1 runs/lenet-2 lenet-relu-k3v9qa\n  coordinator job compare runs -o runs.png",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -54,7 +54,7 @@ may still be training.`,
 			return jobs.print(c.OutOrStdout())
 		},
 	}
-	out.Flag(c, "file to draw into, SVG or PNG")
+	out.Flag(c, "SVG or PNG file to write")
 	outfile.Flag(c)
 	return c
 }

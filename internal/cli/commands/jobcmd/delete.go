@@ -20,10 +20,10 @@ func deleteCommand(r *remote.Flags) *cobra.Command {
 		Use:   "delete [JOB...]",
 		Short: "Delete ended jobs with their checkpoints",
 		Long: `Deletes jobs that have ended from all coordinators: models, checkpoints, ledgers
-and logs. This cannot be undone. Jobs that you give by their whole ids are
-deleted immediately. For names and filters, the command shows the jobs and asks.
-Filters skip unfinished jobs and sweeps, jobs with the tag keep, and those that
-your key may not delete.`,
+and logs. This cannot be undone. Jobs that you give by their full IDs are
+deleted immediately. For names and filters, the command shows the jobs and asks
+for confirmation. Filters skip unfinished jobs and sweeps, jobs with the tag
+keep, and those that your key may not delete.`,
 		Example: `  coordinator job delete lenet-relu-k3v9qa
   coordinator job delete --where phase=failed --dry-run`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -47,8 +47,8 @@ your key may not delete.`,
 		},
 	}
 	d.Flags(c)
-	c.Flags().StringArrayVar(&where, "where", nil, "the jobs that meet this `condition`, as in job list; may be repeated")
-	c.Flags().StringArrayVar(&tags, "tag", nil, "the jobs with this `tag`; may be repeated")
+	c.Flags().StringArrayVar(&where, "where", nil, "delete the jobs that meet this `condition`, as in job list; may be repeated")
+	c.Flags().StringArrayVar(&tags, "tag", nil, "delete the jobs with this `tag`; may be repeated")
 	return c
 }
 

@@ -20,7 +20,7 @@ func diffCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	return o.With(&cobra.Command{
 		Use:   "diff A B",
-		Short: "Find the first difference between two runs",
+		Short: "Find the step at which two runs diverge",
 		Long: `Compares two runs. Each is a cluster's job, a run's folder, a sweep (its winner)
 or a ledger file. First the command compares the keys of the recipes, which
 include the data set's manifest and the arithmetic version, and then the record
@@ -30,7 +30,7 @@ steps are compared by their place in the training. Exit code 0 means that there
 is no difference, 1 that there is one.`,
 		Example: `  coordinator job diff runs/lenet-relu-1 runs/lenet-relu-2
   coordinator job diff runs/lenet-relu-1 lenet-relu-k3v9qa --addr 10.0.0.5:7070 -o json`,
-		Args: cli.Arguments(2, 2, "two, ids of jobs (see `coordinator job list`) or folders of runs"),
+		Args: cli.Arguments(2, 2, "two job IDs (see `coordinator job list`) or run folders"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return r.WithFinder(c, func(f *runs.Finder) (err error) {
 				var sides [2]verify.Side

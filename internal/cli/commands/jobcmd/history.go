@@ -17,12 +17,14 @@ func historyCommand(r *remote.Flags) *cobra.Command {
 	return o.With(&cobra.Command{
 		Use:   "history JOB|SWEEP|RUN",
 		Short: "Print loss and accuracy of each epoch",
-		Long: `Prints a line for each finished epoch: its learning rate, its mean loss and
-accuracy on the training examples, each measured before the step's update, and
-then loss, top-1 and top-5 accuracy on the validation examples, or else on the
-test examples. There is no top-5 accuracy with five classes or fewer. Several
-labels have mAP and F1 instead of accuracies. The time excludes the first step
-and interruptions. RUN is the folder of a run, which may still be training.`,
+		Long: `Prints a line for each finished epoch: the learning rate, the mean training loss
+and accuracy, and the loss, top-1 and top-5 accuracy on the validation split. If
+there is no validation split, the test split is used. RUN is the folder of a
+run, which may still be training.
+
+Training loss and accuracy are measured before each step's update. Top-5
+accuracy needs more than five classes. Multi-label jobs show mAP and F1 instead
+of accuracy. The time excludes the first step and interruptions.`,
 		Example: "  coordinator job history lenet-relu-k3v9qa\n  coordinator job history runs/lenet-relu-1 -o json",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {

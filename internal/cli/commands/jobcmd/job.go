@@ -22,9 +22,10 @@ func Command() *cobra.Command {
 		`These commands talk to the coordinators of a cluster (see `+"`coordinator serve`"+`).
 Name any of them: the others forward calls to the leader.
 
-The commands that only read also take the folder of a run (RUN), without a
-cluster. A JOB is given by its ID, the beginning of it, or its name. A SWEEP, by
-its ID or its folder, stands for its winner; in lists it stands for its trials.`,
+Read-only commands also take the folder of a run (RUN), without a cluster. A JOB
+is given by its ID, a prefix of the ID, or its name. A SWEEP is given by its ID
+or its folder. It selects the winning trial, or all trials in commands that list
+jobs.`,
 		jobSubmitCommand(&r), listCommand(&r), statusCommand(&r), watchCommand(&r), logsCommand(&r),
 		compareCommand(&r), tagCommand(&r), noteCommand(&r),
 		storage.JobUsageCommand(&r), deleteCommand(&r),

@@ -39,7 +39,7 @@ tags and notes. ` + "`coordinator job list --tag TAG`" + ` finds it again.`,
 			return changeLabels(c, r, o, change)
 		},
 	}
-	c.Flags().StringSliceVar(&remove, "remove", nil, "`tags` to remove, with commas between them")
+	c.Flags().StringSliceVar(&remove, "remove", nil, "comma-separated `tags` to remove")
 	o.Flag(c)
 	return c
 }

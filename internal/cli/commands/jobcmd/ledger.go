@@ -72,15 +72,18 @@ func ledgerCommand(r *remote.Flags) *cobra.Command {
 	var from uint64
 	c := &cobra.Command{
 		Use:   "ledger JOB|SWEEP|RUN",
-		Short: "Print the ledger: who computed each step",
+		Short: "Print the ledger, the audit log of every step",
 		Long: `Prints the ledger of a cluster's job or of a run's folder. Each committed step
-has a row with its loss, chain and time, and with the micro-batches that each
-worker computed. "Audited" blocks were also computed by a second worker, with
-the same result. The row of an evaluation ends with its metrics. SECONDS is the
-time when the step's gradient was sent, since the job's start or, for a folder,
-since its first step. TOOK is the time since the previous step. If no leader saw
-the gradient being sent, both use the time of the record, which covers about a
-tenth of a second. -o json prints one JSON object on each line.`,
+has a row with its loss, its time, its chain (a running hash of the recipe and
+all gradients), and with the micro-batches that each worker computed. "Audited"
+blocks were also computed by a second worker, with the same result. The row of
+an evaluation ends with its metrics.
+
+SECONDS is the time when the step's gradient was sent, since the job's start or,
+for a folder, since its first step. TOOK is the time since the previous step. If
+no leader saw the gradient being sent, both use the time of the Raft log entry,
+which covers about a tenth of a second. -o json prints one JSON object on each
+line.`,
 		Example: `  coordinator job ledger lenet-relu-k3v9qa --from 700
   coordinator job ledger runs/lenet-relu-1 --steps 100:110 -o json`,
 		Args: cli.One(remote.ARun),
@@ -101,7 +104,7 @@ tenth of a second. -o json prints one JSON object on each line.`,
 			})
 		},
 	}
-	wanted.flag(c, "steps to print, from A to B−1")
+	wanted.flag(c, "range of steps to print, from A to B−1")
 	c.Flags().Uint64Var(&from, "from", 0, "first step to print; the same as --steps A:")
 	o.Flag(c)
 	return c

@@ -41,23 +41,25 @@ func listCommand(r *remote.Flags) *cobra.Command {
 folders. They are in the order of submission, with the settings that differ.
 
 A condition is a key, one of = != < <= > >= ~ (contains), and a value. * stands
-for any text, and | separates alternatives. A key is one of the job file, such
-as optimizer.lr, or one of: job, owner, sweep, tag, phase, step, epoch, accuracy,
-top5, train_loss, test_loss, validation_accuracy, validation_loss, best_accuracy,
-best_loss, best_epoch, submitted, started, ended, age, duration,
-images_per_second, digest, recipe_hash. accuracy and top5 are the test's. The
-best epoch's figures are the validation's, or else the test's. Like accuracy,
-with validation_ and best_ too, are balanced_accuracy, macro_f1, micro_f1 and
-mean_average_precision.`,
+for any text, and | separates alternatives. A key is a job file key, such as
+optimizer.lr, or one of: job, owner, sweep, tag, phase, step, epoch, accuracy,
+top5, train_loss, test_loss, validation_accuracy, validation_loss,
+best_accuracy, best_loss, best_epoch, submitted, started, ended, age, duration,
+images_per_second, digest, recipe_hash.
+
+accuracy and top5 are measured on the test split. The best_ keys use the
+validation split, or the test split if there is none. The metrics
+balanced_accuracy, macro_f1, micro_f1 and mean_average_precision are keys too,
+and also take the prefixes validation_ and best_.`,
 		Example: `  coordinator job list --addr 10.0.0.5:7070
   coordinator job list --where "optimizer.lr>=0.05" --sort -accuracy --limit 10
   coordinator job list runs --tag baseline --where "age<7d"`,
 		RunE: func(c *cobra.Command, names []string) error { return f.list(c, r, names) },
 	}
-	c.Flags().StringArrayVar(&f.query.Where, "where", nil, "only jobs that meet this `condition`; may be repeated")
-	c.Flags().StringSliceVar(&f.tags, "tag", nil, "only jobs with all of these `tags`")
+	c.Flags().StringArrayVar(&f.query.Where, "where", nil, "list only jobs that meet this `condition`; may be repeated")
+	c.Flags().StringSliceVar(&f.tags, "tag", nil, "list only jobs with all of these `tags`")
 	c.Flags().StringSliceVar(&f.query.Sort, "sort", nil, "sort by these `keys`; -accuracy puts the highest first")
-	c.Flags().IntVar(&f.query.Limit, "limit", 0, fmt.Sprintf("only the first `n` jobs of --sort, or else the newest; 0 means all (default all, but %d as text on a terminal)", terminalJobs))
+	c.Flags().IntVar(&f.query.Limit, "limit", 0, fmt.Sprintf("list only the newest `n` jobs, or the first with --sort; 0 means all (default all, but %d as text on a terminal)", terminalJobs))
 	c.Flags().StringSliceVar(&f.columns, "columns", nil, "show these `keys` instead of the settings that differ")
 	f.output.Flag(c)
 	return c

@@ -30,7 +30,7 @@ replaces only an earlier checkpoint of the same job.`,
 		},
 	}
 	out.Flag(c, "file to write (default "+rundir.Model+")")
-	c.Flags().BoolVar(&best, "best", false, "the best epoch's checkpoint, by default to "+rundir.Best)
+	c.Flags().BoolVar(&best, "best", false, "save the best epoch's checkpoint, by default to "+rundir.Best)
 	outfile.Flag(c)
 	progress.Flag(c)
 	return c

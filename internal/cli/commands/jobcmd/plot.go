@@ -25,11 +25,12 @@ func plotCommand(r *remote.Flags) *cobra.Command {
 	var out cli.Destination
 	c := &cobra.Command{
 		Use:   "plot JOB|SWEEP|RUN...",
-		Short: "Draw the curves of one or more runs",
-		Long: `Draws the training loss by step and the accuracy by epoch: of the validation
-examples, or else of the test examples. Several labels have mAP instead. Several
-runs share one picture. RUN is the folder of a run, which may still be training;
-JOB is the id of a cluster's job. The file name ends in .svg or .png.`,
+		Short: "Plot the learning curves of one or more runs",
+		Long: `Plots the training loss by step and the validation accuracy by epoch, or the
+test accuracy if there is no validation split. Multi-label jobs show mAP
+instead. Several runs share one picture. RUN is the folder of a run, which may
+still be training; JOB is the id of a cluster's job. The file name ends in .svg
+or .png.`,
 		Example: `  coordinator job plot runs/lenet-relu-1 -o curves.svg
   coordinator job plot runs/lenet-1 runs/lenet-relu-1 -o both.png
   coordinator job plot lenet-relu-k3v9qa --addr 10.0.0.5:7070 -o job.png`,
@@ -67,7 +68,7 @@ JOB is the id of a cluster's job. The file name ends in .svg or .png.`,
 			return printCurves(c, out, drawn, text.Leading(evaluated...))
 		},
 	}
-	out.Flag(c, "file to draw into, SVG or PNG")
+	out.Flag(c, "SVG or PNG file to write")
 	outfile.Flag(c)
 	return c
 }

@@ -15,9 +15,11 @@ func reportCommand(r *remote.Flags) *cobra.Command {
 	var out cli.Destination
 	var best bool
 	c := &cobra.Command{
-		Use:     "report JOB|SWEEP|RUN",
-		Short:   "Write a job's page into one HTML file",
-		Long:    "Writes results, curves, mistakes, pictures of the network, settings, log and\nthe end of the ledger into a page that opens without a server.",
+		Use:   "report JOB|SWEEP|RUN",
+		Short: "Write a job's report as one HTML file",
+		Long: `Writes a self-contained HTML report with the results, learning curves,
+misclassified examples, pictures of the network, settings, log and the end of
+the ledger. It opens without a server.`,
 		Example: "  coordinator job report runs/lenet-relu-1 -o run.html",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {

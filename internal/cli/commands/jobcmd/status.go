@@ -32,7 +32,7 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "status JOB|SWEEP|RUN",
 		Short:   "Show the status of a job or run",
-		Long:    "Shows a job's phase, progress, loss, accuracy and digest, and why it waits.",
+		Long:    "Shows a job's phase, progress, loss, accuracy and digest, and the reason if it is waiting.",
 		Example: "  coordinator job status lenet-relu-k3v9qa\n  coordinator job status runs/lenet-relu-1 -o json | jq .test_accuracy",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -181,8 +181,8 @@ func watchCommand(r *remote.Flags) *cobra.Command {
 		Short: "Follow a job until it ends",
 		Long: `Shows a job's progress on stderr until it ends, then its status on stdout. It
 reconnects if a coordinator stops. Exit code 0 means that the job finished, 1
-that it failed, was cancelled, or is suspect because its machines disagree. A
-run that no process trains ends the command with exit code 1 too.`,
+that it failed, was cancelled, or is suspect because its machines disagree. The
+exit code is also 1 for an unfinished run whose process has stopped.`,
 		Example: "  coordinator job watch lenet-relu-k3v9qa",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -47,9 +47,9 @@ func jobSubmitCommand(r *remote.Flags) *cobra.Command {
 		Short: "Submit a job",
 		Long: `Reads and checks a job file, uploads the parts of the data set that the cluster
 does not have, submits the job and prints its id. Data and model.weights are
-read on this machine. A data set that is not here may be one that the cluster
-holds, by its name or digest in ` + "`data list`" + `. Weights may be those of one of
-the cluster's jobs.`,
+read on this machine. You can also use a data set that the cluster already
+stores: give its name or digest from ` + "`data list`" + `. To start from the weights of
+one of the cluster's jobs, set model.weights to that job.`,
 		Example: `  coordinator job submit examples/lenet.yaml --watch
   coordinator job submit examples/lenet.yaml --set optimizer.lr=0.05 --set seed=7
   coordinator job submit examples/lenet.yaml --dry-run`,

@@ -31,8 +31,9 @@ func jobSweepCommand(r *remote.Flags) *cobra.Command {
 	var f submitFlags
 	c := &cobra.Command{
 		Use:   "sweep FILE",
-		Short: "Try many settings of a job and find the best",
-		Long: `Submits a sweep and prints its id. FILE is a job file with one more section:
+		Short: "Run a hyperparameter search",
+		Long: `Submits a sweep (grid search, random search or successive halving) and prints
+its id. FILE is a job file with one more section:
 
   sweep:
     method: halving   # or grid, or random
@@ -42,7 +43,7 @@ func jobSweepCommand(r *remote.Flags) *cobra.Command {
       batch: [32, 64, 128]
 
 Each trial is a job. The table and the winner depend only on the file and the
-data. Without a cluster, use ` + "`coordinator train --sweep FILE`.",
+data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
 		Example: `  coordinator job sweep examples/sweep.yaml --watch
   coordinator job sweep examples/sweep.yaml --set sweep.trials=9 --dry-run`,
 		Args: cli.One("a sweep file such as examples/sweep.yaml"),
@@ -154,7 +155,8 @@ func sweepWatchCommand(r *remote.Flags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "watch SWEEP|RUN",
 		Short: "Follow a sweep until it ends",
-		Long:  "Shows new results on stderr, then the table. Exit code 1 means no winner. RUN is\nthe folder of a sweep.",
+		Long: `Shows new results on stderr, then the table of trials. Exit code 1 means that
+the sweep has no winner. RUN is the folder of a sweep.`,
 	}
 	o.Flag(c)
 	x.Attach(sweepReader(c, r, func(from runs.Source, s *api.SweepRecord) error { return watchSweep(c, from, s, o, &x) }))

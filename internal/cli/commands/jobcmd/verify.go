@@ -36,11 +36,11 @@ func verifyCommand(r *remote.Flags) *cobra.Command {
 		Use:   "verify JOB|SWEEP|RUN",
 		Short: "Recompute a job's steps and compare them with its ledger",
 		Long: `Recomputes the steps of a cluster's job, or of the run in a folder, on this
-machine. It compares gradients, losses, counts, chains and states with the
-ledger, bit by bit. First it checks the chains of the whole ledger. Computing
-starts from the newest checkpoint before the first step, or from state 0. Exit
-code 0 means that all steps agree, 1 that one differs; the output names the
-first one.`,
+machine. It compares gradients, losses, counts, hash chains and states with the
+ledger, bit for bit. First it checks the chains of the whole ledger. Computing
+starts from the newest checkpoint before the first step, or from the initial
+weights. Exit code 0 means that all steps agree, 1 that one differs; the output
+names the first one.`,
 		Example: `  coordinator job verify runs/lenet-relu-1
   coordinator job verify lenet-relu-k3v9qa --steps 100:200 --addr 10.0.0.5:7070`,
 		Args: cli.One(remote.ARun),
@@ -54,9 +54,9 @@ first one.`,
 			})
 		},
 	}
-	f.steps.flag(c, "steps to verify, from A to B−1 (default all)")
+	f.steps.flag(c, "range of steps to verify, from A to B−1 (default all)")
 	f.data.Flags(c, "the job's own")
-	c.Flags().IntVar(&f.threads, "threads", 0, "threads (default: one for each core)")
+	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
 	progress.Flag(c)
 	f.output.Flag(c)
 	return c

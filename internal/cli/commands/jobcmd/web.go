@@ -34,14 +34,15 @@ func webCommand(r *remote.Flags) *cobra.Command {
 	f := webFlags{valid: 12 * 3600}
 	c := &cobra.Command{
 		Use:   "web [RUN...]",
-		Short: "Show a cluster's jobs, or the runs in folders, in a browser",
-		Long: `With --link, prints links to the pages that the coordinators serve. Without it,
-serves a page on this machine, and prints a full link and one that only watches.
-Either page continues when a coordinator fails. A link acts in your name, so
-keep it secret, and give others a watch-only one.
+		Short: "Open the web UI for a cluster's jobs or for local runs",
+		Long: `Serves the web UI on this machine, and prints a link with full access and a
+read-only link. With --link it instead prints links to the web UI that the
+coordinators serve. In both cases the web UI keeps working when a coordinator
+fails. Anyone with a full link can act in your name, so keep it secret and share
+only read-only links.
 
-With folders, the page shows the runs and sweeps in and below them, also while
-they train. It needs no cluster and changes nothing.`,
+If you name folders, the web UI shows the runs and sweeps in and below them,
+even while they train. This needs no cluster and changes nothing.`,
 		Example: `  coordinator job web --addr 10.0.0.5 --tls keys/ada --link
   coordinator job web --tls keys/ada --link --watch-only --valid 2h
   coordinator job web --addr 10.0.0.5
@@ -67,10 +68,10 @@ they train. It needs no cluster and changes nothing.`,
 			})
 		},
 	}
-	c.Flags().BoolVar(&f.link, "link", false, "print links to the coordinators' pages, and serve none")
-	c.Flags().BoolVar(&f.watchOnly, "watch-only", false, "with --link: the links cannot submit or change jobs")
+	c.Flags().BoolVar(&f.link, "link", false, "print links to the coordinators' web UI instead of serving one")
+	c.Flags().BoolVar(&f.watchOnly, "watch-only", false, "with --link, make the links read-only: they cannot submit or change jobs")
 	c.Flags().Var(cli.AgeFlag(&f.valid), "valid", "with --link: how long the links work, such as 2h or 7d")
-	c.Flags().Bool("insecure", false, "serve the page outside loopback without keys: anyone who reads the network's traffic can use its links")
+	c.Flags().Bool("insecure", false, "serve the web UI outside loopback without keys: anyone who reads the network's traffic can use its links")
 	f.page.Flags(c.Flags())
 	f.page.TlsFlags(c.Flags())
 	f.output.Flag(c)
@@ -84,7 +85,7 @@ func (f *webFlags) check(c *cobra.Command, ring *keys.Ring, dirs []string) error
 			return failure.Usagef("%s is not a folder: name one with runs in it, or leave it out for the cluster's jobs", platform.Quote(dir))
 		}
 		if f.link {
-			return failure.Usagef("--link is for a cluster's pages: leave it out to serve a page for %s", platform.Quote(dir))
+			return failure.Usagef("--link is for a cluster's web UI: leave it out to serve one for %s", platform.Quote(dir))
 		}
 	}
 	for _, flag := range []string{"watch-only", "valid"} {
@@ -94,7 +95,7 @@ func (f *webFlags) check(c *cobra.Command, ring *keys.Ring, dirs []string) error
 	}
 	for _, flag := range []string{"http", "http-url", "http-cert", "http-key", "http-plain", "insecure"} {
 		if c.Flags().Changed(flag) && f.link {
-			return failure.Usagef("--link serves no page: leave out --%s", flag)
+			return failure.Usagef("--link only prints links: leave out --%s", flag)
 		}
 	}
 	if f.valid == 0 || f.valid > int64(keys.AuthorityLifetime.Seconds()) {
@@ -168,7 +169,7 @@ func (f *webFlags) printLinks(c *cobra.Command, cl *client.Client, ring *keys.Ri
 		}
 	}
 	if len(links.Pages) == 0 {
-		return errors.New("no coordinator serves a page that this machine can reach: leave out --link to serve one here, or start the coordinators with --http :" + page.Port)
+		return errors.New("no coordinator serves a web UI that this machine can reach: leave out --link to serve one here, or start the coordinators with --http :" + page.Port)
 	}
 	if f.output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), links)

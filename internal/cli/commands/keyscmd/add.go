@@ -17,11 +17,11 @@ func addCommand() *cobra.Command {
 	seconds := int64(keys.DefaultLifetime / time.Second)
 	c := &cobra.Command{
 		Use:   "add DIR ROLE NAME...",
-		Short: "Make keys",
-		Long: `Makes a key for each name, in the folder DIR/NAME. The roles are:
+		Short: "Create keys for coordinators, workers and users",
+		Long: `Creates a key for each name, in the folder DIR/NAME. The roles are:
 
-  coordinator  one for each, named like its --id
-  worker       any number of workers can share one
+  coordinator  each coordinator needs its own key, named like its --id
+  worker       any number of workers can share one key
   user         submits jobs, sees all of them, and manages its own
   admin        manages all jobs, and the cluster`,
 		Example: "  coordinator keys add keys coordinator a b c\n  coordinator keys add keys user ada",
@@ -41,7 +41,7 @@ func addCommand() *cobra.Command {
 			return errors.Join(err, layout.Pairs(c.OutOrStdout(), rows))
 		},
 	}
-	c.Flags().Var(cli.AgeFlag(&seconds), "valid", "how long a key lasts after its last renewal")
+	c.Flags().Var(cli.AgeFlag(&seconds), "valid", "how long a key stays valid after its last renewal")
 	o.Flag(c)
 	return c
 }

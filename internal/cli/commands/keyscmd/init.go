@@ -24,9 +24,10 @@ func initCommand() *cobra.Command {
 	var wanted []string
 	c := &cobra.Command{
 		Use:   "init DIR",
-		Short: "Create a cluster's authority",
-		Long: `Creates an authority in a folder. Anyone who can read that folder can make any
-key, so keep it to yourself, and keep a copy. The cluster does not need it.
+		Short: "Create a cluster's certificate authority",
+		Long: `Creates a certificate authority (CA) in a folder. Anyone who can read that
+folder can create any key, so keep it private and back it up. The running
+cluster does not need it.
 
 With --key the command can run before each start of a cluster: it keeps the
 authority and the keys that exist, and makes those that are missing. These keys

@@ -11,10 +11,11 @@ import (
 
 // Command returns `coordinator keys`.
 func Command() *cobra.Command {
-	return cli.Group("keys", "Make and revoke the keys of a cluster",
-		`A cluster on a network has an authority of its own, which makes a key for each
-coordinator, for the workers, and for each person. A key is a small folder: copy
-it to its holder, who names it with --tls. Keys in use renew themselves.`,
+	return cli.Group("keys", "Create and revoke a cluster's TLS keys",
+		`A cluster uses mutual TLS with its own certificate authority (CA). The authority
+issues a key for each coordinator, for the workers, and for each person. A key
+is a small folder with a certificate and its private key. Copy it to the machine
+that needs it, and pass it with --tls. Keys in use are renewed automatically.`,
 		initCommand(), addCommand(), listCommand(), revokeCommand())
 }
 

@@ -19,8 +19,8 @@ func listCommand() *cobra.Command {
 	var o cli.Output
 	return o.With(&cobra.Command{
 		Use:     "list DIR",
-		Short:   "List the keys of an authority",
-		Long:    "Lists the keys that an authority has made. It does not know about their renewals.",
+		Short:   "List the keys that a certificate authority has issued",
+		Long:    "Lists the keys that a certificate authority has issued. The expiry dates do not reflect later renewals.",
 		Example: "  coordinator keys list keys",
 		Args:    cli.One("the authority's folder"),
 		RunE: func(c *cobra.Command, args []string) error {

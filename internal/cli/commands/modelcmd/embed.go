@@ -29,10 +29,11 @@ func embedCommand() *cobra.Command {
 	var f embedFlags
 	c := &cobra.Command{
 		Use:   "embed RUN|JOB|FILE IMAGE...",
-		Short: "Write the features of images for NumPy",
-		Long: `Writes a matrix of float32 with a row for each image: the input of the network's
-last layer with weights. Similar images have similar rows. Images and folders
-are read as by ` + "`coordinator model predict`" + `.
+		Short: "Write image embeddings to a NumPy file",
+		Long: `Writes a float32 matrix with one row for each image. The row is the image's
+embedding (feature vector): the input of the network's last layer with weights.
+Similar images have similar embeddings. Images and folders are read as by
+` + "`coordinator model predict`" + `.
 
 Beside NAME.npy, the table NAME.files.csv lists the files in the same order. A
 file that cannot be read keeps its row, which is NaN. The table has its error,
@@ -42,7 +43,7 @@ and the exit code is 2.` + networkHelp,
 		RunE:    f.run,
 	}
 	f.flags(c)
-	f.out.Flag(c, "file to write, .npy")
+	f.out.Flag(c, ".npy file to write")
 	outfile.Flag(c)
 	return c
 }
@@ -78,7 +79,7 @@ func (f *embedFlags) claim(c *cobra.Command, args []string) (matrix, list *outfi
 	case path == "":
 		return nil, nil, failure.Usagef("name the file to write with -o, such as features.npy")
 	case outfile.IsStream(c, path):
-		return nil, nil, failure.Usagef("%s has no place beside it for the list of files: name a regular file that ends in .npy", platform.Quote(path))
+		return nil, nil, failure.Usagef("the list of files cannot be written next to %s: name a regular file that ends in .npy", platform.Quote(path))
 	}
 	if _, err := outfile.FormatOf(c, path, "npy"); err != nil {
 		return nil, nil, err

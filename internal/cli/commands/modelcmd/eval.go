@@ -37,13 +37,14 @@ func evalCommand() *cobra.Command {
 		Short: "Evaluate a trained network on a data set",
 		Long: `Computes the loss and the metrics of a trained network on a data set's test
 examples, precision and recall of each class, the confusion matrix, and the most
-confident mistakes. Those often have wrong labels, also with --split train. The
-figures equal, to the bit, what the run recorded at the end of that epoch. With
-more than 20 classes the text shows only the worst ones; -o json has all. For a
-cluster's job the command downloads the examples that it evaluates.
+confident mistakes. Those are often mislabelled examples; --split train finds
+them in the training data. The results equal, bit for bit, what the run recorded
+at the end of that epoch. With more than 20 classes the text shows only the
+worst ones; -o json has all. For a cluster's job the command downloads the
+examples that it evaluates.
 
---data takes other images, of any size. If they have no test split, all of them
-are evaluated. Their classes are matched with the network's by name.` + networkHelp,
+--data evaluates other images, of any size. If they have no test split, all of
+them are evaluated. Their classes are matched with the network's by name.` + networkHelp,
 		Example: `  coordinator model eval runs/lenet-relu-1
   coordinator model eval runs/lenet-relu-1 --confusion confusion.png
   coordinator model eval runs/pets --data new-photos
@@ -57,7 +58,7 @@ are evaluated. Their classes are matched with the network's by name.` + networkH
 	c.Flags().StringVar(&f.confusion, "confusion", "", "PNG file for the confusion matrix")
 	c.Flags().IntVar(&f.mistakes, "mistakes", 10, "number of the most confident mistakes to show")
 	c.Flags().StringVar(&f.album, "mistakes-picture", "", "PNG file for the images of those mistakes")
-	c.Flags().IntVar(&f.threads, "threads", 0, "threads (default: one for each core)")
+	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
 	f.flags(c)
 	outfile.Flag(c)
 	f.output.Flag(c)
@@ -128,7 +129,7 @@ func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
 	case f.split == data.Val && m.Val == 0:
 		return failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split", f.split, m.Name)
 	case t.Several() && f.confusion != "":
-		return failure.Usagef("--confusion: an image may have several labels, so no class is taken for one other: leave it out, and see the mistakes with --mistakes-picture")
+		return failure.Usagef("--confusion: a multi-label model has no confusion matrix: leave it out, and see the mistakes with --mistakes-picture")
 	case !t.Several() && f.output == cli.JSON:
 		return t.Afford(fmt.Sprintf("the confusion matrix of %d classes in JSON", n), perCell*n*n, "leave out -o json")
 	}

@@ -31,11 +31,11 @@ func explainCommand() *cobra.Command {
 	var f explainFlags
 	c := &cobra.Command{
 		Use:   "explain RUN|JOB|FILE IMAGE",
-		Short: "Draw where a network looked",
-		Long: `Draws a class activation map over an image, and shows the answer. Yellow marks
-the places that add most to the score of the most probable class, or of --class.
-Parts that were cropped before the network saw the image are grey. The image is
-read as by ` + "`coordinator model predict`" + `.` + networkHelp,
+		Short: "Draw a class activation map (CAM) for an image",
+		Long: `Draws a class activation map over an image, and shows the prediction. Yellow
+marks the regions that contribute most to the score of the most probable class,
+or of --class. Parts that were cropped before the network saw the image are
+grey. The image is read as by ` + "`coordinator model predict`" + `.` + networkHelp,
 		Example: `  coordinator model explain runs/pets photo.jpg -o map.png
   coordinator model explain runs/pets photo.jpg --class dog -o map.png`,
 		Args: cobra.ExactArgs(2),
@@ -52,7 +52,7 @@ read as by ` + "`coordinator model predict`" + `.` + networkHelp,
 	}
 	c.Flags().StringVar(&f.class, "class", "", "class to explain, by name or number (default the most probable one)")
 	f.flags(c)
-	f.out.Flag(c, "file to draw into, PNG")
+	f.out.Flag(c, "PNG file to write")
 	outfile.Flag(c)
 	return c
 }

@@ -28,19 +28,19 @@ func exportCommand() *cobra.Command {
 	f := exportFlags{networkFlags: networkFlags{plainUnreachable: true}}
 	c := &cobra.Command{
 		Use:   "export RUN|JOB|FILE",
-		Short: "Write a trained network for ONNX runtimes or PyTorch",
+		Short: "Export a trained network to ONNX or safetensors",
 		Long: `Writes a trained network for other programs. An ONNX file has the whole network,
 for batches of any size. A safetensors file has the state_dict that PyTorch
 expects. The metadata of both has the names of the classes, and says how to
-prepare an image. With several labels it also has their thresholds. The file
-appears only once it is complete.` + networkHelp,
+preprocess an image. For a multi-label model it also has the decision
+thresholds. The file appears only once it is complete.` + networkHelp,
 		Example: `  coordinator model export runs/resnet18-1 -o pets.onnx
   coordinator model export resnet18-k3v9qa --format safetensors -o pets.safetensors
   coordinator model export resnet18 --class-names imagenet.txt -o resnet18.safetensors`,
 		Args: cli.One(aNetwork),
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
 	}
-	c.Flags().StringVar(&f.format, "format", "", "onnx or safetensors (default: by the ending of --out)")
+	c.Flags().StringVar(&f.format, "format", "", "file format: onnx or safetensors (default: by the ending of --out)")
 	f.out.Flag(c, "file to write")
 	outfile.Flag(c)
 	f.flags(c)

@@ -48,7 +48,7 @@ first convolution instead, which needs no image.` + networkHelp,
 	c.Flags().StringVar(&f.layer, "layer", "", "layer to draw")
 	c.Flags().BoolVar(&f.filters, "filters", false, "draw the kernels of the first convolution")
 	f.flags(c)
-	f.out.Flag(c, "file to draw into, PNG")
+	f.out.Flag(c, "PNG file to write")
 	outfile.Flag(c)
 	return c
 }

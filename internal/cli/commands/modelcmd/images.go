@@ -30,9 +30,9 @@ type imageFlags struct {
 
 func (f *imageFlags) flags(c *cobra.Command) {
 	f.networkFlags.flags(c)
-	c.Flags().BoolVar(&f.options.Invert, "invert", false, "exchange light and dark")
-	c.Flags().BoolVar(&f.options.AsIs, "as-is", false, "use the whole image: do not look for a figure in it")
-	c.Flags().IntVar(&f.options.Threads, "threads", 0, "threads (default: one for each core)")
+	c.Flags().BoolVar(&f.options.Invert, "invert", false, "invert the image, swapping light and dark")
+	c.Flags().BoolVar(&f.options.AsIs, "as-is", false, "use the whole image, instead of cropping and centring a figure such as a digit")
+	c.Flags().IntVar(&f.options.Threads, "threads", 0, "number of compute threads (default: one for each core)")
 }
 
 // inputs returns what a command with these arguments reads.

@@ -31,11 +31,11 @@ const DefaultClasses = 10
 
 // Command returns `coordinator model`.
 func Command() *cobra.Command {
-	return cli.Group("model", "Show the models, and use trained networks",
-		`list and summary show the models that a job file or `+"`train --model`"+` can name.
-The others use a trained network, or export it for other programs. They compute
-on this machine, and connect to a cluster only to download from a job that you
-name.`,
+	return cli.Group("model", "List models; evaluate, run, serve and export trained ones",
+		"`list`"+` and `+"`summary`"+` show the models that a job file or `+"`train --model`"+` can
+name. The other commands use a trained network, or export it for other programs.
+They compute on this machine, and connect to a cluster only to download from a
+job that you name.`,
 		listCommand(), summaryCommand(), predictCommand(), embedCommand(), explainCommand(), evalCommand(), featuresCommand(), exportCommand(), serveCommand())
 }
 
@@ -44,10 +44,10 @@ const (
 	networkHelp = `
 
 The network is the newest checkpoint of a run's folder or a cluster's job, a
-checkpoint's file, or an export. A sweep stands for its winner. It can also be
-published weights: ORG/NAME on Hugging Face, a downloaded folder, a file with
---model, or a model that has --pretrained weights, such as resnet18. A file or
-a job of that name comes first.`
+checkpoint file, or an exported model. For a sweep, its winning trial is used.
+You can also name pretrained weights: ORG/NAME on Hugging Face, a downloaded
+folder, a file with --model, or a model that has --pretrained weights, such as
+resnet18. A file or a job of that name takes precedence.`
 	aNetwork = "a run's folder, a .safetensors or .onnx file, a cluster's job, a sweep, or published weights"
 )
 
@@ -64,7 +64,7 @@ type networkFlags struct {
 
 func (f *networkFlags) flags(c *cobra.Command) {
 	c.Flags().BoolVar(&f.best, "best", false, "use the best epoch's checkpoint")
-	c.Flags().StringVar(&f.classNames, "class-names", "", "file with a name for each class: one in each line, or JSON (default the network's own)")
+	c.Flags().StringVar(&f.classNames, "class-names", "", "file of class names, one per line or as JSON (default the network's own)")
 	f.published.flags(c)
 	f.data.Flags(c, "the run's own")
 	f.cluster.Flags(c, client.DefaultTimeout)

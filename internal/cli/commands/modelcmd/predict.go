@@ -31,17 +31,17 @@ func predictCommand() *cobra.Command {
 		Use:   "predict RUN|JOB|FILE IMAGE...",
 		Short: "Classify images with a trained network",
 		Long: `Shows the five most probable classes of each image. Images are PNG, JPEG, GIF,
-BMP, WebP, TIFF or PNM files, or trees of folders with any number of them, in
-the order of their names. Each image is converted to grey or RGB and resized
-like the examples that the network was trained on.
+BMP, WebP, TIFF or PNM files. Folders are read recursively, in alphabetical
+order. Each image is converted to grey or RGB and resized like the examples that
+the network was trained on.
 
 If those examples are single figures on black, such as MNIST's digits, the
 command finds the figure in the image, cuts it out and centres it in the same
 way. The line above the classes says so. --as-is uses the whole image instead;
---invert then exchanges light and dark.
+--invert then swaps light and dark.
 
-A network with several labels gives each class a probability of its own. All
-classes above their thresholds are shown, and marked as the image's labels.
+A multi-label network gives each class an independent probability. All classes
+above their thresholds are shown, and marked as the image's labels.
 
 -o csv prints the columns file, label, score and error. An image has a row for
 its most probable class, or for each of its labels. -o jsonl prints a line of
@@ -53,7 +53,7 @@ the exit code is 2.` + networkHelp,
 		Args: cli.AtLeast(2, "a run's folder, a checkpoint or a cluster's job, and the images"),
 		RunE: f.run,
 	}
-	c.Flags().IntVar(&f.choice.top, "top", 0, "classes to show for each image (default 5, and 1 in CSV)")
+	c.Flags().IntVar(&f.choice.top, "top", 0, "number of classes to show for each image (default 5, and 1 in CSV)")
 	c.Flags().BoolVar(&f.choice.all, "all-scores", false, "show all classes; in CSV each gets a column")
 	f.flags(c)
 	f.out.Flag(c, "file to write, .csv, .jsonl or .json", cli.JSONLines, cli.CSV)

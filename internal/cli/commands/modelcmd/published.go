@@ -29,9 +29,9 @@ type publishedFlags struct {
 }
 
 func (f *publishedFlags) flags(c *cobra.Command) {
-	c.Flags().StringVar(&f.model, "model", "", "network of another program's weights that have no config.json")
-	c.Flags().StringVar(&f.key, "weights-key", "", "network to take from a file of weights that has several, such as teacher")
-	c.Flags().StringArrayVar(&f.sets, "set", nil, "prepare images for published weights with input.KEY=VALUE; may be given several times")
+	c.Flags().StringVar(&f.model, "model", "", "architecture of pretrained weights that come without a config.json")
+	c.Flags().StringVar(&f.key, "weights-key", "", "state dict to load if the weights file has several, such as teacher")
+	c.Flags().StringArrayVar(&f.sets, "set", nil, "set the preprocessing for pretrained weights, as input.KEY=VALUE; may be repeated")
 	cli.SetsKey(c.Flags().Lookup("model"), "model")
 	cli.SetsKey(c.Flags().Lookup("weights-key"), "model.weights_key")
 	cli.SetsKey(c.Flags().Lookup("set"), inputKeys)
@@ -48,7 +48,7 @@ func (f *publishedFlags) meant(c *cobra.Command, name string) bool {
 // unused returns an error if flags are given for a network that needs none.
 func (f *publishedFlags) unused(name string) error {
 	if f.model != "" || f.key != "" || len(f.sets) > 0 {
-		return failure.Usagef("%s says itself what its network and its input are: leave out --model, --weights-key and --set", platform.Quote(name))
+		return failure.Usagef("%s already specifies its architecture and preprocessing: leave out --model, --weights-key and --set", platform.Quote(name))
 	}
 	return nil
 }

@@ -36,14 +36,16 @@ func serveCommand() *cobra.Command {
 	var own pflag.FlagSet // variables set these, as in the other servers
 	c := &cobra.Command{
 		Use:   "serve RUN|JOB|FILE",
-		Short: "Classify images over HTTP",
-		Long: `POST /predict takes an image as the body or as a form's file, and answers with
-[{"label", "score"}], the best first. Hugging Face's InferenceClient works with
-it. The page at / shows where the network looked. GET /health, /model and
-/metrics describe the server. After SIGTERM it finishes its requests and ends.
+		Short: "Serve a model for inference over HTTP",
+		Long: `Runs an HTTP inference server. POST /predict takes an image as the request body
+or as a file in a multipart form. It returns [{"label", "score"}], highest score
+first, so Hugging Face's InferenceClient works with it. The web UI at / shows
+class activation maps. GET /health, /model and /metrics describe the server. On
+SIGTERM it finishes the requests in progress and exits.
 
-Beyond loopback it needs HTTPS with a token or with keys, or --insecure. With
---require-key, the coordinators at --addr say which keys are revoked.` + networkHelp,
+To listen on an address other than loopback, it needs HTTPS with a token or with
+keys, or --insecure. With --require-key, it asks the coordinators at --addr
+which keys are revoked.` + networkHelp,
 		Example: `  coordinator model serve runs/lenet-relu-1
   coordinator model serve model.safetensors --listen :8443 --token-file token \
       --http-cert site.crt --http-key site.key`,
@@ -56,10 +58,10 @@ Beyond loopback it needs HTTPS with a token or with keys, or --insecure. With
 		},
 	}
 	f.door.Flags(&own)
-	own.Var(cli.SizeFlag(&f.limits.MaxBytes), "max-bytes", "largest request; all uploads together may have 16 times as much in memory")
-	own.IntVar(&f.options.MaxPixels, "max-pixels", servedPixels, "most pixels of an image; each thread may need 10 bytes for each")
-	own.IntVar(&f.limits.MaxWaiting, "max-waiting", inferhttp.DefaultMaxWaiting, "most requests that are uploaded and not yet answered")
-	own.Var(cli.DurationFlag(&f.limits.UploadTimeout), "upload-timeout", "longest time for an upload")
+	own.Var(cli.SizeFlag(&f.limits.MaxBytes), "max-bytes", "maximum size of a request; all uploads together may use 16 times as much memory")
+	own.IntVar(&f.options.MaxPixels, "max-pixels", servedPixels, "maximum number of pixels in an image; each thread may need 10 bytes per pixel")
+	own.IntVar(&f.limits.MaxWaiting, "max-waiting", inferhttp.DefaultMaxWaiting, "maximum number of uploaded requests that wait for a response")
+	own.Var(cli.DurationFlag(&f.limits.UploadTimeout), "upload-timeout", "maximum duration of an upload")
 	f.logging.Flags(&own)
 	c.Flags().AddFlagSet(&own)
 	f.imageFlags.flags(c)

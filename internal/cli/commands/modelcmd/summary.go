@@ -34,10 +34,10 @@ func listCommand() *cobra.Command {
 	var o cli.Output
 	return o.With(&cobra.Command{
 		Use:   "list",
-		Short: "List the models",
-		Long: `Lists the models with the images that they were made for, their parameters for
-ten classes, the multiply-adds for one such image (MACS), the default learning
-rate, and the weights that --pretrained takes.`,
+		Short: "List the built-in models",
+		Long: `Lists the built-in models with their input size, their number of parameters for
+ten classes, the multiply-adds per image (MACS), the default learning rate, and
+the weights that --pretrained downloads.`,
 		Example: "  coordinator model list",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -84,10 +84,10 @@ func summaryCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "summary MODEL|JOB.yaml|RUN|JOB",
 		Short: "Show a model layer by layer",
-		Long: `Shows the layers of a built-in model, or the network of a job file, a run's
-folder, a checkpoint, an export or a cluster's job for that job's data, or that
-of published weights. A sweep stands for its winner. The name of a built-in
-model always means that model.
+		Long: `Shows the layers of a network. Name a built-in model, pretrained weights, a job
+file, a run's folder, a checkpoint, an exported model or a cluster's job. A
+job's network is shown for that job's data. For a sweep, its winning trial is
+used. The name of a built-in model always means that model.
 
 Each line has the shape of the output (channels × height × width), the
 parameters, the multiply-adds for one example (MACS), the receptive field in
@@ -122,9 +122,9 @@ memory. With --batch the command also shows the memory that training takes.`,
 	}
 	c.Flags().Var((*imageShape)(&s.Input), "input", "channels, height and width of an image, as in 3x32x32 (default: that of the model, or of the job's data)")
 	c.Flags().IntVar(&s.Classes, "classes", DefaultClasses, "number of classes (default for a job: that of its data)")
-	c.Flags().IntVar(&s.Batch, "batch", 0, "number of examples to show the memory for")
+	c.Flags().IntVar(&s.Batch, "batch", 0, "batch size for which to estimate memory")
 	c.Flags().BoolVar(&s.auxiliary, "auxiliary", false, "include the model's auxiliary classifiers")
-	c.Flags().Var((*cli.Algorithm)(&s.Algorithm), "algorithm", "algorithm of convolutions: auto, or direct")
+	c.Flags().Var((*cli.Algorithm)(&s.Algorithm), "algorithm", "convolution algorithm: auto or direct")
 	s.published.flags(c)
 	s.cluster.Flags(c, client.DefaultTimeout)
 	o.Flag(c)

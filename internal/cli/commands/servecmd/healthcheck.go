@@ -27,12 +27,13 @@ func HealthcheckCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "healthcheck",
 		Short: "Check that a coordinator is serving",
-		Long: `Exits with 0 if the coordinator at --addr is serving: it knows a leader, has a
-vote, and has caught up with the log and the states of the running jobs. Another
-coordinator may then be stopped. It prints no text then, and otherwise says what
-the coordinator waits for. Containers use it as their health check.
+		Long: `Exits with 0 if the coordinator at --addr is serving: it knows a leader, is a
+voter, and has caught up with the Raft log and the states of the running jobs.
+In a rolling restart, it is then safe to stop the next coordinator. The command
+prints nothing on success. Otherwise it says what the coordinator is waiting
+for. Containers use it as their health check.
 
-With --url it asks ` + "`model serve`" + ` instead. It sends no secret, and accepts any
+With --url it checks ` + "`model serve`" + ` instead. It sends no secret, and accepts any
 certificate.`,
 		Example: "  coordinator healthcheck --addr 127.0.0.1:7070",
 		Args:    cobra.NoArgs,
@@ -50,7 +51,7 @@ certificate.`,
 		},
 	}
 	r.Flags(c, 3*time.Second)
-	c.Flags().StringVar(&url, "url", "", "URL of a model's server to ask instead, such as http://127.0.0.1:8080")
+	c.Flags().StringVar(&url, "url", "", "URL of an inference server to check instead, such as http://127.0.0.1:8080")
 	o.Flag(c)
 	return c
 }

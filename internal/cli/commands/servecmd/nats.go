@@ -42,7 +42,7 @@ without keys, any other nats-server works too (see deploy/nats.conf).`,
 		},
 	}
 	f.security.Flags(c.Flags())
-	c.Flags().StringVar(&f.addr, "addr", client.DefaultAddress, "with --tls: addresses of the coordinators, host:port,…, which say what keys are revoked")
+	c.Flags().StringVar(&f.addr, "addr", client.DefaultAddress, "with --tls, the coordinators to ask for revoked keys, host:port,…")
 	c.Flags().StringVar(&f.listen, "listen", "127.0.0.1:4222", "address to serve on, host:port")
 	f.logging.Flags(c.Flags())
 	return c

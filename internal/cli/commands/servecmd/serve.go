@@ -20,11 +20,13 @@ func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a coordinator of a cluster",
-		Long: `Runs a coordinator of a cluster. It votes in Raft, holds the parameters, stores
-the data sets and answers clients and workers. A cluster can have a single
-coordinator; its work is then as durable as that disk. Three coordinators
-survive the loss of any one. Environment variables can set all flags:
-CONVOY_RAFT_LISTEN sets --raft-listen.`,
+		Long: `Runs a coordinator: a replica of the cluster's parameter server. It votes in
+Raft, holds the parameters, stores the data sets and answers clients and
+workers. A cluster can have a single coordinator; its work is then as durable as
+that disk. Three coordinators survive the loss of any one.
+
+Every flag can be set by an environment variable: CONVOY_RAFT_LISTEN sets
+--raft-listen.`,
 		Example: `  coordinator serve --store /var/lib/convoy
 
   coordinator serve --id a --tls keys/a --peers a=10.0.0.1,b=10.0.0.2,c=10.0.0.3

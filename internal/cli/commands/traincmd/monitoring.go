@@ -39,7 +39,7 @@ type monitoring struct {
 
 // attach adds the flags to a command that has its RunE.
 func (m *monitoring) attach(c *cobra.Command) {
-	c.Flags().BoolVar(&m.web, "web", false, "serve a live page on this machine, and print its links; --http implies it")
+	c.Flags().BoolVar(&m.web, "web", false, "serve the web UI on this machine, and print its links; --http implies it")
 	m.http.Flags(c.Flags())
 	m.probes.Flags(c.Flags())
 	m.security.InsecureFlag(c.Flags(), "allow --http, --metrics-listen and --pprof-listen beyond loopback, without encryption or keys")

@@ -42,14 +42,19 @@ func Command() *cobra.Command {
 	var f trainFlags
 	c := &cobra.Command{
 		Use:   "train",
-		Short: "Train a network in this process",
-		Long: `Trains a network in this process. It uses the same code as a cluster: a Raft log
-with one voter, a parameter server and one or more workers. Without flags it
-trains lenet-relu on the built-in data set digits. Progress goes to stderr and
-the result to stdout. The folder of the run has everything that is needed to
-resume it. Ctrl-C saves the current step and exits; pressing it again exits
-immediately. The bits of the model depend only on the recipe: neither --workers
-nor --threads changes them.`,
+		Short: "Train or fine-tune a network on this machine",
+		Long: `Trains a network in this process. Without flags it trains lenet-relu on digits,
+a built-in data set. Use --data for your own images, and add --pretrained for
+transfer learning. ` + "`coordinator help job-file`" + ` lists the keys for --set, and
+explains how the defaults are chosen.
+
+Progress goes to stderr and the result to stdout. The run's folder has
+everything that --resume needs. Ctrl-C saves the current step and exits;
+pressing it again exits immediately.
+
+Training is deterministic: neither --workers nor --threads changes the model. It
+uses the same code as a cluster: a Raft log with one voter, a parameter server
+and one or more workers.`,
 		Example: `  coordinator train
   coordinator train --data photos --resize 64 --epochs 10
   coordinator train --data photos --pretrained
@@ -62,9 +67,9 @@ nor --threads changes them.`,
 	}
 	f.settings.Flags(c.Flags())
 	c.Flags().StringVar(&f.jobFile, "job", "", "read a job file first; other flags override it")
-	c.Flags().StringVar(&f.sweep, "sweep", "", "run all trials of this sweep file, by default with a worker for each core")
-	c.Flags().IntVar(&f.workers, "workers", 1, "workers in this process")
-	c.Flags().IntVar(&f.threads, "threads", 0, "threads of each worker (default: the cores divided by the workers)")
+	c.Flags().StringVar(&f.sweep, "sweep", "", "run the hyperparameter search in this sweep file, by default with one worker per core")
+	c.Flags().IntVar(&f.workers, "workers", 1, "number of data-parallel workers in this process")
+	c.Flags().IntVar(&f.threads, "threads", 0, "threads per worker (default: the cores divided by the workers)")
 	cli.FeatureMemoryFlag(c.Flags(), &f.features)
 	c.Flags().StringVar(&f.out, "out", "", "folder for the run, new or empty (default runs/NAME-N)")
 	c.Flags().StringVar(&f.resume, "resume", "", "resume the run in this folder")

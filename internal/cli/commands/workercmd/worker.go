@@ -59,10 +59,12 @@ func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "worker",
 		Short: "Compute gradients for a cluster",
-		Long: `Joins a cluster and computes its share of each step. Start one on each machine,
-at any time: it waits for its cluster. If a worker is interrupted, the others
-take over its share.
-Environment variables can set all flags: CONVOY_NATS sets --nats.`,
+		Long: `Joins a cluster and computes the gradients for its share of each batch. Start
+one on each machine, at any time: it waits for its cluster. If a worker is
+interrupted, the others take over its share.
+
+
+Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
 		Example: "  worker --tls keys/lab --addr 10.0.0.1:7070,10.0.0.2:7070,10.0.0.3:7070 --nats nats://10.0.0.9:4222",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -79,13 +81,13 @@ Environment variables can set all flags: CONVOY_NATS sets --nats.`,
 	flags.Var(&f.nats, "nats", "URLs of the NATS servers that the coordinators use")
 	cli.ClusterFlag(flags, &f.cluster)
 	flags.StringVar(&f.id, "id", "", "this worker's name, unique in the cluster (default: the machine's name, the process id and four random letters)")
-	flags.IntVar(&f.threads, "threads", 0, "threads (default: one for each core)")
-	flags.StringVar(&f.cache, "cache", defaultCache(), "folder for shards of data sets; several workers can share it")
-	flags.Var(cli.MebibytesFlag(&f.cacheSize), "cache-size", "most space for shards in the cache, 0 for no limit")
-	flags.Var(cli.MebibytesFlag(&f.memory), "data-memory", "most memory for a data set; less if the job leaves less. The rest is read from --cache")
+	flags.IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
+	flags.StringVar(&f.cache, "cache", defaultCache(), "folder in which to cache data set shards; several workers can share it")
+	flags.Var(cli.MebibytesFlag(&f.cacheSize), "cache-size", "maximum disk space for cached shards, 0 for no limit")
+	flags.Var(cli.MebibytesFlag(&f.memory), "data-memory", "maximum memory for a data set, reduced if training needs the memory; the rest of the set is read from --cache")
 	cli.FeatureMemoryFlag(flags, &f.features)
-	flags.StringVar(&f.peerListen, "peer-listen", "", "host:port or :port for gradients from other workers, or off (default: a free port on the address that reaches NATS)")
-	flags.StringVar(&f.peerAdvertise, "peer-advertise", "", "host:port at which others reach --peer-listen, if that is another one")
+	flags.StringVar(&f.peerListen, "peer-listen", "", "address to listen on for the all-reduce between workers: host:port, :port or off (default: a free port on the address that reaches NATS)")
+	flags.StringVar(&f.peerAdvertise, "peer-advertise", "", "host:port at which other workers reach this one, if it differs from --peer-listen")
 	f.probes.Flags(flags)
 	f.logging.Flags(flags)
 	return c
