@@ -1,5 +1,5 @@
-// Package cli has what the command lines of both programs share: exit codes, signals, flags
-// that environment variables can set, and the version.
+// Package cli holds the command-line code that both programs share: exit codes, signals, flags that
+// environment variables can set, and the version.
 //
 // Exit code 0 means success, 2 that the command line or an input is wrong, 130 that the
 // program was interrupted, and 1 any other error. Errors go to stderr as one sentence that
@@ -45,8 +45,8 @@ func Signals() (context.Context, context.CancelFunc) {
 	return ctx, stop
 }
 
-// Execute runs the command that args name and returns its error. If that advises a flag which
-// the command lacks, Execute adds where the flag belongs, in root or in another program.
+// Execute runs the command that args name and returns its error. If the error suggests a flag that
+// the command lacks, Execute adds which command of root or of programs has that flag.
 func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, stderr io.Writer, programs ...*cobra.Command) error {
 	for _, w := range []io.Writer{stdout, stderr} {
 		if f, ok := w.(*os.File); ok {

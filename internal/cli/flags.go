@@ -126,9 +126,9 @@ var (
 	advisedFlag = regexp.MustCompile(`(?:^|[ (])--([a-z][a-z0-9-]*)`)
 )
 
-// placed returns what to add to a message of c that advises flags which c lacks. Such messages
-// come from code that several commands share, and from other processes. args are the user's
-// words, which a message may repeat. programs are the commands to search besides c's own.
+// placed returns a hint to append if a message suggests flags that c lacks. Such messages come from
+// code that several commands share, and from other processes. args are the user's arguments, which
+// a message may repeat. programs are the commands to search besides c's own.
 func placed(c *cobra.Command, message string, args []string, programs ...*cobra.Command) (more string) {
 	seen := strings.Join(args, " ") + " "
 	for _, match := range advisedFlag.FindAllStringSubmatch(backquoted.ReplaceAllString(message, ""), -1) {

@@ -16,8 +16,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// Probes has the addresses at which other tools look into a process. Both are off by default, and
-// neither asks for a key.
+// Probes holds the addresses of the metrics and pprof endpoints. Both are off by default, and
+// neither requires authentication.
 type Probes struct{ Metrics, Pprof string }
 
 // Flags adds --metrics-listen and --pprof-listen.

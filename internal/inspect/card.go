@@ -48,8 +48,8 @@ func (t *Trained) numbered() bool {
 	return slices.Equal(t.names, ClassNamesOf(data.Manifest{Classes: len(t.names)}))
 }
 
-// PublishedData stands in a recipe for the unknown data on which published weights were trained.
-// Other sets are read for them as photos. in needs a size.
+// PublishedData is a recipe's placeholder for the unknown data on which pretrained weights were
+// trained. Other sets are read for them as photos. in needs a size.
 func PublishedData(in job.Input, channels, classes int) job.Data {
 	const examples = 1 << 10 // enough for a batch
 	return job.Data{
@@ -58,8 +58,8 @@ func PublishedData(in job.Input, channels, classes int) job.Data {
 	}
 }
 
-// Published returns the network of weights that were trained elsewhere. It reads whole photos. r has
-// PublishedData and a normalisation, and name is for messages.
+// Published returns the network of weights that were trained elsewhere. It reads full-size photos.
+// r has PublishedData and a normalisation, and name is for messages.
 func Published(name string, r job.Recipe, params []float32) (*Trained, error) {
 	net, err := models.ForRecipe(r)
 	if err != nil {

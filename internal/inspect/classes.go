@@ -14,7 +14,7 @@ import (
 	"convoy/job"
 )
 
-// unknown stands for a class or a label of a data set that the network does not have.
+// unknown marks a class or a label of a data set that the network does not have.
 const unknown = -1
 
 // A match says which of the network's classes the classes of a data set are.
@@ -58,9 +58,9 @@ func (t *Trained) match(m data.Manifest) (match, error) {
 	return found, nil
 }
 
-// matchOtherNames finds those of theirs that are still unknown among the classes' aliases. Published
-// weights also answer to each of the synonyms in a name such as "tench, Tinca tinca", if no other
-// class has it, and with underscores for spaces.
+// matchOtherNames looks up the still unmatched names of theirs in the classes' aliases. For
+// pretrained weights, each synonym in a name such as "tench, Tinca tinca" also matches, unless
+// another class has it too. Underscores match spaces there.
 func (t *Trained) matchOtherNames(classes []int32, theirs []string) {
 	spell := func(name string) string { return folded(strings.ReplaceAll(strings.TrimSpace(name), "_", " ")) }
 	index := map[string]int32{}

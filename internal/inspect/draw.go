@@ -117,7 +117,7 @@ func (t *Trained) firstKernels() (_ nn.Info, shape []int, weights []float32) {
 	return nn.Info{}, nil, nil
 }
 
-// drawnClasses is the most rows of a drawn matrix. With more classes, a row stands for several.
+// drawnClasses is the maximum number of rows in a drawn confusion matrix. More classes are grouped.
 const drawnClasses = 1000
 
 // Picture returns the confusion matrix for drawing. names are those of the classes.

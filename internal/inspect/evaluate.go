@@ -17,13 +17,13 @@ import (
 // Evaluation has the results of a network on the examples of a split. Its classes are the network's.
 type Evaluation struct {
 	Examples int
-	LossSum  float64 // the same bits as in the ledger
-	// Correct counts the examples whose label has the highest score (the first of equal ones). With
-	// several labels it counts those without any mistake at a probability of 0.5.
+	LossSum  float64 // bit-identical to the ledger's
+	// Correct counts the examples whose label has the highest score (the first of equal ones). For
+	// multi-label data it counts exact matches at a threshold of 0.5.
 	Correct   int
 	Top5      int // examples in which fewer than five scores are higher than the label's
 	Result    measure.Result
-	Confusion Confusion // nil with several labels
+	Confusion Confusion // nil for multi-label models
 	Mistakes  []Mistake // the most confident first
 	LeftOut   int       // examples of classes that the network does not know
 	Notes     []string  // for the user, such as how the classes were matched
@@ -54,9 +54,9 @@ type EvalOptions struct {
 	choose bool // take the thresholds that are best for these examples, instead of the network's
 }
 
-// Evaluate evaluates the examples of a set's split, like the evaluation after an epoch: loss, counts
-// and metrics are the same to the bit, with any number of threads. Another set than the network's own
-// may have any size of images, in grey or colour, and its classes are matched by name.
+// Evaluate evaluates the examples of a set's split, like the evaluation after an epoch: loss,
+// counts and metrics are bit-identical, with any number of threads. A set other than the network's
+// own may have any size of images, in grey or colour, and its classes are matched by name.
 func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Set, o EvalOptions) (Evaluation, error) {
 	m := set.Manifest
 	labels, err := t.labelling(m)
@@ -142,7 +142,7 @@ type tally struct {
 
 	losses        []float64
 	answers       []float32 // in form
-	seen          []seen    // only with several labels, whose mistakes depend on the thresholds
+	seen          []seen    // only for multi-label data, where mistakes depend on the thresholds
 	correct, top5 int
 	worst         ranking
 }

@@ -9,7 +9,7 @@ import (
 	"convoy/kernels"
 )
 
-// All stands for the training, validation and test examples of a set together.
+// All selects the training, validation and test examples of a set together.
 const All = "all"
 
 // A Place says where an example is in its data set.

@@ -54,8 +54,8 @@ func (t *Trained) Bare(copies int) (*export.Model, error) {
 	return m, nil
 }
 
-// exportCopies is how often the weights are in memory besides the checkpoint: without auxiliary
-// layers, in the format's order, and in its file.
+// exportCopies is the number of copies of the weights in memory in addition to the checkpoint:
+// without auxiliary layers, in the format's order, and in its file.
 const exportCopies = 3
 
 // Export returns the network with its Card as a file for other programs, and notes for the user.

@@ -9,18 +9,18 @@ import (
 	"convoy/internal/numeric/measure"
 )
 
-// A Mistake is an example whose label contradicts the network. If the network is confident, the
-// label is often the one that is wrong.
+// A Mistake is a misclassified example. If the network is confident, the label is often the one
+// that is wrong.
 type Mistake struct {
 	Place
 	File   string  // "" if it is not known; see data.Set.Files
-	Labels []int32 // the example's classes: one, unless examples have several labels
-	// Class is the predicted class, which the example does not have. If Missed is true, it is one of
-	// several labels that the example has, and that was not predicted.
+	Labels []int32 // the example's classes: one, unless the data is multi-label
+	// Class is the predicted class, which the example does not have. If Missed is true, it is a true
+	// label that a multi-label model did not predict.
 	Class            int
 	Missed           bool
 	Probability      float64 // of Class
-	LabelProbability float64 // of the example's class; 0 with several labels
+	LabelProbability float64 // of the example's class; 0 for multi-label models
 
 	confidence float64
 }
@@ -34,8 +34,9 @@ func wrongClass(labels []int32, scores []float32) Mistake {
 	return Mistake{Labels: labels, Class: class, Probability: p[class], LabelProbability: p[labels[0]], confidence: margin}
 }
 
-// wrongLabels returns the wrong and the missed labels of an example with several. The confidence is
-// the distance of a score from its threshold, so that rare classes with low thresholds count alike.
+// wrongLabels returns the false positives and false negatives of a multi-label example. The
+// confidence is the distance of a score from its threshold, so that rare classes with low
+// thresholds count alike.
 func wrongLabels(labels []int32, scores, thresholds []float32) (list []Mistake) {
 	for class, score := range scores {
 		above := float64(score) - float64(outputs{thresholds: thresholds}.threshold(class))

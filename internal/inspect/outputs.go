@@ -34,22 +34,22 @@ func ClassNamesOf(m data.Manifest) []string { return slices.Clone(m.NamesOfClass
 // Several reports whether the network gives an image any number of labels, instead of one class.
 func (t *Trained) Several() bool { return t.Recipe.Data.Several() }
 
-// SetThresholds sets the score above which each class is predicted, with several labels. It ignores
-// a list of another length, such as none.
+// SetThresholds sets a multi-label model's decision threshold for each class. It ignores a list of
+// another length, such as none.
 func (t *Trained) SetThresholds(scores []float32) {
 	if len(scores) == len(t.names) {
 		t.thresholds = scores
 	}
 }
 
-// Thresholds returns what was set or found, or nil. Do not change the result.
+// Thresholds returns the thresholds that were set or found, or nil. Do not change the result.
 func (t *Trained) Thresholds() []float32 { return t.thresholds }
 
 // Rows returns the rows of a job's ledger from a step on.
 type Rows func(ctx context.Context, from uint64) iter.Seq2[*api.LedgerRow, error]
 
-// ReadThresholds takes the thresholds that the validation of this very state has recorded. A state in
-// the middle of an epoch has none.
+// ReadThresholds loads the thresholds that were recorded when exactly this state was validated. A
+// state in the middle of an epoch has none.
 func (t *Trained) ReadThresholds(ctx context.Context, rows Rows) error {
 	if !t.Several() || t.Recipe.Data.Val == 0 || t.thresholds != nil {
 		return nil

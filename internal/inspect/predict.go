@@ -5,7 +5,8 @@ import (
 	"convoy/internal/modelfile"
 )
 
-// Model returns the network for predictions, with the names and thresholds that are known by now.
+// Model returns the network for predictions, with the names and thresholds that are known at the
+// time of the call.
 func (t *Trained) Model(o infer.Options) (*infer.Model, error) {
 	c, err := t.Card()
 	if err != nil {

@@ -26,7 +26,7 @@ const (
 // Example is a test example as its data set stores it.
 type Example struct {
 	Index   int
-	Classes []int32 // one, unless examples have several labels
+	Classes []int32 // one, unless the data is multi-label
 	photo   data.Photo
 }
 
@@ -73,7 +73,7 @@ type Sample struct {
 	Name   string
 	Input  []float32  // of the network
 	Truth  string     // the names of its classes
-	Answer Prediction // with several labels, Name lists them, and Probability is that of the least probable
+	Answer Prediction // if multi-label, Name lists the labels, and Probability is that of the least probable
 	Right  bool
 }
 

@@ -18,7 +18,7 @@ func (c Confusion) add(class, predicted int) {
 	c[class][predicted]++
 }
 
-// Matrix returns all counts. A row or column stands for group classes that follow each other.
+// Matrix returns all counts. Each row and column merges group consecutive classes.
 func (c Confusion) Matrix(group int) [][]int {
 	matrix := make([][]int, (len(c)+group-1)/group)
 	for i := range matrix {
@@ -42,7 +42,7 @@ type ClassScore struct {
 	Precision *float64 // nil if the class was never predicted
 	Recall    *float64 // nil if the class has no examples
 
-	// These are nil unless examples have several labels.
+	// These are nil unless the data is multi-label.
 	AveragePrecision *float64 // also nil if the class has no examples
 	Threshold        *float64 // as a probability
 }
@@ -72,7 +72,7 @@ func (e Evaluation) Scores() (scores []ClassScore) {
 	return scores
 }
 
-// Worst returns the scores of the n classes with the lowest recall, or with several labels the
+// Worst returns the scores of the n classes with the lowest recall, or for multi-label data the
 // lowest average precision. The lowest is first, and classes without examples are last.
 func (e Evaluation) Worst(n int) []ClassScore {
 	scores, none := e.Scores(), new(2.0)

@@ -203,8 +203,8 @@ func (t *Trained) SetData(set *data.Set) error {
 	return nil
 }
 
-// input returns how examples become the network's input, with the moments that normalise them. If
-// those are of the training data, a network without a card needs its manifest.
+// input returns how examples become the network's input, with the mean and standard deviation that
+// normalise them. If those are of the training data, a network without a card needs its manifest.
 func (t *Trained) input() (in job.Input, mean, std []float64, err error) {
 	if in, err = models.InputOf(t.Recipe); err != nil {
 		return in, nil, nil, err

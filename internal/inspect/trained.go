@@ -1,9 +1,9 @@
-// Package inspect examines trained networks: where they look in an image, their accuracy
-// on a data set, the feature maps of their layers, and the record of a run.
+// Package inspect examines trained networks: their class activation maps, their accuracy on a data
+// set, the feature maps of their layers, and the record of a run.
 //
-// It reads a run's folder, a checkpoint or an export, and never writes to them. It computes with the same
-// code as the evaluations of training (data.Preparation, nn.Pass), so loss and counts have
-// the same bits as the run's record.
+// It reads a run's folder, a checkpoint or an export, and never writes to them. It computes with
+// the same code as the evaluations of training (data.Preparation, nn.Pass), so loss and counts are
+// bit-identical to the run's record.
 package inspect
 
 import (
@@ -103,8 +103,8 @@ func newTrained(file string, m modelfile.Model) (*Trained, error) {
 	return t, t.Afford("the network", 0, "")
 }
 
-// viewer computes with the views that an evaluation of the state has. With several labels, sets has
-// the classes of each label.
+// viewer applies the test-time augmentation that an evaluation of the state uses. For multi-label
+// data, sets has the classes of each label.
 func (t *Trained) viewer(pool *kernels.Pool, sets [][]int32) *nn.Viewer {
 	pass := t.Net.NewPass(pool)
 	if t.Several() {
@@ -156,8 +156,8 @@ func footprintOf(net *nn.Net) footprint {
 	}
 }
 
-// Afford returns an error if work on the network does not fit into memory. bytes is what the work
-// needs besides the network itself.
+// Afford returns an error if work on the network does not fit into memory. bytes is the memory that
+// the work needs in addition to the network itself.
 func (t *Trained) Afford(work string, bytes int64, remedy string) error {
 	return host.Afford(work, t.footprint.fixed+t.footprint.example+bytes, remedy)
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // A Caution says why a result may mislead. This file decides on them for runs, jobs, sweeps,
-// evaluations and the page.
+// evaluations and the web UI.
 type Caution struct {
 	Kind   string   `json:"kind"`
 	Jobs   []string `json:"cautioned_jobs,omitempty"` // if several jobs are compared; the other fields are the first one's
@@ -28,7 +28,7 @@ type Caution struct {
 	// These are for NeverPredicted, and for NoBetterThanCommonest, which includes it.
 	Unpredicted      []string `json:"unpredicted_classes,omitempty"` // the first five
 	UnpredictedCount int      `json:"unpredicted_count,omitempty"`
-	// These are for FewExamples. There is no interval with several labels.
+	// These are for FewExamples. There is no interval for multi-label data.
 	Examples int       `json:"examples,omitempty"`
 	Interval []float64 `json:"accuracy_interval,omitempty"`
 	// These are for Copies.
@@ -101,8 +101,8 @@ func SweepCautions(r *api.SweepRecord, winner *api.JobStatus) []Caution {
 
 // Remarks returns the paragraphs that end a result: the advice, which may be empty, and the
 // cautions. Each begins with an empty line. The advice for a network that did not learn takes the
-// place of the caution that says so, because its remedy follows from the whole training. But it
-// knows nothing of unequal classes.
+// place of the caution that says so, because its remedy follows from the whole training. The
+// exception is class imbalance, which the advice does not cover.
 func Remarks(advice string, cautions []Caution) string {
 	var all strings.Builder
 	if advice != "" {
@@ -135,8 +135,8 @@ func ofLastEvaluation(s *api.JobStatus) []Caution {
 // from it by twoSided ones as often.
 const oneSided, twoSided = 1.645, 1.96
 
-// answers cautions against a network that one answer would match, or that leaves out classes. The
-// two have one remedy, so they are one caution.
+// answers cautions if a network is no better than the majority-class baseline, or never predicts
+// some classes. The two have one remedy, so they are one caution.
 func (e Evaluated) answers() []Caution {
 	m := e.Scores.Measured
 	if m.GetLabels() == 0 {
@@ -175,8 +175,8 @@ func (e Evaluated) likeCommonest() string {
 		e.of("accuracy"), notBetter(accuracy, share), e.name(m.Commonest), text.Percent(share))
 }
 
-// likeEqualScores is likeCommonest for several labels. If all examples get the same score, a class's
-// average precision is its share. Random scores give about ln(n)/n more.
+// likeEqualScores is likeCommonest for multi-label data. If all examples get the same score, a
+// class's average precision is its prevalence. Random scores give about ln(n)/n more.
 func (e Evaluated) likeEqualScores() string {
 	m, n := e.Scores.Measured, float64(e.Examples)
 	share := e.share(m.Labels) / float64(m.Occurring)
@@ -218,8 +218,8 @@ func (e Evaluated) remedy() string {
 	return "Train for more --epochs, or on more examples."
 }
 
-// An accuracy is uncertain if its interval reaches further than this on each side. With several
-// labels, figures are uncertain if a class has fewer examples.
+// An accuracy is uncertain if its confidence interval reaches further than this on each side.
+// Multi-label metrics are uncertain if a class has fewer examples.
 const widestMargin, fewestOfClass = 0.03, 30
 
 func (e Evaluated) fewExamples() []Caution {
@@ -265,8 +265,8 @@ func classList(c Caution) string {
 	return strings.Join(items[:last], ", ") + text.If(last > 0, " or ") + items[last]
 }
 
-// copies cautions if at least one in a hundred of a split's examples is a training example too. Fewer
-// cannot change a figure by a point, and published sets have some.
+// copies cautions about leakage if at least 1 % of a split's examples are duplicates of training
+// examples. Fewer cannot change a metric by a percentage point, and published sets have some.
 func copies(counted *api.Copies, d job.Data) []Caution {
 	c := Caution{Kind: Copies, ValidationCopies: int(counted.GetValidation()), TestCopies: int(counted.GetTest())}
 	var parts []string
@@ -283,7 +283,7 @@ func copies(counted *api.Copies, d job.Data) []Caution {
 	return []Caution{c}
 }
 
-// These are what test examples can choose.
+// These are the kinds of model selection that can use the test split.
 const (
 	chosenBest   = "best_epoch"
 	chosenStop   = "early_stop"
@@ -292,8 +292,8 @@ const (
 
 var chosenWords = map[string]string{chosenBest: "the best epoch", chosenStop: "when to stop", chosenTrials: "among the sweep's trials"}
 
-// chosenIn returns what a job's test examples chose. A best epoch that is the last one does not
-// count: it would be reported anyway.
+// chosenIn returns the choices that a job based on its test split. A best epoch that is the last
+// one does not count: it would be reported anyway.
 func chosenIn(s *api.JobStatus) (chosen []string) {
 	if !s.GetPhase().Ended() || !s.GetHasTest() || s.GetValidation() != nil {
 		return nil

@@ -35,7 +35,8 @@ func (all Metrics) measured() *api.Measured {
 	return m
 }
 
-// Probabilities converts the thresholds of several labels to the form that people and JSON get.
+// Probabilities converts multi-label thresholds from logits to probabilities, for text and JSON
+// output.
 func Probabilities(thresholds []float32) (list []float64) {
 	for _, score := range thresholds {
 		list = append(list, measure.Probability(score))

@@ -152,7 +152,7 @@ func (f *Finder) Sweeps(ctx context.Context, names ...string) (all []*api.SweepS
 	return all, f.leaveOut(found.damaged, len(all), names...)
 }
 
-// leaveOut notes what is damaged, and fails if nothing is whole.
+// leaveOut reports the damaged entries, and fails if none is intact.
 func (f *Finder) leaveOut(damaged []error, whole int, names ...string) error {
 	for _, err := range damaged {
 		f.Note(err.Error())

@@ -40,7 +40,7 @@ type Folders struct {
 }
 
 // NewFolders returns the source of the runs in folders, including those that start later. A trial's
-// folder stands for its sweep.
+// folder selects its sweep.
 func NewFolders(dirs ...string) *Folders {
 	f := &Folders{}
 	for _, dir := range dirs {

@@ -46,8 +46,8 @@ func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h His
 // Advice says what to do if the network did not learn. again trains the job again.
 func (h History) Advice(again string) string { return advice.Of(h.epochs, h.recipe, again) }
 
-// Thresholds returns the probabilities above which the state after an epoch predicts each of several
-// labels. There are none with one class for each example.
+// Thresholds returns a multi-label job's decision thresholds after an epoch, as probabilities. A
+// single-label job has none.
 func (h History) Thresholds(epoch uint32) []float64 {
 	for _, e := range h.epochs {
 		if e.Epoch == int(epoch) {

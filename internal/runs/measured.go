@@ -12,10 +12,10 @@ import (
 	"convoy/internal/runs/rundir"
 )
 
-// A run's result has its metrics, but not all that its cautions follow from. So the job's folder
-// keeps those fields of its last status, and a list of runs need not read their ledgers.
+// A run's result has its metrics, but not all the inputs of its cautions. So the job's folder keeps
+// those fields of its last status, and a list of runs need not read their ledgers.
 
-// WriteMeasured keeps what a finished job has measured, in the folder of its run.
+// WriteMeasured saves a finished job's measurements in the folder of its run.
 func WriteMeasured(dir string, s *api.JobStatus) error {
 	content, err := protojson.Marshal(&api.JobStatus{Validation: s.Validation, TestMeasured: s.TestMeasured, ClassNames: s.ClassNames, Copies: s.Copies})
 	if err != nil {

@@ -21,7 +21,7 @@ type BestJSON struct {
 	TestAccuracy *float64  `json:"test_accuracy"` // 0 to 1; null if validation chose an epoch before the last
 	TestLoss     *float64  `json:"test_loss"`
 	TestMetrics  Metrics   `json:"test_metrics,omitempty"`
-	Thresholds   []float64 `json:"thresholds,omitempty"` // of several labels, as probabilities
+	Thresholds   []float64 `json:"thresholds,omitempty"` // multi-label only, as probabilities
 	SHA256       string    `json:"checkpoint_sha256,omitempty"`
 	File         string    `json:"model_file,omitempty"` // in the folder of a run
 }
@@ -73,7 +73,7 @@ type Result struct {
 	TestLoss        float64           `json:"test_loss"`
 	TestTop5        *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
 	TestMetrics     Metrics           `json:"test_metrics,omitempty"`
-	Thresholds      []float64         `json:"thresholds,omitempty"` // of several labels, as probabilities
+	Thresholds      []float64         `json:"thresholds,omitempty"` // multi-label only, as probabilities
 	Digest          string            `json:"digest"`               // of the last state
 	ModelFile       string            `json:"model_file"`
 	Best            *BestJSON         `json:"best,omitempty"`
@@ -84,8 +84,9 @@ type Result struct {
 	History         []EpochJSON       `json:"history"`
 }
 
-// Complete derives what follows from the history and the other fields. sweep is the ID of the
-// run's sweep, or "". The test figures become NaN for a trial that its sweep stopped before the test.
+// Complete computes the fields that derive from the history and the other fields. sweep is the ID
+// of the run's sweep, or "". The test figures become NaN for a trial that its sweep stopped before
+// the test.
 func (res *Result) Complete(sweep string) {
 	s := &api.JobStatus{
 		Phase: api.Phase_PHASE_FINISHED, Sweep: sweep, Epoch: res.Epochs, HasTest: true,

@@ -1,4 +1,5 @@
-// Package runs reads what a job has done, from a cluster or from the folder that `train` made.
+// Package runs reads a job's status, history and checkpoints, from a cluster or from the folder
+// that `train` made.
 //
 // A Run is one job of either kind, and a Source has many. A Finder turns the name that a user
 // typed into them, by the same rule for every command.

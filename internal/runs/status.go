@@ -23,7 +23,7 @@ import (
 	"convoy/job"
 )
 
-// restFactor bounds what following a run costs: after reading its files, a folder keeps the result
+// restFactor bounds the cost of polling a run: after reading its files, a folder caches the result
 // for this multiple of the time that it took.
 const restFactor = 20
 

@@ -32,13 +32,13 @@ type StatusJSON struct {
 	TestLoss         *float64          `json:"test_loss"`
 	TestTop5         *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
 	TestMetrics      Metrics           `json:"test_metrics,omitempty"`
-	Thresholds       []float64         `json:"thresholds,omitempty"` // of several labels, as probabilities
+	Thresholds       []float64         `json:"thresholds,omitempty"` // multi-label only, as probabilities
 	ImagesPerSecond  float64           `json:"images_per_second"`
 	Digest           string            `json:"digest,omitempty"`
 	DigestStep       uint64            `json:"digest_step"`
 	Workers          uint32            `json:"workers" common:"worker_count"`
 	WorkersUsed      map[string]uint64 `json:"workers_used"`      // accepted partials
-	Sums             string            `json:"sums,omitempty"`    // who adds the gradients
+	Sums             string            `json:"sums,omitempty"`    // whether the leader or the workers sum the gradients
 	Scaling          string            `json:"scaling,omitempty"` // what more workers gain
 	Timing           *timingJSON       `json:"timing,omitempty"`
 	Submitted        string            `json:"submitted,omitempty"`

@@ -128,7 +128,7 @@ func (c curves) Split() string { return api.SplitOfAll(c.Runs, run.Validates) }
 // Validates reports whether any of the runs has validation examples.
 func (c curves) Validates() bool { return slices.ContainsFunc(c.Runs, run.Validates) }
 
-// Several reports whether any of the runs has several labels for an example.
+// Several reports whether any of the runs is multi-label.
 func (c curves) Several() bool {
 	return slices.ContainsFunc(c.Runs, func(r run) bool { return dataOf(r.JobStatus).Several() })
 }

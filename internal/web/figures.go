@@ -33,8 +33,8 @@ func labelled(s *api.Scores, metric, expected string) string {
 	return text.If(value != "" && metric != expected, text.Words(metric)+" ") + value
 }
 
-// figuresOf returns the figures of an evaluation in some metrics, the first of which leads. s is
-// nil before the evaluation.
+// figuresOf returns an evaluation's values for some metrics, of which the first is the primary one.
+// s is nil before the evaluation.
 func figuresOf(split string, s *api.Scores, metrics []string) (list []figure) {
 	for i, metric := range metrics {
 		list = append(list, figure{heading(split, metric), cmp.Or(text.Metric(s, metric), "–"), i == 0})
@@ -51,14 +51,14 @@ func shownMetrics(leading string, deciding []string, all ...*api.Scores) []strin
 	return append([]string{leading}, others...)
 }
 
-// dataOf returns what a job's recipe says of its data set, also if another release wrote it.
+// dataOf returns the data set description in a job's recipe, even if another release wrote it.
 func dataOf(j *api.JobStatus) job.Data {
 	var recipe struct{ Data job.Data }
 	_ = json.Unmarshal([]byte(j.Recipe), &recipe) // a run may have none
 	return recipe.Data
 }
 
-// leadingOf returns the metric that stands for some jobs: mAP if all have several labels.
+// leadingOf returns the primary metric of some jobs: mAP if all are multi-label.
 func leadingOf(jobs ...*api.JobStatus) string {
 	if len(jobs) == 0 || slices.ContainsFunc(jobs, func(j *api.JobStatus) bool { return !dataOf(j).Several() }) {
 		return measure.Accuracy
@@ -66,7 +66,7 @@ func leadingOf(jobs ...*api.JobStatus) string {
 	return measure.MeanAP
 }
 
-// Leading returns the metric that stands for the job where only one is shown.
+// Leading returns the job's primary metric, for views that show only one.
 func (r run) Leading() string { return leadingOf(r.JobStatus) }
 
 // deciding returns the metric that chooses the job's best epoch, if its history is known.
@@ -77,8 +77,8 @@ func (r run) deciding() []string {
 	return []string{r.History.metric}
 }
 
-// Figures returns the results of the job's last evaluations. Beside those of the final test, the
-// validation has only its leading one.
+// Figures returns the results of the job's last evaluations. If there is a final test, only the
+// primary validation metric is included.
 func (r run) Figures() []figure {
 	leading := r.Leading()
 	metrics := shownMetrics(leading, r.deciding(), cmp.Or(r.Test(), r.Validation))

@@ -140,7 +140,8 @@ func (r run) Validates() bool { return dataOf(r.JobStatus).Val > 0 }
 // Cautions says why the job's result may mislead.
 func (r run) Cautions() []runs.Caution { return runs.CautionsOf(r.shown()) }
 
-// shown returns the status with the best epoch that the page names, also for a job that keeps none.
+// shown returns the status with the best epoch that the web UI names, also for a job that keeps
+// none.
 func (r run) shown() *api.JobStatus {
 	if r.Best != nil || r.History == nil || r.BestEpoch() == nil {
 		return r.JobStatus
@@ -183,7 +184,7 @@ func (r run) BestFigure() string {
 	return labelled(r.History.best.Deciding(), r.History.metric, measure.Accuracy)
 }
 
-// Remedies says what would help if links limit the job.
+// Remedies returns suggestions for a job that is limited by network bandwidth.
 func (r run) Remedies() []advice.Remedy { return advice.ForLinks(r.JobStatus) }
 
 // bar is a worker's mean step. The ends of its parts are in percent of the longest bar.

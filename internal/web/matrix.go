@@ -34,8 +34,8 @@ type cell struct {
 	Predicted string
 }
 
-// Shade goes from 0 for an empty cell to shades. The wrong shares of a good network are small, so
-// theirs follows the square root.
+// Shade goes from 0 for an empty cell to shades. A good network's off-diagonal fractions are small,
+// so their shade follows the square root.
 func (c cell) Shade() int {
 	if c.Right {
 		return int(math.Ceil(shades * c.Share))

@@ -17,8 +17,8 @@ type pendingError struct {
 
 func (pendingError) Error() string { return "the answer is not ready" }
 
-// A memo shares values between requests. It fetches each key once at a time, and holds no lock
-// meanwhile. The zero value is ready to use.
+// A memo is a cache shared between requests. It runs at most one fetch per key at a time, and holds
+// no lock meanwhile. The zero value is ready to use.
 type memo[T any] struct {
 	size int // most entries; 0 means 256
 	// patience is how long a fetch continues without a caller; 0 means to its end.
@@ -41,7 +41,7 @@ type entry[T any] struct {
 type fetcher[T any] func(ctx context.Context, old T) (T, time.Duration, error)
 
 // get returns the value of a key. It fetches one if it has expired or is of another version, which
-// must be comparable. With an error comes the last good value, if there is one.
+// must be comparable. On an error it also returns the last good value, if there is one.
 //
 // If ctx ends first, the error is a pendingError. The fetch continues, with the values of ctx,
 // for later calls.
@@ -111,7 +111,7 @@ func (m *memo[T]) abandon(ctx context.Context, e *entry[T], cancel func()) {
 	}
 }
 
-// safely turns a panic into an error, as net/http does for a handler. A page must not end the
+// safely turns a panic into an error, as net/http does for a handler. The web UI must not crash the
 // coordinator that serves it.
 func (fetch fetcher[T]) safely(ctx context.Context, old T) (value T, life time.Duration, err error) {
 	defer func() {

@@ -61,7 +61,7 @@ type examination struct {
 	Several      bool
 	Figures      []figure
 	Cautions     []runs.Caution
-	Matrix       *matrix    // nil with several labels
+	Matrix       *matrix    // nil for multi-label models
 	Classes      []classRow // the weakest first
 	AllClasses   int
 	Mistakes     []mistake

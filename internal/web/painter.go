@@ -24,9 +24,10 @@ const (
 	maxModelBytes = 256 << 20 // of a checkpoint, the activations and the examples
 	maxMACs       = 2e9       // of an example
 
-	// A drawing is paid for when restFactor times its duration has passed. One that a visitor has
-	// chosen may be drawn on credit. One that only follows a running job may not, and costs
-	// followFactor, because an open page asks for them as long as the job runs.
+	// These values limit the CPU time spent on drawing. A drawing incurs a pause of restFactor times
+	// its duration. A drawing that a visitor requests may start before earlier pauses are over. An
+	// automatic refresh must wait, and uses followFactor, because an open page requests refreshes as
+	// long as the job runs.
 	restFactor   = 50
 	followFactor = 200
 	maxCredit    = 10 * time.Minute
@@ -148,7 +149,7 @@ type download struct {
 	examples []inspect.Example
 }
 
-// renew fetches what it lacks of a job's newest or best checkpoint, and of its examples.
+// renew fetches the missing parts of a job's newest or best checkpoint, and of its examples.
 func (d *download) renew(ctx context.Context, c runs.Source, j *api.JobStatus, best bool) error {
 	_, sha256 := j.Checkpoint(best)
 	if d.sha256 == sha256 && sha256 != "" {
@@ -182,8 +183,8 @@ func (d *download) renew(ctx context.Context, c runs.Source, j *api.JobStatus, b
 	return err
 }
 
-// setThresholds gives a network with several labels the thresholds of its own evaluation, or those
-// of the job's last one if its checkpoint lies within an epoch.
+// setThresholds gives a multi-label network the thresholds of its own evaluation, or those of the
+// job's last one if its checkpoint is from the middle of an epoch.
 func setThresholds(ctx context.Context, c runs.Source, j *api.JobStatus, t *inspect.Trained) error {
 	if !t.Several() || t.Step == 0 {
 		return nil

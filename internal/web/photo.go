@@ -56,7 +56,7 @@ type photoAnswer struct {
 	Step       int
 	Classes    []infer.Class
 	Explained  infer.Class
-	Unlabelled bool // with several labels, no class is above its threshold
+	Unlabelled bool // multi-label only: no class is above its threshold
 	Changes    string
 	Picture    template.URL
 	Legend     string

@@ -21,8 +21,8 @@ import (
 //go:embed assets templates
 var files embed.FS
 
-// An asset is style or script. It stands in the page, which saves requests and makes a report
-// one file.
+// An asset is a style sheet or a script. It is inlined in the page, which saves requests and makes
+// a report one file.
 type asset struct{ content, hash string }
 
 var style, script = assetOf("assets/*.css"), assetOf("assets/*.js")

@@ -1,5 +1,6 @@
-// Package web shows jobs and the runs in folders in a browser, live or as one file. It reads and
-// changes a cluster only through a client, so roles and the audit log apply as they do to commands.
+// Package web is the web UI. It shows jobs and the runs in folders in a browser, live or as one
+// file. It reads and changes a cluster only through a client, so roles and the audit log apply as
+// they do to commands.
 //
 // A view is a function that collects data, and a file of templates that render its parts. An open
 // page's stream repeats both, and sends the parts that have changed. Views get their data from
@@ -19,7 +20,7 @@ import (
 	"convoy/internal/runs"
 )
 
-// Cluster is the part of client.Client that the page uses.
+// Cluster is the part of client.Client that the web UI uses.
 type Cluster interface {
 	runs.Source
 	Cluster(context.Context) (*api.ClusterStatus, error)
@@ -32,7 +33,8 @@ type Cluster interface {
 	CancelSweep(ctx context.Context, sweep string) (*api.SweepRecord, error)
 }
 
-// Page serves the page at "/". Its links and redirects are relative, so any prefix may be stripped.
+// Page serves the web UI at "/". Its links and redirects are relative, so any prefix may be
+// stripped.
 type Page struct {
 	// Downloads lets the form download pretrained weights. Only a client's page may.
 	Downloads bool
@@ -91,7 +93,7 @@ func ReadOnly(source runs.Source) *Page {
 	return p
 }
 
-// New returns the page of a cluster.
+// New returns the web UI of a cluster.
 func New(c Cluster) *Page {
 	p := ReadOnly(c)
 	p.cluster = c

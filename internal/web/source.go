@@ -21,7 +21,7 @@ const (
 	seldom = 5*tick - often
 )
 
-// ask returns a cluster's answer, or the last one if it is late or fails. An error is not kept,
+// ask returns a cluster's answer, or the last one if it is late or fails. An error is not cached,
 // because it may be meant for only one visitor.
 func ask[T any](v *visit, m *memo[T], key string, version any, call func(context.Context) (T, time.Duration, error)) (value T) {
 	got, err := m.get(v.ctx, key, [2]any{version, v.page.changes.Load()}, func(ctx context.Context, _ T) (T, time.Duration, error) {

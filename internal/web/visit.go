@@ -125,10 +125,10 @@ func (v *visit) With(pairs ...any) string {
 // Served is false in a report.
 func (v *visit) Served() bool { return v.page != nil }
 
-// HasCluster is false in a report, and on the page of folders.
+// HasCluster is false in a report, and in the web UI for local folders.
 func (v *visit) HasCluster() bool { return v.Served() && v.page.cluster != nil }
 
-// Over reports whether the process that trained and served the page is ending.
+// Over reports whether the process that trained and served the web UI is ending.
 func (v *visit) Over() bool { return v.Served() && v.page.OpenOnRun && v.page.finished() }
 
 // MaySubmit reports whether the visitor may submit jobs.

@@ -1,8 +1,8 @@
-// Package commands is the command line of the program coordinator.
+// Package commands is the command line of the coordinator program.
 //
-// Each group of commands has a package below this one, and each command or family of small
-// commands a file: jobcmd/submit.go has `coordinator job submit`. The tests here type commands as
-// users do.
+// Each group of commands has a package below this one, and each command or family of small commands
+// has a file: jobcmd/submit.go has `coordinator job submit`. The tests here type commands as users
+// do.
 package commands
 
 import (

@@ -21,8 +21,9 @@ type tab struct {
 	typed string
 }
 
-// flagKinds says what flags take, in the words of a usage line: capitals are a kind, and small
-// letters are the value itself. An entry for one command comes before that for all.
+// flagKinds describes the values of flags in the notation of a usage line: upper case is a
+// placeholder, and lower case is a literal value. An entry for one command overrides the general
+// entry.
 var flagKinds = map[string]string{
 	"algorithm":  anyOf(job.AlgorithmAuto, job.AlgorithmDirect),
 	"background": "white|black",

@@ -1,4 +1,4 @@
-// Package follow shows the course of jobs and sweeps: as lines and tables on the terminal, as
+// Package follow reports the progress of jobs and sweeps: as lines and tables on the terminal, as
 // TensorBoard's event files, and to webhooks.
 package follow
 

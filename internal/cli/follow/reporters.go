@@ -23,8 +23,8 @@ import (
 // pollInterval is the time between two polls of the cluster. Each costs entries in Raft's log.
 const pollInterval = 2 * time.Second
 
-// Reporters pass the jobs that a command follows on to TensorBoard and a webhook. They read
-// the cluster like any client, so no step waits for them.
+// Reporters forward the progress of a command's jobs to TensorBoard and a webhook. They read the
+// cluster like any client, so no step waits for them.
 type Reporters struct {
 	board  board
 	hook   WebhookFlags
@@ -78,8 +78,8 @@ func (r *Reporters) Within(run string) {
 	}
 }
 
-// repeat calls poll periodically, and a last time in finish. Only that time's error counts, because
-// each poll makes up for the earlier ones.
+// repeat calls poll periodically, and a last time in finish. Only the last call's error counts,
+// because each poll catches up on anything that earlier ones missed.
 func repeat(ctx context.Context, poll func() error) (finish func() error) {
 	done := make(chan struct{})
 	var polling sync.WaitGroup
@@ -129,7 +129,7 @@ func (r *Reporters) post(ctx context.Context, cl runs.Source, s *api.JobStatus) 
 	return postEnd(ctx, r.sender, s, cl.Rows(ctx, s.GetJob(), 0), webhook.Retries{Attempts: 3, MaxPause: 10 * time.Second})
 }
 
-// FollowTrials passes a sweep's trials on until finish is called. Trials that have ended in first are
+// FollowTrials reports a sweep's trials until finish is called. Trials that have ended in first are
 // exported, but not posted.
 func (r *Reporters) FollowTrials(ctx context.Context, cl runs.Source, first *api.SweepRecord) (finish func()) {
 	posted := map[string]bool{}
@@ -146,8 +146,8 @@ func (r *Reporters) FollowTrials(ctx context.Context, cl runs.Source, first *api
 	}
 }
 
-// postTrials stops at the first trial that it cannot post, so a dead receiver does not delay the
-// command's end once for each.
+// postTrials stops at the first trial that it cannot post, so an unreachable receiver costs one
+// timeout instead of one per trial.
 func (r *Reporters) postTrials(ctx context.Context, cl runs.Source, sweep string, posted map[string]bool) error {
 	if r.sender == nil {
 		return nil

@@ -25,7 +25,7 @@ func PlanText(plan *api.SweepPlan, trials int, split string) string {
 	return line
 }
 
-// TrialTable is a table with a column for each varied key. Long values stand below it.
+// TrialTable is a table with a column for each varied key. Long values are listed below it.
 type TrialTable struct {
 	rows [][]string
 	long []string

@@ -113,7 +113,7 @@ func postEnd(ctx context.Context, to *webhook.Sender, s *api.JobStatus, rows ite
 	return to.Send(ctx, id, body.Bytes(), retries)
 }
 
-// endText is what a chat shows: a line for the job, and one for each caution.
+// endText returns the chat message: a line for the job, and one for each caution.
 func endText(s *api.JobStatus) string {
 	literal := func(words string) string { return webhook.Literal(fmt.Sprintf("%.500s", printable.Text(words))) }
 	line := "Job " + literal(s.GetJob())

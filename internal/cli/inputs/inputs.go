@@ -1,5 +1,5 @@
 // Package inputs opens data sets and weights for commands: it adds flags, notes, progress and
-// questions to package source.
+// prompts to package source.
 package inputs
 
 import (
@@ -128,7 +128,7 @@ func Agreed(ctx context.Context, in io.Reader, out io.Writer, set fetch.Set) boo
 	if u, err := url.Parse(from); err == nil {
 		from = u.Host
 	}
-	// If the question cannot be shown, nobody answers it.
+	// A write error only means that the prompt gets no answer.
 	_, _ = fmt.Fprintf(out, "data set %q is not here: download %s from %s? [Y/n] ", set.Name, host.Bytes(set.Bytes()), from)
 	answer := make(chan string, 1)
 	go func() { // ends with the process if there is no answer

@@ -86,8 +86,8 @@ func (s *Settings) Flags(flags *pflag.FlagSet, names ...string) {
 	flags.StringArrayVar(&s.sets, "set", nil, "override a job key, as KEY=VALUE; may be repeated")
 }
 
-// Overrides returns what the command line says of the job file. --model and --data reset a
-// group of keys, so they come before --set, which may give another key of the group.
+// Overrides returns the job file settings from the command line. --model and --data reset a group
+// of keys, so they come before --set, which may give another key of the group.
 func (s *Settings) Overrides() []string {
 	var groups, keys []string
 	for _, one := range s.list {

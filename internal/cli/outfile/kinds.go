@@ -53,7 +53,7 @@ var (
 )
 
 // CheckpointOf is Checkpoint for a name that the user has not chosen. It replaces only a state of
-// the same recipe, up to the given step: any other one may be the only copy of a training.
+// the same recipe, up to the given step: any other one may be the only copy of a trained model.
 func CheckpointOf(recipeHash string, step uint64) Kind {
 	return Kind{name: "an earlier checkpoint of this job", where: " with --out", mode: public, holds: func(path string) bool {
 		m, err := checkpoint.About(path)

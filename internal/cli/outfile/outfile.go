@@ -1,4 +1,4 @@
-// Package outfile has the one rule for the files that commands write for their users.
+// Package outfile writes the output files of commands, and decides which files may be overwritten.
 //
 //   - A file appears whole or not at all. A symbolic link leads to the file that is written.
 //   - The files of a run, a sweep, an imported set, a key or a coordinator are never written,
@@ -114,8 +114,8 @@ func (f *File) Write(content []byte) error {
 	})
 }
 
-// Fill lets fill write a temporary file, which it may also read and rewind, and puts that in its
-// place. It applies the rule again first, because another file may have come meanwhile.
+// Fill lets fill write a temporary file, which it may also read and rewind, and then moves it into
+// place. It repeats the overwrite check first, because another file may have appeared meanwhile.
 func (f *File) Fill(fill func(*os.File) error) error {
 	if f.stdout != nil || isPipeOrDevice(f.Path) {
 		return f.fillStream(fill)

@@ -20,7 +20,7 @@ import (
 // tokenVariable has the token itself. A flag would show it to the machine's other users.
 const tokenVariable = "CONVOY_TOKEN"
 
-// ModelFlags say where a model is served, and to whom.
+// ModelFlags set the inference server's address and authentication.
 type ModelFlags struct {
 	address, url         string
 	cert, key, tokenFile string

@@ -1,4 +1,5 @@
-// Package page has the flags of commands that serve the page or a model, and opens their listener.
+// Package page has the flags of commands that serve the web UI or a model, and opens their
+// listener.
 package page
 
 import (
@@ -24,7 +25,7 @@ const (
 	AnyPage     = "127.0.0.1:0"
 )
 
-// Flags say where a command serves the page.
+// Flags say where a command serves the web UI.
 type Flags struct {
 	Address, URL string
 	cert, key    string
@@ -45,7 +46,7 @@ func (f *Flags) TlsFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.plain, "http-plain", false, "serve the web UI over plain HTTP even with --tls, such as behind a reverse proxy")
 }
 
-// Fixed reports whether the page must have exactly its address.
+// Fixed reports whether the web UI must have exactly its address.
 func (f *Flags) Fixed() bool { return f.set.Changed("http") || f.URL != "" }
 
 // Config checks the flags and translates them.
@@ -98,8 +99,8 @@ func openSite(cert, key string) (*keys.Site, error) {
 	return site, nil
 }
 
-// Listen leaves the choice to the system if the default port is taken. The next port could be one
-// that a coordinator needs later.
+// Listen lets the system choose a free port if the default is taken. It does not try the next port,
+// which a coordinator may need later.
 func (f *Flags) Listen(cfg door.Config) (*door.Door, error) {
 	l, err := net.Listen("tcp", f.Address)
 	if err != nil && !f.Fixed() {
@@ -111,15 +112,15 @@ func (f *Flags) Listen(cfg door.Config) (*door.Door, error) {
 	return door.New(l, cfg)
 }
 
-// Personal acts as the person who started it. Its secret paths keep out everyone else,
-// including the machine's other users.
+// Personal is a web UI that acts as the user who started it. Its secret URL paths keep out everyone
+// else, including the machine's other users.
 type Personal struct {
 	*door.Door
 	Secrets door.Secrets
 	Person  keys.Identity
 }
 
-// OpenPersonal listens for the page of a key's holder. ring may be nil.
+// OpenPersonal opens the listener of a web UI that acts as the key's holder. ring may be nil.
 func (f *Flags) OpenPersonal(ring *keys.Ring) (*Personal, error) {
 	cfg, err := f.Config(ring != nil)
 	if err != nil {
@@ -158,7 +159,8 @@ func (p *Personal) Announce(c *cobra.Command) {
 	}
 }
 
-// During adds the page of a run to do. Open pages get the run's final state.
+// During wraps do so that the run's web UI is served while it executes. Open browser tabs receive
+// the run's final state.
 func (p *Personal) During(c *cobra.Command, do func(context.Context, *client.Client) error) func(context.Context, *client.Client) error {
 	return func(ctx context.Context, cl *client.Client) error {
 		p.Announce(c)

@@ -16,8 +16,8 @@ import (
 // lineInterval is the time between two lines if nothing special happens.
 const lineInterval = 2 * time.Second
 
-// lines prints one plain line an interval, and one at the first loss, at each new
-// accuracy, at each new reason to wait, and at the end.
+// lines prints one plain line per interval, and one at the first loss, at each new accuracy, at
+// each new reason to wait, and at the end.
 type lines struct {
 	w       io.Writer
 	now     func() time.Time

@@ -17,8 +17,8 @@ import (
 	"convoy/internal/text/printable"
 )
 
-// live draws a few lines on a terminal again and again. It reads no input and handles no
-// signals, so the terminal keeps its settings and an interrupt reaches the program.
+// live redraws a few lines on a terminal in place. It reads no input and handles no signals, so the
+// terminal keeps its settings and an interrupt reaches the program.
 type live struct {
 	terminal *os.File
 	stop     context.CancelFunc
@@ -87,8 +87,8 @@ type span struct{ style, text string }
 
 const plain, strong, faint = "0", "1", "2"
 
-// redraw returns what replaces the last drawing. It leaves the cursor under the lines, where
-// the terminal writes ^C. Lines are cut to the width, and wrapping is off in case it shrinks.
+// redraw returns the text that replaces the last drawing. It leaves the cursor under the lines,
+// where the terminal writes ^C. Lines are cut to the width, and wrapping is off in case it shrinks.
 func (v *view) redraw(width int) string {
 	const up, erase, eraseBelow, wrapOff, wrapOn = "\x1b[A", "\x1b[K", "\x1b[J", "\x1b[?7l", "\x1b[?7h"
 	var frame string

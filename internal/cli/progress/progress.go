@@ -1,5 +1,5 @@
-// Package progress shows on stderr how a job or other long work advances: in
-// lines that are drawn again on a terminal, in plain lines elsewhere.
+// Package progress shows the progress of a job or other long work on stderr. It redraws lines in
+// place on a terminal, and prints plain lines elsewhere.
 package progress
 
 import (

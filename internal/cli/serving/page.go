@@ -19,7 +19,7 @@ import (
 // hasPage also takes "off", because an empty environment variable counts as not set.
 func (f Flags) hasPage() bool { return f.page.Address != "" && f.page.Address != "off" }
 
-// fixedPage returns the address that the page must get, "" if any will do.
+// fixedPage returns the address that the web UI must get, "" if any will do.
 func (f Flags) fixedPage() string {
 	if f.hasPage() && f.page.Fixed() {
 		return f.page.Address
@@ -27,7 +27,7 @@ func (f Flags) fixedPage() string {
 	return ""
 }
 
-// CheckPage returns an error if the flags of the page contradict each other.
+// CheckPage returns an error if the flags of the web UI contradict each other.
 func (f Flags) CheckPage(withKeys bool) (err error) {
 	if f.hasPage() {
 		_, err = f.page.Config(withKeys)

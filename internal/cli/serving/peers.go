@@ -12,7 +12,7 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// The default ports, besides client.DefaultPort.
+// The default ports, other than client.DefaultPort.
 const (
 	raftPort        = "7071"
 	natsPort        = "4222"
@@ -25,9 +25,8 @@ func bareHost(address string) (string, bool) {
 	return host, host != "" && !strings.Contains(host, "/") && (!strings.Contains(host, ":") || net.ParseIP(host) != nil)
 }
 
-// atOwnHost sets the addresses that flags leave open, if --peers names hosts without ports: to
-// this coordinator's host there and the default ports. It does the same for embedded NATS
-// servers.
+// atOwnHost applies if --peers names hosts without ports. It sets each unset address to this
+// coordinator's host in --peers, with the default port. It does the same for embedded NATS servers.
 func (f *Flags) atOwnHost(flags *pflag.FlagSet) error {
 	var own string
 	var routes []string

@@ -1,4 +1,5 @@
-// Package storage has what commands share that list or delete a cluster's jobs and data sets.
+// Package storage holds the code shared by the commands that list or delete a cluster's jobs and
+// data sets.
 package storage
 
 import (

@@ -1,5 +1,5 @@
-// Package card describes everything between a photo and a named answer, except the network: how
-// the image is prepared, what the classes are called, and how scores become probabilities.
+// Package card describes a model's preprocessing and postprocessing: how the image is prepared,
+// what the classes are called, and how scores become probabilities.
 //
 // Checkpoints and exports carry a card in their metadata, as JSON under the keys "input", "classes"
 // and "output". docs/reference/files.md describes them for other programs.
@@ -32,11 +32,11 @@ type Card struct {
 	Input   Input
 	Outputs int      // the number of classes; 0 only in a Partial card
 	Classes []string // a name for each output; nil if they are not known
-	// Several is true if an image has any number of labels. Each output then has its own sigmoid.
-	// Otherwise all share a softmax.
+	// Several is true for a multi-label model. Each output then has its own sigmoid. Otherwise all
+	// share a softmax.
 	Several bool
-	// Thresholds has the score above which each of several labels is predicted. It is nil if no
-	// validation chose them: then all are 0, a probability of 0.5.
+	// Thresholds holds a multi-label model's decision threshold for each class, as a logit. It is nil
+	// if no validation chose them: then all are 0, a probability of 0.5.
 	Thresholds []float32
 }
 
@@ -52,7 +52,7 @@ func New(r job.Recipe, t int, in job.Input, classes []string, mean, std []float6
 // Partial reports whether an earlier release exported the card. It lacks steps: see Complete.
 func (c *Card) Partial() bool { return c.Input.Normalize == "" }
 
-// Complete returns a Partial card with what its file's recipe says, and any other card as it is. in
+// Complete fills in a Partial card from its file's recipe. It returns any other card unchanged. in
 // is as for New.
 func (c *Card) Complete(r job.Recipe, in job.Input) (*Card, error) {
 	if !c.Partial() {
@@ -149,7 +149,7 @@ func advise(err error) error {
 
 func read(meta map[string]string) (*Card, error) {
 	var in described
-	out := output{Activation: softmax} // earlier releases wrote it only for several labels
+	out := output{Activation: softmax} // earlier releases wrote it only for multi-label models
 	if err := decode(meta, InputKey, maxInputText, &in); err != nil {
 		return nil, err
 	}

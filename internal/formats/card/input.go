@@ -17,7 +17,7 @@ type Input struct {
 	// Reduce repeats the import of a set of photos. It is zero for other networks.
 	Reduce Reduction `json:"reduce,omitzero"`
 	// Centre is the height and width at which a job without input.fit sees reduced photos. The largest
-	// box of these proportions in the photo's middle is resized to it, with the bilinear filter.
+	// box with this aspect ratio in the photo's centre is resized to it, with the bilinear filter.
 	Centre [2]int `json:"centre,omitzero"`
 	// Figure is not zero if the examples are single figures, like MNIST's.
 	Figure Figure `json:"figure,omitzero"`
@@ -103,8 +103,9 @@ func ReductionTo(side int) Reduction {
 	}
 }
 
-// Whole returns the input of a network that reads whole photos, as published weights do. in needs a
-// size, and a normalisation other than job.NormalizeAuto. mean and std are its data.InputMoments.
+// Whole returns the input of a network that reads full-size photos, as published weights do. in
+// needs a size, and a normalisation other than job.NormalizeAuto. mean and std are its
+// data.InputMoments.
 func Whole(in job.Input, mean, std []float64) Input {
 	return Input{
 		Background: BackgroundAuto, Channels: len(mean),
@@ -138,8 +139,8 @@ func trained(given job.Input, d job.Data, mean, std []float64) Input {
 // Size returns the height and width of the network's input, with its border.
 func (in Input) Size() (height, width int) { return in.Height + 2*in.Pad, in.Width + 2*in.Pad }
 
-// Job returns the steps in the terms of a recipe. Of d it sets Channels, Photos, and the Height and
-// Width of the examples. Mean and Std are not in given, which has too few digits for them.
+// Job returns the steps in the terms of a recipe. In d it sets only Channels, Photos, Height and
+// Width. Mean and Std are not in given, which has too few digits for them.
 func (in Input) Job() (given job.Input, d job.Data) {
 	given = job.Input{Height: in.Height, Width: in.Width, Pad: in.Pad, Order: in.Order, Normalize: in.Normalize, Low: in.Low, High: in.High}
 	if in.Centre == [2]int{} && !in.WidthFirst {

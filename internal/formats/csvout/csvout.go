@@ -1,5 +1,5 @@
-// Package csvout writes tables of RFC 4180 in which names stay text in a spreadsheet. The rules
-// against formulas are those of OWASP's page on CSV injection.
+// Package csvout writes CSV (RFC 4180) whose names a spreadsheet cannot mistake for formulas. The
+// rules against formulas are those of OWASP's page on CSV injection.
 package csvout
 
 import (

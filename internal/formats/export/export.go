@@ -2,8 +2,8 @@
 // Package inspect writes them.
 //
 // An export has the network of its recipe without auxiliary classifiers, with the checkpoint's
-// values. So it gives the checkpoint's scores, bit for bit. Of an ONNX file only the weights and the
-// metadata are read, not the graph.
+// values. So it gives the checkpoint's scores, bit for bit. The package reads only the weights and
+// the metadata of an ONNX file, not its graph.
 package export
 
 import (
@@ -70,7 +70,7 @@ func (m *Model) Take(trained *nn.Net, params []float32) {
 }
 
 // Trained undoes Take, with zeros for auxiliary classifiers. Only this network has the checkpoint's
-// scores, because frozen layers round otherwise. The result may share m.Params.
+// scores, because frozen layers round differently. The result may share m.Params.
 func (m *Model) Trained() (*nn.Net, []float32, error) {
 	net, err := models.ForRecipe(m.Recipe)
 	if err != nil || net.NumParams() == len(m.Params) {

@@ -128,7 +128,8 @@ func (g *graph) elementwise(l nn.Layer, x value) value {
 	case nn.SiLU:
 		return g.apply("Mul", g.apply("Sigmoid", x), x.name)
 	case nn.HardSigmoid:
-		// OpenCV 4 takes any Mul directly after this operator for a hard swish, whatever its other factor.
+		// OpenCV 4 mistakes any Mul directly after this operator for a hard swish, regardless of its other
+		// factor.
 		return g.apply("Identity", g.node("HardSigmoid", x, nil, number("alpha", 1./6), number("beta", 0.5)))
 	case nn.HardSwish:
 		return g.apply("HardSwish", x)
@@ -197,8 +198,8 @@ func (g *graph) withBias(weights string, none bool) []string {
 }
 
 func (g *graph) conv(l nn.Conv, x value) value {
-	// OpenCV 4's depthwise 3×3 kernel takes a second row and column for granted. MobileNet has maps
-	// without them for small images.
+	// OpenCV 4's depthwise 3×3 kernel assumes at least two rows and columns. With small images,
+	// MobileNet has smaller feature maps.
 	if l.Kernel == 3 && cmp.Or(l.Groups, 1) == x.C && min(x.H, x.W) == 1 {
 		x, l.Pad = g.padded(x, l.Pad, l.Pad, l.Pad, l.Pad), 0
 	}

@@ -1,8 +1,8 @@
 // Package onnx writes a trained network as an ONNX model, and reads its weights back.
 //
-// The graph computes an evaluation: it has no dropout, and normalises by running averages.
-// Its input "images" is [batch][C][H][W], and its output "logits" is [batch][classes]. Equal
-// networks give equal bytes. A new type of layer adds its rule in layers.go, and a case to
+// The graph is in inference mode: it has no dropout, and normalises by running statistics. Its
+// input "images" is [batch][C][H][W], and its output "logits" is [batch][classes]. Equal networks
+// give equal bytes. A new type of layer adds its rule in layers.go, and a case to
 // bench/torch/interop.py, which compares the results with ONNX Runtime's and OpenCV's.
 package onnx
 

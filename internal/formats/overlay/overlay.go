@@ -1,7 +1,7 @@
 // Package overlay draws a class activation map over a photo (Zhou et al., 2016, "Learning Deep
 // Features for Discriminative Localization").
 //
-// It needs no fonts and no encoders, so the server of package infer shares it with the page and
+// It needs no fonts and no encoders, so the server of package infer shares it with the web UI and
 // the command line.
 package overlay
 
@@ -26,7 +26,8 @@ type Map struct {
 
 // Draw returns the photo with a longer side of that many pixels. Evidence for the class glows from
 // violet to yellow, relative to the strongest. Evidence against it is not shown, as in Grad-CAM.
-// What the network has not seen is dark and grey. A map without values leaves the photo as it is.
+// Regions outside the network's input are dark and grey. A map without values leaves the photo as
+// it is.
 func Draw(p Photo, m Map, side int) *image.RGBA {
 	longer := max(p.Height, p.Width)
 	width, height := max(1, p.Width*side/longer), max(1, p.Height*side/longer)

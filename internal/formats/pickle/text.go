@@ -21,8 +21,8 @@ func (u *unpickler) line() string {
 	return string(u.take(at + 1)[:at])
 }
 
-// literal reads the value of an instruction whose operand is a line of text. These are of protocol
-// 0, but later ones may have them: Python 2 writes integers of 64 bits so.
+// literal reads the value of an instruction whose operand is a line of text. These instructions
+// belong to protocol 0, but also occur in later protocols: Python 2 uses them for 64-bit integers.
 func (u *unpickler) literal(op byte) any {
 	switch line := u.line(); op {
 	case 'I', 'L':

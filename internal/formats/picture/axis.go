@@ -38,7 +38,7 @@ func fitAxis(low, high float64, log bool) axis {
 	return axis{low: low - room, high: high + room}
 }
 
-// at returns the place of a value, from 0 to 1. Values beyond an end lie at that end.
+// at returns the position of a value, from 0 to 1. It clamps values outside the axis.
 func (a axis) at(v float64) float64 {
 	if v = min(max(v, a.low), a.high); a.log {
 		return math.Log(v/a.low) / math.Log(a.high/a.low)

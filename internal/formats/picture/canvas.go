@@ -17,8 +17,8 @@ import (
 // Formats are the file endings in which charts can be written.
 var Formats = []string{"png", "svg"}
 
-// A canvas draws in one of Formats. Places are in pixels from the top left corner, and a text's y
-// is its baseline.
+// A canvas draws in one of Formats. Coordinates are in pixels from the top left corner, and a
+// text's y is its baseline.
 type canvas interface {
 	line(Path, style)
 	band(outline Path, c color.RGBA) // translucent

@@ -34,8 +34,8 @@ type Curve struct {
 	bars Path // the lower and the upper end of each error bar
 }
 
-// A Chart is the layout of some curves at any size: the page stretches it and sets the text
-// itself, and sheet.go draws it into files. Places are in percent from the top left corner.
+// A Chart is the layout of some curves at any size: the web UI stretches it and sets the text
+// itself, and sheet.go draws it into files. Coordinates are in percent from the top left corner.
 type Chart struct {
 	XTicks, YTicks []Tick
 	Strokes        []Stroke // none if no curve has a point
@@ -59,7 +59,7 @@ type Stroke struct {
 // dotted is the most points of a line that get a dot each. More dots would hide the line.
 const dotted = 20
 
-// NewChart lays out curves whose X begins at 0, with short numbers for the page.
+// NewChart lays out curves whose X begins at 0, with short numbers for the web UI.
 func NewChart(curves []Curve, scale Scale) Chart {
 	p := planeOf(curves, scale)
 	p.grain = 10
@@ -118,8 +118,8 @@ func (p plane) chart(curves []Curve) Chart {
 }
 
 // planeOf fits axes to curves whose X begins at 0. Only the lines decide on a logarithmic scale and
-// its lower end, because the loss of a single step may be almost 0. The noisy end of a line has no
-// say in the scale, which would otherwise flip back and forth as the line grows.
+// its lower end, because the loss of a single step may be almost 0. The noisy end of a line does
+// not affect the scale, which would otherwise flip back and forth as the line grows.
 func planeOf(curves []Curve, scale Scale) plane {
 	x := axis{high: 1, whole: true}
 	low, high := math.Inf(1), math.Inf(-1)

@@ -10,9 +10,9 @@ type Run struct {
 	Validated bool    // they are of validation examples
 }
 
-// Curves draws the training losses and the accuracies of runs side by side, and encodes the
-// picture in one of Formats. Each loss is a pale band around its moving average. split names
-// the examples that were evaluated, and metric what stands for their accuracy.
+// Curves draws the training losses and the accuracies of runs side by side, and encodes the picture
+// in one of Formats. Each loss is a pale band around its moving average. split names the examples
+// that were evaluated, and metric names the plotted metric.
 func Curves(runs []Run, split, metric, format string) ([]byte, error) {
 	names := []string{"run"}
 	var losses, accuracies []Curve
@@ -47,7 +47,7 @@ type Epoch struct {
 
 // Comparison draws the curves of runs above a table, and encodes the picture in one of Formats.
 // Each column is a heading and a cell for each run. The curves go by epoch, because steps of
-// different batch sizes do not compare. split and metric are as in Curves.
+// different batch sizes are not comparable. split and metric are as in Curves.
 func Comparison(runs []Compared, columns [][]string, split, metric, format string) ([]byte, error) {
 	if most := len(colours) * len(dashes); len(runs) > most {
 		return nil, fmt.Errorf("%d runs cannot be told apart in one picture: name at most %d", len(runs), most)

@@ -3,7 +3,7 @@
 //
 // Nothing overlaps and every label is readable, with 6 tiles or 512, and a picture has at most
 // maxPixels. The package only knows numbers and images, and nothing that it computes enters a
-// model. All charts have one layout, Chart, which the page shares with PNG and SVG files.
+// model. All charts have one layout, Chart, which the web UI shares with PNG and SVG files.
 package picture
 
 import (
@@ -55,7 +55,8 @@ type face struct {
 	weight string // as in CSS
 }
 
-// An anchor says how many halves of a text lie to the left of its place.
+// An anchor is a text's horizontal alignment: the number of half-widths to the left of its
+// position.
 type anchor int
 
 const (

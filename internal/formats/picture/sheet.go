@@ -19,8 +19,8 @@ const (
 	legendSample = 44  // the length of a run's line
 )
 
-// colours of curves, dark enough on paper and apart for most eyes (Okabe and
-// Ito, "Color universal design", 2008).
+// colours of curves, dark enough on paper and colour-blind safe (Okabe and Ito, "Color universal
+// design", 2008).
 var colours = []color.RGBA{
 	{0, 114, 178, 255}, {213, 94, 0, 255}, {0, 158, 115, 255}, {204, 121, 167, 255}, {230, 159, 0, 255}, {86, 180, 233, 255}, {60, 60, 60, 255},
 }

@@ -10,9 +10,9 @@ const maxBuckets = 320 // even
 // DefaultSmoothing is the width of a loss's moving average, in percent of its curve.
 const DefaultSmoothing = 2
 
-// A Trace sums up any number of values in fixed memory. Consecutive values share a bucket, which
-// keeps their mean and both extremes. So every value counts, and a spike stays visible.
-// The zero value is empty, and a copy is independent.
+// A Trace summarises any number of values in fixed memory. Consecutive values share a bucket, which
+// keeps their mean and both extremes. So every value counts, and a spike stays visible. The zero
+// value is empty, and a copy is independent.
 type Trace struct {
 	Skipped int // values that were not finite
 

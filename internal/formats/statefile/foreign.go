@@ -82,8 +82,8 @@ var errRewritten = errors.New("another program changed this checkpoint and saved
 // asWeights is the other remedy for a file that has weights.
 const asWeights = "; `coordinator train --weights FILE` starts from its weights"
 
-// changedError is about a checkpoint with an intact header and other values. Damage and an
-// edit look the same.
+// changedError reports a checkpoint whose header is intact but whose values have changed. Damage
+// and an edit look the same.
 type changedError struct{ got, want digest.Sum }
 
 func (e changedError) Unwrap() error { return ErrDamaged }

@@ -146,7 +146,7 @@ func OtherTensors(r job.Recipe) error {
 // ErrDamaged is wrapped by errors about a file whose content has changed since it was written.
 var ErrDamaged = errors.New("the file is damaged; continue from an older checkpoint")
 
-// Damaged adds what to do about a damaged file.
+// Damaged adds a remedy to an error about a damaged file.
 func Damaged(err error) error { return fmt.Errorf("%w: %w", err, ErrDamaged) }
 
 // SlotName is the name of a parameter's optimizer slot in the file.

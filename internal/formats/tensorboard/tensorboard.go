@@ -104,7 +104,8 @@ func lock(ctx context.Context, f *os.File) error {
 	return nil
 }
 
-// findEnd counts the events since its last call, and cuts off what a crash or a full disk has torn.
+// findEnd counts the events since its last call, and truncates a partial record left by a crash or
+// a full disk.
 func (r *Run) findEnd(f *os.File) error {
 	info, err := f.Stat()
 	if err != nil {

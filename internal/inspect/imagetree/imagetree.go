@@ -1,5 +1,5 @@
-// Package imagetree finds the images in trees of folders. It takes the same files for images as
-// training does, and its memory does not depend on their number, even in one folder.
+// Package imagetree finds the images in folders, recursively. It recognises the same files as
+// training does. Its memory use does not depend on their number, even in one folder.
 package imagetree
 
 import (
@@ -19,9 +19,10 @@ import (
 )
 
 // Files yields the paths in their order, and in place of a folder the images below it: depth first,
-// in bytewise order of the names in each folder. It follows symbolic links, except those to a folder
-// around them. A folder that cannot be read comes with an error, and so does a path without any
-// image. note learns what is left out and may be missed. The sequence ends when ctx does.
+// in bytewise order of the names in each folder. It follows symbolic links, except those to an
+// ancestor folder. A folder that cannot be read comes with an error, and so does a path without any
+// image. It calls note for skipped entries that the user may expect. The sequence ends when ctx
+// does.
 func Files(ctx context.Context, paths []string, note func(string)) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for _, path := range paths {

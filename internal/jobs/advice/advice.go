@@ -1,5 +1,5 @@
-// Package advice says what went wrong with a job that did not learn, with a command that
-// helps, and what would speed up a job that links limit.
+// Package advice diagnoses a job that did not learn, and suggests a command that helps. It also
+// suggests how to speed up a job that is limited by network bandwidth.
 package advice
 
 import (
@@ -15,11 +15,10 @@ import (
 	"convoy/job"
 )
 
-// Of returns at most two sentences for a finished job. It returns "" if the network learned,
-// or if there are too few examples to tell. Several labels have no accuracy to judge by, so only
-// the cautions of package runs apply to them. again is the shell command that trains the
-// recipe's resolved job file again, such as
-// `coordinator train --job runs/lenet-1/job.yaml`.
+// Of returns at most two sentences for a finished job. It returns "" if the network learned, or if
+// there are too few examples to tell. Multi-label jobs have no accuracy to judge by, so only the
+// cautions of package runs apply to them. again is the shell command that trains the recipe's
+// resolved job file again, such as `coordinator train --job runs/lenet-1/job.yaml`.
 func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 	if len(history) == 0 || r.Simulated() > 0 || r.Data.Several() {
 		return ""
@@ -48,15 +47,15 @@ func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 	return ""
 }
 
-// PhotosFromScratch reports whether a job trains on what seem to be photos without given weights.
-// Small grey images, such as digits, gain little from ImageNet's weights.
+// PhotosFromScratch reports whether a job trains on what seem to be photos without pretrained
+// weights. Small grey images, such as digits, gain little from ImageNet's weights.
 func PhotosFromScratch(f job.File, d job.Data) bool {
 	photos := d.Channels == 3 || d.Channels == 1 && min(d.Height, d.Width) >= 48
 	return photos && f.Weights.From == "" && f.Schedule.Start == job.Start{}
 }
 
-// deviations is how many standard deviations two shares must differ by to count as
-// different. Chance does that in one run of a thousand.
+// deviations is how many standard deviations two proportions must differ by to count as different.
+// Chance does that in one run of a thousand.
 const deviations = 3.1
 
 // evaluated returns the number of examples that an epoch evaluates.
@@ -64,8 +63,8 @@ func evaluated(d job.Data) int { return cmp.Or(d.Val, d.Test) }
 
 func guess(d job.Data) float64 { return 1 / float64(d.Classes) }
 
-// right returns an epoch's accuracy, or its balanced accuracy if that is greater: a job that favours
-// rare classes gives up accuracy on purpose.
+// right returns an epoch's accuracy, or its balanced accuracy if that is greater: a job that
+// compensates for imbalanced classes gives up accuracy on purpose.
 func right(e ledger.Epoch) float64 {
 	balanced, _ := e.Deciding().Metric(job.MetricBalancedAccuracy)
 	return max(balanced, e.Deciding().Accuracy)
@@ -107,11 +106,11 @@ func stuck(history []ledger.Epoch, d job.Data) bool {
 	return last.TrainLoss > 0.98*first.TrainLoss
 }
 
-// memorised reports whether less than half of what a network learned on its training
+// memorised reports whether a network overfits: less than half of what it learned on its training
 // examples carries over to the test examples.
 func memorised(e ledger.Epoch, d job.Data) bool {
-	// Add two right and two wrong answers, which gives a share of few examples a fair
-	// deviation, even if it is 0 or 1 (Agresti and Coull, 1998).
+	// Add two right and two wrong answers, which gives a proportion from a small sample a realistic
+	// standard deviation, even if it is 0 or 1 (Agresti and Coull, 1998).
 	n := float64(evaluated(d)) + 4
 	share := (right(e)*float64(evaluated(d)) + 2) / n
 	noise := deviations * math.Sqrt(share*(1-share)/n)
@@ -119,8 +118,8 @@ func memorised(e ledger.Epoch, d job.Data) bool {
 	return e.TrainAccuracy > 0.5 && learned > 0.2 && share+noise < guess(d)+learned/2
 }
 
-// lags reports whether a network evaluates badly while the initial weights make up more than
-// a tenth of its average.
+// lags reports whether a network evaluates badly while the initial weights make up more than a
+// tenth of its EMA.
 func lags(e ledger.Epoch, r job.Recipe) bool {
 	a := r.Optimizer.Average
 	updates := e.Epoch * r.Sequence().BatchesPerEpoch() / max(1, a.Every)

@@ -22,8 +22,8 @@ const (
 
 const (
 	worthTrying = 1.1 // the least speed-up that is worth another model
-	// Rounds grow until links take this share of their arithmetic, but not beyond longestRound,
-	// because longer ones cost more epochs.
+	// Rounds grow until communication falls to this fraction of their compute time, but not beyond
+	// longestRound, because longer ones cost more epochs.
 	linksInRound = 0.25
 	longestRound = 32
 )
@@ -36,8 +36,8 @@ type Remedy struct {
 	Text    string  `json:"text"`
 }
 
-// ForLinks estimates from a job's last steps what other settings would gain, the most first. It
-// returns nothing unless links limit the job.
+// ForLinks estimates from a job's last steps the speed-up from other settings, largest first. It
+// returns nothing unless the network limits the job.
 func ForLinks(s *api.JobStatus) (all []Remedy) {
 	t := s.GetTiming()
 	if t.GetLinkBytes() == 0 {
@@ -69,8 +69,8 @@ func ForLinks(s *api.JobStatus) (all []Remedy) {
 type costs struct {
 	recipe   job.Recipe
 	exchange float64 // all of a step that is not arithmetic
-	// For one batch: all of it; the arithmetic of the worker that needs longest; the same if the
-	// workers in reserve took part; that of the fastest worker alone.
+	// These are times for one batch: the total, the slowest worker's compute time, the same if the
+	// reserve workers took part, and the compute time if the fastest worker ran by itself.
 	batch, compute, shared, alone float64
 	fastest                       string
 }
@@ -114,8 +114,9 @@ func (c costs) bfloat16() Remedy {
 	return Remedy{BFloat16, setting, gain, fmt.Sprintf("Submitted with `--set %s`, an epoch would be about %.1f times as fast, or less if the links' delay is the limit. That rounds what workers send, so it trains a slightly different model.", setting, gain)}
 }
 
-// localSteps proposes the shortest rounds that mostly compute. The job is at step t, an exchange
-// among all workers takes some seconds, and one machine would be alone times as fast.
+// localSteps proposes the shortest local SGD rounds in which computation dominates. t is the job's
+// current step. The other arguments give the seconds for an exchange among all workers and, in
+// alone, the speed-up from using a single machine.
 func (c costs) localSteps(t int, exchange, alone float64) Remedy {
 	rounds := c.recipe
 	rounds.LocalSteps = max(1, rounds.LocalSteps)

@@ -64,15 +64,14 @@ func (c cache) remember(revision, commit string) {
 
 func (c cache) markAbsent(commit, file string) { record(c.absent(commit, file), "") }
 
-// record writes a file that only saves a question to the server. So a cache that cannot be
-// written still serves.
+// record writes a file that only saves a request to the server, so a read-only cache still works.
 func record(path, text string) {
 	if os.MkdirAll(filepath.Dir(path), 0o777) == nil {
 		_ = platform.WriteFile(path, []byte(text), 0o644)
 	}
 }
 
-// tagOf returns the tag of the blob that a file of a snapshot links to, "" if it is no link.
+// tagOf returns the tag of the blob that a file of a snapshot links to, "" if it is not a link.
 func (c cache) tagOf(path string) string {
 	if target, err := os.Readlink(path); err == nil && tagPattern.MatchString(filepath.Base(target)) {
 		return filepath.Base(target)
@@ -108,8 +107,8 @@ func hasTag(path, tag string) bool {
 	return errors.Join(err, f.Close()) == nil && hex.EncodeToString(sum.Sum(nil)) == tag
 }
 
-// lock takes the right to write a blob, or returns platform.ErrLocked. On a file system without
-// locks it succeeds: two downloads write the same bytes, and both check them.
+// lock acquires a blob's write lock, or returns platform.ErrLocked. On a file system without locks
+// it succeeds: two downloads write the same bytes, and both check them.
 func (c cache) lock(tag string) (unlock func(), err error) {
 	if err := errors.Join(os.MkdirAll(c.blob(""), 0o777), os.MkdirAll(c.locks, 0o777)); err != nil {
 		return nil, err

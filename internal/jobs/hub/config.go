@@ -27,7 +27,7 @@ import (
 // take 2 MB.
 const maxSmall = 16 << 20 // bytes
 
-// Config is what a model's files say about its network and its input.
+// Config holds the architecture and preprocessing that a model's files specify.
 type Config struct {
 	Architecture string   // in the publisher's words; "" if there is no config.json of timm or Transformers
 	Model        string   // the same network in Convoy; "" if there is none

@@ -1,5 +1,5 @@
-// Package hub finds published weights: in a repository of Hugging Face, or in a folder that was
-// downloaded from one. It reads what their config.json says about network and input.
+// Package hub finds pretrained weights in a Hugging Face repository, or in a folder that was
+// downloaded from one. It reads the architecture and preprocessing from their config.json.
 //
 // Downloads go into the cache of Python's huggingface_hub, with the same layout and locks, and
 // the same environment variables configure them. Only clients use this package: a coordinator

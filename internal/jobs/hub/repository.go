@@ -33,8 +33,8 @@ var namePattern = regexp.MustCompile(`^(` + word + `/` + word + `)(?:@(` + word 
 // fileEndings end the names of files that people may take for weights.
 var fileEndings = append([]string{".tar", ".gz", ".zip", ".onnx", ".h5", ".keras", ".npz", ".pkl", ".params", ".json", ".yaml"}, weightEndings...)
 
-// IsName reports whether name has the form ORG/NAME[@REVISION]. Without a revision, it must not
-// end as a file does.
+// IsName reports whether name has the form ORG/NAME[@REVISION]. Without a revision, it must not end
+// in a file extension.
 func IsName(name string) bool {
 	parts := namePattern.FindStringSubmatch(name)
 	return parts != nil && !strings.Contains(name, "--") && !strings.Contains(name, "..") &&
@@ -79,7 +79,7 @@ func (h *Hub) Open(ctx context.Context, name string) (*Model, error) {
 	return m, nil
 }
 
-// explain adds to an error what it is about.
+// explain adds context to an error.
 func (r *repository) explain(err error) error {
 	if errors.Is(err, failure.ErrUnreachable) {
 		return fmt.Errorf("%s is not complete in the cache %s, and %w", r.name, platform.Quote(r.Cache), err)

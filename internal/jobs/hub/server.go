@@ -84,8 +84,8 @@ func seconds(variable string) time.Duration {
 	return time.Duration(min(s, 24*3600) * float64(time.Second))
 }
 
-// RoundTrip adds the token to each request for the endpoint. No request carries it before, so no
-// redirect can take it elsewhere.
+// RoundTrip adds the token to each request for the endpoint. Adding it only here keeps a redirect
+// from leaking it to another host.
 func (h *Hub) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Del("Referer") // it may be a signed address
@@ -105,7 +105,7 @@ func (h *Hub) address(repository, revision, file string) *url.URL {
 	return h.Endpoint.JoinPath(repository, "resolve", url.PathEscape(revision), file)
 }
 
-// entry is what the server says about a file.
+// entry is the server's metadata for a file.
 type entry struct {
 	commit string
 	tag    string // SHA-256 of a large file, git's SHA-1 of a small one

@@ -1,4 +1,4 @@
-// Package pace measures the speed of a job from its statuses.
+// Package pace measures a job's throughput from its status updates.
 package pace
 
 import (
@@ -18,7 +18,7 @@ type Pace struct {
 // Least is the least time to measure before there is an estimate.
 const Least = time.Second
 
-// See takes in a status that was current at now.
+// See records a status that was current at now.
 func (p *Pace) See(now time.Time, s *api.JobStatus) {
 	done := s.GetTrainingSteps()
 	if !p.begun || done < p.first {

@@ -33,7 +33,7 @@ var (
 // names of jobs do.
 func Literal(word string) bool { return literal.MatchString(word) }
 
-// errLoss is for users who take the setting loss for a result.
+// errLoss is for users who mistake the setting loss for a metric.
 var errLoss = errors.New("loss is the job file's loss function: the results are train_loss and test_loss")
 
 func parseCondition(source string, now time.Time) (c condition, err error) {

@@ -33,7 +33,7 @@ const (
 	age     // the negative of an instant, so that page tokens do not depend on the clock
 )
 
-// value is what a job has under a key. The zero value means nothing.
+// value is a job's value for a key. The zero value means that it has none.
 type value struct {
 	Text    string  `json:"t,omitempty"`
 	Number  float64 `json:"n,omitempty"`

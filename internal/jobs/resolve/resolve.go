@@ -1,5 +1,4 @@
-// Package resolve completes a job file for its data set and checks that the job can
-// be trained.
+// Package resolve completes a job file for its data set and checks that the job can be trained.
 //
 // The command line resolves a job before it submits it. The coordinator resolves it
 // again, because clients in other languages do not. Both call Job, so they reject the
@@ -17,9 +16,9 @@ import (
 	"convoy/optim"
 )
 
-// Job fills in the values that f leaves to the data set, and returns the recipe. It
-// builds the network once, so that a job that cannot be trained is rejected here and
-// not on a worker. Errors begin with the position in the job file.
+// Job fills in the values of f that depend on the data set, and returns the recipe. It builds the
+// network once, so that a job that cannot be trained is rejected here and not on a worker. Errors
+// begin with the position in the job file.
 func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	if err := m.TooLarge(f.Data.Window, data.MaxResidentBytes); err != nil {
 		return f, job.Recipe{}, f.Errorf("data", "data set %q: %w", f.Data.Name, err)

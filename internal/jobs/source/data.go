@@ -37,7 +37,8 @@ func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
 	return set, err
 }
 
-// With several labels, a job sets thresholdShare of leastForThresholds or more training examples aside.
+// A multi-label job with at least leastForThresholds training examples holds out thresholdShare of
+// them to choose its thresholds.
 const (
 	thresholdShare     = job.ValidationUnit / 10
 	leastForThresholds = 100

@@ -76,9 +76,9 @@ func (o Opener) toEvaluate(ctx context.Context, f job.File, whole bool) (*data.S
 	return o.dataWith(ctx, &f, options)
 }
 
-// dividedLike divides the set of f into splits as a job does, and returns it if it is the set was.
-// A recipe does not say whether copies were kept together, so it tries both ways. A set that cannot
-// be divided like that is another one.
+// dividedLike divides the set of f into splits as a job does, and returns it if the result equals
+// was. A recipe does not say whether duplicates were kept in one split, so it tries both ways. A
+// set that cannot be divided like that is a different set.
 func (o Opener) dividedLike(ctx context.Context, f job.File, was job.Data) *data.Set {
 	if f.Data.Validation = was.ValShare; was.Val == 0 {
 		f.Data.Validation = job.ValidationNone

@@ -134,7 +134,8 @@ func interruption(ctx context.Context, err error) error {
 	return err
 }
 
-// cache opens jobs. What several of them share is read, held and noted only once.
+// cache opens jobs. Data and weights that several jobs share are read, stored and reported only
+// once.
 type cache struct {
 	Opener
 	data    map[DataKey]Job       // the first job with these settings

@@ -32,8 +32,9 @@ func PinOf(name string) string {
 	return ""
 }
 
-// IsPublished reports whether a name means published weights and nothing else: a download of them, or
-// ORG/NAME. That is taken for a mistyped path if there is a folder ORG, unless it has a revision.
+// IsPublished reports whether a name can only mean pretrained weights: a download of them, or
+// ORG/NAME. ORG/NAME is treated as a mistyped path if there is a folder ORG, unless it has a
+// revision.
 func IsPublished(ctx context.Context, name string) bool {
 	if !rundir.Exists(name) {
 		org, _, _ := strings.Cut(name, "/")
@@ -51,7 +52,7 @@ func IsPublished(ctx context.Context, name string) bool {
 	return err != nil || config.Architecture != ""
 }
 
-// IsOurs reports whether a file says by itself what its network is: a checkpoint or an export.
+// IsOurs reports whether a file describes its own network: a checkpoint or an export.
 func IsOurs(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return false
@@ -60,8 +61,8 @@ func IsOurs(path string) bool {
 	return err == nil || inspect.IsExport(path)
 }
 
-// Network opens published weights as they are. name is a value of model.weights, or a model with
-// pinned weights. settings are those of a job file, for what no config.json says.
+// Network opens pretrained weights for inference. name is a value of model.weights, or a model with
+// pinned weights. settings are job file overrides for values that config.json lacks.
 func (o Opener) Network(ctx context.Context, name string, settings ...string) (*inspect.Trained, error) {
 	from := name
 	if !rundir.Exists(name) {
@@ -118,8 +119,8 @@ func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect
 // torchvisionInput is how torchvision brings a photo to the size of its ImageNet weights.
 var torchvisionInput = []string{"input.fit=" + job.FitCrop, "input.crop_pct=0.875", "input.filter=" + job.FilterBilinear}
 
-// settle gives f its model and its input. Where a config.json leaves them open, the user must say.
-// Weights without one are taken to follow torchvision's convention.
+// settle sets the model and preprocessing of f. If a config.json omits them, the user must supply
+// them. Weights without one are assumed to follow torchvision's convention.
 func (c *cache) settle(name string, f *job.File, g *given) error {
 	model, input, origin := g.config.Model, g.config.Input, "as the weights were published: "
 	switch described := g.config.Architecture != ""; {

@@ -21,7 +21,7 @@ import (
 	"convoy/weights"
 )
 
-// given is what a value of model.weights means.
+// given is a resolved value of model.weights.
 type given struct {
 	path    string     // on this machine; "" if there is none
 	model   *hub.Model // nil if the weights are not a published model
@@ -151,8 +151,8 @@ func (c *cache) adopt(f *job.File, g *given) error {
 	if g.config.Architecture == "" {
 		return nil
 	}
-	// A file's weights go into any network that the job names, and a job with its own learning
-	// rate says all that decides its digest.
+	// Weights from a file are loaded into whichever network the job names. A job that sets its own
+	// learning rate specifies every setting that determines its digest.
 	loose := g.path != "" && !runs.IsFolder(g.path) && f.NamesModel()
 	complete := f.Weights.Loaded != job.Loaded{} && !f.Overridden("model.weights")
 	switch err := g.contradiction(f); {
@@ -192,7 +192,8 @@ func (g *given) contradiction(f *job.File) error {
 	return nil
 }
 
-// inputNotes says what a job has taken from its weights' settings, and what they leave open.
+// inputNotes reports which settings a job took from its weights, and which the weights leave
+// unspecified.
 func inputNotes(f *job.File, stated, taken []string) (notes []string) {
 	if len(taken) > 0 {
 		notes = append(notes, "as the weights were published: "+strings.Join(taken, ", "))

@@ -1,4 +1,4 @@
-// Package source opens what a job file names: its data set and its weights. Every command and
+// Package source opens the data set and the weights that a job file names. Every command and
 // package train open them here, so a name means the same everywhere.
 package source
 

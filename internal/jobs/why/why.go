@@ -1,5 +1,5 @@
-// Package why names what slows a job down most, from the times of its last steps. Each rule
-// estimates the share of a step that its remedy saves at most. The greatest share wins.
+// Package why finds a job's bottleneck from the times of its last steps. Each rule estimates the
+// largest fraction of a step that its remedy could save. The rule with the largest saving wins.
 package why
 
 import (
@@ -29,7 +29,7 @@ const (
 	muchSending = 0.4  // share of a step
 	// thinUpTo is in bits a second. Above it, the time goes to handling messages, not to the wire.
 	thinUpTo = 1.5e9
-	// thinFrom is in seconds. Shorter times are latency, whatever the bytes.
+	// thinFrom is in seconds. Shorter times count as latency, not as a lack of bandwidth.
 	thinFrom = 0.005
 )
 
@@ -39,7 +39,7 @@ type finding struct {
 	text  string
 }
 
-// step is a Timing with what follows from it.
+// step is a Timing with the values derived from it.
 type step struct {
 	*api.Timing
 	recipe        job.Recipe
@@ -58,8 +58,9 @@ func stepOf(t *api.Timing, r job.Recipe) step {
 	return s
 }
 
-// LinksLimit reports whether thin links take much of a step, and their seconds. If the leader has
-// left workers out, these are the least with which twice as many workers were no faster.
+// LinksLimit reports whether low bandwidth costs much of a step, and how many seconds. If the
+// leader has left workers idle, the seconds are a lower bound: the time that explains why twice as
+// many workers were no faster.
 func LinksLimit(t *api.Timing, r job.Recipe) (seconds float64, limit bool) {
 	s := stepOf(t, r)
 	seconds = s.rest

@@ -1,5 +1,5 @@
-// Package owned finds the paths that belong to a run, a sweep, an imported set, a key or a
-// coordinator. Convoy writes no output there.
+// Package owned finds protected paths: those that belong to a run, a sweep, an imported set, a key
+// or a coordinator. Convoy writes no output there.
 package owned
 
 import (
@@ -63,8 +63,8 @@ func absolute(path string) (string, error) {
 	return filepath.Join(dir, path), err
 }
 
-// By says which of Convoy's folders keeps a resolved path, "" if none does. Other files in
-// such a folder are the user's.
+// By says which of Convoy's folders owns a resolved path, "" if none does. Other files in such a
+// folder are the user's.
 func By(place string) string {
 	for ; filepath.Dir(place) != place; place = filepath.Dir(place) {
 		dir, entry := filepath.Dir(place), strings.ToLower(filepath.Base(place)) // as some file systems do

@@ -1,6 +1,5 @@
-// Package rundir knows which file is where in the folder of a run. `coordinator train`
-// makes such a folder, and the data folder of `coordinator serve` has the same layout
-// without the first eight entries:
+// Package rundir defines the layout of a run's folder. `coordinator train` makes such a folder, and
+// the data folder of `coordinator serve` has the same layout without the first eight entries:
 //
 //	job.yaml                     the resolved job file; it makes a folder a run
 //	data.json                    what the job is trained and tested on

@@ -1,9 +1,9 @@
 // Package verify checks the records of runs. Run.Verify recomputes steps and compares them with
 // the record. Diff finds the first difference between two runs.
 //
-// A step counts as verified if this machine recomputed it with the code of workers and
-// replicas, from state 0 or another state of the run, and got the bits of the record. The
-// package knows neither clusters nor folders: the caller provides records, states and data.
+// A step counts as verified if this machine recomputed it with the code of workers and replicas,
+// from state 0 or another state of the run, and got exactly the recorded values. The package knows
+// neither clusters nor folders: the caller provides records, states and data.
 package verify
 
 import (

@@ -57,8 +57,8 @@ func specific(ip net.IP) net.IP {
 	return net.IPv4(127, 0, 0, 1)
 }
 
-// Reachable returns the URL of a coordinator's page for a browser on this machine. It is nil if the
-// coordinator has no page, or only one on the loopback of another machine.
+// Reachable returns the URL of a coordinator's web UI for a browser on this machine. It is nil if
+// the coordinator has no web UI, or only one on the loopback of another machine.
 func Reachable(ctx context.Context, r *api.ReplicaStatus) *url.URL {
 	u, err := ParseURL(r.GetPage().GetUrl())
 	if err != nil || r.GetPage().GetLocal() && !here(ctx, r.GetAddress()) {

@@ -10,8 +10,8 @@ import (
 	"convoy/keys"
 )
 
-// Callers says who may call a model: the holders of the token, and those of a user's or an admin's
-// key. The zero value lets everyone in.
+// Callers authenticates the clients of the inference server, by the token or by a user's or an
+// admin's key. The zero value lets everyone in.
 type Callers struct {
 	Token string     // "" means none
 	Keys  *keys.Ring // that of Config.Callers; may be nil

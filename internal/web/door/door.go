@@ -1,4 +1,5 @@
-// Package door listens for the page's visitors and a model's callers, and decides who may enter.
+// Package door provides the listeners and the authentication of the web UI and the inference
+// server.
 //
 // A visitor's secret is the first part of the path. A cookie would not do, because browsers send
 // it to every port of a host, and to no other coordinator. So nothing here logs a path.
@@ -91,7 +92,7 @@ func New(l net.Listener, cfg Config) (_ *Door, err error) {
 	return d, nil
 }
 
-// Page says where the page is. A nil Door has none.
+// Page returns the web UI's address. A nil Door has none.
 func (d *Door) Page() *api.WebPage {
 	if d == nil {
 		return nil
@@ -183,8 +184,8 @@ func (d *Door) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return pair, nil
 }
 
-// ownSiteOnly refuses the requests that other sites can make a browser send: their forms, and
-// requests to a name of theirs that resolves to this machine (DNS rebinding).
+// ownSiteOnly refuses the requests that other sites can make a browser send: their forms (CSRF),
+// and requests to a name of theirs that resolves to this machine (DNS rebinding).
 func (d *Door) ownSiteOnly(next http.Handler) http.Handler {
 	forms := http.NewCrossOriginProtection()
 	_ = forms.AddTrustedOrigin(d.url.Scheme + "://" + d.url.Host) // a proxy may change Host; the URL is valid

@@ -19,8 +19,9 @@ const (
 	statusLimit = 3 * time.Second
 )
 
-// WithFailover tells the visitors of coordinator id where else the page is, and answers the probes
-// of pages that have lost their coordinator. It belongs behind ForEveryone or ForPasses.
+// WithFailover tells the visitors of coordinator id which other coordinators serve the web UI, and
+// answers the probes of pages that have lost their coordinator. Wrap it in ForEveryone or
+// ForPasses.
 func WithFailover(id string, status func(context.Context) (*api.ClusterStatus, error), page http.Handler) http.Handler {
 	n := &neighbours{id: id, status: status}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -24,7 +24,7 @@ type Secrets struct{ Full, WatchOnly string }
 // NewSecrets returns random ones.
 func NewSecrets() Secrets { return Secrets{rand.Text(), rand.Text()} }
 
-// ForSecrets lets the visitors who know a secret in as one person.
+// ForSecrets authenticates visitors by a secret. All of them act as the same user.
 func ForSecrets(s Secrets, person keys.Identity, page http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		knows := func(secret string) bool { return subtle.ConstantTimeCompare([]byte(secretOf(r)), []byte(secret)) == 1 }
@@ -40,8 +40,8 @@ const howToGetALink = `Ask for a link, or print one with the key of a user or an
 
     coordinator job web --link --addr COORDINATOR --tls YOUR-KEY`
 
-// ForPasses lets each visitor in as the person who signed the pass. A request ends when the pass
-// expires or its key is revoked. ring is the coordinator's.
+// ForPasses authenticates each visitor as the user who signed the pass. A request ends when the
+// pass expires or its key is revoked. ring is the coordinator's.
 func ForPasses(ring *keys.Ring, page http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if secretOf(r) == "" {

@@ -1,4 +1,4 @@
-// Package benchcmd has `coordinator chaos` and the commands of `coordinator bench`.
+// Package benchcmd implements `coordinator chaos` and the commands of `coordinator bench`.
 package benchcmd
 
 import (

@@ -105,7 +105,7 @@ func (f curveFlags) subjects(c *cobra.Command, arg string) (all []subject, err e
 	return all, nil
 }
 
-// kept returns the kept run of a recipe that has come furthest, or "".
+// kept returns the folder of the saved run of a recipe that has progressed furthest, or "".
 func (f curveFlags) kept(ctx context.Context, r job.Recipe) (dir string) {
 	entries, _ := os.ReadDir(f.folder) // without the folder there is no run
 	var furthest uint64

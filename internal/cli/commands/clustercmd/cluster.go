@@ -1,4 +1,4 @@
-// Package clustercmd has the commands of `coordinator cluster`.
+// Package clustercmd implements the commands of `coordinator cluster`.
 package clustercmd
 
 import (

@@ -1,4 +1,4 @@
-// Package datacmd has the commands of `coordinator data`.
+// Package datacmd implements the commands of `coordinator data`.
 package datacmd
 
 import (

@@ -1,4 +1,4 @@
-// Package doctorcmd has `coordinator doctor`.
+// Package doctorcmd implements `coordinator doctor`.
 package doctorcmd
 
 import (

@@ -40,8 +40,8 @@ func tagsOf(s *api.JobStatus) string { return strings.Join(s.GetTags(), ",") }
 
 func leadingValue(s *api.Scores) string { return text.Metric(s, s.Leading()) }
 
-// printJobs prints a table of at least one job. Behind the usual columns come the named keys
-// and, if automatic, what differs between the jobs.
+// printJobs prints a table of at least one job. The usual columns are followed by the named keys
+// and, if automatic is true, by the settings that differ between the jobs.
 func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, automatic bool) error {
 	w := c.OutOrStdout()
 	var tests, validations []*api.Scores
@@ -89,8 +89,9 @@ func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, autom
 	return (&layout.Table{Wrapped: []string{"tags", "notes"}, Optional: optionalColumns(extra, named)}).Print(w, rows)
 }
 
-// optionalColumns returns the headings that a list of jobs can spare, the least important first.
-// Two of the differences matter more than the step. Keys that the user named stay.
+// optionalColumns returns the headings of the columns that a narrow list of jobs may drop, least
+// important first. Two of the differing settings matter more than the step. Keys that the user
+// named stay.
 func optionalColumns(differences []string, named []query.Key) []string {
 	n := min(2, len(differences))
 	all := slices.Concat([]string{"LOSS"}, differences[:n], []string{"tags", "STEP"}, differences[n:], []string{"SUBMITTED"})

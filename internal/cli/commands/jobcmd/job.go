@@ -1,4 +1,4 @@
-// Package jobcmd has the commands of `coordinator job`.
+// Package jobcmd implements the commands of `coordinator job`.
 package jobcmd
 
 import (
@@ -35,8 +35,9 @@ jobs.`,
 	return c
 }
 
-// changeCluster is r.With for a command that changes jobs or sweeps. Its neighbours take folders,
-// so it explains itself if it gets one: the advice to start a coordinator would mislead.
+// changeCluster is r.With for a command that changes jobs or sweeps. Related commands accept
+// folders, so a folder gets a specific error here. The usual advice to start a coordinator would
+// mislead.
 func changeCluster(r *remote.Flags, names []string, do func(*client.Client) error) error {
 	err := r.With(do)
 	if i := slices.IndexFunc(names, runs.IsFolder); i >= 0 && runs.NotInCluster(err) {

@@ -176,9 +176,10 @@ type RowJSON struct {
 	measuredJSON
 }
 
-// measuredJSON is what the answers of an evaluation show. Rows of earlier releases lack it.
+// measuredJSON holds the metrics computed from an evaluation's predictions. Rows of earlier
+// releases lack it.
 type measuredJSON struct {
-	Metrics           runs.Metrics `json:"metrics,omitempty"` // by name, besides loss and accuracy
+	Metrics           runs.Metrics `json:"metrics,omitempty"` // by name, other than loss and accuracy
 	Commonest         *uint32      `json:"commonest_index,omitempty"`
 	CommonestExamples uint32       `json:"commonest_examples,omitempty"`
 	RarestExamples    uint32       `json:"rarest_examples,omitempty"`

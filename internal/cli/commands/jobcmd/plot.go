@@ -73,8 +73,8 @@ or .png.`,
 	return c
 }
 
-// curvesOf returns a run's training loss by step, its leading metric by epoch, and the last
-// epoch's figures.
+// curvesOf returns a run's training loss by step, its primary metric by epoch, and the last epoch's
+// metrics.
 func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.Run, last *api.Scores, err error) {
 	run, err := f.Run(ctx, name)
 	if err != nil {

@@ -110,7 +110,7 @@ func (f *webFlags) serveFolders(c *cobra.Command, ring *keys.Ring, dirs []string
 	return f.serve(c, ring, shown, nil)
 }
 
-// serve serves a page until c is interrupted. cl is the page's cluster, or nil.
+// serve serves the web UI until c is interrupted. cl is the cluster that it shows, or nil.
 func (f *webFlags) serve(c *cobra.Command, ring *keys.Ring, shown *web.Page, cl *client.Client) error {
 	p, err := f.page.OpenPersonal(ring)
 	if err != nil {

@@ -86,7 +86,8 @@ func initKeys(dir string, flags []string) error {
 	return nil
 }
 
-// provide makes and copies what is missing. It replaces no file, since a holder renews its copy.
+// provide creates and copies missing keys. It never replaces a file, because a key's holder renews
+// its own copy.
 func (k wantedKey) provide(a *keys.Authority) error {
 	original, err := a.Add(k.Identity, keys.AuthorityLifetime)
 	if err != nil && !errors.Is(err, fs.ErrExist) {

@@ -1,4 +1,4 @@
-// Package keyscmd has the commands of `coordinator keys`.
+// Package keyscmd implements the commands of `coordinator keys`.
 package keyscmd
 
 import (

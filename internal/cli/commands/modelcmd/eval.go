@@ -120,7 +120,7 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 	})
 }
 
-// suits returns an error if the flags ask for what the network or the set does not have.
+// suits returns an error if the flags request something that the network or the data set lacks.
 func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
 	const perCell = 40 // bytes: the number, and its text with and without indentation
 	switch n := int64(t.Net.Classes()); {
@@ -179,7 +179,8 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 	return r, nil
 }
 
-// copies returns the run's caution that examples are also training examples, if it has one.
+// copies returns the run's caution about duplicates of training examples (data leakage), if it has
+// one.
 func (s subject) copies(c *cobra.Command) []runs.Caution {
 	status, err := s.run.Status(c.Context())
 	if err != nil { // a checkpoint outside its run

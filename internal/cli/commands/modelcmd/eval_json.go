@@ -38,7 +38,7 @@ type EvaluationJSON struct {
 	Cautions      []runs.Caution `json:"cautions,omitempty"`
 	Mistakes      []mistakeJSON  `json:"mistakes"` // the most confident first
 	Classes       []scoreJSON    `json:"classes" common:"class_scores"`
-	Confusion     [][]int        `json:"confusion"` // [class][class predicted]; empty with several labels
+	Confusion     [][]int        `json:"confusion"` // [class][class predicted]; empty for multi-label models
 }
 
 type scoreJSON struct {
@@ -49,7 +49,7 @@ type scoreJSON struct {
 	Correct   int      `json:"correct"`
 	Precision *float64 `json:"precision"` // null if the class was never predicted
 	Recall    *float64 `json:"recall"`    // null if the class has no examples
-	// These are for several labels.
+	// These are set only for multi-label models.
 	AveragePrecision *float64 `json:"average_precision,omitempty"` // none if the class has no examples
 	Threshold        *float64 `json:"threshold,omitempty"`
 }
@@ -59,12 +59,12 @@ type mistakeJSON struct {
 	Split  string   `json:"split"`
 	Index  int      `json:"example_index"`
 	Labels []string `json:"given_labels"`
-	// Class is the predicted class, or the one of several labels that is Missed.
+	// Class is the predicted class. If Missed is true, it is the label that a multi-label model missed.
 	Class            int      `json:"class"`
 	Name             string   `json:"name"`
 	Missed           bool     `json:"missed,omitempty"`
 	Probability      float64  `json:"probability"`
-	LabelProbability *float64 `json:"label_probability,omitempty"` // none with several labels
+	LabelProbability *float64 `json:"label_probability,omitempty"` // none for multi-label models
 }
 
 func (r evaluated) json() EvaluationJSON {

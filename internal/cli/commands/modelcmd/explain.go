@@ -99,8 +99,8 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 	return f.out.Print(c, ExplanationJSON{file.Path, shown.json(e.Answer), shown.classJSON(e.Class)}, "%s: the map of %s", file.Path, e.Class.Name)
 }
 
-// classCalled returns the class of --class. A name comes before a number. Of a list of synonyms, such
-// as ImageNet's "tabby, tabby cat", one is enough.
+// classCalled returns the class of --class. A name takes precedence over a number. In a list of
+// synonyms, such as ImageNet's "tabby, tabby cat", any one matches.
 func classCalled(given string, names []string) (int, error) {
 	if given == "" {
 		return infer.Best, nil

@@ -98,7 +98,7 @@ func warn(c *cobra.Command, format string, args ...any) {
 
 func imageError(path string, err error) error { return failure.Usagef("image %s: %w", path, err) }
 
-// prepare reads one image. A folder stands for its first one.
+// prepare reads one image. Given a folder, it reads the folder's first image.
 func (m classifier) prepare(c *cobra.Command, path string) (*infer.Input, error) {
 	for file, err := range imagetree.Files(c.Context(), []string{path}, func(text string) { note(c, text) }) {
 		if err != nil {
@@ -117,8 +117,8 @@ func (m classifier) prepare(c *cobra.Command, path string) (*infer.Input, error)
 // fewImages is the most images that the warnings about light ones name, or a command's error.
 const fewImages = 20
 
-// A survey gives a model all images below some paths, and keeps account of the results. It shows the
-// progress, so print only through meter.Above until end.
+// A survey runs a model on all images below some paths, and counts the results. It shows a progress
+// meter, so print only through meter.Above until end is called.
 type survey struct {
 	c     *cobra.Command
 	model classifier

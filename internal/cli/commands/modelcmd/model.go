@@ -1,4 +1,4 @@
-// Package modelcmd has the commands of `coordinator model`. Package inspect does their work.
+// Package modelcmd implements the commands of `coordinator model`. Package inspect does their work.
 package modelcmd
 
 import (
@@ -77,7 +77,7 @@ type subject struct {
 	set *data.Set // nil unless the flags name one
 }
 
-// withNetwork calls do with the network that a name means, and with what the flags mean.
+// withNetwork resolves a name and the flags, and calls do with the resulting network.
 func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspect.Trained, subject) error) error {
 	if f.published.meant(c, name) {
 		return f.withPublished(c, name, do)
@@ -164,15 +164,16 @@ func (f *networkFlags) open(c *cobra.Command, run runs.Run) (*inspect.Trained, e
 	})
 }
 
-// noteNames says what a command that evaluates nothing took from the set that the flags name.
+// noteNames tells the user how the data set in the flags was used, for commands that do not
+// evaluate it.
 func (s subject) noteNames(c *cobra.Command, t *inspect.Trained) {
 	if s.set != nil {
 		note(c, t.NamingNote(s.set.Manifest))
 	}
 }
 
-// findThresholds gives a network with several labels the thresholds of its state. If it has none,
-// it returns a note.
+// findThresholds sets a multi-label network's decision thresholds for its checkpoint. If there are
+// none, it returns a note.
 func (s subject) findThresholds(c *cobra.Command, t *inspect.Trained, pool *kernels.Pool) (string, error) {
 	if !t.Several() {
 		return "", nil

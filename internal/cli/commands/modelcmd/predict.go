@@ -87,8 +87,8 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 	})
 }
 
-// claim returns the file that -o names, or nil, and the format of the predictions. Beside a path,
-// -o json is the format of the command's own report, as everywhere.
+// claim returns the file that -o names, or nil, and the format of the predictions. If a path is
+// given too, -o json sets the format of the command's own report, as in other commands.
 func (f *predictFlags) claim(c *cobra.Command, args []string) (file *outfile.File, format string, err error) {
 	if format = string(f.out.Output); f.out.Path == "" {
 		return nil, format, nil
@@ -152,8 +152,9 @@ func classify(s *survey, to format) error {
 	return to.end()
 }
 
-// A rowBuffer collects writes for a moment. It never divides one, so whatever ends the process leaves
-// whole rows. That includes SIGPIPE, which comes while the meter's line is erased.
+// A rowBuffer collects writes for a moment. It never splits a write, so the output has only whole
+// rows however the process ends. That includes SIGPIPE, which comes while the meter's line is
+// erased.
 type rowBuffer struct {
 	to      io.Writer
 	meter   *progress.Meter

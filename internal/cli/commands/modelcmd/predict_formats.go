@@ -65,7 +65,8 @@ type PredictionJSON struct {
 	Height      int         `json:"height"` // of the file, in pixels
 	Width       int         `json:"width"`
 	Predictions []classJSON `json:"predictions"` // the most probable first
-	// Labels is only for several labels: the classes above their thresholds, which may be none.
+	// Labels is set only for multi-label models. It lists the classes above their thresholds, and may
+	// be empty.
 	Labels *[]string `json:"labels,omitempty"`
 	// Changes to the image; empty if there were none.
 	Turned     bool     `json:"turned,omitempty"`     // upright, as the camera recorded
@@ -86,7 +87,7 @@ type classJSON struct {
 	Class       int      `json:"class"`
 	Name        string   `json:"name"`
 	Probability float64  `json:"probability"`
-	Threshold   *float64 `json:"threshold,omitempty"` // with several labels
+	Threshold   *float64 `json:"threshold,omitempty"` // for multi-label models
 }
 
 // UnreadJSON is the line of `model predict -o jsonl` for a file without an answer.
@@ -161,8 +162,8 @@ func (f *arrayFormat) end() error {
 	return err
 }
 
-// csvFormat has a row for an image's most probable class, or for each of its top classes. With
-// several labels it has a row for each label, or one row without a label.
+// csvFormat has a row for an image's most probable class, or for each of its top classes. For a
+// multi-label model it has a row for each label, or one row without a label.
 type csvFormat struct {
 	csvout.Writer
 	choice

@@ -22,7 +22,7 @@ import (
 	"convoy/models"
 )
 
-// publishedFlags say what published weights may not say themselves.
+// publishedFlags supply the settings that pretrained weights may lack.
 type publishedFlags struct {
 	model, key string
 	sets       []string
@@ -40,7 +40,7 @@ func (f *publishedFlags) flags(c *cobra.Command) {
 // inputKeys begins the keys that --set takes.
 const inputKeys = "input."
 
-// meant reports whether a name means published weights, whatever a cluster has.
+// meant reports whether a name refers to pretrained weights, regardless of a cluster's jobs.
 func (f *publishedFlags) meant(c *cobra.Command, name string) bool {
 	return source.IsPublished(c.Context(), name) || f.model != "" && (rundir.Exists(name) || runs.IsPath(name)) && !runs.Resumable(name)
 }

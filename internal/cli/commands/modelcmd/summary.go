@@ -208,7 +208,7 @@ func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, e
 	return m, s.adopt(c.Flags(), f.Recipe(d))
 }
 
-// adopt takes from a recipe what the flags do not give.
+// adopt fills the settings that the flags leave unset from a recipe.
 func (s *summaryFlags) adopt(flags *pflag.FlagSet, r job.Recipe) (err error) {
 	if !flags.Changed("algorithm") {
 		s.Algorithm = r.Algorithm

@@ -1,4 +1,5 @@
-// Package servecmd has the commands that run a server or probe one: `serve`, `nats` and `healthcheck`.
+// Package servecmd implements the commands that run a server or probe one: `serve`, `nats` and
+// `healthcheck`.
 package servecmd
 
 import (

@@ -19,7 +19,7 @@ import (
 	"convoy/train"
 )
 
-// monitoring shows a run: on stderr, on the page, as metrics, and to TensorBoard and a webhook.
+// monitoring shows a run: on stderr, in the web UI, as metrics, and to TensorBoard and a webhook.
 type monitoring struct {
 	web       bool
 	http      page.Flags
@@ -46,7 +46,7 @@ func (m *monitoring) attach(c *cobra.Command) {
 	m.reporters.Attach(c)
 }
 
-// start sets the hooks of o. It opens the ports first, so that one that is taken leaves no run's
+// start sets the hooks of o. It opens the ports first, so that a port conflict does not leave a run
 // folder behind.
 func (m *monitoring) start(c *cobra.Command, o *train.Options) (stop func(), err error) {
 	if err := cmp.Or(m.probes.Check(m.security), m.security.CheckLocal("--metrics-listen", m.probes.Metrics)); err != nil {

@@ -1,4 +1,4 @@
-// Package traincmd has `coordinator train`: its flags and what it prints.
+// Package traincmd implements `coordinator train`: its flags and what it prints.
 package traincmd
 
 import (
@@ -107,7 +107,7 @@ func (f *trainFlags) run(c *cobra.Command) error {
 	if err := cli.FromEnvironment(c.Flags(), cli.FeatureMemory); err != nil {
 		return err
 	}
-	if filepath.Base(f.resume) == rundir.JobFile { // it stands for its run
+	if filepath.Base(f.resume) == rundir.JobFile { // a job.yaml selects its run
 		f.resume = filepath.Dir(f.resume)
 	}
 	opener := inputs.Opener(c, nil)

@@ -1,4 +1,4 @@
-// Package workercmd is the command line of the program worker.
+// Package workercmd is the command line of the worker program.
 package workercmd
 
 import (
@@ -177,7 +177,7 @@ func defaultID(prefix string) string {
 	return name[:min(len(name), 40)] + "-" + strconv.Itoa(os.Getpid()) + "-" + strings.ToLower(rand.Text()[:4])
 }
 
-// defaultCache returns a folder for this user, who could not write to another user's.
+// defaultCache returns a per-user folder, because one user cannot write to another's cache.
 func defaultCache() string {
 	name := "convoy-cache"
 	if id := os.Getuid(); id > 0 { // -1 on Windows, where each user has a temporary folder
