@@ -28,11 +28,11 @@ const defaultMomentum = 0.1
 func (l BatchNorm) String() string { return "BatchNorm" + without(l.NoScale, "scale") }
 func (BatchNorm) kind() string     { return "batchnorm" }
 
-var batchNormForm = newForm(BatchNorm{Epsilon: 0.01, Momentum: 0.3}, Shape{3, 3, 4}, "batch normalisation of maps or flat vectors, by the statistics of each micro-batch",
+var batchNormForm = newForm(BatchNorm{Epsilon: 0.01, Momentum: 0.3}, Shape{3, 3, 4}, "Batch normalisation of feature maps or flat vectors, with the statistics of each micro-batch.",
 	epsilon(func(l *BatchNorm) *float32 { return &l.Epsilon }),
-	number("momentum", "above 0 and at most 1", func(v float32) bool { return v > 0 && v <= 1 }, func(l *BatchNorm) *float32 { return &l.Momentum }, "weight of a step in the running mean and variance").
+	number("momentum", "above 0 and at most 1", func(v float32) bool { return v > 0 && v <= 1 }, func(l *BatchNorm) *float32 { return &l.Momentum }, "Momentum of the running mean and variance, as in PyTorch.").
 		or(func(l *BatchNorm) { l.Momentum = defaultMomentum }),
-	truth("scale", func(l *BatchNorm) *Off { return (*Off)(&l.NoScale) }, "multiplies each channel by a trained factor"),
+	truth("scale", func(l *BatchNorm) *Off { return (*Off)(&l.NoScale) }, "Multiplies each channel by a trained factor."),
 )
 
 func (l BatchNorm) bind(b *binder, in Shape) (operator, error) {

@@ -9,8 +9,8 @@ type Block struct{ Layers Chain }
 func (l Block) String() string { return fmt.Sprintf("Block of %d", len(l.Layers)) }
 func (Block) kind() string     { return "block" }
 
-var blockForm = newForm(Block{Chain{Sigmoid{}, Block{Chain{Linear{Out: 2}}}}}, Shape{3, 1, 1}, "groups layers; layer j of block i is named i.j",
-	layers("layers", func(l *Block) *Chain { return &l.Layers }, "the layers, in order"),
+var blockForm = newForm(Block{Chain{Sigmoid{}, Block{Chain{Linear{Out: 2}}}}}, Shape{3, 1, 1}, "Groups layers, like nn.Sequential. Layer j of block i is named i.j.",
+	layers("layers", func(l *Block) *Chain { return &l.Layers }, "The layers, in order."),
 )
 
 func (l Block) initialised(i Init) Layer                   { return Block{l.Layers.Initialised(i)} }

@@ -43,19 +43,19 @@ func (l Conv) String() string {
 func (Conv) kind() string   { return "conv" }
 func (l Conv) sparse() bool { return l.Table != nil }
 
-var convForm = newForm(Conv{Out: 3, Kernel: 3}, Shape{2, 5, 4}, "convolution (cross-correlation); depthwise if groups and out equal the input's channels",
-	channels("out", func(l *Conv) *int { return &l.Out }, "output channels"),
-	integer("kernel", 1, maxWindow, func(l *Conv) *int { return &l.Kernel }, "side of the square kernel"),
-	integer("stride", 1, maxWindow, func(l *Conv) *int { return &l.Stride }, "step between windows").or(func(l *Conv) { l.Stride = 1 }),
-	integer("padding", 0, maxWindow, func(l *Conv) *int { return &l.Pad }, "zeros on every side").orZero(),
-	channels("groups", func(l *Conv) *int { return &l.Groups }, "groups of channels that are convolved separately").or(func(l *Conv) { l.Groups = 1 }),
+var convForm = newForm(Conv{Out: 3, Kernel: 3}, Shape{2, 5, 4}, "2D convolution, like nn.Conv2d. It is depthwise if groups and out equal the number of input channels.",
+	channels("out", func(l *Conv) *int { return &l.Out }, "Output channels."),
+	integer("kernel", 1, maxWindow, func(l *Conv) *int { return &l.Kernel }, "Side of the square kernel."),
+	integer("stride", 1, maxWindow, func(l *Conv) *int { return &l.Stride }, "Step between windows.").or(func(l *Conv) { l.Stride = 1 }),
+	integer("padding", 0, maxWindow, func(l *Conv) *int { return &l.Pad }, "Zero padding on each side.").orZero(),
+	channels("groups", func(l *Conv) *int { return &l.Groups }, "Groups of channels that are convolved separately.").or(func(l *Conv) { l.Groups = 1 }),
 	attribute[Conv]{
 		name: "table", want: "rows of X and dots with slashes between them, such as XX./.XX",
-		meaning: "which input channels (rows) each output channel (column) sees; X is a connection",
+		meaning: "Which input channels (rows) each output channel (column) sees; X is a connection.",
 		value:   func(l *Conv) any { return &l.Table },
 		check:   func(l *Conv) error { return l.Table.checkRows(l.Out) },
 	}.orZero(),
-	truth("bias", func(l *Conv) *Off { return (*Off)(&l.NoBias) }, "adds a trained bias to each channel"),
+	truth("bias", func(l *Conv) *Off { return (*Off)(&l.NoBias) }, "Adds a trained bias to each channel."),
 )
 
 // geometry describes the convolution to the kernels.

@@ -16,8 +16,8 @@ func (DenseBlock) String() string { return "Dense block" }
 func (DenseBlock) kind() string   { return "dense_block" }
 func (DenseBlock) composite()     {}
 
-var denseForm = newForm(DenseBlock{Chain{Linear{Out: 2}, Block{Chain{SiLU{}, Linear{Out: 3}}}}}, Shape{3, 1, 1}, "DenseNet's block; the output is the input and the outputs of all its layers",
-	layers("layers", func(l *DenseBlock) *Chain { return &l.Layers }, "each of them, usually a block, sees the input and all outputs before it"),
+var denseForm = newForm(DenseBlock{Chain{Linear{Out: 2}, Block{Chain{SiLU{}, Linear{Out: 3}}}}}, Shape{3, 1, 1}, "DenseNet's block, which concatenates its input and the outputs of all its layers.",
+	layers("layers", func(l *DenseBlock) *Chain { return &l.Layers }, "The layers, usually blocks. Each receives the input and all earlier outputs."),
 )
 
 func (l DenseBlock) initialised(i Init) Layer { return DenseBlock{l.Layers.Initialised(i)} }

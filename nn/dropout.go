@@ -19,8 +19,8 @@ type Dropout struct {
 func (l Dropout) String() string { return fmt.Sprintf("Dropout %v", l.Rate) }
 func (Dropout) kind() string     { return "dropout" }
 
-var dropoutForm = newForm(Dropout{Rate: 0.4}, Shape{5, 2, 3}, "sets random values to 0, only during training",
-	number("rate", "from 0 to below 1", func(v float32) bool { return v >= 0 && v < 1 }, func(l *Dropout) *float32 { return &l.Rate }, "probability of a 0"),
+var dropoutForm = newForm(Dropout{Rate: 0.4}, Shape{5, 2, 3}, "Dropout: sets random values to 0 during training.",
+	number("rate", "from 0 to below 1", func(v float32) bool { return v >= 0 && v < 1 }, func(l *Dropout) *float32 { return &l.Rate }, "Probability that a value is dropped."),
 )
 
 // dropSteps is the resolution of a rate: each value uses 16 random bits.

@@ -8,7 +8,7 @@ type Flatten struct{}
 func (Flatten) String() string { return "Flatten" }
 func (Flatten) kind() string   { return "flatten" }
 
-var flattenForm = newForm(Flatten{}, Shape{2, 3, 4}, "one vector for each image")
+var flattenForm = newForm(Flatten{}, Shape{2, 3, 4}, "Flattens each example's feature maps into one vector.")
 
 func (Flatten) bind(_ *binder, in Shape) (operator, error) { return flatten{in}, nil }
 

@@ -17,8 +17,8 @@ func (l GELU) String() string {
 
 func (GELU) kind() string { return "gelu" }
 
-var geluForm = newForm(GELU{}, Shape{2, 3, 4}, "x·Φ(x), with the normal distribution Φ",
-	truth("tanh", func(l *GELU) *bool { return &l.Tanh }, "uses the approximation by tanh"),
+var geluForm = newForm(GELU{}, Shape{2, 3, 4}, "GELU activation: x·Φ(x), where Φ is the standard normal CDF.",
+	truth("tanh", func(l *GELU) *bool { return &l.Tanh }, "Uses the approximation by tanh."),
 )
 
 func (l GELU) activation() kernels.FusedActivation {

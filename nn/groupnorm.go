@@ -13,8 +13,8 @@ type GroupNorm struct {
 func (l GroupNorm) String() string { return fmt.Sprintf("GroupNorm, groups %d", l.Groups) }
 func (GroupNorm) kind() string     { return "groupnorm" }
 
-var groupNormForm = newForm(GroupNorm{Groups: 2, Epsilon: 0.01}, Shape{6, 3, 2}, "normalises each group of channels of each example",
-	channels("groups", func(l *GroupNorm) *int { return &l.Groups }, "number of groups"),
+var groupNormForm = newForm(GroupNorm{Groups: 2, Epsilon: 0.01}, Shape{6, 3, 2}, "Group normalisation: normalises each group of channels of each example.",
+	channels("groups", func(l *GroupNorm) *int { return &l.Groups }, "Number of groups."),
 	epsilon(func(l *GroupNorm) *float32 { return &l.Epsilon }),
 )
 

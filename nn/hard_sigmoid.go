@@ -11,7 +11,7 @@ func (HardSigmoid) activation() kernels.FusedActivation {
 	return kernels.FusedActivation{Kind: kernels.FusedHardSigmoid}
 }
 
-var hardSigmoidForm = newForm(HardSigmoid{}, Shape{8, 3, 4}, "min(max(x + 3, 0), 6)/6")
+var hardSigmoidForm = newForm(HardSigmoid{}, Shape{8, 3, 4}, "Hard sigmoid activation: min(max(x + 3, 0), 6)/6.")
 
 func (l HardSigmoid) bind(_ *binder, in Shape) (operator, error) {
 	return newChannelwise(in, 1, l.activation()), nil

@@ -12,7 +12,7 @@ func (HardSwish) activation() kernels.FusedActivation {
 	return kernels.FusedActivation{Kind: kernels.FusedHardSwish}
 }
 
-var hardSwishForm = newForm(HardSwish{}, Shape{8, 3, 4}, "x·min(max(x + 3, 0), 6)/6")
+var hardSwishForm = newForm(HardSwish{}, Shape{8, 3, 4}, "Hard swish activation: x·min(max(x + 3, 0), 6)/6.")
 
 func (l HardSwish) bind(_ *binder, in Shape) (operator, error) {
 	return newChannelwise(in, 1, l.activation()), nil

@@ -19,13 +19,13 @@ func (l Inception) String() string {
 func (Inception) kind() string { return "inception" }
 func (Inception) composite()   {}
 
-var inceptionForm = newForm(Inception{1, 2, 1, 1, 2, 1}, Shape{2, 2, 1}, "GoogLeNet's four branches, each convolution followed by ReLU",
-	channels("1x1", func(l *Inception) *int { return &l.Conv1 }, "channels of the 1×1 branch"),
-	channels("3x3_reduce", func(l *Inception) *int { return &l.Reduce3 }, "channels of the 1×1 convolution before the 3×3 one"),
-	channels("3x3", func(l *Inception) *int { return &l.Conv3 }, "channels of the 3×3 branch"),
-	channels("5x5_reduce", func(l *Inception) *int { return &l.Reduce5 }, "channels of the 1×1 convolution before the 5×5 one"),
-	channels("5x5", func(l *Inception) *int { return &l.Conv5 }, "channels of the 5×5 branch"),
-	channels("pool_proj", func(l *Inception) *int { return &l.Proj }, "channels of the pooling branch"),
+var inceptionForm = newForm(Inception{1, 2, 1, 1, 2, 1}, Shape{2, 2, 1}, "GoogLeNet's Inception module with four branches. A ReLU follows each convolution.",
+	channels("1x1", func(l *Inception) *int { return &l.Conv1 }, "Channels of the 1×1 branch."),
+	channels("3x3_reduce", func(l *Inception) *int { return &l.Reduce3 }, "Channels of the 1×1 convolution before the 3×3 one."),
+	channels("3x3", func(l *Inception) *int { return &l.Conv3 }, "Channels of the 3×3 branch."),
+	channels("5x5_reduce", func(l *Inception) *int { return &l.Reduce5 }, "Channels of the 1×1 convolution before the 5×5 one."),
+	channels("5x5", func(l *Inception) *int { return &l.Conv5 }, "Channels of the 5×5 branch."),
+	channels("pool_proj", func(l *Inception) *int { return &l.Proj }, "Channels of the pooling branch."),
 )
 
 // branches is what the block consists of.

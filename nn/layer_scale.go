@@ -26,8 +26,8 @@ const defaultLayerScale = 1e-6
 func (LayerScale) String() string { return "LayerScale" }
 func (LayerScale) kind() string   { return "layer_scale" }
 
-var layerScaleForm = newForm(LayerScale{Initial: 0.5}, Shape{5, 3, 2}, "multiplies each channel by a trained factor",
-	number("initial", "above 0", func(v float32) bool { return v > 0 }, func(l *LayerScale) *float32 { return &l.Initial }, "first value of the factors").
+var layerScaleForm = newForm(LayerScale{Initial: 0.5}, Shape{5, 3, 2}, "Multiplies each channel by a trained factor.",
+	number("initial", "above 0", func(v float32) bool { return v > 0 }, func(l *LayerScale) *float32 { return &l.Initial }, "Initial value of the factors.").
 		or(func(l *LayerScale) { l.Initial = defaultLayerScale }),
 )
 

@@ -18,7 +18,7 @@ type LayerNorm struct {
 func (LayerNorm) String() string { return "LayerNorm" }
 func (LayerNorm) kind() string   { return "layernorm" }
 
-var layerNormForm = newForm(LayerNorm{Epsilon: 0.01}, Shape{6, 3, 2}, "normalises the channels of each pixel",
+var layerNormForm = newForm(LayerNorm{Epsilon: 0.01}, Shape{6, 3, 2}, "Layer normalisation over the channels of each pixel.",
 	epsilon(func(l *LayerNorm) *float32 { return &l.Epsilon }),
 )
 

@@ -15,8 +15,8 @@ type LeakyReLU struct {
 func (l LeakyReLU) String() string { return fmt.Sprintf("LeakyReLU %v", l.Slope) }
 func (LeakyReLU) kind() string     { return "leaky_relu" }
 
-var leakyReLUForm = newForm(LeakyReLU{Slope: 0.2}, Shape{2, 3, 4}, "x if it is positive, else slope·x",
-	number("slope", "from 0 to 1", func(v float32) bool { return v >= 0 && v <= 1 }, func(l *LeakyReLU) *float32 { return &l.Slope }, "factor of negative values").
+var leakyReLUForm = newForm(LeakyReLU{Slope: 0.2}, Shape{2, 3, 4}, "Leaky ReLU activation: x if it is positive, otherwise slope·x.",
+	number("slope", "from 0 to 1", func(v float32) bool { return v >= 0 && v <= 1 }, func(l *LeakyReLU) *float32 { return &l.Slope }, "Factor of negative values.").
 		or(func(l *LeakyReLU) { l.Slope = 0.01 }),
 )
 

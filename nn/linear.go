@@ -18,9 +18,9 @@ type Linear struct {
 func (l Linear) String() string { return fmt.Sprintf("Linear %d", l.Out) + without(l.NoBias, "bias") }
 func (Linear) kind() string     { return "linear" }
 
-var linearForm = newForm(Linear{Out: 5}, Shape{7, 1, 1}, "fully connected layer; takes a flat vector",
-	channels("out", func(l *Linear) *int { return &l.Out }, "number of outputs"),
-	truth("bias", func(l *Linear) *Off { return (*Off)(&l.NoBias) }, "adds a trained bias to each output"),
+var linearForm = newForm(Linear{Out: 5}, Shape{7, 1, 1}, "Fully connected layer. Its input must be a flat vector.",
+	channels("out", func(l *Linear) *int { return &l.Out }, "Number of outputs."),
+	truth("bias", func(l *Linear) *Off { return (*Off)(&l.NoBias) }, "Adds a trained bias to each output."),
 )
 
 func (l Linear) bind(b *binder, in Shape) (operator, error) {

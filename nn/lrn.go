@@ -19,11 +19,11 @@ func (l LRN) String() string {
 }
 func (LRN) kind() string { return "lrn" }
 
-var lrnForm = newForm(LRN{Size: 3, Alpha: 0.5, Beta: 0.75, K: 2}, Shape{5, 2, 3}, "local response normalisation: x ÷ (k + alpha·mean of x²)^beta",
-	channels("size", func(l *LRN) *int { return &l.Size }, "neighbouring channels in the mean"),
-	number("alpha", "0 or more", func(v float32) bool { return v >= 0 }, func(l *LRN) *float32 { return &l.Alpha }, "factor of the mean, as in PyTorch"),
-	number("beta", "from 0 to 16", func(v float32) bool { return v >= 0 && v <= 16 }, func(l *LRN) *float32 { return &l.Beta }, "the exponent"),
-	number("k", "above 0", func(v float32) bool { return v > 0 }, func(l *LRN) *float32 { return &l.K }, "the constant term"),
+var lrnForm = newForm(LRN{Size: 3, Alpha: 0.5, Beta: 0.75, K: 2}, Shape{5, 2, 3}, "Local response normalisation: x ÷ (k + alpha·mean of x²)^beta.",
+	channels("size", func(l *LRN) *int { return &l.Size }, "Neighbouring channels in the mean."),
+	number("alpha", "0 or more", func(v float32) bool { return v >= 0 }, func(l *LRN) *float32 { return &l.Alpha }, "Factor of the mean, as in PyTorch."),
+	number("beta", "from 0 to 16", func(v float32) bool { return v >= 0 && v <= 16 }, func(l *LRN) *float32 { return &l.Beta }, "The exponent."),
+	number("k", "above 0", func(v float32) bool { return v > 0 }, func(l *LRN) *float32 { return &l.K }, "The constant term."),
 )
 
 func (l LRN) bind(_ *binder, in Shape) (operator, error) {

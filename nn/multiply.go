@@ -12,8 +12,8 @@ type Multiply struct{ Factor float32 }
 func (l Multiply) String() string { return fmt.Sprintf("Multiply by %v", l.Factor) }
 func (Multiply) kind() string     { return "multiply" }
 
-var multiplyForm = newForm(Multiply{Factor: 0.3}, Shape{2, 3, 4}, "multiplies by a constant",
-	number("factor", "other than 0", func(v float32) bool { return v != 0 }, func(l *Multiply) *float32 { return &l.Factor }, "the constant"),
+var multiplyForm = newForm(Multiply{Factor: 0.3}, Shape{2, 3, 4}, "Multiplies by a constant.",
+	number("factor", "other than 0", func(v float32) bool { return v != 0 }, func(l *Multiply) *float32 { return &l.Factor }, "The constant."),
 )
 
 func (l Multiply) bind(_ *binder, in Shape) (operator, error) {

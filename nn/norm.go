@@ -13,7 +13,7 @@ const defaultEpsilon = 1e-5
 
 // epsilon is the attribute of a normalisation that is added to the variance.
 func epsilon[L Layer](field func(*L) *float32) attribute[L] {
-	return number("epsilon", "above 0", func(v float32) bool { return v > 0 }, field, "added to the variance").or(func(l *L) { *field(l) = defaultEpsilon })
+	return number("epsilon", "above 0", func(v float32) bool { return v > 0 }, field, "Added to the variance.").or(func(l *L) { *field(l) = defaultEpsilon })
 }
 
 // norm normalises by statistics that it measures, with an epilogue.

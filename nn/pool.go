@@ -21,18 +21,18 @@ func (l MaxPool) String() string {
 
 func (MaxPool) kind() string { return "maxpool" }
 
-var maxPoolForm = newForm(MaxPool{Kernel: 3, Stride: 2, Pad: 1}, Shape{2, 5, 6}, "maximum of each window",
+var maxPoolForm = newForm(MaxPool{Kernel: 3, Stride: 2, Pad: 1}, Shape{2, 5, 6}, "Max pooling.",
 	poolAttributes(func(l *MaxPool) *MaxPool { return l })...,
 )
 
 // poolAttributes are the attributes of a layer with the fields of MaxPool.
 func poolAttributes[L Layer](fields func(*L) *MaxPool) []attribute[L] {
-	stride := integer("stride", 1, maxWindow, func(l *L) *int { return &fields(l).Stride }, "step between windows")
+	stride := integer("stride", 1, maxWindow, func(l *L) *int { return &fields(l).Stride }, "Step between windows.")
 	stride.from, stride.unset = "kernel", func(l *L) { fields(l).Stride = fields(l).Kernel }
 	return []attribute[L]{
-		integer("kernel", 1, maxWindow, func(l *L) *int { return &fields(l).Kernel }, "side of the square window"),
+		integer("kernel", 1, maxWindow, func(l *L) *int { return &fields(l).Kernel }, "Side of the square window."),
 		stride,
-		integer("padding", 0, maxWindow, func(l *L) *int { return &fields(l).Pad }, "border on every side, at most half the kernel").orZero(),
+		integer("padding", 0, maxWindow, func(l *L) *int { return &fields(l).Pad }, "Padding on each side, at most half the kernel size.").orZero(),
 	}
 }
 
@@ -108,7 +108,7 @@ func (l AvgPool) String() string {
 
 func (AvgPool) kind() string { return "avgpool" }
 
-var avgPoolForm = newForm(AvgPool{Kernel: 3, Stride: 1, Pad: 1}, Shape{2, 5, 4}, "mean of each window, including the padding's zeros",
+var avgPoolForm = newForm(AvgPool{Kernel: 3, Stride: 1, Pad: 1}, Shape{2, 5, 4}, "Average pooling. The padding's zeros count in the mean.",
 	poolAttributes(func(l *AvgPool) *MaxPool { return (*MaxPool)(l) })...,
 )
 
@@ -131,7 +131,7 @@ type GlobalAvgPool struct{}
 func (GlobalAvgPool) String() string { return "GlobalAvgPool" }
 func (GlobalAvgPool) kind() string   { return "gap" }
 
-var globalAvgPoolForm = newForm(GlobalAvgPool{}, Shape{3, 4, 5}, "mean of each channel, as a flat vector")
+var globalAvgPoolForm = newForm(GlobalAvgPool{}, Shape{3, 4, 5}, "Global average pooling. The output is a flat vector.")
 
 func (GlobalAvgPool) bind(_ *binder, in Shape) (operator, error) {
 	s := globalPooling(in)

@@ -11,7 +11,7 @@ func (ReLU) activation() kernels.FusedActivation {
 	return kernels.FusedActivation{Kind: kernels.FusedReLU}
 }
 
-var reluForm = newForm(ReLU{}, Shape{2, 3, 4}, "max(x, 0)")
+var reluForm = newForm(ReLU{}, Shape{2, 3, 4}, "ReLU activation: max(x, 0).")
 
 func (ReLU) stage(s *kernels.LaneStage) bool { return stageActivation(s, kernels.ReLU) }
 

@@ -11,7 +11,7 @@ func (ReLU6) activation() kernels.FusedActivation {
 	return kernels.FusedActivation{Kind: kernels.FusedReLU6}
 }
 
-var relu6Form = newForm(ReLU6{}, Shape{8, 4, 5}, "min(max(x, 0), 6)")
+var relu6Form = newForm(ReLU6{}, Shape{8, 4, 5}, "ReLU6 activation: min(max(x, 0), 6).")
 
 func (l ReLU6) bind(_ *binder, in Shape) (operator, error) {
 	return newChannelwise(in, 1, l.activation()), nil

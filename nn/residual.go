@@ -22,9 +22,9 @@ func (Residual) String() string { return "Residual" }
 func (Residual) kind() string   { return "residual" }
 func (Residual) composite()     {}
 
-var residualForm = newForm(Residual{Layers: Chain{Linear{Out: 3}, Tanh{}}}, Shape{3, 1, 1}, "adds the input to the output of its layers",
-	layers("layers", func(l *Residual) *Chain { return &l.Layers }, "the main branch"),
-	layers("shortcut", func(l *Residual) *Chain { return &l.Shortcut }, "layers for the input, named i.downsample.j").orZero(),
+var residualForm = newForm(Residual{Layers: Chain{Linear{Out: 3}, Tanh{}}}, Shape{3, 1, 1}, "Residual block, which adds its input to the output of its layers.",
+	layers("layers", func(l *Residual) *Chain { return &l.Layers }, "The main branch."),
+	layers("shortcut", func(l *Residual) *Chain { return &l.Shortcut }, "Layers of the skip connection, named i.downsample.j.").orZero(),
 )
 
 func (l Residual) initialised(i Init) Layer {

@@ -10,7 +10,7 @@ type ScaledTanh struct{}
 func (ScaledTanh) String() string { return "ScaledTanh" }
 func (ScaledTanh) kind() string   { return "scaled_tanh" }
 
-var scaledTanhForm = newForm(ScaledTanh{}, Shape{2, 3, 4}, "1.7159·tanh(2x/3)")
+var scaledTanhForm = newForm(ScaledTanh{}, Shape{2, 3, 4}, "LeNet-5's activation: 1.7159·tanh(2x/3).")
 
 func (ScaledTanh) stage(s *kernels.LaneStage) bool { return stageActivation(s, kernels.ScaledTanh) }
 

@@ -8,7 +8,7 @@ type Sigmoid struct{}
 func (Sigmoid) String() string { return "Sigmoid" }
 func (Sigmoid) kind() string   { return "sigmoid" }
 
-var sigmoidForm = newForm(Sigmoid{}, Shape{2, 3, 4}, "1 ÷ (1 + exp(−x))")
+var sigmoidForm = newForm(Sigmoid{}, Shape{2, 3, 4}, "Sigmoid activation: 1 ÷ (1 + exp(−x)).")
 
 func (Sigmoid) stage(s *kernels.LaneStage) bool { return stageActivation(s, kernels.Sigmoid) }
 

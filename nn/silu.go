@@ -12,7 +12,7 @@ func (SiLU) activation() kernels.FusedActivation {
 	return kernels.FusedActivation{Kind: kernels.FusedSiLU}
 }
 
-var siluForm = newForm(SiLU{}, Shape{2, 3, 4}, "x·sigmoid(x)")
+var siluForm = newForm(SiLU{}, Shape{2, 3, 4}, "SiLU (swish) activation: x·sigmoid(x).")
 
 func (l SiLU) bind(_ *binder, in Shape) (operator, error) {
 	return newChannelwise(in, 1, l.activation()), nil

@@ -31,10 +31,10 @@ func (l SqueezeExcite) String() string {
 func (SqueezeExcite) kind() string { return "squeeze_excite" }
 func (SqueezeExcite) composite()   {}
 
-var squeezeExciteForm = newForm(SqueezeExcite{Hidden: 2, SiLU: true}, Shape{5, 2, 3}, "squeeze-and-excitation: scales each channel by sigmoid(fc2(relu(fc1(means of the channels))))",
-	channels("hidden", func(l *SqueezeExcite) *int { return &l.Hidden }, "outputs of fc1"),
-	truth("silu", func(l *SqueezeExcite) *bool { return &l.SiLU }, "silu instead of relu"),
-	truth("hard", func(l *SqueezeExcite) *bool { return &l.Hard }, "hard_sigmoid instead of sigmoid"),
+var squeezeExciteForm = newForm(SqueezeExcite{Hidden: 2, SiLU: true}, Shape{5, 2, 3}, "Squeeze-and-excitation: scales each channel by sigmoid(fc2(relu(fc1(means of the channels)))).",
+	channels("hidden", func(l *SqueezeExcite) *int { return &l.Hidden }, "Outputs of fc1."),
+	truth("silu", func(l *SqueezeExcite) *bool { return &l.SiLU }, "Uses silu instead of relu."),
+	truth("hard", func(l *SqueezeExcite) *bool { return &l.Hard }, "Uses hard_sigmoid instead of sigmoid."),
 )
 
 func (l SqueezeExcite) initialised(i Init) Layer {

@@ -23,8 +23,8 @@ type StochasticDepth struct {
 func (l StochasticDepth) String() string { return fmt.Sprintf("StochasticDepth %v", l.Rate) }
 func (StochasticDepth) kind() string     { return "stochastic_depth" }
 
-var stochasticDepthForm = newForm(StochasticDepth{Rate: 0.4}, Shape{5, 2, 3}, "sets random examples to 0, only during training and not after frozen layers; ends a residual's layers",
-	number("rate", "from 0 to below 1", func(v float32) bool { return v >= 0 && v < 1 }, func(l *StochasticDepth) *float32 { return &l.Rate }, "probability that an example is dropped"),
+var stochasticDepthForm = newForm(StochasticDepth{Rate: 0.4}, Shape{5, 2, 3}, "Stochastic depth (DropPath): zeroes random examples during training, except after frozen layers. Put it last in a residual block's layers.",
+	number("rate", "from 0 to below 1", func(v float32) bool { return v >= 0 && v < 1 }, func(l *StochasticDepth) *float32 { return &l.Rate }, "Probability that an example is dropped."),
 )
 
 func (l StochasticDepth) bind(b *binder, in Shape) (operator, error) {

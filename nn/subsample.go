@@ -24,8 +24,8 @@ func (l Subsample) String() string {
 
 func (Subsample) kind() string { return "subsample" }
 
-var subsampleForm = newForm(Subsample{}, Shape{3, 5, 6}, "sum of each 2×2 window times a trained coefficient, plus a trained bias",
-	truth("max", func(l *Subsample) *bool { return &l.Max }, "takes the maximum instead of the sum"),
+var subsampleForm = newForm(Subsample{}, Shape{3, 5, 6}, "Sum of each 2×2 window times a trained coefficient, plus a trained bias.",
+	truth("max", func(l *Subsample) *bool { return &l.Max }, "Takes the maximum instead of the sum."),
 )
 
 func (l Subsample) initialised(i Init) Layer {

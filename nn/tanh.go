@@ -8,7 +8,7 @@ type Tanh struct{}
 func (Tanh) String() string { return "Tanh" }
 func (Tanh) kind() string   { return "tanh" }
 
-var tanhForm = newForm(Tanh{}, Shape{2, 3, 4}, "hyperbolic tangent")
+var tanhForm = newForm(Tanh{}, Shape{2, 3, 4}, "Hyperbolic tangent.")
 
 func (Tanh) stage(s *kernels.LaneStage) bool { return stageActivation(s, kernels.Tanh) }
 

@@ -19,8 +19,8 @@ func (Whiten) kind() string     { return "whiten" }
 // maxPatch limits the values of a patch: the time for its eigenvectors grows with their cube.
 const maxPatch = 256
 
-var whitenForm = newForm(Whiten{Kernel: 2}, Shape{1, 3, 4}, "a first convolution that decorrelates patches of the training images; it is not trained",
-	integer("kernel", 1, 16, func(l *Whiten) *int { return &l.Kernel }, "side of a patch"),
+var whitenForm = newForm(Whiten{Kernel: 2}, Shape{1, 3, 4}, "A first convolution that decorrelates patches of the training images; it is not trained.",
+	integer("kernel", 1, 16, func(l *Whiten) *int { return &l.Kernel }, "Side of a patch."),
 )
 
 func (l Whiten) bind(b *binder, in Shape) (operator, error) {

@@ -17,9 +17,9 @@ type Widen struct {
 func (l Widen) String() string { return fmt.Sprintf("Widen %d%s", l.Out, settings(l.Stride, 1, 0)) }
 func (Widen) kind() string     { return "widen" }
 
-var widenForm = newForm(Widen{Out: 5, Stride: 2}, Shape{2, 5, 4}, "a shortcut without parameters: skips rows and columns, and adds channels of zeros",
-	channels("out", func(l *Widen) *int { return &l.Out }, "output channels"),
-	integer("stride", 1, maxWindow, func(l *Widen) *int { return &l.Stride }, "keeps every Nth row and column").or(func(l *Widen) { l.Stride = 1 }),
+var widenForm = newForm(Widen{Out: 5, Stride: 2}, Shape{2, 5, 4}, "A shortcut without parameters: skips rows and columns, and adds channels of zeros.",
+	channels("out", func(l *Widen) *int { return &l.Out }, "Output channels."),
+	integer("stride", 1, maxWindow, func(l *Widen) *int { return &l.Stride }, "Keeps every Nth row and column.").or(func(l *Widen) { l.Stride = 1 }),
 )
 
 func (l Widen) bind(_ *binder, in Shape) (operator, error) {

@@ -16,7 +16,7 @@ var jobFileIntroduction = []string{
 	"Each built-in model has tuned defaults for the learning rate, momentum, gradient clipping, schedule, " +
 		"initialisation, input normalisation, batch size and micro-batches. Setting `optimizer.lr` turns all of them off, " +
 		"even if you set it to its default. A job that starts from pretrained weights has fine-tuning defaults instead. " +
-		"Setting `optimizer.lr` turns those off too, unless the weights come with a config.json or from `model.pretrained`.",
+		"Setting `optimizer.lr` turns those off too, unless the weights come from `model.pretrained`, or you name a repository or folder with a config.json.",
 	"Setting any `schedule` key, even just a warm-up, makes the schedule constant unless you also set `schedule.type`. " +
 		"Likewise, setting any `augment` key replaces the whole default augmentation. " +
 		"`coordinator job submit FILE --dry-run` prints the values that a job will use.",
