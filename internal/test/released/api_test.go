@@ -21,39 +21,35 @@ import (
 	_ "convoy/api"
 )
 
-// exported are the packages that other programs may import.
-var exported = []string{"api", "client", "job", "models", "nn", "optim", "data", "kernels", "checkpoint"}
-
-// exportedLater are those that format 2 added.
-var exportedLater = []string{"weights", "keys", "digest", "gradient"}
+// exported has the packages that other programs may import, by the format that added them.
+var exported = [][]string{
+	1: {"api", "client", "job", "models", "nn", "optim", "data", "kernels", "checkpoint"},
+	2: {"weights", "keys", "digest", "gradient"},
+	3: {"infer", "infer/inferhttp", "train"},
+}
 
 // TestGoAPI lets apidiff look for changes that break a program that imports Convoy.
-func TestGoAPI(t *testing.T) { each(t, testGoAPI) }
-
-func testGoAPI(t *testing.T, old *release) {
-	top, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	tool := func(dir string, args ...string) string {
-		t.Helper()
-		c := exec.Command("go", append([]string{"tool", "-modfile=" + filepath.Join(top, "tools", "go.mod"), "apidiff"}, args...)...)
-		c.Dir = dir
-		out, err := c.CombinedOutput()
-		if err != nil {
-			t.Fatalf("apidiff %s: %v\n%s", strings.Join(args, " "), err, out)
+func TestGoAPI(t *testing.T) {
+	t.Parallel()
+	const top = "../../.."
+	bin, tool := filepath.Split(strings.TrimSpace(succeed(t, "", "go", top, "tool", "-modfile=tools/go.mod", "-n", "apidiff")))
+	// describe returns a file in dir with the API of a package. It loads each package only once.
+	describe := func(source, name, dir string) string {
+		file := filepath.Join(dir, name+".api")
+		if _, err := os.Stat(file); err != nil {
+			must(t, os.MkdirAll(filepath.Dir(file), 0o700))
+			succeed(t, bin, tool, source, "-w", file+".part", "convoy/"+name)
+			must(t, os.Rename(file+".part", file))
 		}
-		return string(out)
+		return file
 	}
-	names := exported
-	if old.format >= 2 {
-		names = slices.Concat(exported, exportedLater)
-	}
-	for _, name := range names {
-		before := filepath.Join(t.TempDir(), name)
-		tool(old.source, "-w", before, "convoy/"+name)
-		if out := strings.TrimSpace(tool(top, "-incompatible", before, "convoy/"+name)); out != "" {
-			t.Errorf("package %s breaks programs that import it:\n%s", name, out)
+	now := t.TempDir()
+	for _, old := range releases {
+		kept := filepath.Join(old.programs, filepath.Base(bin)) // Go names the tool's folder by its hash
+		for _, name := range slices.Concat(exported[:old.format+1]...) {
+			if out := succeed(t, bin, tool, top, "-incompatible", describe(old.source, name, kept), describe(top, name, now)); out != "" {
+				t.Errorf("package %s breaks programs that were written against %s:\n%s", name, old.commit, out)
+			}
 		}
 	}
 }

@@ -35,10 +35,9 @@ func (c *cluster) start(t *testing.T, bin string) {
 	c.worker = c.process(t, bin, "worker", append([]string{
 		"--addr", c.addr, "--nats", "nats://" + c.nats, "--id", "w1", "--threads", "1", "--cache", filepath.Join(c.dir, "cache"), "--metrics-listen", c.workerMetrics,
 	}, c.workerFlags...)...)
-	for ask(t, bin, "coordinator", c.dir, append([]string{"healthcheck", "--addr", c.addr}, c.workerFlags...)...).code != 0 {
-		if c.coordinator.ProcessState != nil || t.Context().Err() != nil {
-			t.Fatal("the coordinator does not serve")
-		}
+	healthcheck := append([]string{"healthcheck", "--addr", c.addr}, c.workerFlags...)
+	if !eventually(func() bool { return ask(t, bin, "coordinator", c.dir, healthcheck...).code == 0 }) {
+		t.Fatal("the coordinator does not serve")
 	}
 }
 

@@ -99,11 +99,17 @@ func offers(t *testing.T, bin, program string) map[string]flag {
 	return all
 }
 
-func TestCommandsAndFlags(t *testing.T) { each(t, testCommandsAndFlags) }
-
-func testCommandsAndFlags(t *testing.T, old *release) {
+func TestCommandsAndFlags(t *testing.T) {
+	now := map[string]map[string]flag{}
 	for _, program := range []string{"coordinator", "worker"} {
-		before, now := offers(t, old.programs, program), offers(t, binaries.Build(t), program)
+		now[program] = offers(t, binaries.Build(t), program)
+	}
+	each(t, func(t *testing.T, old *release) { testCommandsAndFlags(t, old, now) })
+}
+
+func testCommandsAndFlags(t *testing.T, old *release, programs map[string]map[string]flag) {
+	for program, now := range programs {
+		before := offers(t, old.programs, program)
 		if len(before) < 10 {
 			t.Fatalf("%s offered %d commands and flags: the help is not understood", program, len(before))
 		}

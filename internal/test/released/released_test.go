@@ -11,8 +11,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"convoy/internal/test/binaries"
+	"convoy/internal/test/patience"
 )
 
 // A release is a commit that this checkout is compared with.
@@ -22,7 +24,7 @@ type release struct {
 	source, programs string // folders
 }
 
-var releases = []*release{{commit: "ab39832", format: 1}, {commit: "1e7accf", format: 2}}
+var releases = []*release{{commit: "ab39832", format: 1}, {commit: "1e7accf", format: 2}, {commit: "6ad6f9c3", format: 3}}
 
 // each runs a test for every release.
 func each(t *testing.T, test func(*testing.T, *release)) { since(t, 1, test) }
@@ -47,36 +49,47 @@ func TestMain(m *testing.M) {
 }
 
 func run(m *testing.M) (code int, err error) {
-	dir, err := os.MkdirTemp("", "convoy-released-")
+	cache, err := os.UserCacheDir()
 	if err != nil {
 		return 1, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir), binaries.Clean()) }()
+	defer func() { err = errors.Join(err, binaries.Clean()) }()
 	for _, r := range releases {
-		if err := r.build(filepath.Join(dir, r.commit)); err != nil {
+		if err := r.build(filepath.Join(cache, "convoy-checks", "released", r.commit)); err != nil {
 			return 1, err
 		}
 	}
 	return m.Run(), nil
 }
 
-// build unpacks the release into a folder and compiles it.
+// build unpacks the release into a folder and compiles it. The folder stays, so that the next
+// run finds the programs up to date.
 func (r *release) build(dir string) error {
 	r.source, r.programs = filepath.Join(dir, "source"), filepath.Join(dir, "bin")
-	if err := os.MkdirAll(r.source, 0o700); err != nil {
-		return err
-	}
-	for _, step := range []string{
-		"git cat-file -e " + r.commit + "^{commit} 2>/dev/null || git fetch --quiet --unshallow",
-		`git -C "$(git rev-parse --show-toplevel)" archive ` + r.commit + ` | tar -x -C "` + r.source + `"`,
-		`cd "` + r.source + `" && go build -ldflags "-s -w" -o "` + r.programs + `/" ./cmd/coordinator ./cmd/worker`,
-	} {
-		c := exec.Command("bash", "-o", "pipefail", "-c", step)
-		if out, err := c.CombinedOutput(); err != nil {
-			return fmt.Errorf("commit %s is needed, in a clone with its history: %s: %w\n%s", r.commit, step, err, out)
-		}
+	const script = `
+		if [ ! -d "$2" ]; then
+			git cat-file -e "$1^{commit}" 2>/dev/null || git fetch --quiet --unshallow
+			mkdir -p "$2.part"
+			git -C "$(git rev-parse --show-toplevel)" archive "$1" | tar -x -C "$2.part"
+			mv "$2.part" "$2"
+		fi
+		go -C "$2" build -buildvcs=false -ldflags "-s -w" -o "$3/" ./cmd/coordinator ./cmd/worker`
+	if out, err := exec.Command("bash", "-eo", "pipefail", "-c", script, "build", r.commit, r.source, r.programs).CombinedOutput(); err != nil {
+		return fmt.Errorf("commit %s is needed, in a clone with its history: %w\n%s", r.commit, err, out)
 	}
 	return nil
+}
+
+// eventually reports whether a condition comes true. Its limit only ends a test that hangs.
+func eventually(holds func() bool) bool {
+	for limit, again := time.After(patience.Limit), time.Tick(10*time.Millisecond); !holds(); {
+		select {
+		case <-again:
+		case <-limit:
+			return false
+		}
+	}
+	return true
 }
 
 // said is how a program ended and what it printed.
@@ -85,7 +98,7 @@ type said struct {
 	stdout, stderr string
 }
 
-// ask runs a program in a folder. name is coordinator or worker.
+// ask runs a program in a folder. Without bin, it finds the program on the path.
 func ask(t *testing.T, bin, name, dir string, args ...string) said {
 	t.Helper()
 	c := exec.CommandContext(t.Context(), filepath.Join(bin, name), args...)
@@ -107,6 +120,13 @@ func succeed(t *testing.T, bin, name, dir string, args ...string) string {
 		t.Fatalf("%s %s: exit code %d\n%s", name, strings.Join(args, " "), s.code, s.stderr)
 	}
 	return s.stdout
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // write puts a file into a folder.

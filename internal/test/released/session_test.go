@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"convoy/internal/test/binaries"
@@ -54,23 +55,14 @@ func fields(at string, v any, into map[string]bool) {
 	}
 }
 
-// complete reports whether a job's status has all fields that it gets while the job trains.
-// Until then some are null or left out, depending on how fast the machine is.
-func complete(status string) bool {
-	var s struct {
-		TrainLoss    *float64 `json:"train_loss"`
-		TestAccuracy *float64 `json:"test_accuracy"`
-		Digest       string   `json:"digest"`
-		Checkpoint   string   `json:"checkpoint_sha256"`
-	}
-	err := json.Unmarshal([]byte(status), &s)
-	return err == nil && s.TrainLoss != nil && s.TestAccuracy != nil && s.Digest != "" && s.Checkpoint != ""
-}
-
-// occasional finds what a program may show or not, as it happens: the reason why a job
-// waits, and counts of what was lost or refused, whose names package metrics tests. For a
-// reason that is always shown there is `job submit`.
-var occasional = regexp.MustCompile(`^(job [^s].*|job s[^u].*|cluster .*)\.(reason|problem) string$|^metric convoy_(repairs|bus_refused|refused)_total`)
+// occasional finds what a program shows only at some moments. TestSchema and the tests of
+// package metrics cover these names.
+var occasional = regexp.MustCompile(strings.Join([]string{
+	`^(job [^s].*|job s[^u].*|cluster .*)\.(reason|problem) string$`, // why something waits; `job submit` always says it
+	`^metric convoy_(repairs|bus_refused|refused)_total`,             // counts of what was lost or refused
+	`\.timing\.(remedies|workers\[\]\.waits_for)`,                    // what limits a step
+	`^job (list|pause|resume) .*\.(timing|sums|scaling)\b`,           // `job status` shows them for a job that runs
+}, "|"))
 
 // series finds the metrics of a page with their labels.
 var series = regexp.MustCompile(`(?m)^(convoy_\w+)(?:\{(.*)\})? `)
@@ -121,6 +113,42 @@ func picture(t *testing.T, path string) {
 
 const jobFile = "name: small\nmodel: lenet-relu\ndata: digits\nepochs: 1\n"
 
+// firstCommands are those of format 1.
+var firstCommands = []string{
+	"job list -o json",
+	"job pause SECOND -o json",
+	"job resume SECOND -o json",
+	"job cancel SECOND",
+	"job submit job.yaml --dry-run -o json",
+	"job status FIRST -o json",
+	"job history FIRST -o json",
+	"job ledger FIRST -o json",
+	"job logs FIRST",
+	"job model FIRST",
+	"train --job job.yaml --out run --no-progress -o json",
+	"job history run -o json",
+	"job verify run --steps 3 -o json",
+	"job diff run run -o json",
+	"job plot run --out curves.svg",
+	"model eval run -o json",
+	"model predict run seven.png -o json",
+	"model summary lenet -o json",
+	"model list -o json",
+	"bench step --model lenet -o json",
+	// These fail.
+	"job status nobody",
+	"job status",
+	"job submit absent.yaml",
+	"job submit job.yaml --set epochz=1",
+	"train --model resnet-5000",
+	"train --epochs 0",
+	"train --resume absent",
+	"train --job job.yaml --out run --no-progress",
+	"model predict run absent.png",
+	"data verify absent",
+	"nonsense",
+}
+
 // laterCommands are those of format 2. Some write the same file twice, as scripts do.
 var laterCommands = []string{
 	"job status FIRST --why -o json",
@@ -151,140 +179,174 @@ var laterCommands = []string{
 	"version -o json",
 }
 
-// visit notes how the page answers at each of its routes.
-func visit(t *testing.T, page, job string, into map[string]bool) {
-	t.Helper()
-	for _, route := range []string{
-		"GET /", "GET /jobs", "GET /sweep", "GET /network", "GET /log", "GET /ledger", "GET /submit", "GET /events", "GET /absent",
-		"POST /submit", "POST /pause", "POST /resume", "POST /cancel", "POST /cancel-sweep",
-	} {
+// visit notes how a server answers at some routes.
+func (s *session) visit(addr string, routes ...string) {
+	for _, route := range routes {
 		method, path, _ := strings.Cut(route, " ")
-		request, err := http.NewRequestWithContext(t.Context(), method, "http://"+page+path+"?job="+job, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		answer, err := http.DefaultClient.Do(request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_ = answer.Body.Close() // only the head is compared
-		into[fmt.Sprintf("%s: %d %s", route, answer.StatusCode, answer.Header.Get("Content-Type"))] = true
+		request, err := http.NewRequestWithContext(s.t.Context(), method, "http://"+addr+path+"?job="+s.jobs[0], nil)
+		must(s.t, err)
+		s.request(route, request)
 	}
 }
 
-// session uses a release as people and their scripts do, and returns the fields of
-// its JSON, its metrics, and its exit codes.
-func session(t *testing.T, bin string, format int) map[string]bool {
-	c, got, page := newCluster(t), map[string]bool{}, testports.Address(t)
-	if format >= 2 {
-		c.flags = []string{"--http", page}
+// request notes the status and the type of an answer, and its fields if it is JSON.
+func (s *session) request(name string, request *http.Request) {
+	answer, err := http.DefaultClient.Do(request)
+	must(s.t, err)
+	kind := answer.Header.Get("Content-Type")
+	s.seen[fmt.Sprintf("%s: %d %s", name, answer.StatusCode, kind)] = true
+	if strings.HasPrefix(kind, "application/json") {
+		body, err := io.ReadAll(answer.Body)
+		must(s.t, err)
+		shape(s.t, name, string(body), s.seen)
 	}
-	c.start(t, bin)
-	write(t, c.dir, "job.yaml", jobFile)
-	picture(t, filepath.Join(c.dir, "seven.png"))
-	var ids []string // of the jobs, which the commands name FIRST and SECOND
-	use := func(args ...string) string {
-		t.Helper()
-		command := strings.Join(args, " ")
-		if slices.Contains([]string{"cluster", "job"}, args[0]) && !slices.Contains(args, "run") {
-			args = append(args, "--addr", c.addr)
+	must(s.t, answer.Body.Close())
+}
+
+// A session uses one release as people and their scripts do.
+type session struct {
+	*cluster
+	t      *testing.T
+	bin    string
+	format int
+	page   string          // the address of the web UI
+	jobs   []string        // the IDs for which commands write FIRST and SECOND
+	seen   map[string]bool // JSON fields, metrics, exit codes and HTTP answers
+}
+
+// observe runs all that a format offers, and returns what it saw.
+func observe(t *testing.T, bin string, format int) map[string]bool {
+	s := &session{cluster: newCluster(t), t: t, bin: bin, format: format, page: testports.Address(t), seen: map[string]bool{}}
+	if format >= 2 {
+		s.flags = []string{"--http", s.page}
+	}
+	s.start(t, bin)
+	for _, part := range []func(){s.format1, s.format2, s.format3}[:format] {
+		part()
+		scrape(t, s.metrics, s.seen)
+		scrape(t, s.workerMetrics, s.seen)
+	}
+	s.stop(t)
+	return s.seen
+}
+
+func (s *session) ask(command string) said {
+	args := strings.Fields(command)
+	if slices.Contains([]string{"cluster", "job"}, args[0]) && !slices.Contains(args, "run") {
+		args = append(args, "--addr", s.addr)
+	}
+	for i, a := range args {
+		if n := slices.Index([]string{"FIRST", "SECOND"}, a); n >= 0 {
+			args[i] = s.jobs[n]
 		}
-		for i, a := range args {
-			if n := slices.Index([]string{"FIRST", "SECOND"}, a); n >= 0 {
-				args[i] = ids[n]
+	}
+	return ask(s.t, s.bin, "coordinator", s.dir, args...)
+}
+
+// use runs commands, notes their exit codes and fields, and returns the last one's output.
+func (s *session) use(commands ...string) (stdout string) {
+	for _, command := range commands {
+		answer := s.ask(command)
+		s.seen[fmt.Sprintf("%s: exit code %d", command, answer.code)] = true
+		if answer.code != 0 && answer.stderr == "" {
+			s.t.Errorf("%s fails in silence", command)
+		}
+		if strings.Contains(command, " json") {
+			shape(s.t, command, answer.stdout, s.seen)
+		}
+		stdout = answer.stdout
+	}
+	return stdout
+}
+
+// await repeats a command until its answer has some fields, and notes that answer.
+func (s *session) await(command string, fields ...string) {
+	var answer said
+	has := map[string]bool{}
+	if !eventually(func() bool {
+		clear(has)
+		answer = s.ask(command)
+		shape(s.t, command, answer.stdout, has)
+		return answer.code == 0 && !slices.ContainsFunc(fields, func(f string) bool { return !has[command+"."+f] })
+	}) {
+		s.t.Fatalf("%s never has all of %q: %+v", command, fields, answer)
+	}
+	maps.Copy(s.seen, has)
+}
+
+func (s *session) submit(flags string) {
+	var job struct{ Job string }
+	must(s.t, json.Unmarshal([]byte(s.use("job submit job.yaml -o json"+flags)), &job))
+	s.jobs = append(s.jobs, job.Job)
+}
+
+func (s *session) format1() {
+	write(s.t, s.dir, "job.yaml", jobFile)
+	picture(s.t, filepath.Join(s.dir, "seven.png"))
+	must(s.t, s.worker.Process.Signal(syscall.SIGSTOP)) // so both jobs wait when they are submitted
+	s.submit("")
+	s.submit(" --set epochs=10000")
+	must(s.t, s.worker.Process.Signal(syscall.SIGCONT))
+	s.use("job watch FIRST -o json")
+	status := []string{"train_loss float64", "test_accuracy float64", "digest string", "checkpoint_sha256 string"}
+	members := []string{"replicas[].job string", "workers[].job string"}
+	if s.format >= 2 {
+		status = append(status, "best.checkpoint_sha256 string", "timing.workers[].worker string")
+		members = append(members, "workers[].ranges[].high float64")
+	}
+	s.await("job status SECOND -o json", status...)
+	s.await("cluster status -o json", members...)
+	s.use(firstCommands...)
+}
+
+func (s *session) format2() {
+	write(s.t, s.dir, "sweep.yaml", sweepFile)
+	s.use(laterCommands...)
+	s.visit(s.page, "GET /", "GET /jobs", "GET /sweep", "GET /network", "GET /log", "GET /ledger", "GET /submit", "GET /events", "GET /absent",
+		"POST /submit", "POST /pause", "POST /resume", "POST /cancel", "POST /cancel-sweep")
+}
+
+func (s *session) format3() {
+	photos(s.t, s.dir)
+	s.use(
+		"data check photos -o json",
+		"model predict run photos -o jsonl",
+		"model embed run seven.png -o features.npy -o json",
+		"model explain run seven.png -o map.png -o json",
+		"bench infer --model lenet --seconds 0.1 -o json",
+	)
+	s.visit(s.page, "GET /mistakes", "GET /photo", "POST /photo")
+
+	addr := testports.Address(s.t)
+	s.process(s.t, s.bin, "coordinator", "model", "serve", "run", "--listen", addr)
+	if !eventually(func() bool { return s.ask("healthcheck --url http://"+addr+"/health").code == 0 }) {
+		s.t.Fatal("the model is not served")
+	}
+	s.visit(addr, "GET /model", "GET /health", "POST /predict")
+	for _, path := range []string{"/predict", "/explain"} {
+		photo, err := os.Open(filepath.Join(s.dir, "seven.png")) // the client closes it
+		must(s.t, err)
+		request, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://"+addr+path, photo)
+		must(s.t, err)
+		s.request("a photo to "+path, request)
+	}
+	scrape(s.t, addr, s.seen)
+}
+
+func TestJSONExitCodesAndMetrics(t *testing.T) {
+	t.Parallel()
+	now := observe(t, binaries.Build(t), releases[len(releases)-1].format)
+	for _, old := range releases {
+		t.Run(old.commit, func(t *testing.T) {
+			before := observe(t, old.programs, old.format)
+			if len(before) < 200 {
+				t.Errorf("only %d fields, metrics and exit codes were seen", len(before))
 			}
-		}
-		s := ask(t, bin, "coordinator", c.dir, args...)
-		got[fmt.Sprintf("%s: exit code %d", command, s.code)] = true
-		if s.code != 0 && s.stderr == "" {
-			t.Errorf("%s fails in silence", command)
-		}
-		if slices.Contains(args, "json") {
-			shape(t, command, s.stdout, got)
-		}
-		return s.stdout
-	}
-	submit := func(args ...string) {
-		t.Helper()
-		var job struct{ Job string }
-		if err := json.Unmarshal([]byte(use(append([]string{"job", "submit", "job.yaml", "-o", "json"}, args...)...)), &job); err != nil {
-			t.Fatal(err)
-		}
-		ids = append(ids, job.Job)
-	}
-	// What succeeds.
-	use("job", "submit", "job.yaml", "--dry-run", "-o", "json")
-	submit()
-	submit("--set", "epochs=100")
-	use("job", "watch", "FIRST", "-o", "json")
-	for status := ""; !complete(status); {
-		if t.Context().Err() != nil {
-			t.Fatalf("the second job has not trained an epoch: %s", status)
-		}
-		status = ask(t, bin, "coordinator", c.dir, "job", "status", ids[1], "-o", "json", "--addr", c.addr).stdout
-	}
-	use("cluster", "status", "-o", "json") // while everybody has a job
-	use("job", "list", "-o", "json")
-	use("job", "pause", "SECOND", "-o", "json")
-	use("job", "resume", "SECOND", "-o", "json")
-	use("job", "status", "FIRST", "-o", "json")
-	use("job", "history", "FIRST", "-o", "json")
-	use("job", "ledger", "FIRST", "-o", "json")
-	use("job", "logs", "FIRST")
-	use("job", "model", "FIRST")
-	use("job", "cancel", "SECOND")
-	use("train", "--job", "job.yaml", "--out", "run", "--no-progress", "-o", "json")
-	use("job", "history", "run", "-o", "json")
-	use("job", "verify", "run", "--steps", "3", "-o", "json")
-	use("job", "diff", "run", "run", "-o", "json")
-	use("job", "plot", "run", "--out", "curves.svg")
-	use("model", "eval", "run", "-o", "json")
-	use("model", "predict", "run", "seven.png", "-o", "json")
-	use("model", "summary", "lenet", "-o", "json")
-	use("model", "list", "-o", "json")
-	use("bench", "step", "--model", "lenet", "-o", "json")
-	if format >= 2 {
-		write(t, c.dir, "sweep.yaml", sweepFile)
-		for _, command := range laterCommands {
-			use(strings.Fields(command)...)
-		}
-		visit(t, page, ids[0], got)
-	}
-	scrape(t, c.metrics, got)
-	scrape(t, c.workerMetrics, got)
-	// What does not.
-	use("job", "status", "nobody")
-	use("job", "status")
-	use("job", "submit", "absent.yaml")
-	use("job", "submit", "job.yaml", "--set", "epochz=1")
-	use("train", "--model", "resnet-5000")
-	use("train", "--epochs", "0")
-	use("train", "--resume", "absent")
-	use("train", "--job", "job.yaml", "--out", "run", "--no-progress")
-	use("model", "predict", "run", "absent.png")
-	use("data", "verify", "absent")
-	use("nonsense")
-	c.stop(t)
-	return got
-}
-
-func TestJSONExitCodesAndMetrics(t *testing.T) { each(t, testJSONExitCodesAndMetrics) }
-
-func testJSONExitCodesAndMetrics(t *testing.T, old *release) {
-	before := session(t, old.programs, old.format)
-	if len(before) < 200 {
-		t.Errorf("only %d fields, metrics and exit codes were seen", len(before))
-	}
-	gone := slices.DeleteFunc(slices.Sorted(maps.Keys(before)), occasional.MatchString)
-	// Some fields exist only in a phase that a command may just miss, so they get further sessions.
-	for try := 0; try < 3 && len(gone) > 0 && !t.Failed(); try++ {
-		now := session(t, binaries.Build(t), old.format)
-		gone = slices.DeleteFunc(gone, func(what string) bool { return now[what] })
-		if slices.ContainsFunc(gone, func(what string) bool { return strings.Contains(what, ": exit code ") }) {
-			break
-		}
-	}
-	for _, what := range gone {
-		t.Errorf("gone: %s", what)
+			for _, what := range slices.Sorted(maps.Keys(before)) {
+				if !now[what] && !occasional.MatchString(what) {
+					t.Errorf("gone: %s", what)
+				}
+			}
+		})
 	}
 }

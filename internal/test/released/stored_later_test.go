@@ -4,20 +4,17 @@ package released
 
 import (
 	"encoding/json"
-	"os/exec"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
-	"convoy/internal/runs/rundir"
 	"convoy/internal/test/binaries"
 )
 
-// The tests of this file open what only releases of format 2 store.
+// The tests of this file open what releases store since format 2.
 
 const sweepFile = `model:
   layers: [{type: flatten}, {type: linear, out: 10}]
@@ -50,7 +47,7 @@ func testStoredSweeps(t *testing.T, old *release) {
 	sweep := []string{"train", "--sweep", "sweep.yaml", "--no-progress", "-o", "json", "--out"}
 	want := trials(t, succeed(t, old.programs, "coordinator", dir, append(sweep, "whole")...))
 	killed := (&cluster{dir: dir}).process(t, old.programs, "coordinator", append(sweep, "killed")...)
-	killAtCheckpoint(t, killed, filepath.Join(dir, "killed"))
+	endAt(t, killed, syscall.SIGKILL, filepath.Join(dir, "killed", "jobs", "*", "*", "*.safetensors"))
 	for _, args := range [][]string{
 		append(sweep, "new"),
 		{"train", "--resume", "whole", "--no-progress", "-o", "json"},
@@ -64,40 +61,8 @@ func testStoredSweeps(t *testing.T, old *release) {
 	succeed(t, now, "coordinator", dir, "model", "eval", "whole/trial-1")
 }
 
-// awaitCheckpoint returns as soon as a process begins to write a checkpoint into its folder. Until a
-// slow disk has stored the file, a short job may have ended.
-func awaitCheckpoint(t *testing.T, p *exec.Cmd, dir string) {
-	t.Helper()
-	awaitFile(t, p, filepath.Join(rundir.Checkpoints(rundir.Job(dir, "*")), "*"))
-}
-
-func awaitFile(t *testing.T, p *exec.Cmd, pattern string) {
-	t.Helper()
-	for again := time.Tick(2 * time.Millisecond); ; <-again {
-		found, err := filepath.Glob(pattern)
-		if err != nil || p.Process.Signal(syscall.Signal(0)) != nil {
-			t.Fatalf("no file %s: %v", pattern, err)
-		}
-		if len(found) > 0 {
-			return
-		}
-	}
-}
-
-// killAtCheckpoint kills a process as soon as a job in its folder has a checkpoint.
-func killAtCheckpoint(t *testing.T, p *exec.Cmd, dir string) {
-	t.Helper()
-	awaitFile(t, p, filepath.Join(dir, "jobs", "*", "*", "*.safetensors"))
-	if err := p.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	if err := p.Wait(); err == nil {
-		t.Fatal("it was done before it was killed")
-	}
-}
-
 // TestBackupAndKeys restores a backup of the release, and runs the new cluster with the release's
-// keys. The backup has a finished job and a paused one that started from given weights.
+// keys. The backup has a finished job and a paused one that started from pretrained weights.
 func TestBackupAndKeys(t *testing.T) { since(t, 2, testBackupAndKeys) }
 
 func testBackupAndKeys(t *testing.T, old *release) {
@@ -116,8 +81,10 @@ func testBackupAndKeys(t *testing.T, old *release) {
 	command(old.programs, "job", "watch", finished)
 	succeed(t, old.programs, "coordinator", c.dir, "model", "export", finished, "-o", "given.safetensors", "--addr", c.addr, "--tls", "keys/ada")
 	write(t, c.dir, "tuned.yaml", strings.NewReplacer("epochs: 2", "epochs: 1", "model:\n", "model:\n  weights: given.safetensors\n").Replace(longJob))
+	must(t, c.worker.Process.Signal(syscall.SIGSTOP)) // so that the job cannot finish before its pause
 	paused := command(old.programs, "job", "submit", "tuned.yaml")
 	command(old.programs, "job", "pause", paused)
+	must(t, c.worker.Process.Signal(syscall.SIGCONT))
 	command(old.programs, "cluster", "backup", "backup.tar")
 	want := []result{
 		parse(t, command(old.programs, "job", "status", finished, "-o", "json")),

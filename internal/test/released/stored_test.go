@@ -80,17 +80,23 @@ func modelSum(t *testing.T, run string) string {
 // interrupt leaves an interrupted run of the release in dir/run.
 func interrupt(t *testing.T, old *release, dir string, flags ...string) {
 	t.Helper()
-	c := exec.Command(filepath.Join(old.programs, "coordinator"), append([]string{"train", "--no-progress", "--out", "run"}, flags...)...)
-	c.Dir = dir
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
+	p := (&cluster{dir: dir}).process(t, old.programs, "coordinator", append([]string{"train", "--no-progress", "--out", "run"}, flags...)...)
+	// Temporary files count: a short job may end before a slow disk has stored its checkpoint.
+	endAt(t, p, syscall.SIGINT, filepath.Join(rundir.Checkpoints(rundir.Job(filepath.Join(dir, "run"), "*")), "*"))
+}
+
+// endAt ends a process with a signal as soon as a file matches the pattern.
+func endAt(t *testing.T, p *exec.Cmd, signal syscall.Signal, pattern string) {
+	t.Helper()
+	if !eventually(func() bool {
+		found, err := filepath.Glob(pattern)
+		return err == nil && len(found) > 0
+	}) {
+		t.Fatalf("no file %s", pattern)
 	}
-	awaitCheckpoint(t, c, filepath.Join(dir, "run"))
-	if err := c.Process.Signal(syscall.SIGINT); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Wait(); err == nil {
-		t.Fatal("the run was done before it was interrupted")
+	must(t, p.Process.Signal(signal))
+	if err := p.Wait(); err == nil {
+		t.Fatal("the process finished before the signal")
 	}
 }
 

@@ -4,16 +4,13 @@ package released
 
 import (
 	"bytes"
-	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
@@ -22,10 +19,11 @@ import (
 	"convoy/client"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/test/binaries"
+	"convoy/internal/test/patience"
 	"convoy/internal/test/testports"
 )
 
-// longJob has many cheap steps, so that it outlasts the upgrade.
+// longJob has many cheap steps.
 const longJob = `name: long
 model:
   layers: [{type: flatten}, {type: linear, out: 10}]
@@ -39,14 +37,12 @@ checkpoint: {every: 100}
 
 // rolling is three coordinators with NATS inside, and two workers.
 type rolling struct {
-	t      *testing.T
-	dir    string
-	addr   map[string]string   // of the coordinators
-	args   map[string][]string // of all processes, the program first
-	client *client.Client
-	direct map[string]api.JobsClient // see own
-
-	mu      sync.Mutex // for writing running, and for brake
+	t       *testing.T
+	dir     string
+	addr    map[string]string   // of the coordinators
+	args    map[string][]string // of all processes, the program first
+	client  *client.Client
+	direct  map[string]api.JobsClient // see own
 	running map[string]*exec.Cmd
 }
 
@@ -66,60 +62,48 @@ func startRolling(t *testing.T, old *release) *rolling {
 	}
 	r.client = r.dial(strings.Join(addrs, ","))
 	r.await("a leader", func() bool { return r.cluster().Leader != "" })
-	for _, id := range []string{"w1", "w2"} {
+	for _, id := range []string{"w1", "w2", "w3"} {
 		r.args[id] = []string{"worker", "--id", id, "--threads", "1", "--cache", id, "--addr", strings.Join(addrs, ","), "--nats", strings.Join(nats, ",")}
-		r.start(id, old.programs)
 	}
+	r.start("w1", old.programs)
+	r.start("w2", old.programs)
 	write(t, r.dir, "job.yaml", longJob)
 	return r
 }
 
-func (r *rolling) must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
-
 func (r *rolling) dial(addresses string) *client.Client {
-	c, err := client.Dial(addresses, client.Options{Timeout: time.Minute})
-	r.must(err)
-	r.t.Cleanup(func() { r.must(c.Close()) })
+	c, err := client.Dial(addresses, client.Options{Timeout: patience.Limit})
+	must(r.t, err)
+	r.t.Cleanup(func() { must(r.t, c.Close()) })
 	return c
 }
 
 func (r *rolling) start(id, bin string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	r.running[id] = (&cluster{dir: r.dir}).process(r.t, bin, r.args[id][0], r.args[id][1:]...)
 }
 
 func (r *rolling) upgrade(id string) {
-	r.must(r.running[id].Process.Signal(syscall.SIGTERM))
-	r.must(r.running[id].Wait())
+	must(r.t, r.running[id].Process.Signal(syscall.SIGTERM))
+	must(r.t, r.running[id].Wait())
 	r.start(id, binaries.Build(r.t))
 }
 
 func (r *rolling) await(what string, holds func() bool) {
 	r.t.Helper()
-	for limit, again := time.After(time.Minute), time.Tick(20*time.Millisecond); !holds(); {
-		select {
-		case <-again:
-		case <-limit:
-			r.t.Fatalf("waited in vain for %s: %v", what, r.cluster())
-		}
+	if !eventually(holds) {
+		r.t.Fatalf("waited in vain for %s: %v", what, r.cluster())
 	}
 }
 
 func (r *rolling) cluster() *api.ClusterStatus {
 	s, err := r.client.Cluster(r.t.Context())
-	r.must(err)
+	must(r.t, err)
 	return s
 }
 
 func (r *rolling) job(id string) *api.JobStatus {
 	s, err := r.client.Status(r.t.Context(), id)
-	r.must(err)
+	must(r.t, err)
 	return s
 }
 
@@ -140,25 +124,6 @@ func (r *rolling) goesOn(job, when string) {
 		}
 		return s.Committed > step && !slices.ContainsFunc(r.cluster().Replicas, func(c *api.ReplicaStatus) bool { return c.Step < step })
 	})
-}
-
-// brake suspends the workers while a job is ahead of 100 steps a second, until ctx ends.
-// Otherwise a fast machine would finish it before the upgrade.
-func (r *rolling) brake(ctx context.Context, job string) {
-	signal := func(s syscall.Signal) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		for _, id := range []string{"w1", "w2"} {
-			_ = r.running[id].Process.Signal(s) // it may just be replaced
-		}
-	}
-	defer signal(syscall.SIGCONT)
-	for begun := time.Now(); ctx.Err() == nil; <-time.After(50 * time.Millisecond) {
-		signal(syscall.SIGSTOP) // the answer may take an election
-		if s, _ := r.client.Status(ctx, job); float64(s.GetStep()) < 100*time.Since(begun).Seconds() {
-			signal(syscall.SIGCONT)
-		}
-	}
 }
 
 func (r *rolling) lead(id string) {
@@ -190,17 +155,46 @@ func (r *rolling) agree(job string) {
 	}
 }
 
-// TestRollingUpgrade replaces each process of a released cluster while a job runs.
+// adam submits an endless job that format 1 cannot run.
+var adam = []string{"job", "submit", "job.yaml", "--set", "optimizer.type=adam", "--set", "epochs=1000", "--set", "workers.max=1"}
+
+// submitWhileMixed submits jobs while only c runs the release. The cluster must refuse those that
+// c cannot follow, and all coordinators must agree on the others.
+func (r *rolling) submitWhileMixed(old *release) {
+	now := binaries.Build(r.t)
+	refused := func(flags ...string) {
+		if s := ask(r.t, now, "coordinator", r.dir, slices.Concat(adam, flags)...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
+			r.t.Fatalf("a job with %v, which c cannot follow: %+v", flags, s)
+		}
+	}
+	switch old.format {
+	case 1:
+		refused("--addr", r.addr["c"])
+		return
+	case 2:
+		for _, set := range []string{"checkpoint.best=macro_f1", "local_steps=4", "drop_last=true"} {
+			refused("--set", set, "--addr", r.addr["a"])
+		}
+	}
+	cancelled := r.command(now, append(adam, "--set", "name=cancelled")...)
+	r.await("a step of another job", func() bool { return r.job(cancelled).Committed > 0 })
+	r.command(now, "job", "cancel", cancelled)
+	r.await("c to end the job at the same step", func() bool { // the releases word the reason differently
+		own, want := r.own("c", cancelled), r.job(cancelled)
+		return own.GetPhase() == want.Phase && own.GetCommitted() == want.Committed && own.GetCheckpointStep() == want.CheckpointStep
+	})
+}
+
+// TestRollingUpgrade replaces each process of a released cluster while one job runs and another
+// one waits. No machine is fast enough to finish the first, and the second needs a third worker.
 func TestRollingUpgrade(t *testing.T) { each(t, testRollingUpgrade) }
 
 func testRollingUpgrade(t *testing.T, old *release) {
 	now, r := binaries.Build(t), startRolling(t, old)
-	want := parse(t, succeed(t, old.programs, "coordinator", r.dir, "train", "--job", "job.yaml", "--out", "alone", "--no-progress", "-o", "json"))
-	job := r.command(old.programs, "job", "submit", "job.yaml")
-	braking, release := context.WithCancel(t.Context())
-	defer release()
-	go r.brake(braking, job)
-	queued := r.command(old.programs, "job", "submit", "job.yaml", "--set", "batch=2000")
+	short := []string{"job.yaml", "--set", "batch=2000", "--set", "micro_batches=4"}
+	want := parse(t, succeed(t, old.programs, "coordinator", r.dir, append([]string{"train", "--out", "alone", "--no-progress", "-o", "json", "--job"}, short...)...))
+	job := r.command(old.programs, "job", "submit", "job.yaml", "--set", "epochs=1000")
+	queued := r.command(old.programs, append([]string{"job", "submit", "--set", "workers.min=3"}, short...)...)
 	r.goesOn(job, "before the upgrade")
 	for _, id := range []string{"a", "b"} {
 		r.upgrade(id)
@@ -210,25 +204,7 @@ func testRollingUpgrade(t *testing.T, old *release) {
 			r.goesOn(job, "while "+leader+" leads")
 		}
 	}
-	adam := []string{"job", "submit", "job.yaml", "--set", "optimizer.type=adam", "--set", "epochs=1000", "--set", "workers.max=1"}
-	if old.format == 1 {
-		if s := ask(t, now, "coordinator", r.dir, append(adam, "--addr", r.addr["c"])...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
-			t.Fatalf("a job that c cannot run: %+v", s)
-		}
-	} else { // a cluster of both releases takes jobs and cancels them, and all agree on that
-		for _, set := range []string{"checkpoint.best=macro_f1", "local_steps=4", "drop_last=true"} {
-			if s := ask(t, now, "coordinator", r.dir, append(adam, "--set", set, "--addr", r.addr["a"])...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
-				t.Fatalf("a job with %s, which c cannot follow: %+v", set, s)
-			}
-		}
-		cancelled := r.command(now, append(adam, "--set", "name=cancelled")...)
-		r.await("a step of another job", func() bool { return r.job(cancelled).Committed > 0 })
-		r.command(now, "job", "cancel", cancelled)
-		r.await("c to end the job at the same step", func() bool { // the releases word the reason differently
-			own, want := r.own("c", cancelled), r.job(cancelled)
-			return own.GetPhase() == want.Phase && own.GetCommitted() == want.Committed && own.GetCheckpointStep() == want.CheckpointStep
-		})
-	}
+	r.submitWhileMixed(old)
 	r.upgrade("c")
 	r.await("version 2 of the log, which tags need", func() bool {
 		_, err := api.NewExperimentsClient(r.client.Connections()[0]).Label(t.Context(), &api.JobLabel{Job: job, Add: []string{"upgraded"}})
@@ -239,15 +215,16 @@ func testRollingUpgrade(t *testing.T, old *release) {
 		r.upgrade(id)
 		r.goesOn(job, "after the upgrade of "+id)
 	}
-	release()
-	for _, id := range []string{job, queued} {
-		r.command(now, "job", "watch", id)
-		r.agree(id)
-	}
-	if got := r.job(job).Digest; got != want.Digest || got == "" {
+	r.command(now, "job", "cancel", job)
+	r.agree(job)
+	t.Log(r.command(old.programs, "job", "verify", job)) // the release computes every step again
+	r.start("w3", now)
+	r.command(now, "job", "watch", queued)
+	r.agree(queued)
+	if got := r.job(queued).Digest; got != want.Digest || got == "" {
 		t.Errorf("digest %s, the release gives %s", got, want.Digest)
 	}
-	if got, want := r.job(job).CheckpointSha256, modelSum(t, filepath.Join(r.dir, "alone")); got != want {
+	if got, want := r.job(queued).CheckpointSha256, modelSum(t, filepath.Join(r.dir, "alone")); got != want {
 		t.Errorf("the model has SHA-256 %s, the release writes %s", got, want)
 	}
 	one, other := r.command(now, adam...), r.command(now, adam...)
