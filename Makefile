@@ -13,11 +13,16 @@ ARCHES := amd64 arm64
 FUZZTIME ?= 10s
 SEEDS ?= 10000
 FIRST ?= 1
-RACETIME ?= 10m
+RACETIME ?= 20m
+PACKAGES ?= ./...
 
-# One way to compile for all targets, so that each finds what the others have compiled.
-export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
-export CGO_ENABLED := 0
+# Tests and linters use Go's default flags, so they share the build cache with a plain
+# `go test ./...`. Only the programs are compiled differently: static, and without paths.
+STATIC := CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath"
+TAGS := released,faults
+
+# Runs tests that start the programs of `make build`. Go's test cache cannot see those change.
+TEST_PROGRAMS := TEST_BIN="$(CURDIR)/bin" go test -vet=off -count=1
 
 # Packages whose bits have to be those of amd64 on arm64 too. Their tests pin digests.
 # Those that are left out under emulation or the race detector say so themselves:
@@ -37,16 +42,12 @@ help: ## list the targets
 
 .PHONY: build
 build: ## bin/coordinator and bin/worker, static
-	go build -o bin/ ./cmd/...
-
-# How programs are compiled that are only built: without optimising, in two thirds of
-# the time.
-UNRUN := all=-l -N -dwarf=false
+	$(STATIC) go build -o bin/ ./cmd/...
 
 .PHONY: platforms
 platforms: ## both programs for Linux, macOS and Windows, amd64 and arm64, each in a folder of bin
 	for system in $(SYSTEMS); do \
-		GOOS=$${system%-*} GOARCH=$${system#*-} go build -gcflags "$(GCFLAGS)" -ldflags "-s -w" -o bin/$$system/ ./cmd/... || exit 1; done
+		GOOS=$${system%-*} GOARCH=$${system#*-} $(STATIC) go build -ldflags "-s -w" -o bin/$$system/ ./cmd/... || exit 1; done
 
 .PHONY: dist
 dist: build ## dist: archives, .deb and .rpm for Linux on ARCHES, and their checksums
@@ -79,12 +80,16 @@ test: ## the tests, without the long ones and the race detector
 
 # GOLDEN_DIR, MNIST_DIR and CIFAR_DIR name more results of PyTorch, and real data.
 .PHONY: test-long
-test-long: ## the tests with the long ones, and at their full sizes
-	TEST_LONG=1 go test -vet=off -timeout 30m ./...
+test-long: build ## the tests that `make test` skips or shortens, at their full sizes
+	long=$$(go run ./internal/test/longtests) && TEST_LONG=1 $(TEST_PROGRAMS) -timeout 30m $$long
+
+.PHONY: flakes
+flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without root, with GOMAXPROCS from 1 to 64
+	TEST_BIN="$(CURDIR)/bin" tools/flakes.sh $(PACKAGES)
 
 .PHONY: release-check
-release-check: ## all that CI does not run; needs root, and about 40 minutes on two cores
-	$(MAKE) --keep-going faults networks random-jobs interop fuzz dist-test kubernetes-test
+release-check: ## all that CI does not run; needs root
+	$(MAKE) --keep-going platforms vet-systems faults networks random-jobs interop fuzz dist-test kubernetes-test
 
 .PHONY: check
 check: format vet lint layers generated manifests released purego arm64 race ## everything that has to hold before a commit is pushed
@@ -95,17 +100,20 @@ format: ## gofumpt has nothing to change
 		echo "not formatted, run \`$(TOOL) gofumpt -w .\`:"; echo "$$out"; exit 1; fi
 
 .PHONY: vet
-vet: ## go vet; for arm64, macOS and Windows what has files of its own there
-	GOARCH=amd64 go vet ./...
+vet: ## go vet, for amd64 and arm64
+	GOARCH=amd64 go vet -tags $(TAGS) ./...
 	GOARCH=arm64 go vet $(ARM64)
-	GOOS=darwin GOARCH=arm64 go vet -gcflags "$(UNRUN)" $(NATIVE)
-	GOOS=windows go vet $(NATIVE)
 	go -C tools/browser vet .
+
+.PHONY: vet-systems
+vet-systems: ## go vet for the packages that have files for macOS or Windows
+	GOOS=darwin GOARCH=arm64 $(STATIC) go vet $(NATIVE)
+	GOOS=windows $(STATIC) go vet $(NATIVE)
 
 .PHONY: lint
 lint: ## staticcheck and errcheck
-	$(TOOL) staticcheck ./...
-	$(TOOL) errcheck ./...
+	$(TOOL) staticcheck -tags $(TAGS) ./...
+	$(TOOL) errcheck -tags $(TAGS) ./...
 	for name in staticcheck errcheck; do tool=$$($(TOOL) -n $$name) && (cd tools/browser && "$$tool" .) || exit 1; done
 
 .PHONY: sim
@@ -122,16 +130,15 @@ layers: ## imports point down; bits are the same on arm64: no inexact function, 
 
 .PHONY: generated
 generated: ## generated code is what its sources generate
-	tools/generated.sh
+	$(STATIC) tools/generated.sh
 
 .PHONY: manifests
 manifests: build ## the files for Kubernetes and systemd fit the API's types and the programs; man pages
 	go -C tools test -vet=off -count=1 -gcflags "k8s.io/...=-l -N -dwarf=false" ./...
 
 .PHONY: released
-released: ## what the released commits offered keeps working, and what they stored opens
-	go vet -tags released ./internal/test/released
-	go test -vet=off -tags released -count=1 -timeout 20m ./internal/test/released
+released: build ## what the released commits offered keeps working, and what they stored opens
+	$(TEST_PROGRAMS) -tags released -timeout 40m ./internal/test/released
 
 .PHONY: purego
 purego: ## the kernels without assembly
@@ -145,12 +152,12 @@ ifeq ($(QEMU),)
 	@echo "# LEFT OUT: the bits on arm64. Install qemu-user-static to test #"
 	@echo "################################################################"
 else
-	TEST_EMULATED=1 GOARCH=arm64 go test -vet=off -short -timeout 8m -run '^Test' -exec $(QEMU) $(ARM64)
+	TEST_EMULATED=1 GOARCH=arm64 go test -vet=off -short -timeout 40m -run '^Test' -exec $(QEMU) $(ARM64)
 endif
 
 .PHONY: race
-race: ## what goroutines share under the race detector, long tests shortened
-	CGO_ENABLED=1 go test -vet=off -race -short -timeout $(RACETIME) $(RACE)
+race: build ## what goroutines share under the race detector, long tests shortened
+	CGO_ENABLED=1 $(TEST_PROGRAMS) -race -short -timeout $(RACETIME) $(RACE)
 
 .PHONY: networks
 networks: ## the large models too learn, and have one digest on clusters; some minutes
@@ -158,11 +165,11 @@ networks: ## the large models too learn, and have one digest on clusters; some m
 	TEST_LARGE=1 TEST_LONG=1 go test -vet=off -run TestMobileNetworks ./models
 
 .PHONY: browser
-browser: build ## the page in Chromium, on a cluster whose leader is killed; needs Linux
+browser: build ## the web UI in Chromium, on a cluster whose leader is killed; needs Linux
 	go -C tools/browser test -vet=off -count=1 .
 
 .PHONY: screenshots
-screenshots: build ## docs/images: pictures of the page during real training
+screenshots: build ## docs/images: pictures of the web UI during real training
 	go -C tools/browser test -vet=off -count=1 -run TestScreenshots . -screenshots "$(CURDIR)/docs/images"
 
 PROMTOOL ?= $(or $(shell command -v promtool),$(CURDIR)/bin/promtool)
@@ -179,7 +186,7 @@ monitoring: $(PROMTOOL) ## metrics, alerts and the dashboard's queries under pro
 
 .PHONY: readme
 readme: ## README's two commands as a stranger runs them, in a copy of this checkout
-	tools/readme.sh
+	tools/in-copy.sh tools/readme.sh
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME (10s)
@@ -224,7 +231,7 @@ computers: build ## README's cluster on five computers, typed into five network 
 
 .PHONY: faults
 faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at every failpoint, links cut; up to 10 minutes
-	go test -tags faults -count=1 -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./internal/lab/chaos
+	$(TEST_PROGRAMS) -tags faults -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./internal/lab/chaos
 	@if [ "$$(id -u)" -eq 0 ] && ip netns list >/dev/null 2>&1; then tools/netns.sh && tools/netns.sh sums; else \
 		echo "LEFT OUT: links cut between network namespaces, which needs root and iproute2"; fi
 

@@ -7,17 +7,18 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-
-	"convoy/internal/test/skip"
 )
 
 // dir is "" until the programs are built.
 var dir string
 
-// Build returns the folder with coordinator and worker, built once in a test's
-// process. Clean removes it.
+// Build returns the folder with coordinator and worker. That is TEST_BIN if make has built
+// them. Otherwise Build builds them once in a test's process, and Clean removes them.
 func Build(t testing.TB) string {
 	t.Helper()
+	if built := os.Getenv("TEST_BIN"); built != "" {
+		return built
+	}
 	if err := build(); err != nil {
 		t.Fatal(err)
 	}
@@ -29,10 +30,6 @@ var build = sync.OnceValue(func() (err error) {
 		return err
 	}
 	c := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir+string(filepath.Separator), "convoy/cmd/coordinator", "convoy/cmd/worker")
-	// The test's own settings find everything compiled. The race detector's differ from make's.
-	if skip.Race.On() {
-		c.Env = append(os.Environ(), "CGO_ENABLED=0")
-	}
 	c.Stderr = os.Stderr
 	return c.Run()
 })
