@@ -1,15 +1,13 @@
 #!/bin/bash
-# Runs README's two commands as a stranger does: as they stand there, in a copy of the
-# checkout with nothing beside it, and without variables but those that find Go and its
-# modules. The first must end between 97 and 99.5 %, as README promises.
+# Runs README's two commands as a stranger does: word for word, and with no variables but
+# those that find Go and its modules. The first must end between 97 and 99.5 %, as README
+# promises. Call it through tools/in-copy.sh, so that nothing lies beside the checkout.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-mkdir "$work/convoy"
-git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -T - -c | tar -x -C "$work/convoy"
-cd "$work/convoy"
+output=$(mktemp)
+trap 'rm "$output"' EXIT
+go clean -testcache # a stranger has no earlier results
 
 stranger=(env -i "PATH=$PATH" "HOME=$HOME")
 for name in GOPROXY GOSUMDB GOMODCACHE GOCACHE TMPDIR SSL_CERT_FILE SSL_CERT_DIR HTTPS_PROXY https_proxy; do
@@ -24,10 +22,10 @@ fi
 for command in "${commands[@]}"; do
 	echo "\$ $command"
 	begin=$SECONDS
-	"${stranger[@]}" sh -c "$command" | tee -a "$work/output"
+	"${stranger[@]}" sh -c "$command" | tee -a "$output"
 	echo "$((SECONDS - begin)) s with compiling"
 done
-awk '/^test accuracy/ { good = $3 >= 97 && $3 <= 99.5 } END { exit !good }' "$work/output" || {
+awk '/^test accuracy/ { good = $3 >= 97 && $3 <= 99.5 } END { exit !good }' "$output" || {
 	echo "the first command: want a test accuracy from 97 to 99.5 %" >&2
 	exit 1
 }
