@@ -4,7 +4,7 @@
 #
 # It differs from the paper in four points: 10 epochs instead of 9.9, statistics over
 # micro-batches of 128, no bias in the whitening layer, and shifts that repeat the edge
-# instead of mirroring it. bench/README.md has its accuracy beside PyTorch's.
+# instead of mirroring it. bench/results/accuracy.md has its accuracy beside PyTorch's.
 name: airbench
 model:
   init: identity
