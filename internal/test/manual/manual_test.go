@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -92,11 +93,37 @@ func TestCommandsExist(t *testing.T) {
 	}
 }
 
+// TestGuidesBeginWithAnExample wants a command and its output in the first block of each guide.
+func TestGuidesBeginWithAnExample(t *testing.T) {
+	hasOutput := func(s step) bool { return strings.Trim(strings.Join(s.shown, ""), "…?") != "" }
+	for page, text := range documents(t) {
+		if !strings.HasPrefix(page, "docs/guides/") {
+			continue
+		}
+		if all := blocks(text); len(all) == 0 || !slices.ContainsFunc(all[0].steps(), hasOutput) {
+			t.Errorf("%s does not begin with a command and its output", page)
+		}
+	}
+}
+
+func TestPrerequisites(t *testing.T) {
+	const (
+		tutorial = "# T\n## A\n```console\n$ a\n```\n## B c\n```console\n$ b\n```\n```text\n$ c\n```"
+		guide    = "[the tutorial's b](../tutorial.md#b-c), [see also](../tutorial.md#a)"
+	)
+	if got := prerequisites(guide, tutorial); len(got) != 1 || got[0].command != "b" {
+		t.Errorf("steps %v, want only b", got)
+	}
+}
+
 func TestMissing(t *testing.T) {
 	const out = "job lenet-5dw7y7\nepoch 1/3  loss 2.3  5 images/s\nepoch 2/3  loss 1.1  7 images/s\ndigest abc\n"
 	for shown, want := range map[string]string{
 		"job lenet-aaaaaa\n…\ndigest abc":             "",
 		"epoch 2/3  loss 1.1  9999 images/s":          "",
+		"epoch 2/3 … images/s":                        "",
+		"epoch 3/3 …":                                 "epoch 3/3 …",
+		"digest ab":                                   "digest ab",
 		"digest abd":                                  "digest abd",
 		"digest abc\njob lenet-5dw7y7":                "job lenet-ID",
 		"epoch 1/3 loss 2.4 5 images/s\n\ndigest abc": "epoch 1/3 loss 2.4 N images/s",

@@ -44,19 +44,14 @@ func rewrite(t *testing.T, page, text string, edits []edit) {
 // and wants every line that the page shows.
 func TestTranscripts(t *testing.T) {
 	skip.Long(t) // the commands train for a minute
-	commands := 0
+	pages, commands := documents(t), 0
 	t.Run("pages", func(t *testing.T) {
-		for page, text := range documents(t) {
-			var steps []step
-			for _, b := range blocks(text) {
-				if b.info == "console" {
-					steps = append(steps, b.steps()...)
-				}
-			}
+		for page, text := range pages {
+			steps := transcript(text)
 			if commands += len(steps); len(steps) > 0 {
 				t.Run(path.Base(page), func(t *testing.T) {
 					t.Parallel()
-					testPage(t, page, text, steps)
+					testPage(t, page, text, prerequisites(text, pages["docs/tutorial.md"]), steps)
 				})
 			}
 		}
@@ -67,11 +62,16 @@ func TestTranscripts(t *testing.T) {
 }
 
 // testPage stops at the first wrong step, because the later ones may wait for what it should have done.
-func testPage(t *testing.T, page, text string, steps []step) {
-	if slices.ContainsFunc(steps, func(s step) bool { return strings.Contains(s.command, "--pretrained") }) {
+func testPage(t *testing.T, page, text string, before, steps []step) {
+	if slices.ContainsFunc(slices.Concat(before, steps), func(s step) bool { return strings.Contains(s.command, "--pretrained") }) {
 		skip.Offline(t)
 	}
 	sh, edits := startShell(t, sandbox(t)), []edit(nil)
+	for _, s := range before {
+		if out, failed := sh.run(t, s.command); failed {
+			t.Fatalf("%s: the tutorial's `%s` fails:\n%s", page, s.command, out)
+		}
+	}
 	for _, s := range steps {
 		out, failed := sh.run(t, s.command)
 		if failed && !s.showsError() {

@@ -1,6 +1,9 @@
 // Package manual tests that README and docs tell the truth: it runs the commands that
 // they show and compares what comes out, follows their links, and finds their messages in
 // the source.
+//
+// A block marked console is run. Output that needs outside data, or that depends on the machine,
+// goes into a block marked text, of which only the commands and flags are checked.
 package manual
 
 import (
@@ -65,6 +68,32 @@ func (b block) steps() []step {
 	return all
 }
 
+// transcript returns the steps of all console blocks in Markdown text.
+func transcript(text string) (all []step) {
+	for _, b := range blocks(text) {
+		if b.info == "console" {
+			all = append(all, b.steps()...)
+		}
+	}
+	return all
+}
+
+// buildsOn matches the link with which a guide says that its examples continue a section of the
+// tutorial, such as [the tutorial's cluster](../tutorial.md#start-a-cluster).
+var buildsOn = regexp.MustCompile(`\[the tutorial's [^\]]+\]\(\.\./tutorial\.md#([^)]+)\)`)
+
+// prerequisites returns the steps of the tutorial that a reader types before those of a guide.
+func prerequisites(guide, tutorial string) (all []step) {
+	for _, m := range buildsOn.FindAllStringSubmatch(guide, -1) {
+		for section := range strings.SplitSeq(tutorial, "\n## ") {
+			if anchors("## " + section)[0] == m[1] {
+				all = append(all, transcript(section)...)
+			}
+		}
+	}
+	return all
+}
+
 // showsError reports whether the page expects the command to fail.
 func (s step) showsError() bool {
 	return slices.ContainsFunc(s.shown, func(line string) bool { return strings.HasPrefix(line, "coordinator: ") })
@@ -94,21 +123,27 @@ func plain(line string) string {
 	return strings.TrimSpace(line)
 }
 
+// matches reports whether a line of output is the shown one, in which … stands for any text.
+func matches(shown, line string) bool {
+	pattern := strings.ReplaceAll(regexp.QuoteMeta(plain(shown)), "…", ".*")
+	return regexp.MustCompile("^" + pattern + "$").MatchString(plain(line))
+}
+
 // missing returns the first shown line that did not come out, in the order shown.
 // Lines may be left out, and … stands for them.
 func missing(shown []string, out string) (string, bool) {
 	lines := strings.Split(out, "\n")
 	for _, want := range shown {
-		if want = plain(want); want == "" || want == "…" {
+		if p := plain(want); p == "" || p == "…" {
 			continue
 		}
 		found := false
 		for len(lines) > 0 && !found {
-			found = plain(lines[0]) == want
+			found = matches(want, lines[0])
 			lines = lines[1:]
 		}
 		if !found {
-			return want, true
+			return plain(want), true
 		}
 	}
 	return "", false
@@ -128,7 +163,7 @@ func renewed(shown []string, out string) []string {
 			all = append(all, old)
 			continue
 		}
-		same := func(line string) bool { return plain(line) == plain(old) }
+		same := func(line string) bool { return matches(old, line) }
 		like := func(line string) bool { return first(line) == first(old) }
 		if i := slices.IndexFunc(lines[next:], same); i >= 0 {
 			all, next = append(all, old), next+i+1
