@@ -59,8 +59,9 @@ func documents(t *testing.T) map[string]string {
 	return all
 }
 
-// typed is a command line of Convoy in a block, up to what the shell takes.
-var typed = regexp.MustCompile(`(?m)^(?:\$ )?(?:time )?(go run \./cmd/coordinator|coordinator|worker)((?: [^|&;>#\n]*)?)`)
+// typed is a command line of Convoy in a block, up to the first unquoted operator of the shell.
+// A name followed by two spaces is a row of a table in a help text, and has no arguments.
+var typed = regexp.MustCompile(`(?m)^(?:\$ )?(?:time )?(go run \./cmd/coordinator|coordinator|worker)((?: [^ |&;>#\n](?:"[^"\n]*"|'[^'\n]*'|[^|&;>#\n])*)?)`)
 
 // TestCommandsExist asks for the help of every other command that is shown, with its
 // flags: a flag that is gone or misspelt is an error before that.
