@@ -46,7 +46,11 @@ type lostData struct{ error }
 func newRunData(ctx context.Context, s *session, files []job.File, need models.Need, log *zap.Logger, lose func(error)) *runData {
 	d := &runData{ctx: ctx, source: source.Opener{Scratch: s.Dir}, dir: s.Dir, workers: s.Workers, need: need, log: log, lose: lose}
 	d.store = sync.OnceValues(func() (*data.Store, error) { return data.OpenStore(filepath.Join(s.Dir, rundir.Data)) })
-	d.shared = data.NewShared(d)
+	var shards data.ExampleSource = d
+	if s.wrapSource != nil {
+		shards = s.wrapSource(d)
+	}
+	d.shared = data.NewShared(shards)
 	for _, f := range files {
 		same := func(other job.File) bool { return source.DataKeyOf(other) == source.DataKeyOf(f) }
 		if !slices.ContainsFunc(d.files, same) {

@@ -57,6 +57,9 @@ type Options struct {
 	// Configure may change the coordinator's settings before it starts. Unlike this package,
 	// those can change from release to release.
 	Configure func(*coordinator.Config)
+
+	// wrapSource lets a test observe the shards that the workers read. It may be nil.
+	wrapSource func(data.ExampleSource) data.ExampleSource
 }
 
 // The kinds of errors. Test for them with errors.Is. The messages are the command's, so their

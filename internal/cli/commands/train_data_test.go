@@ -6,19 +6,17 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
 	"convoy/internal/runs/rundir"
-	"convoy/internal/system/disk"
 )
 
-// noiseJob writes six of CIFAR's files with this many records each, and a job with a tiny network.
+// noiseJob writes six of CIFAR's files with 20 records each, and a job with a tiny network.
 // It returns the flags that train it, and the set's folder.
-func noiseJob(t *testing.T, records int) (args []string, set string) {
+func noiseJob(t *testing.T) (args []string, set string) {
 	t.Helper()
-	const record = 1 + 3*32*32
+	const records, record = 20, 1 + 3*32*32
 	set, file := t.TempDir(), filepath.Join(t.TempDir(), "job.yaml")
 	for k, name := range strings.Fields("data_batch_1 data_batch_2 data_batch_3 data_batch_4 data_batch_5 test_batch") {
 		b := make([]byte, records*record)
@@ -34,32 +32,10 @@ func noiseJob(t *testing.T, records int) (args []string, set string) {
 	return []string{"train", "--job", file, "--threads", "1", "-o", "json"}, set
 }
 
-// More workers do not read the set again, and the run's folder has it once. The test is not
-// parallel, because it counts what the process allocates. Three more workers have 15 to 45 MB
-// of buffers whatever the set, which is therefore larger.
-func TestWorkersShareTheSet(t *testing.T) {
-	args, set := noiseJob(t, 5000)
-	size := disk.Size(set)
-	allocated := func(workers string) int64 {
-		dir := filepath.Join(t.TempDir(), "run")
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		trained(t, append(args, "--workers", workers, "--set", "workers.min="+workers, "--out", dir)...)
-		runtime.ReadMemStats(&after)
-		if stored := disk.Size(dir) - disk.Size(filepath.Join(dir, rundir.Raft)); stored < size || stored > size*5/4 {
-			t.Errorf("%s workers: the folder has %d bytes for a set of %d", workers, stored, size)
-		}
-		return int64(after.TotalAlloc - before.TotalAlloc)
-	}
-	if one, four := allocated("1"), allocated("4"); four-one >= size {
-		t.Errorf("one worker allocates %d bytes and four %d, for a set of %d", one, four, size)
-	}
-}
-
 // A damaged shard is made again from the set's files. Without them the run says what to do.
 func TestDamagedShardOfARun(t *testing.T) {
 	t.Parallel()
-	args, set := noiseJob(t, 20)
+	args, set := noiseJob(t)
 	args = append(args, "--epochs", "50")
 	whole, _ := trained(t, append(args, "--out", filepath.Join(t.TempDir(), "whole"))...)
 	dir := filepath.Join(t.TempDir(), "run")
