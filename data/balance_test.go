@@ -7,11 +7,12 @@ import (
 
 	"pgregory.net/rapid"
 
+	"convoy/internal/test/property"
 	"convoy/job"
 )
 
 func TestBalanceGivesEachClassAnEqualShare(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		labels := rapid.SliceOfN(rapid.SampledFrom([]int32{0, 0, 0, 0, 0, 0, 1, 1, 3}), 1, 40).Draw(t, "labels")
 		b := NewBalance(Manifest{Classes: 4}, labels, rapid.Uint64().Draw(t, "seed"))
 		ever, seen := make([]int, len(labels)), map[[2]int]bool{}

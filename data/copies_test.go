@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/property"
 )
 
 // twice is a folder without splits, with 30 images in each of two classes and a copy of each.
@@ -101,7 +102,7 @@ func TestCopiesAreNoted(t *testing.T) {
 }
 
 func TestRegroup(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		images := rapid.SliceOfN(rapid.IntRange(0, 20), 2, 60).Draw(t, "images")
 		labels, first := make([]int32, len(images)), make([]int32, len(images))
 		for i, image := range images {

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"convoy/internal/test/property"
 	"convoy/job"
 )
 
@@ -25,7 +26,7 @@ func shardsOf(counts []int) Manifest {
 // that the steps of an epoch take every example exactly once, and that a window
 // holds the examples of its own shards and no others.
 func TestOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		m := shardsOf(rapid.SliceOfN(rapid.IntRange(1, 20), 1, 12).Draw(t, "shards"))
 		window := rapid.IntRange(0, 14).Draw(t, "window")
 		seed, epoch := rapid.Uint64().Draw(t, "seed"), rapid.IntRange(0, 3).Draw(t, "epoch")

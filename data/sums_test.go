@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"convoy/internal/test/property"
 )
 
 // stored is a split of given pixels, all of class 0.
@@ -40,7 +42,7 @@ func TestPixelSums(t *testing.T) {
 // TestSpread compares the variance in two words with that of big integers, and
 // checks that the sums of real pixels pass.
 func TestSpread(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		pixels := rapid.SliceOfN(rapid.Byte(), 1, 50).Draw(t, "pixels")
 		times := rapid.Uint64Range(1, maxPlane/50).Draw(t, "times")
 		sums := make([]PixelSums, 1)

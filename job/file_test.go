@@ -12,6 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 	"pgregory.net/rapid"
 
+	"convoy/internal/test/property"
 	"convoy/nn"
 )
 
@@ -171,7 +172,7 @@ func TestSet(t *testing.T) {
 // Every file that passes Check is written so that it reads back the same.
 func TestYAMLReadsBack(t *testing.T) {
 	text := rapid.StringOf(rapid.RuneFrom([]rune("abenultrsyof019 .:-_#{}[]&*!|>'\"%@`~/,=\\é"))).Filter(func(s string) bool { return s != "" && len(s) < 60 })
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		f := Default()
 		f.Model = text.Draw(t, "model")
 		f.Name, f.Auxiliary = f.Model, rapid.Bool().Draw(t, "auxiliary")

@@ -8,11 +8,12 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/gradient"
+	"convoy/internal/test/property"
 )
 
 // An epoch's micro-batches follow each other without a gap, and none is larger than in a full step.
 func TestLastBatchLosesNothing(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := Sequence{
 			Train: rapid.IntRange(1, 700).Draw(t, "train"), Test: 1, Epochs: 1, Batch: rapid.IntRange(1, 70).Draw(t, "batch"),
 			MicroBatches: 1 << rapid.IntRange(0, 4).Draw(t, "levels"), Last: LastBatch{rapid.Bool().Draw(t, "drop"), rapid.Bool().Draw(t, "share")},

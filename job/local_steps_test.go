@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"convoy/internal/test/property"
 )
 
 // An epoch's local steps take its examples once, in as many steps as the synchronous job, and none
 // is larger than a micro-batch.
 func TestRoundsLoseNothing(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		sync := Sequence{
 			Train: rapid.IntRange(1, 500).Draw(t, "train"), Test: 1, Epochs: 3, Before: 1, Batch: rapid.IntRange(1, 70).Draw(t, "batch"),
 			MicroBatches: 1 << rapid.IntRange(0, 3).Draw(t, "levels"), Last: LastBatch{rapid.Bool().Draw(t, "drop"), rapid.Bool().Draw(t, "share")},

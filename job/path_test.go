@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"convoy/internal/test/property"
 )
 
 func TestAnyPathAndNoteReadsBack(t *testing.T) {
@@ -13,7 +15,7 @@ func TestAnyPathAndNoteReadsBack(t *testing.T) {
 		return rapid.Map(rapid.SliceOfN(rapid.SampledFrom(append(more, pieces...)), 0, 200), func(s []string) string { return strings.Join(s, "") })
 	}
 	path := of("\n", "\r", "\t", "\x1b", "\a", "\x7f", "\u0085", "\u009b", "\xff", "\xc3")
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		f, err := Parse([]byte("model: lenet\ndata: mine\n"), "x.yaml")
 		if err != nil {
 			t.Fatal(err)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"convoy/internal/test/property"
 )
 
 // sound is a recipe that passes Check.
@@ -248,7 +250,7 @@ func drawSequence(t *rapid.T) Sequence {
 // I5: every position of an epoch, and every test example, is taken exactly once
 // and in order, whatever N, B and M.
 func TestEveryExampleOnceAnEpoch(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := drawSequence(t)
 		train, test, training := 0, 0, 0
 		for i := range s.Len() {

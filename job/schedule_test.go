@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"convoy/internal/test/property"
 )
 
 func drawSchedule(t *rapid.T, epochs, batch int) Schedule {
@@ -80,7 +82,7 @@ func TestLearningRate(t *testing.T) {
 
 // A constant rate is that of the file to the bit, whatever the batch.
 func TestConstantRateIsTheFiles(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		lr := rapid.Float32Range(1e-45, 3e38).Draw(t, "lr")
 		r := scheduled(2, Optimizer{LR: lr}, Default().Schedule)
 		if got := r.LearningRate(rapid.IntRange(0, 9).Draw(t, "step")); got != lr {

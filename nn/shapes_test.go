@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"convoy/internal/test/property"
 )
 
 // TestShapes: what comes out of a window of K that moves by S over H pixels and P
@@ -32,7 +34,7 @@ func TestShapes(t *testing.T) {
 			t.Errorf("%v makes %v of %v, want %v", c.layer, op.out(), c.in, c.want)
 		}
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		number := func(name string, low, high int) int { return rapid.IntRange(low, high).Draw(t, name) }
 		in := Shape{2 * number("channels", 1, 3), number("height", 1, 40), number("width", 1, 40)}
 		k, s, p := number("kernel", 1, 12), number("stride", 1, 6), number("padding", 0, 6)

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"convoy/internal/test/property"
 )
 
 // cluster has one worker for each letter, which names its job; "-" is none. Its jobs are active,
@@ -102,7 +104,7 @@ func carryOut(c Cluster, d Decision) (changed bool) {
 
 // Whenever a job comes, the decisions soon stop changing, and the active jobs fit into memory.
 func TestDecisionsSettle(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		c := drawCluster(t)
 		all := c.Jobs
 		for n := range all {

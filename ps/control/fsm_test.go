@@ -13,6 +13,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
+	"convoy/internal/test/property"
 	"convoy/internal/test/toyjob"
 )
 
@@ -122,7 +123,7 @@ func drawEntry(t *rapid.T) *api.Entry {
 // TestEntriesCountOnce: an entry that comes again, as one does whose proposer did
 // not hear the answer, changes nothing; a snapshot holds everything.
 func TestEntriesCountOnce(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		once, twice := newFSM(), newFSM()
 		for range rapid.IntRange(1, 40).Draw(t, "entries") {
 			e := drawEntry(t)

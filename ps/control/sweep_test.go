@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/api"
+	"convoy/internal/test/property"
 	"convoy/internal/test/toyjob"
 	"convoy/job"
 )
@@ -78,7 +79,7 @@ func TestSweepIgnoresTiming(t *testing.T) {
 		"accuracy": "stopped 1, finished 4, failed 1, stopped 2, finished 4, stopped 1, winner 5",
 		"loss":     "finished 4, finished 4, stopped 1, stopped 2, stopped 1, stopped 2, winner 1",
 	} {
-		rapid.Check(t, func(t *rapid.T) {
+		property.Check(t, func(t *rapid.T) {
 			c := sweepFSM(partEntry("s", metric, 0, 6))
 			for len(c.Queue()) > 0 {
 				r := rapid.SampledFrom(c.Queue()).Draw(t, "next")

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"convoy/internal/test/property"
 )
 
 // workersOf returns workers a, b, c, … with these seconds for a micro-batch.
@@ -58,7 +60,7 @@ func drawBatch(t *rapid.T, logMost int) Batch {
 }
 
 func TestEvenly(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		b, workers := drawBatch(t, 10), equal(rapid.IntRange(1, 20).Draw(t, "workers"))
 		workers[0].Adjacent = rapid.Bool().Draw(t, "an earlier release")
 		p := b.Evenly(workers)
@@ -111,7 +113,7 @@ func TestFastest(t *testing.T) {
 
 // No other shares are faster.
 func TestFastestIsBest(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		b := drawBatch(t, 4)
 		b.Node = float64(rapid.IntRange(0, 5).Draw(t, "node"))
 		workers := equal(rapid.IntRange(1, 4).Draw(t, "workers"))
@@ -139,7 +141,7 @@ func exhaustive(b Batch, workers []Worker, left int) float64 {
 }
 
 func TestMendKeepsWhatWasBegun(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		b, all := drawBatch(t, 6), equal(8)
 		begun := b.Evenly(all[:rapid.IntRange(1, 8).Draw(t, "before")])
 		now := rapid.SliceOfNDistinct(rapid.SampledFrom(all), 1, 8, func(w Worker) string { return w.ID }).Draw(t, "now")

@@ -14,6 +14,7 @@ import (
 	"convoy/gradient"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
+	"convoy/internal/test/property"
 	"convoy/job"
 )
 
@@ -93,7 +94,7 @@ func pieces(seq job.Sequence, step int, n tree.Node, worker string, chunks int) 
 // TestAnyCollectionGivesTheSameRoot: the root does not depend on who computes which nodes,
 // how large they are, or in what order and how often they arrive.
 func TestAnyCollectionGivesTheSameRoot(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		seq, step := drawStep(t)
 		m := seq.MicroBatches
 		var sent []piece

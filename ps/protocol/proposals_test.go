@@ -14,6 +14,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/numeric/tree"
+	"convoy/internal/test/property"
 	"convoy/internal/test/toyjob"
 	"convoy/job"
 )
@@ -52,7 +53,7 @@ func drawRows(t *rapid.T, n int) []*api.StepRow {
 // covers a range from the first row on, and expands to the same rows.
 func TestCommitsAreSmallAndWhole(t *testing.T) {
 	seq := job.Sequence{Train: 1000, Test: 10, Epochs: 1, Batch: 10, MicroBatches: 8}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		rows := drawRows(t, rapid.IntRange(1, maxUncommitted).Draw(t, "rows"))
 		c := newCommit(toyjob.ID, rows)
 		for _, r := range c.Rows {

@@ -6,11 +6,12 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/api"
+	"convoy/internal/test/property"
 )
 
 // The chunks follow each other without a gap, and an owner's floats are its weight's part.
 func TestWeightedChunks(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		weights := append(rapid.SliceOfN(rapid.Uint32Range(0, 1000), 0, 6).Draw(t, "weights"), 1)
 		owners, turns := len(weights), rapid.IntRange(1, 5).Draw(t, "turns")
 		sums := rapid.IntRange(owners*turns, 1<<30).Draw(t, "sums")

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/property"
 )
 
 func TestVectorsGiveTheSamePixels(t *testing.T) {
@@ -20,7 +21,7 @@ func TestVectorsGiveTheSamePixels(t *testing.T) {
 	for i, v := range src.Plane(1) {
 		src.Plane(1)[i] = v >> 7 * 255 // the cubic overshoots most between black and white
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		upTo := func(n int) int { return rapid.IntRange(1, n).Draw(t, "length") }
 		b := Box{Height: upTo(60), Width: upTo(70)}
 		b.Top, b.Left = upTo(61-b.Height)-1, upTo(71-b.Width)-1

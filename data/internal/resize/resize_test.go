@@ -8,6 +8,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/property"
 
 	"pgregory.net/rapid"
 
@@ -51,7 +52,7 @@ func TestResizeByHand(t *testing.T) {
 // TestResizeProperties: one value stays, the same size changes nothing, and a
 // mirrored image is mirrored afterwards.
 func TestResizeProperties(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		side := rapid.IntRange(1, 40)
 		h, w, toH, toW := side.Draw(t, "height"), side.Draw(t, "width"), side.Draw(t, "to height"), side.Draw(t, "to width")
 		pixels := rapid.SliceOfN(rapid.Byte(), h*w, h*w).Draw(t, "pixels")

@@ -7,11 +7,12 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/internal/numeric/floats"
+	"convoy/internal/test/property"
 )
 
 // Chunks give the vector back in whatever order and how often they come.
 func TestAssemblyTakesAnyOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 50).Draw(t, "floats")
 		chunks := rapid.IntRange(1, n).Draw(t, "chunks")
 		want := make([]float32, n)

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/digest"
+	"convoy/internal/test/property"
 )
 
 // TestPhilox checks the vectors that Random123 publishes (kat_vectors,
@@ -113,7 +114,7 @@ func TestPermutationIsBijective(t *testing.T) {
 		bijective(t, NewPermutation(uint64(n), n%5, n))
 	}
 	bijective(t, NewPermutation(1, 0, 60000))
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		bijective(t, NewPermutation(rapid.Uint64().Draw(t, "seed"),
 			rapid.IntRange(0, 1<<40).Draw(t, "epoch"), rapid.IntRange(1, 5000).Draw(t, "n")))
 	})

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"convoy/internal/test/property"
 )
 
 func TestNode(t *testing.T) {
@@ -103,7 +105,7 @@ func plainly(values []*float32) *float32 {
 }
 
 func TestSumIsTheDefinition(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		values := drawValues(t)
 		want := plainly(values)
 		got, there := sum(Node{0, len(values)}, values)
@@ -116,7 +118,7 @@ func TestSumIsTheDefinition(t *testing.T) {
 // Whoever computes which range, and in whatever pieces, the root has the same
 // bits: the nodes that cover each worker's range are the leaves of the rest.
 func TestAnyAssignmentGivesTheSameRoot(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		values := drawValues(t)
 		m := len(values)
 		cuts := rapid.SliceOfN(rapid.IntRange(0, m), 0, 5).Draw(t, "cuts")

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"convoy/internal/test/property"
 )
 
 func TestWrap(t *testing.T) {
@@ -46,7 +48,7 @@ func TestTable(t *testing.T) {
 }
 
 func TestTablesFitAndLoseNothing(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		headings := strings.Fields("A B C D E F")[:rapid.IntRange(1, 6).Draw(t, "columns")]
 		cell := rapid.StringMatching(`([a-cé]{1,30}( [a-c]{1,30}){0,5})?`)
 		rows := rapid.SliceOfN(rapid.SliceOfN(cell, len(headings), len(headings)), 1, 3).Draw(t, "rows")
