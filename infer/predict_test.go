@@ -6,7 +6,7 @@ import (
 	"image"
 	"math"
 	"os"
-	"runtime"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"sync"
@@ -184,13 +184,10 @@ func TestBuffersAreReused(t *testing.T) {
 	if n := allocs.Steady(func() { _ = m.fill(t.Context(), []*Input{in}, m.scores(), scores) }); n > 0 {
 		t.Errorf("%v allocations to compute", n)
 	}
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection empties sync.Pool
 	least := uint64(math.MaxUint64)
 	for range 5 {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		got(m.PredictBytes(t.Context(), file))
-		runtime.ReadMemStats(&after)
-		least = min(least, after.TotalAlloc-before.TotalAlloc)
+		least = min(least, allocs.Bytes(func() { got(m.PredictBytes(t.Context(), file)) }))
 	}
 	if least > 30_000 {
 		t.Errorf("%d bytes are allocated for a photo of 90,000 values", least)

@@ -2,11 +2,12 @@ package job
 
 import (
 	"encoding/binary"
-	"runtime"
+	"fmt"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf16"
+
+	"convoy/internal/test/allocs"
 )
 
 // typed is a job file as its author means it; the tests have it as others save it.
@@ -112,7 +113,7 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
-// A file of nothing but nesting is refused before it costs anything.
+// A file of nothing but nesting is refused before the YAML parser sees it.
 func TestNestingIsRefusedEarly(t *testing.T) {
 	const n = 64000
 	indented := ""
@@ -132,14 +133,12 @@ func TestNestingIsRefusedEarly(t *testing.T) {
 		"many lines":     "a: [\n" + strings.Repeat("a: \n", n/4),
 		"UTF-16":         inUTF16(strings.Repeat("[", n), binary.LittleEndian),
 	} {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		start := time.Now()
-		_, err := Parse([]byte(src), "x.yaml")
-		runtime.ReadMemStats(&after)
-		took, bytes := time.Since(start), after.TotalAlloc-before.TotalAlloc
-		if err == nil || took > time.Second || bytes > 8<<20 {
-			t.Errorf("%s: %v, %v, %d bytes", name, err, took, bytes)
+		var err error
+		if bytes := allocs.Bytes(func() { _, err = Parse([]byte(src), "x.yaml") }); bytes > 8<<20 {
+			t.Errorf("%s: %d bytes are allocated", name, bytes)
+		}
+		if _, early := checkForm(decode([]byte(src))); early == nil || !strings.HasSuffix(fmt.Sprint(err), early.Error()) {
+			t.Errorf("%s: error %v, want that of checkForm: %v", name, err, early)
 		}
 		f := Default()
 		if err := f.Set("epochs=" + src); err == nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/internal/test/allocs"
 	"convoy/internal/test/golden"
 	"convoy/internal/test/skip"
 	"convoy/kernels"
@@ -109,7 +110,7 @@ func TestRunAllocatesNothingAndCanBeAbandoned(t *testing.T) {
 	net, params := trainedModern(t)
 	r := net.NewInference(params, Views{Flip: true}).NewRun(pool(t, 1))
 	images, want, got := uniform(3*net.Input().Len(), 1), make([]float32, 3*net.Classes()), make([]float32, 3*net.Classes())
-	if n := testing.AllocsPerRun(2, func() { r.Scores(images, want) }); n != 0 {
+	if n := allocs.Steady(func() { r.Scores(images, want) }); n != 0 {
 		t.Errorf("%v allocations in a call", n)
 	}
 	done := make(chan struct{})

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"convoy/internal/test/allocs"
 )
 
 // bench/torch/golden_labels.py has written the cases.
@@ -75,7 +77,7 @@ func TestSeveralLabelsAreCorrectWithoutAnyMistake(t *testing.T) {
 		t.Error("weights change an evaluation")
 	}
 	grad := make([]float32, len(params))
-	if n := testing.AllocsPerRun(3, func() { p.Gradient(params, b, grad) }); n != 0 {
+	if n := allocs.Steady(func() { p.Gradient(params, b, grad) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

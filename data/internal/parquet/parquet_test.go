@@ -6,11 +6,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
+	"convoy/internal/test/allocs"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/skip"
 )
@@ -90,11 +90,8 @@ func TestNotWhole(t *testing.T) {
 
 // checkSmall reads any bytes, and fails if that takes much memory.
 func checkSmall(t *testing.T, b []byte) {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	_, _, err := readAll(t, b)
-	runtime.ReadMemStats(&after)
-	if n := after.TotalAlloc - before.TotalAlloc; n > 128<<20 {
+	var err error
+	if n := allocs.Bytes(func() { _, _, err = readAll(t, b) }); n > 128<<20 {
 		t.Errorf("%d bytes were allocated for a file of %d: %v", n, len(b), err)
 	}
 }

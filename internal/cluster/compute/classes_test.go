@@ -9,6 +9,7 @@ import (
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/numeric/tree"
+	"convoy/internal/test/allocs"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
@@ -149,7 +150,7 @@ func examined(t *testing.T, c *Computer, params []float32) []float32 {
 
 func TestAnswersNeedNoMemory(t *testing.T) {
 	a := answers{measure.Form{Classes: 2}, &data.Manifest{}, make([]float32, 2), []int32{1}}
-	if n := testing.AllocsPerRun(3, func() { a.put(0, a.rows) }); n != 0 {
+	if n := allocs.Steady(func() { a.put(0, a.rows) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -2,11 +2,11 @@ package resolve
 
 import (
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/test/allocs"
 	"convoy/job"
 	"convoy/models"
 )
@@ -33,24 +33,24 @@ func TestLimits(t *testing.T) {
 		{"{type: conv, out: 9, kernel: 4096, padding: 2048, table: XXXXXXXXX}", "", ""},
 		{"{type: widen, out: 16}, {type: conv, out: 16, kernel: 3}", "batch: 2147483647\nmicro_batches: 1", ""},
 	} {
-		var before, after runtime.MemStats
 		digits := data.Digits().Manifest
-		runtime.ReadMemStats(&before)
-		f, err := job.Parse(fmt.Appendf(nil, "model: {layers: [%s]}\ndata: digits\n%s", c.layers+head, c.more), "job.yaml")
-		if err != nil {
-			t.Fatal(err)
-		}
 		var need models.Need
-		_, r, err := Job(f, digits)
-		if err == nil {
-			need, err = models.NeedOf(r)
-		}
-		runtime.ReadMemStats(&after)
+		var err error
+		taken := allocs.Bytes(func() {
+			f, invalid := job.Parse(fmt.Appendf(nil, "model: {layers: [%s]}\ndata: digits\n%s", c.layers+head, c.more), "job.yaml")
+			if invalid != nil {
+				t.Fatal(invalid)
+			}
+			var r job.Recipe
+			if _, r, err = Job(f, digits); err == nil {
+				need, err = models.NeedOf(r)
+			}
+		})
 		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) || err == nil && need.Worker < models.ProcessBytes {
 			t.Errorf("%.100s: %v and a need of %d bytes, want %q", c.layers, err, need.Worker, c.want)
 		}
-		if taken := (after.TotalAlloc - before.TotalAlloc) >> 20; taken > 32 {
-			t.Errorf("%.100s: the check takes %d MiB", c.layers, taken)
+		if taken>>20 > 32 {
+			t.Errorf("%.100s: the check takes %d MiB", c.layers, taken>>20)
 		}
 	}
 }

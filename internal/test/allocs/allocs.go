@@ -1,4 +1,8 @@
-// Package allocs counts what code allocates in its steady state.
+// Package allocs counts what code allocates.
+//
+// Go counts only for the whole process. So use this package in tests that are not parallel, and
+// for code whose work does not depend on timing. For a server or a training run, count the cause
+// instead, such as the bytes that it reads.
 //
 // Under the race detector (skip.Race) sync.Pool drops some of what it is given, so that
 // code which draws on one allocates.
@@ -23,8 +27,10 @@ func Steady(f func()) float64 {
 
 // Few is Steady for an f that takes long: it calls f until a call allocates
 // nothing, at most twenty times, and returns the fewest allocations of one. Unlike
-// testing.AllocsPerRun it leaves the threads to f.
+// testing.AllocsPerRun it leaves two cores to f. It allows no more, because the
+// runtime and sync.Pool fill a cache for each core on which f happens to run.
 func Few(f func()) uint64 {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(min(2, runtime.GOMAXPROCS(0))))
 	var before, after runtime.MemStats
 	least := ^uint64(0)
 	for range 20 { // the runtime's own get into more than one of them on a busy machine
@@ -36,4 +42,15 @@ func Few(f func()) uint64 {
 		}
 	}
 	return least
+}
+
+// Bytes returns how many bytes one call of f allocates. It runs f on one core, so that the result
+// does not depend on the number of cores.
+func Bytes(f func()) uint64 {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
 }

@@ -18,3 +18,9 @@ func TestSteady(t *testing.T) {
 		t.Errorf("Few counts none as %v", n)
 	}
 }
+
+func TestBytes(t *testing.T) {
+	if n := Bytes(func() { kept = make([]byte, 3<<20) }); n>>20 != 3 {
+		t.Errorf("3 MiB are counted as %d bytes", n)
+	}
+}
