@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"convoy/api"
 	"convoy/data"
@@ -57,7 +56,7 @@ func TestBlobTravelsWithProgress(t *testing.T) {
 	content := bytes.Repeat([]byte("weights"), 10_000)
 	for _, deprecated := range []bool{false, true} {
 		blob, f := lackingBlob(t, content)
-		c, s := dialFakes(t, 5*time.Second, f), Submission{Initial: blob}
+		c, s := dialFakes(t, hangLimit, f), Submission{Initial: blob}
 		if deprecated {
 			s = Submission{Start: blob.AsSet()}
 		}
@@ -87,7 +86,7 @@ func TestBlobTravelsWithProgress(t *testing.T) {
 }
 
 func TestProgressOfABrokenDownload(t *testing.T) {
-	c := dialFakes(t, 5*time.Second, &fake{model: []byte("12345678"), breaks: 1})
+	c := dialFakes(t, hangLimit, &fake{model: []byte("12345678"), breaks: 1})
 	var got [][2]int64
 	c.progress = func(p Progress) { got = append(got, [2]int64{p.Done, p.Total}) }
 	if _, err := c.Model(t.Context(), "known", filepath.Join(t.TempDir(), "model")); err != nil {
@@ -105,7 +104,7 @@ func TestKindsFromAnEarlierRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.shards[set.Manifest.Digest()] = set.Manifest.Canonical()
-	c := dialFakes(t, 5*time.Second, f)
+	c := dialFakes(t, hangLimit, f)
 	if err := c.PutBlob(t.Context(), blob); err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -40,7 +39,7 @@ func (k *keeper) FetchCheckpoint(r *api.FetchCheckpointRequest, stream grpc.Serv
 // whatever another one sent of it before.
 func TestCheckpoint(t *testing.T) {
 	broken, older, whole := &keeper{step: 7, content: "another file, and a longer one", breaks: true}, &keeper{step: 3}, &keeper{step: 7, content: "the state"}
-	c := dialFakes(t, 5*time.Second, nil, &fake{keeper: broken}, &fake{keeper: older}, &fake{keeper: whole})
+	c := dialFakes(t, hangLimit, nil, &fake{keeper: broken}, &fake{keeper: older}, &fake{keeper: whole})
 	path := filepath.Join(t.TempDir(), "state")
 	for range 8 { // it begins with another replica each time
 		if err := c.Checkpoint(t.Context(), "known", 7, path); err != nil {

@@ -131,6 +131,9 @@ func (f *fake) Rows(r *api.RowsRequest, stream grpc.ServerStreamingServer[api.Le
 	return nil
 }
 
+// hangLimit is the timeout of tests in which it must not expire.
+const hangLimit = 2 * time.Minute
+
 // dialFakes returns a client of one in-process listener per server; a nil server
 // is an address where nothing listens.
 func dialFakes(t *testing.T, timeout time.Duration, servers ...*fake) *Client {
@@ -204,7 +207,7 @@ func TestAddresses(t *testing.T) {
 
 func TestOneReplicaSuffices(t *testing.T) {
 	f := &fake{}
-	c := dialFakes(t, 5*time.Second, nil, nil, f)
+	c := dialFakes(t, hangLimit, nil, nil, f)
 	for range 2 {
 		s, err := c.Submit(t.Context(), Submission{RequestID: "same"})
 		if err != nil || s.GetJob() != "job-0" {
@@ -218,7 +221,7 @@ func TestOneReplicaSuffices(t *testing.T) {
 
 func TestCallWaitsOutAnElection(t *testing.T) {
 	f := &fake{refusals: 3}
-	c := dialFakes(t, 5*time.Second, f)
+	c := dialFakes(t, hangLimit, f)
 	if _, err := c.Status(t.Context(), "known"); err != nil {
 		t.Fatal(err)
 	}
@@ -227,7 +230,7 @@ func TestCallWaitsOutAnElection(t *testing.T) {
 	}
 }
 
-// TestUnreachable and TestHealth use a fake clock: a busy machine misses their short timeouts.
+// Tests of timeouts use a fake clock: a busy machine misses short ones.
 func TestUnreachable(t *testing.T) { synctest.Test(t, testUnreachable) }
 
 func testUnreachable(t *testing.T) {
@@ -262,7 +265,7 @@ func testHealth(t *testing.T) {
 }
 
 func TestAnswersBecomeSentences(t *testing.T) {
-	c := dialFakes(t, time.Second, &fake{})
+	c := dialFakes(t, hangLimit, &fake{})
 	_, err := c.Status(t.Context(), "other")
 	if err == nil || err.Error() != `no job "other"` || BadInput(err) {
 		t.Errorf("error %q", err)
@@ -289,7 +292,7 @@ func TestSubmitUploadsWhatIsMissing(t *testing.T) {
 	}
 	sum := set.Manifest.Shards[1].Digest()
 	f := &fake{shards: map[digest.Sum][]byte{}, missing: [][]byte{sum[:]}}
-	c := dialFakes(t, time.Second, f)
+	c := dialFakes(t, hangLimit, f)
 	if _, err := c.Submit(t.Context(), Submission{RequestID: "r", Data: set}); err != nil {
 		t.Fatal(err)
 	}
@@ -329,7 +332,9 @@ func testWatchGoesOnElsewhere(t *testing.T) {
 	}
 }
 
-func TestWatchLeavesAHungReplica(t *testing.T) {
+func TestWatchLeavesAHungReplica(t *testing.T) { synctest.Test(t, testWatchLeavesAHungReplica) }
+
+func testWatchLeavesAHungReplica(t *testing.T) {
 	hung := &fake{watch: func(stream grpc.ServerStreamingServer[api.JobStatus]) error {
 		<-stream.Context().Done()
 		return stream.Context().Err()
@@ -349,7 +354,7 @@ func TestWatchLeavesAHungReplica(t *testing.T) {
 }
 
 func TestRowsGoOnWhereTheyBroke(t *testing.T) {
-	c := dialFakes(t, 5*time.Second, &fake{breaks: 1})
+	c := dialFakes(t, hangLimit, &fake{breaks: 1})
 	var steps []uint64
 	for row, err := range c.Rows(t.Context(), "known", 1) {
 		if err != nil {
@@ -369,7 +374,7 @@ func TestRowsGoOnWhereTheyBroke(t *testing.T) {
 
 func TestModelIsWholeOrNotThere(t *testing.T) {
 	f := &fake{model: []byte("weights and more weights"), breaks: 1}
-	c := dialFakes(t, 5*time.Second, f)
+	c := dialFakes(t, hangLimit, f)
 	folder := t.TempDir()
 	path := filepath.Join(folder, "model.safetensors")
 	if _, err := c.Model(t.Context(), "known", path); err != nil {
@@ -381,7 +386,7 @@ func TestModelIsWholeOrNotThere(t *testing.T) {
 	if _, err := c.Model(t.Context(), "other", filepath.Join(folder, "other")); err == nil {
 		t.Error("a job that is not there has a model")
 	}
-	damaging := dialFakes(t, 5*time.Second, &fake{model: f.model, excess: "!"})
+	damaging := dialFakes(t, hangLimit, &fake{model: f.model, excess: "!"})
 	if _, err := damaging.Model(t.Context(), "known", filepath.Join(folder, "third")); err == nil || !strings.Contains(err.Error(), "arrived with SHA-256") {
 		t.Errorf("a model with another SHA-256: %v", err)
 	}

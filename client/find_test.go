@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"convoy/api"
@@ -77,15 +78,10 @@ func TestRefusedIsToldAtOnce(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	c, err := Dial(closedPorts(t, 1), Options{Timeout: 300 * time.Millisecond})
-	if err != nil {
-		t.Fatal(err)
-	}
-	begun := time.Now()
-	if _, err := c.List(context.Background()); err == nil || time.Since(begun) < 50*time.Millisecond {
-		t.Errorf("without FailFast: %v after %v", err, time.Since(begun))
-	}
-	if err := c.Close(); err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c, begun := dialFakes(t, time.Minute, nil), time.Now()
+		if _, err := c.List(t.Context()); err == nil || time.Since(begun) < time.Minute-retryMost {
+			t.Errorf("without FailFast: %v after %v", err, time.Since(begun))
+		}
+	})
 }

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"testing"
-	"time"
 
 	"convoy/api"
 )
@@ -28,7 +27,7 @@ func (f *fake) TransferLeader(ctx context.Context, req *api.TransferLeaderReques
 // second, goes on with that alone, and forgets it when it is a member no more.
 func TestReplicasAddedLaterAreFound(t *testing.T) {
 	first, second := &fake{}, &fake{}
-	c := dialFakes(t, 5*time.Second, first, second)
+	c := dialFakes(t, hangLimit, first, second)
 	known := c.replicas()
 	c.named = c.named[:1]
 	if err := c.use(c.named); err != nil {
@@ -57,7 +56,7 @@ func TestReplicasAddedLaterAreFound(t *testing.T) {
 // does not move leadership twice. One with a successor holds whoever leads by then.
 func TestTransferIsAskedOnce(t *testing.T) {
 	f := &fake{refusals: 2}
-	c := dialFakes(t, 5*time.Second, f)
+	c := dialFakes(t, hangLimit, f)
 	for id, want := range map[string]string{"": " instead of a", "b": "b instead of "} {
 		if s, err := c.TransferLeader(t.Context(), id); err != nil || s.GetLeader() != want {
 			t.Errorf("TransferLeader(%q) = %v, %v", id, s, err)

@@ -289,10 +289,8 @@ type cluster struct {
 	stops   map[string]func()
 }
 
-const testLeaderWait = 2 * time.Second
-
 func startCluster(t *testing.T, replicas int) *cluster {
-	return startClusterWaiting(t, replicas, testLeaderWait)
+	return startClusterWaiting(t, replicas, patience.Limit)
 }
 
 func startClusterWaiting(t *testing.T, replicas int, wait time.Duration) *cluster {

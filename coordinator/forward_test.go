@@ -8,6 +8,7 @@ import (
 	"iter"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -42,7 +43,9 @@ func TestFollowerPassesCallsOn(t *testing.T) {
 // TestDeposedLeaderAnswersNothing: a leader that does not know yet that another
 // one was elected has nobody's word for it, and neither decides nor shows what
 // may be outdated; once it knows, the call goes on at the new leader.
-func TestDeposedLeaderAnswersNothing(t *testing.T) {
+func TestDeposedLeaderAnswersNothing(t *testing.T) { synctest.Test(t, testDeposedLeaderAnswersNothing) }
+
+func testDeposedLeaderAnswersNothing(t *testing.T) {
 	c := startCluster(t, 2)
 	job := c.submit("r1")
 	other, err := c.jobs("r1").Submit(c.ctx(), &api.SubmitRequest{RequestId: "request-of-a-test-02", JobFile: []byte(digitsJob)})
@@ -82,7 +85,9 @@ func TestDeposedLeaderAnswersNothing(t *testing.T) {
 	}
 }
 
-func TestCallWaitsForALeader(t *testing.T) {
+func TestCallWaitsForALeader(t *testing.T) { synctest.Test(t, testCallWaitsForALeader) }
+
+func testCallWaitsForALeader(t *testing.T) {
 	c := startCluster(t, 2)
 	c.group.lead("")
 	answered := make(chan error, 1)
@@ -101,7 +106,9 @@ func TestCallWaitsForALeader(t *testing.T) {
 	}
 }
 
-func TestNoLeader(t *testing.T) {
+func TestNoLeader(t *testing.T) { synctest.Test(t, testNoLeader) }
+
+func testNoLeader(t *testing.T) {
 	c := startClusterWaiting(t, 2, 50*time.Millisecond)
 	c.group.lead("")
 	_, err := c.jobs("r1").List(c.ctx(), &api.ListRequest{})
@@ -116,7 +123,9 @@ func TestNoLeader(t *testing.T) {
 }
 
 // A caller with less patience than the replica still gets the reason.
-func TestNoLeaderBeforeTheDeadline(t *testing.T) {
+func TestNoLeaderBeforeTheDeadline(t *testing.T) { synctest.Test(t, testNoLeaderBeforeTheDeadline) }
+
+func testNoLeaderBeforeTheDeadline(t *testing.T) {
 	c := startClusterWaiting(t, 2, time.Hour)
 	c.group.lead("")
 	ctx, cancel := context.WithTimeout(c.ctx(), 3*time.Second) // a tenth of it is for the answer
@@ -125,7 +134,9 @@ func TestNoLeaderBeforeTheDeadline(t *testing.T) {
 	wantCode(t, err, codes.Unavailable)
 }
 
-func TestLeaderOutOfReach(t *testing.T) {
+func TestLeaderOutOfReach(t *testing.T) { synctest.Test(t, testLeaderOutOfReach) }
+
+func testLeaderOutOfReach(t *testing.T) {
 	c := startClusterWaiting(t, 2, 100*time.Millisecond)
 	c.group.lead("r2")
 	c.stops["r2"]()
@@ -138,7 +149,9 @@ func TestLeaderOutOfReach(t *testing.T) {
 
 // Two replicas each of which takes the other for the leader must not pass a
 // call back and forth.
-func TestCallsDoNotGoInCircles(t *testing.T) {
+func TestCallsDoNotGoInCircles(t *testing.T) { synctest.Test(t, testCallsDoNotGoInCircles) }
+
+func testCallsDoNotGoInCircles(t *testing.T) {
 	c := startClusterWaiting(t, 2, 100*time.Millisecond)
 	c.group.update(func() { c.fakes["r1"].believes, c.fakes["r2"].believes = "r2", "r1" })
 	_, err := c.jobs("r1").List(c.ctx(), &api.ListRequest{})
@@ -195,7 +208,9 @@ func TestWatchAcrossLeaders(t *testing.T) {
 	}
 }
 
-func TestWatchIsPaced(t *testing.T) {
+func TestWatchIsPaced(t *testing.T) { synctest.Test(t, testWatchIsPaced) }
+
+func testWatchIsPaced(t *testing.T) {
 	c := startCluster(t, 1)
 	job := c.submit("r1")
 	stream, err := c.jobs("r1").Watch(c.ctx(), &api.JobRequest{Job: job})

@@ -110,12 +110,13 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err := s.openCarrier(); err != nil {
 		return nil, err
 	}
-	pool := kernels.NewPool(runtime.GOMAXPROCS(0))
-	s.release = append(s.release, func() error { pool.Close(); return nil })
-	s.cfg.pool = pool
 	s.cfg.lacks = s.lackingShards
 	open := s.cfg.open
 	if open == nil {
+		// Only a real replica gets a pool. Its threads poll the clock, so a test's fake clock would stop.
+		pool := kernels.NewPool(runtime.GOMAXPROCS(0))
+		s.release = append(s.release, func() error { pool.Close(); return nil })
+		s.cfg.pool = pool
 		open = openReplica
 	}
 	if s.replica, err = open(s.cfg, raft, s.conns); err != nil {

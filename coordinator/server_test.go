@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -198,7 +199,9 @@ func TestHealthFollowsTheLeader(t *testing.T) {
 
 // Waiting calls do not hold up a graceful stop, and their clients are told to
 // go elsewhere.
-func TestStopSendsWatchersAway(t *testing.T) {
+func TestStopSendsWatchersAway(t *testing.T) { synctest.Test(t, testStopSendsWatchersAway) }
+
+func testStopSendsWatchersAway(t *testing.T) {
 	c := startCluster(t, 1)
 	s, err := openFake(Config{Dir: t.TempDir(), InProcess: true})
 	if err != nil {

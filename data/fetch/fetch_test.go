@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -83,8 +84,11 @@ type site struct {
 func newSite(t testing.TB, files map[string][]byte) *site {
 	t.Helper()
 	s := &site{files: files}
+	var asking sync.Mutex // a retry can overtake a request that timed out
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		asking.Lock()
 		s.asked = append(s.asked, strings.TrimSpace(r.URL.Path+" "+r.Header.Get("Range")))
+		asking.Unlock()
 		file, found := s.files[strings.TrimPrefix(r.URL.Path, "/sets/")]
 		if s.before != nil && s.before(w, r, file) {
 			return
@@ -230,6 +234,14 @@ func TestResume(t *testing.T) {
 	}
 }
 
+// countingTransport counts requests at the client. One that times out may never reach the server.
+type countingTransport struct{ requests int }
+
+func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	c.requests++
+	return http.DefaultTransport.RoundTrip(r)
+}
+
 func TestFetchErrors(t *testing.T) {
 	for name, c := range map[string]struct {
 		before func(http.ResponseWriter, *http.Request, []byte) bool
@@ -259,6 +271,8 @@ func TestFetchErrors(t *testing.T) {
 			set := oneFile(t, s, noise(1000))
 			s.before = c.before
 			dir, o := t.TempDir(), quick()
+			var sent countingTransport
+			o.Client = &http.Client{Transport: &sent}
 			if name == "silent" {
 				o.Stall = 50 * time.Millisecond
 			}
@@ -266,8 +280,8 @@ func TestFetchErrors(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), s.URL) || set.Have(dir) {
 				t.Errorf("error %v, want %q and the address", err, c.want)
 			}
-			if len(s.asked) != c.asks {
-				t.Errorf("%d requests, want %d", len(s.asked), c.asks)
+			if sent.requests != c.asks {
+				t.Errorf("%d requests, want %d", sent.requests, c.asks)
 			}
 		})
 	}

@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"testing"
 	"time"
+
+	"convoy/internal/test/patience"
 )
 
 func TestGarbageIsBounded(t *testing.T) {
@@ -32,7 +34,8 @@ func TestTendMemory(t *testing.T) {
 	// TendMemory changes the percentage in a finalizer, which Go runs some time after a
 	// collection.
 	now := 100
-	for range 1000 {
+	ctx, _ := patience.Context(t)
+	for ctx.Err() == nil {
 		runtime.GC()
 		if now = debug.SetGCPercent(100); now != 100 {
 			break

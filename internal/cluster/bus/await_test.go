@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -41,10 +43,27 @@ func awaitAbsent(ctx context.Context, t *testing.T, port int) <-chan error {
 	case err := <-ended:
 		t.Fatalf("it did not wait: %v", err)
 	}
-	if line := fmt.Sprint(lines.All()[0].ContextMap()); !strings.Contains(line, fmt.Sprint(port)) || !strings.Contains(line, "refused") {
-		t.Errorf("the log does not say what it waits for, and why: %s", line)
+	if line := fmt.Sprint(lines.All()[0].ContextMap()); !strings.Contains(line, fmt.Sprint(port)) {
+		t.Errorf("the log does not say what it waits for: %s", line)
 	}
 	return ended
+}
+
+// With a real clock, a short attempt can time out before the refusal arrives.
+func TestAwaitLogsTheCause(t *testing.T) {
+	address := testports.Address(t)
+	synctest.Test(t, func(t *testing.T) {
+		core, lines := observer.New(zap.WarnLevel)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*firstWait)
+		defer cancel()
+		refuse := func() (net.Conn, error) { return nil, errors.New("connection refused") }
+		_, err := Await(ctx, Options{URLs: []string{address}, Pipe: refuse, Log: zap.New(core)})
+		waits := lines.FilterMessage("waiting for NATS").All()
+		if err == nil || len(waits) == 0 || !strings.Contains(fmt.Sprint(waits[0].ContextMap()), "refused") {
+			t.Errorf("error %v and log %v, want the cause in the log", err, waits)
+		}
+		time.Sleep(time.Minute) // the last attempt ends by itself
+	})
 }
 
 func TestAwaitConnectsToALateServer(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"convoy/api"
@@ -101,7 +102,9 @@ func TestCorruption(t *testing.T) {
 
 // TestRowsAreMarks: a step counts as published when its row goes towards NATS, and
 // later while the job is slowed down.
-func TestRowsAreMarks(t *testing.T) {
+func TestRowsAreMarks(t *testing.T) { synctest.Test(t, testRowsAreMarks) }
+
+func testRowsAreMarks(t *testing.T) {
 	row := func(step uint64) link.Message {
 		frame, err := bus.Encode(nil, bus.Message{Envelope: &api.Envelope{From: "c1", Body: &api.Envelope_Row{Row: &api.StepRow{Step: step}}}})
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"convoy/kernels"
 	"convoy/models"
 )
 
@@ -71,17 +72,20 @@ func TestStepFLOPs(t *testing.T) {
 // A step trains: the loss falls on the one batch that there is.
 func TestStepTrains(t *testing.T) {
 	o := StepOptions{Model: "lenet-relu", Batch: 5, MicroBatches: 8, Threads: 2, Time: time.Millisecond}
-	first, err := Step(t.Context(), o)
+	net, err := build(o.Model, o.Direct)
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.Time = 200 * time.Millisecond
-	later, err := Step(t.Context(), o)
+	pool := kernels.NewPool(1)
+	defer pool.Close()
+	first := newStepper(net, pool, o)
+	first.step()
+	got, err := Step(t.Context(), o) // several steps, however slow they are
 	if err != nil {
 		t.Fatal(err)
 	}
-	if later.Loss >= first.Loss || first.MS <= 0 || first.Min > first.ImagesPerSec || first.Max < first.ImagesPerSec {
-		t.Errorf("first %+v, later %+v", first, later)
+	if got.Loss >= first.loss || got.MS <= 0 || got.Min > got.ImagesPerSec || got.Max < got.ImagesPerSec {
+		t.Errorf("%+v after a first loss of %v", got, first.loss)
 	}
 }
 

@@ -17,7 +17,7 @@ func (c *Cluster) Dial(ring *keys.Ring) *client.Client {
 	addresses, o := c.Addresses(), client.Options{Timeout: patience.Limit, Keys: ring}
 	if c.cfg.Replicas == 1 {
 		server := c.Replicas["r1"].server
-		addresses, o.Dialer, o.Timeout = server.Addr(), server.Dial, 0
+		addresses, o.Dialer = server.Addr(), server.Dial
 	}
 	cl, err := client.Dial(addresses, o)
 	c.Must(err, "dial")

@@ -19,9 +19,10 @@ import (
 // side by side on two cores.
 func Main(m *testing.M) {
 	flag.Parse()
-	clusters := 4 * runtime.GOMAXPROCS(0)
+	cores := min(runtime.GOMAXPROCS(0), runtime.NumCPU())
+	clusters := 4 * cores
 	if skip.Race.On() { // one cluster fills a core there, and starved ones elect leaders all the time
-		clusters = runtime.GOMAXPROCS(0)
+		clusters = cores
 	}
 	if err := flag.Set("test.parallel", strconv.Itoa(clusters)); err != nil {
 		panic(err)

@@ -60,8 +60,9 @@ func must(t testing.TB, err error) {
 
 func until(t testing.TB, what string, holds func() bool) {
 	t.Helper()
-	for begin := time.Now(); !holds(); time.Sleep(time.Millisecond) {
-		if time.Since(begin) > patience.Limit {
+	ctx, _ := patience.Context(t)
+	for ; !holds(); time.Sleep(time.Millisecond) {
+		if ctx.Err() != nil {
 			t.Fatalf("still waiting until %s", what)
 		}
 	}
