@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"convoy/internal/system/download"
+	"convoy/internal/test/testports"
 )
 
 func sum(b []byte) string {
@@ -291,13 +292,12 @@ func TestFetchErrors(t *testing.T) {
 func TestSecondHost(t *testing.T) {
 	s := newSite(t, map[string][]byte{})
 	set := oneFile(t, s, []byte("content"))
-	gone := httptest.NewServer(nil)
-	gone.Close()
-	set.Hosts = []string{gone.URL, s.URL + "/elsewhere", s.address()}
+	gone := "http://" + testports.Address(t)
+	set.Hosts = []string{gone, s.URL + "/elsewhere", s.address()}
 	if _, err := set.Fetch(t.Context(), t.TempDir(), quick()); err != nil {
 		t.Error(err)
 	}
-	if _, err := set.Fetch(t.Context(), t.TempDir(), Options{Mirror: gone.URL}); err == nil || !strings.Contains(err.Error(), "refused") {
+	if _, err := set.Fetch(t.Context(), t.TempDir(), Options{Mirror: gone}); err == nil || !strings.Contains(err.Error(), "refused") {
 		t.Errorf("a mirror that is gone: %v", err)
 	}
 	for _, mirror := range []string{"/srv/mnist", "example.org", "ftp://example.org/"} {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/test/testports"
 	"convoy/job"
 	"convoy/keys"
 )
@@ -233,7 +234,7 @@ func TestAStreamSaysThatItHasNoLeader(t *testing.T) {
 
 func TestTheFormOffersPretrainedWeights(t *testing.T) {
 	t.Setenv("HF_HUB_CACHE", t.TempDir())
-	t.Setenv("HF_ENDPOINT", "http://127.0.0.1:1")
+	t.Setenv("HF_ENDPOINT", "http://"+testports.Address(t))
 	p := New(newFake(t, "lenet-relu"))
 	expect(t, p, httptest.NewRequest("GET", "/submit", nil), 200, "submit?pretrained=1")
 	expect(t, p, httptest.NewRequest("GET", "/submit?pretrained=1", nil), 200, "pretrained: true", "selected")

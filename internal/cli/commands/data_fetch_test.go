@@ -19,6 +19,7 @@ import (
 	"convoy/internal/cli/commands/traincmd"
 	"convoy/internal/cli/inputs"
 	"convoy/internal/jobs/source"
+	"convoy/internal/test/testports"
 	"convoy/job"
 )
 
@@ -90,14 +91,13 @@ func TestDataFetchInterrupted(t *testing.T) {
 func TestDataFetchErrors(t *testing.T) {
 	_, host := published(t)
 	t.Setenv(source.DatasetsVariable, t.TempDir())
-	gone := httptest.NewServer(nil)
-	gone.Close()
+	gone := "http://" + testports.Address(t)
 	for name, c := range map[string]struct {
 		args []string
 		want []string
 	}{
 		"unknown":     {[]string{"fashion-mnits"}, []string{"did you mean fashion-mnist?", "--data-dir"}},
-		"unreachable": {[]string{"fashion-mnist", "--mirror", gone.URL}, []string{"refused", "`coordinator data fetch fashion-mnist --mirror " + gone.URL + "`", "HTTPS_PROXY", host}},
+		"unreachable": {[]string{"fashion-mnist", "--mirror", gone}, []string{"refused", "`coordinator data fetch fashion-mnist --mirror " + gone + "`", "HTTPS_PROXY", host}},
 		"no address":  {[]string{"fashion-mnist", "--mirror", "/srv"}, []string{`mirror "/srv"`, "https://"}},
 	} {
 		t.Run(name, func(t *testing.T) {

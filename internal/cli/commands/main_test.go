@@ -47,6 +47,8 @@ func TestScript(t *testing.T) {
 		Setup: func(env *testscript.Env) error { // a mistyped name must not reach a cluster on this machine
 			env.Setenv("CONVOY_ADDR", testports.Address(t))
 			env.Setenv("HF_HUB_OFFLINE", "1") // nor Hugging Face
+			env.Setenv("CLOSED1", testports.Address(t))
+			env.Setenv("CLOSED2", testports.Address(t))
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"convoy/internal/test/testports"
 )
 
 func TestRedact(t *testing.T) {
@@ -27,13 +29,14 @@ func TestRedact(t *testing.T) {
 // TestDialTellsNoSecret: whatever is wrong with a list of URLs, no part of a user,
 // password or token is in the error.
 func TestDialTellsNoSecret(t *testing.T) {
+	closed := testports.Address(t)
 	for _, urls := range [][]string{
-		{"nats://s3cret@127.0.0.1:1"},
-		{"s3cret@127.0.0.1:1"},
-		{"nats://me:s3cret@127.0.0.1:1", "nats://s3cret@127.0.0.1:1"},
-		{"nats://me:s3cret", "more@127.0.0.1:1"}, // a comma in a password, cut by a flag
-		{"nats://me:s3cret with spaces@127.0.0.1:1"},
-		{"nats://me:s3cret%zz@127.0.0.1:1"},
+		{"nats://s3cret@" + closed},
+		{"s3cret@" + closed},
+		{"nats://me:s3cret@" + closed, "nats://s3cret@" + closed},
+		{"nats://me:s3cret", "more@" + closed}, // a comma in a password, cut by a flag
+		{"nats://me:s3cret with spaces@" + closed},
+		{"nats://me:s3cret%zz@" + closed},
 		{"nats://me:s3cret@127.0.0.1:port"},
 	} {
 		n, err := Dial(context.Background(), Options{URLs: urls, Timeout: 50 * time.Millisecond})

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"convoy/internal/test/testports"
 )
 
 // Commit is that of the branch main, until a test changes Server.Commit.
@@ -51,14 +53,17 @@ func Start(t *testing.T, repository string, files map[string][]byte) *Server {
 }
 
 func (s *Server) start(t *testing.T, answer http.HandlerFunc) *httptest.Server {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.lock.Lock()
 		s.requests = append(s.requests, strings.TrimSpace(r.Method+" "+path.Base(r.URL.Path)+" "+r.Header.Get("Range")))
 		s.lock.Unlock()
 		if s.Meddle == nil || !s.Meddle(w, r) {
 			answer(w, r)
 		}
-	}))
+	})
+	// The port is reserved, so that it refuses connections after a test has closed the server.
+	server := &httptest.Server{Listener: testports.Listen(t), Config: &http.Server{Handler: handler}}
+	server.Start()
 	t.Cleanup(server.Close)
 	return server
 }
