@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"convoy/internal/test/clustertest"
 	"convoy/job"
 	"convoy/train"
 )
@@ -53,11 +54,13 @@ func TestCancelAndResume(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	remove := clustertest.StallAfter("lenet-relu", 30)
 	_, err = train.Run(ctx, parse(t, "epochs=30"), train.Options{Dir: "cancelled", Events: func(e train.Event) {
 		if _, ok := e.(train.Started); ok {
 			cancel()
 		}
 	}})
+	remove()
 	if !errors.Is(err, train.ErrInterrupted) {
 		t.Fatalf("a cancelled run ended with %v", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"convoy/internal/cluster/failpoint"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/system/panics"
@@ -70,6 +71,7 @@ func (w *Worker) work(a *assignment, c Compute) {
 			a.computer.Forget()
 		}
 		a.computer.Plan(c.Step, c.Nodes)
+		failpoint.Step(a.ctx, a.job.ID, c.Step)
 		a.compute(a.ctx, c, w.post)
 	})
 	w.post(Idle{})

@@ -1,9 +1,7 @@
 package commands
 
 import (
-	"context"
 	"encoding/json"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -92,14 +90,7 @@ func TestContinueInterrupted(t *testing.T) {
 	first, rest := filepath.Join(dir, "first"), filepath.Join(dir, "rest")
 	trained(t, append(flags, "--out", first)...)
 	whole, _ := trained(t, "train", "--resume", first, "--epochs", "60", "--out", filepath.Join(dir, "whole"), "-o", "json")
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	interrupt := &stderrFunc{see: func(line string) {
-		if strings.Contains(line, "loss") {
-			cancel()
-		}
-	}}
-	err := run(ctx, []string{"train", "--resume", first, "--epochs", "60", "--out", rest}, io.Discard, interrupt)
+	err := broken(t, "lenet-relu", "loss", "train", "--resume", first, "--epochs", "60", "--out", rest)
 	if err == nil || !strings.Contains(err.Error(), "--resume "+rest) {
 		t.Fatalf("an interrupt ends with %v, want how to go on", err)
 	}

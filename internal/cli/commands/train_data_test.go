@@ -27,7 +27,7 @@ func noiseJob(t *testing.T) (args []string, set string) {
 		must(t, err)
 		must(t, os.WriteFile(filepath.Join(set, name+".bin"), b, 0o644))
 	}
-	const text = "epochs: 1\nbatch: 128\ndata: {dir: %q}\nmodel: {layers: [{type: avgpool, kernel: 8}, {type: flatten}, {type: linear, out: 10}]}\n"
+	const text = "name: noise\nepochs: 1\nbatch: 128\ndata: {dir: %q}\nmodel: {layers: [{type: avgpool, kernel: 8}, {type: flatten}, {type: linear, out: 10}]}\n"
 	must(t, os.WriteFile(file, fmt.Appendf(nil, text, set), 0o644))
 	return []string{"train", "--job", file, "--threads", "1", "-o", "json"}, set
 }
@@ -39,7 +39,7 @@ func TestDamagedShardOfARun(t *testing.T) {
 	args = append(args, "--epochs", "50")
 	whole, _ := trained(t, append(args, "--out", filepath.Join(t.TempDir(), "whole"))...)
 	dir := filepath.Join(t.TempDir(), "run")
-	_ = broken(t, "job ", append(args, "--out", dir)...) // it checks the error
+	_ = broken(t, "noise", "job ", append(args, "--out", dir)...) // it checks the error
 	shards, err := os.ReadDir(filepath.Join(dir, rundir.Data, "shards"))
 	must(t, err)
 	path := filepath.Join(dir, rundir.Data, "shards", shards[0].Name())

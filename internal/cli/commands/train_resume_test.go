@@ -13,12 +13,14 @@ import (
 	"convoy/internal/inspect"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
+	"convoy/internal/test/clustertest"
 )
 
 // broken runs args until a line of stderr contains sign, interrupts it there and
-// returns what it ended with.
-func broken(t *testing.T, sign string, args ...string) error {
+// returns what it ended with. The job of this name must have more than 30 steps left.
+func broken(t *testing.T, name, sign string, args ...string) error {
 	t.Helper()
+	defer clustertest.StallAfter(name, 30)()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	stderr := &stderrFunc{see: func(line string) {
@@ -26,9 +28,10 @@ func broken(t *testing.T, sign string, args ...string) error {
 			cancel()
 		}
 	}}
-	err := run(ctx, args, &bytes.Buffer{}, stderr)
-	if code := cli.Exit("coordinator", stderr, err); code != 130 {
-		t.Fatalf("interrupted at %q: exit code %d, %v", sign, code, err)
+	var stdout bytes.Buffer
+	err := run(ctx, args, &stdout, stderr)
+	if code := cli.Exit("coordinator", stderr, err); code != 130 || stdout.Len() > 0 {
+		t.Fatalf("interrupted at %q: exit code %d, stdout %q, %v", sign, code, &stdout, err)
 	}
 	return err
 }
@@ -40,7 +43,7 @@ func TestInterruptSavesTheStep(t *testing.T) {
 	whole, _ := trained(t, append(flags, "--out", filepath.Join(t.TempDir(), "whole"))...)
 
 	dir := filepath.Join(t.TempDir(), "it's [1]")
-	err := broken(t, "  loss", append(flags, "--out", dir)...)
+	err := broken(t, "lenet-relu", "  loss", append(flags, "--out", dir)...)
 	at := regexp.MustCompile(`interrupted at step (\d+) of 180, which is saved`).FindStringSubmatch(err.Error())
 	if at == nil || !strings.Contains(err.Error(), "train --resume "+platform.Quote(dir)) {
 		t.Fatal(err)
@@ -57,7 +60,7 @@ func TestInterruptSavesTheStep(t *testing.T) {
 		t.Error(err)
 	}
 	for _, sign := range []string{"job ", "  loss"} { // immediately, and a little later
-		if err := broken(t, sign, "train", "--resume", dir); strings.Contains(err.Error(), "step 0") {
+		if err := broken(t, "lenet-relu", sign, "train", "--resume", dir); strings.Contains(err.Error(), "step 0") {
 			t.Error(err)
 		}
 	}

@@ -2,8 +2,8 @@ package commands
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"convoy/digest"
-	"convoy/internal/cli"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 )
@@ -108,25 +107,14 @@ func TestTrainGoesOn(t *testing.T) {
 	whole, _ := trained(t, append(flags, "--out", filepath.Join(t.TempDir(), "whole"))...)
 
 	dir := filepath.Join(t.TempDir(), "broken")
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	interrupt := &stderrFunc{see: func(line string) {
-		if strings.Contains(line, "loss") {
-			cancel()
-		}
-	}}
-	var stdout bytes.Buffer
-	err := run(ctx, append(flags, "--out", dir), &stdout, interrupt)
+	err := broken(t, "lenet-relu", "loss", append(flags, "--out", dir)...)
 	if err == nil || !strings.Contains(err.Error(), "--resume "+dir) {
 		t.Fatalf("an interrupt ends with %v, want how to go on", err)
 	}
-	if code := cli.Exit("coordinator", interrupt, err); code != 130 || stdout.Len() > 0 {
-		t.Errorf("exit code %d, stdout %q, want 130 and nothing", code, stdout.String())
-	}
-	if err := run(t.Context(), []string{"train", "--resume", dir, "--lr", "0.5"}, &stdout, interrupt); err == nil || !strings.Contains(err.Error(), "optimizer.lr 0.5 contradicts the run in "+dir) {
+	if err := run(t.Context(), []string{"train", "--resume", dir, "--lr", "0.5"}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "optimizer.lr 0.5 contradicts the run in "+dir) {
 		t.Errorf("another learning rate: %v", err)
 	}
-	if err := run(t.Context(), append(flags, "--out", dir), &stdout, interrupt); err == nil || !strings.Contains(err.Error(), "already has a run") {
+	if err := run(t.Context(), append(flags, "--out", dir), io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "already has a run") {
 		t.Errorf("a new run in the folder of another: %v", err)
 	}
 	rest, _ := trained(t, "train", "--resume", dir, "--batch", "16", "-o", "json")

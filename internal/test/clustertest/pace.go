@@ -1,11 +1,13 @@
 package clustertest
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/failpoint"
 )
 
 // A worker on NATS takes at least stepTime for a step, and slowStepTime once its job is more than
@@ -52,4 +54,16 @@ func (p *paced) Publish(subject string, m bus.Message) error {
 		time.Sleep(p.pace.timeOf(m.Job, int(partial.Step)))
 	}
 	return p.NATS.Publish(subject, m)
+}
+
+// StallAfter lets the only worker of a job compute n steps, and then stalls it until it leaves the
+// job. So a longer job cannot finish before the test interrupts it. It applies to the jobs of this
+// process whose ID begins with name, until remove is called.
+func StallAfter(name string, n int) (remove func()) {
+	var steps atomic.Int64
+	return failpoint.OnStep(name, func(ctx context.Context, _ int) {
+		if steps.Add(1) > int64(n) {
+			<-ctx.Done()
+		}
+	})
 }

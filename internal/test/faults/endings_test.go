@@ -139,7 +139,12 @@ func TestAJobThatKillsItsWorkersFails(t *testing.T) {
 	t.Parallel()
 	skip.Long(t)
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Steady: true})
-	id := c.Submit(tiny("deadly", 1)+"simulate_compute_ms: 4000\n", clustertest.Small())
+	defer failpoint.OnStep("deadly", func(ctx context.Context, step int) {
+		if step == 1 {
+			<-ctx.Done()
+		}
+	})()
+	id := c.Submit(tiny("deadly", 1), clustertest.Small())
 	for n := range 3 {
 		w := c.AddWorker()
 		shows := func(what string, is func(*api.WorkerStatus) bool) {

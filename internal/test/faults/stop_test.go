@@ -2,12 +2,12 @@ package faults
 
 import (
 	"context"
-	"runtime/pprof"
-	"slices"
-	"strings"
+	"sync/atomic"
 	"testing"
 
+	"convoy/internal/cluster/failpoint"
 	"convoy/internal/test/clustertest"
+	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
 )
 
@@ -16,22 +16,17 @@ import (
 func TestAWorkerStopsWithinAStep(t *testing.T) {
 	skip.LongStory(t)
 	t.Parallel()
-	var c *clustertest.Cluster
-	pprof.Do(t.Context(), pprof.Labels("test", t.Name()), func(context.Context) { // other tests simulate too
-		c = clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1})
-	})
-	computing := func(context.Context) bool {
-		var stacks strings.Builder
-		c.Must(pprof.Lookup("goroutine").WriteTo(&stacks, 1), "list the goroutines")
-		return slices.ContainsFunc(strings.Split(stacks.String(), "\n\n"), func(stack string) bool {
-			return strings.Contains(stack, `"test":"`+t.Name()) && strings.Contains(stack, "(*Computer).simulated")
-		})
-	}
-	c.Submit("model: lenet-relu\ndata: digits\nbatch: 8\nmicro_batches: 1\nsimulate_compute_ms: 5000\n", nil)
-	c.Eventually("the worker computes", computing)
+	c := clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1})
+	arithmetic, _ := patience.Context(t) // lasts until the test ends
+	var computing atomic.Bool
+	defer failpoint.OnStep("long-step", func(context.Context, int) {
+		computing.Store(true)
+		<-arithmetic.Done()
+	})()
+	c.Submit(tiny("long-step", 1), clustertest.Small())
+	c.Eventually("the worker computes", func(context.Context) bool { return computing.Load() })
 	c.StopWorker("w1")
-	if !computing(t.Context()) {
+	if arithmetic.Err() != nil {
 		t.Error("the worker stopped only after its arithmetic had ended")
 	}
-	c.Eventually("the arithmetic ends", func(ctx context.Context) bool { return !computing(ctx) })
 }
