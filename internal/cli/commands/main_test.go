@@ -47,6 +47,7 @@ func TestScript(t *testing.T) {
 		Setup: func(env *testscript.Env) error { // a mistyped name must not reach a cluster on this machine
 			env.Setenv("CONVOY_ADDR", testports.Address(t))
 			env.Setenv("HF_HUB_OFFLINE", "1") // nor Hugging Face
+			env.Setenv("GOMAXPROCS", os.Getenv("GOMAXPROCS"))
 			env.Setenv("CLOSED1", testports.Address(t))
 			env.Setenv("CLOSED2", testports.Address(t))
 			return nil
