@@ -65,6 +65,9 @@ func advisedCommand(line string) (*cobra.Command, error) {
 	case !slices.ContainsFunc(program.Commands(), func(c *cobra.Command) bool { return c.Name() == words[0] }):
 		return nil, nil
 	}
+	if len(words) > 0 && words[0] == "help" { // its arguments must name a command or a topic
+		words = words[1:]
+	}
 	program.PersistentFlags().Bool("detailed-exit-codes", false, "")
 	c, rest, _ := program.Find(words) // ValidateArgs reports an unknown command
 	c.InitDefaultHelpFlag()

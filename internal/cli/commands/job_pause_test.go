@@ -54,7 +54,7 @@ func TestDecisionsOnTheCommandLine(t *testing.T) {
 		{"compare mine", `^job +ID\nphase +cancelled\n`},
 		{"model ID --best", `^job ID has no best checkpoint: it has not ended an epoch`},
 		{"pause nobody", `^there is no job "nobody": there are ID$`},
-		{"pause", `^0 arguments: want one, the id that submit printed`},
+		{"pause", `^0 arguments: want one, a job's .* or the job's name`},
 	} {
 		named := func(s string) string { return strings.ReplaceAll(s, "ID", id) }
 		say(regexp.MustCompile(named(l.want)), append([]string{"job"}, strings.Fields(named(l.args))...)...)

@@ -52,7 +52,7 @@ validation split, or the test split if there is none. The metrics
 balanced_accuracy, macro_f1, micro_f1 and mean_average_precision are keys too,
 and also take the prefixes validation_ and best_.`,
 		Example: `  coordinator job list --addr 10.0.0.5:7070
-  coordinator job list --where "optimizer.lr>=0.05" --sort -accuracy --limit 10
+  coordinator job list --where "optimizer.lr<=0.05" --sort -accuracy --limit 10
   coordinator job list runs --tag baseline --where "age<7d"`,
 		RunE: func(c *cobra.Command, names []string) error { return f.list(c, r, names) },
 	}

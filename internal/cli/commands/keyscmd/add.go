@@ -20,10 +20,10 @@ func addCommand() *cobra.Command {
 		Short: "Create keys for coordinators, workers and users",
 		Long: `Creates a key for each name, in the folder DIR/NAME. The roles are:
 
-  coordinator  each coordinator needs its own key, named like its --id
-  worker       any number of workers can share one key
-  user         submits jobs, sees all of them, and manages its own
-  admin        manages all jobs, and the cluster`,
+  coordinator:  each coordinator needs its own key, named like its --id
+  worker:       any number of workers can share one key
+  user:         submits jobs, sees all of them, and manages its own
+  admin:        manages all jobs, and the cluster`,
 		Example: "  coordinator keys add keys coordinator a b c\n  coordinator keys add keys user ada",
 		Args:    cli.AtLeast(3, "the authority's folder, a role, and one or more names"),
 		RunE: func(c *cobra.Command, args []string) error {
