@@ -31,7 +31,7 @@ ARM64 := ./data ./data/internal/digits ./data/internal/formats ./data/internal/p
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
-RACE := ./client ./infer/... ./internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./train ./worker ./internal/cluster/bus/... ./internal/cluster/compute ./internal/lab/local ./internal/cluster/state ./internal/test/faults ./internal/test/members ./internal/test/onehash
+RACE := ./client ./infer/... ./internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./train ./worker ./internal/cluster/bus/... ./internal/cluster/compute ./internal/lab/local ./internal/cluster/state ./internal/test/stories
 
 # Packages with files of their own for macOS or Windows.
 NATIVE := ./ps ./internal/system/host ./internal/lab/local ./internal/system/platform
@@ -161,7 +161,7 @@ race: build ## what goroutines share under the race detector, long tests shorten
 
 .PHONY: networks
 networks: ## the large models too learn, and have one digest on clusters; some minutes
-	TEST_LARGE=1 go test -vet=off -p 1 -parallel 2 -timeout 30m -run 'TestDefaultsLearn|TestNormalisedNetworks' ./internal/test/learning ./internal/test/onehash
+	TEST_LARGE=1 go test -vet=off -p 1 -parallel 2 -timeout 30m -run 'TestDefaultsLearn|TestNormalisedNetworks' ./internal/test/learning ./internal/test/stories
 	TEST_LARGE=1 TEST_LONG=1 go test -vet=off -run TestMobileNetworks ./models
 
 .PHONY: browser

@@ -26,13 +26,13 @@ var flakyCalls = []struct {
 
 // safeCalls says why a file may call one of flakyCalls.
 var safeCalls = map[string]string{
-	"internal/lab/local/hosts/delay_linux_test.go time.Since": "a lower bound, which load cannot break",
-	"internal/test/cleanup/history_linux_test.go time.Since":  "part of a benchmark",
-	"internal/test/faults/hostile_test.go time.Since":         "only logged",
-	"internal/test/members/linear_test.go time.Since":         "orders the calls of a history",
-	"internal/test/members/lost_test.go time.Since":           "the minimum time for which a condition must hold",
-	"kernels/plans_test.go testing.AllocsPerRun":              "takes the least of several measurements",
-	"models/step_test.go runtime.ReadMemStats":                "measures the live heap after a collection",
+	"internal/lab/local/hosts/delay_linux_test.go time.Since":        "a lower bound, which load cannot break",
+	"internal/test/stories/cleanup_history_linux_test.go time.Since": "part of a benchmark",
+	"internal/test/stories/faults_hostile_test.go time.Since":        "only logged",
+	"internal/test/stories/members_linear_test.go time.Since":        "orders the calls of a history",
+	"internal/test/stories/members_lost_test.go time.Since":          "the minimum time for which a condition must hold",
+	"kernels/plans_test.go testing.AllocsPerRun":                     "takes the least of several measurements",
+	"models/step_test.go runtime.ReadMemStats":                       "measures the live heap after a collection",
 }
 
 // TestNoFlakyCalls keeps random seeds, wall time and process-wide counters out of tests.
