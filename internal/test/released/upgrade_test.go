@@ -155,8 +155,8 @@ func (r *rolling) agree(job string) {
 	}
 }
 
-// adam submits an endless job that format 1 cannot run.
-var adam = []string{"job", "submit", "job.yaml", "--set", "optimizer.type=adam", "--set", "epochs=1000", "--set", "workers.max=1"}
+// adam submits an endless job that format 1 cannot run. Its epochs are short, so it soon has metrics.
+var adam = []string{"job", "submit", "job.yaml", "--set", "optimizer.type=adam", "--set", "batch=2000", "--set", "epochs=10000", "--set", "workers.max=1"}
 
 // submitWhileMixed submits jobs while only c runs the release. The cluster must refuse those that
 // c cannot follow, and all coordinators must agree on the others.
