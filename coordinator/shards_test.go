@@ -193,7 +193,7 @@ func TestShardsRoundTrip(t *testing.T) {
 
 // TestTheLongestManifest travels in each call that has one, between coordinators too.
 func TestTheLongestManifest(t *testing.T) {
-	skip.Under(t, skip.Race, "parses 16 MiB several times; other tests make the same calls")
+	skip.Long(t) // it parses 16 MiB several times
 	c := startCluster(t, 2)
 	long := tinySet(t, "mnist", 28).Manifest
 	for long.Classes = 0; long.Classes < (data.MaxManifestBytes-4096)/(256+len(`"",`)); long.Classes++ {

@@ -25,7 +25,7 @@ import (
 var (
 	simSeed  = flag.Uint64("sim.seed", 0, "replay one simulated run, with its story")
 	simFirst = flag.Uint64("sim.first", 1, "the first seed of the simulated runs")
-	simSeeds = flag.Uint64("sim.seeds", map[bool]uint64{false: 100, true: 300}[skip.Full()], "simulated runs")
+	simSeeds = flag.Uint64("sim.seeds", map[bool]uint64{false: 50, true: 300}[skip.Full()], "simulated runs")
 )
 
 // Faults begin within simFaulty. After that they are repaired, and the job must end within

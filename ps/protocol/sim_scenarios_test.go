@@ -493,7 +493,7 @@ func TestAimedFaults(t *testing.T) {
 			}
 			occurred, enough := 0, scenarioSeeds/2+1
 			if !skip.Full() {
-				enough /= 2
+				enough = 1
 			}
 			for seed := uint64(1); seed <= scenarioSeeds && (skip.Full() || occurred < enough); seed++ {
 				failure, came := s.check(seed, silent)

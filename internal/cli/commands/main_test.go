@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"strconv"
 	"testing"
 
@@ -26,6 +27,7 @@ import (
 type leakChecked struct{ m *testing.M }
 
 func (l leakChecked) Run() int {
+	debug.SetGCPercent(400) // a small heap with much garbage
 	code := l.m.Run()
 	if err := errors.Join(goleak.Find(), binaries.Clean()); code == 0 && err != nil {
 		fmt.Fprintln(os.Stderr, err)

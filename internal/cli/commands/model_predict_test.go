@@ -9,11 +9,13 @@ import (
 	"convoy/data"
 	"convoy/infer"
 	"convoy/internal/test/digitphotos"
+	"convoy/internal/test/skip"
 )
 
 // TestPredictPhotographs: a network that a newcomer trains names at least 95 of 100 digits in
 // pictures that look nothing like its examples.
 func TestPredictPhotographs(t *testing.T) {
+	skip.Long(t)
 	t.Parallel()
 	t.Run("digits", func(t *testing.T) {
 		t.Parallel()

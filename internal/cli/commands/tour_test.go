@@ -164,12 +164,9 @@ const tourSweep = tourJob + `sweep:
 
 // TestEveryCommand fails for a command without -o json, or that no part of the tour runs.
 func TestEveryCommand(test *testing.T) {
+	skip.Long(test)
 	t := newTour(test)
-	if !skip.Full() {
-		t.seen["chaos"], t.seen["bench-scaling"], t.seen["bench-scaling-to-accuracy"] = true, true, true
-	} else {
-		t.processes()
-	}
+	t.processes()
 	t.Chdir(t.TempDir())
 	must(test, errors.Join(writeIDX("bars", 40, 20), os.WriteFile("job.yaml", []byte(tourJob), 0o644), os.WriteFile("sweep.yaml", []byte(tourSweep), 0o644)))
 	c := startPageCluster(test).Cluster

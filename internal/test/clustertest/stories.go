@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"sync"
 	"testing"
@@ -27,6 +28,7 @@ func Main(m *testing.M) {
 	if err := flag.Set("test.parallel", strconv.Itoa(clusters)); err != nil {
 		panic(err)
 	}
+	debug.SetGCPercent(300) // messages make much garbage
 	goleak.VerifyTestMain(m)
 }
 

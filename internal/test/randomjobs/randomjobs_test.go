@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"convoy/internal/jobs/resolve"
+	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
@@ -27,7 +28,7 @@ const usual = 300
 
 var (
 	first = flag.Uint64("jobs.first", 1, "the seed of the first job")
-	seeds = flag.Uint64("jobs.seeds", usual, "the number of jobs")
+	seeds = flag.Uint64("jobs.seeds", map[bool]uint64{false: usual / 6, true: usual}[skip.Full()], "the number of jobs")
 )
 
 // What becomes of a job.

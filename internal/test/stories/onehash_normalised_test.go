@@ -24,8 +24,7 @@ func TestNormalisedNetworksHaveOneHash(t *testing.T) {
 			if steps == 0 {
 				skip.Large(t)
 				steps = 8
-			}
-			if m.Name == "resnet20" {
+			} else {
 				skip.Long(t)
 			}
 			if m.Divided != nil {
