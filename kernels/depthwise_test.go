@@ -137,3 +137,16 @@ func TestLargeDepthwise(t *testing.T) {
 	checkDepthwiseStrips(t, depthwiseConv(128, 20, 40, 5, 2, 2), 2, 1, 3)
 	checkDepthwiseStrips(t, depthwiseConv(650, 1, 1, 17, 1, 8), 5, 7, 2)
 }
+
+// Rows of 1 to 8 outputs under kernels of 1 to 5 rows reach each loop of each width and stride.
+func TestEachDepthwiseLoop(t *testing.T) {
+	for _, loop := range [][2]int{{1, 1}, {2, 1}, {3, 1}, {3, 2}, {4, 1}, {5, 1}, {5, 2}, {7, 1}, {7, 2}} {
+		columns, stride := loop[0], loop[1]
+		for i := range maxDepthwiseTile {
+			s := depthwiseConv(17, 0, i*stride+columns, columns, stride, 0)
+			s.KH = 1 + i%maxDepthwiseLines
+			s.H = s.KH + stride
+			checkDepthwiseStrips(t, s, 1, uint32(i), 1)
+		}
+	}
+}

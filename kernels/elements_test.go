@@ -3,6 +3,8 @@ package kernels
 import (
 	"math"
 	"testing"
+
+	"convoy/internal/test/skip"
 )
 
 // eachThreads runs f with several numbers of threads.
@@ -111,6 +113,7 @@ func checkActivations(t *testing.T, pixels, c int, seed uint32) {
 
 // TestActivationAccuracy compares with float64 over many magnitudes.
 func TestActivationAccuracy(t *testing.T) {
+	skip.Under(t, skip.Bochs, "runs no assembly")
 	for _, op := range activations {
 		worst, at := 0.0, float32(0)
 		for bits := uint32(0x20000000); bits < 0x43000000; bits += 1777 {

@@ -77,6 +77,16 @@ func TestLanes(t *testing.T) {
 	}
 }
 
+// There is a loop for each number of outputs and taps.
+func TestEachLaneLoop(t *testing.T) {
+	for outputs := 1; outputs <= laneOutputs; outputs++ {
+		for taps := 1; taps <= laneTaps; taps++ {
+			stages := laneStages(1, 3, 3+taps, []Activation{Identity}, []Pooling{MaxPooled}, [7]int{outputs, 2, taps, 1, 1, 0, 0})
+			t.Run(fmt.Sprintf("%d×%d", outputs, taps), func(t *testing.T) { checkLanes(t, laneCase{stages: stages, cuts: []int{0, 3}}, 1) })
+		}
+	}
+}
+
 // checkLanes compares every implementation and number of threads with the
 // reference.
 func checkLanes(t *testing.T, c laneCase, seed uint32) {

@@ -3,14 +3,20 @@ package kernels
 import (
 	"math"
 	"testing"
+
+	"convoy/internal/test/skip"
 )
 
 func TestLRN(t *testing.T) {
+	many := 700 // pixels, for several tasks
+	if skip.Bochs.On() {
+		many = 7
+	}
 	eachImpl(t, func(t *testing.T) {
 		for i, l := range []LRN{
 			{5, 1e-4, 0.75, 2}, {5, 0.7, 0.75, 1}, {1, 1, 0.75, 1}, {4, 0.3, 0.75, 1.5}, {3, 2, 0.9, 2}, {9, 1, 0.5, 0.5}, {33, 5, 0.75, 1}, {70, 9, 0.75, 1},
 		} {
-			for _, size := range [][2]int{{3, 1}, {5, 3}, {4, 16}, {700, 37}, {2, 96}} {
+			for _, size := range [][2]int{{3, 1}, {5, 3}, {4, 16}, {many, 37}, {2, 96}} {
 				checkLRN(t, l, size[0], size[1], uint32(i))
 			}
 		}

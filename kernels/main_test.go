@@ -3,22 +3,47 @@ package kernels
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"convoy/internal/test/skip"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// eachImpl runs f with every implementation that this machine has.
+// eachImpl runs f with every implementation, and reports those that this machine lacks as skipped.
 func eachImpl(t *testing.T, f func(t *testing.T)) {
+	eachAssembly(t, f)
+	if !skip.Bochs.On() { // there AVX2 is the reference, which is much faster
+		withImpl(t, generic.name, f)
+	}
+}
+
+// assemblies names the implementations of all architectures, except for the generic one.
+var assemblies = []string{"avx512", "avx2", "neon"}
+
+// eachAssembly is eachImpl without the generic implementation.
+func eachAssembly(t *testing.T, f func(t *testing.T)) {
+	for _, name := range assemblies {
+		withImpl(t, name, f)
+	}
+}
+
+func withImpl(t *testing.T, name string, f func(t *testing.T)) {
 	before := active
 	defer func() { active = before }()
+	var err error
+	active, err = choose(name)
+	skip.InstructionSet(t, name, err == nil, f)
+}
+
+func TestEachImplementationIsTested(t *testing.T) {
 	for _, i := range implementations {
-		t.Run(i.name, func(t *testing.T) {
-			active = i
-			f(t)
-		})
+		if i != generic && !slices.Contains(assemblies, i.name) {
+			t.Errorf("the tests do not run %s: add it to assemblies", i.name)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package kernels
 import (
 	"testing"
 
+	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
 )
 
@@ -40,17 +41,10 @@ func TestPlansAllocateNothing(t *testing.T) {
 	}
 }
 
-// checkAllocations takes the least of some measurements: the runtime's own
-// allocations get into one now and then.
 func checkAllocations(t *testing.T, name string, step func()) {
 	t.Helper()
-	step()
-	least := testing.AllocsPerRun(5, step)
-	for i := 0; i < 5 && least > 0; i++ {
-		least = min(least, testing.AllocsPerRun(5, step))
-	}
-	if least > 0 {
-		t.Errorf("%s: %g allocations a step", name, least)
+	if n := allocs.Steady(step); n > 0 {
+		t.Errorf("%s: %g allocations a step", name, n)
 	}
 }
 

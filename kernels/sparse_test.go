@@ -103,7 +103,10 @@ func eachSparse(percent int, f func(calls *sparseCalls)) {
 	active = &dense
 	f(nil)
 	narrow.cols, narrow.sparseVectors, wide.cols, wide.sparseVectors = 16, genericSparse(16, 3, 6), 64, genericSparse(64, 2, 2)
-	all := []*isa{&narrow, &wide}
+	var all []*isa
+	if !skip.Bochs.On() {
+		all = append(all, &narrow, &wide)
+	}
 	for _, i := range implementations {
 		all = append(append(all, i), i.wider...)
 	}

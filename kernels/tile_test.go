@@ -4,6 +4,8 @@ import (
 	"math/big"
 	"testing"
 	"unsafe"
+
+	"convoy/internal/test/skip"
 )
 
 // tileCase is a tile of any form with everything that can differ.
@@ -54,15 +56,13 @@ func (c tileCase) run(f micro) []float32 {
 }
 
 func TestTiles(t *testing.T) {
-	for _, impl := range implementations[:len(implementations)-1] {
-		t.Run(impl.name, func(t *testing.T) {
-			checkTiles(t, &impl.tileRows, &generic.tileRows, false, true)
-			checkTiles(t, &impl.tileLongRows, &generic.tileLongRows, false, false)
-			checkTiles(t, &impl.tileHalves, &generic.tileHalves, false, true)
-			checkTiles(t, &impl.tileColumns, &generic.tileColumns, true, false)
-			checkTiles(t, &impl.tileChannels, &generic.tileChannels, true, true)
-		})
-	}
+	eachAssembly(t, func(t *testing.T) {
+		checkTiles(t, &active.tileRows, &generic.tileRows, false, true)
+		checkTiles(t, &active.tileLongRows, &generic.tileLongRows, false, false)
+		checkTiles(t, &active.tileHalves, &generic.tileHalves, false, true)
+		checkTiles(t, &active.tileColumns, &generic.tileColumns, true, false)
+		checkTiles(t, &active.tileChannels, &generic.tileChannels, true, true)
+	})
 }
 
 // checkTiles compares all micro-kernels of a form. fuses says that it has a high and a shortcut.
@@ -86,43 +86,44 @@ func checkTiles(t *testing.T, fast, slow *micros, columns, fuses bool) {
 func TestPrefetchEndsWithItsRounds(t *testing.T) {
 	const k, calls = 21, 5
 	a, c := Floats(k), Floats(16)
-	for _, impl := range implementations[:len(implementations)-1] {
-		later := Floats(calls*impl.rounds(k)*3*roundBytes/4 - 1) // three pairs of lines in a round
+	eachAssembly(t, func(t *testing.T) {
+		later := Floats(calls*active.rounds(k)*3*roundBytes/4 - 1) // three pairs of lines in a round
 		arg := tile{a: unsafe.Pointer(&a[0]), b: unsafe.Pointer(&a[0]), c: unsafe.Pointer(&c[0]), k: k, segs: 1}
 		f := &arg.fetch[1]
-		f.spread(later, calls*impl.rounds(k))
+		f.spread(later, calls*active.rounds(k))
 		for call := 1; call <= calls; call++ {
-			impl.tileRows[1][1](&arg)
+			active.tileRows[1][1](&arg)
 			if done := f.at >= f.end; done != (call == calls) {
-				t.Errorf("%s: after %d of %d calls, done is %v", impl.name, call, calls, done)
+				t.Errorf("after %d of %d calls, done is %v", call, calls, done)
 			}
 		}
-	}
+	})
 }
 
 // A run of tiles must not leave the second maps of a prefetch waiting behind the first.
 func TestRunEndsWhereAPrefetchIsRenewed(t *testing.T) {
 	const k, tiles = 16, 12
-	for _, impl := range implementations[:len(implementations)-1] {
+	eachAssembly(t, func(t *testing.T) {
 		a, c := Floats(tiles*k), Floats(tiles*16)
 		arg := tile{a: unsafe.Pointer(&a[0]), aRow: 4 * k, b: unsafe.Pointer(&a[0]), c: unsafe.Pointer(&c[0]), cRow: 4 * 16, k: k, segs: 1}
 		var ahead fetchQueue
 		m := Maps{Floats(64 * 16), 16}
-		ahead.fetch(&arg, 0, m, m, strip{0, 64, 0, 16}, tiles*impl.rounds(k))
-		if n := arg.run(impl, impl.tileRows[1][1], tiles, &ahead); n != tiles/2 {
-			t.Errorf("%s: the first maps are fetched in %d tiles, want %d", impl.name, n, tiles/2)
+		ahead.fetch(&arg, 0, m, m, strip{0, 64, 0, 16}, tiles*active.rounds(k))
+		if n := arg.run(active, active.tileRows[1][1], tiles, &ahead); n != tiles/2 {
+			t.Errorf("the first maps are fetched in %d tiles, want %d", n, tiles/2)
 		}
 		if f := arg.fetch[0]; f.at >= f.end {
-			t.Errorf("%s: the prefetch has not gone on to the second maps", impl.name)
+			t.Error("the prefetch has not gone on to the second maps")
 		}
-		if n := arg.run(impl, impl.tileRows[1][1], tiles/2+1, &ahead); n != tiles/2+1 {
-			t.Errorf("%s: with no maps waiting, a run has %d tiles, want all %d", impl.name, n, tiles/2+1)
+		if n := arg.run(active, active.tileRows[1][1], tiles/2+1, &ahead); n != tiles/2+1 {
+			t.Errorf("with no maps waiting, a run has %d tiles, want all %d", n, tiles/2+1)
 		}
-	}
+	})
 }
 
 // TestFMA compares with exact arithmetic, over the whole range of exponents.
 func TestFMA(t *testing.T) {
+	skip.Under(t, skip.Bochs, "runs no assembly")
 	z := noise(1)
 	scales := []float32{1, 1e-45, 3e-39, 1e-20, 1e19, 1.5, 1 << 24, 1.0 / (1 << 24), 1.0 / (1 << 25)}
 	for i := range 200000 {

@@ -44,14 +44,14 @@ func (c transformCase) run(f func(t *transform)) []float32 {
 }
 
 func TestTransforms(t *testing.T) {
-	for _, impl := range implementations[:len(implementations)-1] {
+	eachAssembly(t, func(t *testing.T) {
 		for form := range transformForms {
 			for i := range 18 {
 				c := transformCase{form: form, groups: i%4 + 1, init: i % 3, relu: i%2 == 0, seed: uint32(i)}
-				sameBits(t, impl.name+name(c), c.run(impl.transforms[form]), c.run(genericTransforms[form]))
+				sameBits(t, name(c), c.run(active.transforms[form]), c.run(genericTransforms[form]))
 			}
 		}
-	}
+	})
 }
 
 // TestSequences compares one-dimensional convolutions by the sequences with the

@@ -7,13 +7,15 @@ import (
 	"testing"
 
 	"convoy/internal/numeric/rng"
+	"convoy/internal/test/skip"
 )
 
 // TestRowVectors: with vectors and without examples are the same.
 func TestRowVectors(t *testing.T) {
-	if !hasRows {
-		t.Skip("no AVX-512")
-	}
+	skip.InstructionSet(t, "avx512", hasRows, compareRows)
+}
+
+func compareRows(t *testing.T) {
 	defer func() { hasRows = true }()
 	var images [2][Size]byte
 	for i := range uint64(2000) {

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/skip"
 )
 
 func TestVectorsGiveTheSameColours(t *testing.T) {
-	if !hasVectors {
-		t.Skip("the processor lacks AVX2")
-	}
+	skip.InstructionSet(t, "avx2", hasVectors, compareColours)
+}
+
+func compareColours(t *testing.T) {
 	const n = 1<<16 + 5
 	luma, cb, cr := datafiles.Noise(n), make([]byte, n), make([]byte, n)
 	for i := range n {

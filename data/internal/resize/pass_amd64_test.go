@@ -10,12 +10,14 @@ import (
 
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/property"
+	"convoy/internal/test/skip"
 )
 
 func TestVectorsGiveTheSamePixels(t *testing.T) {
-	if !hasVectors {
-		t.Skip("the processor lacks AVX2")
-	}
+	skip.InstructionSet(t, "avx2", hasVectors, comparePixels)
+}
+
+func comparePixels(t *testing.T) {
 	defer func() { hasVectors = true }()
 	src := Planes{datafiles.Noise(2 * 60 * 70), 2, 60, 70}
 	for i, v := range src.Plane(1) {

@@ -14,16 +14,19 @@ const (
 	// Race is the race detector, as in `make race`. It slows arithmetic down by a factor
 	// of 20, and finds nothing where one goroutine does all the work.
 	Race Where = 1 << iota
-	// Emulation is `make arm64` on another processor. Only bits are of interest there.
+	// Emulation is `make arm64` or `make avx512` on another processor. Only bits are of interest there.
 	Emulation
+	// Bochs is the Emulation of `make avx512`, the slowest. Only AVX-512 code is of interest there.
+	Bochs
 )
 
-// emulated is set by `make arm64`.
+// emulated is set by `make arm64`, and to "bochs" by `make avx512`.
 const emulated = "TEST_EMULATED"
 
 // On reports whether the test runs in one of these ways.
 func (w Where) On() bool {
-	return w&Race != 0 && race || w&Emulation != 0 && os.Getenv(emulated) != ""
+	emulator := os.Getenv(emulated)
+	return w&Race != 0 && race || w&Emulation != 0 && emulator != "" || w&Bochs != 0 && emulator == "bochs"
 }
 
 // Under skips the test where it runs in one of these ways.

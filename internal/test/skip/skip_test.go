@@ -7,8 +7,12 @@ func TestUnder(t *testing.T) {
 	if Emulation.On() || (Race|Emulation).On() != race {
 		t.Error("the test seems to run under emulation")
 	}
+	t.Setenv(emulated, "bochs")
+	if !Bochs.On() || !Emulation.On() {
+		t.Error("Bochs is not noticed")
+	}
 	t.Setenv(emulated, "1")
-	if !Emulation.On() || !(Race | Emulation).On() || Race.On() != race {
+	if Bochs.On() || !Emulation.On() || !(Race | Emulation).On() || Race.On() != race {
 		t.Error("emulation is not noticed")
 	}
 	skipped := false

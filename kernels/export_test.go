@@ -1,0 +1,4 @@
+package kernels
+
+// EachImpl is for the tests that import nn, which cannot be in this package.
+var EachImpl = eachImpl
