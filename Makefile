@@ -89,7 +89,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 
 .PHONY: release-check
 release-check: ## all that CI does not run; needs root
-	$(MAKE) --keep-going platforms vet-systems faults networks random-jobs interop fuzz dist-test kubernetes-test
+	$(MAKE) --keep-going platforms vet-systems avx512 faults networks random-jobs interop fuzz dist-test kubernetes-test
 
 .PHONY: check
 check: format vet lint layers generated manifests released purego arm64 race ## everything that has to hold before a commit is pushed
@@ -154,6 +154,10 @@ ifeq ($(QEMU),)
 else
 	TEST_EMULATED=1 GOARCH=arm64 go test -vet=off -short -timeout 40m -run '^Test' -exec $(QEMU) $(ARM64)
 endif
+
+.PHONY: avx512
+avx512: ## the AVX-512 code, natively or under Bochs (BOCHS=1 forces that); run it after changing the generator
+	tools/avx512.sh
 
 .PHONY: race
 race: build ## what goroutines share under the race detector, long tests shortened

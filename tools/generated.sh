@@ -1,9 +1,10 @@
 #!/bin/bash
 # Runs go generate on a copy of the checkout and compares. The line in which
 # protoc names its own release may differ. Called by `make generated` from the
-# root of the checkout.
+# root of the checkout. It also fails if `make avx512` has not tested the assembly.
 set -euo pipefail
 
+tools/avx512.sh check
 if ! command -v protoc >/dev/null; then
 	echo "generated code cannot be checked without protoc: install protobuf-compiler" >&2
 	exit 1

@@ -98,13 +98,13 @@ half:
 	VPCMPUD $1, Z11, Z17, K1
 	VPCMPUD $1, Z11, Z18, K1, K2
 	VPMULLD Z12, Z18, Z18
-	VPADDD Z17, Z18, Z18
+	VPADDD Z17, Z18, Z14 // Bochs 2.7 rejects a gather whose index is in Z16 or above
 	VPXORD Z19, Z19, Z19
 	VPXORD Z20, Z20, Z20
 	KMOVW K2, K3
 	KMOVW K2, K4
-	VPGATHERDD (SI)(Z18*1), K3, Z19
-	VPGATHERDD 34(SI)(Z18*1), K4, Z20 // its upper half is the row below
+	VPGATHERDD (SI)(Z14*1), K3, Z19
+	VPGATHERDD 34(SI)(Z14*1), K4, Z20 // its upper half is the row below
 	VPSRLD $8, Z19, Z21
 	VPSRLD $16, Z20, Z22
 	VPSRLD $24, Z20, Z23
