@@ -117,7 +117,7 @@ emulated() {
 	printf 'continue\nquit\n' >"$work/debugger"
 	# Bochs exits with 1 even if the guest powers off, so only the log tells how the tests went.
 	local status=0
-	TERM=vt100 timeout --kill-after 5 "${BOCHS_TIMEOUT:-1h}" bochs -q -f "$work/bochsrc" -rc "$work/debugger" </dev/null >"$work/bochs.log" 2>&1 &
+	TERM=vt100 timeout --foreground --kill-after 1 "${BOCHS_TIMEOUT:-1h}" bochs -q -f "$work/bochsrc" -rc "$work/debugger" </dev/null >"$work/bochs.log" 2>&1 &
 	wait $! || status=$?
 	case $status in 124 | 137) fail "the guest timed out: see $log, or raise BOCHS_TIMEOUT" ;; esac
 	[ -s "$log" ] || fail "the guest did not start: $(tail "$work/bochs.log")"
