@@ -54,10 +54,10 @@ func (f Figure) Draw(form Form) []byte {
 	longer := max(f.within.Dx(), f.within.Dy())
 	unit := float64(longer) / 20
 	ink := f.ink
-	if f.stroke < thinnest*unit {
-		ink = ink.grown(int((thinnest*unit-f.stroke)/2+0.5), false)
-	} else if f.stroke > thickest*unit {
-		ink = ink.grown(int((f.stroke-thickest*unit)/2+0.5), true)
+	if thin, thick := float64(thinnest*unit), float64(thickest*unit); f.stroke < thin {
+		ink = ink.grown(int(float64((thin-f.stroke)/2)+0.5), false)
+	} else if f.stroke > thick {
+		ink = ink.grown(int(float64((f.stroke-thick)/2)+0.5), true)
 	}
 	box := ink.bounds()
 	if box.Empty() {

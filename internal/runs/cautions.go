@@ -168,7 +168,7 @@ func (e Evaluated) answers() []Caution {
 func (e Evaluated) likeCommonest() string {
 	m, accuracy := e.Scores.Measured, e.Scores.Accuracy
 	share := e.share(m.CommonestExamples)
-	if m.Occurring < 2 || accuracy == 1 || accuracy > share+e.luck(share) {
+	if m.Occurring < 2 || accuracy == 1 || accuracy > share+float64(e.luck(share)) {
 		return ""
 	}
 	return fmt.Sprintf("The %s is %s than always answering %.40q, which gives %s. ",
@@ -181,7 +181,7 @@ func (e Evaluated) likeEqualScores() string {
 	m, n := e.Scores.Measured, float64(e.Examples)
 	share := e.share(m.Labels) / float64(m.Occurring)
 	precision, _ := e.Scores.Metric(measure.MeanAP)
-	if precision == 1 || precision > share+(1-share)*fmath.Log(n)/n+e.luck(share) {
+	if precision == 1 || precision > share+(1-share)*fmath.Log(n)/n+float64(e.luck(share)) {
 		return ""
 	}
 	return fmt.Sprintf("The %s is %s than giving all examples the same answer, which gives %s. ",
@@ -241,7 +241,7 @@ func (e Evaluated) fewExamples() []Caution {
 // wilson returns the 95 % confidence interval of a share of n examples (Wilson, 1927).
 func wilson(share float64, n int) (low, high float64) {
 	k := twoSided * twoSided / float64(n)
-	middle, margin := (share+k/2)/(1+k), math.Sqrt(float64(k*share*(1-share))+k*k/4)/(1+k)
+	middle, margin := (share+float64(k/2))/(1+k), math.Sqrt(float64(k*share*(1-share))+float64(k*k/4))/(1+k)
 	return max(0, middle-margin), min(1, middle+margin)
 }
 

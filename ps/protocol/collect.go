@@ -218,7 +218,7 @@ func (c *collection) addSpeed(speed float64) {
 	if c.speed == 0 {
 		c.speed = speed
 	}
-	c.speed += (speed - c.speed) / 8
+	c.speed += float64((speed - c.speed) / 8)
 }
 
 // complete reports whether all results below n are here. A node without examples needs none.

@@ -48,7 +48,7 @@ func (s *speed) add(now time.Duration, evaluation bool, each float64) {
 		*known = each
 		return
 	}
-	*known += (min(each, 4**known) - *known) / 8
+	*known += float64((min(each, 4**known) - *known) / 8)
 }
 
 func (s *scheduler) evaluates() bool { return s.collect.seq.At(s.collect.step).Evaluation }
@@ -102,7 +102,7 @@ func (s *scheduler) measure(a division.Share, computed time.Duration) {
 	took := computed.Seconds()
 	if computed <= 0 && s.step.again[a.Worker] == nil { // a lost message says nothing of it
 		took = (s.out.Now - s.began()).Seconds()
-		took = max(took-s.transferTime()*float64(len(a.Blocks)), took/4)
+		took = max(took-float64(s.transferTime()*float64(len(a.Blocks))), took/4)
 	}
 	if took > 0 {
 		w.speed.add(s.out.Now, s.evaluates(), took/float64(examples))
@@ -129,7 +129,7 @@ func (s *scheduler) expected(id string, blocks []tree.Node) time.Duration {
 	} else if each == 0 {
 		return max(guessAtLeast, s.step.each*time.Duration(examples))
 	}
-	return time.Duration((each*float64(examples) + s.transferTime()*float64(len(blocks))) * float64(time.Second))
+	return time.Duration((float64(each*float64(examples)) + float64(s.transferTime()*float64(len(blocks)))) * float64(time.Second))
 }
 
 // rate returns the seconds that a micro-batch of a training step costs each worker. One

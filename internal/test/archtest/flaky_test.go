@@ -31,7 +31,6 @@ var safeCalls = map[string]string{
 	"internal/test/stories/faults_hostile_test.go time.Since":        "only logged",
 	"internal/test/stories/members_linear_test.go time.Since":        "orders the calls of a history",
 	"internal/test/stories/members_lost_test.go time.Since":          "the minimum time for which a condition must hold",
-	"kernels/plans_test.go testing.AllocsPerRun":                     "takes the least of several measurements",
 	"models/step_test.go runtime.ReadMemStats":                       "measures the live heap after a collection",
 }
 

@@ -5,23 +5,47 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// cosmetic are the folders whose results enter no model: they may use all of
-// math. What is not listed may not.
-var cosmetic = map[string]bool{
-	"cmd": true, "internal/cli": true, "internal/web": true, "internal/text": true, "internal/jobs/advice": true,
-	"bench": true, "internal/lab/speed": true, "internal/lab/scaling": true, "client": true, "coordinator": true, "internal/lab/local": true, "internal/system/ports": true, "internal/lab/chaos": true, "api": true, "tools": true, ".git": true,
-	"data/internal/glyphgen":   true, // draws the glyphs that are committed
-	"internal/formats/picture": true, // logarithmic axes
-	"internal/system/host":     true, // sizes for people
-	"internal/test":            true,
+// cosmetic are the folders that may use inexact functions and fused arithmetic, each with the
+// reason why that changes neither a model nor a score. All other packages are checked.
+var cosmetic = map[string]string{
+	"bench":                    "measures speed and rounding errors",
+	"data/internal/glyphgen":   "draws the glyphs, which are committed",
+	"internal/formats/picture": "draws charts",
+	"internal/jobs/advice":     "only writes hints",
+	"internal/lab/chaos":       "chooses faults at random",
+	"internal/lab/scaling":     "measures and estimates times",
+	"internal/lab/speed":       "measures speed",
+	"internal/system/host":     "reads and writes sizes of memory",
+	"internal/system/ports":    "chooses ports at random",
+	"internal/test":            "is not part of the programs",
+}
+
+// exempt reports whether a package is in a cosmetic folder.
+func exempt(pkg string) bool {
+	for folder := range cosmetic {
+		if strings.HasPrefix(pkg+"/", folder+"/") {
+			return true
+		}
+	}
+	return false
+}
+
+func TestExemptFoldersExist(t *testing.T) {
+	for folder := range cosmetic {
+		if _, err := os.Stat(filepath.Join("../../..", folder)); err != nil {
+			t.Errorf("%v: remove its exemption", err)
+		}
+	}
 }
 
 // inexact are the functions of math whose bits differ between machines, or may
@@ -45,10 +69,13 @@ func TestNoInexactMath(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && cosmetic[strings.TrimPrefix(filepath.ToSlash(path), "../../../")] {
+		if d.IsDir() && exempt(strings.TrimPrefix(filepath.ToSlash(path), "../../../")) {
 			return fs.SkipDir
 		}
-		if d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+		if d.IsDir() {
+			return skip("../../..", path, d.Name())
+		}
+		if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return nil
 		}
 		files++
@@ -117,30 +144,55 @@ func TestInexactMathIsSeen(t *testing.T) {
 	}
 }
 
-// arithmetic are the packages that compute what enters a model.
-var arithmetic = []string{
-	"convoy/data", "convoy/data/internal/digits", "convoy/data/internal/formats", "convoy/data/internal/resize",
-	"convoy/gradient", "convoy/job", "convoy/kernels", "convoy/nn", "convoy/optim", "convoy/weights",
-	"convoy/internal/cluster/compute", "convoy/internal/numeric/fmath", "convoy/internal/numeric/rng", "convoy/internal/cluster/state", "convoy/internal/numeric/tree",
-}
-
-// TestNothingIsFused compiles the arithmetic for arm64, where Go fuses a product
-// into a sum unless the source rounds it, and looks for fused instructions.
+// TestNothingIsFused looks for fused instructions in the code for arm64, where Go fuses a product
+// into a sum unless the source rounds it. It disassembles the archives in the build cache, so it
+// compiles nothing after `GOARCH=arm64 CGO_ENABLED=0 go build ./...`.
 func TestNothingIsFused(t *testing.T) {
 	if os.Getenv("TEST_FUSED") == "" {
-		t.Skip("`make layers` runs it: it compiles 400 packages for arm64")
+		t.Skip("`make layers` runs it: it compiles all packages for arm64")
 	}
-	build := exec.Command("go", append([]string{"build", "-gcflags=-S"}, arithmetic...)...)
-	build.Dir = "../../.."
-	build.Env = append(os.Environ(), "GOARCH=arm64", "CGO_ENABLED=0")
-	listing, err := build.CombinedOutput()
+	const sample = "internal/test/archtest/testdata/fused"
+	objdump := strings.TrimSpace(output(t, exec.Command("go", "tool", "-n", "objdump")))
+	list := exec.Command("go", "list", "-export", "-f", "{{if .GoFiles}}{{.ImportPath}} {{.Export}}{{end}}", "./...", "./"+sample)
+	list.Dir = "../../.."
+	list.Env = append(os.Environ(), "GOOS=linux", "GOARCH=arm64", "CGO_ENABLED=0")
+	found := map[string][]string{}
+	for line := range strings.Lines(output(t, list)) {
+		pkg, archive, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "convoy/"), " ")
+		if pkg == sample || !exempt(pkg) {
+			found[pkg] = fused(output(t, exec.Command(objdump, archive)))
+		}
+	}
+	if len(found[sample]) != 2 {
+		t.Errorf("%s has two fused instructions, but the test found %v", sample, found[sample])
+	}
+	delete(found, sample)
+	for _, pkg := range slices.Sorted(maps.Keys(found)) {
+		for _, place := range slices.Compact(found[pkg]) {
+			t.Errorf("%s: %s is fused on arm64: write float32(a*b) + c or float64(a*b) + c", pkg, place)
+		}
+	}
+}
+
+var fusedInstruction = regexp.MustCompile(`^FN?M(ADD|SUB)[SD]$`)
+
+// fused returns the file and line of each fused scalar instruction in a listing of objdump.
+func fused(listing string) (places []string) {
+	for line := range strings.Lines(listing) {
+		if f := strings.Fields(line); len(f) > 3 && fusedInstruction.MatchString(f[3]) {
+			places = append(places, f[0])
+		}
+	}
+	return places
+}
+
+func output(t *testing.T, c *exec.Cmd) string {
+	t.Helper()
+	var stderr strings.Builder
+	c.Stderr = &stderr
+	out, err := c.Output()
 	if err != nil {
-		t.Fatalf("%v: %s", err, regexp.MustCompile(`(?m)^[^\s]+\.go:\d+:.*$`).FindAll(listing, -1))
+		t.Fatalf("%v: %v: %s", c, err, &stderr)
 	}
-	if !strings.Contains(string(listing), "FMULD") {
-		t.Fatal("the listing holds no multiplication at all")
-	}
-	for _, line := range regexp.MustCompile(`(?m)^.*\bFN?M(ADD|SUB)[SD]\b.*$`).FindAllString(string(listing), -1) {
-		t.Errorf("fused on arm64: write float32(a*b) + c or float64(a*b) + c: %s", line)
-	}
+	return string(out)
 }

@@ -16,7 +16,7 @@ func Parse(text string) (time.Duration, error) {
 	text = strings.ToLower(strings.TrimSpace(text))
 	number := strings.TrimRight(text, "smindh")
 	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if span := n * float64(units[text[len(number):]]); err == nil && (n == 0 || span >= 1 && span < 1<<63) {
+	if span := float64(n * float64(units[text[len(number):]])); err == nil && (n == 0 || span >= 1 && span < 1<<63) {
 		return time.Duration(span + 0.5), nil
 	}
 	if d, err := time.ParseDuration(strings.Replace(text, "min", "m", 1)); err == nil && d >= 0 {
