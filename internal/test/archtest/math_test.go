@@ -1,6 +1,8 @@
 package archtest
 
 import (
+	"bytes"
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -9,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -145,14 +146,14 @@ func TestInexactMathIsSeen(t *testing.T) {
 }
 
 // TestNothingIsFused looks for fused instructions in the code for arm64, where Go fuses a product
-// into a sum unless the source rounds it. It disassembles the archives in the build cache, so it
+// into a sum unless the source rounds it. It reads the archives in the build cache, so it
 // compiles nothing after `GOARCH=arm64 CGO_ENABLED=0 go build ./...`.
 func TestNothingIsFused(t *testing.T) {
 	if os.Getenv("TEST_FUSED") == "" {
 		t.Skip("`make layers` runs it: it compiles all packages for arm64")
 	}
 	const sample = "internal/test/archtest/testdata/fused"
-	objdump := strings.TrimSpace(output(t, exec.Command("go", "tool", "-n", "objdump")))
+	nm := strings.TrimSpace(output(t, exec.Command("go", "tool", "-n", "nm")))
 	list := exec.Command("go", "list", "-export", "-f", "{{if .GoFiles}}{{.ImportPath}} {{.Export}}{{end}}", "./...", "./"+sample)
 	list.Dir = "../../.."
 	list.Env = append(os.Environ(), "GOOS=linux", "GOARCH=arm64", "CGO_ENABLED=0")
@@ -160,30 +161,49 @@ func TestNothingIsFused(t *testing.T) {
 	for line := range strings.Lines(output(t, list)) {
 		pkg, archive, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "convoy/"), " ")
 		if pkg == sample || !exempt(pkg) {
-			found[pkg] = fused(output(t, exec.Command(objdump, archive)))
+			found[pkg] = fusedFunctions(t, nm, archive)
 		}
 	}
-	if len(found[sample]) != 2 {
-		t.Errorf("%s has two fused instructions, but the test found %v", sample, found[sample])
+	if want := []string{"convoy/" + sample + ".Difference", "convoy/" + sample + ".Sum"}; !slices.Equal(found[sample], want) {
+		t.Fatalf("the fused functions of the sample are %v, want %v: has Go's object format changed?", found[sample], want)
 	}
 	delete(found, sample)
 	for _, pkg := range slices.Sorted(maps.Keys(found)) {
-		for _, place := range slices.Compact(found[pkg]) {
-			t.Errorf("%s: %s is fused on arm64: write float32(a*b) + c or float64(a*b) + c", pkg, place)
+		for _, function := range found[pkg] {
+			t.Errorf("%s is fused on arm64: write float32(a*b) + c or float64(a*b) + c. This shows the lines:\n"+
+				"GOARCH=arm64 go build -gcflags=-S ./%s 2>&1 | grep -E 'FN?M(ADD|SUB)'", function, pkg)
 		}
 	}
 }
 
-var fusedInstruction = regexp.MustCompile(`^FN?M(ADD|SUB)[SD]$`)
-
-// fused returns the file and line of each fused scalar instruction in a listing of objdump.
-func fused(listing string) (places []string) {
-	for line := range strings.Lines(listing) {
-		if f := strings.Fields(line); len(f) > 3 && fusedInstruction.MatchString(f[3]) {
-			places = append(places, f[0])
+// fusedFunctions returns the Go functions of an arm64 archive that have FMADD, FMSUB, FNMADD or
+// FNMSUB. Only these instructions have the top byte 0x1f. `go tool objdump` is too slow for this.
+func fusedFunctions(t *testing.T, nm, archive string) (functions []string) {
+	object, err := os.ReadFile(archive)
+	if err != nil {
+		t.Fatal(err)
+	}
+	start := bytes.Index(object, []byte("\x00go120ld")) // nm's addresses count from here
+	if start < 0 {
+		t.Fatalf("%s has no object file: has Go's object format changed?", archive)
+	}
+	for line := range strings.Lines(output(t, exec.Command(nm, "-size", archive))) {
+		f := strings.Fields(strings.TrimPrefix(line, archive+"(_go_.o):")) // address, size, type, name
+		if len(f) < 4 || !strings.EqualFold(f[2], "T") {
+			continue
+		}
+		var address, size int
+		if _, err := fmt.Sscanf(f[0]+" "+f[1], "%x %d", &address, &size); err != nil {
+			t.Fatalf("%q: %v", line, err)
+		}
+		for instruction := range slices.Chunk(object[start+address:][:size], 4) {
+			if instruction[3] == 0x1f {
+				functions = append(functions, strings.Join(f[3:], " "))
+				break
+			}
 		}
 	}
-	return places
+	return functions
 }
 
 func output(t *testing.T, c *exec.Cmd) string {
