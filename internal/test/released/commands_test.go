@@ -61,7 +61,7 @@ var standard = regexp.MustCompile(`\(default:? "?([^",)]*)"?`)
 var variable = regexp.MustCompile(`CONVOY_[A-Z_]+`)
 
 // commandLine is a subcommand in the help of a command.
-var commandLine = regexp.MustCompile(`(?m)^  ([a-z][\w-]*)  +\S`)
+var commandLine = regexp.MustCompile(`(?m)^  ([a-z][\w-]*) +\S`)
 
 type flag struct{ letter, kind, standard string }
 

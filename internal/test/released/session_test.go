@@ -292,6 +292,8 @@ func (s *session) format1() {
 	members := []string{"replicas[].job string", "workers[].job string"}
 	if s.format >= 2 {
 		status = append(status, "best.checkpoint_sha256 string", "timing.workers[].worker string")
+	}
+	if s.format >= 3 {
 		members = append(members, "workers[].ranges[].high float64")
 	}
 	s.await("job status SECOND -o json", status...)

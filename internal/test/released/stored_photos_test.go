@@ -56,7 +56,7 @@ func testStoredPhotoRuns(t *testing.T, old *release) {
 	command(now, "data verify set")
 	for _, run := range []struct{ name, flags string }{
 		{"imported", "--model resnet20 --data photos --data-dir set"},
-		{"tuned", "--data photos --weights imported"},
+		{"tuned", "--model resnet20 --data photos --weights imported"},
 		{"multi-label", "--data photos --labels tags.csv"},
 		{"local", "--data photos --local-steps 2"},
 	} {
