@@ -35,8 +35,8 @@ func overlapping() (a, b *data.Set) {
 	return clustertest.Digits(23, 5, 4<<10), clustertest.Digits(12, 5, 4<<10)
 }
 
-// holds waits until every replica has exactly so many jobs and shards.
-func holds(c *clustertest.Cluster, jobs, shards int) {
+// awaitFiles waits until every replica has exactly so many jobs and shards.
+func awaitFiles(c *clustertest.Cluster, jobs, shards int) {
 	c.T.Helper()
 	for id := range c.Replicas {
 		for folder, want := range map[string]int{rundir.Jobs: jobs, "data/shards": shards} {
@@ -66,7 +66,7 @@ func TestEveryReplicaRemovesFiles(t *testing.T) {
 	c.AddWorker()
 	done := c.WaitDone(first)
 	c.WaitDone(second)
-	holds(c, 2, both)
+	awaitFiles(c, 2, both)
 
 	down := c.Follower()
 	c.Kill(down)
@@ -76,7 +76,7 @@ func TestEveryReplicaRemovesFiles(t *testing.T) {
 	must(t, c.Client.Delete(ctx, plan))
 	wantError(t, c.Client.Watch(ctx, first, func(*api.JobStatus) error { return nil }), "was deleted")
 	c.Restart(down)
-	holds(c, 1, len(b.Manifest.Shards))
+	awaitFiles(c, 1, len(b.Manifest.Shards))
 
 	// The set returns. It survives a late retry of its deletion, and the replay of the log.
 	c.WaitDone(c.Submit(file, a))
@@ -88,7 +88,7 @@ func TestEveryReplicaRemovesFiles(t *testing.T) {
 		c.Restart(m.ID)
 	}
 	c.Leader()
-	holds(c, 2, both)
+	awaitFiles(c, 2, both)
 	if again := c.WaitDone(c.Submit(file, a)); again.Digest != done.Digest {
 		t.Errorf("digest %s, want %s", again.Digest, done.Digest)
 	}
