@@ -10,6 +10,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/numeric/tree"
+	"convoy/internal/test/skip"
 	"convoy/kernels"
 )
 
@@ -119,7 +120,7 @@ func withEachImplementation(t *testing.T, tests, want string) {
 			out, err := c.CombinedOutput()
 			switch {
 			case strings.Contains(string(out), "this machine has"):
-				t.Skip("this machine does not have it")
+				t.Skip(skip.Untested(name))
 			case err != nil && !errors.As(err, new(*exec.ExitError)):
 				t.Skipf("an emulator does not start programs: %v", err)
 			case err != nil:
