@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/digest"
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/ps/control"
@@ -63,13 +64,13 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		Priority: record.Submit.Priority, Owner: record.Submit.Owner, Sweep: record.Submit.Sweep,
 		Best: record.Best, BestSha256: hexOf(record.BestCheckpoint.GetSha256()), StoppedEarly: record.Standing.GetStopStep() > 0,
 	}
-	recipe, err := job.ParseRecipe(record.Submit.Recipe)
+	recipe, err := s.control.Recipe(record)
 	if err != nil {
 		j.Reason = err.Error()
 		return j
 	}
 	seq := control.Sequence(record, recipe.Sequence())
-	j.RecipeHash = recipe.Hash().String()
+	j.RecipeHash = digest.Of(record.Submit.Recipe).String() // which is canonical
 	j.Steps, j.Epochs = uint64(seq.Len()), uint32(seq.Epochs)
 	j.TrainingStepsTotal = uint64(seq.BatchesBefore(int(j.Steps)))
 	switch now := s.activity.Load(); {

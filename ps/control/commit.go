@@ -8,7 +8,6 @@ import (
 	"convoy/digest"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/cluster/state"
-	"convoy/job"
 )
 
 // commit moves a job's head over a range of steps, which must start at the head.
@@ -17,7 +16,7 @@ func (c *FSM) commit(s *api.StepCommit, now int64) []*api.LedgerRow {
 	if r == nil || s.First != r.Committed || !bytes.Equal(s.ChainBefore, r.Chain) || len(s.Rows) == 0 {
 		return nil
 	}
-	recipe, err := job.ParseRecipe(r.Submit.Recipe)
+	recipe, err := c.jobs.recipeOf(r)()
 	if err != nil {
 		return nil
 	}

@@ -24,6 +24,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/failpoint"
+	"convoy/job"
 )
 
 // FSM is the Raft FSM. Its methods may be called from any goroutine. Callers must not change
@@ -83,6 +84,14 @@ func (c *FSM) Job(id string) *api.JobRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.jobs.find(id)
+}
+
+// Recipe returns the recipe of a job's record. Callers must not change its slices.
+func (c *FSM) Recipe(r *api.JobRecord) (job.Recipe, error) {
+	c.mu.Lock()
+	recipe := c.jobs.recipeOf(r)
+	c.mu.Unlock()
+	return recipe()
 }
 
 // Jobs returns all records in the order of submission.

@@ -423,6 +423,21 @@ func TestCommitHandsOutRows(t *testing.T) {
 }
 
 // FuzzRestore: bytes that are no snapshot are refused or give some state.
+func TestOnlyActiveJobsKeepTheirRecipe(t *testing.T) {
+	c := newFSM()
+	give(c, submitEntry("a"), submitEntry("b"), startEntry("a"), commitEntry("a", 0, 2))
+	if len(c.jobs.recipes) != 1 || c.jobs.recipes["a"] == nil {
+		t.Errorf("kept %v, want only the recipe of a", c.jobs.recipes)
+	}
+	give(c, cancelEntry("b"), failEntry("a"))
+	if len(c.jobs.recipes) != 0 {
+		t.Errorf("kept %v after all jobs have ended", c.jobs.recipes)
+	}
+	if r, err := c.Recipe(c.Job("a")); err != nil || r.Hash() != toyjob.Recipe(4).Hash() {
+		t.Errorf("recipe %+v, %v", r, err)
+	}
+}
+
 func FuzzRestore(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{0xff, 0xff})

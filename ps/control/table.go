@@ -3,10 +3,12 @@ package control
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/job"
 )
 
 // table has the records of the jobs. An entry replaces a record with a changed copy, so lists
@@ -16,12 +18,13 @@ type table struct {
 	byRequest          map[string]string // IDs of jobs
 	buried             map[tombstone]bool
 	all, active, queue list
+	recipes            map[string]recipeFunc // of the active jobs, by ID
 	queueChanges       uint64
 	changed            []*api.JobRecord // by the entry that is being applied
 }
 
 func newTable() table {
-	return table{byID: map[string]*api.JobRecord{}, byRequest: map[string]string{}, buried: map[tombstone]bool{}}
+	return table{byID: map[string]*api.JobRecord{}, byRequest: map[string]string{}, buried: map[tombstone]bool{}, recipes: map[string]recipeFunc{}}
 }
 
 // find returns a record to read, or nil.
@@ -48,9 +51,27 @@ func (t *table) index(r *api.JobRecord) {
 	t.byRequest[r.Submit.RequestId] = r.Submit.Job
 	t.all.set(r, true)
 	t.active.set(r, r.Active)
+	if r.Active {
+		t.recipes[r.Submit.Job] = t.recipeOf(r)
+	} else {
+		delete(t.recipes, r.Submit.Job)
+	}
 	if t.queue.set(r, admissible(r)) {
 		t.queueChanges++
 	}
+}
+
+// recipeFunc returns a job's recipe. Callers share its slices, and must not change them.
+type recipeFunc func() (job.Recipe, error)
+
+// recipeOf parses the recipe of an active job only once. Every commit and every status needs it,
+// and parsing builds the list of the network's layers several times.
+func (t *table) recipeOf(r *api.JobRecord) recipeFunc {
+	if known := t.recipes[r.Submit.Job]; known != nil {
+		return known
+	}
+	canonical := r.Submit.Recipe
+	return sync.OnceValues(func() (job.Recipe, error) { return job.ParseRecipe(canonical) })
 }
 
 // remove drops jobs that have ended, in one pass over the list.
