@@ -10,6 +10,11 @@ import "math"
 func fma(x, y, z float32) float32 {
 	p, c := float64(float64(x)*float64(y)), float64(z)
 	s := p + c
+	// Rounding twice can err only if s lies halfway between two float32. Such an s ends in at
+	// least 28 zero bits. Unlike the tests below, this one is easy to predict.
+	if math.Float64bits(s)&(1<<28-1) != 0 {
+		return float32(s)
+	}
 	t := s - p
 	e := (p - (s - t)) + (c - t) // s + e is p + c exactly
 	if e != 0 && !math.IsInf(s, 0) && s == s {
