@@ -72,6 +72,7 @@ dist-test: dist bin/debian.tar ## the packages in clean containers with systemd;
 .PHONY: windows
 windows: SYSTEMS := windows-amd64
 windows: build platforms ## the Windows programs under wine compute what this machine computes
+	tools/need.sh wine wine:wine64 x86_64-w64-mingw32-gcc:gcc-mingw-w64-x86-64-win32
 	tools/windows.sh
 
 .PHONY: test
@@ -89,7 +90,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 
 .PHONY: release-check
 release-check: ## all that CI does not run; needs root
-	$(MAKE) --keep-going platforms vet-systems avx512 faults networks random-jobs interop fuzz dist-test kubernetes-test
+	$(MAKE) --keep-going platforms vet-systems windows avx512 faults networks random-jobs interop fuzz dist-test kubernetes-test
 
 .PHONY: check
 check: format vet lint layers generated manifests released purego arm64 race ## everything that has to hold before a commit is pushed
@@ -118,7 +119,7 @@ lint: ## staticcheck and errcheck
 
 .PHONY: sim
 sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks and with rounds
-	GOGC=400 go test ./ps/protocol -count=1 -timeout 0 -v -run '^TestSimulated(Faults|LostDisks|Rounds)$$' -sim.first $(FIRST) -sim.seeds $(SEEDS) -sim.disks $(SEEDS) -sim.rounds $(SEEDS)
+	go test ./ps/protocol -count=1 -timeout 0 -v -run '^TestSimulated(Faults|LostDisks|Rounds)$$' -sim.first $(FIRST) -sim.seeds $(SEEDS) -sim.disks $(SEEDS) -sim.rounds $(SEEDS)
 
 .PHONY: random-jobs
 random-jobs: ## SEEDS random job files from seed FIRST on: each is rejected, or trains, evaluates and exports
