@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"bytes"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +11,7 @@ import (
 	"convoy/api"
 	"convoy/internal/cli/commands/jobcmd"
 	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/text"
 	"convoy/job"
@@ -75,5 +78,40 @@ func TestSubmitTellsItsData(t *testing.T) {
 	code, out, _ = ran(t, "job", "status", watched.Job, "--addr", c.Addresses())
 	if code != 0 || !strings.Contains(out, want.String()) {
 		t.Errorf("status: exit code %d, %s, want %s", code, out, want)
+	}
+}
+
+func TestSubmitTakesTheFlagsOfTrain(t *testing.T) {
+	c, dir := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1}), t.TempDir()
+	set, model := filepath.Join(dir, "bars"), filepath.Join(dir, "bars.safetensors")
+	must(t, writeIDX(set, 60, 20))
+	digestOf := func(args ...string) string {
+		code, out, errs := ran(t, append(args, "--data", set, "--model", "lenet", "--epochs", "2", "--batch", "16", "--seed", "5", "-o", "json")...)
+		var result struct{ Digest string }
+		if err := json.Unmarshal([]byte(out), &result); code != 0 || err != nil || result.Digest == "" {
+			t.Fatalf("%s: exit code %d, %v\n%s%s", args, code, err, out, errs)
+		}
+		return result.Digest
+	}
+	want := digestOf("train", "--out", filepath.Join(dir, "run"))
+	if got := digestOf("job", "submit", "--out", model, "--addr", c.Addresses()); got != want {
+		t.Errorf("digest %s, want that of train, %s", got, want)
+	}
+	fetched, err := os.ReadFile(model)
+	must(t, err)
+	trained, err := os.ReadFile(filepath.Join(dir, "run", rundir.Model))
+	must(t, err)
+	if !bytes.Equal(fetched, trained) {
+		t.Error("the downloaded model differs from that of train")
+	}
+}
+
+func TestSubmitSavesNoModelOfAFailedJob(t *testing.T) {
+	c, dir := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1}), t.TempDir()
+	set, model := filepath.Join(dir, "bars"), filepath.Join(dir, "bars.safetensors")
+	must(t, writeIDX(set, 60, 20))
+	code, _, errs := ran(t, "job", "submit", "--data", set, "--lr", "1e30", "--out", model, "--addr", c.Addresses())
+	if code != 1 || rundir.Exists(model) {
+		t.Errorf("exit code %d, want 1 and no file: %s", code, errs)
 	}
 }

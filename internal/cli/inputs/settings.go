@@ -30,12 +30,6 @@ type Settings struct {
 	flags *pflag.FlagSet
 }
 
-// DataSettings are the flags that errors about a data set advise.
-var DataSettings = []string{
-	"data", "data-dir", "test-split", "validation", "background", "resize", "fit",
-	"labels", "file-column", "label-column", "split-column", "label-separator",
-}
-
 func settings() []*setting {
 	return append(tableSettings(), []*setting{
 		{flag: "model", key: "model", kind: "name", usage: "network to train (default lenet-relu)"},
@@ -72,10 +66,9 @@ func settings() []*setting {
 	}...)
 }
 
-// Flags adds --set and the named flags, or all if none is named.
-func (s *Settings) Flags(flags *pflag.FlagSet, names ...string) {
-	s.flags = flags
-	s.list = slices.DeleteFunc(settings(), func(one *setting) bool { return names != nil && !slices.Contains(names, one.flag) })
+// Flags adds the flags.
+func (s *Settings) Flags(flags *pflag.FlagSet) {
+	s.flags, s.list = flags, settings()
 	for _, one := range s.list {
 		f := flags.VarPF(one, one.flag, "", one.usage)
 		cli.SetsKey(f, one.key)

@@ -15,6 +15,7 @@ import (
 	"convoy/client"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
+	"convoy/internal/cli/inputs"
 	"convoy/internal/cli/progress"
 	"convoy/internal/cli/remote"
 	"convoy/internal/jobs/source"
@@ -29,6 +30,7 @@ import (
 
 func jobSweepCommand(r *remote.Flags) *cobra.Command {
 	var f submitFlags
+	var settings inputs.Settings
 	c := &cobra.Command{
 		Use:   "sweep FILE",
 		Short: "Run a hyperparameter search",
@@ -48,7 +50,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
   coordinator job sweep examples/sweep.yaml --set sweep.trials=9 --dry-run`,
 		Args: cli.One("a sweep file such as examples/sweep.yaml"),
 		RunE: func(c *cobra.Command, args []string) error {
-			file, err := source.ReadSweepFile(args[0], f.settings.Overrides())
+			file, err := source.ReadSweepFile(args[0], settings.Overrides())
 			if err != nil {
 				return err
 			}
@@ -62,6 +64,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
 			return r.WithProgress(c, func(cl *client.Client) error { return f.submitSweep(c, cl, sweep) })
 		},
 	}
+	settings.Flags(c.Flags())
 	f.attach(c, "check and print the trials, and submit nothing", "follow the sweep until it ends")
 	c.AddCommand(sweepStatusCommand(r), sweepWatchCommand(r), sweepCancelCommand(r), jobSweepListCommand(r))
 	return c

@@ -22,14 +22,13 @@ import (
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/job"
 	"convoy/train"
 )
 
 // trainFlags are the flags of `train`.
 type trainFlags struct {
-	settings         inputs.Settings
-	jobFile, sweep   string
+	job              inputs.Job
+	sweep            string
 	out, resume      string
 	workers, threads int
 	features         int64
@@ -65,8 +64,7 @@ and one or more workers.`,
 		Args: noTrainArgument,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
-	f.settings.Flags(c.Flags())
-	c.Flags().StringVar(&f.jobFile, "job", "", "read a job file first; other flags override it")
+	f.job.Flags(c.Flags())
 	c.Flags().StringVar(&f.sweep, "sweep", "", "run the hyperparameter search in this sweep file, by default with one worker per core")
 	c.Flags().IntVar(&f.workers, "workers", 1, "number of data-parallel workers in this process")
 	c.Flags().IntVar(&f.threads, "threads", 0, "threads per worker (default: the cores divided by the workers)")
@@ -139,33 +137,27 @@ func (f *trainFlags) run(c *cobra.Command) error {
 }
 
 func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Result, error) {
-	overrides := f.settings.Overrides()
-	var file job.File
-	var err error
 	switch {
-	case f.resume != "" && f.jobFile != "":
+	case f.resume != "" && f.job.File != "":
 		return nil, failure.Usagef("--resume continues the run in %s with its own settings: leave out --out and --job", platform.Quote(f.resume))
 	case f.resume != "":
-		return train.Resume(ctx, f.resume, o, overrides...)
-	case f.jobFile != "":
-		file, err = source.ReadJobFile(f.jobFile, overrides)
-	default:
-		file, err = job.ParseOverrides(overrides...)
+		return train.Resume(ctx, f.resume, o, f.job.Overrides()...)
 	}
+	file, err := f.job.Read()
 	if err != nil {
-		return nil, failure.Usage(err)
+		return nil, err
 	}
 	return train.Run(ctx, file, o)
 }
 
 func (f *trainFlags) trainSweep(ctx context.Context, o train.Options) (*train.SweepResult, error) {
-	overrides := f.settings.Overrides()
+	overrides := f.job.Overrides()
 	switch {
-	case f.resume != "" && (f.sweep != "" || f.jobFile != "" || f.out != "" || len(overrides) > 0):
+	case f.resume != "" && (f.sweep != "" || f.job.File != "" || f.out != "" || len(overrides) > 0):
 		return nil, failure.Usagef("--resume continues a sweep with its own settings: leave out --sweep, --job, --out and all settings; to train a trial further, name the trial's folder")
 	case f.resume != "":
 		return train.ResumeSweep(ctx, f.resume, o)
-	case f.jobFile != "":
+	case f.job.File != "":
 		return nil, failure.Usagef("the file of --sweep has the job's settings too: leave out --job")
 	}
 	sweep, err := source.ReadSweepFile(f.sweep, overrides)

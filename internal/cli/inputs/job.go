@@ -1,0 +1,30 @@
+package inputs
+
+import (
+	"github.com/spf13/pflag"
+
+	"convoy/internal/jobs/source"
+	"convoy/internal/system/failure"
+	"convoy/job"
+)
+
+// Job has the flags that describe a job, on this machine and on a cluster alike.
+type Job struct {
+	Settings
+	File string // the path of the job file, or ""
+}
+
+// Flags adds --job and the settings.
+func (j *Job) Flags(flags *pflag.FlagSet) {
+	j.Settings.Flags(flags)
+	flags.StringVar(&j.File, "job", "", "read a job file first; other flags override it")
+}
+
+// Read returns the job of the file, if there is one, with the settings applied.
+func (j *Job) Read() (job.File, error) {
+	if j.File != "" {
+		return source.ReadJobFile(j.File, j.Overrides())
+	}
+	file, err := job.ParseOverrides(j.Overrides()...)
+	return file, failure.Usage(err)
+}
