@@ -224,6 +224,9 @@ type Entry struct {
 	//	*Entry_WebhookDone
 	//	*Entry_JobEnd
 	//	*Entry_JobLosses
+	//	*Entry_TokensEnable
+	//	*Entry_TokenPut
+	//	*Entry_TokenUse
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -523,6 +526,33 @@ func (x *Entry) GetJobLosses() *JobLosses {
 	return nil
 }
 
+func (x *Entry) GetTokensEnable() *TokensEnable {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_TokensEnable); ok {
+			return x.TokensEnable
+		}
+	}
+	return nil
+}
+
+func (x *Entry) GetTokenPut() *TokenRecord {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_TokenPut); ok {
+			return x.TokenPut
+		}
+	}
+	return nil
+}
+
+func (x *Entry) GetTokenUse() *TokenUse {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_TokenUse); ok {
+			return x.TokenUse
+		}
+	}
+	return nil
+}
+
 type isEntry_Body interface {
 	isEntry_Body()
 }
@@ -637,6 +667,19 @@ type Entry_JobLosses struct {
 	JobLosses *JobLosses `protobuf:"bytes,121,opt,name=job_losses,json=jobLosses,proto3,oneof"`
 }
 
+type Entry_TokensEnable struct {
+	// The entries from here on need version 4.
+	TokensEnable *TokensEnable `protobuf:"bytes,130,opt,name=tokens_enable,json=tokensEnable,proto3,oneof"`
+}
+
+type Entry_TokenPut struct {
+	TokenPut *TokenRecord `protobuf:"bytes,131,opt,name=token_put,json=tokenPut,proto3,oneof"`
+}
+
+type Entry_TokenUse struct {
+	TokenUse *TokenUse `protobuf:"bytes,132,opt,name=token_use,json=tokenUse,proto3,oneof"`
+}
+
 func (*Entry_JobSubmit) isEntry_Body() {}
 
 func (*Entry_DataCommit) isEntry_Body() {}
@@ -690,6 +733,12 @@ func (*Entry_WebhookDone) isEntry_Body() {}
 func (*Entry_JobEnd) isEntry_Body() {}
 
 func (*Entry_JobLosses) isEntry_Body() {}
+
+func (*Entry_TokensEnable) isEntry_Body() {}
+
+func (*Entry_TokenPut) isEntry_Body() {}
+
+func (*Entry_TokenUse) isEntry_Body() {}
 
 // JobSubmit adds a job. Its ID follows from the name and request_id.
 type JobSubmit struct {
@@ -2897,6 +2946,7 @@ type Control struct {
 	Retention     *Retention             `protobuf:"bytes,72,opt,name=retention,proto3" json:"retention,omitempty"`
 	Webhook       bool                   `protobuf:"varint,110,opt,name=webhook,proto3" json:"webhook,omitempty"`      // see WebhookSwitch
 	Unreported    []*JobRecord           `protobuf:"bytes,111,rep,name=unreported,proto3" json:"unreported,omitempty"` // as they were at their ends, oldest first
+	Tokens        *TokenState            `protobuf:"bytes,130,opt,name=tokens,proto3" json:"tokens,omitempty"`         // unset until tokens are enabled; a backup leaves it out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3022,6 +3072,335 @@ func (x *Control) GetUnreported() []*JobRecord {
 	return nil
 }
 
+func (x *Control) GetTokens() *TokenState {
+	if x != nil {
+		return x.Tokens
+	}
+	return nil
+}
+
+// TokenState is what a cluster needs to admit newcomers.
+type TokenState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Issuer        []byte                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"` // the authority's private keys
+	Tokens        []*TokenRecord         `protobuf:"bytes,2,rep,name=tokens,proto3" json:"tokens,omitempty"` // in the order of their creation or first use
+	Keys          []*KeyRecord           `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`     // in the order in which the cluster learned of them
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenState) Reset() {
+	*x = TokenState{}
+	mi := &file_log_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenState) ProtoMessage() {}
+
+func (x *TokenState) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenState.ProtoReflect.Descriptor instead.
+func (*TokenState) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *TokenState) GetIssuer() []byte {
+	if x != nil {
+		return x.Issuer
+	}
+	return nil
+}
+
+func (x *TokenState) GetTokens() []*TokenRecord {
+	if x != nil {
+		return x.Tokens
+	}
+	return nil
+}
+
+func (x *TokenState) GetKeys() []*KeyRecord {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// TokensEnable gives the cluster its authority, and the keys that this has issued offline.
+type TokensEnable struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Issuer        []byte                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	Keys          []*KeyRecord           `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokensEnable) Reset() {
+	*x = TokensEnable{}
+	mi := &file_log_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokensEnable) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokensEnable) ProtoMessage() {}
+
+func (x *TokensEnable) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokensEnable.ProtoReflect.Descriptor instead.
+func (*TokensEnable) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *TokensEnable) GetIssuer() []byte {
+	if x != nil {
+		return x.Issuer
+	}
+	return nil
+}
+
+func (x *TokensEnable) GetKeys() []*KeyRecord {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// TokenRecord is a token without its secret. As an entry, it adds the token or revokes it.
+type TokenRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
+	ExpiresUnix   int64                  `protobuf:"varint,3,opt,name=expires_unix,json=expiresUnix,proto3" json:"expires_unix,omitempty"`
+	Uses          uint32                 `protobuf:"varint,4,opt,name=uses,proto3" json:"uses,omitempty"` // the limit; 0 means none
+	Revoked       bool                   `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenRecord) Reset() {
+	*x = TokenRecord{}
+	mi := &file_log_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenRecord) ProtoMessage() {}
+
+func (x *TokenRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenRecord.ProtoReflect.Descriptor instead.
+func (*TokenRecord) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *TokenRecord) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *TokenRecord) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *TokenRecord) GetExpiresUnix() int64 {
+	if x != nil {
+		return x.ExpiresUnix
+	}
+	return 0
+}
+
+func (x *TokenRecord) GetUses() uint32 {
+	if x != nil {
+		return x.Uses
+	}
+	return 0
+}
+
+func (x *TokenRecord) GetRevoked() bool {
+	if x != nil {
+		return x.Revoked
+	}
+	return false
+}
+
+// TokenUse adds a key, unless the token is revoked or used up, or another key was added since the
+// leader chose the name.
+type TokenUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Token         *TokenRecord           `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	Key           *KeyRecord             `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	KeysBefore    uint64                 `protobuf:"varint,3,opt,name=keys_before,json=keysBefore,proto3" json:"keys_before,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenUse) Reset() {
+	*x = TokenUse{}
+	mi := &file_log_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenUse) ProtoMessage() {}
+
+func (x *TokenUse) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenUse.ProtoReflect.Descriptor instead.
+func (*TokenUse) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *TokenUse) GetToken() *TokenRecord {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+func (x *TokenUse) GetKey() *KeyRecord {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *TokenUse) GetKeysBefore() uint64 {
+	if x != nil {
+		return x.KeysBefore
+	}
+	return 0
+}
+
+// KeyRecord is a key that the cluster's authority has issued.
+type KeyRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
+	Serial        []byte                 `protobuf:"bytes,3,opt,name=serial,proto3" json:"serial,omitempty"`
+	Token         string                 `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"` // ID of the token that admitted it; empty if it was made offline
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyRecord) Reset() {
+	*x = KeyRecord{}
+	mi := &file_log_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyRecord) ProtoMessage() {}
+
+func (x *KeyRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
+func (*KeyRecord) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *KeyRecord) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *KeyRecord) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *KeyRecord) GetSerial() []byte {
+	if x != nil {
+		return x.Serial
+	}
+	return nil
+}
+
+func (x *KeyRecord) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
 type JobRecord struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Submit             *JobSubmit             `protobuf:"bytes,1,opt,name=submit,proto3" json:"submit,omitempty"`
@@ -3076,7 +3455,7 @@ type JobRecord struct {
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3088,7 +3467,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3101,7 +3480,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -3424,7 +3803,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3436,7 +3815,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3449,7 +3828,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -3488,7 +3867,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3500,7 +3879,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3513,7 +3892,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -3585,7 +3964,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3597,7 +3976,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3610,7 +3989,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -3752,7 +4131,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3764,7 +4143,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3777,7 +4156,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Ack) GetJob() string {
@@ -3878,7 +4257,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3890,7 +4269,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3903,7 +4282,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -4043,7 +4422,7 @@ var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\x1a\fscores.proto\x1a\vsweep.proto\"\xcc\f\n" +
+	"\tlog.proto\x12\tconvoy.v1\x1a\fscores.proto\x1a\vsweep.proto\"\xfa\r\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x0e\n" +
@@ -4088,7 +4467,10 @@ const file_log_proto_rawDesc = "" +
 	"\fwebhook_done\x18o \x01(\v2\x16.convoy.v1.WebhookDoneH\x00R\vwebhookDone\x12,\n" +
 	"\ajob_end\x18x \x01(\v2\x11.convoy.v1.JobEndH\x00R\x06jobEnd\x125\n" +
 	"\n" +
-	"job_losses\x18y \x01(\v2\x14.convoy.v1.JobLossesH\x00R\tjobLossesB\x06\n" +
+	"job_losses\x18y \x01(\v2\x14.convoy.v1.JobLossesH\x00R\tjobLosses\x12?\n" +
+	"\rtokens_enable\x18\x82\x01 \x01(\v2\x17.convoy.v1.TokensEnableH\x00R\ftokensEnable\x126\n" +
+	"\ttoken_put\x18\x83\x01 \x01(\v2\x16.convoy.v1.TokenRecordH\x00R\btokenPut\x123\n" +
+	"\ttoken_use\x18\x84\x01 \x01(\v2\x13.convoy.v1.TokenUseH\x00R\btokenUseB\x06\n" +
 	"\x04body\"\xc9\x04\n" +
 	"\tJobSubmit\x12\x1d\n" +
 	"\n" +
@@ -4257,7 +4639,7 @@ const file_log_proto_rawDesc = "" +
 	"\vWebhookDone\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\"*\n" +
 	"\x0eClusterUpgrade\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\rR\aversion\"\xca\x04\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"\xfa\x04\n" +
 	"\aControl\x12.\n" +
 	"\x06sweeps\x182 \x03(\v2\x16.convoy.v1.SweepRecordR\x06sweeps\x125\n" +
 	"\vsweep_parts\x183 \x03(\v2\x14.convoy.v1.SweepPartR\n" +
@@ -4276,10 +4658,35 @@ const file_log_proto_rawDesc = "" +
 	"\awebhook\x18n \x01(\bR\awebhook\x124\n" +
 	"\n" +
 	"unreported\x18o \x03(\v2\x14.convoy.v1.JobRecordR\n" +
-	"unreported\x1aN\n" +
+	"unreported\x12.\n" +
+	"\x06tokens\x18\x82\x01 \x01(\v2\x15.convoy.v1.TokenStateR\x06tokens\x1aN\n" +
 	"\tSetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\xc4\r\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"~\n" +
+	"\n" +
+	"TokenState\x12\x16\n" +
+	"\x06issuer\x18\x01 \x01(\fR\x06issuer\x12.\n" +
+	"\x06tokens\x18\x02 \x03(\v2\x16.convoy.v1.TokenRecordR\x06tokens\x12(\n" +
+	"\x04keys\x18\x03 \x03(\v2\x14.convoy.v1.KeyRecordR\x04keys\"P\n" +
+	"\fTokensEnable\x12\x16\n" +
+	"\x06issuer\x18\x01 \x01(\fR\x06issuer\x12(\n" +
+	"\x04keys\x18\x02 \x03(\v2\x14.convoy.v1.KeyRecordR\x04keys\"\x82\x01\n" +
+	"\vTokenRecord\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\x12!\n" +
+	"\fexpires_unix\x18\x03 \x01(\x03R\vexpiresUnix\x12\x12\n" +
+	"\x04uses\x18\x04 \x01(\rR\x04uses\x12\x18\n" +
+	"\arevoked\x18\x05 \x01(\bR\arevoked\"\x81\x01\n" +
+	"\bTokenUse\x12,\n" +
+	"\x05token\x18\x01 \x01(\v2\x16.convoy.v1.TokenRecordR\x05token\x12&\n" +
+	"\x03key\x18\x02 \x01(\v2\x14.convoy.v1.KeyRecordR\x03key\x12\x1f\n" +
+	"\vkeys_before\x18\x03 \x01(\x04R\n" +
+	"keysBefore\"a\n" +
+	"\tKeyRecord\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
+	"\x06serial\x18\x03 \x01(\fR\x06serial\x12\x14\n" +
+	"\x05token\x18\x04 \x01(\tR\x05token\"\xc4\r\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -4445,7 +4852,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_log_proto_goTypes = []any{
 	(Cause)(0),               // 0: convoy.v1.Cause
 	(Phase)(0),               // 1: convoy.v1.Phase
@@ -4486,19 +4893,24 @@ var file_log_proto_goTypes = []any{
 	(*WebhookDone)(nil),      // 36: convoy.v1.WebhookDone
 	(*ClusterUpgrade)(nil),   // 37: convoy.v1.ClusterUpgrade
 	(*Control)(nil),          // 38: convoy.v1.Control
-	(*JobRecord)(nil),        // 39: convoy.v1.JobRecord
-	(*Standing)(nil),         // 40: convoy.v1.Standing
-	(*Evaluated)(nil),        // 41: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 42: convoy.v1.StepRow
-	(*Ack)(nil),              // 43: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 44: convoy.v1.LedgerRow
-	nil,                      // 45: convoy.v1.Control.SetsEntry
-	nil,                      // 46: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),      // 47: convoy.v1.SweepCancel
-	(*Copies)(nil),           // 48: convoy.v1.Copies
-	(*SweepRecord)(nil),      // 49: convoy.v1.SweepRecord
-	(*Measured)(nil),         // 50: convoy.v1.Measured
-	(*Scores)(nil),           // 51: convoy.v1.Scores
+	(*TokenState)(nil),       // 39: convoy.v1.TokenState
+	(*TokensEnable)(nil),     // 40: convoy.v1.TokensEnable
+	(*TokenRecord)(nil),      // 41: convoy.v1.TokenRecord
+	(*TokenUse)(nil),         // 42: convoy.v1.TokenUse
+	(*KeyRecord)(nil),        // 43: convoy.v1.KeyRecord
+	(*JobRecord)(nil),        // 44: convoy.v1.JobRecord
+	(*Standing)(nil),         // 45: convoy.v1.Standing
+	(*Evaluated)(nil),        // 46: convoy.v1.Evaluated
+	(*StepRow)(nil),          // 47: convoy.v1.StepRow
+	(*Ack)(nil),              // 48: convoy.v1.Ack
+	(*LedgerRow)(nil),        // 49: convoy.v1.LedgerRow
+	nil,                      // 50: convoy.v1.Control.SetsEntry
+	nil,                      // 51: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),      // 52: convoy.v1.SweepCancel
+	(*Copies)(nil),           // 53: convoy.v1.Copies
+	(*SweepRecord)(nil),      // 54: convoy.v1.SweepRecord
+	(*Measured)(nil),         // 55: convoy.v1.Measured
+	(*Scores)(nil),           // 56: convoy.v1.Scores
 }
 var file_log_proto_depIdxs = []int32{
 	4,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -4518,7 +4930,7 @@ var file_log_proto_depIdxs = []int32{
 	8,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
 	9,  // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
 	6,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	47, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	52, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
 	10, // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
 	34, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
 	28, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
@@ -4528,55 +4940,64 @@ var file_log_proto_depIdxs = []int32{
 	36, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
 	25, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
 	26, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
-	7,  // 27: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	48, // 28: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
-	5,  // 29: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
-	49, // 30: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	4,  // 31: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	11, // 32: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	11, // 33: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	17, // 34: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	18, // 35: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	50, // 36: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
-	0,  // 37: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
-	1,  // 38: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
-	0,  // 39: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
-	27, // 40: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
-	49, // 41: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	6,  // 42: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	39, // 43: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	45, // 44: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	11, // 45: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	39, // 46: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	4,  // 47: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	1,  // 48: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	15, // 49: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	20, // 50: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	46, // 51: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	40, // 52: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	41, // 53: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	20, // 54: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	24, // 55: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
-	26, // 56: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
-	0,  // 57: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	51, // 58: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
-	50, // 59: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
-	2,  // 60: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
-	41, // 61: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	41, // 62: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	51, // 63: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	50, // 64: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
-	18, // 65: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	50, // 66: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
-	20, // 67: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	18, // 68: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	50, // 69: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
-	14, // 70: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	71, // [71:71] is the sub-list for method output_type
-	71, // [71:71] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	40, // 27: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
+	41, // 28: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
+	42, // 29: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
+	7,  // 30: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	53, // 31: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
+	5,  // 32: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
+	54, // 33: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	4,  // 34: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	11, // 35: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	11, // 36: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	17, // 37: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	18, // 38: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	55, // 39: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
+	0,  // 40: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
+	1,  // 41: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
+	0,  // 42: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
+	27, // 43: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
+	54, // 44: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	6,  // 45: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	44, // 46: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	50, // 47: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	11, // 48: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	44, // 49: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	39, // 50: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
+	41, // 51: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
+	43, // 52: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
+	43, // 53: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
+	41, // 54: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
+	43, // 55: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
+	4,  // 56: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	1,  // 57: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	15, // 58: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	20, // 59: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	51, // 60: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	45, // 61: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	46, // 62: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	20, // 63: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	24, // 64: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	26, // 65: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
+	0,  // 66: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
+	56, // 67: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	55, // 68: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
+	2,  // 69: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
+	46, // 70: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	46, // 71: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	56, // 72: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	55, // 73: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	18, // 74: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	55, // 75: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	20, // 76: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	18, // 77: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	55, // 78: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	14, // 79: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	80, // [80:80] is the sub-list for method output_type
+	80, // [80:80] is the sub-list for method input_type
+	80, // [80:80] is the sub-list for extension type_name
+	80, // [80:80] is the sub-list for extension extendee
+	0,  // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -4614,6 +5035,9 @@ func file_log_proto_init() {
 		(*Entry_WebhookDone)(nil),
 		(*Entry_JobEnd)(nil),
 		(*Entry_JobLosses)(nil),
+		(*Entry_TokensEnable)(nil),
+		(*Entry_TokenPut)(nil),
+		(*Entry_TokenUse)(nil),
 	}
 	file_log_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
@@ -4622,7 +5046,7 @@ func file_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   44,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -99,6 +99,7 @@ type replica struct {
 	api.OperationsClient
 	api.StorageClient
 	api.KeysClient
+	api.TokensClient
 	api.ReplicasClient
 	api.FileNamesClient
 }
@@ -132,7 +133,7 @@ func (c *Client) connect(address string) (replica, error) {
 	}
 	return replica{
 		address, conn, api.NewJobsClient(conn), api.NewExperimentsClient(conn), api.NewOperationsClient(conn),
-		api.NewStorageClient(conn), api.NewKeysClient(conn), api.NewReplicasClient(conn), api.NewFileNamesClient(conn),
+		api.NewStorageClient(conn), api.NewKeysClient(conn), api.NewTokensClient(conn), api.NewReplicasClient(conn), api.NewFileNamesClient(conn),
 	}, nil
 }
 

@@ -90,9 +90,9 @@ func keyTrouble(err error) string {
 	case strings.Contains(own, " key"):
 		return own
 	case strings.Contains(reason, "tls: bad certificate"):
-		return "the cluster refuses this key, which is revoked or has expired: ask an admin for a new one"
+		return "the cluster refuses this key, which is revoked or has expired: ask an admin for a new one, or for a token"
 	case strings.Contains(reason, "frame too large"):
-		return "it needs a key, or is not a coordinator: name your key's folder with --tls or " + keys.Variable + ", and check the port"
+		return "it needs a key, or is not a coordinator: use `coordinator login`, or name your key's folder with --tls or " + keys.Variable + ", and check the port"
 	}
 	return ""
 }

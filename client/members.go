@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -25,6 +26,14 @@ const (
 
 // replicas returns the known replicas, first the ones that Dial was given.
 func (c *Client) replicas() []replica { return *c.known.Load() }
+
+// Known returns the addresses that Dial was given, and then those that the client has learned.
+func (c *Client) Known() (addresses []string) {
+	for _, r := range c.replicas() {
+		addresses = append(addresses, r.address)
+	}
+	return addresses
+}
 
 // use replaces the known replicas by those at addresses, and connects to new ones.
 func (c *Client) use(addresses []string) error {
@@ -54,7 +63,7 @@ func (c *Client) use(addresses []string) error {
 func learn[M interface{ GetAddress() string }](c *Client, members []M) {
 	list := slices.Clone(c.named)
 	for _, m := range members {
-		if m.GetAddress() != "" && !slices.Contains(list, m.GetAddress()) {
+		if strings.Contains(m.GetAddress(), ":") && !slices.Contains(list, m.GetAddress()) { // that of `train` has none
 			list = append(list, m.GetAddress())
 		}
 	}

@@ -41,6 +41,7 @@ func (s *jobService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[
 	}
 	for round := 1; ; round++ {
 		state, at := s.replica.FSM().State(), time.Now()
+		state.Tokens = nil // a backup has no private key
 		missing := c.copyFiles(ctx, state)
 		switch {
 		case c.to.Err() != nil:

@@ -79,7 +79,7 @@ func (s *Server) watchVoters(ctx context.Context) {
 			default:
 				s.log.Info("coordinators vote", zap.Int("voters", n), zap.Int("may_be_lost", max(n-1, 0)/2))
 			}
-			if n > 1 && len(s.cfg.Members) < 2 && len(s.cfg.Join) == 0 {
+			if n > 1 && len(s.cfg.Members) < 2 && len(s.cfg.Join) == 0 && !s.cfg.OnePort { // with OnePort, its key is lost with its folder
 				s.log.Warn("the command line names no other coordinator: after the loss of its folder, this one begins a second cluster unless the others run",
 					zap.String("advice", "give it all coordinators in --peers, or --join"))
 			}

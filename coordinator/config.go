@@ -18,6 +18,7 @@ import (
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/cluster/port"
 	"convoy/internal/cluster/rpc"
 	"convoy/internal/system/platform"
 	"convoy/keys"
@@ -33,8 +34,13 @@ type Config struct {
 	Dir     string // the run folder; no other process can use it at the same time
 
 	// InProcess makes a cluster of one coordinator that opens no socket. gRPC and messages
-	// stay in memory, and Listen, RaftListen, Members and NATS are not used.
+	// stay in memory, and Listen, RaftListen, Members and NATS are not used. With OnePort it
+	// serves Listener after all, so that workers of other machines can join.
 	InProcess bool
+	// OnePort puts Raft and the routes of embedded NATS on the port of the API, where every
+	// coordinator with Keys serves workers and newcomers. It needs Keys. With Join, a coordinator
+	// with an empty folder adds itself to the cluster.
+	OnePort bool
 
 	Listen   string       // TCP address of the gRPC API; "127.0.0.1:0" takes any free port
 	Listener net.Listener // already open, instead of Listen
@@ -104,6 +110,9 @@ func (c Config) checked() (Config, error) {
 	if c.Dir == "" {
 		return c, errors.New("no run folder is named: give one that this process may write to")
 	}
+	if c.OnePort && c.Keys == nil {
+		return c, errors.New("one port for all protocols needs a key")
+	}
 	if c.InProcess {
 		c.Members = nil
 		return c, nil
@@ -113,7 +122,7 @@ func (c Config) checked() (Config, error) {
 	switch {
 	case c.Listener == nil && c.Listen == "":
 		return c, errors.New("no address to listen on: give one such as :7070")
-	case (!single || len(c.Join) > 0) && c.RaftListen == "" && c.RaftListener == nil:
+	case (!single || len(c.Join) > 0) && c.RaftListen == "" && c.RaftListener == nil && !c.OnePort:
 		return c, errors.New("no address for Raft, which a cluster of several coordinators needs: give one such as :7071")
 	case c.carrier == nil && c.Embedded == nil && len(c.NATS) == 0:
 		return c, errors.New("no NATS server: give its URL, such as nats://127.0.0.1:4222, or run an embedded one")
@@ -155,6 +164,12 @@ func listen(what, address string) (net.Listener, error) {
 // openListeners opens the configured listeners, and sets the address that others use. raft
 // is nil for a single coordinator.
 func (c *Config) openListeners() (calls, raft net.Listener, err error) {
+	if c.InProcess && c.OnePort {
+		own := c.Listener.Addr().String()
+		c.Advertise = inProcessAddress // the run's log keeps one address, shared or not
+		c.dial = func(ctx context.Context, _ string) (net.Conn, error) { return rpc.DialTCP(ctx, own) }
+		return c.Listener, nil, nil
+	}
 	if c.InProcess {
 		memory := bufconn.Listen(inProcessBuffer)
 		c.Advertise = inProcessAddress
@@ -174,9 +189,11 @@ func (c *Config) openListeners() (calls, raft net.Listener, err error) {
 			return nil, nil, errors.Join(err, calls.Close())
 		}
 	}
-	if c.Advertise == "" {
-		c.Advertise = reachable(calls.Addr().String())
+	if c.OnePort {
+		c.Advertise = cmp.Or(c.Advertise, port.Reachable(calls.Addr()))
+		c.Members, c.named = []raftnode.Member{{ID: c.ID, Address: c.Advertise, RaftAddress: c.Advertise}}, true
 	}
+	c.Advertise = cmp.Or(c.Advertise, reachable(calls.Addr().String()))
 	return calls, raft, nil
 }
 

@@ -57,7 +57,7 @@ func holderOf(f *os.File) string {
 // `coordinator train` stays readable, so that its user can share the model, the result
 // and plots, which need the names of the classes in data/manifests.
 var (
-	ownEntries  = []string{rundir.Lock, rundir.Identity, rundir.Data, rundir.Jobs, rundir.Raft, rundir.RaftSeal, rundir.Snapshots, rundir.Restored, keys.RevokedFile, keys.SiteFile, "lost+found"}
+	ownEntries  = []string{rundir.Lock, rundir.Identity, rundir.Data, rundir.Jobs, rundir.Raft, rundir.RaftSeal, rundir.Snapshots, rundir.Restored, rundir.Key, rundir.Authority, keys.RevokedFile, keys.SiteFile, "lost+found"}
 	runsPrivate = []string{filepath.Join(rundir.Data, "shards"), rundir.Jobs, rundir.Raft, rundir.Snapshots}
 )
 

@@ -43,7 +43,8 @@ const retryPause = 50 * time.Millisecond
 // The forwarder may make a call twice, so each must allow that. Submit has a request id. A
 // second Cancel finds the job cancelled, and a second Pause or Resume finds another turn. A
 // second Label, AddReplica or RemoveReplica finds nothing to do, like a second PutNames.
-// TransferLeader says from whom. A second deletion finds a tombstone. The others only read.
+// TransferLeader says from whom. A second deletion finds a tombstone, and a second Admit its key.
+// A second CreateToken leaves a token whose secret reaches no caller. The others change nothing twice.
 var leaderCalls = map[string]struct{ leaderless, fresh bool }{
 	api.Jobs_Submit_FullMethodName:       {fresh: true},
 	api.Jobs_List_FullMethodName:         {fresh: true},
@@ -72,6 +73,13 @@ var leaderCalls = map[string]struct{ leaderless, fresh bool }{
 	api.FileNames_PutNames_FullMethodName: {},
 
 	api.Keys_Revoke_FullMethodName: {fresh: true},
+
+	api.Tokens_EnableTokens_FullMethodName: {fresh: true},
+	api.Tokens_CreateToken_FullMethodName:  {fresh: true},
+	api.Tokens_ListTokens_FullMethodName:   {fresh: true},
+	api.Tokens_RevokeTokens_FullMethodName: {fresh: true},
+	api.Tokens_Evict_FullMethodName:        {fresh: true},
+	api.Tokens_Admit_FullMethodName:        {fresh: true},
 
 	api.Storage_Usage_FullMethodName:      {fresh: true},
 	api.Storage_DeleteJobs_FullMethodName: {fresh: true},

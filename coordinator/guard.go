@@ -84,7 +84,7 @@ func (g guarded) RecvMsg(req any) error {
 // checkRequest refuses a request for another user's things, or in another's name.
 func (s *Server) checkRequest(ctx context.Context, method string, req any) error {
 	who := caller(ctx)
-	if held, is := req.(*api.HeldRequest); is && held.Worker != "" && who.Role != "" && (who.Role != keys.Worker || !who.Covers(held.Worker)) {
+	if held, is := req.(*api.HeldRequest); is && held.Worker != "" && who.Role != "" && !who.Works(held.Worker) {
 		return status.Errorf(codes.PermissionDenied, "the key of %v is not for worker %.80q", who, held.Worker)
 	}
 	if who.Role != keys.User || !permits[method].own {
@@ -140,9 +140,15 @@ func (s *Server) logChange(ctx context.Context, method string, req, reply any, e
 	case *api.SubmitSweepRequest:
 		submitted, _ := reply.(*api.SweepRecord)
 		about = submitted.GetSweep()
+	case *api.TokensEnable: // it has private keys
 	case proto.Message:
 		about = protojson.MarshalOptions{}.Format(req)
 	}
+	s.audit(who, path.Base(method), about, err)
+}
+
+// audit writes a line of the audit log.
+func (s *Server) audit(by keys.Identity, call, about string, err error) {
 	const most = 128 << 10 // bytes: enough for the IDs of one deletion
-	s.log.Named("audit").Info("call answered", zap.String("call", path.Base(method)), zap.Stringer("by", who), zap.String("about", about[:min(len(about), most)]), zap.Stringer("result", status.Code(err)))
+	s.log.Named("audit").Info("call answered", zap.String("call", call), zap.Stringer("by", by), zap.String("about", about[:min(len(about), most)]), zap.Stringer("result", status.Code(err)))
 }

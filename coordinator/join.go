@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
 	"go.uber.org/zap"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"convoy/api"
 	"convoy/job"
@@ -29,10 +32,10 @@ func (s *Server) prepareFolder(raft net.Listener) error {
 	if folder.Replica != "" && folder.Replica != s.cfg.ID {
 		return fmt.Errorf("data folder %s belongs to coordinator %s of cluster %s, this one is %s: give each its own folder", s.cfg.Dir, folder.Replica, folder.Cluster, s.cfg.ID)
 	}
-	if len(s.cfg.Join) == 0 {
+	if len(s.cfg.Join) == 0 || s.cfg.OnePort && folder.UID != "" { // its key has tied the folder to one cluster
 		return nil
 	}
-	cluster, err := s.askCluster()
+	cluster, err := s.askCluster(clusterStatus)
 	switch {
 	case err != nil && folder.UID != "":
 		s.log.Warn("the cluster does not answer; continuing as the member that this folder belongs to", zap.Error(err))
@@ -46,19 +49,48 @@ func (s *Server) prepareFolder(raft net.Listener) error {
 	if folder.UID != "" {
 		return nil
 	}
+	if s.cfg.OnePort {
+		if err := s.addSelf(raft); err != nil {
+			return err
+		}
+	}
 	return ps.WriteIdentity(s.cfg.Dir, ps.Identity{Replica: s.cfg.ID, Cluster: cluster.Cluster, UID: cluster.Uid})
 }
 
-// askCluster asks the cluster to join for its members.
-func (s *Server) askCluster() (*api.ClusterStatus, error) {
+// addSelf makes this coordinator a member. The answer has all that joined before it.
+func (s *Server) addSelf(raft net.Listener) error {
+	self := s.cfg.self(raft)
+	cluster, err := s.askCluster(func(ctx context.Context, c api.JobsClient) (*api.ClusterStatus, error) {
+		return c.AddReplica(ctx, &api.AddReplicaRequest{Id: self.ID, Address: self.Address, RaftAddress: self.RaftAddress})
+	})
+	for _, r := range cluster.GetReplicas() {
+		if r.Id != self.ID && !slices.Contains(s.cfg.Join, r.Address) {
+			s.cfg.Join = append(slices.Clip(s.cfg.Join), r.Address)
+		}
+	}
+	return err
+}
+
+// clusterCall is a call that returns the status of a cluster.
+type clusterCall func(context.Context, api.JobsClient) (*api.ClusterStatus, error)
+
+func clusterStatus(ctx context.Context, c api.JobsClient) (*api.ClusterStatus, error) {
+	return c.Cluster(ctx, &api.ClusterRequest{})
+}
+
+// askCluster makes a call at the cluster to join.
+func (s *Server) askCluster(call clusterCall) (*api.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), joinLimit)
 	defer cancel()
 	for pause := time.Tick(200 * time.Millisecond); ; {
 		var errs []error
 		for _, address := range s.cfg.Join {
-			cluster, err := s.askClusterAt(ctx, address)
-			if err == nil {
+			cluster, err := s.askClusterAt(ctx, address, call)
+			switch status.Code(err) {
+			case codes.OK:
 				return cluster, nil
+			case codes.AlreadyExists, codes.InvalidArgument:
+				return nil, fmt.Errorf("join a cluster: %s", status.Convert(err).Message())
 			}
 			errs = append(errs, fmt.Errorf("%s: %w", address, err))
 		}
@@ -70,14 +102,14 @@ func (s *Server) askCluster() (*api.ClusterStatus, error) {
 	}
 }
 
-func (s *Server) askClusterAt(ctx context.Context, address string) (*api.ClusterStatus, error) {
+func (s *Server) askClusterAt(ctx context.Context, address string, call clusterCall) (*api.ClusterStatus, error) {
 	conn, err := s.conns.to(address)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinLimit/3)
 	defer cancel()
-	cluster, err := api.NewJobsClient(conn).Cluster(ctx, &api.ClusterRequest{})
+	cluster, err := call(ctx, api.NewJobsClient(conn))
 	if err == nil && cluster.Uid == "" {
 		err = errors.New("it has no leader yet, or it is a single coordinator without --raft-listen")
 	}
@@ -102,9 +134,10 @@ func (s *Server) mayJoin(cluster *api.ClusterStatus, folder ps.Identity, raft ne
 			return s.isListed(r, raft)
 		}
 	}
-	self := s.cfg.self(raft)
-	s.log.Warn("this coordinator waits to be added to the cluster",
-		zap.String("advice", fmt.Sprintf("coordinator cluster add %s=%s/%s --addr %s", self.ID, self.Address, self.RaftAddress, s.cfg.Join[0])))
+	if self := s.cfg.self(raft); !s.cfg.OnePort {
+		s.log.Warn("this coordinator waits to be added to the cluster",
+			zap.String("advice", fmt.Sprintf("coordinator cluster add %s=%s/%s --addr %s", self.ID, self.Address, self.RaftAddress, s.cfg.Join[0])))
+	}
 	return nil
 }
 

@@ -74,6 +74,14 @@ var permits = map[string]permit{
 	api.Storage_DeleteData_FullMethodName:  {roles: admins, logged: true},
 	api.Keys_Revoke_FullMethodName:         {roles: admins, logged: true},
 
+	api.Tokens_EnableTokens_FullMethodName: {roles: admins, logged: true},
+	api.Tokens_CreateToken_FullMethodName:  {roles: admins, logged: true},
+	api.Tokens_Evict_FullMethodName:        {roles: admins, logged: true},
+	api.Tokens_ListTokens_FullMethodName:   {roles: admins},
+	// These two may have a token's secret, so their handlers write the audit log.
+	api.Tokens_RevokeTokens_FullMethodName: {roles: admins},
+	api.Tokens_Admit_FullMethodName:        {},
+
 	api.Replicas_FetchGradient_FullMethodName: {roles: machines},
 	api.Replicas_FetchState_FullMethodName:    {roles: machines},
 

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,6 +32,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/embedded"
+	"convoy/internal/cluster/port"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/logs"
@@ -45,8 +48,9 @@ const stopLimit = 3 * time.Second
 type Server struct {
 	cfg      Config
 	log      *zap.Logger
-	seldom   *zap.Logger // writes each message once in ten seconds, for what strangers can cause
-	listener net.Listener
+	seldom   *zap.Logger      // writes each message once in ten seconds, for what strangers can cause
+	listener net.Listener     // of gRPC
+	port     *port.Port       // nil without keys
 	nats     *embedded.Server // nil unless embedded
 	store    *data.Store
 	shards   *shardService
@@ -143,7 +147,11 @@ func (s *Server) openListeners() (raft net.Listener, err error) {
 	if s.listener, raft, err = s.cfg.openListeners(); err != nil {
 		return nil, err
 	}
-	s.release = append(s.release, func() error { return closeListener(s.listener) })
+	socket := s.listener
+	s.release = append(s.release, func() error { return closeListener(socket) })
+	if s.cfg.Keys != nil {
+		raft = s.sharePort(raft)
+	}
 	if raft != nil {
 		s.release = append(s.release, func() error { return closeListener(raft) })
 	}
@@ -162,27 +170,15 @@ func (s *Server) openCarrier() error {
 	switch {
 	case s.cfg.carrier != nil:
 		return nil
-	case s.cfg.InProcess:
+	case s.cfg.InProcess && !s.cfg.OnePort:
 		s.cfg.carrier = bus.NewLocal()
 	default:
-		dial := bus.Options{URLs: s.cfg.NATS, Name: s.cfg.Cluster + " replica " + s.cfg.ID, Keys: s.cfg.Keys, Log: s.log}
 		if s.cfg.Embedded != nil {
-			o := *s.cfg.Embedded
-			o.Keys = s.cfg.Keys
-			if o.Log == nil {
-				o.Log = s.log
-			}
-			var err error
-			if s.nats, err = embedded.Start(o); err != nil {
+			if err := s.startNATS(*s.cfg.Embedded); err != nil {
 				return err
 			}
-			s.release = append(s.release, func() error { s.nats.Shutdown(); return nil })
-			dial.URLs = []string{s.nats.ClientURL()}
-			if o.Keys != nil { // TLS within a process would protect nothing
-				dial.Pipe = s.nats.Pipe
-			}
 		}
-		carrier, err := bus.Dial(context.Background(), dial)
+		carrier, err := bus.Dial(context.Background(), s.natsOptions("replica "+s.cfg.ID))
 		if err != nil {
 			return err
 		}
@@ -190,6 +186,17 @@ func (s *Server) openCarrier() error {
 	}
 	s.release = append(s.release, s.cfg.carrier.Close)
 	return nil
+}
+
+func (s *Server) startNATS(o embedded.Options) (err error) {
+	o.Keys, o.Log = s.cfg.Keys, cmp.Or(o.Log, s.log)
+	if s.cfg.OnePort && !s.cfg.InProcess {
+		o.Name, o.ClusterName, o.Advertise, o.Routes = s.cfg.ID, s.cfg.Cluster, s.cfg.Advertise, s.cfg.routes()
+	}
+	if s.nats, err = embedded.Start(o); err == nil {
+		s.release = append(s.release, func() error { s.nats.Shutdown(); return nil })
+	}
+	return err
 }
 
 func (s *Server) newGRPC() {
@@ -216,6 +223,7 @@ func (s *Server) newGRPC() {
 	api.RegisterReplicasServer(s.grpc, s.replica)
 	api.RegisterStorageServer(s.grpc, &storageService{Server: s})
 	api.RegisterKeysServer(s.grpc, &keyService{Server: s})
+	api.RegisterTokensServer(s.grpc, &tokenService{Server: s})
 	api.RegisterShardsServer(s.grpc, s.shards)
 	api.RegisterFileNamesServer(s.grpc, s.shards)
 	s.health = health.NewServer()
@@ -234,6 +242,12 @@ func (s *Server) recovered(_ context.Context, p any) error {
 // goroutines have ended, and releases the run folder. If the context's cause is
 // ps.ErrKilled, it stops as a crash would: it hands nothing over and waits for no call.
 func (s *Server) Run(ctx context.Context) error {
+	if s.port != nil { // it outlasts the replica, which needs Raft and NATS to hand over
+		open, shut := context.WithCancel(context.Background())
+		var serving sync.WaitGroup
+		serving.Go(func() { s.port.Serve(open) })
+		s.release = append(s.release, func() error { shut(); serving.Wait(); return nil })
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
@@ -325,6 +339,9 @@ func (s *Server) Addr() string {
 	}
 	return s.listener.Addr().String()
 }
+
+// Advertised is the address at which others reach the gRPC API.
+func (s *Server) Advertised() string { return s.cfg.Advertise }
 
 // Dial connects to the gRPC API at an address. A Server without a socket connects to
 // itself, whatever the address.

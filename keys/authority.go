@@ -2,7 +2,6 @@ package keys
 
 import (
 	"cmp"
-	"crypto"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -30,8 +29,8 @@ const ownName = "authority"
 
 // Authority is a certificate authority. It issues and revokes the keys of one cluster.
 type Authority struct {
-	dir           string
-	root, renewer *tls.Certificate
+	Issuer
+	dir string
 }
 
 // Init creates an authority in a folder. If that has one, the error is fs.ErrExist.
@@ -65,7 +64,7 @@ func Init(dir string) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create an authority: %w: name a folder that this user may write", err)
 	}
-	return &Authority{dir, root, renewer}, nil
+	return &Authority{Issuer{root, renewer}, dir}, nil
 }
 
 // OpenAuthority reads the folder that Init made.
@@ -75,7 +74,7 @@ func OpenAuthority(dir string) (*Authority, error) {
 	if err = cmp.Or(err, failed); err != nil {
 		return nil, fmt.Errorf("read the authority: %w: name the folder of `coordinator keys init`", err)
 	}
-	return &Authority{dir, root, renewer}, nil
+	return &Authority{Issuer{root, renewer}, dir}, nil
 }
 
 // Issued is a key that an authority has made.
@@ -86,6 +85,9 @@ type Issued struct {
 	Revoked bool
 	serial  *big.Int
 }
+
+// Serial returns the serial number of the key's certificate, big-endian.
+func (k Issued) Serial() []byte { return k.serial.Bytes() }
 
 // List returns all keys by name.
 func (a *Authority) List() ([]Issued, error) {
@@ -106,7 +108,7 @@ func (a *Authority) List() ([]Issued, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Issued{identityOf(c), c.NotBefore.Add(backdate), c.NotAfter, ring.isRevoked(c), c.SerialNumber})
+		all = append(all, Issued{identityOf(c), c.NotBefore.Add(backdate), c.NotAfter, ring.Revoked(c.SerialNumber.Bytes()), c.SerialNumber})
 	}
 	slices.SortFunc(all, func(a, b Issued) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.Made.Compare(b.Made)) })
 	return all, nil
@@ -154,7 +156,7 @@ func (a *Authority) CheckNew(id Identity) error {
 		case o.Revoked || o.Identity == id:
 		case o.Name == id.Name:
 			return fmt.Errorf("%v has that name: choose another one, or revoke that key", o.Identity)
-		case o.couldPassFor(id) || id.couldPassFor(o.Identity):
+		case o.Collides(id):
 			return fmt.Errorf("processes with the keys %s and %s could take each other's names: choose a name that begins differently", o.Name, id.Name)
 		}
 	}
@@ -186,18 +188,17 @@ func (a *Authority) Revoke(names ...string) error {
 			return fmt.Errorf("there is no key %.40q: `coordinator keys list` shows the keys", name)
 		}
 	}
-	now := time.Now()
-	list := &x509.RevocationList{Number: big.NewInt(now.UnixNano()), ThisUpdate: now, NextUpdate: a.root.Leaf.NotAfter}
+	var serials [][]byte
 	for _, k := range all {
 		if !k.Revoked && slices.Contains(names, k.Name) {
-			list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: k.serial, RevocationTime: now})
+			serials = append(serials, k.Serial())
 		}
 	}
 	ring, err := a.Ring()
-	if err != nil || len(list.RevokedCertificateEntries) == 0 {
+	if err != nil || len(serials) == 0 {
 		return err
 	}
-	der, err := x509.CreateRevocationList(rand.Reader, list, a.root.Leaf, a.root.PrivateKey.(crypto.Signer))
+	der, err := a.Revocation(serials...)
 	if err == nil {
 		err = ring.Revoke(der)
 	}

@@ -27,6 +27,7 @@ const (
 	keyFile       = "key.pem"     // a private key and its chain
 	spareFile     = "spare.pem"   // the same with a chain that ends later; only after a wrong clock
 	renewerFile   = "renewer.pem" // only for coordinators
+	pendingFile   = "pending.pem" // an Applicant's private key, until it has a certificate
 
 	// RevokedFile is the file of SaveRevocations.
 	RevokedFile = "revoked.pem"
@@ -122,11 +123,16 @@ func readSplitPair(path, keyPath string) (*tls.Certificate, error) {
 }
 
 func writePair(path string, pair *tls.Certificate) error {
-	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	text, err := encodePair(pair)
 	if err != nil {
 		return err
 	}
-	return write(path, append(encode(certificateBlock, pair.Certificate...), encode("PRIVATE KEY", key)...))
+	return write(path, text)
+}
+
+func encodePair(pair *tls.Certificate) ([]byte, error) {
+	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	return append(encode(certificateBlock, pair.Certificate...), encode("PRIVATE KEY", key)...), err
 }
 
 // newPair makes a key and its certificate. Without a signer the key signs that itself.

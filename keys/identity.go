@@ -8,6 +8,9 @@
 // renewer. A renewal counts only together with the authority's original for the same name, role
 // and public key. So a stolen renewer creates no identity, and the revocation of an original
 // ends all its renewals.
+//
+// A cluster that takes tokens has the authority's Issuer. A newcomer then makes its own private
+// key as an Applicant, and gets a certificate for it.
 package keys
 
 import (
@@ -58,10 +61,25 @@ func (id Identity) Covers(worker string) bool {
 	return worker == id.Name || strings.HasPrefix(worker, id.Name+"-")
 }
 
+// Works reports whether this key may run a worker with an ID. A coordinator's key may run workers
+// whose IDs begin with its name and a hyphen.
+func (id Identity) Works(worker string) bool {
+	return id.Covers(worker) && (id.Role == Worker || id.Role == Coordinator && worker != id.Name)
+}
+
+// Collides reports whether two keys have the same name, or a process with one of them could take
+// the name of a process with the other.
+func (id Identity) Collides(o Identity) bool {
+	return id.Name == o.Name || id.couldPassFor(o) || o.couldPassFor(id)
+}
+
 // couldPassFor reports whether a worker with this key could send in another process's name.
 func (id Identity) couldPassFor(o Identity) bool {
 	return id.Role == Worker && (o.Role == Worker || o.Role == Coordinator) && id.Covers(o.Name)
 }
+
+// MaxName is the length of the longest name.
+const MaxName = 32
 
 var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,31}$`)
 

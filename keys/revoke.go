@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/big"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -97,10 +98,11 @@ func (r *Ring) LoadRevocations(dir string) error {
 	return nil
 }
 
-func (r *Ring) isRevoked(first *x509.Certificate) bool {
+// Revoked reports whether the key with a big-endian serial number is revoked.
+func (r *Ring) Revoked(serial []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.revoked[first.SerialNumber.String()]
+	return r.revoked[new(big.Int).SetBytes(serial).String()]
 }
 
 type watch struct {

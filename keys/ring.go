@@ -80,7 +80,7 @@ func (r *Ring) checkPair(pair *tls.Certificate, roles ...Role) error {
 	return err
 }
 
-const newKey = "make a new one with `coordinator keys add`"
+const newKey = "join again with a token, or make a new one with `coordinator keys add`"
 
 // These are the errors of Check that callers need to distinguish.
 var (
@@ -101,8 +101,8 @@ func (r *Ring) Check(chain []*x509.Certificate, roles ...Role) (Identity, error)
 	var err error
 	switch {
 	case !r.genuine(chain) || id.Check() != nil:
-		err = errors.New("the key is from another authority: use keys from one `coordinator keys init` everywhere")
-	case r.isRevoked(original(chain)):
+		err = errors.New("the key is from another authority: join with a token of that cluster, or use keys from one `coordinator keys init` everywhere")
+	case r.Revoked(original(chain).SerialNumber.Bytes()):
 		err = fmt.Errorf("the key of %v is %w: %s", id, ErrRevoked, newKey)
 	case now.After(r.root.NotAfter):
 		err = errors.New("the authority has expired: check the clock, or begin again with `coordinator keys init`")

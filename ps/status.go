@@ -108,7 +108,7 @@ func (s *clusterStatus) queueReason() string {
 	switch active := oldestActive(s.control); {
 	case active == "":
 		return "waiting for its turn"
-	case !s.control.Upgraded():
+	case !s.control.Has(2):
 		return fmt.Sprintf("waiting for job %s: jobs run one at a time, because %s", active, notUpgraded)
 	default:
 		return fmt.Sprintf("waiting for its turn while job %s runs", active)

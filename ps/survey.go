@@ -32,7 +32,7 @@ const notUpgraded = "a coordinator has an earlier release or has not answered si
 // surveyMembers runs at each tick. Followers ask too, since they may lead at any moment.
 func (j *jobs) surveyMembers() {
 	role, every := j.leadership.role, surveyEvery
-	upgrades := role.Leading && !j.control.Newest()
+	upgrades := role.Leading && !j.control.Has(control.Version)
 	if upgrades {
 		every = upgradeEvery
 	}
@@ -75,26 +75,26 @@ func (j *jobs) setRoom(others map[string]int64) {
 // awaitVersion returns nil once the log has the version that an entry needs.
 func (l *leadership) awaitVersion(ctx context.Context, e *api.Entry) error {
 	submits, alone := e.GetJobSubmit() != nil || e.GetSweepPart() != nil, len(l.members.others()) == 0
-	switch {
-	case l.control.Newest():
-	case control.NeedsNewest(e):
-		return l.awaitUpgrade(ctx, l.control.Newest)
-	case submits && (alone || l.control.UID() == ""):
-		_ = l.awaitUpgrade(ctx, l.control.Newest) // it is about to come; without it the job only lacks metrics and cards
+	needs := control.Needs(e)
+	if needs < 3 && submits && (alone || l.control.UID() == "") {
+		_ = l.awaitUpgrade(ctx, 3) // it is about to come; without it the job only lacks metrics and cards
 	}
 	// A member of an earlier release skips the steps of a recipe that it cannot read.
-	if newRecipe := e.GetJobSubmit() != nil && l.control.Mixed() && !alone; newRecipe || control.NeedsUpgrade(e) {
-		return l.awaitUpgrade(ctx, l.control.Upgraded)
+	if e.GetJobSubmit() != nil && l.control.Mixed() && !alone {
+		needs = max(needs, 2)
 	}
-	return nil
+	return l.awaitUpgrade(ctx, needs)
 }
 
-// awaitUpgrade returns nil once upgraded is true.
-func (l *leadership) awaitUpgrade(ctx context.Context, upgraded func() bool) error {
+// awaitUpgrade returns nil once the log has a version.
+func (l *leadership) awaitUpgrade(ctx context.Context, version uint32) error {
+	if l.control.Has(version) {
+		return nil
+	}
 	limit := time.After(upgradeLimit)
 	for {
 		changed := l.notifier.Changed()
-		if upgraded() {
+		if l.control.Has(version) {
 			return nil
 		}
 		select {

@@ -150,6 +150,12 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 		c.state.Version = max(c.state.Version, b.ClusterUpgrade.Version)
 	case *api.Entry_KeysRevoke:
 		c.state.Revocations = append(c.state.Revocations, b.KeysRevoke.List)
+	case *api.Entry_TokensEnable:
+		c.enableTokens(b.TokensEnable)
+	case *api.Entry_TokenPut:
+		c.putToken(b.TokenPut)
+	case *api.Entry_TokenUse:
+		c.useToken(b.TokenUse)
 	case *api.Entry_DataCommit:
 		c.commitSet(b.DataCommit, e.UnixNanos)
 	case *api.Entry_DataDelete:

@@ -32,7 +32,7 @@ func TestAdmitAndYield(t *testing.T) {
 		give(c, e)
 	}
 	upgrade := &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: Version}}}
-	if NeedsUpgrade(upgrade) || NeedsUpgrade(startEntry("a")) || !NeedsUpgrade(admit("a", 0)) {
+	if Needs(upgrade) != 1 || Needs(startEntry("a")) != 1 || Needs(admit("a", 0)) != 2 {
 		t.Error("version 1 has the wrong kinds of entries")
 	}
 	expect("a and 2", startEntry("a"), commitEntry("a", 0, 2), upgrade)

@@ -8,21 +8,16 @@ import (
 
 // Version is the newest version of the log. In version 1, one job is active at a time, and no entry
 // says which. In versions 1 and 2, a job ends without saving its state, rows have no Measured, and
-// checkpoints have no card. A replica ignores entries and fields that it does not know, and its
-// state would differ from then on. So a cluster keeps its version until all members know the next
-// one.
-const Version = 3
+// checkpoints have no card. Version 4 adds tokens. A replica ignores entries and fields that it does
+// not know, and its state would differ from then on. So a cluster keeps its version until all
+// members know the next one.
+const Version = 4
 
-// Upgraded reports whether the log has left version 1.
-func (c *FSM) Upgraded() bool { return c.version() > 1 }
-
-// Newest reports whether the log has the newest version.
-func (c *FSM) Newest() bool { return c.version() >= Version }
-
-func (c *FSM) version() uint32 {
+// Has reports whether the log has reached a version.
+func (c *FSM) Has(version uint32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.state.Version
+	return max(c.state.Version, 1) >= version
 }
 
 // Mixed reports whether processes of the release with version 1 may take part: until all
@@ -38,20 +33,22 @@ func (c *FSM) Mixed() bool {
 	return c.state.Uid != "" && (c.state.Version < 2 || len(next) > 0 && next[0].Submit.Needs == nil)
 }
 
-// NeedsUpgrade reports whether version 1 lacks an entry's kind.
-func NeedsUpgrade(e *api.Entry) bool {
-	m := e.ProtoReflect()
+// Needs returns the version that the log must have before an entry is proposed.
+func Needs(e *api.Entry) uint32 {
+	m, part := e.ProtoReflect(), e.GetSweepPart()
 	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
-	return kind != nil && kind.Number() > m.Descriptor().Fields().ByName("cluster_upgrade").Number()
-}
-
-// NeedsNewest reports whether an entry submits a job that needs version 3 of the log.
-func NeedsNewest(e *api.Entry) bool {
-	part := e.GetSweepPart()
-	needs := func(s *api.JobSubmit) bool {
+	later := func(s *api.JobSubmit) bool {
 		return s != nil && (hasLaterWords(s.Recipe) || needsMeasured(s, part.GetSweep().GetPlan()))
 	}
-	return needs(e.GetJobSubmit()) || slices.ContainsFunc(part.GetJobs(), needs)
+	switch {
+	case e.GetTokensEnable() != nil: // the other entries about tokens come after it
+		return 4
+	case later(e.GetJobSubmit()) || slices.ContainsFunc(part.GetJobs(), later):
+		return 3
+	case kind != nil && kind.Number() > m.Descriptor().Fields().ByName("cluster_upgrade").Number():
+		return 2
+	}
+	return 1
 }
 
 func (c *FSM) begin(b *api.ClusterBegin) {

@@ -28,7 +28,7 @@ func TestLaterWordsWaitForTheUpgrade(t *testing.T) {
 			{Body: &api.Entry_JobSubmit{JobSubmit: submit}},
 			{Body: &api.Entry_SweepPart{SweepPart: &api.SweepPart{Jobs: []*api.JobSubmit{submit}}}},
 		} {
-			if NeedsNewest(e) != want {
+			if (Needs(e) == 3) != want {
 				t.Errorf("%s waits for the upgrade: %t, want %t", submit.Recipe, !want, want)
 			}
 		}

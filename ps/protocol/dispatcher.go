@@ -257,7 +257,7 @@ func (d *Dispatcher) decide() {
 // propose admits a queued job, or makes an active one yield.
 func (d *Dispatcher) propose(r *api.JobRecord) {
 	key := admission{r.Submit.Job, r.Admissions, r.Active}
-	if _, is := d.proposed[key]; is || !d.cfg.Log.Upgraded() {
+	if _, is := d.proposed[key]; is || !d.cfg.Log.Has(2) {
 		return
 	}
 	d.proposed[key] = d.out.Now

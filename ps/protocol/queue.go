@@ -33,7 +33,7 @@ func (q *queue) front(log *control.FSM, workers int, works func(*api.JobRecord) 
 		q.read(log.Queue())
 	}
 	before, all := q.working, map[string]*api.JobRecord{}
-	if log.Upgraded() {
+	if log.Has(2) {
 		for _, r := range q.queued {
 			all[r.Submit.Job] = r
 		}

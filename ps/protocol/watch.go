@@ -76,7 +76,7 @@ func (d *Dispatcher) publishWatch(r *api.JobRecord, w *watch) {
 		return
 	case w.verdict != "":
 		e.Body = &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: id, Reason: w.verdict, Save: uint64(w.step) >= r.Committed}}
-	case !w.losses.recorded(r, w.step) && d.cfg.Log.Newest():
+	case !w.losses.recorded(r, w.step) && d.cfg.Log.Has(3):
 		e.Body = &api.Entry_JobLosses{JobLosses: &api.JobLosses{Job: id, Step: uint64(w.step), Losses: slices.Clone(w.losses.all)}}
 	default:
 		return

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"convoy/internal/cluster/port"
 	"convoy/keys"
 )
 
@@ -23,7 +24,7 @@ func dialNode(ctx context.Context, ring *keys.Ring, address string, limit time.D
 	if err != nil || ring == nil {
 		return raw, err
 	}
-	conn, err := ring.Handshake(ctx, tls.Client(raw, ring.Config(keys.Coordinator)))
+	conn, err := ring.Handshake(ctx, tls.Client(raw, port.Raft.Of(ring.Config(keys.Coordinator))))
 	if errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%s has hung up: check that it runs, and with --tls", address)
 	} else if err != nil {

@@ -28,6 +28,8 @@ type link struct {
 	quit    chan struct{} // closed to stop the goroutine
 	done    chan struct{} // closed by the goroutine when it ends
 	stop    sync.Once
+
+	failures int // of dialThrough, whose calls do not overlap
 }
 
 type outgoing struct {
@@ -62,6 +64,7 @@ func (n *NATS) newLink(kind string, first chan<- struct{}) (*link, error) {
 	o.ReconnectBufSize = -1 // old messages would only delay the protocol's repair
 	o.IgnoreAuthErrorAbort = true
 	o.IgnoreDiscoveredServers = true // use only configured addresses
+	o.SkipHostLookup = n.opts.Through != nil
 	o.Timeout = min(attemptTimeout, n.opts.Timeout)
 	l.dialer.Timeout, o.CustomDialer = o.Timeout, l
 	// Pings make an idle server speak. Only the watchdog decides that it is lost.

@@ -64,6 +64,9 @@ type Options struct {
 	Worker string
 	// Pipe, if not nil, connects to a server in this process, in place of TCP and TLS.
 	Pipe func() (net.Conn, error)
+	// Through, if not nil, replaces URLs. It returns the addresses of coordinators, whose ports relay
+	// to NATS: at least one, and the preferred ones first. It needs Keys.
+	Through func() []string
 }
 
 // EventKind is the kind of an Event.
@@ -115,7 +118,9 @@ var _ Carrier = (*NATS)(nil)
 // within the time limit or before ctx ends, it returns an error that names the
 // servers.
 func Dial(ctx context.Context, o Options) (*NATS, error) {
-	o.URLs = slices.Clone(o.URLs)
+	if o.URLs = slices.Clone(o.URLs); o.Through != nil {
+		o.URLs = []string{throughURL}
+	}
 	for i, u := range o.URLs { // allow spaces in a typed list
 		o.URLs[i] = strings.TrimSpace(u)
 	}
@@ -158,6 +163,9 @@ func Dial(ctx context.Context, o Options) (*NATS, error) {
 	}
 	if err != nil {
 		n.hangUp()
+		if o.Through != nil {
+			return nil, fmt.Errorf("connect to the cluster at %s: %w", strings.Join(o.Through(), ", "), err)
+		}
 		return nil, fmt.Errorf("connect to NATS at %s: %w", RedactList(o.URLs), err)
 	}
 	n.open.Store(true)

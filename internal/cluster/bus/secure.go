@@ -36,7 +36,7 @@ func Secure(ctx context.Context, raw net.Conn, side Side, ring *keys.Ring, roles
 	return &SecureConn{conn, r}, nil
 }
 
-var errKeyRefused = errors.New("the other side refuses this key, which is revoked, has expired or has another role: see its log, and make a new key with `coordinator keys add`")
+var errKeyRefused = errors.New("the other side refuses this key, which is revoked, has expired or has another role: see its log, and join again with a token or make a new key with `coordinator keys add`")
 
 func (c *SecureConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)

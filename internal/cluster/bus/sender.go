@@ -53,10 +53,10 @@ func (m Message) workersSend(subject string) bool {
 // Holder returns the name in a ReplicaIn or WorkerIn, and reports whether a key may use it.
 func Holder(inbox string, key keys.Identity) (name string, allowed bool) {
 	_, name = cutLast(strings.TrimSuffix(inbox, ".in"))
-	if key.Role == keys.Coordinator {
-		return name, matches(ReplicaIn("*", key.Name), inbox)
+	if matches(ReplicaIn("*", "*"), inbox) {
+		return name, key == keys.Identity{Role: keys.Coordinator, Name: name}
 	}
-	return name, key.Role == keys.Worker && key.Covers(name) && matches(WorkerIn("*", "*"), inbox)
+	return name, key.Works(name) && matches(WorkerIn("*", "*"), inbox)
 }
 
 func cutLast(subject string) (rest, token string) {

@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+
+	"convoy/keys"
 )
 
 // backlogPiece is the number of written bytes that count as progress.
@@ -18,6 +20,7 @@ type socket struct {
 	server string          // host:port
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
+	knock  *keys.Ring // set if server is a coordinator's port, which waits for TLS
 
 	heard         atomic.Bool // bytes have arrived since the watchdog's last round
 	wrote         atomic.Bool // a piece of the backlog was written since then
@@ -38,6 +41,9 @@ func (l *link) Dial(network, address string) (net.Conn, error) {
 		}
 		return l.newSocket(conn, address), nil
 	}
+	if l.opts.Through != nil {
+		return l.dialThrough()
+	}
 	conn, err := l.dialer.Dial(network, address)
 	if err != nil {
 		return nil, err
@@ -54,6 +60,9 @@ func (l *link) Dial(network, address string) (net.Conn, error) {
 
 func (l *link) newSocket(conn net.Conn, server string) *socket {
 	s := &socket{Conn: conn, server: server}
+	if l.opts.Through != nil {
+		s.knock = l.opts.Keys
+	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	l.socket.Swap(s).abort()
 	return s

@@ -34,14 +34,19 @@ func (l *link) upgrade(s *socket) (net.Conn, error) {
 	if !bytes.Contains(greeting, []byte(`"tls_required":true`)) {
 		return nil, l.deny(keys.ErrPlain)
 	}
-	conn, err := Secure(s.ctx, s, tls.Client, l.opts.Keys, keys.Coordinator)
+	return l.secure(s, s, tls.Client, func() []byte { return greeting })
+}
+
+// secure shakes hands over raw, which reads from s. greeting is called after that.
+func (l *link) secure(s *socket, raw net.Conn, side Side, greeting func() []byte) (net.Conn, error) {
+	conn, err := Secure(s.ctx, raw, side, l.opts.Keys, keys.Coordinator)
 	if errors.As(err, new(net.Error)) || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
 		return nil, err
 	} else if err != nil {
 		return nil, l.deny(fmt.Errorf("check the server: %w", err))
 	}
 	context.AfterFunc(s.ctx, func() { _ = conn.Close() }) // releases the watch over the server's key
-	return upgraded{conn, io.MultiReader(bytes.NewReader(greeting), conn), l}, nil
+	return upgraded{conn, io.MultiReader(bytes.NewReader(greeting()), conn), l}, nil
 }
 
 // upgraded repeats the greeting for nats.go.
@@ -88,5 +93,9 @@ func (n *NATS) unreached() error {
 	case untrusted || errors.Is(err, nats.ErrSecureConnWanted) || errors.Is(err, nats.ErrNoInfoReceived):
 		return fmt.Errorf("%s: correct --nats, or the server's settings", Redact(err.Error()))
 	}
-	return fmt.Errorf("%w within %v (%s): start nats-server there or give another address", errAbsent, n.opts.Timeout, Redact(err.Error()))
+	remedy := "start nats-server there or give another address"
+	if n.opts.Through != nil {
+		remedy = "start a coordinator there, and let its port through the firewall"
+	}
+	return fmt.Errorf("%w within %v (%s): %s", errAbsent, n.opts.Timeout, Redact(err.Error()), remedy)
 }

@@ -79,8 +79,13 @@ func (s *socket) probe(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	context.AfterFunc(ctx, func() { _ = conn.Close() }) // nothing was written
-	if n, _ := conn.Read(make([]byte, 1)); n > 0 {
+	context.AfterFunc(ctx, func() { _ = conn.Close() }) // nothing depends on it
+	if s.knock != nil && knockAt(conn, s.knock) || s.knock == nil && greets(conn) {
 		s.answered.Store(true)
 	}
+}
+
+func greets(conn net.Conn) bool {
+	n, _ := conn.Read(make([]byte, 1))
+	return n > 0
 }

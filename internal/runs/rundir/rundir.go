@@ -13,6 +13,8 @@
 //	raft/, raft.seal, snapshots/ Raft's log and snapshots
 //	reserve                      space that `serve` releases when the disk is full
 //	restoring, restored          the state from a backup, until the new cluster has begun
+//	key/                         the key and the cluster's addresses, after --init, a token or --share
+//	authority/                   the cluster's certificate authority, after --init or --share
 //	data/                        the data sets, in a data.Store
 //	jobs/ID/ledger               the record of the job's steps
 //	jobs/ID/events.log           what `job logs` prints
@@ -53,6 +55,8 @@ const (
 	Reserve   = "reserve"
 	Restoring = "restoring"
 	Restored  = "restored"
+	Key       = "key"
+	Authority = "authority"
 	Data      = "data"
 	Jobs      = "jobs"
 	Plan      = "sweep-plan.json"

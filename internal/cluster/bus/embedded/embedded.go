@@ -51,6 +51,7 @@ type Options struct {
 	ClusterName string      // the same on all servers of a NATS cluster; "" means no cluster
 	ClusterPort int         // port for other servers; 0 or -1 means any free port
 	Routes      []string    // nats://host:port of the other servers' cluster ports; may include this server's own
+	Advertise   string      // host:port at which other servers reach the cluster port; "" means the port itself
 	Keys        *keys.Ring  // a coordinator's; nil admits every client, without TLS
 	Log         *zap.Logger // nil means no log
 }
@@ -147,6 +148,7 @@ func (o Options) server() (*server.Options, error) {
 		Port:                   anyPort(o.Port),
 		MaxPayload:             bus.MaxPayload,
 		MaxPending:             maxPending,
+		ReconnectErrorReports:  server.DEFAULT_CONNECT_ERROR_REPORTS, // a removed coordinator stays a route
 		WriteDeadline:          clientStall,
 		WriteTimeout:           server.WriteTimeoutPolicyRetry,
 		NoSigs:                 true,
@@ -162,7 +164,7 @@ func (o Options) server() (*server.Options, error) {
 		return opts, nil
 	}
 	opts.Cluster = server.ClusterOpts{
-		Name: o.ClusterName, Host: o.Host, Port: anyPort(o.ClusterPort),
+		Name: o.ClusterName, Host: o.Host, Port: anyPort(o.ClusterPort), Advertise: o.Advertise,
 		WriteDeadline: routeStall, WriteTimeout: server.WriteTimeoutPolicyRetry, MaxPingsOut: routePings,
 	}
 	for _, route := range o.Routes {

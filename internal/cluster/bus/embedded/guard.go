@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/port"
 	"convoy/keys"
 )
 
@@ -39,7 +40,7 @@ func newGuard(ring *keys.Ring, o *server.Options) *guard {
 	o.TLSTimeout, o.AuthTimeout, o.WriteDeadline = handshakeSeconds, handshakeSeconds, clientWrite
 	o.NoHeaderSupport = true // a header can make the server publish a trace
 	if o.Cluster.Name != "" {
-		o.Cluster.TLSConfig, o.Cluster.TLSTimeout, o.Cluster.WriteDeadline = ring.Config(keys.Coordinator), handshakeSeconds, routeWrite
+		o.Cluster.TLSConfig, o.Cluster.TLSTimeout, o.Cluster.WriteDeadline = port.Route.Of(ring.Config(keys.Coordinator)), handshakeSeconds, routeWrite
 		o.Cluster.TLSConfig.VerifyConnection = g.checkRoute
 	}
 	return g

@@ -1,0 +1,50 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"convoy/api"
+	"convoy/keys"
+)
+
+// EnableTokens gives the cluster its authority's private keys, so that it can admit newcomers. It
+// needs an admin's key, like all calls about tokens. Repeating it tells the cluster of keys that
+// the authority has made since.
+func (c *Client) EnableTokens(ctx context.Context, a *keys.Authority) (*api.TokenList, error) {
+	issuer, err := a.Export()
+	if err != nil {
+		return nil, err
+	}
+	issued, err := a.List()
+	if err != nil {
+		return nil, err
+	}
+	request := &api.TokensEnable{Issuer: issuer}
+	for _, k := range issued {
+		request.Keys = append(request.Keys, &api.KeyRecord{Name: k.Name, Role: string(k.Role), Serial: k.Serial()})
+	}
+	return call(ctx, c, c.timeout, replica.EnableTokens, request)
+}
+
+// CreateToken returns a token that admits newcomers of a role. With 0 uses there is no limit.
+func (c *Client) CreateToken(ctx context.Context, role keys.Role, valid time.Duration, uses uint16) (string, error) {
+	request := &api.CreateTokenRequest{Role: string(role), ValidSeconds: int64(valid / time.Second), Uses: uint32(uses)}
+	answer, err := call(ctx, c, c.timeout, replica.CreateToken, request)
+	return answer.GetToken(), err
+}
+
+// Tokens returns the tokens without their secrets, and the keys that the cluster knows of.
+func (c *Client) Tokens(ctx context.Context) (*api.TokenList, error) {
+	return call(ctx, c, c.timeout, replica.ListTokens, &api.ListTokensRequest{})
+}
+
+// RevokeTokens stops further uses of tokens, given by their IDs or their whole texts.
+func (c *Client) RevokeTokens(ctx context.Context, tokens ...string) (*api.TokenList, error) {
+	return call(ctx, c, c.timeout, replica.RevokeTokens, &api.RevokeTokensRequest{Tokens: tokens})
+}
+
+// Evict revokes the keys with these names, and ends their connections.
+func (c *Client) Evict(ctx context.Context, names ...string) (*api.TokenList, error) {
+	return call(ctx, c, c.timeout, replica.Evict, &api.EvictRequest{Names: names})
+}

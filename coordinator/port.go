@@ -1,0 +1,102 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"convoy/internal/cluster/admission"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/port"
+	"convoy/internal/cluster/rpc"
+)
+
+// sharePort lets a coordinator with keys serve all protocols at the address of its API. It returns
+// the listener for Raft.
+func (s *Server) sharePort(raft net.Listener) net.Listener {
+	s.port = port.New(s.listener)
+	s.listener = s.port.Listen(port.GRPC)
+	s.port.Handle(port.Join, (&admission.Door{Keys: s.cfg.Keys, Admit: s.askLeaderToAdmit, Refused: s.refusedKey}).Serve)
+	s.port.Relay(port.NATS, s.dialNATS)
+	s.port.Relay(port.Route, s.dialRoute)
+	if s.cfg.OnePort && !s.cfg.InProcess {
+		return s.port.Listen(port.Raft)
+	}
+	return raft
+}
+
+// dialNATS connects to this coordinator's NATS server. A relayed connection begins with TLS, so the
+// server checks its key even in a pipe.
+func (s *Server) dialNATS(ctx context.Context) (conn net.Conn, err error) {
+	if s.nats != nil {
+		return s.nats.Pipe()
+	}
+	err = errors.New("no NATS server")
+	for _, text := range s.cfg.NATS {
+		if conn, err = dialURL(ctx, text); err == nil {
+			break
+		}
+	}
+	return conn, err
+}
+
+func (s *Server) dialRoute(ctx context.Context) (net.Conn, error) {
+	if !s.hasRoutes() {
+		return nil, errors.New("no embedded NATS server that takes routes")
+	}
+	return dialURL(ctx, s.nats.ClusterURL())
+}
+
+func (s *Server) hasRoutes() bool { return s.nats != nil && s.nats.ClusterURL() != "" }
+
+func dialURL(ctx context.Context, text string) (net.Conn, error) {
+	u, err := url.Parse(strings.TrimSpace(text))
+	if err != nil {
+		return nil, err
+	}
+	if u.Port() == "" {
+		u.Host += ":4222"
+	}
+	ctx, cancel := context.WithTimeout(ctx, joinLimit/5)
+	defer cancel()
+	return rpc.DialTCP(ctx, u.Host)
+}
+
+// routes returns the URLs of the other coordinators' NATS servers, behind their ports. Each
+// coordinator knows all that joined before it, so each pair has a route.
+func (c Config) routes() (urls []string) {
+	for _, address := range c.Join {
+		if route := "nats://" + address; address != c.Advertise && !slices.Contains(urls, route) {
+			urls = append(urls, route)
+		}
+	}
+	return urls
+}
+
+// WorkerCarrier returns the carrier for a worker in this process, and the function that releases
+// it. With keys, the worker's ID must begin with this coordinator's and a hyphen.
+func (s *Server) WorkerCarrier(ctx context.Context, id string) (_ bus.Carrier, release func() error, _ error) {
+	if _, local := s.cfg.carrier.(*bus.Local); local {
+		return s.cfg.carrier, func() error { return nil }, nil
+	}
+	carrier, err := bus.Await(ctx, s.natsOptions("worker "+id))
+	if err != nil {
+		return nil, nil, err
+	}
+	return carrier, carrier.Close, nil
+}
+
+// natsOptions says how this process reaches NATS.
+func (s *Server) natsOptions(who string) bus.Options {
+	o := bus.Options{URLs: s.cfg.NATS, Name: s.cfg.Cluster + " " + who, Keys: s.cfg.Keys, Log: s.log}
+	if s.nats != nil {
+		o.URLs = []string{s.nats.ClientURL()}
+		if o.Keys != nil { // TLS within a process would protect nothing
+			o.Pipe = s.nats.Pipe
+		}
+	}
+	return o
+}

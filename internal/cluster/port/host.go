@@ -1,0 +1,43 @@
+package port
+
+import (
+	"net"
+	"net/netip"
+)
+
+// Reachable returns the address at which other machines are most likely to reach a listener. It
+// replaces a host that means all interfaces with this machine's IP address, because in most home and
+// office networks a machine's name does not resolve.
+func Reachable(listening net.Addr) string {
+	host, number, _ := net.SplitHostPort(listening.String()) // a listener's address has a port
+	if ip, err := netip.ParseAddr(host); err == nil && ip.IsUnspecified() {
+		host = ownIP()
+	}
+	return net.JoinHostPort(host, number)
+}
+
+// ownIP returns the address of the default route's interface, or else of the first interface that
+// is up, or else loopback.
+func ownIP() string {
+	// Connecting a UDP socket only looks up the route, and sends nothing. The address is reserved
+	// for documentation (RFC 5737).
+	if conn, err := net.Dial("udp4", "203.0.113.1:9"); err == nil {
+		defer hangUp(conn)
+		return conn.LocalAddr().(*net.UDPAddr).IP.String()
+	}
+	best := "127.0.0.1"
+	interfaces, _ := net.Interfaces() // none after an error
+	for _, i := range interfaces {
+		addresses, _ := i.Addrs()
+		for _, a := range addresses {
+			switch n, is := a.(*net.IPNet); {
+			case !is || i.Flags&net.FlagUp == 0 || !n.IP.IsGlobalUnicast():
+			case n.IP.To4() != nil:
+				return n.IP.String()
+			default:
+				best = n.IP.String()
+			}
+		}
+	}
+	return best
+}

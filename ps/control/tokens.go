@@ -1,0 +1,78 @@
+package control
+
+import (
+	"bytes"
+	"slices"
+
+	"convoy/api"
+)
+
+// Tokens returns what the cluster needs to admit newcomers, or nil if it takes no tokens. Each
+// change replaces the whole value, so callers may keep it.
+func (c *FSM) Tokens() *api.TokenState {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state.Tokens
+}
+
+// Token returns the record of a token, or nil, and the number of keys that it has admitted.
+func Token(s *api.TokenState, id string) (record *api.TokenRecord, used uint32) {
+	if i := slices.IndexFunc(s.GetTokens(), func(t *api.TokenRecord) bool { return t.Id == id }); i >= 0 {
+		record = s.Tokens[i]
+	}
+	for _, k := range s.GetKeys() {
+		if k.Token == id {
+			used++
+		}
+	}
+	return record, used
+}
+
+// Key returns the record of the key with a serial number, or nil.
+func Key(s *api.TokenState, serial []byte) *api.KeyRecord {
+	if i := slices.IndexFunc(s.GetKeys(), func(k *api.KeyRecord) bool { return bytes.Equal(k.Serial, serial) }); i >= 0 {
+		return s.Keys[i]
+	}
+	return nil
+}
+
+// enableTokens forgets the tokens and keys of another authority, which no process accepts.
+func (c *FSM) enableTokens(e *api.TokensEnable) {
+	next := &api.TokenState{Issuer: e.Issuer}
+	if now := c.state.Tokens; bytes.Equal(now.GetIssuer(), e.Issuer) {
+		next.Tokens, next.Keys = now.GetTokens(), slices.Clone(now.GetKeys())
+	}
+	for _, k := range e.Keys {
+		if Key(next, k.Serial) == nil {
+			next.Keys = append(next.Keys, k)
+		}
+	}
+	c.state.Tokens = next
+}
+
+// putToken adds a token, or revokes it. Nothing brings a revoked token back.
+func (c *FSM) putToken(t *api.TokenRecord) {
+	now := c.state.Tokens
+	known, _ := Token(now, t.GetId())
+	if now == nil || t == nil || known != nil && !t.Revoked {
+		return
+	}
+	next := &api.TokenState{Issuer: now.Issuer, Tokens: slices.Clone(now.Tokens), Keys: now.Keys}
+	if known == nil {
+		next.Tokens = append(next.Tokens, t)
+	} else {
+		next.Tokens[slices.Index(next.Tokens, known)] = t
+	}
+	c.state.Tokens = next
+}
+
+// useToken also records a token that was made offline.
+func (c *FSM) useToken(u *api.TokenUse) {
+	c.putToken(u.Token)
+	now := c.state.Tokens
+	t, used := Token(now, u.Token.GetId())
+	if t == nil || t.Revoked || t.Uses > 0 && used >= t.Uses || u.Key == nil || u.KeysBefore != uint64(len(now.Keys)) {
+		return
+	}
+	c.state.Tokens = &api.TokenState{Issuer: now.Issuer, Tokens: now.Tokens, Keys: append(slices.Clip(now.Keys), u.Key)}
+}
