@@ -232,7 +232,7 @@ kubernetes-test: build bin/kubernetes ## deploy/kubernetes on a real node, throu
 
 .PHONY: computers
 computers: build ## README's cluster on five computers, typed into five network namespaces
-	tools/netns.sh readme
+	tools/computers.sh
 
 .PHONY: faults
 faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at every failpoint, links cut; up to 10 minutes

@@ -80,8 +80,9 @@ type Client struct {
 	behalf   onBehalf
 	progress func(Progress)
 	known    atomic.Pointer[[]replica]
-	current  atomic.Pointer[string] // address of the replica that answered last
-	failFast atomic.Bool            // until a replica has answered
+	members  atomic.Pointer[[]string] // as last reported; nil before that
+	current  atomic.Pointer[string]   // address of the replica that answered last
+	failFast atomic.Bool              // until a replica has answered
 
 	mu      sync.Mutex
 	conns   map[string]replica // all ever made, by address

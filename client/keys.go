@@ -14,6 +14,9 @@ import (
 	"convoy/keys"
 )
 
+// ErrKeyRefused is among the errors of RefreshKey if a coordinator does not accept the key.
+var ErrKeyRefused = errors.New("the cluster refuses this key, which is revoked or has expired: ask an admin for a new one, or for a token")
+
 // RefreshKey learns from each coordinator which keys are revoked, and renews the client's own if
 // that is due. Coordinators that do not answer are skipped.
 func (c *Client) RefreshKey(ctx context.Context) error {
@@ -25,7 +28,9 @@ func (c *Client) RefreshKey(ctx context.Context) error {
 		one, cancel := context.WithTimeout(ctx, learnTimeout)
 		answer, err := r.Refresh(one, &api.RefreshRequest{Renew: c.keys.Due()})
 		cancel()
-		if trouble := keyTrouble(err); trouble != "" {
+		if trouble := keyTrouble(err); trouble == ErrKeyRefused.Error() {
+			errs = append(errs, fmt.Errorf("%s: %w", r.address, ErrKeyRefused))
+		} else if trouble != "" {
 			errs = append(errs, fmt.Errorf("%s: %s", r.address, trouble))
 		}
 		errs = append(errs, c.keys.Revoke(answer.GetRevocations()...))
@@ -90,7 +95,7 @@ func keyTrouble(err error) string {
 	case strings.Contains(own, " key"):
 		return own
 	case strings.Contains(reason, "tls: bad certificate"):
-		return "the cluster refuses this key, which is revoked or has expired: ask an admin for a new one, or for a token"
+		return ErrKeyRefused.Error()
 	case strings.Contains(reason, "frame too large"):
 		return "it needs a key, or is not a coordinator: use `coordinator login`, or name your key's folder with --tls or " + keys.Variable + ", and check the port"
 	}

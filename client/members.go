@@ -35,6 +35,14 @@ func (c *Client) Known() (addresses []string) {
 	return addresses
 }
 
+// Members returns the coordinators' own addresses, as the client has last heard them.
+func (c *Client) Members() []string {
+	if own := c.members.Load(); own != nil {
+		return slices.Clone(*own)
+	}
+	return nil
+}
+
 // use replaces the known replicas by those at addresses, and connects to new ones.
 func (c *Client) use(addresses []string) error {
 	c.mu.Lock()
@@ -61,12 +69,16 @@ func (c *Client) use(addresses []string) error {
 // learn adds the members that a replica reports. The addresses given to Dial stay: if the
 // client reaches the cluster through other addresses than its own, only they work.
 func learn[M interface{ GetAddress() string }](c *Client, members []M) {
-	list := slices.Clone(c.named)
+	list, own := slices.Clone(c.named), []string{}
 	for _, m := range members {
-		if strings.Contains(m.GetAddress(), ":") && !slices.Contains(list, m.GetAddress()) { // that of `train` has none
+		if !strings.Contains(m.GetAddress(), ":") { // the coordinator of `train` has no address
+			continue
+		}
+		if own = append(own, m.GetAddress()); !slices.Contains(list, m.GetAddress()) {
 			list = append(list, m.GetAddress())
 		}
 	}
+	c.members.Store(&own)
 	_ = c.use(list) // an invalid address cannot be used, and the others can
 }
 

@@ -24,6 +24,9 @@ func (c *Client) EnableTokens(ctx context.Context, a *keys.Authority) (*api.Toke
 	for _, k := range issued {
 		request.Keys = append(request.Keys, &api.KeyRecord{Name: k.Name, Role: string(k.Role), Serial: k.Serial()})
 	}
+	if c.keys != nil && c.keys.Self().Role == keys.Coordinator { // see Authority.Provide
+		request.Keys = append(request.Keys, &api.KeyRecord{Name: c.keys.Self().Name, Role: string(keys.Coordinator), Serial: c.keys.Serial()})
+	}
 	return call(ctx, c, c.timeout, replica.EnableTokens, request)
 }
 

@@ -148,6 +148,9 @@ func (c Config) checked() (Config, error) {
 	return c, nil
 }
 
+// Listen opens a listener for Config.Listener.
+func Listen(address string) (net.Listener, error) { return listen("gRPC API", address) }
+
 // listen opens a TCP listener.
 func listen(what, address string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
@@ -180,7 +183,7 @@ func (c *Config) openListeners() (calls, raft net.Listener, err error) {
 		c.dial = rpc.DialTCP
 	}
 	if calls = c.Listener; calls == nil {
-		if calls, err = listen("gRPC API", c.Listen); err != nil {
+		if calls, err = Listen(c.Listen); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -31,6 +31,15 @@ func caller(ctx context.Context) keys.Identity {
 	return peer
 }
 
+// owner returns whose job a caller submits. A shared run calls with its coordinator's key, and its
+// record must not differ from that of another run.
+func (s *Server) owner(ctx context.Context, said string) string {
+	if s.cfg.InProcess {
+		return said
+	}
+	return cmp.Or(caller(ctx).Name, said)
+}
+
 // admit checks a caller's role, before the request is read or forwarded.
 func (s *Server) admit(ctx context.Context, info *tap.Info) (context.Context, error) {
 	if s.cfg.Keys == nil {

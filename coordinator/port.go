@@ -76,6 +76,17 @@ func (c Config) routes() (urls []string) {
 	return urls
 }
 
+// Host returns the IP address of this machine at which other workers can reach one in this process,
+// or "" if the coordinator has no socket.
+func (s *Server) Host() string {
+	address := port.Reachable(s.listener.Addr())
+	if host, _, _ := net.SplitHostPort(s.cfg.Advertise); port.IsOwn(host) {
+		return host
+	}
+	host, _, _ := net.SplitHostPort(address)
+	return host
+}
+
 // WorkerCarrier returns the carrier for a worker in this process, and the function that releases
 // it. With keys, the worker's ID must begin with this coordinator's and a hyphen.
 func (s *Server) WorkerCarrier(ctx context.Context, id string) (_ bus.Carrier, release func() error, _ error) {

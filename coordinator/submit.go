@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -36,7 +35,7 @@ const maxOwner = 128 // bytes
 // data, and writes the job to the log. A client can safely repeat a request: the same request
 // id gives the same job.
 func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.SubmitResponse, error) {
-	req.Owner = cmp.Or(caller(ctx).Name, req.Owner)
+	req.Owner = s.owner(ctx, req.Owner)
 	if err := checkRequestID(req.GetRequestId()); err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ import (
 
 // SubmitSweep is Submit for all trials of a sweep. It checks all of them before it writes any.
 func (s *jobService) SubmitSweep(ctx context.Context, req *api.SubmitSweepRequest) (*api.SweepRecord, error) {
-	req.Owner = cmp.Or(caller(ctx).Name, req.Owner)
+	req.Owner = s.owner(ctx, req.Owner)
 	if err := checkRequestID(req.GetRequestId()); err != nil {
 		return nil, err
 	}

@@ -77,6 +77,31 @@ func OpenAuthority(dir string) (*Authority, error) {
 	return &Authority{Issuer{root, renewer}, dir}, nil
 }
 
+// InitOrOpen opens the authority in a folder, and creates it first if there is none.
+func InitOrOpen(dir string) (*Authority, error) {
+	a, err := Init(dir)
+	if errors.Is(err, fs.ErrExist) {
+		return OpenAuthority(dir)
+	}
+	return a, err
+}
+
+// Provide makes a key in a folder outside of the authority's, unless that has one. It does not
+// write the authority's folder, which may be read-only.
+func (a *Authority) Provide(dir string, id Identity) error {
+	if _, err := os.Stat(filepath.Join(dir, keyFile)); err == nil {
+		return nil
+	}
+	pair, err := newPair(template(id, DefaultLifetime), a.root)
+	if err = cmp.Or(id.Check(), err); err == nil {
+		err = os.MkdirAll(dir, 0o700)
+	}
+	if err != nil {
+		return err
+	}
+	return a.fill(dir, pair)
+}
+
 // Issued is a key that an authority has made.
 type Issued struct {
 	Identity
@@ -172,8 +197,10 @@ func (a *Authority) fill(dir string, pair *tls.Certificate) error {
 	if identityOf(pair.Leaf).Role == Coordinator {
 		err = writePair(filepath.Join(dir, renewerFile), a.renewer)
 	}
-	return errors.Join(err, writePair(filepath.Join(dir, keyFile), pair),
-		write(filepath.Join(dir, rootFile), encode(certificateBlock, a.root.Leaf.Raw)), ring.SaveRevocations(dir))
+	if err = errors.Join(err, write(filepath.Join(dir, rootFile), encode(certificateBlock, a.root.Leaf.Raw)), ring.SaveRevocations(dir)); err != nil {
+		return err
+	}
+	return writePair(filepath.Join(dir, keyFile), pair) // last, because it makes the folder a key
 }
 
 // Revoke revokes all keys with the names in the authority's folder. A cluster refuses them once

@@ -66,6 +66,13 @@ func open(dir string) (*Ring, error) {
 // Self is the holder of this key.
 func (r *Ring) Self() Identity { return identityOf(r.own.Load().Leaf) }
 
+// Serial returns the serial number by which this key is revoked, big-endian.
+func (r *Ring) Serial() []byte {
+	chain := r.own.Load().Certificate
+	first, _ := x509.ParseCertificate(chain[len(chain)-1]) // it was parsed when it was loaded
+	return first.SerialNumber.Bytes()
+}
+
 // Expires is when this key's current certificate expires.
 func (r *Ring) Expires() time.Time { return r.own.Load().Leaf.NotAfter }
 

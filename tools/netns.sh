@@ -9,84 +9,11 @@
 #
 # tools/netns.sh sums does the same with a job whose sums the workers add. First only the
 # path between the two workers is cut, so that the leader has to add. Called by `make faults`.
-#
-# tools/netns.sh readme types what README shows under "Several computers", word for word:
-# each line on the computer that the comment above it names. Compares the digest with
-# that of a run in one process. Called by `make computers`.
-#
-# All take the programs in bin, or in the folder BIN.
 set -euo pipefail
 
-PATIENCE=${PATIENCE:-120} # seconds for what must happen next
-BIN=$(realpath "${BIN:-bin}")
 net=10.199.0
-tag=cv$$
-work=$(mktemp -d)
-pids=()
-nodes=()
-
-exec 3>&2 # await redirects the errors of what it repeats, which would hide a message of die
-say() { echo "netns: $*" >&3; }
-die() {
-	say "FAILED: $*"
-	tail -n 5 "$work"/*.log >&3 || true
-	exit 1
-}
-
-finish() {
-	local code=$?
-	trap - EXIT
-	[ "${#pids[@]}" -eq 0 ] || kill -9 "${pids[@]}" 2>/dev/null || true
-	wait 2>/dev/null || true
-	for node in hub "${nodes[@]}"; do
-		ip netns del "$tag$node" 2>/dev/null || true
-	done
-	rm -rf "$work"
-	exit "$code"
-}
-trap finish EXIT
-trap 'exit 130' INT TERM
-
-# hub makes the bridge, in a namespace too: there no rule of this machine's
-# firewall looks at what crosses it.
-hub() {
-	ip netns add "${tag}hub"
-	ip -n "${tag}hub" link set lo up
-	ip -n "${tag}hub" link add bridge type bridge
-	ip -n "${tag}hub" address add "$net.254/24" dev bridge
-	ip -n "${tag}hub" link set bridge up
-}
-
-# node NAME NUMBER makes a namespace whose only link leads to the bridge.
-node() {
-	nodes+=("$1")
-	ip netns add "$tag$1"
-	ip -n "${tag}hub" link add "$1" type veth peer name eth0 netns "$tag$1"
-	ip -n "${tag}hub" link set "$1" master bridge up
-	ip -n "$tag$1" address add "$net.$2/24" dev eth0
-	ip -n "$tag$1" link set lo up
-	ip -n "$tag$1" link set eth0 up
-}
-
-# inside NAME COMMAND... runs a program in a namespace, in the background.
-inside() {
-	local name=$1
-	shift
-	ip netns exec "$tag$name" "$@" >>"$work/$name.log" 2>&1 &
-	pids+=($!)
-}
-
-# await WHAT COMMAND... repeats the command until it succeeds.
-await() {
-	local what=$1 end=$((SECONDS + PATIENCE))
-	shift
-	until "$@" 2>"$work/error"; do
-		[ "$SECONDS" -lt "$end" ] || die "no $what within $PATIENCE s: $(cat "$work/error")"
-		sleep 0.1
-	done
-}
-
-field() { sed -n "s/^  \"$1\": \"\{0,1\}\([^\",]*\)\"\{0,1\},\{0,1\}\$/\1/p"; }
+# shellcheck source=tools/namespaces.sh
+. "$(dirname "$0")/namespaces.sh"
 
 coordinator() { ip netns exec "${tag}hub" "$BIN/coordinator" "$@"; }
 cluster() { coordinator cluster status --output json >"$work/cluster"; }
@@ -238,74 +165,9 @@ compare() {
 	say "passed: digest $here after $steps steps, each once in the ledger"
 }
 
-# limit NAME RATE bounds what a node's link carries, there and back.
-limit() {
-	local shape="root tbf rate $2 burst 256kb latency 5ms"
-	# shellcheck disable=SC2086
-	tc -n "$tag$1" qdisc add dev eth0 $shape
-	# shellcheck disable=SC2086
-	tc -n "${tag}hub" qdisc add dev "$1" $shape
-}
-
-unlimit() {
-	tc -n "$tag$1" qdisc del dev eth0 root
-	tc -n "${tag}hub" qdisc del dev "$1" root
-}
-
-# typed prints README's lines as HOST NUMBER, a space, and the command.
-typed() {
-	awk '/^## /{ here = /Several computers/ } /^```/{ sh = here && /^```sh$/; next }
-		sh && /^# on /{ hosts = $0; next }
-		sh { n = split(hosts, word, " "); for (i = 1; i <= n; i++) if (sub(/^10\.0\.0\./, "", word[i])) print word[i], $0 }' README.md
-}
-
-readme() {
-	local number command here there pc top=$PWD
-	PATH=$BIN:$PATH
-	export CONVOY_ADDR=$net.1 HOME=$work
-	for number in 1 2 3 4 5; do
-		node "pc$number" "$number"
-		mkdir "$work/pc$number"
-		ln -s "$top/examples" "$work/pc$number/examples"
-	done
-	typed >"$work/typed"
-	[ "$(wc -l <"$work/typed")" -eq 10 ] || die "README does not show what to type on five computers: $(cat "$work/typed")"
-	while read -r number command; do
-		pc=pc$number
-		if [[ $command =~ --tls\ (keys/[a-z]+) && $pc != pc4 ]]; then # each computer gets only its own key
-			mkdir -p "$work/$pc/keys"
-			cp -r "$work/pc4/${BASH_REMATCH[1]}" "$work/$pc/keys"
-		fi
-		case $command in
-		"coordinator keys"*)
-			say "$pc: $command"
-			(cd "$work/$pc" && eval "$command") >/dev/null || die "$command"
-			;;
-		"coordinator job"*)
-			CONVOY_TLS=$work/pc4/keys/ada await "complete cluster" ready 3
-			say "$pc: $command"
-			(cd "$work/$pc" && eval "ip netns exec $tag$pc $command") >"$work/watched" || die "$command"
-			;;
-		*)
-			say "$pc: $command"
-			cd "$work/$pc"
-			eval "inside $pc $command"
-			cd "$top"
-			;;
-		esac
-	done <"$work/typed"
-	there=$(sed -n 's/^digest  *\([0-9a-f]*\) .*/\1/p' "$work/watched")
-	here=$(coordinator train --job examples/lenet.yaml --out "$work/run" --no-progress --output json | field digest)
-	[ -n "$here" ] && [ "$here" = "$there" ] || die "digest $there on five computers, $here in one process"
-	say "passed: digest $here on five computers and in one process"
-}
-
-[ "$(id -u)" -eq 0 ] || die "only root can make network namespaces"
-[ "${1:-}" != readme ] || net=10.0.0 # the addresses that it shows
 hub
 case ${1:-cuts} in
-readme) readme ;;
 cuts) cuts ;;
 sums) sums ;;
-*) die "want no argument, sums or readme" ;;
+*) die "want no argument or sums" ;;
 esac

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,11 +16,13 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/coordinator"
+	"convoy/internal/beside"
 	"convoy/internal/cluster/compute"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
 	"convoy/job"
+	"convoy/keys"
 	"convoy/models"
 	"convoy/worker"
 )
@@ -51,7 +52,13 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 	if err != nil {
 		return err
 	}
-	cfg := coordinator.Config{InProcess: true, Cluster: clusterName, Dir: s.Dir, Log: log}
+	cfg := coordinator.Config{InProcess: true, ID: replicaID, Cluster: clusterName, Dir: s.Dir, Log: log}
+	var authority *keys.Authority
+	if s.Share != nil {
+		if authority, err = s.share(&cfg); err != nil {
+			return errors.Join(err, closeLog())
+		}
+	}
 	if s.Configure != nil {
 		s.Configure(&cfg)
 	}
@@ -62,17 +69,23 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 	watching, interrupt := context.WithCancelCause(ctx)
 	defer interrupt(nil)
 	sets := newRunData(ctx, s, files, need, log, interrupt) // lost data saves the state like an interrupt
-	err = s.serve(context.WithoutCancel(ctx), server, sets, s.kept(files), log, func(life context.Context, cl *client.Client) error {
+	err = s.serve(context.WithoutCancel(ctx), server, cfg.Keys, sets, s.kept(files), log, func(life context.Context, cl *client.Client) error {
 		train := func(life context.Context) error {
 			ctx, cancel := context.WithCancel(life)
 			defer cancel()
 			defer context.AfterFunc(watching, cancel)()
 			copied := func(p client.Progress) { s.emit(Progress{"copying into the run's folder", "bytes", p.Done, p.Total}) }
-			own, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial, Progress: copied})
+			own, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial, Keys: cfg.Keys, Progress: copied})
 			if err != nil {
 				return err
 			}
-			return errors.Join(do(ctx, localCluster{own, life}), own.Close())
+			if authority != nil {
+				err = s.invite(life, own, authority)
+			}
+			if err == nil {
+				err = do(ctx, localCluster{own, life})
+			}
+			return errors.Join(err, own.Close())
 		}
 		if s.Around == nil {
 			return train(life)
@@ -97,18 +110,23 @@ func openLog(dir string) (*zap.Logger, func() error, error) {
 }
 
 // serve runs the server and the workers until do returns.
-func (s *session) serve(ctx context.Context, server *coordinator.Server, sets *runData, kept func() *compute.Kept, log *zap.Logger, do func(context.Context, *client.Client) error) error {
+func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *keys.Ring, sets *runData, kept func() *compute.Kept, log *zap.Logger, do func(context.Context, *client.Client) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return server.Run(ctx) })
-	cl, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial})
+	cl, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial, Keys: ring})
 	if err != nil {
 		cancel()
 		return errors.Join(err, group.Wait())
 	}
 	for n := range s.Workers {
-		group.Go(func() error { return s.work(ctx, fmt.Sprintf("w%d", n+1), server, cl, sets, kept(), log) })
+		id := s.workerID(n + 1)
+		cfg := worker.Config{
+			ID: id, Cluster: clusterName, Threads: s.Threads, Beside: s.Workers, Data: sets.open, Features: kept(),
+			Keys: ring, Replicas: cl.Connections, Log: log.With(zap.String("worker", id)),
+		}
+		group.Go(func() error { return beside.Work(ctx, server, cfg) })
 	}
 	group.Go(func() error {
 		defer cancel()
@@ -126,22 +144,6 @@ func (s *session) kept(files []job.File) func() *compute.Kept {
 	}
 	shared := compute.NewKept(limit)
 	return func() *compute.Kept { return shared }
-}
-
-// work runs one worker of this process.
-func (s *session) work(ctx context.Context, id string, server *coordinator.Server, cl *client.Client, sets *runData, kept *compute.Kept, log *zap.Logger) error {
-	w, err := worker.New(worker.Config{
-		ID: id, Cluster: clusterName, Threads: s.Threads, Beside: s.Workers,
-		Data:     sets.open,
-		Features: kept,
-		Carrier:  server.Carrier(),
-		Replicas: cl.Connections,
-		Log:      log.With(zap.String("worker", id)),
-	})
-	if err != nil {
-		return err
-	}
-	return w.Run(ctx)
 }
 
 func paused(s *api.JobStatus) bool {

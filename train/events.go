@@ -2,8 +2,8 @@ package train
 
 import "convoy/api"
 
-// An Event is a [Note], [Warning], [Progress], [Started], [Step], [SweepStarted], [TrialEvaluated]
-// or [TrialEnded]. Later releases may add others.
+// An Event is a [Note], [Warning], [Progress], [Shared], [Started], [Step], [SweepStarted],
+// [TrialEvaluated] or [TrialEnded]. Later releases may add others.
 type Event interface{ event() }
 
 // Note is a decision that the user should know of, such as files that were left out.
@@ -18,6 +18,9 @@ type Progress struct {
 	Unit        string // "bytes", or another noun in the plural
 	Done, Total int64  // Total is 0 if it is unknown
 }
+
+// Shared has the secret token with which workers join through Options.Share.
+type Shared struct{ Token string }
 
 // Started says that the job has been submitted or resumed.
 type Started struct {
@@ -49,6 +52,7 @@ type TrialEnded TrialEvaluated
 func (Note) event()           {}
 func (Warning) event()        {}
 func (Progress) event()       {}
+func (Shared) event()         {}
 func (Started) event()        {}
 func (Step) event()           {}
 func (SweepStarted) event()   {}

@@ -31,7 +31,7 @@ func Run(ctx context.Context, file job.File, o Options) (*Result, error) {
 		if err := cmp.Or(failure.Usage(file.Check()), checkFree(s.Dir)); err != nil {
 			return nil, err
 		}
-		if s.Workers < file.Workers.Min {
+		if s.Workers < file.Workers.Min && s.Share == nil {
 			return nil, failure.Usagef("--workers %d: the job file asks for at least %d (workers.min)", s.Workers, file.Workers.Min)
 		}
 		if file.Schedule.Start != (job.Start{}) {

@@ -107,7 +107,7 @@ func newPlan(s source.Sweep) (runs.SweepPlan, error) {
 
 func (s *sweepRun) checkWorkers() error {
 	s.setWorkers(s.plan.Workers(runtime.GOMAXPROCS(0), s.Threads, host.Memory()))
-	if s.Workers < s.plan.MinWorkers {
+	if s.Workers < s.plan.MinWorkers && s.Share == nil {
 		return failure.Usagef("--workers %d: a trial needs at least %d (workers.min or audit)", s.Workers, s.plan.MinWorkers)
 	}
 	return models.Fits("this machine", s.plan.Need.Together(s.Workers), host.Memory())

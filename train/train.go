@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"runtime"
 	"sync"
 
@@ -40,6 +41,9 @@ type Options struct {
 	// of frozen first layers for later epochs. The default is 16 GiB, and a negative number
 	// disables the cache. It takes at most half of the memory that the job leaves.
 	FeatureMemory int64
+	// Share, if not nil, lets workers of other machines join through this listener, always with TLS.
+	// The event [Shared] has their token. The caller closes the listener if the call has not.
+	Share net.Listener
 	// Events receives the run's events, one at a time. The steps do not wait for it.
 	Events func(Event)
 

@@ -23,13 +23,13 @@ import (
 
 // Security has the flags by which a server protects its connections.
 type Security struct {
-	dir      string
+	Dir      string // the key's folder
 	insecure bool
 }
 
 // Flags adds --tls and --insecure.
 func (s *Security) Flags(flags *pflag.FlagSet) {
-	flags.StringVar(&s.dir, "tls", "", "folder of this process's key, from coordinator keys add; all connections then use TLS")
+	flags.StringVar(&s.Dir, "tls", "", "folder of this process's key, from coordinator keys add; all connections then use TLS")
 	s.InsecureFlag(flags, "allow addresses other than loopback without --tls; anyone who can reach them has full access")
 }
 
@@ -38,14 +38,17 @@ func (s *Security) InsecureFlag(flags *pflag.FlagSet, usage string) {
 	flags.BoolVar(&s.insecure, "insecure", false, usage)
 }
 
+// Insecure reports whether --insecure is set.
+func (s Security) Insecure() bool { return s.insecure }
+
 // Open returns the key, or nil if the process may run without one. addresses are those that it
 // listens on or dials, as host:port or URLs.
 func (s Security) Open(role keys.Role, addresses ...string) (*keys.Ring, error) {
 	switch {
-	case s.dir != "" && s.insecure:
+	case s.Dir != "" && s.insecure:
 		return nil, failure.Usagef("--tls and --insecure contradict each other: give one, and see %s and %s", keys.Variable, variable("insecure"))
-	case s.dir != "" || s.insecure:
-		return OpenKey(s.dir, role)
+	case s.Dir != "" || s.insecure:
+		return OpenKey(s.Dir, role)
 	}
 	for _, list := range addresses {
 		for address := range strings.SplitSeq(list, ",") {

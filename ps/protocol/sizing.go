@@ -104,6 +104,10 @@ func (z *sizing) String() string {
 	}
 	share := c.share()
 	costs := fmt.Sprintf("a step takes %.1f ms, %.0f %% of it arithmetic", 1000*c.step.Seconds(), 100*share)
+	if c.workers < z.all.workers && z.all.step.Seconds() > tooSlow*c.step.Seconds() {
+		return fmt.Sprintf("%s as fast as %d, which spend %.0f %% of a step on sending gradients and waiting: the links are slow for batch %d; %s",
+			workersAre(c.workers), z.all.workers, 100*(1-z.all.share()), z.batch, costs)
+	}
 	if c.workers < z.all.workers {
 		return fmt.Sprintf("%s as fast as %d: batch %d is small for this network; %s", workersAre(c.workers), z.all.workers, z.batch, costs)
 	}

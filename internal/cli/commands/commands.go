@@ -24,6 +24,7 @@ import (
 	"convoy/internal/cli/commands/keyscmd"
 	"convoy/internal/cli/commands/modelcmd"
 	"convoy/internal/cli/commands/servecmd"
+	"convoy/internal/cli/commands/tokencmd"
 	"convoy/internal/cli/commands/traincmd"
 	"convoy/internal/cli/commands/workercmd"
 	"convoy/internal/system/panics"
@@ -59,6 +60,7 @@ model, bit for bit, with any number of workers and even if some of them crash.
 
 Start with `+"`coordinator train`"+`, which needs no cluster and no download.`,
 		traincmd.Command(), servecmd.Command(), servecmd.NATSCommand(), benchcmd.ChaosCommand(),
-		jobcmd.Command(), clustercmd.Command(), keyscmd.Command(), modelcmd.Command(), datacmd.Command(),
+		jobcmd.Command(), clustercmd.Command(), tokencmd.Command(), tokencmd.LoginCommand(), tokencmd.LogoutCommand(),
+		keyscmd.Command(), modelcmd.Command(), datacmd.Command(),
 		benchcmd.Command(), doctorcmd.Command(), servecmd.HealthcheckCommand(), cli.Version("coordinator"), jobFileTopic())
 }

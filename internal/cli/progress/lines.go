@@ -64,6 +64,8 @@ func isNew(s, before *api.Scores) bool {
 	return s != nil && (before == nil || s.Gain(before, s.Leading()) != 0)
 }
 
+func (l *lines) Interrupt(print func()) { print() }
+
 func (l *lines) Close() error { return nil }
 
 // position writes the job's epoch and its step or round, and the stage of its last step if it has

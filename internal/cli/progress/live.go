@@ -23,6 +23,7 @@ type live struct {
 	terminal *os.File
 	stop     context.CancelFunc
 	drawing  sync.WaitGroup
+	writing  sync.Mutex // not mu, so that a blocked terminal does not delay Show
 	mu       sync.Mutex
 	view     view
 }
@@ -53,11 +54,23 @@ func (l *live) Show(s *api.JobStatus) error {
 }
 
 func (l *live) draw() {
+	l.writing.Lock()
+	defer l.writing.Unlock()
 	width := layout.Page(l.terminal)
 	l.mu.Lock()
 	change := l.view.redraw(width)
 	l.mu.Unlock()
 	_, _ = l.terminal.WriteString(change) // Close reports a terminal that is gone
+}
+
+func (l *live) Interrupt(print func()) {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	l.mu.Lock()
+	erase := l.view.erase()
+	l.mu.Unlock()
+	_, _ = l.terminal.WriteString(erase)
+	print()
 }
 
 func (l *live) Close() error {
@@ -87,10 +100,18 @@ type span struct{ style, text string }
 
 const plain, strong, faint = "0", "1", "2"
 
+const up, erase, eraseBelow, wrapOff, wrapOn = "\x1b[A", "\x1b[K", "\x1b[J", "\x1b[?7l", "\x1b[?7h"
+
+// erase returns the text that removes the last drawing.
+func (v *view) erase() string {
+	lines := strings.Count(v.shown, "\n")
+	v.shown = ""
+	return "\r" + strings.Repeat(up, lines) + eraseBelow
+}
+
 // redraw returns the text that replaces the last drawing. It leaves the cursor under the lines,
 // where the terminal writes ^C. Lines are cut to the width, and wrapping is off in case it shrinks.
 func (v *view) redraw(width int) string {
-	const up, erase, eraseBelow, wrapOff, wrapOn = "\x1b[A", "\x1b[K", "\x1b[J", "\x1b[?7l", "\x1b[?7h"
 	var frame string
 	for _, line := range v.lines(width) {
 		frame += erase

@@ -17,13 +17,15 @@ import (
 // Progress shows a person how a job advances.
 type Progress interface {
 	Show(*api.JobStatus) error
-	Close() error // leaves the last output in place
+	Interrupt(print func()) // lets print write whole lines above the progress
+	Close() error           // leaves the last output in place
 }
 
 // None shows nothing.
 type None struct{}
 
 func (None) Show(*api.JobStatus) error { return nil }
+func (None) Interrupt(print func())    { print() }
 func (None) Close() error              { return nil }
 
 // New returns a live view if w is a terminal that can move its cursor, and plain lines
@@ -82,6 +84,12 @@ func (p *patient) Show(s *api.JobStatus) error {
 		}
 	})
 	return nil
+}
+
+func (p *patient) Interrupt(print func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.progress.Interrupt(print)
 }
 
 func (p *patient) Close() error {

@@ -15,6 +15,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/cli"
+	"convoy/internal/cli/joining"
 	"convoy/internal/cli/progress"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
@@ -27,24 +28,29 @@ type Flags struct {
 	TLS     string // folder of the key
 	Timeout time.Duration
 	waits   *pflag.Flag // --timeout; if it is given, the command waits for a coordinator to start
+	addr    *pflag.Flag
+	login   *joining.Membership // nil unless the command goes to the login's cluster
 }
 
 // Default is the cluster of a command without these flags.
 func Default() *Flags {
-	return &Flags{cmp.Or(os.Getenv(client.AddressVariable), client.DefaultAddress), os.Getenv(keys.Variable), client.DefaultTimeout, &pflag.Flag{}}
+	return &Flags{
+		Address: cmp.Or(os.Getenv(client.AddressVariable), client.DefaultAddress), TLS: os.Getenv(keys.Variable),
+		Timeout: client.DefaultTimeout, waits: &pflag.Flag{}, addr: &pflag.Flag{},
+	}
 }
 
 func (r *Flags) Flags(c *cobra.Command, timeout time.Duration) {
-	c.PersistentFlags().StringVar(&r.TLS, "tls", Default().TLS, "folder of your key, if the cluster uses TLS; "+keys.Variable+" sets the default")
+	c.PersistentFlags().StringVar(&r.TLS, "tls", Default().TLS, "folder of your key, if the cluster uses TLS; "+keys.Variable+" or the login sets the default")
 	r.AddressFlags(c, timeout)
 }
 
 func (r *Flags) AddressFlags(c *cobra.Command, timeout time.Duration) {
 	c.PersistentFlags().StringVar(&r.Address, "addr", Default().Address,
-		"addresses of coordinators, host:port,…; one is enough; "+client.AddressVariable+" sets the default")
+		"addresses of coordinators, host:port,…; one is enough; "+client.AddressVariable+" or the login sets the default")
 	r.Timeout = timeout
 	c.PersistentFlags().Var(cli.DurationFlag(&r.Timeout), "timeout", "how long to wait for an answer; if given, also wait for a coordinator to start instead of failing immediately")
-	r.waits = c.PersistentFlags().Lookup("timeout")
+	r.waits, r.addr = c.PersistentFlags().Lookup("timeout"), c.PersistentFlags().Lookup("addr")
 }
 
 // With connects to the cluster and calls do.
@@ -67,6 +73,9 @@ func (r *Flags) with(report func(client.Progress), do func(*client.Client) error
 
 // WithKey is With for a key that is open. It may be nil.
 func (r *Flags) WithKey(ring *keys.Ring, do func(*client.Client) error) error {
+	if err := r.UseLogin(); err != nil {
+		return err
+	}
 	cl, hangUp, err := r.dialWith(ring, nil)
 	if err != nil {
 		return err
@@ -75,6 +84,9 @@ func (r *Flags) WithKey(ring *keys.Ring, do func(*client.Client) error) error {
 }
 
 func (r *Flags) dial(report func(client.Progress)) (*client.Client, func(error) error, error) {
+	if err := r.UseLogin(); err != nil {
+		return nil, nil, err
+	}
 	ring, err := cli.OpenKey(r.TLS, keys.Roles()...)
 	if err != nil {
 		return nil, nil, err
@@ -94,6 +106,9 @@ func (r *Flags) dialWith(ring *keys.Ring, report func(client.Progress)) (*client
 			if failed := c.RefreshKey(context.Background()); failed != nil {
 				_, err = fmt.Fprintln(os.Stderr, "warning:", failed)
 			}
+		}
+		if r.login != nil {
+			_ = r.login.Learn(c) // the known addresses have just worked
 		}
 		return errors.Join(err, c.Close())
 	}, err

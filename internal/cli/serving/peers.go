@@ -45,7 +45,7 @@ func (f *Flags) atOwnHost(flags *pflag.FlagSet) error {
 		return nil // peerList reports the error
 	}
 	at := map[string]string{"listen": client.DefaultPort, "raft-listen": raftPort, "nats-listen": natsPort}
-	if len(f.peers) > 1 && len(f.nats) == 1 && f.nats[0] == embeddedNATS {
+	if len(f.peers) > 1 && f.embedsNATS() {
 		at["nats-cluster-listen"] = natsClusterPort
 		if !flags.Changed("nats-routes") {
 			f.natsRoutes = routes

@@ -5,6 +5,8 @@ package serving
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io"
 	"slices"
 	"strings"
 
@@ -15,6 +17,7 @@ import (
 	"convoy/coordinator"
 	"convoy/internal/cli"
 	"convoy/internal/cli/follow"
+	"convoy/internal/cli/joining"
 	"convoy/internal/cli/page"
 	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/cluster/metrics"
@@ -47,24 +50,28 @@ type Flags struct {
 	webhook                       follow.WebhookFlags
 	security                      cli.Security
 	logging                       cli.Logging
+	one                           onePort
+	worker                        ownWorker
 }
 
 // Flags adds the flags.
 func (f *Flags) Flags(flags *pflag.FlagSet) {
+	f.one.flags(flags)
+	f.worker.flags(flags)
 	f.security.Flags(flags)
-	flags.StringVar(&f.ID, "id", "r1", "this coordinator's name, unique in the cluster")
+	flags.StringVar(&f.ID, "id", "r1", "this coordinator's name, unique in the cluster; with --init or a token the default is the machine's name")
 	StoreFlag(flags, &f.Store, DefaultStore, "this coordinator's data folder, for its log, ledgers, checkpoints and data sets; each coordinator needs its own")
 	flags.Var(cli.SizeFlag(&f.MinFree), "min-free", "refuse new jobs and data that would leave less than this much free disk space, such as 20GB (default: a twentieth of the disk, at most 1GiB)")
 	cli.ClusterFlag(flags, &f.cluster)
 	f.page.Flags(flags)
 	f.page.TlsFlags(flags)
 	flags.Lookup("http").Usage += "; off disables the web UI"
-	flags.StringVar(&f.listen, "listen", client.DefaultAddress, "address to serve gRPC on")
+	flags.StringVar(&f.listen, "listen", client.DefaultAddress, "address to serve gRPC on; with --init or a token it serves everything, by default on all interfaces")
 	flags.StringVar(&f.advertise, "advertise", "", "host:port at which others reach gRPC (default: from --peers, else from --listen)")
 	flags.StringVar(&f.raftListen, "raft-listen", "127.0.0.1:7071", "address to serve Raft on; without --peers and --join it is only used if given, and lets you add coordinators later")
 	flags.StringVar(&f.raftAdvertise, "raft-advertise", "", "host:port at which others reach Raft (default: from --peers)")
 	flags.StringSliceVar(&f.peers, "peers", nil, "all coordinators including this one: id=host,… with the default ports, or id=grpc-host:port/raft-host:port,… (default: only this one)")
-	flags.StringSliceVar(&f.join, "join", nil, "instead of --peers: host:port of coordinators of the cluster to join; see coordinator cluster add")
+	flags.StringSliceVar(&f.join, "join", nil, "instead of --peers: host:port of coordinators of the cluster to join, with --token or after coordinator cluster add")
 	flags.StringSliceVar(&f.nats, "nats", []string{embeddedNATS}, "URLs of NATS servers, or embedded to run one in this process")
 	flags.StringVar(&f.natsListen, "nats-listen", "127.0.0.1:4222", "address of the embedded NATS server for workers")
 	flags.StringVar(&f.natsClusterListen, "nats-cluster-listen", "", "address on which the embedded NATS server accepts routes from other NATS servers; use it with --nats-routes")
@@ -86,7 +93,10 @@ func (f *Flags) Read(flags *pflag.FlagSet) (coordinator.Config, error) {
 		return coordinator.Config{}, err
 	}
 	f.raftGiven = flags.Changed("raft-listen")
-	if err := f.atOwnHost(flags); err != nil {
+	if f.worker.on && (f.worker.threads < 0 || f.worker.threads > 1024) {
+		return coordinator.Config{}, failure.Usagef("--threads %d: want 1 to 1024, or 0 for all cores", f.worker.threads)
+	}
+	if err := cmp.Or(f.readOnePort(flags), f.atOwnHost(flags)); err != nil {
 		return coordinator.Config{}, err
 	}
 	return f.config()
@@ -117,10 +127,13 @@ func (f Flags) config() (coordinator.Config, error) {
 	if len(cfg.Members) == 0 && f.raftAdvertise != "" {
 		cfg.Members = []raftnode.Member{{ID: f.ID, RaftAddress: f.raftAdvertise}}
 	}
-	if len(f.nats) == 1 && f.nats[0] == embeddedNATS {
-		cfg.Embedded, err = f.embedded()
-	} else {
+	if f.one.on {
+		f.onePortConfig(&cfg)
+	}
+	if !f.embedsNATS() {
 		cfg.NATS, err = natsURLs(f.nats)
+	} else if !f.one.on {
+		cfg.Embedded, err = f.embedded()
 	}
 	if err != nil {
 		return cfg, err
@@ -135,7 +148,7 @@ func (f Flags) config() (coordinator.Config, error) {
 // Addresses returns all that the coordinator listens on or dials.
 func (f Flags) Addresses(cfg coordinator.Config) []string {
 	all := slices.Concat([]string{cfg.Listen, cfg.RaftListen, f.probes.Metrics, f.fixedPage(), f.page.URL}, cfg.NATS, cfg.Join)
-	if cfg.Embedded != nil {
+	if cfg.Embedded != nil && !cfg.OnePort {
 		all = append(append(all, f.natsListen), f.natsRoutes...)
 	}
 	for _, m := range cfg.Members {
@@ -153,15 +166,24 @@ func (f Flags) Ports(cfg coordinator.Config) []doctor.Port {
 		{Flag: "--pprof-listen", Address: f.probes.Pprof},
 		{Flag: "--http", Address: f.fixedPage()},
 	}
-	if cfg.Embedded != nil {
+	if cfg.Embedded != nil && !cfg.OnePort {
 		ports = append(ports, doctor.Port{Flag: "--nats-listen", Address: f.natsListen}, doctor.Port{Flag: "--nats-cluster-listen", Address: f.natsClusterListen})
 	}
 	return ports
 }
 
-// Run runs the coordinator with its page and its probes, until ctx ends.
-func (f Flags) Run(ctx context.Context, cfg coordinator.Config) (err error) {
-	if cfg.Keys, err = f.security.Open(keys.Coordinator, f.Addresses(cfg)...); err != nil {
+// Run runs the coordinator with its page and its probes, until ctx ends. A founder prints its tokens
+// to out.
+func (f Flags) Run(ctx context.Context, cfg coordinator.Config, out io.Writer) (err error) {
+	var member *joining.Membership
+	if f.one.on {
+		member, err = f.enrol(ctx, &cfg)
+	} else {
+		cfg.Keys, err = f.security.Open(keys.Coordinator, f.Addresses(cfg)...)
+	}
+	if errors.Is(err, context.Canceled) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	cfg.Metrics.Release(cfg.Release)
@@ -171,7 +193,7 @@ func (f Flags) Run(ctx context.Context, cfg coordinator.Config) (err error) {
 	}
 	defer page.Close()
 	cfg.Page = page.Page()
-	stopProbes, err := f.probes.Serve(cfg.Metrics.Page(), cli.LogURL(cfg.Log.With(zap.String("replica", f.ID))))
+	stopProbes, err := f.probes.Serve(cfg.Metrics.Page(), cli.LogURL(cfg.Log.With(zap.String("replica", cfg.ID))))
 	if err != nil {
 		return err
 	}
@@ -181,8 +203,10 @@ func (f Flags) Run(ctx context.Context, cfg coordinator.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	return RunWithPage(ctx, server, cfg, page)
+	return f.withTasks(ctx, server, cfg, member, out, func(ctx context.Context) error { return RunWithPage(ctx, server, cfg, page) })
 }
+
+func (f Flags) embedsNATS() bool { return len(f.nats) == 1 && f.nats[0] == embeddedNATS }
 
 func (f Flags) embedded() (*embedded.Options, error) {
 	host, port, err := cli.HostPort("--nats-listen", f.natsListen)

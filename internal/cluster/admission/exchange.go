@@ -15,6 +15,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/port"
+	"convoy/internal/system/failure"
 	"convoy/keys"
 )
 
@@ -71,6 +72,9 @@ type Refusal struct{ error }
 
 func (r Refusal) Unwrap() error { return r.error }
 
+// ErrDenied marks a Refusal by the token's own cluster, which all its coordinators would repeat.
+var ErrDenied = errors.New("denied")
+
 // Redeem sends a request to the coordinator at an address, and completes the applicant's key with
 // the answer. It also returns this machine's IP address on the way there.
 func Redeem(ctx context.Context, address string, a *keys.Applicant, request *api.AdmitRequest) (answer *api.AdmitResponse, local string, err error) {
@@ -95,10 +99,10 @@ func Redeem(ctx context.Context, address string, a *keys.Applicant, request *api
 	case answer.Retry:
 		return nil, "", fmt.Errorf("%s: %s", address, answer.Refusal)
 	case answer.Refusal != "":
-		return nil, "", Refusal{errors.New(answer.Refusal)}
+		return nil, "", Refusal{failure.Mark(errors.New(answer.Refusal), ErrDenied)}
 	}
 	if err := a.Accept(answer.Certificate, answer.Renewer); err != nil {
-		return nil, "", Refusal{err}
+		return nil, "", Refusal{failure.Mark(err, ErrDenied)}
 	}
 	local, _, _ = net.SplitHostPort(raw.LocalAddr().String()) // a socket's address has a port
 	return answer, local, nil

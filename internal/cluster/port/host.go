@@ -3,6 +3,7 @@ package port
 import (
 	"net"
 	"net/netip"
+	"slices"
 )
 
 // Reachable returns the address at which other machines are most likely to reach a listener. It
@@ -40,4 +41,13 @@ func ownIP() string {
 		}
 	}
 	return best
+}
+
+// IsOwn reports whether a host is an IP address of this machine, and not that of a NAT before it.
+func IsOwn(host string) bool {
+	addresses, _ := net.InterfaceAddrs() // none after an error
+	return slices.ContainsFunc(addresses, func(a net.Addr) bool {
+		n, is := a.(*net.IPNet)
+		return is && n.IP.Equal(net.ParseIP(host))
+	})
 }

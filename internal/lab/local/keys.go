@@ -19,11 +19,7 @@ func (c *Cluster) openAuthority() (_ *keys.Ring, err error) {
 	if !c.o.Keys {
 		return nil, nil
 	}
-	dir := filepath.Join(c.o.Dir, "keys")
-	if c.authority, err = keys.Init(dir); errors.Is(err, fs.ErrExist) {
-		c.authority, err = keys.OpenAuthority(dir)
-	}
-	if err != nil {
+	if c.authority, err = keys.InitOrOpen(filepath.Join(c.o.Dir, "keys")); err != nil {
 		return nil, err
 	}
 	return c.key(adminName)

@@ -175,7 +175,7 @@ func OnlyJob(run string) (string, error) {
 
 var (
 	// served are the entries of every folder, trained those that only runs and sweeps have.
-	served  = []string{Lock, Identity, Raft, RaftSeal, Snapshots, Reserve, Restoring, Restored, Data, Jobs}
+	served  = []string{Lock, Identity, Raft, RaftSeal, Snapshots, Reserve, Restoring, Restored, Key, Authority, Data, Jobs}
 	trained = []string{JobFile, About, Labels, Result, Model, Best, Log, Cache, Plan, Table}
 )
 

@@ -12,6 +12,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/cli"
+	"convoy/internal/cli/commands/tokencmd"
 	"convoy/internal/cli/remote"
 	"convoy/internal/system/failure"
 )
@@ -24,7 +25,7 @@ func Command() *cobra.Command {
 remove coordinators while jobs run. To replace a coordinator, add the new one,
 wait until it is a Raft voter, and remove the old one.`,
 		statusCommand(&r), addCommand(&r), removeCommand(&r), transferCommand(&r), recoverCommand(), retentionCommand(&r),
-		backupCommand(&r), restoreCommand())
+		backupCommand(&r), restoreCommand(), tokencmd.EvictCommand(&r))
 	r.Flags(c, client.DefaultTimeout)
 	return c
 }

@@ -82,8 +82,11 @@ func (f *options) examine(c *cobra.Command) (all []doctor.Finding, err error) {
 	if err != nil {
 		return nil, err
 	}
-	tls := c.Flag("tls").Value.String()
-	if err := f.CheckPage(tls != ""); err != nil {
+	tls := f.KeyFolder()
+	if ring, err := keys.Open(tls); err == nil && f.OnePort() && !c.Flags().Changed("id") {
+		f.ID = ring.Self().Name
+	}
+	if err := f.CheckPage(tls != "" || f.OnePort()); err != nil {
 		return nil, err
 	}
 	if tls != "" {
@@ -98,7 +101,7 @@ func (f *options) examine(c *cobra.Command) (all []doctor.Finding, err error) {
 	default:
 		role = keys.Coordinator
 	}
-	if server := role == keys.Coordinator || role == keys.Worker; server && tls == "" {
+	if server := role == keys.Coordinator || role == keys.Worker; server && tls == "" && !f.OnePort() {
 		all = append(all, f.withoutKey(role, cfg, c.Flag("insecure").Value.String() == "true"))
 	}
 	all = append(all, doctor.CPU(kernels.Implementation(), os.Getenv(kernels.Variable) != "", runtime.GOMAXPROCS(0)))

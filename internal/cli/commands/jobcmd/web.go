@@ -48,6 +48,9 @@ even while they train. This needs no cluster and changes nothing.`,
   coordinator job web --addr 10.0.0.5
   coordinator job web runs`,
 		RunE: func(c *cobra.Command, dirs []string) error {
+			if err := r.UseLogin(); err != nil {
+				return err
+			}
 			ring, err := cli.OpenKey(r.TLS, keys.User, keys.Admin)
 			if err == nil {
 				err = f.check(c, ring, dirs)

@@ -71,10 +71,11 @@ func initKeys(dir string, flags []string) error {
 	if err := owned.CheckFolder(dir); err != nil {
 		return err
 	}
-	a, err := keys.Init(dir)
-	if errors.Is(err, fs.ErrExist) && len(wanted) > 0 {
-		a, err = keys.OpenAuthority(dir)
+	open := keys.Init
+	if len(wanted) > 0 {
+		open = keys.InitOrOpen
 	}
+	a, err := open(dir)
 	if err != nil {
 		return err
 	}

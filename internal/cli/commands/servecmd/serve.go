@@ -26,9 +26,17 @@ Raft, holds the parameters, stores the data sets and answers clients and
 workers. A cluster can have a single coordinator; its work is then as durable as
 that disk. Three coordinators survive the loss of any one.
 
+With --init it founds a cluster with TLS, and prints the commands by which
+coordinators, workers and people join. Such a cluster needs one open port. Each
+coordinator keeps its key and the others' addresses in --store, so a restart
+needs no token.
+
 Every flag can be set by an environment variable: CONVOY_RAFT_LISTEN sets
 --raft-listen.`,
-		Example: `  coordinator serve --store /var/lib/convoy
+		Example: `  coordinator serve --init --worker
+  coordinator serve --join 10.0.0.1:7070 --token cv1-… --worker
+
+  coordinator serve --store /var/lib/convoy
 
   coordinator serve --id a --tls keys/a --peers a=10.0.0.1,b=10.0.0.2,c=10.0.0.3
 
@@ -45,7 +53,7 @@ Every flag can be set by an environment variable: CONVOY_RAFT_LISTEN sets
 			if err != nil {
 				return err
 			}
-			if err = f.Run(c.Context(), cfg); errors.Is(err, ps.ErrRemoved) { // `cluster remove` stopped it
+			if err = f.Run(c.Context(), cfg, c.OutOrStdout()); errors.Is(err, ps.ErrRemoved) { // `cluster remove` stopped it
 				_, err = fmt.Fprintln(c.ErrOrStderr(), err)
 			}
 			return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -26,11 +27,13 @@ type monitoring struct {
 	probes    cli.Probes
 	security  cli.Security
 	reporters follow.Reporters
+	share     sharing
 
-	c     *cobra.Command
-	meter *progress.Stages
-	steps progress.Progress
-	sweep *api.SweepRecord // as it was at its start
+	c       *cobra.Command
+	meter   *progress.Stages
+	showing sync.Mutex // guards meter and steps, which notes about other machines interrupt
+	steps   progress.Progress
+	sweep   *api.SweepRecord // as it was at its start
 	// These are set while the cluster runs.
 	ctx    context.Context
 	client *client.Client
@@ -43,6 +46,7 @@ func (m *monitoring) attach(c *cobra.Command) {
 	m.http.Flags(c.Flags())
 	m.probes.Flags(c.Flags())
 	m.security.InsecureFlag(c.Flags(), "allow --http, --metrics-listen and --pprof-listen beyond loopback, without encryption or keys")
+	m.share.flags(c.Flags())
 	m.reporters.Attach(c)
 }
 
@@ -58,10 +62,19 @@ func (m *monitoring) start(c *cobra.Command, o *train.Options) (stop func(), err
 	if err != nil {
 		return nil, err
 	}
+	if o.Share, err = m.share.open(); err != nil {
+		stopProbes()
+		return nil, err
+	}
 	m.c, m.meter = c, progress.NewStages(c)
 	o.Events, o.Around = m.show, m.around
 	o.Configure = func(cfg *coordinator.Config) { cfg.Metrics = replica }
-	withoutPage := func() { m.meter.Close(); stopProbes() }
+	withoutPage := func() {
+		if m.meter.Close(); o.Share != nil {
+			_ = o.Share.Close() // the run may have closed it
+		}
+		stopProbes()
+	}
 	if !m.web && !m.http.Fixed() {
 		return withoutPage, nil
 	}
@@ -80,7 +93,14 @@ func (m *monitoring) start(c *cobra.Command, o *train.Options) (stop func(), err
 // around ends the reporters after train, so a webhook's receiver finds the model written.
 func (m *monitoring) around(ctx context.Context, cl *client.Client, train func(context.Context) error) error {
 	m.ctx, m.client, m.steps, m.finish = ctx, cl, progress.None{}, func() {}
+	watching, stop := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	if m.share.on {
+		watcher.Go(func() { watchHelpers(watching, cl, m.say) })
+	}
 	err := train(ctx)
+	stop()
+	watcher.Wait()
 	_ = m.steps.Close()
 	m.finish()
 	return err
@@ -88,6 +108,8 @@ func (m *monitoring) around(ctx context.Context, cl *client.Client, train func(c
 
 // show ignores write errors, because the run is worth finishing if stderr is gone.
 func (m *monitoring) show(event train.Event) {
+	m.showing.Lock()
+	defer m.showing.Unlock()
 	if p, ok := event.(train.Progress); ok {
 		m.meter.Show(p.What, progress.Unit(p.Unit), p.Done, p.Total)
 		return
@@ -99,6 +121,8 @@ func (m *monitoring) show(event train.Event) {
 		cli.Note(m.c, string(e))
 	case train.Warning:
 		m.print("warning: %s\n", e)
+	case train.Shared:
+		m.print("%s\n", m.share.invitation(e))
 	case train.Started:
 		job := e.Status.GetJob()
 		m.print("data %s\njob %s, folder %s\n", e.Data, job, printable.Text(e.Dir))
@@ -122,6 +146,14 @@ func (m *monitoring) show(event train.Event) {
 			m.print("%s\n", follow.TrialLine(m.sweep, e.Number, e.Trial))
 		}
 	}
+}
+
+// say prints a line above the progress.
+func (m *monitoring) say(line string) {
+	m.showing.Lock()
+	defer m.showing.Unlock()
+	m.meter.Close()
+	m.steps.Interrupt(func() { m.print("%s\n", printable.Text(line)) })
 }
 
 func (m *monitoring) print(format string, args ...any) {

@@ -51,12 +51,16 @@ Progress goes to stderr and the result to stdout. The run's folder has
 everything that --resume needs. Ctrl-C saves the current step and exits;
 pressing it again exits immediately.
 
+With --share it prints a command by which other machines join as workers, at any
+time. Without that flag it opens no port.
+
 Training is deterministic: neither --workers nor --threads changes the model. It
 uses the same code as a cluster: a Raft log with one voter, a parameter server
 and one or more workers.`,
 		Example: `  coordinator train
   coordinator train --data photos --resize 64 --epochs 10
   coordinator train --data photos --pretrained
+  coordinator train --data photos --pretrained --share
   coordinator train --data photos --weights timm/resnet50.a1_in1k
   coordinator train --workers 4 --out runs/four -o json
   coordinator train --sweep examples/sweep.yaml

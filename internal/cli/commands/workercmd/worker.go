@@ -7,11 +7,11 @@ import (
 	"crypto/rand"
 	"errors"
 	"os"
-	"path/filepath"
 	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
@@ -19,6 +19,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/cli"
+	"convoy/internal/cli/joining"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/compute"
 	"convoy/internal/cluster/failpoint"
@@ -40,7 +41,8 @@ func Main() int {
 
 // options are the program's flags.
 type options struct {
-	addr                      string
+	addr, join                string
+	token                     joining.TokenFlags
 	nats                      cli.URLs
 	cluster, id               string
 	threads                   int
@@ -55,7 +57,7 @@ type options struct {
 
 // Command returns the program's command.
 func Command() *cobra.Command {
-	f := options{nats: cli.URLs{List: []string{"nats://127.0.0.1:4222"}}, cacheSize: 32 << 30, memory: data.MaxResidentBytes}
+	f := options{nats: cli.URLs{List: []string{"nats://127.0.0.1:4222"}}, cacheSize: cli.DefaultCacheBytes, memory: data.MaxResidentBytes}
 	c := &cobra.Command{
 		Use:   "worker",
 		Short: "Compute gradients for a cluster",
@@ -63,12 +65,19 @@ func Command() *cobra.Command {
 one on each machine, at any time: it waits for its cluster. If a worker is
 interrupted, the others take over its share.
 
+With --join it needs only outgoing connections to one port of the coordinators.
+It exchanges the token for a key, and keeps that in your configuration folder or
+in CONVOY_CONFIG, so a restart needs no token.
 
 Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
-		Example: "  worker --tls keys/lab --addr 10.0.0.1:7070,10.0.0.2:7070,10.0.0.3:7070 --nats nats://10.0.0.9:4222",
+		Example: "  worker --join 10.0.0.1:7070 --token cv1-…\n  worker --tls keys/lab --addr 10.0.0.1:7070,10.0.0.2:7070,10.0.0.3:7070 --nats nats://10.0.0.9:4222",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			typed := c.Flags().Changed("join")
 			if err := cli.FromEnvironment(c.Flags()); err != nil {
+				return err
+			}
+			if err := f.checkJoin(c.Flags(), typed); err != nil {
 				return err
 			}
 			return f.run(c.Context())
@@ -76,13 +85,15 @@ Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
 	}
 	c.AddCommand(cli.Version("worker"))
 	flags := c.Flags()
+	flags.StringVar(&f.join, "join", "", "address of a coordinator, host:port,…; replaces --addr and --nats, and with --token also --tls")
+	f.token.Flags(flags)
 	f.security.Flags(flags)
 	flags.StringVar(&f.addr, "addr", client.DefaultAddress, "addresses of all coordinators, host:port,…")
 	flags.Var(&f.nats, "nats", "URLs of the NATS servers that the coordinators use")
 	cli.ClusterFlag(flags, &f.cluster)
 	flags.StringVar(&f.id, "id", "", "this worker's name, unique in the cluster (default: the machine's name, the process id and four random letters)")
 	flags.IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
-	flags.StringVar(&f.cache, "cache", defaultCache(), "folder in which to cache data set shards; several workers can share it")
+	flags.StringVar(&f.cache, "cache", cli.DefaultCache(), "folder in which to cache data set shards; several workers can share it")
 	flags.Var(cli.MebibytesFlag(&f.cacheSize), "cache-size", "maximum disk space for cached shards, 0 for no limit")
 	flags.Var(cli.MebibytesFlag(&f.memory), "data-memory", "maximum memory for a data set, reduced if training needs the memory; the rest of the set is read from --cache")
 	cli.FeatureMemoryFlag(flags, &f.features)
@@ -110,7 +121,18 @@ func (f options) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ring, err := f.openKey()
+	var member *joining.Membership
+	if f.join != "" {
+		if member, err = f.joinCluster(ctx, log); errors.Is(err, context.Canceled) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	if member != nil {
+		f.addr, f.cluster, f.security.Dir = strings.Join(member.Addresses(), ","), member.Cluster, member.Dir
+	}
+	ring, err := f.openKey(member != nil)
 	if err != nil {
 		return err
 	}
@@ -126,8 +148,14 @@ func (f options) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if member != nil {
+		keeping, stop := context.WithCancel(ctx)
+		var kept sync.WaitGroup
+		kept.Go(func() { member.Keep(keeping, cl, log) })
+		defer func() { stop(); kept.Wait() }()
+	}
 	return cli.KeepConnected(ctx, cl, log, func() error {
-		return f.work(ctx, worker.Config{
+		return f.work(ctx, cl, worker.Config{
 			ID: f.id, Cluster: f.cluster, Threads: cmp.Or(f.threads, runtime.GOMAXPROCS(0)), Cache: f.cache, CacheBytes: f.cacheSize, DataMemory: f.memory,
 			Features: compute.NewKept(f.features), Advertise: f.peerAdvertise, Keys: ring, Replicas: cl.Connections, Metrics: count, Log: log,
 		})
@@ -135,11 +163,15 @@ func (f options) run(ctx context.Context) error {
 }
 
 // work waits for NATS, and then runs a worker until ctx ends.
-func (f options) work(ctx context.Context, cfg worker.Config) error {
+func (f options) work(ctx context.Context, cl *client.Client, cfg worker.Config) error {
 	if err := cfg.Check(); err != nil {
 		return err
 	}
-	carrier, err := bus.Await(ctx, bus.Options{URLs: f.nats.List, Name: f.cluster + " worker " + f.id, Keys: cfg.Keys, Worker: f.id, Log: cfg.Log})
+	nats := bus.Options{URLs: f.nats.List, Name: f.cluster + " worker " + f.id, Keys: cfg.Keys, Worker: f.id, Log: cfg.Log}
+	if f.join != "" {
+		nats.Through = cl.Known
+	}
+	carrier, err := bus.Await(ctx, nats)
 	if errors.Is(err, context.Canceled) {
 		return nil
 	} else if err != nil {
@@ -153,14 +185,17 @@ func (f options) work(ctx context.Context, cfg worker.Config) error {
 	return errors.Join(err, carrier.Close())
 }
 
-// openKey returns the key or nil, and chooses a name that it allows.
-func (f *options) openKey() (*keys.Ring, error) {
+// openKey returns the key or nil, and chooses a name that it allows. A key from a token has the
+// machine's name already.
+func (f *options) openKey(fromToken bool) (*keys.Ring, error) {
 	ring, err := f.security.Open(keys.Worker, append([]string{f.addr, f.probes.Metrics, f.peerAddress("")}, f.nats.List...)...)
 	switch {
 	case ring == nil:
-		f.id = cmp.Or(f.id, defaultID(""))
+		f.id = cmp.Or(f.id, defaultID(machineName()))
+	case f.id == "" && fromToken:
+		f.id = defaultID(ring.Self().Name)
 	case f.id == "":
-		f.id = defaultID(ring.Self().Name + "-")
+		f.id = defaultID(ring.Self().Name + "-" + machineName())
 	case !ring.Self().Covers(f.id):
 		err = failure.Usagef("--id %s: the key allows only %s, and names that begin with %[2]s-", f.id, ring.Self().Name)
 	}
@@ -169,19 +204,13 @@ func (f *options) openKey() (*keys.Ring, error) {
 
 var notInName = regexp.MustCompile(`[^a-z0-9_-]+`)
 
-// defaultID returns the machine's name, the process id and random letters. Containers in the
-// host's network share its name, and all are process 1.
-func defaultID(prefix string) string {
+func machineName() string {
 	name, _ := os.Hostname() // "" if it fails
-	name = prefix + strings.Trim(notInName.ReplaceAllString(strings.ToLower(cmp.Or(name, "worker")), "-"), "-")
-	return name[:min(len(name), 40)] + "-" + strconv.Itoa(os.Getpid()) + "-" + strings.ToLower(rand.Text()[:4])
+	return strings.Trim(notInName.ReplaceAllString(strings.ToLower(cmp.Or(name, "worker")), "-"), "-")
 }
 
-// defaultCache returns a per-user folder, because one user cannot write to another's cache.
-func defaultCache() string {
-	name := "convoy-cache"
-	if id := os.Getuid(); id > 0 { // -1 on Windows, where each user has a temporary folder
-		name += "-" + strconv.Itoa(id)
-	}
-	return filepath.Join(os.TempDir(), name)
+// defaultID adds the process id and random letters to a name. Containers in the host's network
+// share its name, and all are process 1.
+func defaultID(name string) string {
+	return name[:min(len(name), 40)] + "-" + strconv.Itoa(os.Getpid()) + "-" + strings.ToLower(rand.Text()[:4])
 }

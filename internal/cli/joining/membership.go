@@ -1,0 +1,125 @@
+// Package joining has the flags by which a process or a person joins a cluster with a token, and
+// the folder that makes a second token unnecessary.
+package joining
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"convoy/client"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+)
+
+// ConfigVariable names the folder for the login and the workers' keys.
+const ConfigVariable = "CONVOY_CONFIG"
+
+// Folder returns a folder within the user's configuration.
+func Folder(names ...string) (string, error) {
+	dir := os.Getenv(ConfigVariable)
+	if dir == "" {
+		base, err := os.UserConfigDir()
+		if err != nil {
+			return "", failure.Usagef("no folder for the key: %w: set %s", err, ConfigVariable)
+		}
+		dir = filepath.Join(base, "convoy")
+	}
+	return filepath.Join(append([]string{dir}, names...)...), nil
+}
+
+// membershipFile lies beside the files of a key.
+const membershipFile = "cluster.json"
+
+// Membership is what the holder of a key knows of its cluster.
+type Membership struct {
+	Dir     string   `json:"-"` // the key's folder
+	Cluster string   `json:"cluster"`
+	Typed   []string `json:"typed"`   // addresses from the command line; behind a tunnel only these work
+	Learned []string `json:"learned"` // the coordinators' own addresses
+	// A coordinator also keeps its own addresses.
+	Listen    string `json:"listen,omitempty"`
+	Advertise string `json:"advertise,omitempty"`
+}
+
+// Load returns the membership in a folder, or nil if there is none.
+func Load(dir string) (*Membership, error) {
+	path := filepath.Join(dir, membershipFile)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	m := &Membership{Dir: dir}
+	if err == nil {
+		err = json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), m)
+	}
+	if err == nil && m.Cluster == "" {
+		err = errors.New("it names no cluster")
+	}
+	if err != nil {
+		return nil, failure.Usagef("%s: %w: remove that file, and join again with a token", platform.Quote(path), err)
+	}
+	return m, nil
+}
+
+// Save writes the membership as a whole.
+func (m *Membership) Save() error {
+	text, err := json.MarshalIndent(m, "", "  ")
+	if err == nil {
+		err = platform.WriteFile(filepath.Join(m.Dir, membershipFile), append(text, '\n'), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("save the cluster's addresses: %w", err)
+	}
+	return nil
+}
+
+// Addresses returns all known addresses of coordinators, the typed ones first.
+func (m *Membership) Addresses() []string {
+	all := slices.Clone(m.Typed)
+	for _, a := range m.Learned {
+		if !slices.Contains(all, a) {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// Has reports whether one of the addresses is known as this cluster's.
+func (m *Membership) Has(addresses []string) bool {
+	return slices.ContainsFunc(m.Addresses(), func(a string) bool { return slices.Contains(addresses, a) })
+}
+
+// Learn saves the coordinators that a client has heard of, if they have changed.
+func (m *Membership) Learn(cl *client.Client) error {
+	members := cl.Members()
+	if len(members) == 0 || slices.Equal(members, m.Learned) {
+		return nil
+	}
+	m.Learned = members
+	return m.Save()
+}
+
+const learnEvery = 5 * time.Second
+
+// Keep calls Learn until ctx ends, and once more then.
+func (m *Membership) Keep(ctx context.Context, cl *client.Client, log *zap.Logger) {
+	for ticks := time.Tick(learnEvery); ctx.Err() == nil; {
+		select {
+		case <-ticks:
+		case <-ctx.Done():
+		}
+		if err := m.Learn(cl); err != nil {
+			log.Warn("a restart will not know the present coordinators", zap.Error(err))
+		}
+	}
+}

@@ -1,0 +1,40 @@
+package remote
+
+import (
+	"cmp"
+	"os"
+	"strings"
+
+	"convoy/client"
+	"convoy/internal/cli/joining"
+)
+
+// LoginFolder returns the folder of `coordinator login`.
+func LoginFolder() (string, error) { return joining.Folder("login") }
+
+// Named reports whether a flag, a variable or the login names a cluster.
+func (r *Flags) Named() bool { return r.addressGiven() || r.UseLogin() != nil || r.login != nil }
+
+func (r *Flags) addressGiven() bool {
+	return r.Address != client.DefaultAddress || r.addr.Changed || os.Getenv(client.AddressVariable) != ""
+}
+
+// UseLogin fills in Address and TLS from the login, unless flags or variables have set them. The
+// login's key is only used for the login's cluster.
+func (r *Flags) UseLogin() error {
+	dir, err := LoginFolder()
+	if err != nil || r.login != nil || r.addressGiven() && r.TLS != "" {
+		return nil // a user without a home has no login
+	}
+	m, err := joining.Load(dir)
+	if m == nil {
+		return err
+	}
+	if !r.addressGiven() {
+		r.Address = strings.Join(m.Addresses(), ",")
+	}
+	if addresses, _ := client.Addresses(r.Address); m.Has(addresses) { // Dial reports a wrong one
+		r.TLS, r.login = cmp.Or(r.TLS, m.Dir), m
+	}
+	return nil
+}
