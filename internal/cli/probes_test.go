@@ -37,7 +37,7 @@ func TestProbes(t *testing.T) {
 func TestProfilesStayOnLoopback(t *testing.T) {
 	for _, address := range []string{":0", "0.0.0.0:0", "[::]:0"} {
 		p := Probes{Pprof: address}
-		if p.Check(Security{}) == nil || p.Check(Security{dir: "key"}) == nil || p.Check(Security{insecure: true}) != nil {
+		if p.Check(Security{}) == nil || p.Check(Security{Dir: "key"}) == nil || p.Check(Security{insecure: true}) != nil {
 			t.Errorf("%s: want it only with --insecure", address)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/cli"
+	"convoy/internal/cli/joining"
 	"convoy/internal/formats/picture"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/testports"
@@ -37,7 +38,8 @@ func (l leakChecked) Run() int {
 }
 
 func TestMain(m *testing.M) {
-	_ = os.Unsetenv("COLUMNS") // the tests expect the output of a pipe
+	_ = os.Unsetenv("COLUMNS")                                                            // the tests expect the output of a pipe
+	_ = os.Setenv(joining.ConfigVariable, filepath.Join(os.TempDir(), "convoy-no-login")) // not this user's login
 	testscript.Main(leakChecked{m}, map[string]func(){"coordinator": func() { os.Exit(Main()) }})
 }
 

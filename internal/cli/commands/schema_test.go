@@ -22,6 +22,7 @@ import (
 	"convoy/internal/cli/commands/keyscmd"
 	"convoy/internal/cli/commands/modelcmd"
 	"convoy/internal/cli/commands/servecmd"
+	"convoy/internal/cli/commands/tokencmd"
 	"convoy/internal/cli/follow"
 	"convoy/internal/cli/page"
 	"convoy/internal/cli/storage"
@@ -51,6 +52,8 @@ var outputs = map[string]any{
 	"job-plot job-report model-features": cli.FileJSON{}, "job-verify": jobcmd.VerdictJSON{}, "job-web": page.PersonalPageJSON{}, "job-web-link": jobcmd.LinksJSON{},
 	"job-sweep job-sweep-cancel job-sweep-status job-sweep-watch train-sweep": runs.SweepJSON{},
 	"job-sweep-dry-run": jobcmd.PlannedSweepJSON{}, "job-sweep-list": []jobcmd.SweepSummaryJSON{},
+	"cluster-evict token-enable token-list token-revoke": []tokencmd.TokenJSON{},
+	"token-create": tokencmd.CreatedJSON{}, "login": tokencmd.LoginJSON{}, "logout": tokencmd.LogoutJSON{},
 	"keys-add": []keyscmd.AddedKeyJSON{}, "keys-init": keyscmd.AuthorityJSON{}, "keys-list keys-revoke": []keyscmd.KeyJSON{},
 	"model-eval": modelcmd.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []inspect.Summary{},
 	"model-embed": modelcmd.EmbeddingsJSON{}, "model-explain": modelcmd.ExplanationJSON{}, "model-predict-file": cli.FileJSON{},

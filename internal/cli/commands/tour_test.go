@@ -20,6 +20,7 @@ import (
 
 	"convoy/client"
 	"convoy/internal/cli/commands/benchcmd"
+	"convoy/internal/cli/joining"
 	"convoy/internal/cli/page"
 	"convoy/internal/lab/chaos"
 	"convoy/internal/lab/scaling"
@@ -172,6 +173,7 @@ func TestEveryCommand(test *testing.T) {
 	c := startPageCluster(test).Cluster
 	t.Setenv(client.AddressVariable, c.Addresses())
 	t.keys(c)
+	t.tokens(c)
 	t.folders(c)
 	t.jobs(c)
 	t.operations(c)
@@ -194,6 +196,15 @@ func (t tour) keys(c *clustertest.Cluster) {
 	t.run(0, "keys add "+c.Authority.Dir+" admin guide gone")
 	t.Setenv(keys.Variable, filepath.Join(c.Authority.Dir, "guide"))
 	t.both(0, "keys list first", "keys revoke "+c.Authority.Dir+" gone")
+}
+
+func (t tour) tokens(c *clustertest.Cluster) {
+	t.Setenv(joining.ConfigVariable, t.TempDir())
+	t.both(0, "token enable "+c.Authority.Dir)
+	made := t.json(0, "token create --role user")
+	address, _, _ := strings.Cut(c.Addresses(), ",")
+	t.both(0, fmt.Sprint("login ", address, " --name visitor --token ", made["token"]), "token list",
+		fmt.Sprint("token revoke ", made["token_id"]), "cluster evict visitor", "logout")
 }
 
 func (t tour) folders(c *clustertest.Cluster) {
@@ -280,7 +291,7 @@ func (t tour) unreachable() {
 	t.fails(3, "unreachable", "train --weights job --detailed-exit-codes")
 	special := map[string]string{
 		"cluster add": "d=" + testports.Address(t) + "/" + testports.Address(t), "job diff": "a b", "job list": " ", "job web": "--link", "job plot": "a -o a.svg",
-		"job report": "a -o a.html", "job submit": "job.yaml", "job sweep": "sweep.yaml", "keys revoke": "first ada", "model export": "a -o a.onnx",
+		"job report": "a -o a.html", "job submit": "job.yaml", "job sweep": "sweep.yaml", "keys revoke": "first ada", "token enable": "first", "model export": "a -o a.onnx",
 		"model predict": "a one.png", "model embed": "a one.png -o a.npy", "model explain": "a one.png -o a.png", "model features": "a --filters -o a.png",
 	}
 	eachCommand(root(), func(c *cobra.Command) {

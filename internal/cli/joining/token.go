@@ -25,6 +25,10 @@ func (f *TokenFlags) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.file, "token-file", "", "file with the token, instead of --token")
 }
 
+// Drop forgets a token from the environment that is not meant for this process: `model serve`
+// reads the same variables.
+func (f *TokenFlags) Drop() { *f = TokenFlags{} }
+
 // Given reports whether there is a token.
 func (f TokenFlags) Given() bool { return f.text != "" || f.file != "" }
 

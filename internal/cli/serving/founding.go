@@ -26,6 +26,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/layout"
 	"convoy/keys"
 	"convoy/ps"
 )
@@ -61,7 +62,7 @@ func (f *Flags) readOnePort(flags *pflag.FlagSet) (err error) {
 	switch separate := slices.IndexFunc(separatePorts, flags.Changed); {
 	case o.authority != "" && !o.init:
 		return failure.Usagef("--authority without --init: give a running cluster its authority with `coordinator token enable`")
-	case !o.on && o.token.Given() && separate < 0:
+	case !o.on && o.token.Given():
 		return failure.Usagef("--token without --join: give the address of a coordinator, as in the line that has the token")
 	case !o.on:
 		return nil
@@ -228,6 +229,6 @@ func (f Flags) invite(ctx context.Context, cl *client.Client, address string, ou
 		}
 		fmt.Fprintf(&text, "\n%s\n  %s\n", i.what, line)
 	}
-	_, err = fmt.Fprintln(out, text.String())
+	_, err = fmt.Fprintln(layout.Raw(out), text.String()) // a wrapped line could not be pasted
 	return err
 }

@@ -89,8 +89,12 @@ func StoreFlag(flags *pflag.FlagSet, dir *string, initial, usage string) {
 
 // Read completes the flags from the environment and from --peers, and returns their config.
 func (f *Flags) Read(flags *pflag.FlagSet) (coordinator.Config, error) {
+	tokenTyped := f.one.token.Given()
 	if err := cli.FromEnvironment(flags); err != nil {
 		return coordinator.Config{}, err
+	}
+	if !tokenTyped && (len(f.join) == 0 || slices.ContainsFunc(separatePorts, flags.Changed)) {
+		f.one.token.Drop()
 	}
 	f.raftGiven = flags.Changed("raft-listen")
 	if f.worker.on && (f.worker.threads < 0 || f.worker.threads > 1024) {

@@ -19,6 +19,8 @@ type cluster struct {
 	metrics, workerMetrics string
 	flags, workerFlags     []string // besides the addresses
 	coordinator, worker    *exec.Cmd
+
+	environment []string // added for each process
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -48,7 +50,7 @@ func (c *cluster) process(t *testing.T, bin, name string, args ...string) *exec.
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.Dir, p.Stdout, p.Stderr = c.dir, log, log
+	p.Dir, p.Stdout, p.Stderr, p.Env = c.dir, log, log, append(os.Environ(), c.environment...)
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}

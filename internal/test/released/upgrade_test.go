@@ -21,6 +21,7 @@ import (
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testports"
+	"convoy/keys"
 )
 
 // longJob has many cheap steps.
@@ -44,11 +45,19 @@ type rolling struct {
 	client  *client.Client
 	direct  map[string]api.JobsClient // see own
 	running map[string]*exec.Cmd
+	admin   *keys.Ring // nil without keys
 }
 
-func startRolling(t *testing.T, old *release) *rolling {
+// startRolling gives the cluster keys from the release, if it is asked to.
+func startRolling(t *testing.T, old *release, withKeys bool) *rolling {
 	r := &rolling{t: t, dir: t.TempDir(), addr: map[string]string{}, args: map[string][]string{}, running: map[string]*exec.Cmd{}, direct: map[string]api.JobsClient{}}
 	var addrs, peers, nats, routes []string
+	if withKeys {
+		succeed(t, old.programs, "coordinator", r.dir, strings.Fields("keys init keys --key coordinator:a --key coordinator:b --key coordinator:c --key worker:w1 --key worker:w2 --key admin:ada")...)
+		var err error
+		r.admin, err = keys.Open(filepath.Join(r.dir, "keys", "ada"))
+		must(t, err)
+	}
 	for _, id := range []string{"a", "b", "c"} {
 		addr, raft, bus, route := testports.Address(t), testports.Address(t), testports.Address(t), testports.Address(t)
 		addrs, peers = append(addrs, addr), append(peers, id+"="+addr+"/"+raft)
@@ -72,14 +81,21 @@ func startRolling(t *testing.T, old *release) *rolling {
 }
 
 func (r *rolling) dial(addresses string) *client.Client {
-	c, err := client.Dial(addresses, client.Options{Timeout: patience.Limit})
+	c, err := client.Dial(addresses, client.Options{Timeout: patience.Limit, Keys: r.admin})
 	must(r.t, err)
 	r.t.Cleanup(func() { must(r.t, c.Close()) })
 	return c
 }
 
 func (r *rolling) start(id, bin string) {
-	r.running[id] = (&cluster{dir: r.dir}).process(r.t, bin, r.args[id][0], r.args[id][1:]...)
+	r.running[id] = (&cluster{dir: r.dir}).process(r.t, bin, r.args[id][0], slices.Concat(r.args[id][1:], r.keyOf(id))...)
+}
+
+func (r *rolling) keyOf(name string) []string {
+	if r.admin == nil {
+		return nil
+	}
+	return []string{"--tls", filepath.Join("keys", name)}
 }
 
 func (r *rolling) upgrade(id string) {
@@ -109,7 +125,7 @@ func (r *rolling) job(id string) *api.JobStatus {
 
 func (r *rolling) command(bin string, args ...string) string {
 	r.t.Helper()
-	return strings.TrimSpace(succeed(r.t, bin, "coordinator", r.dir, append(args, "--addr", r.addr["a"])...))
+	return strings.TrimSpace(succeed(r.t, bin, "coordinator", r.dir, slices.Concat(args, r.keyOf("ada"), []string{"--addr", r.addr["a"]})...))
 }
 
 // goesOn waits until more steps are committed, and all coordinators hold them.
@@ -190,7 +206,7 @@ func (r *rolling) submitWhileMixed(old *release) {
 func TestRollingUpgrade(t *testing.T) { each(t, testRollingUpgrade) }
 
 func testRollingUpgrade(t *testing.T, old *release) {
-	now, r := binaries.Build(t), startRolling(t, old)
+	now, r := binaries.Build(t), startRolling(t, old, false)
 	short := []string{"job.yaml", "--set", "batch=2000", "--set", "micro_batches=4"}
 	want := parse(t, succeed(t, old.programs, "coordinator", r.dir, append([]string{"train", "--out", "alone", "--no-progress", "-o", "json", "--job"}, short...)...))
 	job := r.command(old.programs, "job", "submit", "job.yaml", "--set", "epochs=1000")

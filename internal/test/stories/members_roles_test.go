@@ -30,7 +30,7 @@ const (
 	workerCalls = "Status Held Machine Refresh FetchGradient FetchState FetchManifest FetchShard"
 	userCalls   = "Status Held Machine Refresh FetchShard Submit SubmitSweep List Watch Logs Rows Sweep WatchSweep ListSweeps Cluster MissingShards PutShard Usage"
 	ownerCalls  = userCalls + " Cancel Pause Resume Label Model CancelSweep DeleteJobs FetchCheckpoint FetchManifest PutNames FetchNames"
-	adminCalls  = ownerCalls + " AddReplica RemoveReplica TransferLeader DeleteData Retain Revoke Backup"
+	adminCalls  = ownerCalls + " AddReplica RemoveReplica TransferLeader DeleteData Retain Revoke Backup EnableTokens CreateToken ListTokens RevokeTokens Evict"
 )
 
 // TestRoles makes every call of the API with every kind of key, at a follower. All calls are

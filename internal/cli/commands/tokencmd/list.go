@@ -20,9 +20,9 @@ import (
 
 // TokenJSON is what `token list` prints for a token.
 type TokenJSON struct {
-	ID      string    `json:"id"`
+	ID      string    `json:"token_id"`
 	Role    string    `json:"role"`
-	State   string    `json:"state"` // valid, expired, used up or revoked
+	State   string    `json:"validity"` // valid, expired, used up or revoked
 	Expires time.Time `json:"expires"`
 	Uses    uint32    `json:"uses"`    // the limit; 0 means none
 	Joined  []string  `json:"joined"`  // names of the keys that it has admitted

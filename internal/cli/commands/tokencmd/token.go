@@ -4,6 +4,8 @@ package tokencmd
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +17,7 @@ import (
 	"convoy/internal/cli/remote"
 	"convoy/internal/cluster/admission"
 	"convoy/internal/system/failure"
+	"convoy/internal/text/layout"
 	"convoy/keys"
 )
 
@@ -32,7 +35,7 @@ need the login or the key of an admin, or a coordinator's key.`,
 
 // CreatedJSON is what `token create` prints.
 type CreatedJSON struct {
-	ID      string    `json:"id"`
+	ID      string    `json:"token_id"`
 	Role    keys.Role `json:"role"`
 	Expires time.Time `json:"expires"`
 	Token   string    `json:"token"`
@@ -66,7 +69,10 @@ token after its first use.`,
 			if err != nil {
 				return err
 			}
-			return o.Print(c, j, "%s", j.Command)
+			return o.Show(c, j, func(w io.Writer) error {
+				_, err := fmt.Fprintln(layout.Raw(w), j.Command) // a wrapped line could not be pasted
+				return err
+			})
 		},
 	}
 	c.Flags().StringVar(&f.role, "role", string(keys.Worker), "who may join with it: worker, coordinator, user or admin")

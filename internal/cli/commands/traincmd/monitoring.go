@@ -16,6 +16,7 @@ import (
 	"convoy/internal/cli/page"
 	"convoy/internal/cli/progress"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/train"
 )
@@ -122,7 +123,7 @@ func (m *monitoring) show(event train.Event) {
 	case train.Warning:
 		m.print("warning: %s\n", e)
 	case train.Shared:
-		m.print("%s\n", m.share.invitation(e))
+		_, _ = fmt.Fprintln(layout.Raw(stderr), m.share.invitation(e)) // a wrapped line could not be pasted
 	case train.Started:
 		job := e.Status.GetJob()
 		m.print("data %s\njob %s, folder %s\n", e.Data, job, printable.Text(e.Dir))

@@ -11,20 +11,25 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
+	"convoy/internal/cli"
 	"convoy/internal/cli/joining"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
 	"convoy/keys"
 )
 
-// checkJoin runs after the environment is read. typed says whether --join was on the command line.
-func (f *options) checkJoin(flags *pflag.FlagSet, typed bool) error {
-	separate := flags.Changed("addr") || flags.Changed("nats")
-	if !typed && separate { // CONVOY_JOIN is meant for this machine's coordinator
+// read completes the flags from the environment, whose CONVOY_JOIN may be meant for this machine's
+// coordinator.
+func (f *options) read(flags *pflag.FlagSet) error {
+	joinTyped, tokenTyped := flags.Changed("join"), f.token.Given()
+	if err := cli.FromEnvironment(flags); err != nil {
+		return err
+	}
+	if !joinTyped && (flags.Changed("addr") || flags.Changed("nats")) {
 		f.join = ""
 	}
 	switch {
-	case f.join == "" && f.token.Given() && !separate:
+	case f.join == "" && tokenTyped:
 		return failure.Usagef("--token without --join: give the address of a coordinator, as in the line that has the token")
 	case f.join != "" && flags.Changed("insecure") && f.security.Insecure():
 		return failure.Usagef("--join always uses TLS: leave out --insecure, or use --addr and --nats for a cluster without keys")

@@ -73,11 +73,7 @@ Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
 		Example: "  worker --join 10.0.0.1:7070 --token cv1-…\n  worker --tls keys/lab --addr 10.0.0.1:7070,10.0.0.2:7070,10.0.0.3:7070 --nats nats://10.0.0.9:4222",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			typed := c.Flags().Changed("join")
-			if err := cli.FromEnvironment(c.Flags()); err != nil {
-				return err
-			}
-			if err := f.checkJoin(c.Flags(), typed); err != nil {
+			if err := f.read(c.Flags()); err != nil {
 				return err
 			}
 			return f.run(c.Context())

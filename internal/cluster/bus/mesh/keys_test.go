@@ -29,9 +29,13 @@ func greet(t *testing.T, n node, name string, key *keys.Ring) (socket, error) {
 }
 
 func TestKeysAtThePort(t *testing.T) {
-	for role, name := range map[keys.Role]string{keys.Worker: bus.WorkerIn("c", "guest-1"), keys.Coordinator: bus.ReplicaIn("c", "guest")} {
-		t.Run("as "+string(role), func(t *testing.T) {
-			testkeys.Table(t, []keys.Role{role}, func(t *testing.T, own, key *keys.Ring) bool {
+	for name, roles := range map[string][]keys.Role{
+		bus.WorkerIn("c", "guest"):   {keys.Worker},
+		bus.WorkerIn("c", "guest-1"): {keys.Worker, keys.Coordinator}, // a coordinator's own worker
+		bus.ReplicaIn("c", "guest"):  {keys.Coordinator},
+	} {
+		t.Run("as "+name, func(t *testing.T) {
+			testkeys.Table(t, roles, func(t *testing.T, own, key *keys.Ring) bool {
 				_, err := greet(t, startWith(t, own, bus.ReplicaIn("c", "own"), anyPort, timeless), name, key)
 				return err == nil
 			})

@@ -1,0 +1,66 @@
+//go:build released
+
+package released
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/api"
+	"convoy/internal/test/binaries"
+	"convoy/internal/test/testports"
+)
+
+// TestTokensAfterAnUpgrade upgrades the last release's cluster, whose authority is offline, while a
+// job runs. Then a worker and a coordinator join it with tokens.
+func TestTokensAfterAnUpgrade(t *testing.T) {
+	each(t, func(t *testing.T, old *release) {
+		if old.format == 3 {
+			testTokensAfterAnUpgrade(t, old)
+		}
+	})
+}
+
+func testTokensAfterAnUpgrade(t *testing.T, old *release) {
+	now, r := binaries.Build(t), startRolling(t, old, true)
+	job := r.command(old.programs, "job", "submit", "job.yaml", "--set", "epochs=1000")
+	for _, id := range []string{"a", "b"} {
+		r.upgrade(id)
+		r.goesOn(job, "after the upgrade of "+id)
+	}
+	r.lead("a")
+	enable := []string{"token", "enable", "keys", "--addr", r.addr["a"]}
+	if s := ask(t, now, "coordinator", r.dir, enable...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
+		t.Fatalf("tokens while c would ignore them: %+v", s)
+	}
+	r.upgrade("c")
+	r.await("version 4 of the log", func() bool { return ask(t, now, "coordinator", r.dir, enable...).code == 0 })
+	r.goesOn(job, "after the upgrade")
+
+	dir := &cluster{dir: r.dir}
+	line := strings.Fields(r.command(now, "token", "create", "--role", "coordinator"))
+	dir.process(t, now, line[0], append(line[1:], "--id", "d", "--store", "d", "--http", "off", "--listen", testports.Address(t), "--worker", "--threads", "1")...)
+	r.await("the vote of d", func() bool {
+		return slices.ContainsFunc(r.cluster().Replicas, func(c *api.ReplicaStatus) bool { return c.Id == "d" && c.Stage == "voter" })
+	})
+	r.lead("d")
+	r.goesOn(job, "while d leads")
+	for _, id := range []string{"w1", "w2"} {
+		must(t, r.running[id].Process.Kill())
+	}
+	r.await("a step by the worker of d", func() bool { return r.job(job).WorkersUsed["d-worker"] > 0 })
+	r.command(now, "job", "cancel", job)
+
+	line = strings.Fields(r.command(now, "token", "create", "--advertise", r.addr["b"]))
+	dir.environment = []string{"CONVOY_CONFIG=config"}
+	dir.process(t, now, line[0], append(line[1:], "--threads", "1", "--cache", "joined")...)
+	short := []string{"job.yaml", "--set", "batch=2000", "--set", "workers.min=2"}
+	want := parse(t, succeed(t, old.programs, "coordinator", r.dir, append([]string{"train", "--workers", "2", "--out", "alone", "--no-progress", "-o", "json", "--job"}, short...)...))
+	next := r.command(now, append([]string{"job", "submit"}, short...)...)
+	r.command(now, "job", "watch", next)
+	if got := r.job(next); got.Digest != want.Digest || got.Digest == "" || len(got.WorkersUsed) != 2 {
+		t.Errorf("digest %s by %v, the release gives %s", got.Digest, slices.Sorted(maps.Keys(got.WorkersUsed)), want.Digest)
+	}
+}
