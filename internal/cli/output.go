@@ -229,11 +229,3 @@ func PrintNotes(w io.Writer, notes []string) error {
 	}
 	return out.Err
 }
-
-// NumberOf returns n with a noun in the singular or the plural.
-func NumberOf(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(n, " ", noun)
-}

@@ -131,3 +131,11 @@ func Significant(x float64) string {
 	}
 	return strconv.FormatFloat(x, 'f', decimals, 64)
 }
+
+// NumberOf returns n with a noun in the singular or the plural.
+func NumberOf(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}

@@ -16,6 +16,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
+	"convoy/internal/text"
 )
 
 // Deleting has the flags of the commands that delete.
@@ -91,7 +92,7 @@ func (d *Deleting) PrintDeletion(w io.Writer, verb string, plan *api.Deletion) e
 	if n := len(plan.GetJobs()) + int(plan.GetMoreJobs()); n > shown {
 		parts = append(parts, fmt.Sprintf("%d jobs (the first %d are shown)", n, shown))
 	} else if n > 0 {
-		parts = append(parts, cli.NumberOf(n, "job"))
+		parts = append(parts, text.NumberOf(n, "job"))
 	}
 	if n := len(plan.GetSets()); n > 0 {
 		blobs := 0

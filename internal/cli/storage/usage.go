@@ -69,7 +69,7 @@ func listingStorage(r *remote.Flags, request *api.UsageRequest, c *cobra.Command
 
 func printUsage(w io.Writer, request *api.UsageRequest, u *api.UsageResponse) error {
 	out := cli.Printer{To: w, Err: printStored(w, u.Jobs, u.Sets)}
-	count, more := cli.NumberOf(int(u.Count), "job"), ""
+	count, more := text.NumberOf(int(u.Count), "job"), ""
 	if request.Sets {
 		count = countSets(int(u.Count), int(u.Blobs))
 	}
@@ -97,7 +97,7 @@ var kinds = map[api.SetKind]string{api.SetKind_SET_KIND_DATA: "data", api.SetKin
 
 // countSets says how many of all entries are data sets, and how many are blobs.
 func countSets(all, blobs int) string {
-	sets, weights := cli.NumberOf(all-blobs, "data set"), cli.NumberOf(blobs, "set")+" of weights"
+	sets, weights := text.NumberOf(all-blobs, "data set"), text.NumberOf(blobs, "set")+" of weights"
 	switch blobs {
 	case 0:
 		return sets

@@ -51,7 +51,7 @@ func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
 		return err
 	}
 	t, err := scaling.ToAccuracy(c.Context(), g, curves, func(e scaling.Estimate) {
-		_, _ = fmt.Fprintf(c.ErrOrStderr(), "%s, %s%s: %s s an epoch\n", e.Folder, cli.NumberOf(e.Workers, "worker"), text.If(e.Link != "", ", "+e.Link), text.Significant(e.EpochSeconds))
+		_, _ = fmt.Fprintf(c.ErrOrStderr(), "%s, %s%s: %s s an epoch\n", e.Folder, text.NumberOf(e.Workers, "worker"), text.If(e.Link != "", ", "+e.Link), text.Significant(e.EpochSeconds))
 	})
 	if err == nil {
 		err = drawScaling(plot, timePanels(t))
@@ -75,7 +75,7 @@ const notReached = "not reached"
 func PrintTimes(w io.Writer, t scaling.Times) error {
 	out := cli.Printer{To: w}
 	out.Printf("time to an accuracy of %s; %s, %s a worker%s\n\n", text.Percent(t.Accuracy),
-		cli.NumberOf(t.Replicas, "coordinator"), cli.NumberOf(t.Threads, "thread"), linkFaults(t.Delay, 100*t.Loss))
+		text.NumberOf(t.Replicas, "coordinator"), text.NumberOf(t.Threads, "thread"), linkFaults(t.Delay, 100*t.Loss))
 	rows := [][]string{{"RUN", "MODEL", "BATCH", "LOCAL STEPS", "WIRE", "EPOCHS", "BEST", "EPOCHS NEEDED"}}
 	for _, r := range t.Runs {
 		needed := cmp.Or(text.If(r.Needed > 0, fmt.Sprint(r.Needed)), notReached)
@@ -153,10 +153,10 @@ func timePanels(t scaling.Times) (panels []picture.Panel) {
 }
 
 func seriesName(t scaling.Times, r scaling.Training) string {
-	about := []string{cmp.Or(t.Model, r.Model), fmt.Sprint("batch ", r.Batch), cli.NumberOf(r.LocalSteps, "local step"), r.Wire}
-	outcome := "after " + cli.NumberOf(r.Needed, "epoch")
+	about := []string{cmp.Or(t.Model, r.Model), fmt.Sprint("batch ", r.Batch), text.NumberOf(r.LocalSteps, "local step"), r.Wire}
+	outcome := "after " + text.NumberOf(r.Needed, "epoch")
 	if r.Needed == 0 {
-		outcome = notReached + " in " + cli.NumberOf(r.Epochs, "epoch")
+		outcome = notReached + " in " + text.NumberOf(r.Epochs, "epoch")
 	}
 	return fmt.Sprintf("%s: %s %s%s", strings.Join(about, ", "), text.Percent(t.Accuracy), outcome, text.If(t.Model != "", ", assumed from "+r.Model))
 }

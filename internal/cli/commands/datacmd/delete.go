@@ -9,6 +9,7 @@ import (
 	"convoy/internal/cli"
 	"convoy/internal/cli/remote"
 	"convoy/internal/cli/storage"
+	"convoy/internal/text"
 )
 
 func deleteCommand() *cobra.Command {
@@ -32,7 +33,7 @@ for confirmation. Your own files stay, and the next job uploads them again.`,
 				for _, set := range plan.Sets {
 					if set.Jobs > 0 {
 						cli.Note(c, fmt.Sprintf("%s used %s: models and ledgers stay, but the cluster can no longer supply the files to verify, evaluate or continue them",
-							cli.NumberOf(int(set.Jobs), "ended job"), set.Title()))
+							text.NumberOf(int(set.Jobs), "ended job"), set.Title()))
 					}
 				}
 				return d.CarryOut(c, cl, plan, true)

@@ -11,6 +11,7 @@ import (
 	"convoy/internal/cli/remote"
 	"convoy/internal/cli/storage"
 	"convoy/internal/system/failure"
+	"convoy/internal/text"
 )
 
 func deleteCommand(r *remote.Flags) *cobra.Command {
@@ -65,7 +66,7 @@ func planJobDeletion(c *cobra.Command, cl *client.Client, names, where []string)
 	}
 	plan, err := cl.PlanJobDeletion(c.Context(), names, true)
 	if n := len(jobs) - len(plan.GetJobs()); err == nil && n > 0 {
-		cli.Note(c, "skipping "+cli.NumberOf(n, "job")+": unfinished, in an unfinished sweep, tagged keep, or another user's")
+		cli.Note(c, "skipping "+text.NumberOf(n, "job")+": unfinished, in an unfinished sweep, tagged keep, or another user's")
 	}
 	return plan, err
 }

@@ -62,11 +62,11 @@ func (r evaluated) figureRows() [][]string {
 func (r evaluated) examples() string {
 	switch {
 	case r.LeftOut > 0:
-		return fmt.Sprintf("%d of %s", r.Examples, cli.NumberOf(r.Examples+r.LeftOut, r.kind()+"example"))
+		return fmt.Sprintf("%d of %s", r.Examples, text.NumberOf(r.Examples+r.LeftOut, r.kind()+"example"))
 	case r.kind() == "" && r.Examples > 1:
 		return fmt.Sprintf("all %d examples", r.Examples)
 	}
-	return cli.NumberOf(r.Examples, r.kind()+"example")
+	return text.NumberOf(r.Examples, r.kind()+"example")
 }
 
 // kind is the word before "examples", with its space. It is empty if they are the whole set.

@@ -213,7 +213,7 @@ func (s *survey) failures() error {
 }
 
 func (s *survey) summary() string {
-	return cli.NumberOf(s.read, "image") + text.If(s.unread > 0, ", and "+cli.NumberOf(s.unread, "unreadable file"))
+	return text.NumberOf(s.read, "image") + text.If(s.unread > 0, ", and "+text.NumberOf(s.unread, "unreadable file"))
 }
 
 func (s *survey) end() {
