@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"convoy/internal/lab/scaling"
@@ -47,7 +46,7 @@ func timeToAccuracy(ctx context.Context, m *machine, model string) ([]row, error
 // rowsOfTimes returns a row for each estimate, but only one for a run that missed the accuracy.
 func rowsOfTimes(model string, t scaling.Times) (rows []row) {
 	for _, e := range t.Estimates {
-		run := t.Runs[slices.IndexFunc(t.Runs, func(r scaling.Training) bool { return r.Folder == e.Folder })]
+		run := t.Of(e)
 		batches, link := fmt.Sprintf("%d × %d", run.Batch, run.LocalSteps), e.Link
 		if e.Basis == scaling.Alone {
 			link = "none"

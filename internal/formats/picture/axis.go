@@ -20,9 +20,10 @@ const (
 type axis struct {
 	low, high float64
 	log       bool
-	whole     bool // only integers have ticks
-	binary    bool // only powers of two have ticks
-	cut       bool // some values are above high
+	whole     bool      // only integers have ticks
+	binary    bool      // only powers of two have ticks
+	cut       bool      // some values are above high
+	marks     []float64 // if not nil, the ascending values that have ticks
 }
 
 // fitAxis returns an axis for values from low to high, with room for marks at both ends.
@@ -50,6 +51,8 @@ func (a axis) at(v float64) float64 {
 func (a axis) ticks() []Tick {
 	var list []Tick
 	switch {
+	case a.marks != nil:
+		list = a.markedTicks()
 	case a.binary:
 		list = binaryTicks(a.low, a.high)
 	case a.log && a.high >= 6*a.low:
@@ -60,6 +63,16 @@ func (a axis) ticks() []Tick {
 	if a.cut {
 		list = slices.DeleteFunc(list, func(t Tick) bool { return a.at(t.At) > 0.93 })
 		list = append(list, Tick{a.high, "≥" + label(a.high, a.high)})
+	}
+	return list
+}
+
+// markedTicks leaves out marks whose labels would touch the one before.
+func (a axis) markedTicks() (list []Tick) {
+	for _, v := range a.marks {
+		if len(list) == 0 || a.at(v)-a.at(list[len(list)-1].At) > 0.06 {
+			list = append(list, Tick{v, label(v, v)})
+		}
 	}
 	return list
 }

@@ -28,7 +28,7 @@ func Curves(runs []Run, split, metric, format string) ([]byte, error) {
 		names = append(names, r.Name)
 		losses, accuracies = append(losses, loss.Curve(false, DefaultSmoothing)), append(accuracies, accuracy)
 	}
-	return drawSheet(format, legend{names},
+	return drawSheet(format, frame{legend: legend{names}},
 		panelOf("training loss", "training step", losses, Automatic), panelOf(split+" "+metric+", %", "epoch", accuracies, Linear))
 }
 
@@ -68,7 +68,7 @@ func Comparison(runs []Compared, columns [][]string, split, metric, format strin
 		}
 		return panelOf(title, "epoch", curves, scale)
 	}
-	return drawSheet(format, append(legend{names}, columns...),
+	return drawSheet(format, frame{legend: append(legend{names}, columns...)},
 		byEpoch("training loss", Automatic, func(e Epoch) float64 { return e.TrainLoss }),
 		byEpoch(split+" loss", Automatic, func(e Epoch) float64 { return e.Loss }),
 		byEpoch(split+" "+metric+", %", Linear, func(e Epoch) float64 { return 100 * e.Accuracy }))

@@ -1,6 +1,9 @@
 package picture
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Series is a named list of points with their ranges: Low and High have one value for each
 // point, or none.
@@ -10,20 +13,37 @@ type Series struct {
 	Low, High []float64
 }
 
+// Ideal is what a panel's values would be with perfect scaling.
+type Ideal int
+
+// The ideals.
+const (
+	NoIdeal      Ideal = iota
+	Proportional       // the number of workers
+	Complete           // 100 %
+)
+
 // Panel is a chart of series by number of workers.
 type Panel struct {
-	Title  string
+	Title  string // the quantity and its unit
 	Series []Series
-	// SpeedUp makes the values' axis logarithmic, and adds a pale line for perfect scaling.
-	SpeedUp bool
+	Ideal  Ideal
+	Log    bool // the values' axis is logarithmic instead of beginning at 0
 }
 
-// Scaling draws panels beside each other, and encodes the picture in one of Formats. They share
-// one legend, so all must have their series in one order.
-func Scaling(panels []Panel, format string) ([]byte, error) {
+// Scaling is a picture of panels beside each other. They share one legend, so all must have their
+// series in one order.
+type Scaling struct {
+	Title  string
+	Lines  []string // below the title
+	Panels []Panel
+}
+
+// Encode draws the picture in one of Formats.
+func (s Scaling) Encode(format string) ([]byte, error) {
 	var drawn []panel
 	names := []string{" "} // no heading
-	for i, p := range panels {
+	for i, p := range s.Panels {
 		var curves []Curve
 		var all Path
 		for _, s := range p.Series {
@@ -38,28 +58,49 @@ func Scaling(panels []Panel, format string) ([]byte, error) {
 			}
 			curves, all = append(curves, c), finitePoints(all, c.Line, c.bars)
 		}
-		plane, perfect := scalingPlane(all, p.SpeedUp)
-		drawn = append(drawn, panel{plane.chart(curves), p.Title, "workers", plane.places(perfect)})
+		plane, ideal := p.plane(all)
+		drawn = append(drawn, panel{plane.chart(curves), p.Title, "workers", plane.places(ideal)})
 	}
-	return drawSheet(format, legend{names}, drawn...)
+	guided := slices.ContainsFunc(s.Panels, func(p Panel) bool { return p.Ideal != NoIdeal })
+	if guided {
+		names = append(names, "ideal: N workers are N times as fast as one")
+	}
+	return drawSheet(format, frame{s.Title, s.Lines, legend{names}, guided}, drawn...)
 }
 
-// scalingPlane fits axes to points. For speed-ups it also returns the line of perfect scaling.
-func scalingPlane(points Path, speedUp bool) (p plane, perfect Path) {
-	low, high := Point{math.Inf(1), math.Inf(1)}, Point{}
+// linearWorkers is the largest ratio of worker counts that gets a linear axis.
+const linearWorkers = 8
+
+// plane fits axes to a panel's points, with a tick at each number of workers. It also returns the
+// ideal line.
+func (p Panel) plane(points Path) (_ plane, ideal Path) {
+	var workers []float64
+	low, high := math.Inf(1), 0.0
 	for _, v := range points {
 		if v.X > 0 && v.Y > 0 {
-			low, high = Point{min(low.X, v.X), min(low.Y, v.Y)}, Point{max(high.X, v.X), max(high.Y, v.Y)}
+			workers, low, high = append(workers, v.X), min(low, v.Y), max(high, v.Y)
 		}
 	}
-	if high.X == 0 { // there are none
-		low, high = Point{1, 1}, Point{1, 1}
+	if workers == nil {
+		workers, low, high = []float64{1}, 1, 1
 	}
-	high.X = max(high.X, 2*low.X)
-	p = plane{x: fitAxis(low.X, high.X, true), y: axis{high: 1.04 * high.Y}}
-	if speedUp {
-		p.y, perfect = fitAxis(min(low.Y, low.X), max(high.Y, high.X), true), Path{{low.X, low.X}, {high.X, high.X}}
+	slices.Sort(workers)
+	fewest := workers[0]
+	most := max(workers[len(workers)-1], fewest+1)
+	switch p.Ideal {
+	case Proportional:
+		ideal = Path{{fewest, fewest}, {most, most}}
+	case Complete:
+		ideal = Path{{fewest, 100}, {most, 100}}
 	}
-	p.x.binary, p.y.binary = true, speedUp
-	return p, perfect
+	for _, v := range ideal {
+		low, high = min(low, v.Y), max(high, v.Y)
+	}
+	x, y := fitAxis(fewest, most, most > linearWorkers*fewest), axis{high: 1.04 * high}
+	x.marks = workers
+	if doubling := x.log && p.Ideal == Proportional; doubling || p.Log { // so the ideal stays straight
+		y = fitAxis(low, high, true)
+		y.binary = doubling
+	}
+	return plane{x: x, y: y}, ideal
 }

@@ -37,53 +37,74 @@ func styleOf(i int) style {
 type panel struct {
 	Chart
 	title, xLabel string
-	guide         Path // a pale line behind the curves
+	guide         Path // a dashed line behind the curves
 }
 
-// A sheet has panels beside each other, above a legend.
+var guideStyle = style{pale, 1.2, []float64{5, 5}}
+
+// A frame has the texts around the panels.
+type frame struct {
+	title  string   // may be empty, if lines is too
+	lines  []string // below the title
+	legend legend
+	guided bool // the legend's last row names the panels' guide
+}
+
+// A sheet has panels beside each other, in a frame.
 type sheet struct {
 	canvas
 	fonts *pen
+	top   int // the height of the frame's title and lines
 }
 
-func drawSheet(format string, below legend, panels ...panel) ([]byte, error) {
+func drawSheet(format string, f frame, panels ...panel) ([]byte, error) {
 	fonts := tools()
-	parts := below.parts(fonts.text)
-	partHeight := (len(below[0]) + 1) * legendLine
-	c, err := newCanvas(format, legendTop+len(parts)*partHeight-legendLine)
+	parts := f.legend.parts(fonts.text)
+	partHeight := (len(f.legend[0]) + 1) * legendLine
+	top := 0
+	if f.title != "" {
+		top = sheetMargin + (len(f.lines)+1)*lineHeight
+	}
+	c, err := newCanvas(format, top+legendTop+len(parts)*partHeight-legendLine)
 	if err != nil {
 		return nil, err
 	}
-	s := sheet{c, fonts}
+	s := sheet{c, fonts, top}
+	if f.title != "" {
+		s.write(fonts.title, ink, start, sheetMargin, sheetMargin, f.title)
+	}
+	for i, line := range f.lines {
+		s.write(fonts.text, ink, start, sheetMargin, sheetMargin+4+(i+1)*lineHeight, line)
+	}
 	step := (sheetWidth - sheetMargin) / len(panels)
 	for i, p := range panels {
 		s.panel(p, sheetMargin+i*step, (i+1)*step)
 	}
 	for i, part := range parts {
-		s.legend(part, legendTop+i*partHeight)
+		s.legend(part, top+legendTop+i*partHeight, f.guided)
 	}
 	return s.encode()
 }
 
 // panel draws a chart and its labels between two columns of pixels.
 func (s sheet) panel(p panel, from, right int) {
-	left := from
+	left, top := from, s.top+plotTop
 	for _, t := range p.YTicks {
 		left = max(left, from+width(s.fonts.text, t.Label)+8)
 	}
 	pixels := func(places ...Point) Path {
 		path := make(Path, len(places))
 		for i, at := range places {
-			path[i] = Point{float64(left) + at.X*float64(right-left)/100, plotTop + at.Y*plotHeight/100}
+			path[i] = Point{float64(left) + at.X*float64(right-left)/100, float64(top) + at.Y*plotHeight/100}
 		}
 		return path
 	}
-	const bottom = plotTop + plotHeight
-	s.write(s.fonts.title, ink, middle, (left+right)/2, plotTop-18, p.title)
+	bottom := top + plotHeight
+	s.write(s.fonts.title, ink, middle, (left+right)/2, top-18, p.title)
 	s.write(s.fonts.text, pale, middle, (left+right)/2, bottom+40, p.xLabel)
 	for _, t := range p.XTicks {
 		x := int(pixels(Point{X: t.At})[0].X)
-		s.rule(hair, x, plotTop, x, bottom)
+		s.rule(hair, x, top, x, bottom)
 		s.write(s.fonts.text, ink, middle, x, bottom+18, t.Label)
 	}
 	for _, t := range p.YTicks {
@@ -91,9 +112,9 @@ func (s sheet) panel(p panel, from, right int) {
 		s.rule(hair, left, y, right, y)
 		s.write(s.fonts.text, ink, end, left-8, y+textSize/3, t.Label)
 	}
-	s.rule(pale, left, plotTop, left, bottom)
+	s.rule(pale, left, top, left, bottom)
 	s.rule(pale, left, bottom, right, bottom)
-	s.line(pixels(p.guide...), style{pale, 0.8, nil})
+	s.line(pixels(p.guide...), guideStyle)
 	for _, c := range p.Strokes { // behind all lines
 		s.band(pixels(c.Band...), styleOf(c.Run).colour)
 	}
@@ -148,7 +169,7 @@ func (l legend) parts(f face) []legend {
 }
 
 // legend draws a table whose heading has its baseline at top.
-func (s sheet) legend(l legend, top int) {
+func (s sheet) legend(l legend, top int, guided bool) {
 	x := sheetMargin + legendSample + legendGap/2
 	for _, column := range l {
 		colour := pale // of the heading
@@ -161,6 +182,10 @@ func (s sheet) legend(l legend, top int) {
 	s.rule(hair, sheetMargin, top+5, x-legendGap, top+5)
 	for run := range len(l[0]) - 1 {
 		y := float64(top + (run+1)*legendLine - textSize/3)
-		s.line(Path{{sheetMargin, y}, {sheetMargin + legendSample, y}}, styleOf(run))
+		sample := styleOf(run)
+		if guided && run == len(l[0])-2 {
+			sample = guideStyle
+		}
+		s.line(Path{{sheetMargin, y}, {sheetMargin + legendSample, y}}, sample)
 	}
 }

@@ -45,7 +45,7 @@ func (g Goal) Check() error {
 	case !(g.Accuracy > 0 && g.Accuracy <= 1): // NaN is neither
 		return fmt.Errorf("an accuracy of %g: want a share above 0 and up to 1, such as 0.9", g.Accuracy)
 	case len(g.Replicas) != 1:
-		return errors.New("the time to an accuracy is for one number of replicas, such as --replicas 3")
+		return errors.New("the time to an accuracy is for one number of coordinators, such as --replicas 3")
 	case g.Calculate && len(g.Links) == 0:
 		return errors.New("a calculation needs the links' rate: add --link-rate, such as --link-rate 100mbit")
 	case g.Calculate && g.Loss != 0:
@@ -54,7 +54,7 @@ func (g Goal) Check() error {
 	if _, err := models.Lookup(g.Model); err != nil && g.Model != "" {
 		return err
 	}
-	return g.on(g.links()[0]).checkClusters()
+	return g.on(g.links()[0]).CheckClusters()
 }
 
 func (g Goal) links() []hosts.Rate {
@@ -91,7 +91,7 @@ func (g Goal) CheckLinks() error {
 func CheckRecipe(r job.Recipe) error {
 	switch {
 	case len(r.Stages) > 0 || len(r.Weights.Freeze) > 0:
-		return errors.New("with stages or frozen layers, steps differ in their costs: take a job that trains all layers from its first step")
+		return errors.New("with stages or frozen layers, steps differ in their costs: take a job that trains all layers from its first step, or leave out --to-accuracy to measure its throughput")
 	case r.Schedule.Start != job.Start{}:
 		return errors.New("it continues another run, whose time is not known: take a job that starts with epoch 1")
 	case r.Simulated() > 0:
@@ -144,30 +144,41 @@ type Times struct {
 	Loss      float64    `json:"packet_loss,omitempty"` // 0 to 1
 	Runs      []Training `json:"runs"`
 	Estimates []Estimate `json:"estimates"` // by run; one worker first, then by link and workers
+	Verdict   string     `json:"verdict"`
+	Problem   string     `json:"problem,omitempty"` // why estimates are missing
+}
+
+// Of returns the run of an estimate.
+func (t Times) Of(e Estimate) Training {
+	return t.Runs[slices.IndexFunc(t.Runs, func(r Training) bool { return r.Folder == e.Folder })]
 }
 
 // ToAccuracy estimates how long each run would take to reach an accuracy, for one worker and for
-// each other number of workers on each link. It calls see after each estimate.
-func ToAccuracy(ctx context.Context, g Goal, curves []Curve, see func(Estimate)) (Times, error) {
+// each other number of workers on each link. It calls see after each estimate. It stops at the first
+// error. The result then has the estimates before it.
+func ToAccuracy(ctx context.Context, g Goal, curves []Curve, see func(Estimate)) (t Times, err error) {
 	if err := g.Check(); err != nil {
 		return Times{}, err
 	}
-	t := Times{Accuracy: g.Accuracy, Model: g.Model, Replicas: g.Replicas[0], Threads: g.Threads, Delay: g.Delay.Seconds(), Loss: g.Loss / 100}
+	t = Times{Accuracy: g.Accuracy, Model: g.Model, Replicas: g.Replicas[0], Threads: g.Threads, Delay: g.Delay.Seconds(), Loss: g.Loss / 100}
 	for _, c := range curves {
 		run := trainingOf(c, g.Accuracy)
 		t.Runs = append(t.Runs, run)
-		if err := g.estimate(ctx, c, func(e Estimate) {
+		if err = g.estimate(ctx, c, func(e Estimate) {
 			if e.Seconds = float64(run.Needed) * e.EpochSeconds; run.Needed == 0 {
 				e.Seconds = math.NaN()
 			}
 			t.Estimates = append(t.Estimates, e)
 			see(e)
 		}); err != nil {
-			return t, fmt.Errorf("%s: %w", c.Run, err)
+			err = fmt.Errorf("%s: %w", c.Run, err)
+			t.Problem = err.Error()
+			break
 		}
 	}
 	t.compare()
-	return t, nil
+	t.Verdict = t.verdict()
+	return t, err
 }
 
 func trainingOf(c Curve, goal float64) Training {

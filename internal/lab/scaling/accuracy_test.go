@@ -42,13 +42,13 @@ func TestGoalCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, spoil := range map[string]func(*Goal){
-		"an accuracy of 90":      func(g *Goal) { g.Accuracy = 90 },
-		"an accuracy of NaN":     func(g *Goal) { g.Accuracy = math.NaN() },
-		"one number of replicas": func(g *Goal) { g.Replicas = []int{1, 3} },
-		"needs the links' rate":  func(g *Goal) { g.Links = nil },
-		"can only be measured":   func(g *Goal) { g.Loss = 1 },
-		"no model":               func(g *Goal) { g.Model = "lenot" },
-		"0 workers":              func(g *Goal) { g.Workers = []int{0} },
+		"an accuracy of 90":          func(g *Goal) { g.Accuracy = 90 },
+		"an accuracy of NaN":         func(g *Goal) { g.Accuracy = math.NaN() },
+		"one number of coordinators": func(g *Goal) { g.Replicas = []int{1, 3} },
+		"needs the links' rate":      func(g *Goal) { g.Links = nil },
+		"can only be measured":       func(g *Goal) { g.Loss = 1 },
+		"no model":                   func(g *Goal) { g.Model = "lenot" },
+		"0 workers":                  func(g *Goal) { g.Workers = []int{0} },
 	} {
 		g := soundGoal()
 		spoil(&g)

@@ -8,7 +8,9 @@ import (
 
 	"convoy/client"
 	"convoy/data"
+	"convoy/job"
 	"convoy/models"
+	"convoy/weights"
 )
 
 // Job is a job that goes on for longer than anything is measured, on digits that
@@ -17,7 +19,7 @@ type Job struct {
 	Model        string
 	Batch        int // examples of a step
 	MicroBatches int
-	Workers      int // the job waits for all of them
+	Workers      int // the job waits for that many, and takes no more
 	Wire         string
 	WireUnit     int           // 0: the wire's own
 	Simulate     time.Duration // how long workers sleep instead of computing; 0: they compute
@@ -31,22 +33,34 @@ const (
 
 // Submit submits the job and returns its id.
 func (j Job) Submit(ctx context.Context, cl *client.Client) (id string, err error) {
-	file, err := j.file()
+	t, err := j.trial()
 	if err != nil {
 		return "", err
+	}
+	s, err := cl.Submit(ctx, t.submission())
+	return s.GetJob(), err
+}
+
+// trial generates the job's data set, and completes its file.
+func (j Job) trial() (trial, error) {
+	text, err := j.file()
+	if err != nil {
+		return trial{}, err
+	}
+	f, err := job.Parse(text, "the benchmark's job")
+	if err != nil {
+		return trial{}, err
 	}
 	digits := data.Digits()
 	about := digits.Manifest
 	about.Name, about.Generator = "scaling", 0
 	set, err := data.Import(about, first{digits.Train, examples}, first{digits.Test, tests})
 	if err != nil {
-		return "", err
+		return trial{}, err
 	}
-	s, err := cl.Submit(ctx, client.Submission{RequestID: requestID(), File: file, Data: set})
-	return s.GetJob(), err
+	loaded, err := weights.Load(f, set, nil) // whitening layers need kernels
+	return trial{Subject{loaded.File, set, loaded.Initial}, loaded.Recipe}, err
 }
-
-func requestID() string { return fmt.Sprintf("scaling-%d", time.Now().UnixNano()) }
 
 // first is the first n examples of a split.
 type first struct {
@@ -67,7 +81,7 @@ func (j Job) file() ([]byte, error) {
 		fmt.Fprintf(&b, "input: {resize: %dx%d}\n", in.H, in.W)
 	}
 	fmt.Fprintf(&b, "epochs: 10000\nbatch: %d\nmicro_batches: %d\nseed: %d\n", j.Batch, j.MicroBatches, seed)
-	fmt.Fprintf(&b, "optimizer: {lr: 0.001}\nworkers: {min: %d}\n", j.Workers)
+	fmt.Fprintf(&b, "optimizer: {lr: 0.001}\nworkers: {min: %[1]d, max: %[1]d}\n", j.Workers)
 	if j.Wire != "" {
 		fmt.Fprintf(&b, "wire: {format: %s, unit: %d}\n", j.Wire, j.WireUnit)
 	}

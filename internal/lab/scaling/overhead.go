@@ -138,13 +138,9 @@ func stepEnds(ctx context.Context, cluster *local.Cluster, id string, n int, lim
 	}); err != nil {
 		return nil, err
 	}
-	for len(ends) < n { // the ledger's file follows the log
-		for row, err := range cluster.Client().Rows(ctx, id, uint64(len(ends))) {
-			if err != nil {
-				return nil, fmt.Errorf("ledger of %s: %w", id, err)
-			}
-			ends = append(ends, time.Duration(row.DoneUnixNanos()))
-		}
+	rows, err := readLedger(ctx, cluster.Client(), id, n)
+	for _, row := range rows {
+		ends = append(ends, time.Duration(row.DoneUnixNanos()))
 	}
-	return ends[:n], nil
+	return ends, err
 }

@@ -1,11 +1,11 @@
 // Package scaling measures how much faster training gets with more workers, and what
-// replicas cost. It runs one job on clusters of different sizes.
+// coordinators cost. It runs one job with different numbers of workers.
 //
-// Each point is a cluster of real processes (package local) with a NATS server, so it includes
-// Raft, gRPC, disks and all bytes on the wire. Results are medians of several parts of one
-// run, with the lowest and the highest one. Speed-up and efficiency follow Amdahl's law with
-// one batch for all workers (strong scaling), and Gustafson's law with a batch for each (weak
-// scaling).
+// Each point is a job on the user's cluster (existing.go), or on a new cluster of real processes
+// (started.go), so it includes Raft, gRPC, disks and all bytes on the wire. Results are medians of
+// several parts of one run, with the lowest and the highest one. Speed-up and efficiency follow
+// Amdahl's law with one batch for all workers (strong scaling), and Gustafson's law with a batch
+// for each (weak scaling).
 //
 // step.go has the bytes that a step needs, and accuracy.go the time to an accuracy.
 package scaling
@@ -18,8 +18,8 @@ import (
 	"slices"
 	"time"
 
-	"convoy/internal/lab/local"
 	"convoy/internal/lab/local/hosts"
+	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/models"
 )
@@ -35,9 +35,16 @@ const (
 
 // Options are the settings of Run.
 type Options struct {
+	// Subject is the job to measure. Without one, Model trains on generated digits, as Batch, Wire,
+	// WireUnit and Simulate say.
+	Subject *Subject
+	// Existing is the cluster to measure. Without one, Run starts a cluster on this machine for each
+	// point, as Replicas, Threads, Link, Loss, Delay and Worker say.
+	Existing *Existing
+
 	Model        string
 	Batch        int // examples of a step, in weak mode of each worker's
-	MicroBatches int // of a step; 0 means 8, or the next power of two from the number of workers
+	MicroBatches int // of a step; 0: see microBatches
 	Mode         Mode
 	Workers      []int
 	Replicas     []int
@@ -56,7 +63,7 @@ type Options struct {
 	Worker string        // path of the worker's binary; empty: see local.FindWorker
 }
 
-// most is how many workers a point may have.
+// most is how many workers a point may start.
 const most = 64
 
 // longestDelay keeps a round trip well below Raft's timeouts.
@@ -64,15 +71,25 @@ const longestDelay = 100 * time.Millisecond
 
 // Check returns an error for the first invalid option.
 func (o Options) Check() error {
+	if err := o.CheckClusters(); err != nil {
+		return err
+	}
+	if o.Mode != Strong && o.Mode != Weak {
+		return fmt.Errorf("mode %q: want %s or %s", o.Mode, Strong, Weak)
+	}
+	if o.Subject == nil {
+		return o.checkGenerated()
+	}
+	_, err := o.trial(slices.Max(o.Workers))
+	return err
+}
+
+// checkGenerated checks the options that describe the job if there is no Subject.
+func (o Options) checkGenerated() error {
 	if _, err := models.Lookup(o.Model); err != nil {
 		return err
 	}
-	if err := o.checkClusters(); err != nil {
-		return err
-	}
 	switch {
-	case o.Mode != Strong && o.Mode != Weak:
-		return fmt.Errorf("mode %q: want %s or %s", o.Mode, Strong, Weak)
 	case o.Batch < 1 || o.Batch > examples:
 		return fmt.Errorf("batch %d: want 1 to %d examples", o.Batch, examples)
 	case o.MicroBatches < 0 || o.MicroBatches > 1024 || o.MicroBatches&(o.MicroBatches-1) != 0:
@@ -90,11 +107,11 @@ func (o Options) Check() error {
 	return nil
 }
 
-// checkClusters checks the options that do not describe the job.
-func (o Options) checkClusters() error {
+// CheckClusters checks the options that do not describe the job.
+func (o Options) CheckClusters() error {
 	switch {
 	case len(o.Workers) == 0 || len(o.Replicas) == 0:
-		return errors.New("want at least one number of workers and of replicas")
+		return errors.New("want at least one number of workers and of coordinators")
 	case o.Threads < 1 || o.Threads > 1024:
 		return fmt.Errorf("%d threads: want 1 to 1024", o.Threads)
 	case o.Loss != 0 && !(o.Loss >= 0.001 && o.Loss <= 20): // NaN is neither
@@ -109,91 +126,23 @@ func (o Options) checkClusters() error {
 		return fmt.Errorf("a measurement of %v: want 1 s to 1 h", o.Time)
 	}
 	for _, n := range o.Workers {
-		if n < 1 || n > most {
+		switch e := o.Existing; {
+		case e != nil && (n < 1 || n > len(e.workers)):
+			return fmt.Errorf("%d workers: want 1 to the cluster's %d, or add --local to start workers on this machine", n, len(e.workers))
+		case e == nil && (n < 1 || n > most):
 			return fmt.Errorf("%d workers: want 1 to %d", n, most)
 		}
 	}
 	for _, n := range o.Replicas {
 		if n < 1 || n > 9 {
-			return fmt.Errorf("%d replicas: want 1 to 9", n)
+			return fmt.Errorf("%d coordinators: want 1 to 9", n)
 		}
 	}
 	return nil
 }
 
-// Warnings returns reasons why the results may be misleading.
-func (o Options) Warnings() []string {
-	var w []string
-	if o.Simulate > 0 {
-		return []string{fmt.Sprintf("nothing is computed: workers sleep %v a step, so images/s measure only the coordination", o.Simulate)}
-	}
-	if !local.Pins {
-		w = append(w, "only Linux gives each worker cores of its own: here the figures vary more")
-	}
-	cores := runtime.NumCPU()
-	for _, n := range o.Workers {
-		if n*o.Threads > cores {
-			w = append(w, fmt.Sprintf("%d workers with %d threads share %d cores: they cannot be faster than fewer", n, o.Threads, cores))
-		}
-	}
-	return w
-}
-
-// Point is the result of one cluster.
-type Point struct {
-	Replicas     int     `json:"replicas" common:"replica_count"`
-	Workers      int     `json:"workers" common:"worker_count"`
-	Batch        int     `json:"batch"` // of a step
-	MicroBatches int     `json:"micro_batches"`
-	Pinned       bool    `json:"pinned"` // each worker had cores of its own
-	ImagesPerSec float64 `json:"images_per_second"`
-	Min          float64 `json:"min" common:"min_images_per_second"` // images/s
-	Max          float64 `json:"max" common:"max_images_per_second"`
-	StepMS       float64 `json:"step_ms" common:"step_seconds"`
-	SpeedUp      float64 `json:"speed_up"`   // over the fewest workers with as many replicas, times their number
-	Efficiency   float64 `json:"efficiency"` // speed-up over workers
-	// Shares of the workers' time: computing; waiting for the partials of others;
-	// the rest, which is sending, the leader's work, receiving and applying.
-	Compute       float64 `json:"compute"`
-	Wait          float64 `json:"wait"`
-	Communication float64 `json:"communication"`
-	Steps         int     `json:"steps" common:"measured_steps"` // measured
-	// OverheadMS is StepMS without the time in which a worker computes or sleeps.
-	OverheadMS float64 `json:"besides_ms" common:"besides_seconds"`
-	// CPUMS is the CPU time of the whole machine in a step. CoreLoad is the same without the
-	// computation, relative to what all cores offer in OverheadMS: from about 1 on, the cores
-	// limit the step and not the links. Only Linux has both.
-	CPUMS    float64 `json:"cpu_ms,omitempty" common:"cpu_seconds"`
-	CoreLoad float64 `json:"core_load,omitempty"`
-	AddedBy  Adder   `json:"added_by"`
-	AddedWhy string  `json:"added_why,omitempty"` // the leader added in place of the workers
-	// Digest names the state after DigestStep steps: c(t) of the ledger.
-	Digest     string `json:"digest"`
-	DigestStep int    `json:"digest_step"`
-	// Traffic is nil without Options.Link.
-	Traffic *Traffic `json:"traffic,omitempty"`
-
-	chains [][]byte
-}
-
-// Result has all points.
-type Result struct {
-	Model      string   `json:"model"`
-	Mode       Mode     `json:"mode"`
-	Threads    int      `json:"threads"`
-	SimulateMS int      `json:"simulate_ms" common:"simulate_seconds"` // 0: workers computed
-	Link       string   `json:"link,omitempty"`                        // rate of each process's network link
-	Loss       float64  `json:"loss_percent,omitempty" common:"packet_loss"`
-	Delay      float64  `json:"link_delay_seconds,omitempty"`
-	CPUs       int      `json:"cpus"`
-	Warnings   []string `json:"warnings"`
-	Points     []Point  `json:"points"`
-	// OneHash is true if all points have the same digest, as they must in strong mode.
-	OneHash bool `json:"one_hash"`
-}
-
-// Run measures every number of workers with every number of replicas, and calls
-// see after each point.
+// Run measures every number of workers with every number of coordinators, and calls see after
+// each point. It stops at the first error. The result then has the points before it.
 func Run(ctx context.Context, o Options, see func(Point)) (Result, error) {
 	if err := o.Check(); err != nil {
 		return Result{}, err
@@ -203,57 +152,87 @@ func Run(ctx context.Context, o Options, see func(Point)) (Result, error) {
 			return Result{}, err
 		}
 	}
+	r := o.emptyResult()
+	err := o.measureAll(ctx, func(p Point) {
+		r.Points = append(r.Points, p)
+		see(p)
+	})
+	if len(r.Points) > 0 {
+		r.compare()
+		r.Disturbances = r.disturbances()
+		r.Verdict = r.verdict()
+	}
+	if err != nil {
+		r.Problem = err.Error()
+	}
+	return r, err
+}
+
+func (o Options) emptyResult() Result {
 	r := Result{
-		Model: o.Model, Mode: o.Mode, Threads: o.Threads, SimulateMS: int(o.Simulate / time.Millisecond), Link: o.Link.String(),
+		Model: o.Model, Mode: o.Mode, Threads: o.Threads, SimulateMS: int(o.simulated() / time.Millisecond), Link: o.Link.String(),
 		Loss: o.Loss, Delay: o.Delay.Seconds(), CPUs: runtime.NumCPU(), Warnings: o.Warnings(),
 	}
-	for _, replicas := range o.Replicas {
+	if s := o.Subject; s != nil {
+		if r.Model, r.Data = s.File.Model, s.Set.Manifest.Name; r.Model == job.Listed {
+			r.Model = s.File.Name
+		}
+	}
+	if e := o.Existing; e != nil {
+		r.Cluster, r.Threads, r.CPUs = e.name, e.threads(), 0
+	}
+	return r
+}
+
+// measureAll passes each point to add. A point can be complete although cleaning up after it fails.
+func (o Options) measureAll(ctx context.Context, add func(Point)) error {
+	measure, coordinators := o.measureStarted, o.Replicas
+	if o.Existing != nil {
+		measure, coordinators = o.measureExisting, []int{o.Existing.replicas}
+	}
+	for _, replicas := range coordinators {
 		for _, workers := range o.Workers {
-			p, err := o.measure(ctx, replicas, workers)
+			t, err := o.trial(workers)
 			if err != nil {
-				return r, fmt.Errorf("%d replicas, %d workers: %w", replicas, workers, err)
+				return failure.Usage(err)
 			}
-			r.Points = append(r.Points, p)
-			see(p)
+			p := Point{Replicas: replicas, Workers: workers, Batch: t.Recipe.Batch, MicroBatches: t.Recipe.MicroBatches, usable: min(workers, shares(t.File))}
+			err = measure(ctx, t, &p)
+			if p.Steps > 0 {
+				add(p)
+			}
+			if err != nil {
+				return fmt.Errorf("%s: %w", p.Size(), err)
+			}
 		}
 	}
-	r.compare()
-	return r, nil
+	return nil
 }
 
-// compare computes speed-up and efficiency, and compares the digests.
-func (r *Result) compare() {
-	base := map[int]Point{} // of the fewest workers, by replicas
-	for _, p := range r.Points {
-		if b, ok := base[p.Replicas]; !ok || p.Workers < b.Workers {
-			base[p.Replicas] = p
-		}
+// simulated returns how long workers sleep in a step, or 0 if they compute.
+func (o Options) simulated() time.Duration {
+	if o.Subject != nil {
+		return time.Duration(o.Subject.File.SimulateComputeMS) * time.Millisecond
 	}
-	last := len(r.Points[0].chains)
-	for _, p := range r.Points {
-		last = min(last, len(p.chains))
-	}
-	digests := map[string]bool{}
-	for i := range r.Points {
-		p, b := &r.Points[i], base[r.Points[i].Replicas]
-		p.SpeedUp = p.ImagesPerSec / b.ImagesPerSec * float64(b.Workers)
-		p.Efficiency = p.SpeedUp / float64(p.Workers)
-		p.DigestStep = last
-		if last > 0 {
-			p.Digest = fmt.Sprintf("%x", p.chains[last-1])
-		}
-		digests[p.Digest] = true
-	}
-	r.OneHash = len(digests) == 1 && last > 0
+	return o.Simulate
 }
 
-// microBatches returns the default number of micro-batches for that many workers.
+// microBatches returns the number of micro-batches for that many workers. Unless the options fix
+// it, it doubles until all workers have one. In strong mode a Subject keeps its own, which is part
+// of its recipe.
 func (o Options) microBatches(workers int) int {
-	if o.MicroBatches > 0 {
-		return o.MicroBatches
-	}
 	m := 8
-	for m < slices.Max(o.Workers) && o.Mode == Strong || m < workers {
+	switch {
+	case o.MicroBatches > 0:
+		return o.MicroBatches
+	case o.Subject != nil && o.Mode == Strong:
+		return o.Subject.File.MicroBatches
+	case o.Subject != nil:
+		m = o.Subject.File.MicroBatches
+	case o.Mode == Strong:
+		workers = slices.Max(o.Workers)
+	}
+	for m < workers {
 		m *= 2
 	}
 	return m

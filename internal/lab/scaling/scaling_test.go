@@ -23,7 +23,7 @@ func TestCheck(t *testing.T) {
 		`mode "odd"`:           func(o *Options) { o.Mode = "odd" },
 		"at least one number":  func(o *Options) { o.Workers = nil },
 		"65 workers":           func(o *Options) { o.Workers = []int{65} },
-		"0 replicas":           func(o *Options) { o.Replicas = []int{0} },
+		"0 coordinators":       func(o *Options) { o.Replicas = []int{0} },
 		"0 threads":            func(o *Options) { o.Threads = 0 },
 		"batch 0":              func(o *Options) { o.Batch = 0 },
 		"for each of 2":        func(o *Options) { o.Mode, o.Batch = Weak, examples },
@@ -63,22 +63,31 @@ func TestMicroBatches(t *testing.T) {
 
 // A point's figures follow from what was seen of the job and of its workers.
 func TestFigures(t *testing.T) {
-	begin := time.Unix(100, 0)
-	p := Point{Batch: 10, Workers: 2}
-	var samples []sample
-	for i, steps := range []uint64{0, 10, 30, 40, 50, 60} {
-		samples = append(samples, sample{at: begin.Add(time.Duration(i) * time.Second), steps: 7 + steps})
+	p := Point{Workers: 2}
+	rows, samples, now := []*api.LedgerRow{{}}, []sample{{rows: 1}}, time.Duration(0)
+	add := func(took time.Duration, evaluation bool, workers ...string) {
+		now += took
+		rows = append(rows, &api.LedgerRow{Examples: 10, UnixNanos: int64(now), Evaluation: evaluation, Workers: workers})
 	}
-	p.rate(samples)
-	if p.ImagesPerSec != 100 || p.Min != 100 || p.Max != 200 || p.StepMS != 100 || p.Steps != 60 {
+	for _, ms := range []time.Duration{100, 50, 100, 100, 100} {
+		add(ms*time.Millisecond, false, "w2", "w1")
+		add(time.Minute, true, "w3") // must not count
+		add(ms*time.Millisecond, false, "w1")
+		samples = append(samples, sample{rows: uint64(len(rows))})
+	}
+	p.rate(samples, rows)
+	p.count(rows[1:])
+	if p.ImagesPerSec != 100 || p.Min != 100 || p.Max != 200 || p.StepMS != 100 || p.Steps != 10 || p.busy != 1.5 || strings.Join(p.ComputedBy, " ") != "w1 w2" {
 		t.Errorf("%+v", p)
 	}
 	worker := func(id string, up, compute, wait float64) *api.WorkerStatus {
-		return &api.WorkerStatus{Id: id, UpSeconds: up, ComputeSeconds: compute, WaitSeconds: wait}
+		return &api.WorkerStatus{Id: id, Job: "ours", UpSeconds: up, ComputeSeconds: compute, WaitSeconds: wait}
 	}
 	before := &api.ClusterStatus{Workers: []*api.WorkerStatus{worker("w1", 10, 5, 1), worker("w2", 20, 5, 2)}}
 	after := &api.ClusterStatus{Workers: []*api.WorkerStatus{worker("w1", 20, 12, 2), worker("w2", 30, 10, 5), worker("w3", 1, 1, 1)}}
-	p.shares(before, after)
+	before.Workers = append(before.Workers, worker("w4", 0, 0, 0))
+	after.Workers = append(after.Workers, &api.WorkerStatus{Id: "w4", Job: "another", UpSeconds: 10})
+	p.shares("ours", before, after)
 	if p.Compute != 0.6 || p.Wait != 0.2 || math.Abs(p.Communication-0.2) > 1e-9 {
 		t.Errorf("shares %g, %g, %g", p.Compute, p.Wait, p.Communication)
 	}

@@ -4,12 +4,10 @@ import (
 	"slices"
 	"strconv"
 
-	"convoy/data"
 	"convoy/gradient"
 	"convoy/internal/lab/local/hosts"
 	"convoy/job"
 	"convoy/models"
-	"convoy/nn"
 	"convoy/ps/division"
 )
 
@@ -24,24 +22,20 @@ const (
 	ByBoth    Adder = "both" // in turn; the bytes needed are those of ByWorkers
 )
 
-// Network is a model for the images of Job, with the format of its gradients.
+// Network is a recipe with the layout of its gradients.
 type Network struct {
-	layout     []gradient.Tensor
-	floatBytes int
+	recipe job.Recipe
+	layout []gradient.Tensor
 }
 
-// NewNetwork returns the network of a model. wire is as in Options.
-func NewNetwork(model, wire string) (Network, error) {
-	m, err := models.Lookup(model)
+// networkOf returns the network of a recipe in its last stage.
+func networkOf(r job.Recipe) (Network, error) {
+	net, err := models.ForRecipe(r)
 	if err != nil {
 		return Network{}, err
 	}
-	digits := data.Digits().Manifest
-	net, err := m.Build(digits.Classes, nn.Shape{C: digits.Channels, H: m.Input.H, W: m.Input.W}, nn.Options{})
-	if err != nil {
-		return Network{}, err
-	}
-	return Network{layout: net.Layout(), floatBytes: floatBytes(wire)}, nil
+	layout, err := r.LastStage().Layout(net.Layout())
+	return Network{r, layout}, err
 }
 
 func floatBytes(wire string) int {
@@ -64,9 +58,10 @@ type Step struct {
 
 // StepOf returns the step of a point.
 func (n Network) StepOf(p Point) Step {
-	form := job.Recipe{Batch: p.Batch}.WithFactors(n.layout).Form(n.layout)
+	r := n.recipe
+	r.Batch = p.Batch
 	return Step{
-		form: form, floatBytes: n.floatBytes, replicas: p.Replicas, workers: p.Workers,
+		form: r.WithFactors(n.layout).Form(n.layout), floatBytes: floatBytes(r.Wire), replicas: p.Replicas, workers: p.Workers,
 		batch: p.Batch, microBatches: p.MicroBatches, allReduce: p.AddedBy == ByWorkers || p.AddedBy == ByBoth,
 	}
 }

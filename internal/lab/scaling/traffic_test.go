@@ -10,7 +10,11 @@ const lenetFloats = 61706 // parameters, and so elements of a gradient
 
 func network(t *testing.T, model, wire string) Network {
 	t.Helper()
-	n, err := NewNetwork(model, wire)
+	j, err := Job{Model: model, Batch: 256, MicroBatches: 8, Workers: 1, Wire: wire}.trial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	n, err := networkOf(j.Recipe)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,15 +2,16 @@ package benchcmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"math"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"convoy/internal/cli"
 	"convoy/internal/cli/outfile"
@@ -23,16 +24,14 @@ import (
 
 // toAccuracy is `bench scaling --to-accuracy`.
 func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
-	if name := firstGiven(c, "batch", "micro-batches", "mode", "wire", "wire-unit", "simulate-compute"); name != "" {
+	if name := cmp.Or(f.givenJobFlag(c, "model", "set", "job"), firstGiven(c, "mode", "wire", "wire-unit", "simulate-compute")); name != "" {
 		return failure.Usagef("with --to-accuracy the jobs have their own settings: leave out --%s; --set changes a job file", name)
 	}
 	if len(args) == 0 {
 		return failure.Usagef("--to-accuracy needs jobs: name job files such as examples/lenet.yaml, or folders of runs")
 	}
 	g := scaling.Goal{Options: f.o, Accuracy: f.accuracy, Links: f.links, Calculate: f.calculate}
-	if !c.Flags().Changed("model") {
-		g.Model = ""
-	}
+	g.Model, f.curves.sets = textOf(c, "model"), c.Flag("set").Value.(pflag.SliceValue).GetSlice()
 	if !c.Flags().Changed("replicas") {
 		g.Replicas = []int{3}
 	}
@@ -50,16 +49,20 @@ func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	t, err := scaling.ToAccuracy(c.Context(), g, curves, func(e scaling.Estimate) {
-		_, _ = fmt.Fprintf(c.ErrOrStderr(), "%s, %s%s: %s s an epoch\n", e.Folder, text.NumberOf(e.Workers, "worker"), text.If(e.Link != "", ", "+e.Link), text.Significant(e.EpochSeconds))
-	})
-	if err == nil {
-		err = drawScaling(plot, timePanels(t))
-	}
+	overload, err := g.Overload(c.Context())
 	if err != nil {
 		return err
 	}
-	return f.output.Show(c, t, func(w io.Writer) error { return PrintTimes(w, t) })
+	if overload != "" {
+		cli.Note(c, overload)
+	}
+	t, err := scaling.ToAccuracy(c.Context(), g, curves, func(e scaling.Estimate) {
+		_, _ = fmt.Fprintf(c.ErrOrStderr(), "%s, %s%s: %s s an epoch\n", e.Folder, text.NumberOf(e.Workers, "worker"), text.If(e.Link != "", ", "+e.Link), text.Significant(e.EpochSeconds))
+	})
+	if len(t.Estimates) == 0 {
+		return err
+	}
+	return errors.Join(err, f.output.Show(c, t, func(w io.Writer) error { return PrintTimes(w, t) }), draw(plot, timesPicture(t)))
 }
 
 // bases explain the figures of scaling.Estimate.
@@ -83,14 +86,14 @@ func PrintTimes(w io.Writer, t scaling.Times) error {
 	}
 	out.Table(layout.Table{Second: "EPOCHS"}, rows)
 	out.Printf("\n")
-	rows = [][]string{{"RUN", "WORKERS", "LINK", "TIME", "SPEED-UP", "BASIS", "EPOCH S", "COMPUTE MS", "OVERHEAD MS"}}
+	rows = [][]string{{"RUN", "WORKERS", "LINK", "TIME", "SPEED-UP", "BASIS", "LOCAL STEPS", "EPOCH S", "COMPUTE MS", "OVERHEAD MS"}}
 	for _, e := range t.Estimates {
 		took, speedUp := notReached, "-"
 		if !math.IsNaN(e.Seconds) {
 			took, speedUp = text.Roughly(time.Duration(e.Seconds*float64(time.Second))), text.Significant(e.SpeedUp)
 		}
 		rows = append(rows, []string{
-			runName(t, e.Folder), fmt.Sprint(e.Workers), linkName(e), took, speedUp, e.Basis,
+			runName(t, e.Folder), fmt.Sprint(e.Workers), linkName(e), took, speedUp, e.Basis, fmt.Sprint(t.Of(e).LocalSteps),
 			text.Significant(e.EpochSeconds), text.Significant(1000 * e.Compute), text.Significant(1000 * e.Overhead),
 		})
 	}
@@ -102,6 +105,7 @@ func PrintTimes(w io.Writer, t scaling.Times) error {
 	if t.Model != "" {
 		out.Printf("\nThe times are those of %s, which was not trained: its epochs are assumed to be those of the runs.\n", t.Model)
 	}
+	out.Printf("\n%s\n", t.Verdict)
 	return out.Err
 }
 
@@ -119,44 +123,4 @@ func linkName(e scaling.Estimate) string {
 		return "none"
 	}
 	return cmp.Or(e.Link, "loopback")
-}
-
-// timePanels returns a chart for each link, with a curve for each run.
-func timePanels(t scaling.Times) (panels []picture.Panel) {
-	var links []scaling.Estimate // the first of each
-	unit, seconds := "seconds", 1.0
-	for _, e := range t.Estimates {
-		if e.Basis != scaling.Alone && !slices.ContainsFunc(links, func(known scaling.Estimate) bool { return known.Link == e.Link }) {
-			links = append(links, e)
-		}
-		if e.Seconds > 600 {
-			unit, seconds = "minutes", 60
-		}
-	}
-	if len(links) == 0 {
-		links = t.Estimates[:1]
-	}
-	for _, link := range links {
-		p := picture.Panel{Title: fmt.Sprintf("%s, %s: %s", linkName(link), link.Basis, unit)}
-		for _, r := range t.Runs {
-			s := picture.Series{Name: seriesName(t, r)}
-			for _, e := range t.Estimates {
-				if e.Folder == r.Folder && (e.Basis == scaling.Alone || e.Link == link.Link) {
-					s.Points = append(s.Points, picture.Point{X: float64(e.Workers), Y: e.Seconds / seconds})
-				}
-			}
-			p.Series = append(p.Series, s)
-		}
-		panels = append(panels, p)
-	}
-	return panels
-}
-
-func seriesName(t scaling.Times, r scaling.Training) string {
-	about := []string{cmp.Or(t.Model, r.Model), fmt.Sprint("batch ", r.Batch), text.NumberOf(r.LocalSteps, "local step"), r.Wire}
-	outcome := "after " + text.NumberOf(r.Needed, "epoch")
-	if r.Needed == 0 {
-		outcome = notReached + " in " + text.NumberOf(r.Epochs, "epoch")
-	}
-	return fmt.Sprintf("%s: %s %s%s", strings.Join(about, ", "), text.Percent(t.Accuracy), outcome, text.If(t.Model != "", ", assumed from "+r.Model))
 }

@@ -12,12 +12,12 @@ import (
 
 // Command returns `coordinator bench`.
 func Command() *cobra.Command {
-	return cli.Group("bench", "Benchmark training, inference and scaling on this machine",
+	return cli.Group("bench", "Benchmark training, inference and scaling",
 		"`step`"+` and `+"`kernels`"+` measure a worker's training step and the kernels of each
 layer on random data, without a cluster. `+"`infer`"+` measures inference throughput
-and latency. `+"`scaling`"+` measures distributed training by starting clusters on
-this machine. bench/README.md describes the method and compares the results with
-PyTorch.`,
+and latency. `+"`scaling`"+` measures distributed training on your cluster, or on
+clusters that it starts on this machine. bench/README.md describes the method
+and compares the results with PyTorch.`,
 		stepCommand(), kernelsCommand(), inferCommand(), scalingCommand())
 }
 

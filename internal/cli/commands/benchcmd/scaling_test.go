@@ -27,7 +27,7 @@ func TestScalingShowsLinks(t *testing.T) {
 	r.Link, r.Delay, r.Loss = "1gbit", 0.02, 0.5
 	r.Points[0].Traffic = &scaling.Traffic{Leader: "r1", BusiestLink: "r1 in", BusiestGradients: 15.83, CarriedNeeded: 1.556, PayloadNeeded: 1.5}
 	text := shown()
-	for _, want := range []string{"each process has a link of 1gbit; links delay packets by 20 ms; links lose 0.5 %", "BUSIEST LINK GRADIENTS CARRIED/NEEDED", "leader 200 300 75 % r1 in, leader 15.8 1.56 1.50"} {
+	for _, want := range []string{"each process has a link of 1gbit; links delay packets by 20 ms; links lose 0.5 %", "BUSIEST LINK GRADIENTS CARRIED/NEEDED", "leader 200 300 r1 in, leader 15.8 1.56 1.50"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing in: %s", want, text)
 		}
@@ -46,7 +46,7 @@ func TestTimesHaveAChartForEachLink(t *testing.T) {
 			scaling.Estimate{Folder: folder, Workers: 8, Link: "1gbit", Basis: scaling.Simulated, Seconds: seconds / 4})
 	}
 	panels := timePanels(times)
-	if len(panels) != 2 || panels[1].Title != "1gbit, simulated: minutes" {
+	if len(panels) != 2 || panels[1].Title != "minutes on 1gbit (simulated)" {
 		t.Fatalf("%+v", panels)
 	}
 	reached, missed := panels[1].Series[0], panels[1].Series[1]

@@ -1,0 +1,158 @@
+package scaling
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+)
+
+// Existing is a cluster that runs already, and that others may use too.
+type Existing struct {
+	Owner string       // of the benchmark's jobs
+	Note  func(string) // says why a job has not started yet
+
+	client   *client.Client
+	name     string
+	replicas int
+	workers  []*api.WorkerStatus // that the leader hears
+	jobs     []string            // that run or wait
+}
+
+// Inspect asks a cluster for its members and its jobs. It fails if there is no worker.
+func Inspect(ctx context.Context, cl *client.Client) (*Existing, error) {
+	s, err := cl.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	e := &Existing{client: cl, name: s.GetCluster(), replicas: len(s.GetReplicas())}
+	e.workers = slices.DeleteFunc(s.GetWorkers(), func(w *api.WorkerStatus) bool { return w.GetThreads() == 0 })
+	if len(e.workers) == 0 {
+		return nil, fmt.Errorf("cluster %s has no worker: start some, or add --local to start a cluster on this machine", e.name)
+	}
+	for _, phase := range []api.Phase{api.Phase_PHASE_RUNNING, api.Phase_PHASE_QUEUED} {
+		ids, err := e.find(ctx, "phase="+phase.Name())
+		if err != nil {
+			return nil, err
+		}
+		e.jobs = append(e.jobs, ids...)
+	}
+	return e, nil
+}
+
+// find returns the ids of the jobs that meet a condition.
+func (e *Existing) find(ctx context.Context, condition string) (ids []string, err error) {
+	jobs, _, err := e.client.Search(ctx, client.Query{Where: []string{condition}})
+	for _, j := range jobs {
+		ids = append(ids, j.GetJob())
+	}
+	return ids, err
+}
+
+// String names the cluster and counts its members.
+func (e *Existing) String() string {
+	return fmt.Sprintf("cluster %s (%s, %s)", e.name, text.NumberOf(e.replicas, "coordinator"), text.NumberOf(len(e.workers), "worker"))
+}
+
+// threads returns the threads of each worker, or 0 if they differ.
+func (e *Existing) threads() int {
+	n := e.workers[0].GetThreads()
+	if slices.ContainsFunc(e.workers, func(w *api.WorkerStatus) bool { return w.GetThreads() != n }) {
+		return 0
+	}
+	return int(n)
+}
+
+// everySize is the largest cluster on which each number of workers is measured by default.
+const everySize = 8
+
+// Sizes returns the numbers of workers to measure on the Existing cluster if the user names none:
+// 1 to all that the job can occupy. Of many, it takes the powers of two and the largest.
+func (o Options) Sizes() (sizes []int) {
+	all := len(o.Existing.workers)
+	if limit := o.mostShares(); limit > 0 {
+		all = min(all, limit)
+	}
+	for n := 1; n < all; n++ {
+		if all <= everySize || n&(n-1) == 0 {
+			sizes = append(sizes, n)
+		}
+	}
+	return append(sizes, all)
+}
+
+// measureExisting submits a job, fills in the figures of p, and removes the job.
+func (o Options) measureExisting(ctx context.Context, t trial, p *Point) (err error) {
+	e := o.Existing
+	// The name finds the job even if an interrupt cuts off the answer to its submission.
+	t.File.Name = "scaling-" + requestID()[:8]
+	t.File.Labels.Notes = "A job of `coordinator bench scaling`. If that command has ended, cancel and delete this job."
+	defer func() {
+		if left := e.remove(context.WithoutCancel(ctx), t.File.Name); left != nil {
+			err = left // also in place of an interrupt, whose message would hide it
+		}
+	}()
+	submission := t.submission()
+	submission.Owner = e.Owner
+	s, err := e.client.Submit(ctx, submission)
+	if err != nil {
+		return err
+	}
+	if err := e.awaitStart(ctx, s.GetJob()); err != nil {
+		return err
+	}
+	w := sampler{o: o, client: e.client}
+	return w.take(ctx, s.GetJob(), longPatience, p)
+}
+
+// explainAfter is how long a job may wait before the user is told why.
+const explainAfter = 10 * time.Second
+
+// awaitStart waits until a job has done a step or has ended. Other jobs may keep the workers from it.
+func (e *Existing) awaitStart(ctx context.Context, id string) error {
+	for began, explained := time.Now(), false; ; {
+		s, err := e.client.Status(ctx, id)
+		if err != nil || s.GetStep() > 0 || s.GetPhase().Ended() {
+			return err
+		}
+		switch why, waited := s.GetReason(), time.Since(began); {
+		case waited > longPatience:
+			return fmt.Errorf("job %s has done no step in %v%s", id, longPatience, text.If(why != "", ": "+why))
+		case waited > explainAfter && why != "" && !explained:
+			e.Note(fmt.Sprintf("job %s has not started: %s", id, why))
+			explained = true
+		}
+		if err := sleep(ctx, poll); err != nil {
+			return err
+		}
+	}
+}
+
+// remove cancels and deletes the job of a name, if there is one.
+func (e *Existing) remove(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	ids, err := e.find(ctx, "name="+name)
+	for _, id := range ids {
+		_, failed := e.client.Cancel(ctx, id)
+		err = errors.Join(err, failed)
+	}
+	var plan *api.Deletion
+	if err == nil {
+		plan, err = e.client.PlanJobDeletion(ctx, ids, false)
+	}
+	if err == nil {
+		err = e.client.Delete(ctx, plan)
+	}
+	if err != nil {
+		return fmt.Errorf("job %s may still be on the cluster: %w; remove it with `%s` and `%s`",
+			name, err, platform.Coordinator("job", "cancel", name), platform.Coordinator("job", "delete", name))
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+package scaling
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"convoy/api"
+)
+
+// added reads from a job's status whether it uses all-reduce.
+func (p *Point) added(status string) {
+	if status == "" {
+		return
+	}
+	who, why, _ := strings.Cut(status, ", because ")
+	by := ByLeader
+	if strings.HasSuffix(who, " workers") {
+		by = ByWorkers
+	}
+	if p.AddedBy != "" && p.AddedBy != by {
+		by = ByBoth
+	}
+	p.AddedBy, p.AddedWhy = by, cmp.Or(why, p.AddedWhy)
+}
+
+// costs computes what a step takes besides its computation. cpu is the CPU time of all steps.
+func (p *Point) costs(o Options, cpu time.Duration, cores int) {
+	computeMS, computing := p.Compute*p.StepMS, min(cores, p.Workers*o.Threads)
+	if slept := o.simulated(); slept > 0 {
+		computeMS, computing = float64(slept.Milliseconds()), 0
+	}
+	p.OverheadMS = max(0, p.StepMS-computeMS)
+	p.CPUMS = 1000 * cpu.Seconds() / float64(p.Steps)
+	if p.OverheadMS > 0 {
+		p.CoreLoad = max(0, p.CPUMS-computeMS*float64(computing)) / (p.OverheadMS * float64(cores))
+	}
+}
+
+// rate computes the throughput between samples. The ledger's rows give the times, because a status
+// is up to 100 ms late. Evaluations are left out: a small data set has one every few steps.
+func (p *Point) rate(samples []sample, rows []*api.LedgerRow) {
+	var rates []float64
+	var all float64 // examples
+	for i := 1; i < len(samples); i++ {
+		var examples float64
+		var took time.Duration
+		for t := samples[i-1].rows; t < samples[i].rows; t++ {
+			if row := rows[t]; !row.GetEvaluation() {
+				examples += float64(row.GetExamples())
+				took += time.Duration(row.DoneUnixNanos() - rows[t-1].DoneUnixNanos())
+				p.Steps++
+			}
+		}
+		rates, all = append(rates, examples/took.Seconds()), all+examples
+	}
+	slices.Sort(rates)
+	p.ImagesPerSec, p.Min, p.Max = rates[len(rates)/2], rates[0], rates[len(rates)-1]
+	p.StepMS = 1000 * all / float64(p.Steps) / p.ImagesPerSec
+}
+
+// count finds out from the measured rows which workers computed, and how many in a training step.
+func (p *Point) count(rows []*api.LedgerRow) {
+	names, sum, steps := map[string]bool{}, 0, 0
+	for _, row := range rows {
+		if row.GetEvaluation() {
+			continue
+		}
+		for _, name := range row.GetWorkers() {
+			names[name] = true
+		}
+		sum, steps = sum+len(row.GetWorkers()), steps+1
+	}
+	p.ComputedBy, p.busy = slices.Sorted(maps.Keys(names)), float64(sum)/float64(steps)
+}
+
+// shares compares what a job's workers had done before and after.
+func (p *Point) shares(job string, before, after *api.ClusterStatus) {
+	earlier := map[string]*api.WorkerStatus{}
+	for _, w := range before.GetWorkers() {
+		earlier[w.GetId()] = w
+	}
+	var all, compute, wait float64
+	for _, w := range after.GetWorkers() {
+		if e := earlier[w.GetId()]; e != nil && w.GetJob() == job {
+			all += w.GetUpSeconds() - e.GetUpSeconds()
+			compute += w.GetComputeSeconds() - e.GetComputeSeconds()
+			wait += w.GetWaitSeconds() - e.GetWaitSeconds()
+		}
+	}
+	if all > 0 {
+		p.Compute, p.Wait = compute/all, max(0, wait/all) // another leader counts from 0
+		p.Communication = max(0, 1-p.Compute-p.Wait)
+	}
+}

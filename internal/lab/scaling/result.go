@@ -1,0 +1,106 @@
+package scaling
+
+import (
+	"fmt"
+
+	"convoy/internal/text"
+)
+
+// Point is the result of one number of workers and coordinators.
+type Point struct {
+	Replicas     int     `json:"replicas" common:"replica_count"`
+	Workers      int     `json:"workers" common:"worker_count"`
+	Batch        int     `json:"batch"` // of a step
+	MicroBatches int     `json:"micro_batches"`
+	Pinned       bool    `json:"pinned"` // each worker had cores of its own
+	ImagesPerSec float64 `json:"images_per_second"`
+	Min          float64 `json:"min" common:"min_images_per_second"` // images/s
+	Max          float64 `json:"max" common:"max_images_per_second"`
+	StepMS       float64 `json:"step_ms" common:"step_seconds"`
+	SpeedUp      float64 `json:"speed_up"`   // over the fewest workers with as many replicas, times their number
+	Efficiency   float64 `json:"efficiency"` // speed-up over workers
+	// Shares of the workers' time: computing; waiting for the partials of others;
+	// the rest, which is sending, the leader's work, receiving and applying.
+	Compute       float64 `json:"compute"`
+	Wait          float64 `json:"wait"`
+	Communication float64 `json:"communication"`
+	Steps         int     `json:"steps" common:"measured_steps"` // measured
+	// OverheadMS is StepMS without the time in which a worker computes or sleeps.
+	OverheadMS float64 `json:"besides_ms" common:"besides_seconds"`
+	// CPUMS is the CPU time of the whole machine in a step. CoreLoad is the same without the
+	// computation, relative to what all cores offer in OverheadMS: from about 1 on, the cores
+	// limit the step and not the links. Only clusters that Run starts on Linux have both.
+	CPUMS    float64 `json:"cpu_ms,omitempty" common:"cpu_seconds"`
+	CoreLoad float64 `json:"core_load,omitempty"`
+	AddedBy  Adder   `json:"added_by"`
+	AddedWhy string  `json:"added_why,omitempty"` // the leader added in place of the workers
+	// Digest names the state after DigestStep steps: c(t) of the ledger.
+	Digest     string `json:"digest"`
+	DigestStep int    `json:"digest_step"`
+	// Traffic is nil without Options.Link.
+	Traffic *Traffic `json:"traffic,omitempty"`
+	// ComputedBy names the workers that had a share in any measured step.
+	ComputedBy []string `json:"computed_by"`
+
+	chains [][]byte
+	usable int     // workers that the micro-batches can occupy, at most Workers
+	busy   float64 // workers with a share, as a mean over the measured steps
+	others float64 // cores of this machine that other programs used just before
+}
+
+// Size names the point's cluster.
+func (p Point) Size() string {
+	return text.NumberOf(p.Replicas, "coordinator") + ", " + text.NumberOf(p.Workers, "worker")
+}
+
+// Result has all points.
+type Result struct {
+	Model      string   `json:"model"`
+	Data       string   `json:"data,omitempty"`    // of a Subject
+	Cluster    string   `json:"cluster,omitempty"` // name of an Existing one
+	Mode       Mode     `json:"mode"`
+	Threads    int      `json:"threads"`                               // 0 if the workers differ
+	SimulateMS int      `json:"simulate_ms" common:"simulate_seconds"` // 0: workers computed
+	Link       string   `json:"link,omitempty"`                        // rate of each process's network link
+	Loss       float64  `json:"loss_percent,omitempty" common:"packet_loss"`
+	Delay      float64  `json:"link_delay_seconds,omitempty"`
+	CPUs       int      `json:"cpus"`     // 0 with Cluster
+	Warnings   []string `json:"warnings"` // known beforehand
+	Points     []Point  `json:"points"`
+	// OneHash is true if all points have the same digest, as they must in strong mode.
+	OneHash bool `json:"one_hash"`
+	// Disturbances are signs in the points that the figures are not what the cluster can do.
+	Disturbances []string `json:"disturbances,omitempty"`
+	Verdict      string   `json:"verdict"`
+	Problem      string   `json:"problem,omitempty"` // why points are missing
+}
+
+// compare computes speed-up and efficiency, and compares the digests.
+func (r *Result) compare() {
+	last := len(r.Points[0].chains)
+	for _, p := range r.Points {
+		last = min(last, len(p.chains))
+	}
+	digests := map[string]bool{}
+	for i := range r.Points {
+		p, b := &r.Points[i], r.base(r.Points[i].Replicas)
+		p.SpeedUp = p.ImagesPerSec / b.ImagesPerSec * float64(b.Workers)
+		p.Efficiency = p.SpeedUp / float64(p.Workers)
+		p.DigestStep = last
+		if last > 0 {
+			p.Digest = fmt.Sprintf("%x", p.chains[last-1])
+		}
+		digests[p.Digest] = true
+	}
+	r.OneHash = len(digests) == 1 && last > 0
+}
+
+// base returns the point with the fewest workers for a number of coordinators.
+func (r Result) base(replicas int) (base Point) {
+	for _, p := range r.Points {
+		if p.Replicas == replicas && (base.Workers == 0 || p.Workers < base.Workers) {
+			base = p
+		}
+	}
+	return base
+}
