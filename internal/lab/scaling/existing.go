@@ -36,14 +36,8 @@ func Inspect(ctx context.Context, cl *client.Client) (*Existing, error) {
 	if len(e.workers) == 0 {
 		return nil, fmt.Errorf("cluster %s has no worker: start some, or add --local to start a cluster on this machine", e.name)
 	}
-	for _, phase := range []api.Phase{api.Phase_PHASE_RUNNING, api.Phase_PHASE_QUEUED} {
-		ids, err := e.find(ctx, "phase="+phase.Name())
-		if err != nil {
-			return nil, err
-		}
-		e.jobs = append(e.jobs, ids...)
-	}
-	return e, nil
+	e.jobs, err = e.find(ctx, "phase=queued|running")
+	return e, err
 }
 
 // find returns the ids of the jobs that meet a condition.
