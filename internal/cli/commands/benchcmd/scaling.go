@@ -56,11 +56,12 @@ stages, such as fine-tuning, the last stage is measured. With no more than
 --model, --batch and --micro-batches, the network trains on generated images.
 
 If --addr or CONVOY_ADDR names a cluster, the command measures that cluster, on
-1 to all of its workers, and deletes its jobs afterwards. Otherwise it starts a
-cluster of real processes on this machine for each number of workers and of
-coordinators. So it does with --local, and with the flags for such clusters:
---replicas, --threads, --link-rate, --worker-bin and --to-accuracy. On Linux
-each worker gets its own cores while there are enough.
+1 to all of its workers unless you give --workers. It deletes its jobs
+afterwards. If no cluster is named, it starts a cluster of real processes on
+this machine for each number of workers and of coordinators. So it does with
+--local, and with the flags for such clusters: --replicas, --threads,
+--link-rate, --worker-bin and --to-accuracy. On Linux each worker gets its own
+cores while there are enough.
 
 With --simulate-compute workers sleep instead of computing, while all traffic is
 real: that measures the coordination, with up to 64 workers. It starts clusters
@@ -94,7 +95,7 @@ size of the traffic. A single worker is assumed to have no network traffic.
 	f.cluster.Flags(c, client.DefaultTimeout)
 	flags.BoolVar(&f.local, "local", false, "start clusters on this machine, even if a cluster is named")
 	flags.StringVar(&f.mode, "mode", string(scaling.Strong), "scaling mode: strong keeps the total batch size fixed, weak keeps the batch size per worker fixed")
-	flags.IntSliceVar(&f.o.Workers, "workers", []int{1, 2}, "worker counts to measure; without the flag, your own cluster is measured on 1 to all of its workers")
+	flags.IntSliceVar(&f.o.Workers, "workers", []int{1, 2}, "worker counts to measure")
 	flags.IntSliceVar(&f.o.Replicas, "replicas", []int{1, 3}, "coordinator counts to measure; --to-accuracy takes a single count, and uses 3 unless you give one")
 	flags.IntVar(&f.o.Threads, "threads", 1, "threads per worker")
 	flags.Float64Var(&f.seconds, "seconds", 10, "duration of each measurement in seconds, after the warm-up")
