@@ -231,7 +231,7 @@ kubernetes-test: build bin/kubernetes ## deploy/kubernetes on a real node, throu
 	tools/node.sh deploy/kubernetes-test.sh
 
 .PHONY: computers
-computers: build ## README's cluster on five computers, typed into five network namespaces
+computers: build ## README's second machine and cluster, typed into network namespaces with firewalls
 	tools/computers.sh
 
 .PHONY: faults

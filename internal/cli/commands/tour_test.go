@@ -290,7 +290,7 @@ func (t tour) unreachable() {
 	t.both(1, "doctor", "healthcheck")
 	t.fails(3, "unreachable", "train --weights job --detailed-exit-codes")
 	special := map[string]string{
-		"bench scaling": "job.yaml", "cluster add": "d=" + testports.Address(t) + "/" + testports.Address(t), "job diff": "a b", "job list": " ", "job web": "--link", "job plot": "a -o a.svg",
+		"bench scaling": "job.yaml --addr " + testports.Address(t), "cluster add": "d=" + testports.Address(t) + "/" + testports.Address(t), "job diff": "a b", "job list": " ", "job web": "--link", "job plot": "a -o a.svg",
 		"job report": "a -o a.html", "job submit": "job.yaml", "job sweep": "sweep.yaml", "keys revoke": "first ada", "token enable": "first", "model export": "a -o a.onnx",
 		"model predict": "a one.png", "model embed": "a one.png -o a.npy", "model explain": "a one.png -o a.png", "model features": "a --filters -o a.png",
 	}

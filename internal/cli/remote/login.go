@@ -12,8 +12,15 @@ import (
 // LoginFolder returns the folder of `coordinator login`.
 func LoginFolder() (string, error) { return joining.Folder("login") }
 
-// Named reports whether a flag, a variable or the login names a cluster.
-func (r *Flags) Named() bool { return r.addressGiven() || r.UseLogin() != nil || r.login != nil }
+// LoggedIn reports whether this user has a login, even a damaged one.
+func LoggedIn() bool {
+	dir, err := LoginFolder()
+	if err != nil {
+		return false
+	}
+	m, err := joining.Load(dir)
+	return m != nil || err != nil
+}
 
 func (r *Flags) addressGiven() bool {
 	return r.Address != client.DefaultAddress || r.addr.Changed || os.Getenv(client.AddressVariable) != ""

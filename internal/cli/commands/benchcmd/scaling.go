@@ -3,7 +3,6 @@ package benchcmd
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
@@ -55,7 +54,7 @@ The job is a job file, a run's folder, or the flags of ` + "`train`" + `. Of a j
 stages, such as fine-tuning, the last stage is measured. With no more than
 --model, --batch and --micro-batches, the network trains on generated images.
 
-If --addr or CONVOY_ADDR names a cluster, the command measures that cluster, on
+With --addr or a login, the command measures that cluster, on
 1 to all of its workers unless you give --workers. It deletes its jobs
 afterwards. If no cluster is named, it starts a cluster of real processes on
 this machine for each number of workers and of coordinators. So it does with
@@ -173,16 +172,13 @@ func (f *scalingOptions) startsClusters(c *cobra.Command) (bool, error) {
 		name = "local"
 	}
 	if !c.Flags().Changed("addr") {
-		return name != "" || c.Flags().Changed("simulate-compute") || !namesCluster(), nil
+		return name != "" || c.Flags().Changed("simulate-compute") || !remote.LoggedIn(), nil // released scripts may have CONVOY_ADDR set
 	}
 	if name != "" {
 		return false, failure.Usagef("--%s is for clusters that the command starts on this machine, and --addr names another: leave one out", name)
 	}
 	return false, nil
 }
-
-// namesCluster reports whether the user has a cluster that commands use without --addr.
-func namesCluster() bool { return os.Getenv(client.AddressVariable) != "" }
 
 // firstGiven returns the first of some flags that the command line has, or "".
 func firstGiven(c *cobra.Command, names ...string) string {

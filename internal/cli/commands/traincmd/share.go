@@ -19,6 +19,7 @@ import (
 	"convoy/internal/cluster/port"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/keys"
 	"convoy/train"
 )
@@ -98,7 +99,7 @@ func (h *helpers) see(cluster *api.ClusterStatus, scaling func(job string) strin
 		}
 		before, known := h.said[w.Id]
 		if !known && w.Problem == "" {
-			lines = append(lines, fmt.Sprintf("worker %s has joined with %s", w.Id, cli.NumberOf(int(w.Threads), "thread")))
+			lines = append(lines, fmt.Sprintf("worker %s has joined with %s", w.Id, text.NumberOf(int(w.Threads), "thread")))
 		}
 		part, why := partOf(w, scaling)
 		if part == "" || part+measured == before { // the leader measures again now and then
