@@ -82,8 +82,12 @@ func TestEachProtocolGetsItsConnections(t *testing.T) {
 		want string
 		sent []byte
 	}{
-		{"G", hello("h2")}, {"G", hello()}, {"G", hello(string(Join))}, {"G", []byte("PRI * HTTP/2.0\r\n")},
-		{"N", hello("other", string(NATS))}, {"R", hello(string(Raft))},
+		{"G", hello("h2")},
+		{"G", hello()},
+		{"G", hello(string(Join))},
+		{"G", []byte("PRI * HTTP/2.0\r\n")},
+		{"N", hello("other", string(NATS))},
+		{"R", hello(string(Raft))},
 	} {
 		conn, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
