@@ -96,7 +96,7 @@ share() {
 	line=$(cat "$work/line")
 	limit pc2 "${LINK:-20mbit}"
 	start pc2 "$line"
-	await "help from pc2" said pc1 "worker pc2-.* helps"
+	await "help from pc2" said pc1 "worker pc2-.* computes"
 	kill -STOP "$trainer"
 	kill -9 "$pid"
 	start pc2 "${line% --token*}"

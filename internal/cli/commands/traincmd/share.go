@@ -101,12 +101,12 @@ func (h *helpers) see(cluster *api.ClusterStatus, scaling func(job string) strin
 		if !known && w.Problem == "" {
 			lines = append(lines, fmt.Sprintf("worker %s has joined with %s", w.Id, text.NumberOf(int(w.Threads), "thread")))
 		}
-		part, why := partOf(w, scaling)
-		if part == "" || part+measured == before { // the leader measures again now and then
+		part, why := partOf(w, cluster.Workers, scaling)
+		if part == "" || part == computes && before == helps { // the leader measures again now and then
 			part = before
 		}
 		if now[w.Id] = part; part != before {
-			lines = append(lines, "worker "+w.Id+" "+strings.TrimSuffix(strings.TrimSuffix(part, measured)+": "+why, ": "))
+			lines = append(lines, "worker "+w.Id+" "+strings.TrimSuffix(part+": "+why, ": "))
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(h.said)) {
@@ -118,21 +118,28 @@ func (h *helpers) see(cluster *api.ClusterStatus, scaling func(job string) strin
 	return lines
 }
 
-// measured marks a part whose gain is known. The figures change all the time, so they are said once.
-const measured = " (measured)"
+// A worker computes, and helps once its gain is measured. The figures change all the time, so they
+// are said once.
+const computes, helps = "computes", "helps"
 
-// partOf returns what a worker does, or "" if that is about to change.
-func partOf(w *api.WorkerStatus, scaling func(job string) string) (part, why string) {
+// farBehind is a number of steps that a worker with a fast enough link never lags.
+const farBehind = 20
+
+// partOf returns what one of the workers does, or "" if that is about to change.
+func partOf(w *api.WorkerStatus, all []*api.WorkerStatus, scaling func(job string) string) (part, why string) {
+	farAhead := func(o *api.WorkerStatus) bool { return o.Job == w.Job && o.Step > w.Step+farBehind }
 	switch {
 	case w.Problem != "":
 		return "does not compute", w.Problem
 	case w.Reserve:
 		return "is not used", scaling(w.Job)
+	case len(w.Ranges) == 0 && w.Step > 0 && slices.ContainsFunc(all, farAhead):
+		return "is not used", "it receives and applies the gradients more slowly than the others compute them"
 	case len(w.Ranges) == 0:
 		return "", ""
 	}
 	if gain := scaling(w.Job); strings.Contains(gain, "times as fast") {
-		return "helps" + measured, gain
+		return helps, gain
 	}
-	return "helps", ""
+	return computes, ""
 }
